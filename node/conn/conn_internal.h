@@ -100,6 +100,8 @@ struct conn {
     } u;
     /* these point into the session: */
     const char *client;
+    struct service_identity *who;
+    const struct service_context *ctx;
     size_t *out_bytes;
     const uint32_t *requests;
     const uint32_t *held_back; /* produce requests that wait for room in a partition */

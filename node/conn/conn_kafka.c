@@ -39,6 +39,8 @@ static void door_open(struct conn *conn, const char *listener)
     session->idle = session_idle;
     session->wake = session_wake;
     conn->client = session->client;
+    conn->who = &session->who;
+    conn->ctx = &session->ctx;
     conn->out_bytes = &session->out_bytes;
     conn->requests = &session->requests;
     conn->held_back = &session->held_back;

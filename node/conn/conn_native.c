@@ -34,6 +34,8 @@ static void door_open(struct conn *conn, const char *listener)
     session->send = session_send;
     session->idle = session_idle;
     conn->client = session->client;
+    conn->who = &session->who;
+    conn->ctx = &session->ctx;
     conn->out_bytes = &session->out_bytes;
     conn->requests = &session->requests;
     conn->held_back = &session->held_back;

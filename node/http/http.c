@@ -61,6 +61,7 @@ struct http_request {
     struct metrics_text text;
     bool complete; /* false: there is no answer */
     struct service_context ctx;
+    struct service_identity who;
     struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
 };
 
@@ -132,7 +133,8 @@ static void on_called(struct rest_call *call)
 
 static void ask_registry(struct http_request *r)
 {
-    r->ctx.principal = "anonymous";
+    service_identity_init(&r->who);
+    r->ctx.who = &r->who;
     r->ctx.listener = "http";
     r->ctx.client = "";
     r->ctx.address = "";
@@ -183,7 +185,8 @@ static void check_ready(struct http_request *r)
     check->drain.node = service_self(r->http->service);
     check->drain.timeout_ms = READY_TIMEOUT_MS;
     check->drain.done = on_checked;
-    r->ctx.principal = "anonymous";
+    service_identity_init(&r->who);
+    r->ctx.who = &r->who;
     r->ctx.listener = "http";
     service_drain(r->http->service, &r->ctx, &check->drain);
 }

@@ -182,7 +182,7 @@ static void part_done(struct metrics *m)
         finish(m);
         return;
     }
-    m->ctx = (struct service_context){.principal = "metrics", .listener = "", .client = "metrics", .address = ""};
+    m->ctx = (struct service_context){.who = &service_identity_node, .listener = "", .client = "metrics", .address = ""};
     m->lag = (struct service_lag){.all = true, .done = on_lag};
     service_lag(m->service, &m->ctx, &m->lag);
 }

@@ -48,7 +48,8 @@ void kafka_session_init(struct kafka_session *session, struct service *service, 
     memset(session, 0, sizeof *session);
     session->service = service;
     session->settings = settings;
-    session->ctx.principal = "anonymous";
+    service_identity_init(&session->who);
+    session->ctx.who = &session->who;
     session->ctx.listener = listener;
     session->ctx.client = session->client;
     session->ctx.address = session->peer;

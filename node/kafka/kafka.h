@@ -36,6 +36,7 @@ struct kafka_session {
     struct service *service;
     const struct kafka_settings *settings;
     struct service_context ctx;
+    struct service_identity who;
     char peer[SERVICE_PEER_SIZE]; /* address of the client; "" if there is none */
     struct buf_pool *pool; /* memory for answers; borrowed; NULL: plain malloc */
     char end_reason[80];   /* the reason for send(NULL) */

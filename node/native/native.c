@@ -23,7 +23,8 @@ static const struct native_handler handlers[] = {
 void native_session_init(struct native_session *session, struct service *service, const char *listener)
 {
     session->service = service;
-    session->ctx.principal = "anonymous";
+    service_identity_init(&session->who);
+    session->ctx.who = &session->who;
     session->ctx.listener = listener;
     session->ctx.client = session->client;
     session->ctx.address = session->peer;

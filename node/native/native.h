@@ -24,6 +24,7 @@
 struct native_session {
     struct service *service;
     struct service_context ctx;
+    struct service_identity who;
     char peer[SERVICE_PEER_SIZE]; /* address of the client; "" if there is none */
     struct buf_pool *pool; /* memory for answers; borrowed; NULL: plain malloc */
     char client[64];

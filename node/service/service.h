@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "node/cluster/cluster.h"
+#include "node/service/service_identity.h"
 #include "node/shard/partition.h"
 
 struct control;
@@ -26,7 +27,7 @@ struct service;
 /* Who sent a request, through which listener, and how much the answer may cost. Front doors fill in one for each
  * request. Verbs borrow it until they are done. */
 struct service_context {
-    const char *principal; /* "anonymous", because there is no authentication yet */
+    const struct service_identity *who;
     const char *listener;  /* name of the listener; answers contain the addresses that are advertised for it */
     const char *client;    /* the client's own name, for log lines */
     const char *address;   /* "host:port" of the client; "" if there is none */

@@ -55,7 +55,7 @@ struct service {
 /* Every verb begins with this call, so that a rule for all requests has one place. */
 static inline void service_enter(const struct service_context *ctx)
 {
-    assert(ctx->principal != NULL && ctx->listener != NULL);
+    assert(ctx->who != NULL && ctx->listener != NULL);
 }
 /* When the client's time is over, or the default time limit of requests. */
 uint64_t service_deadline_of(const struct service *s, const struct service_context *ctx);

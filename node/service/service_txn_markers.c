@@ -127,7 +127,7 @@ static void due_done(struct service_txn *t)
 
 static void end_due(struct service *s, struct txn *txn)
 {
-    static const struct service_context ctx = {.principal = "node", .listener = ""};
+    static const struct service_context ctx = {.who = &service_identity_node, .listener = ""};
     struct due *due = calloc(1, sizeof *due);
 
     if (due == NULL) {

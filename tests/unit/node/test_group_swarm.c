@@ -20,7 +20,7 @@
 #include "tests/unit/node/group_swarm.h"
 
 static const struct service_context ctx = {
-    .principal = "anonymous", .listener = "client", .client = "test", .address = ""};
+    .who = &service_identity_node, .listener = "client", .client = "test", .address = ""};
 
 static uint64_t draw(struct swarm *s, uint64_t n)
 {

@@ -17,7 +17,7 @@
 static struct door d;
 static struct uuid topic;
 static const struct service_context ctx = {
-    .principal = "anonymous", .listener = "client", .client = "test", .address = ""};
+    .who = &service_identity_node, .listener = "client", .client = "test", .address = ""};
 
 static int open_nodes(unsigned nodes, unsigned shards)
 {
