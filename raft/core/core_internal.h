@@ -80,6 +80,7 @@ struct core {
     } led_by; /* the last replica that sent a message as leader, and its term */
 
     uint64_t sequence;           /* last write given to persist() */
+    uint64_t calls;              /* that may have changed it: the simulator checks it again after each */
     uint64_t sequence_durable;   /* last write reported as durable */
     uint64_t sequence_hard;      /* last write with hard state: messages wait for it */
     struct core_pending_write *writes; /* ring */

@@ -7,6 +7,7 @@
 
 int core_enter(struct core *core)
 {
+    core->calls++;
     uint64_t now = *core->now_ms;
     assert(!core->busy); /* a callback has called a function that changes the core */
     if (core->failed) {

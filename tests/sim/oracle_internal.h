@@ -190,6 +190,14 @@ struct copied_state {
     unsigned samples_left; /* then another replica of that node is followed */
 };
 
+#define ORACLE_LOOKS 64
+
+/* A replica as it was when it was last checked. */
+struct last_look {
+    struct seen_replica *r;
+    uint64_t signs[4];
+};
+
 struct oracle {
     struct sim_world *world;
     uint64_t seed;
@@ -202,6 +210,7 @@ struct oracle {
     struct copied_state copies[ORACLE_NODES_MAX];
     uint64_t sessions[ORACLE_NODES_MAX];
     uint64_t turns[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX];
+    struct last_look looks[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX][ORACLE_LOOKS]; /* in the order of a shard's groups */
     bool leaving[ORACLE_NODES_MAX]; /* stopping in order */
     bool wiped[ORACLE_NODES_MAX];
     bool rotten[ORACLE_NODES_MAX];

@@ -427,6 +427,7 @@ struct turn {
     unsigned i;
     struct node *node;
     struct shard *shard;
+    unsigned looks; /* so far */
 };
 
 static void note_members(struct seen_group *all, const struct core *core)
@@ -526,14 +527,37 @@ static void look(void *data, struct group *g)
     oracle_follow_promises(o, r, g, t->shard);
 }
 
+/* Most turns leave most replicas alone. A replica changes only by calls of its core, by applying, or in its role. */
+static void look_if_changed(void *data, struct group *g)
+{
+    struct turn *t = data;
+    struct oracle *o = t->o;
+    struct last_look *last = &o->looks[t->i][t->shard->id][t->looks++ % ORACLE_LOOKS];
+    struct seen_replica *r = last->r;
+
+    if (g->state != GROUP_OPEN || g->fail_err != 0) {
+        look(t, g);
+        return;
+    }
+    if (r != NULL && last->signs[0] == g->core->calls && last->signs[1] == g->applied &&
+        last->signs[2] == g->replica && last->signs[3] == g->leading + 2u * g->ready && r->key.group == g->id &&
+        r->session == o->sessions[t->i] && r->generation == g->generation) {
+        r->turn = o->turns[t->i][t->shard->id];
+        return;
+    }
+    look(t, g);
+    *last = (struct last_look){oracle_find_replica(o, t->i, g->id),
+                               {g->core->calls, g->applied, g->replica, g->leading + 2u * g->ready}};
+}
+
 void oracle_turn(struct oracle *o, unsigned i, struct node *node, struct shard *shard)
 {
-    struct turn t = {o, i, node, shard};
+    struct turn t = {o, i, node, shard, 0};
 
     o->counts.turns++;
     static_assert(SHARDS_MAX <= ORACLE_SHARDS_MAX, "a counter each");
     o->turns[i][shard->id]++;
-    group_host_each(shard_host(shard), look, &t);
+    group_host_each(shard_host(shard), look_if_changed, &t);
     if (shard_is_hub(shard)) {
         oracle_follow_founding(o, i, node_cluster(node));
     }
