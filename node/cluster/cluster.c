@@ -186,6 +186,7 @@ static void turn(struct env_hook *hook)
     clock_turn(c);
     cluster_peers_turn(c);
     formation_turn(c);
+    renew_turn(c);
     metadata_turn(c);
     cluster_calls_turn(c); /* its callbacks may close this node */
     if (c->closing) {
@@ -387,6 +388,7 @@ static void cluster_free(struct cluster *c)
     free(c->starts.data);
     state_copy_close(&c->metadata.copy, &metadata_fsm_kind);
     metadata_fsm_free(c->metadata.fsm);
+    metadata_fsm_free(c->metadata.successor);
     free(c);
 }
 

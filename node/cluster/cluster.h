@@ -90,6 +90,10 @@ const struct uuid *cluster_disk(const struct cluster *c); /* this data directory
 struct shards *cluster_shards(struct cluster *c);
 struct transport *cluster_transport(struct cluster *c);
 const char *cluster_peer_address(const struct cluster *c); /* as bound */
+/* Damage has hit the shard log of @group, and nobody knows which replicas. So one that is missing there may have voted. */
+bool cluster_log_lost_track(const struct cluster *c, uint64_t group);
+/* Every replica that such logs may have lost has a successor by now. */
+void cluster_logs_healed(struct cluster *c);
 
 /* ---- the others ------------------------------------------------------------------------------------------------ */
 

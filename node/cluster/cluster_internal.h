@@ -131,6 +131,7 @@ struct join_service {
     struct cluster_proposal proposal;
     uint32_t node;
     uint64_t request;
+    uint64_t old_replica;
     bool issuing; /* the node is registered, and its replica id is being issued */
 };
 
@@ -140,6 +141,7 @@ struct join {
     uint64_t request;     /* id of the request under way; 0: none */
     uint32_t via;         /* the node that was asked last */
     uint64_t deadline_ms; /* time limit of the request; without a request, the time of the next one */
+    uint64_t known_replica; /* a member has answered that this node has no newer metadata replica */
     struct join_service services[CLUSTER_JOINS_MAX];
 };
 
@@ -157,9 +159,14 @@ void join_registration(struct cluster *c, struct registration *storage);
 
 /* ---- metadata.c: the replica of group 0 ---------------------------------------------------------------------- */
 
+enum renewal { RENEWAL_NONE, RENEWAL_CLOSING, RENEWAL_ASKING, RENEWAL_DELETING };
+
 struct metadata_replica_state {
     struct group *group; /* NULL: not open */
     struct metadata_fsm *fsm;
+    struct metadata_fsm *successor; /* the state of a new replica, until it replaces @fsm; else NULL */
+    enum renewal renewal;
+    struct wal_write deletion; /* of the old replica */
     struct state_copy copy;
     _Atomic bool snapshots_allowed; /* the cluster's version allows them; all shards read it */
     bool leading;
@@ -181,13 +188,28 @@ struct metadata_replica_state {
     struct cluster_proposal register_proposal;
 };
 
-/* Check that the recovered log contains the metadata replica that the identity names, and that it is undamaged. Errors:
- * ERR_CORRUPT. */
-int metadata_check_log(const struct cluster *c, struct wal *wal, char *errmsg) MUST_USE;
 /* Open the metadata replica that the identity names: resume it, found the group, or join it. */
 int metadata_open(struct cluster *c, char *errmsg) MUST_USE;
 void metadata_turn(struct cluster *c);
 void metadata_tick(struct cluster *c, uint64_t now_ms);
+/* From now on the node goes by @fsm, and owns it. */
+void metadata_take_state(struct cluster *c, struct metadata_fsm *fsm);
+/* The state to which the group applies its entries. */
+static inline struct metadata_fsm *metadata_applied(const struct metadata_replica_state *m)
+{
+    return m->successor != NULL ? m->successor : m->fsm;
+}
+
+/* ---- renew.c: a new replica of group 0 ----------------------------------------------------------------------- */
+
+/* Compare the recovered log with the identity, and give up a damaged replica. Errors: ERR_CORRUPT. */
+int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg) MUST_USE;
+bool metadata_renewable(const struct cluster *c); /* there are other nodes */
+/* Give up this node's replica, and get an empty one with a new id. @why is for the log. */
+void metadata_renew(struct cluster *c, const char *why);
+/* True: the log has an earlier replica. It is being deleted, and the new one is opened after that. */
+bool renew_clears_log(struct cluster *c);
+void renew_turn(struct cluster *c);
 
 /* ---- propose.c: calls to the leader of the metadata group ---------------------------------------------------- */
 

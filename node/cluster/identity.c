@@ -42,14 +42,22 @@ static void keep_spare(struct identity *id)
     }
 }
 
+/* The copy comes first, so it is never the older one. */
+static int write_both(struct identity *id, const uint8_t *data, size_t size)
+{
+    int rv = small_file_replace(id->env, id->dir, IDENTITY_COPY, data, size);
+
+    return rv != 0 ? rv : small_file_replace(id->env, id->dir, IDENTITY_FILE, data, size);
+}
+
 static int write_file(struct identity *id, const uint8_t *data, size_t size)
 {
     char spare[PATH_MAX_BYTES];
-    int rv = small_file_replace(id->env, id->dir, "identity", data, size);
+    int rv = write_both(id, data, size);
 
     path_of(id, "spare", spare);
     if (rv == ERR_NO_SPACE && env_path_unlink(id->env, spare) == 0) {
-        rv = small_file_replace(id->env, id->dir, "identity", data, size);
+        rv = write_both(id, data, size);
     }
     keep_spare(id);
     return rv;
@@ -155,18 +163,30 @@ static int take(struct identity *id, const Cairn__Cluster__NodeIdentity *m)
     return 0;
 }
 
-/* ERR_NOT_FOUND: the file does not exist. */
-static int load(struct identity *id)
+int identity_read(struct identity *id, const char *name)
 {
     ProtobufCMessage *m;
-    int rv =
-        small_file_load(id->env, id->dir, "identity", IDENTITY_MAGIC, &cairn__cluster__node_identity__descriptor, &m);
+    int rv = small_file_load(id->env, id->dir, name, IDENTITY_MAGIC, &cairn__cluster__node_identity__descriptor, &m);
 
     if (rv == 0) {
         rv = take(id, (const Cairn__Cluster__NodeIdentity *)m);
         protobuf_c_message_free_unpacked(m, NULL);
     }
     return rv;
+}
+
+/* ERR_NOT_FOUND: the file does not exist. Each start writes both files again, and so repairs them. */
+static int load(struct identity *id)
+{
+    int rv = identity_read(id, IDENTITY_FILE);
+    bool damaged = rv == ERR_CORRUPT || rv == ERR_VERSION || rv == ERR_IO || rv == ERR_NOT_FOUND;
+
+    if (!damaged || identity_read(id, IDENTITY_COPY) != 0) {
+        return rv;
+    }
+    log_event(id->env->logger, LOG_WARN, "identity_repaired", "file=%s/identity text=\"%s; its copy is used\"", id->dir,
+              err_text(rv));
+    return 0;
 }
 
 /* ---- opening ------------------------------------------------------------------------------------------------- */
@@ -340,12 +360,16 @@ void identity_close(struct identity *id)
 
 int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t n, char *errmsg)
 {
-    struct identity next = *id;
     int rv;
 
     assert(n == id->shards);
+    memcpy(id->wals_found, uuids, n * sizeof uuids[0]);
     for (uint32_t i = 0; i < id->n_wals; i++) {
-        if (!uuid_equal(&uuids[i], &id->wal_uuids[i])) {
+        if (wal_lost_track(&id->wal_uuids[i], &uuids[i])) {
+            id->wals_lost |= 1u << i;
+            log_event(id->env->logger, LOG_ERROR, "shard_log_lost_track",
+                      "shard=%u text=\"damage may have hit any of its replicas: all are replaced from their peers\"", i);
+        } else if (!uuid_equal(&uuids[i], &id->wal_uuids[i])) {
             snprintf(
                 errmsg, ERRMSG_SIZE,
                 "the log in %.80s/shard-%u is not the one this node had: its replicas have lost what they promised; "
@@ -357,13 +381,20 @@ int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t 
     if (id->n_wals == n) {
         return 0;
     }
-    next.n_wals = n;
-    memcpy(next.wal_uuids, uuids, n * sizeof uuids[0]);
-    rv = store(id, &next);
+    rv = identity_accept_wals(id);
     if (rv != 0) {
         snprintf(errmsg, ERRMSG_SIZE, "cannot write the identity file in %.100s: %s", id->dir, err_text(rv));
     }
     return rv;
+}
+
+int identity_accept_wals(struct identity *id)
+{
+    struct identity next = *id;
+    next.n_wals = id->shards;
+    next.wals_lost = 0;
+    memcpy(next.wal_uuids, id->wals_found, sizeof next.wal_uuids);
+    return store(id, &next);
 }
 
 int identity_uncount_start(struct identity *id)
@@ -396,7 +427,8 @@ int identity_write_formed(struct identity *id, const struct seed_list *founders,
 int identity_write_replica(struct identity *id, uint64_t replica)
 {
     struct identity next = *id;
-    assert(identity_formed(id) && id->metadata_replica == 0 && replica != 0);
+    assert(identity_formed(id) && replica > id->metadata_replica);
+    next.founder = false;
     next.metadata_replica = replica;
     return store(id, &next);
 }

@@ -1,4 +1,4 @@
-/* The identity of this data directory: the file `identity` and the lock on the directory. The file is replaced as a
+/* The identity of this data directory: the file `identity`, its copy, and the lock. The file is replaced as a
  * whole and synced at every change. It decides whether a replica may be founded, so peers are told nothing that is not
  * durable here.
  *
@@ -9,6 +9,9 @@
 #include "node/cluster/seed_list.h"
 
 #define IDENTITY_SPARE_BYTES (64u << 10) /* space that is kept for this file */
+
+#define IDENTITY_FILE "identity"
+#define IDENTITY_COPY "identity.copy"
 
 struct identity {
     struct env *env;
@@ -26,6 +29,9 @@ struct identity {
     bool founder;
     uint32_t n_wals; /* 0 (the shard logs are not recorded yet) or @shards */
     struct uuid wal_uuids[SHARDS_MAX];
+    /* not in the file */
+    struct uuid wals_found[SHARDS_MAX];
+    uint32_t wals_lost; /* one bit for each shard whose log has lost track of its groups */
 };
 
 struct identity_params {
@@ -40,6 +46,8 @@ struct identity_params {
  * returns. Errors, with one line in @errmsg that says what to do: ERR_CONFIG, ERR_BUSY, ERR_CORRUPT, ERR_VERSION,
  * ERR_IO, ... */
 int identity_open(struct identity *id, const struct identity_params *params, char *errmsg) MUST_USE;
+/* Only read the file @name in id->dir, with id->env. Errors: those of small_file_load(). */
+int identity_read(struct identity *id, const char *name) MUST_USE;
 void identity_close(struct identity *id); /* releases the lock */
 
 static inline bool identity_formed(const struct identity *id)
@@ -50,6 +58,8 @@ static inline bool identity_formed(const struct identity *id)
 /* Check the shard logs that were found: the first start records them, later ones compare them. Errors: ERR_DISK_WIPED a
  * log is not the recorded one, ERR_IO. */
 int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t n, char *errmsg) MUST_USE;
+/* Record the logs that have lost track of their groups as they are now. Until then each start finds them so again. */
+int identity_accept_wals(struct identity *id) MUST_USE;
 
 /* The change is durable when each of these functions returns. After a failure nobody knows what is on disk: the node
  * must end (I7). */

@@ -27,9 +27,19 @@ void join_registration(struct cluster *c, struct registration *r)
 
 /* ---- the node that joins ------------------------------------------------------------------------------------- */
 
+/* The node may have asked for a new replica just before a crash. Then no leader feeds the old one any more. */
+static bool doubts(const struct cluster *c)
+{
+    return !c->metadata.confirmed && c->metadata.group != NULL && c->join.known_replica != c->id.metadata_replica &&
+           env_now_ms(c->env) - c->started_ms > CLUSTER_JOIN_TIMEOUT_MS;
+}
+
 static bool wanted(const struct cluster *c)
 {
-    return cluster_is_formed(c) ? c->id.metadata_replica == 0 : c->join.founders.n > 0;
+    if (!cluster_is_formed(c)) {
+        return c->join.founders.n > 0;
+    }
+    return c->id.metadata_replica == 0 || c->metadata.renewal == RENEWAL_ASKING || doubts(c);
 }
 
 void join_start(struct cluster *c, const struct seed_list *founders, const struct uuid *cluster_id)
@@ -75,6 +85,7 @@ static void ask(struct cluster *c, uint32_t node, uint64_t now_ms)
         return;
     }
     cairn__command__register_node__pack(&registration.message, join.registration.data);
+    join.old_replica = c->metadata.renewal == RENEWAL_ASKING ? c->id.metadata_replica : 0;
     request.id = cluster_calls_new_id(c);
     request.kind_case = CAIRN__CLUSTER__CONTROL_REQUEST__KIND_JOIN;
     request.join = &join;
@@ -111,6 +122,7 @@ static void joined(struct cluster *c, uint64_t replica)
     }
     log_event(c->env->logger, LOG_INFO, "joined", "node=%u metadata_replica=%llu", c->node,
               (unsigned long long)replica);
+    c->metadata.renewal = RENEWAL_NONE;
     cluster_became_formed(c);
 }
 
@@ -128,7 +140,11 @@ void join_response(struct cluster *c, uint32_t node, const Cairn__Cluster__Contr
     } else if (response->error != 0) {
         log_event(c->env->logger, LOG_INFO, "join_delayed", "via=%u err=%s text=%s", node,
                   err_name((int)response->error), log_quote(quoted, sizeof quoted, response->text));
-    } else if (response->replica != 0) {
+    } else if (response->replica <= c->id.metadata_replica) {
+        c->join.known_replica = c->id.metadata_replica;
+    } else if (c->metadata.group != NULL) {
+        metadata_renew(c, "the cluster has issued a newer one");
+    } else {
         joined(c, response->replica);
     }
 }
@@ -164,6 +180,7 @@ static void issue(struct join_service *s)
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__IssueMetadataReplica body = CAIRN__COMMAND__ISSUE_METADATA_REPLICA__INIT;
     body.node = s->node;
+    body.old_replica = s->old_replica;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_ISSUE_METADATA_REPLICA;
     command.issue_metadata_replica = &body;
     s->issuing = true;
@@ -175,6 +192,12 @@ static void served(struct cluster_proposal *proposal, int error, const struct me
     struct join_service *s = container_of(proposal, struct join_service, proposal);
     struct cluster *c = s->cluster;
 
+    if (error == 0 && s->old_replica != 0 && metadata_fsm_version(c->metadata.fsm) < METADATA_REPAIR_VERSION) {
+        s->cluster = NULL;
+        answer(c, s->node, s->request, ERR_VERSION, /* the node asks again */
+               "a damaged copy of the metadata is replaced only after \"cairn cluster upgrade --finalize\"", 0);
+        return;
+    }
     if (error == 0 && !s->issuing) {
         issue(s);
         return;
@@ -225,6 +248,7 @@ void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cl
         .proposal = {.done = served, .timeout_ms = CLUSTER_JOIN_TIMEOUT_MS / 2},
         .node = node,
         .request = id,
+        .old_replica = request->old_replica,
     };
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_NODE;
     command.register_node = registration;

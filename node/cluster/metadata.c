@@ -19,7 +19,7 @@ static void on_apply(void *data, const struct entry *entry, struct group_proposa
     if (m->failed) {
         return;
     }
-    rv = metadata_fsm_apply(m->fsm, entry, &reply);
+    rv = metadata_fsm_apply(metadata_applied(m), entry, &reply);
     if (rv != 0) {
         snprintf(text, sizeof text, "apply metadata entry %llu: %s", (unsigned long long)entry->index, err_text(rv));
         group_fail(m->group, rv, text);
@@ -37,7 +37,7 @@ static void on_apply(void *data, const struct entry *entry, struct group_proposa
 static int on_encode(void *data, bool begin, size_t bytes)
 {
     struct metadata_replica_state *m = &((struct cluster *)data)->metadata;
-    return state_copy_encode(&m->copy, &metadata_fsm_kind, m->fsm, m->group, begin, bytes);
+    return state_copy_encode(&m->copy, &metadata_fsm_kind, metadata_applied(m), m->group, begin, bytes);
 }
 
 static int on_restore(void *data, bool begin, const uint8_t *bytes, size_t size, bool *done)
@@ -47,13 +47,25 @@ static int on_restore(void *data, bool begin, const uint8_t *bytes, size_t size,
 }
 
 /* Whoever keeps pointers into the state gets new ones at once, and everybody compares with the whole state. */
+void metadata_take_state(struct cluster *c, struct metadata_fsm *fsm)
+{
+    struct metadata_fsm *before = c->metadata.fsm;
+    c->metadata.fsm = fsm;
+    c->ops->changed(c->data);
+    metadata_fsm_free(before);
+}
+
 static void on_restored(void *data, uint64_t index)
 {
     struct cluster *c = data;
-    struct metadata_fsm *before = c->metadata.fsm;
-    c->metadata.fsm = state_copy_take(&c->metadata.copy);
-    c->ops->changed(c->data);
-    metadata_fsm_free(before);
+    struct metadata_replica_state *m = &c->metadata;
+
+    if (m->successor != NULL) {
+        metadata_fsm_free(m->successor);
+        m->successor = state_copy_take(&m->copy);
+    } else {
+        metadata_take_state(c, state_copy_take(&m->copy));
+    }
     cluster_wake(c);
 }
 
@@ -78,6 +90,10 @@ static void on_failed(void *data, int err, const char *text)
     c->metadata.failed = true;
     c->metadata.leading = false;
     c->metadata.ready = false;
+    if (err == ERR_CORRUPT && metadata_renewable(c)) {
+        metadata_renew(c, "its records are damaged");
+        return;
+    }
     snprintf(line, sizeof line, "the metadata replica cannot continue: %.200s", text);
     cluster_refuse(c, err, line);
 }
@@ -109,40 +125,9 @@ static int founding_config(const struct cluster *c, struct core_config *config)
     return 0;
 }
 
-static int refuse_log(const struct wal_group_info *info, const struct cluster *c, char *errmsg)
-{
-    if (info->damaged) {
-        snprintf(errmsg, ERRMSG_SIZE,
-                 "this node's copy of the metadata is corrupt: replace the node by one with an empty "
-                 "directory and a new id");
-    } else {
-        snprintf(errmsg, ERRMSG_SIZE,
-                 "the log has metadata replica %llu, the identity file %llu: they are of different "
-                 "disks or times; restore both together",
-                 (unsigned long long)info->replica, (unsigned long long)c->id.metadata_replica);
-    }
-    return ERR_CORRUPT;
-}
-
-int metadata_check_log(const struct cluster *c, struct wal *wal, char *errmsg)
-{
-    struct wal_group *found = wal_group_find(wal, METADATA_GROUP);
-    struct wal_group_info info;
-
-    if (found == NULL) {
-        return 0;
-    }
-    wal_group_info(found, &info);
-    if (c->id.metadata_replica != 0 && !info.damaged && !info.tombstone && info.replica == c->id.metadata_replica) {
-        return 0;
-    }
-    return refuse_log(&info, c, errmsg);
-}
-
 int metadata_open(struct cluster *c, char *errmsg)
 {
     struct shard *shard = shards_at(c->shards, 0);
-    struct wal_group *found = wal_group_find(shard_wal(shard), METADATA_GROUP);
     struct group_params params = {.group = METADATA_GROUP,
                                   .replica = c->id.metadata_replica,
                                   .ops = &metadata_ops,
@@ -153,10 +138,13 @@ int metadata_open(struct cluster *c, char *errmsg)
     const char *how;
     int rv;
 
-    if (c->id.metadata_replica == 0) {
+    if (c->id.metadata_replica == 0 || c->metadata.renewal != RENEWAL_NONE) {
         return 0; /* join.c requests one */
     }
-    if (found != NULL) {
+    if (renew_clears_log(c)) {
+        return 0;
+    }
+    if (wal_group_find(shard_wal(shard), METADATA_GROUP) != NULL) {
         how = "resume";
         rv = group_resume(shard_host(shard), &params, &c->metadata.group);
     } else if (c->id.founder) {
@@ -275,7 +263,7 @@ static void confirm_done(struct cluster_barrier *barrier, int error)
 {
     struct cluster *c = container_of(barrier, struct cluster, metadata.confirm_barrier);
     c->metadata.confirming = false;
-    if (error == 0) {
+    if (error == 0 && c->metadata.successor == NULL) {
         c->metadata.confirmed = true;
         c->ops->changed(c->data);
         c->metadata.retry_ms = 0;
@@ -305,7 +293,7 @@ void metadata_tick(struct cluster *c, uint64_t now_ms)
     struct metadata_replica_state *m = &c->metadata;
     bool founded_yet = !uuid_is_nil(metadata_fsm_cluster_id(m->fsm));
 
-    if (m->group == NULL || m->failed || now_ms < m->retry_ms) {
+    if (m->group == NULL || m->failed || m->successor != NULL || now_ms < m->retry_ms) {
         return;
     }
     m->retry_ms = now_ms + CLUSTER_METADATA_RETRY_MS;

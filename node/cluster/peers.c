@@ -70,6 +70,19 @@ static bool has_metadata_replica(const struct cluster *c, uint32_t node)
     return false;
 }
 
+/* A node that has lost its metadata still knows the disks of the members that it has heard. */
+static bool was_member(const struct cluster *c, const struct cluster_peer *p)
+{
+    const struct core_config *config = c->metadata.group != NULL ? group_config(c->metadata.group) : NULL;
+
+    for (uint32_t i = 0; config != NULL && config->n == 0 && i < c->starts.known.n; i++) {
+        if (uuid_equal(&c->starts.known.seen[i].disk_id, &p->disk_id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool look_member(struct cluster *c, const struct cluster_peer *p)
 {
     struct uuid disk_id;
@@ -82,7 +95,7 @@ static bool look_member(struct cluster *c, const struct cluster_peer *p)
     }
     /* Our copy of the metadata may lag, or wait for a leader that this very node has to elect. */
     return p->in_cluster && (uuid_equal(&p->vouched, &p->disk_id) || has_metadata_replica(c, p->node) ||
-                             seed_list_find(&c->formation.seeds, p->node) != NULL);
+                             seed_list_find(&c->formation.seeds, p->node) != NULL || was_member(c, p));
 }
 
 bool cluster_peers_is_member(struct cluster *c, uint32_t node)

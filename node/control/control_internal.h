@@ -26,6 +26,7 @@ struct local {
     uint64_t replica;
     enum local_state state;
     bool corrupt;               /* FAILED because its records are corrupt: it needs a successor */
+    bool untraced;              /* corrupt, because its shard log may have lost it without a trace */
     bool hopeless_told;         /* it was logged that it cannot have a successor */
     struct partition_settings settings; /* those that were sent to the replica; zeroed: none yet */
     uint64_t members_settled;   /* newest replica id for which the group's members were seen to match the metadata */
@@ -38,6 +39,7 @@ struct reconcile {
     bool scanned;
     bool dirty; /* the metadata or a local group has changed since the last full pass */
     uint64_t retry_ms;
+    uint64_t issued;        /* replicas with lower ids may have been in the logs before this start; 0: not known yet */
     uint32_t under_way;     /* operations on shards that are under way */
     struct list operations; /* struct reconcile_op; freed when it ends, or by reconcile_free() */
 };

@@ -292,13 +292,28 @@ const struct metadata_replica *reconcile_own_replica(const struct control *c, co
     return NULL;
 }
 
+/* A replica that may have voted never starts empty under the same id (I6). */
+static void note_untraced(struct control *c, uint64_t group, uint64_t replica)
+{
+    struct local *l = local_add(c, group, replica, LOCAL_FAILED);
+    if (l == NULL) {
+        retry_later(c);
+        return;
+    }
+    l->corrupt = true;
+    l->untraced = true;
+}
+
 static void match_partition(struct control *c, const struct metadata_partition *p,
                             const struct partition_settings *settings)
 {
     struct local *l = reconcile_find(c, p->group);
     const struct metadata_replica *mine = reconcile_own_replica(c, p);
 
-    if (mine != NULL && l == NULL) {
+    if (mine != NULL && l == NULL && mine->replica < c->reconcile.issued &&
+        cluster_log_lost_track(c->cluster, p->group)) {
+        note_untraced(c, p->group, mine->replica);
+    } else if (mine != NULL && l == NULL) {
         open_replica(c, p, mine);
     } else if (l != NULL && (l->state == LOCAL_OPEN || l->state == LOCAL_FAILED) &&
                (mine == NULL || mine->replica != l->replica)) {
@@ -328,6 +343,9 @@ static void pass(struct control *c)
     struct local *next;
 
     c->reconcile.dirty = false;
+    if (c->reconcile.issued == 0) {
+        c->reconcile.issued = metadata_fsm_issued(c->metadata);
+    }
     HASH_ITER (hh, c->reconcile.table, l, next) {
         if (full(c)) {
             goto more;

@@ -3,6 +3,8 @@
  * group exchanges the two (moves.c). */
 #include "node/control/control_internal.h"
 
+static void replace_corrupt(struct control *c);
+
 static void proposed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     struct control *c = container_of(proposal, struct control, replace.proposal);
@@ -10,6 +12,9 @@ static void proposed(struct cluster_proposal *proposal, int error, const struct 
     if (error == 0) {
         log_event(c->env->logger, LOG_INFO, "replica_replaced", "group=%llu new_replica=%llu node=%u",
                   (unsigned long long)c->replace.group, (unsigned long long)reply->value, c->node);
+    }
+    if (error == 0 && !c->closing) {
+        replace_corrupt(c); /* thousands may wait */
     }
 }
 
@@ -44,6 +49,13 @@ static bool healable(const struct metadata_partition *p)
     return metadata_partition_origin(p, nodes) >= 3;
 }
 
+/* Without a leader nobody could feed a successor, and the damaged records may be the best that is left. */
+static bool is_led(const struct control *c, uint64_t group)
+{
+    uint32_t leader = cluster_leader_of(c->cluster, group, NULL);
+    return leader != 0 && leader != c->node && cluster_node_alive(c->cluster, leader);
+}
+
 static void replace_corrupt(struct control *c)
 {
     for (struct local *l = c->reconcile.table; l != NULL; l = l->hh.next) {
@@ -57,11 +69,11 @@ static void replace_corrupt(struct control *c)
         if (mine == NULL || mine->replica != l->replica || mine->removing) {
             continue; /* deleted, already replaced, or about to go */
         }
-        if (healable(p)) {
+        if (healable(p) && is_led(c, l->group)) {
             propose_successor(c, l);
             return;
         }
-        if (!l->hopeless_told) { /* the remaining replicas are no majority that could admit a successor */
+        if (!healable(p) && !l->hopeless_told) {
             l->hopeless_told = true;
             log_event(c->env->logger, LOG_ERROR, "replica_not_replaceable",
                       "group=%llu topic=%s partition=%u replicas=%u text=\"too few replicas are left to heal it\"",
@@ -70,12 +82,26 @@ static void replace_corrupt(struct control *c)
     }
 }
 
+/* Whether each replica that the metadata wants here is in a log. */
+static bool all_traced(const struct reconcile *r)
+{
+    for (const struct local *l = r->table; l != NULL; l = l->hh.next) {
+        if (l->untraced) {
+            return false;
+        }
+    }
+    return !r->dirty && r->under_way == 0 && r->retry_ms == 0;
+}
+
 void replace_tick(struct control *c, uint64_t now_ms)
 {
     if (now_ms < c->replace.next_ms || !cluster_metadata_confirmed(c->cluster) || !c->reconcile.scanned) {
         return;
     }
     c->replace.next_ms = now_ms + CONTROL_REPLACE_MS;
+    if (all_traced(&c->reconcile)) {
+        cluster_logs_healed(c->cluster);
+    }
     if (!c->replace.proposing) {
         replace_corrupt(c);
     }

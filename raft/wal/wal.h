@@ -44,6 +44,9 @@ struct wal_recovery {
     struct uuid wal_uuid;       /* identity of this shard log; part of the disk's identity */
 };
 
+/* Whether @now is the log that was @before, and has lost track of its groups since (all_damaged). */
+bool wal_lost_track(const struct uuid *before, const struct uuid *now);
+
 /* Open the log in @params->dir, or create an empty one. Recovery bypasses the page cache, tells a torn last write from
  * corruption (I6), and copies the end of the log into a new, synced file before this call returns. Then use
  * wal_group_*() to find the groups. If recovery cannot tell which groups a corruption hit, all of them are damaged

@@ -428,12 +428,22 @@ static int read_log(struct recover *r, bool *is_new)
     return 0;
 }
 
+#define LINEAGE_BYTES 8 /* of the uuid: they stay for as long as the log lives */
+
+bool wal_lost_track(const struct uuid *before, const struct uuid *now)
+{
+    return memcmp(before->bytes, now->bytes, LINEAGE_BYTES) == 0 && !uuid_equal(before, now);
+}
+
 /* Groups may have been lost without a trace, and they were bound to the old identity. So the log gets a new one. */
 static void choose_uuid(struct recover *r)
 {
     r->wal->uuid = r->replay.uuid;
     if (r->replay.all_damaged || uuid_is_nil(&r->wal->uuid)) {
         r->wal->uuid = uuid_from_random(env_random(r->wal->env), env_random(r->wal->env));
+    }
+    if (!uuid_is_nil(&r->replay.uuid)) {
+        memcpy(r->wal->uuid.bytes, r->replay.uuid.bytes, LINEAGE_BYTES);
     }
 }
 

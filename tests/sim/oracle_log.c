@@ -377,7 +377,7 @@ bool oracle_state(struct node *node, struct shard *shard, uint64_t group, struct
 
     if (group == METADATA_GROUP) {
         out->kind = &metadata_fsm_kind;
-        out->fsm = cluster_metadata(node_cluster(node));
+        out->fsm = metadata_applied(&node_cluster(node)->metadata);
     } else {
         r = replica_find(shard, group, NULL);
         if (r == NULL) {

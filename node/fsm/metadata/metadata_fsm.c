@@ -256,7 +256,7 @@ int metadata_apply_issue_metadata_replica(struct metadata_fsm *m, const Cairn__C
         metadata_refuse(reply, ERR_NOT_FOUND, "node %u is not registered", c->node);
         return 0;
     }
-    if (n->metadata_replica == 0) {
+    if (n->metadata_replica <= c->old_replica) {
         n->metadata_replica = m->replica_next++;
     }
     reply->value = (int64_t)n->metadata_replica;

@@ -132,10 +132,16 @@ static void every_damaged_byte_is_noticed(void **state)
     assert_in_range(size, 30, 300);
     for (uint64_t at = 0; at < size; at++) {
         assert_true(sim_node_flip_bit(f.machine, "/var/cairn/identity", at, (unsigned)at % 8));
+        life(&f, NULL, SIM_END_KILL); /* repairs it from the copy */
+        assert_int_equal(f.error, 0);
+        assert_int_equal(f.id.boot, at + 2);
+        assert_true(sim_node_flip_bit(f.machine, "/var/cairn/identity", at, (unsigned)at % 8));
+        assert_true(sim_node_flip_bit(f.machine, "/var/cairn/identity.copy", at, (unsigned)at % 8));
         life(&f, NULL, SIM_END_KILL);
         assert_true(f.error == ERR_CORRUPT || (f.error == ERR_VERSION && at >= 4 && at < 8));
         assert_true(f.errmsg[0] != '\0');
         assert_true(sim_node_flip_bit(f.machine, "/var/cairn/identity", at, (unsigned)at % 8));
+        assert_true(sim_node_flip_bit(f.machine, "/var/cairn/identity.copy", at, (unsigned)at % 8));
     }
     life(&f, NULL, SIM_END_KILL);
     assert_int_equal(f.error, 0);
@@ -147,6 +153,9 @@ static void make_log(struct fixture *f)
     f->then_error = env_dir_make(f->id.env, "/var/cairn/shard-0");
     if (f->then_error == 0) {
         f->then_error = env_path_unlink(f->id.env, "/var/cairn/identity");
+    }
+    if (f->then_error == 0) {
+        f->then_error = env_path_unlink(f->id.env, "/var/cairn/identity.copy");
     }
 }
 
@@ -246,7 +255,7 @@ static void deaths_inside_a_change_leave_old_or_new(void **state)
     uint32_t olds = 0;
     uint32_t news = 0;
     (void)state;
-    for (uint64_t op = 0; op < 24; op++) {
+    for (uint64_t op = 0; op < 36; op++) {
         struct fixture f;
         struct sim_program program = {.start = on_start, .data = &f};
         setup(&f, 100 + op);

@@ -1,0 +1,154 @@
+/* Gives this node a new replica of the metadata group, when its own is damaged (I6) or no member any more.
+ *
+ * The old replica is closed. A member issues a new id (join.c), and the identity file gets it. Only then the old records
+ * are deleted, so a start after a crash can tell from the log and the identity where to go on. The node keeps working
+ * with the metadata that it had, until the new replica knows more. */
+#include <stdio.h>
+
+#include "node/cluster/cluster_internal.h"
+
+bool metadata_renewable(const struct cluster *c)
+{
+    const struct metadata_fsm *m = c->metadata.fsm;
+
+    return c->id.founders.n > 1 || !c->id.founder || c->starts.known.n > 0 || metadata_fsm_nodes(m) > 1;
+}
+
+void metadata_renew(struct cluster *c, const char *why)
+{
+    if (c->metadata.renewal != RENEWAL_NONE) {
+        return;
+    }
+    log_event(c->env->logger, LOG_WARN, "metadata_replica_given_up",
+              "node=%u replica=%llu text=\"%s; this node gets a new copy of the metadata from the others\"", c->node,
+              (unsigned long long)c->id.metadata_replica, why);
+    c->metadata.renewal = RENEWAL_CLOSING;
+    cluster_wake(c);
+}
+
+static void close_replica(struct cluster *c)
+{
+    struct metadata_replica_state *m = &c->metadata;
+
+    if (m->group != NULL) {
+        group_close(m->group);
+        m->group = NULL;
+    }
+    state_copy_close(&m->copy, &metadata_fsm_kind);
+    metadata_fsm_free(m->successor);
+    m->successor = metadata_fsm_new();
+    if (m->successor == NULL) {
+        env_fatal(c->env, "out of memory while replacing the metadata replica");
+    }
+    m->failed = false;
+    m->confirmed = false;
+    m->renewal = RENEWAL_ASKING;
+}
+
+static void deleted(struct wal_write *write)
+{
+    struct cluster *c = container_of(write, struct cluster, metadata.deletion);
+
+    c->metadata.renewal = RENEWAL_NONE;
+    cluster_became_formed(c); /* opens the new replica */
+}
+
+bool renew_clears_log(struct cluster *c)
+{
+    struct shard *shard = shards_at(c->shards, 0);
+    struct wal_group *found = wal_group_find(shard_wal(shard), METADATA_GROUP);
+    struct wal_group_info info;
+
+    if (found == NULL) {
+        return false;
+    }
+    wal_group_info(found, &info);
+    if (info.replica == c->id.metadata_replica) {
+        return false;
+    }
+    if (info.tombstone) {
+        wal_tombstone_forget(shard_wal(shard), METADATA_GROUP);
+        return false;
+    }
+    c->metadata.renewal = RENEWAL_DELETING;
+    c->metadata.deletion = (struct wal_write){.done = deleted};
+    wal_group_delete(shard_wal(shard), found, &c->metadata.deletion);
+    group_delete_snapshots(shard_host(shard), METADATA_GROUP);
+    return true;
+}
+
+/* The new replica knows all that the old one knew when it has applied the command that issued its id. A replica that
+ * was told of this command may have applied more. */
+static bool successor_knows_more(const struct cluster *c)
+{
+    const struct metadata_replica_state *m = &c->metadata;
+    const struct metadata_node *then = metadata_fsm_node(m->fsm, c->node);
+    const struct metadata_node *now = metadata_fsm_node(m->successor, c->node);
+
+    return now != NULL && now->metadata_replica >= c->id.metadata_replica &&
+           (then == NULL || then->metadata_replica < c->id.metadata_replica ||
+            metadata_fsm_index(m->successor) >= metadata_fsm_index(m->fsm));
+}
+
+void renew_turn(struct cluster *c)
+{
+    struct metadata_replica_state *m = &c->metadata;
+
+    if (m->renewal == RENEWAL_CLOSING) {
+        close_replica(c);
+    } else if (m->successor != NULL && successor_knows_more(c)) {
+        metadata_take_state(c, m->successor);
+        m->successor = NULL;
+        log_event(c->env->logger, LOG_INFO, "metadata_replica_renewed", "node=%u replica=%llu", c->node,
+                  (unsigned long long)c->id.metadata_replica);
+    }
+}
+
+int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg)
+{
+    struct wal_group *found = wal_group_find(wal, METADATA_GROUP);
+    struct wal_group_info info = {0};
+
+    if (found != NULL) {
+        wal_group_info(found, &info);
+    }
+    if (info.replica > c->id.metadata_replica) {
+        snprintf(errmsg, ERRMSG_SIZE,
+                 "the log has metadata replica %llu, the identity file %llu: they are of different "
+                 "disks or times; restore both together",
+                 (unsigned long long)info.replica, (unsigned long long)c->id.metadata_replica);
+        return ERR_CORRUPT;
+    }
+    /* A replica that is not in the log has never voted, unless the log has lost track of it. */
+    if (info.replica == c->id.metadata_replica ? !info.damaged && !info.tombstone
+                                               : !cluster_log_lost_track(c, METADATA_GROUP)) {
+        return 0;
+    }
+    if (!metadata_renewable(c)) {
+        snprintf(errmsg, ERRMSG_SIZE,
+                 "this node's copy of the metadata is corrupt, and no other node has one: restore the data directory");
+        return ERR_CORRUPT;
+    }
+    metadata_renew(c, "its records are damaged");
+    return 0;
+}
+
+bool cluster_log_lost_track(const struct cluster *c, uint64_t group)
+{
+    return (c->id.wals_lost >> (group % c->id.shards) & 1) != 0;
+}
+
+void cluster_logs_healed(struct cluster *c)
+{
+    int rv;
+
+    if (c->id.wals_lost == 0) {
+        return;
+    }
+    rv = identity_accept_wals(&c->id);
+    if (rv == 0) {
+        log_event(c->env->logger, LOG_INFO, "shard_logs_healed", "node=%u", c->node);
+    } else if (rv != ERR_NO_SPACE) {
+        env_fatal(c->env, "the identity file cannot be written"); /* I7 */
+    }
+}
