@@ -55,6 +55,8 @@ int cli_usage(const struct command *command, const char *format, ...) __attribut
 uint32_t cli_left_ms(const struct cli *cli);
 /* The cluster has answered, and the command has more questions: --timeout begins anew. */
 void cli_answered(struct cli *cli);
+/* Asks @question at the terminal, unless @yes (--yes). Returns EXIT_OK to go on, or the exit code after a message. */
+int cli_confirm(struct cli *cli, bool yes, const char *question);
 
 /* SIGINT or SIGTERM came. */
 bool cli_interrupted(struct cli *cli);

@@ -26,6 +26,8 @@ const struct arg cli_args[] = {
 const struct command *const cli_commands[] = {
     &command_cluster_status,
     &command_cluster_upgrade,
+    &command_config_get,
+    &command_config_set,
     &command_topic_create,
     &command_topic_list,
     &command_topic_describe,

@@ -8,7 +8,6 @@
 #define CONTROL_REPLACE_MS 1000     /* how often corrupt replicas are looked for */
 #define CONTROL_MOVES_MS 1000       /* how often groups are compared with the replicas that they should have */
 #define CONTROL_MOVES_SOON_MS 100   /* ... while their members change */
-#define CONTROL_MOVES_BATCH 16      /* groups whose members change at the same time */
 #define CONTROL_NEARLY_LEVEL 100    /* entries that a learner of the metadata group may lack before others get a vote with it */
 #define CONTROL_BALANCE_MS 5000     /* how often leaderships are checked, with jitter */
 #define CONTROL_BALANCE_BATCH 16    /* leaderships handed back at the same time */

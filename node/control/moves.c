@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/metadata/cluster_config.h"
 
 struct members_op {
     struct shard_op op;
@@ -277,9 +278,10 @@ static bool unsettled(const struct control *c, const struct metadata_partition *
 static void begin_round(struct control *c)
 {
     const struct leader *at = NULL;
+    int64_t most = cluster_config_number(c->metadata, CLUSTER_CONFIG_MOVES_CONCURRENCY);
     uint64_t group;
 
-    while (c->moves.under_way < CONTROL_MOVES_BATCH && cluster_led_next(c->cluster, &at, &group)) {
+    while (c->moves.under_way < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
         struct members_op *op = p != NULL && unsettled(c, p) ? calloc(1, sizeof *op) : NULL;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/native/native_internal.h"
+#include "proto/native/operate.pb-c.h"
 
 struct native_handler {
     uint16_t call;

@@ -12,7 +12,7 @@ cairn_test(test_checker_verify SOURCES checker/test_verify.c checker/verify.c ch
 set(examples ${CMAKE_CURRENT_BINARY_DIR}/examples)
 set(first_example ${CMAKE_SOURCE_DIR}/tests/unit/client/first_example.awk)
 file(MAKE_DIRECTORY ${examples})
-foreach(name admin cairn client consumer error group group_admin options producer)
+foreach(name admin cairn client consumer error group group_admin operate options producer)
     set(header ${CMAKE_SOURCE_DIR}/client/include/cairn/${name}.h)
     add_custom_command(OUTPUT ${examples}/${name}.c
         COMMAND awk -f ${first_example} ${header} > ${examples}/${name}.c
@@ -41,7 +41,8 @@ if(TARGET cairnd)
     if(CAIRN_SANITIZE)
         set(scale 5)
     endif()
-    foreach(name kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
+    foreach(name cluster_configs
+                 kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
                  start_orders start_deaths grow grow_from_one rolling_restart wiped_disk recreate group_failover bad_input config_errors examples exactly_once command
                  command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)
         add_test(NAME integration_${name}

@@ -18,6 +18,7 @@ import formation  # noqa: E402
 import groups  # noqa: E402
 import limits  # noqa: E402
 import moves  # noqa: E402
+import operating  # noqa: E402
 import retention  # noqa: E402
 import topics  # noqa: E402
 import transactions  # noqa: E402
@@ -25,7 +26,7 @@ from cluster import SCALE, TestFailure, say  # noqa: E402
 
 TESTS = {}
 for module in (faults, formation, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
-               transactions):
+               operating, transactions):
     TESTS.update(module.TESTS)
 
 

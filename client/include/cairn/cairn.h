@@ -20,6 +20,7 @@
 #include <cairn/error.h>
 #include <cairn/group.h>
 #include <cairn/group_admin.h>
+#include <cairn/operate.h>
 #include <cairn/options.h>
 #include <cairn/producer.h>
 

@@ -19,6 +19,7 @@ struct metadata_fsm *metadata_fsm_new(void)
     m->group_next = METADATA_ID_FIRST;
     m->producer_id_next = 1;
     m->cluster_version = 1;
+    cluster_configs_derive(&m->configs);
     return m;
 }
 
@@ -50,6 +51,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
         HASH_DEL(m->deleted, del);
         free(del);
     }
+    cluster_configs_free(&m->configs);
     HASH_CLEAR(by_id, m->topics_by_id);
     HASH_CLEAR(by_name, m->topics_by_name);
     HASH_CLEAR(by_likeness, m->topics_by_likeness);
@@ -419,6 +421,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
                          m->n_nodes, m->cluster_version, m->founding};
     uint32_t crc = crc32c(0, &m->cluster_id, sizeof m->cluster_id);
     crc = crc32c(crc, words, sizeof words);
+    crc = digest_settings(crc, m->configs.set, m->configs.n);
     for (uint32_t i = 0; i < m->n_nodes; i++) {
         crc = digest_node(crc, m->nodes[i]);
     }

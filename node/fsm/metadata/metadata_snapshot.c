@@ -18,10 +18,28 @@ static ProtobufCBinaryData uuid_bytes(const struct uuid *id)
     return (ProtobufCBinaryData){sizeof id->bytes, (uint8_t *)(uintptr_t)id->bytes};
 }
 
+/* @settings and @pointers have room for @n. */
+static void point_at_settings(const struct metadata_setting *from, uint32_t n, Cairn__Command__Setting *settings,
+                              Cairn__Command__Setting **pointers)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        cairn__command__setting__init(&settings[i]);
+        settings[i].key = from[i].key;
+        settings[i].value = from[i].value;
+        pointers[i] = &settings[i];
+    }
+}
+
 static int put_head(const struct metadata_fsm *m, struct snapshot *s)
 {
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
     Cairn__State__MetadataHead head = CAIRN__STATE__METADATA_HEAD__INIT;
+    Cairn__Command__Setting configs[CLUSTER_CONFIG_SET_MAX];
+    Cairn__Command__Setting *pointers[CLUSTER_CONFIG_SET_MAX];
+
+    point_at_settings(m->configs.set, m->configs.n, configs, pointers);
+    head.configs = pointers;
+    head.n_configs = m->configs.n;
     head.version = STATE_VERSION;
     head.cluster_id = uuid_bytes(&m->cluster_id);
     head.index = m->index;
@@ -34,18 +52,6 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s)
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_HEAD;
     item.head = &head;
     return snapshot_put(s, &item.base);
-}
-
-/* @settings and @pointers have room for @n. */
-static void point_at_settings(const struct metadata_setting *from, uint32_t n, Cairn__Command__Setting *settings,
-                              Cairn__Command__Setting **pointers)
-{
-    for (uint32_t i = 0; i < n; i++) {
-        cairn__command__setting__init(&settings[i]);
-        settings[i].key = from[i].key;
-        settings[i].value = from[i].value;
-        pointers[i] = &settings[i];
-    }
 }
 
 static int put_node(const struct metadata_node *n, struct snapshot *s)
@@ -241,7 +247,7 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
     m->producer_id_next = head->producer_id_next;
     m->cluster_version = head->cluster_version;
     m->founding = head->founding;
-    return 0;
+    return cluster_configs_change(&m->configs, head->configs, head->n_configs);
 }
 
 static int take_node(struct metadata_fsm *m, const Cairn__State__MetadataNode *from)

@@ -2,6 +2,7 @@
 #ifndef CAIRN_FSM_METADATA_STATE_H
 #define CAIRN_FSM_METADATA_STATE_H
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/schema/registry.h"
 
@@ -29,6 +30,17 @@ struct deleted_topic {
     UT_hash_handle hh;
 };
 
+struct cluster_configs {
+    struct metadata_setting set[CLUSTER_CONFIG_SET_MAX];
+    uint32_t n;
+    const char *texts[CLUSTER_CONFIGS]; /* these two are derived from @set and the defaults */
+    int64_t numbers[CLUSTER_CONFIGS];
+};
+void cluster_configs_derive(struct cluster_configs *c);
+void cluster_configs_free(struct cluster_configs *c);
+/* Errors: ERR_MALFORMED too many would be set, and nothing was changed; ERR_NOMEM. */
+int cluster_configs_change(struct cluster_configs *c, Cairn__Command__Setting *const *settings, size_t n) MUST_USE;
+
 struct metadata_fsm {
     struct uuid cluster_id;
     uint64_t index;
@@ -37,6 +49,7 @@ struct metadata_fsm {
     uint64_t group_next;
     int64_t producer_id_next;
     uint32_t cluster_version;
+    struct cluster_configs configs;
     bool founding; /* not all founders have registered themselves yet */
     uint32_t n_nodes;
     struct metadata_node *nodes[METADATA_NODES_MAX]; /* sorted by node id */
@@ -85,6 +98,7 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
     X(REGISTER_SCHEMA, register_schema, REGISTRY_VERSION)                                                              \
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \
     X(SET_SCHEMA_RULES, set_schema_rules, REGISTRY_VERSION)                                                            \
+    X(SET_CONFIGS, set_configs, CLUSTER_CONFIG_VERSION)                                                                \
     X(MOVE_PARTITIONS, move_partitions, METADATA_MOVES_VERSION)                                                        \
     X(FINISH_MOVE, finish_move, METADATA_MOVES_VERSION)                                                                \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)

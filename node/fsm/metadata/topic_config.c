@@ -202,8 +202,14 @@ int topic_config_check(uint32_t version, const char *key, const char *value, cha
         snprintf(text, ERRMSG_SIZE, "topic config \"%.64s\" is not known", key);
         return ERR_INVALID_CONFIG;
     }
+    return topic_config_check_value(k, "topic config", key, value, text);
+}
+
+int topic_config_check_value(const struct topic_config_key *k, const char *kind, const char *key, const char *value,
+                             char *text)
+{
     if (strlen(value) > TOPIC_CONFIG_VALUE_MAX_BYTES) {
-        snprintf(text, ERRMSG_SIZE, "topic config %s: a value of %zu bytes; allowed are %d", key, strlen(value),
+        snprintf(text, ERRMSG_SIZE, "%s %s: a value of %zu bytes; allowed are %d", kind, key, strlen(value),
                  TOPIC_CONFIG_VALUE_MAX_BYTES);
         return ERR_INVALID_CONFIG;
     }
@@ -211,11 +217,11 @@ int topic_config_check(uint32_t version, const char *key, const char *value, cha
         return 0;
     }
     if (k->words != NULL) {
-        snprintf(text, ERRMSG_SIZE, "topic config %s=%.64s: allowed is %s", key, value, k->words);
+        snprintf(text, ERRMSG_SIZE, "%s %s=%.64s: allowed is %s", kind, key, value, k->words);
     } else if (k->type == TOPIC_CONFIG_BOOLEAN) {
-        snprintf(text, ERRMSG_SIZE, "topic config %s=%.64s: allowed is true or false", key, value);
+        snprintf(text, ERRMSG_SIZE, "%s %s=%.64s: allowed is true or false", kind, key, value);
     } else {
-        snprintf(text, ERRMSG_SIZE, "topic config %s=%.64s: allowed is %lld to %lld", key, value, (long long)k->min,
+        snprintf(text, ERRMSG_SIZE, "%s %s=%.64s: allowed is %lld to %lld", kind, key, value, (long long)k->min,
                  (long long)k->max);
     }
     return ERR_INVALID_CONFIG;

@@ -40,6 +40,9 @@ const struct topic_config_key *topic_config_find(const char *key); /* NULL: the 
 /* Check whether @value is allowed, by the rules of command version @version. Returns 0, or ERR_INVALID_CONFIG with
  * @text. */
 int topic_config_check(uint32_t version, const char *key, const char *value, char *text) MUST_USE;
+/* The same by the rules of @k alone. @text begins with @kind and @key. */
+int topic_config_check_value(const struct topic_config_key *k, const char *kind, const char *key, const char *value,
+                             char *text) MUST_USE;
 
 struct metadata_topic;
 /* Set t->rules after a change of the configs. */

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "tests/unit/fsm/snapshot_check.h"
 
@@ -779,6 +780,41 @@ static void a_drained_node_stays_drained_when_it_registers_again(void **state)
     assert_int_equal(w->reply.error, ERR_NOT_FOUND);
 }
 
+static int set_config(struct fixture *w, const char *key, const char *value)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    Cairn__Command__Setting setting = CAIRN__COMMAND__SETTING__INIT;
+    Cairn__Command__Setting *settings[] = {&setting};
+
+    setting.key = (char *)(uintptr_t)key;
+    setting.value = (char *)(uintptr_t)value;
+    body.set = settings;
+    body.n_set = 1;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &body;
+    assert_int_equal(propose(w, &command), 0);
+    return w->reply.error;
+}
+
+/* Snapshots have them, too: teardown(). */
+static void cluster_configs_are_stored_even_if_this_program_does_not_know_them(void **state)
+{
+    struct fixture *w = *state;
+    int64_t usual = cluster_config_number(w->fsm, CLUSTER_CONFIG_MOVES_CONCURRENCY);
+    char key[32];
+
+    assert_int_equal(set_config(w, "moves.concurrency", "7"), 0);
+    for (int i = 1; i < CLUSTER_CONFIG_SET_MAX; i++) {
+        snprintf(key, sizeof key, "newer.%d", i);
+        assert_int_equal(set_config(w, key, "x"), 0);
+    }
+    assert_int_equal(set_config(w, "one.more", "x"), ERR_INVALID_CONFIG);
+    assert_int_equal(cluster_config_number(w->fsm, CLUSTER_CONFIG_MOVES_CONCURRENCY), 7);
+    assert_int_equal(set_config(w, "moves.concurrency", ""), 0);
+    assert_int_equal(cluster_config_number(w->fsm, CLUSTER_CONFIG_MOVES_CONCURRENCY), usual);
+}
+
 /* The metadata group has no room for more. Without an answer they would wait for ever. */
 static void a_seventeenth_node_is_refused(void **state)
 {
@@ -813,6 +849,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(founders_have_their_rank_and_a_cluster_is_founded_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(cluster_configs_are_stored_even_if_this_program_does_not_know_them, setup, teardown),
         cmocka_unit_test_setup_teardown(a_wiped_disk_under_a_known_id_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(nodes_stay_sorted_and_get_replica_ids_from_1024, setup, teardown),
         cmocka_unit_test_setup_teardown(a_topic_gets_groups_and_replicas_that_are_never_issued_again, setup, teardown),

@@ -1,0 +1,39 @@
+/* Configs of the whole cluster. They are part of the metadata, so all nodes have the same values, and a change needs no
+ * restart. cluster_config.def has the keys. Only the proposer checks a value; every node stores it as it is. */
+#ifndef CAIRN_FSM_CLUSTER_CONFIG_H
+#define CAIRN_FSM_CLUSTER_CONFIG_H
+
+#include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/metadata/topic_config.h"
+
+#define CLUSTER_CONFIG_VERSION 6    /* from this cluster version on, configs can be set */
+#define CLUSTER_CONFIG_SET_MAX 128  /* configs that are set at the same time */
+#define CLUSTER_CONFIG_KEY_SIZE 128 /* with its NUL */
+
+enum cluster_config {
+#define X(ID, key, type, value, min, max, words, since, help) CLUSTER_CONFIG_##ID,
+#include "node/fsm/metadata/cluster_config.def"
+#undef X
+    CLUSTER_CONFIGS /* how many there are */
+};
+
+struct cluster_config_row {
+    struct topic_config_key rule;
+    const char *help;
+};
+extern const struct cluster_config_row cluster_config_rows[CLUSTER_CONFIGS];
+
+/* The value that was set, or the default. Cheap enough for each request. Texts are valid until the next apply. */
+int64_t cluster_config_number(const struct metadata_fsm *m, enum cluster_config id); /* booleans: 0 or 1 */
+const char *cluster_config_text(const struct metadata_fsm *m, enum cluster_config id);
+/* For a key with a '*': the value that was set for @name. NULL: none was. */
+const char *cluster_config_named(const struct metadata_fsm *m, enum cluster_config id, const char *name);
+/* All that were set, oldest first. */
+const struct metadata_setting *cluster_config_settings(const struct metadata_fsm *m, uint32_t *n);
+
+/* The row of @key. CLUSTER_CONFIGS: there is none. @name, unless it is NULL, gets what stands for the '*', or "". */
+enum cluster_config cluster_config_find(const char *key, char name[CLUSTER_CONFIG_KEY_SIZE]);
+/* Whether @key may get @value now. An empty value resets it. Errors, with @text: ERR_INVALID_CONFIG, ERR_VERSION. */
+int cluster_config_check(const struct metadata_fsm *m, const char *key, const char *value, char *text) MUST_USE;
+
+#endif

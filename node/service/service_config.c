@@ -1,0 +1,85 @@
+#include "node/service/service_config.h"
+
+#include <stdio.h>
+
+#include "node/service/service_internal.h"
+
+#define READ_TIMEOUT_MS 2000u /* longest wait for current values */
+
+static void finish(struct service_config *c, int error)
+{
+    c->error = error;
+    c->done(c);
+}
+
+/* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
+ * c->text. */
+static int veto(struct service_config *c, const struct metadata_setting *change)
+{
+    char name[CLUSTER_CONFIG_KEY_SIZE];
+
+    switch (cluster_config_find(change->key, name)) {
+    default:
+        return 0;
+    }
+}
+
+static void stored(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    struct service_config *c = container_of(proposal, struct service_config, proposal);
+    snprintf(c->text, sizeof c->text, "%s", reply != NULL ? reply->text : "");
+    finish(c, error);
+}
+
+static void propose(struct service_config *c)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    Cairn__Command__Setting settings[SERVICE_CONFIG_CHANGES_MAX];
+    Cairn__Command__Setting *pointers[SERVICE_CONFIG_CHANGES_MAX];
+
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        cairn__command__setting__init(&settings[i]);
+        settings[i].key = c->changes[i].key;
+        settings[i].value = c->changes[i].value;
+        pointers[i] = &settings[i];
+    }
+    body.set = pointers;
+    body.n_set = c->n_changes;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &body;
+    c->proposal.done = stored;
+    c->proposal.timeout_ms = c->timeout_ms;
+    cluster_propose(c->service->cluster, &command, &c->proposal);
+}
+
+static void current(struct cluster_barrier *barrier, int error)
+{
+    struct service_config *c = container_of(barrier, struct service_config, barrier);
+
+    if (c->n_changes == 0) {
+        c->stale = error != 0;
+        finish(c, 0);
+        return;
+    }
+    for (uint32_t i = 0; i < c->n_changes && error == 0; i++) {
+        error = cluster_config_check(service_metadata(c->service), c->changes[i].key, c->changes[i].value, c->text);
+        error = error != 0 ? error : veto(c, &c->changes[i]);
+    }
+    if (error != 0 || c->validate_only) {
+        finish(c, error);
+        return;
+    }
+    propose(c);
+}
+
+void service_config(struct service *s, const struct service_context *ctx, struct service_config *c)
+{
+    service_enter(ctx);
+    assert(c->n_changes <= SERVICE_CONFIG_CHANGES_MAX);
+    c->service = s;
+    c->ctx = ctx;
+    c->barrier.done = current;
+    c->barrier.timeout_ms = c->n_changes > 0 ? c->timeout_ms : READ_TIMEOUT_MS;
+    cluster_barrier(s->cluster, &c->barrier);
+}
