@@ -133,6 +133,7 @@ static void fill_params(struct program *p)
         .cluster.log_file_bytes = c->log_file_bytes,
         .cluster.log_max_bytes = c->log_max_bytes,
         .cluster.log_reserve_bytes = c->log_reserve_bytes,
+        .cluster.log_tuning.sort_after_ms = c->log_sort_after_ms,
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.peer_receive_max_bytes = c->memory_max_bytes,
         .cluster.election_timeout_ms = c->raft_election_timeout_ms,

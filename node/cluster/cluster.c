@@ -304,6 +304,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .log_file_bytes = params->log_file_bytes,
         .log_max_bytes = params->log_max_bytes / params->shards,
         .log_reserve_bytes = params->log_reserve_bytes,
+        .log_tuning = params->log_tuning,
         .cache_max_bytes = params->cache_max_bytes / params->shards,
         /* lower than the limit where clients wait, and much lower than the limit where peers wait */
         .memory_pressure_bytes = params->peer_receive_max_bytes / 8 * 5,

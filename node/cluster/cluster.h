@@ -55,6 +55,7 @@ struct cluster_params {
     uint64_t log_file_bytes;
     uint64_t log_max_bytes; /* for all shards together */
     uint64_t log_reserve_bytes;
+    struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;
     uint64_t peer_receive_max_bytes;
     uint32_t election_timeout_ms; /* 0: the default */

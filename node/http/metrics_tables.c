@@ -61,6 +61,10 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, files_recycled, "log_files_recycled_total", "Files of the shard log that were used again."),
     GAUGE(wal_stats, bytes_live, "log_live_bytes", "Bytes in the shard log that are still needed."),
     COUNTER(wal_stats, bytes_carried, "log_carried_bytes_total", "Bytes written again to free older files."),
+    COUNTER(wal_stats, files_sorted, "log_files_sorted_total", "Old files whose records were sorted by partition."),
+    COUNTER(wal_stats, disk_reads, "log_reads_total", "Reads of entries from the files of the shard log."),
+    COUNTER(wal_stats, disk_read_bytes, "log_read_bytes_total", "Bytes that were read from these files."),
+    COUNTER(wal_stats, pages_read, "log_index_reads_total", "Pages of the index that were read from disk."),
     GAUGE(wal_stats, cache_bytes, "cache_bytes", "Bytes of recent log entries in memory."),
     COUNTER(wal_stats, cache_misses, "cache_misses_total", "Reads of log entries that were not in memory."),
 };

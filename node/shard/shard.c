@@ -252,6 +252,7 @@ static int shard_recover(const struct shards_params *params, struct shard *shard
         .file_size_bytes = params->log_file_bytes,
         .size_max_bytes = params->log_max_bytes,
         .reserve_bytes = params->log_reserve_bytes,
+        .tuning = params->log_tuning,
         .cache_max_bytes = params->cache_max_bytes,
     };
     char path[ENV_PATH_MAX];

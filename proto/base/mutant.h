@@ -29,6 +29,9 @@
     X(COPY_TRUNCATES, "at recovery an entry carried forward cuts the log after it, as an appended one does")           \
     X(RECYCLE_BEFORE_DROP, "a file is recycled before its DROP record is durable")                                     \
     X(REPLAY_KEEPS_REPLACED, "at recovery an entry that replaced another one leaves the entries after it in the log")  \
+    X(CARRIED_BEFORE_SYNC, "the cleaner's copy of an entry counts before it is synced")                                \
+    X(RECYCLE_UNDER_READER, "a file is overwritten although a read of it is under way")                                \
+    X(REPLACED_COMES_BACK, "at recovery an old file brings back entries that were cut off")                            \
     X(TOC_HAS_REPLACED, "a file's table of contents has an entry that was replaced in the same file")                  \
     /* raft/core, raft/group: the protocol */                                                                          \
     X(VOTE_NOT_PERSISTED, "the term of a vote becomes durable, the vote does not")                                     \
@@ -73,6 +76,9 @@
     X(EPOCH_FENCE_IGNORED, "a batch of an older producer epoch is accepted")                                           \
     X(DELETE_BY_OWN_CLOCK, "records are old by the leader's own clock, whatever the others' clocks say")               \
     X(DELETE_OLD_AT_ONCE, "records that are old when they are appended are deleted before they can be read")           \
+    X(COMPACT_ABOVE_STABLE, "records of open transactions replace older values of their keys")                         \
+    X(TOMBSTONE_GOES_EARLY, "tombstones go although a replica has not cleaned past them")                              \
+    X(HOLE_IS_COMPACTION, "a replica that lacks old records takes that for compaction, and does not copy them")        \
     X(DELETE_TOO_MUCH, "the part of the log with which it exceeds retention.bytes is deleted as a whole")              \
     /* transactions */                                                                                                 \
     X(VERIFICATION_OUTLIVES_MARKER, "a marker does not cancel the verification of a batch that is under way")          \

@@ -54,10 +54,10 @@ static int load_runs(const struct wal_group *wal, uint64_t first, uint64_t last,
     size_t capacity = 0;
     size_t n = 0;
 
-    for (uint64_t index = first; index <= last; index++) {
-        uint64_t term = wal_group_term(wal, index);
-        if (n > 0 && runs[n - 1].term == term) {
-            runs[n - 1].last = index;
+    for (struct wal_run run = {.last = first - 1}; run.last < last;) {
+        wal_group_run(wal, run.last + 1, &run);
+        if (n > 0 && runs[n - 1].term == run.term) {
+            runs[n - 1].last = run.last;
             continue;
         }
         if (n == capacity) {
@@ -70,8 +70,8 @@ static int load_runs(const struct wal_group *wal, uint64_t first, uint64_t last,
             }
             runs = bigger;
         }
-        runs[n].term = term;
-        runs[n].last = index;
+        runs[n].term = run.term;
+        runs[n].last = run.last;
         n++;
     }
     *out = runs;
@@ -183,15 +183,17 @@ static void load_next(struct group *g)
     }
 }
 
-/* @bytes of the log are those up to @index: note it if a snapshot or the state machine stands there. *rung: the next
- * snapshot. */
-static void measure(struct group_snapshots *s, uint64_t applied, uint64_t index, uint64_t bytes, uint32_t *rung)
+/* @bytes of the log are those up to the end of @run, which begins at @first. Note how many there are where a snapshot or
+ * the state machine stands in it. *rung: the next snapshot. */
+static void measure(struct group *g, uint64_t first, const struct wal_run *run, uint64_t bytes, uint32_t *rung)
 {
-    if (*rung < s->n && s->ladder[*rung].index == index) {
-        s->ladder[(*rung)++].log_bytes = bytes;
+    struct group_snapshots *s = &g->snapshots;
+
+    for (; *rung < s->n && s->ladder[*rung].index >= first && s->ladder[*rung].index <= run->last; (*rung)++) {
+        s->ladder[*rung].log_bytes = bytes - (run->last - s->ladder[*rung].index) * entry_log_bytes(run->length);
     }
-    if (applied == index) {
-        s->log_bytes = bytes;
+    if (g->applied >= first && g->applied <= run->last) {
+        s->log_bytes = bytes - (run->last - g->applied) * entry_log_bytes(run->length);
     }
 }
 
@@ -199,17 +201,21 @@ void load_entries(struct group *g)
 {
     struct group_load *load = g->load;
     struct wal_group_info info;
+    struct wal_run run;
     uint64_t bytes = 0;
     uint32_t rung = 0;
     int rv;
 
     wal_group_info(g->wal, &info);
-    measure(&g->snapshots, g->applied, info.first_index - 1, 0, &rung);
-    for (uint64_t index = info.first_index; index <= info.last_index; index++) {
-        bytes += entry_log_bytes(wal_group_length(g->wal, index));
-        measure(&g->snapshots, g->applied, index, bytes, &rung);
-        if (wal_group_kind(g->wal, index) == ENTRY_CHANGE || index == info.last_index) {
-            rv = want(load, index);
+    run = (struct wal_run){.last = info.first_index - 1};
+    measure(g, run.last, &run, 0, &rung);
+    while (run.last < info.last_index) {
+        uint64_t first = run.last + 1;
+        wal_group_run(g->wal, first, &run);
+        bytes += (run.last + 1 - first) * entry_log_bytes(run.length);
+        measure(g, first, &run, bytes, &rung);
+        if (run.is_change || run.last == info.last_index) {
+            rv = want(load, run.last);
             if (rv != 0) {
                 goto err;
             }

@@ -25,8 +25,8 @@ struct wal_group *wal_group_new(struct wal *wal, uint64_t group, uint64_t replic
     g->refs = 1;
     g->recent.first = UINT64_MAX;
     list_init(&g->link);
-    g->index.unpacked = &wal->unpacked;
-    (void)wal_index_reset(&g->index, 1);
+    g->index.wal = wal;
+    wal_index_reset(&g->index, 1);
     HASH_ADD(hh, wal->groups, group, sizeof(g->group), g);
     if (g->hh.tbl == NULL) {
         free(g);
@@ -46,7 +46,7 @@ void wal_group_unref(struct wal_group *g)
     if (--g->refs > 0) {
         return;
     }
-    wal_index_close(&g->index);
+    wal_index_reset(&g->index, 1);
     free(g->recent.ring);
     free(g);
 }
@@ -92,8 +92,10 @@ uint64_t wal_group_term(const struct wal_group *g, uint64_t index)
 
 uint8_t wal_group_kind(const struct wal_group *g, uint64_t index)
 {
-    const struct wal_item *item = wal_index_at(&g->index, index);
-    return item == NULL ? 0 : item->kind;
+    if (wal_index_at(&g->index, index) == NULL || wal_page_need(g->index.wal, *wal_index_page(&g->index, index)) != 0) {
+        return 0;
+    }
+    return wal_index_at(&g->index, index)->kind;
 }
 
 uint32_t wal_group_length(const struct wal_group *g, uint64_t index)
@@ -144,13 +146,14 @@ static void apply_now(struct wal *wal, struct wal_write *write)
     wal_group_drop_above(wal, g, write->entries[0]->index - 1);
     for (uint32_t i = 0; i < write->n_entries; i++) {
         struct entry *entry = write->entries[i];
-        struct wal_item *item;
+        struct wal_item item = {
+            .term = entry->term, .length = entry->length, .file = WAL_AT_QUEUE, .kind = entry->kind};
         assert(entry->index == g->index.last + 1 && entry->group == g->group);
-        if (wal_index_push(&g->index, &item) != 0 || wal_recent_push(&g->recent, g->index.last, entry) != 0) {
+        if (wal_index_extend(&g->index, entry->index) != 0 || wal_index_put(&g->index, entry->index, &item) != 0 ||
+            wal_recent_push(&g->recent, g->index.last, entry) != 0) {
             wal_fatal_nomem(wal);
         }
-        *item = (struct wal_item){
-            .term = entry->term, .length = entry->length, .file = WAL_AT_QUEUE, .kind = entry->kind};
+        wal->appended_bytes += entry->length;
         wal_cache_push(wal, g, entry);
     }
 }
@@ -350,7 +353,12 @@ void wal_hook_run(struct env_hook *hook)
     if (wal->reclaim_due) {
         wal_reclaim(wal);
     }
-    wal_carry_step(wal);
+    if (!wal_save_is_due(wal)) {
+        wal_carry_step(wal);
+    } else if (wal->carry.steps == 0) {
+        wal_save_start(wal);
+    }
+    wal_paging_turn(wal);
     if (wal->closing) {
         wal_maybe_closed(wal);
     }
@@ -362,7 +370,8 @@ static bool params_allowed(const struct wal_params *p)
            p->file_size_bytes % WAL_BLOCK_SIZE == 0 && strlen(p->dir) < ENV_PATH_MAX - 64;
 }
 
-int wal_open(const struct wal_params *params, struct wal **out, struct wal_recovery *recovery, char *errmsg)
+static int open_once(const struct wal_params *params, bool use_index, struct wal **out, struct wal_recovery *recovery,
+                     char *errmsg)
 {
     struct wal *wal;
     int rv;
@@ -382,6 +391,7 @@ int wal_open(const struct wal_params *params, struct wal **out, struct wal_recov
     wal->flush.wal = wal;
     wal->inline_max_bytes = params->inline_max_bytes == 0 ? WAL_INLINE_MAX_BYTES : params->inline_max_bytes;
     wal->disk_free = UINT64_MAX;
+    wal_paging_init(wal);
     list_init(&wal->streamed);
     list_init(&wal->queue);
     list_init(&wal->unfounded);
@@ -396,7 +406,7 @@ int wal_open(const struct wal_params *params, struct wal **out, struct wal_recov
         goto err_after_alloc;
     }
     wal->params.dir = wal->dir;
-    rv = wal_recover(wal, recovery, errmsg);
+    rv = wal_recover(wal, use_index, recovery, errmsg);
     if (rv != 0) {
         wal_free(wal);
         return rv;
@@ -417,6 +427,18 @@ err_after_alloc:
 err_memory:
     snprintf(errmsg, ERRMSG_SIZE, "shard log: out of memory");
     return ERR_NOMEM;
+}
+
+int wal_open(const struct wal_params *params, struct wal **out, struct wal_recovery *recovery, char *errmsg)
+{
+    int rv = open_once(params, true, out, recovery, errmsg);
+
+    if (rv == ERR_BUSY) {
+        log_event(params->env->logger, LOG_WARN, "wal_index_unused",
+                  "shard=%u text=\"the saved index does not fit the log: this start takes longer\"", params->shard);
+        rv = open_once(params, false, out, recovery, errmsg);
+    }
+    return rv;
 }
 
 void wal_own_writes_free(struct wal *wal)
@@ -482,6 +504,7 @@ void wal_free(struct wal *wal)
 {
     own_free_all(wal);
     group_free_all(wal);
+    wal_paging_close(wal);
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         if (wal->slots[s] != NULL) {
             wal_file_free(wal, wal->slots[s]);

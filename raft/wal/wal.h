@@ -16,6 +16,11 @@
 struct wal;
 struct wal_group; /* one replica's part of the log: hard state, CREATED record, the positions of its entries */
 
+struct wal_tuning {
+    uint64_t sort_after_ms; /* scattered files of this age are sorted when the log is quiet; 0: never */
+    bool small_pages;       /* for tests: even the index of a tiny log goes to disk */
+};
+
 struct wal_params {
     struct env *env;
     const char *dir;           /* must exist; used by this wal only */
@@ -27,6 +32,7 @@ struct wal_params {
     uint64_t cache_max_bytes;  /* recent entries kept in memory for readers and peers */
     uint32_t inline_max_bytes; /* when the log is idle, the loop itself may do a flush of up to this size; 0: the default
                                 * (WAL_INLINE_MAX_BYTES), 1: never */
+    struct wal_tuning tuning;
 };
 
 /* What recovery did, for the log line and for tests. */
@@ -41,6 +47,7 @@ struct wal_recovery {
     bool all_damaged;           /* recovery could not tell which groups the corruption hit, so all count as damaged, and
                                  * some may be missing without a trace. The log gets a new wal_uuid, so that replicas
                                  * bound to the old one are never founded again here */
+    bool by_index;              /* the saved index was used */
     struct uuid wal_uuid;       /* identity of this shard log; part of the disk's identity */
 };
 
@@ -85,8 +92,18 @@ void wal_group_each(struct wal *wal, void (*each)(void *data, struct wal_group *
 void wal_group_info(const struct wal_group *g, struct wal_group_info *info);
 /* Term of a kept entry; 0 when @index is not kept. */
 uint64_t wal_group_term(const struct wal_group *g, uint64_t index);
-uint8_t wal_group_kind(const struct wal_group *g, uint64_t index);
-uint32_t wal_group_length(const struct wal_group *g, uint64_t index); /* payload bytes */
+uint8_t wal_group_kind(const struct wal_group *g, uint64_t index); /* for starts only: it may read from disk */
+uint32_t wal_group_length(const struct wal_group *g, uint64_t index); /* payload bytes; of old entries an average */
+
+/* Entries that are alike, so that a start need not look at each entry of a long log. */
+struct wal_run {
+    uint64_t last;
+    uint64_t term;
+    uint32_t length; /* of an average one */
+    bool is_change;  /* it is a single ENTRY_CHANGE; else none of them is */
+};
+/* The run that begins with the kept entry @index. It may read from disk. */
+void wal_group_run(const struct wal_group *g, uint64_t index, struct wal_run *run);
 
 /* ---- writing -------------------------------------------------------------------------------------------------- */
 
@@ -113,6 +130,12 @@ int wal_group_create(struct wal *wal, uint64_t group, uint64_t replica, bool fou
 
 /* Queue a write. It is flushed at the end of this turn, or after the flush that is running. */
 void wal_append(struct wal *wal, struct wal_write *write);
+
+/* Store the kept entry with the index of @entry again, because its copy on disk is bad. Takes its own reference. @done
+ * runs when reads get the new copy, or the entry is gone; it may be NULL. One call at a time for the same entry.
+ * Errors: ERR_NOT_FOUND no entry with this index, term, kind and length is kept; ERR_BUSY try again; ERR_NOMEM. */
+int wal_rewrite(struct wal *wal, struct wal_group *g, struct entry *entry, void (*done)(void *data),
+                void *data) MUST_USE;
 
 /* Replace the log by a snapshot: all kept entries are dropped at once, the log continues at @next_index, and the
  * group's incarnation is raised, so that its older records no longer count. @write carries @done, an optional hard
@@ -196,6 +219,10 @@ struct wal_stats {
     uint64_t bytes_total;     /* all files */
     uint64_t cache_bytes;
     uint64_t cache_misses;    /* reads that a worker had to do */
+    uint64_t disk_reads;      /* calls that read entries from files, ... */
+    uint64_t disk_read_bytes; /* ... and their bytes */
+    uint64_t pages_read;      /* of the index */
+    uint64_t files_sorted;
 };
 
 void wal_stats(const struct wal *wal, struct wal_stats *stats);

@@ -49,23 +49,37 @@ static void recent_release(struct wal *wal, struct wal_group *g, uint64_t i)
     }
 }
 
+/* The kept ones of the entries [first, last] are about to leave the index. */
+static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, uint64_t last)
+{
+    first = first > g->index.first ? first : g->index.first;
+    last = last < g->index.last ? last : g->index.last;
+    for (uint64_t i = first; i <= last; i++) {
+        const struct wal_item *item = wal_index_at(&g->index, i);
+        if (item->file == WAL_AT_PAGE) {
+            uint64_t end = wal_page_last(wal, i) < last ? wal_page_last(wal, i) : last;
+            wal_page_dies(wal, *wal_index_page(&g->index, i), i, end);
+            i = end;
+        } else {
+            wal_item_dead(wal, item);
+        }
+    }
+    for (uint64_t i = first > g->recent.first ? first : g->recent.first; i <= last; i++) {
+        recent_release(wal, g, i);
+    }
+}
+
 /* Drop the entries above @last. */
 void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last)
 {
-    for (uint64_t i = g->index.last; i > last && i >= g->index.first; i--) {
-        wal_item_dead(wal, wal_index_at(&g->index, i));
-        recent_release(wal, g, i);
-    }
+    entries_die(wal, g, last + 1, UINT64_MAX);
     wal_index_truncate(&g->index, last);
 }
 
 /* Drop the entries below @first. */
 void wal_group_drop_below(struct wal *wal, struct wal_group *g, uint64_t first)
 {
-    for (uint64_t i = g->index.first; i < first && i <= g->index.last; i++) {
-        wal_item_dead(wal, wal_index_at(&g->index, i));
-        recent_release(wal, g, i);
-    }
+    entries_die(wal, g, 0, first - 1);
     if (g->recent.first < first) {
         g->recent.first = first;
     }
@@ -76,7 +90,7 @@ void wal_group_drop_below(struct wal *wal, struct wal_group *g, uint64_t first)
 void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next)
 {
     wal_group_drop_above(wal, g, g->index.first - 1);
-    (void)wal_index_reset(&g->index, next);
+    wal_index_reset(&g->index, next);
     free(g->recent.ring);
     g->recent = (struct wal_recent){.first = UINT64_MAX};
 }
@@ -108,7 +122,8 @@ void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *en
 /* True if the entry is only in memory, or in a flush that is not durable yet. */
 static bool item_pending(const struct wal *wal, const struct wal_item *item)
 {
-    return item->file >= WAL_AT_QUEUE || item->position >= wal->slots[item->file]->synced_end;
+    return item->file != WAL_AT_PAGE &&
+           (item->file >= WAL_AT_QUEUE || item->position >= wal->slots[item->file]->synced_end);
 }
 
 /* Drop the oldest entries until the cache is within its limit. Replaced and trimmed entries have left it already. */

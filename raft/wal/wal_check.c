@@ -28,8 +28,7 @@ static void check_read(struct wal_read_job *job)
 
     wal->check.waiting = false;
     if (job->status == ERR_CORRUPT && timer_active(&wal->check.timer)) {
-        wal->check.walk.range++; /* one is enough to judge the group */
-        wal->check.walk.index = 0;
+        wal->check.walk.index = UINT64_MAX; /* one is enough to judge the group */
         wal->check.corrupt(wal->check.data, job->group);
     }
 }
@@ -43,7 +42,7 @@ static void check_next(struct wal *wal)
     uint32_t n;
 
     if (!wal_walk_next(wal, walk, &g, &first, &n)) {
-        if (walk->range >= walk->file->n_ranges) {
+        if (walk->done) {
             file_ends(wal);
         }
         return;

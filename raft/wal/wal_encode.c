@@ -228,7 +228,7 @@ static void encode_entry(struct encoder *e, uint8_t kind, struct wal_group *g, c
     struct wal_disk_group *listed = &e->flush->groups[g->flush_slot];
     size_t padding = (size_t)(wal_round_up(entry->length, WAL_RECORD_ALIGN) - entry->length);
 
-    wal_toc_add(e->file, g, g->logged.incarnation, entry, e->position);
+    wal_toc_add(e->file, g, g->logged.incarnation, entry, e->position, kind == WAL_COPY);
     advance(e, wal_put_entry_header(e->at, e->file->seed, kind, g, entry));
     if (entry->length >= WAL_FLUSH_DIRECT_MIN) {
         segment_end(e);
@@ -262,32 +262,33 @@ static void encode_append(struct encoder *e, struct wal_group *g, struct entry *
     /* An entry that was replaced while it waited is still written, but it is dead. Until an entry is durable, readers
      * find it in memory. */
     if (wal_recent_at(&g->recent, g->index.last, entry->index) == entry) {
-        struct wal_item *item = wal_index_edit(&g->index, entry->index);
-        wal_item_dead(e->wal, item);
-        item->file = e->file->slot;
-        item->position = (uint32_t)position;
-        wal_item_alive(e->wal, item);
+        struct wal_item item = *wal_index_at(&g->index, entry->index);
+        wal_item_dead(e->wal, &item);
+        item.file = e->file->slot;
+        item.position = (uint32_t)position;
+        wal_item_alive(e->wal, &item);
+        if (wal_index_put(&g->index, entry->index, &item) != 0) {
+            wal_fatal_nomem(e->wal);
+        }
     }
 }
 
 static void encode_copy(struct encoder *e, struct wal_copy *copy, uint32_t i)
 {
-    struct wal_group *g = copy->write.group;
-    struct entry *entry = copy->write.entries[i];
-    const struct wal_item *item = wal_index_at(&g->index, entry->index);
     struct wal_move *move = &copy->moves[i];
-    uint64_t position = e->position;
 
-    move->to_slot = WAL_AT_NONE;
-    if (item == NULL || item->file != copy->slot || item->position != move->from) {
-        return; /* replaced or trimmed since it was read */
+    if (!wal_copy_counts(copy, i)) {
+        return;
     }
-    encode_entry(e, WAL_COPY, g, entry);
-    move->to_slot = e->file->slot;
-    move->to = (uint32_t)position;
-    /* Both positions count as live until wal_copy_settle(). */
-    wal_item_alive(e->wal, &(struct wal_item){.length = entry->length, .file = move->to_slot});
-    e->wal->stats.bytes_carried += wal_entry_size(entry->length);
+    move->to = move->from;
+    move->to.file = e->file->slot;
+    move->to.position = (uint32_t)e->position;
+    encode_entry(e, WAL_COPY, copy->write.group, copy->write.entries[i]);
+    wal_item_alive(e->wal, &move->to); /* both places count as live until wal_copy_settle() */
+    e->wal->stats.bytes_carried += wal_entry_size(move->to.length);
+    if (MUTANT(CARRIED_BEFORE_SYNC)) {
+        wal_copy_settle(copy, i);
+    }
 }
 
 static void logged_hard_state(const struct wal_write *write)

@@ -14,6 +14,24 @@ void wal_path(const struct wal *wal, const char *kind, uint64_t sequence, char p
     (void)n;
 }
 
+int wal_write_whole(const struct wal *wal, const char *path, void *data, size_t size, uint64_t copy_at)
+{
+    struct iovec iov = {data, size};
+    struct env_file *file;
+    int rv;
+
+    rv = env_file_open(wal->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE, &file);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = env_file_write(wal->env, file, &iov, 1, 0, ENV_SYNC_DATA);
+    if (rv == 0 && copy_at > 0) {
+        rv = env_file_write(wal->env, file, &iov, 1, copy_at, ENV_SYNC_DATA);
+    }
+    env_file_close(wal->env, file);
+    return rv != 0 ? rv : env_dir_sync(wal->env, wal->dir);
+}
+
 struct wal_file *wal_file_new(uint64_t sequence, uint64_t size)
 {
     struct wal_file *file = calloc(1, sizeof(*file));
@@ -35,15 +53,18 @@ void wal_file_set_salt(struct wal_file *file, uint64_t salt)
 
 int wal_file_add(struct wal *wal, struct wal_file *file)
 {
-    uint32_t slot = 0;
-
-    while (slot < wal->n_slots && wal->slots[slot] != NULL) {
-        slot++;
+    while (wal->slot_free < wal->n_slots && wal->slots[wal->slot_free] != NULL) {
+        wal->slot_free++;
     }
-    if (slot == wal->n_slots) {
+    return wal_file_add_at(wal, file, wal->slot_free);
+}
+
+int wal_file_add_at(struct wal *wal, struct wal_file *file, uint32_t slot)
+{
+    while (slot >= wal->n_slots) {
         uint32_t n = wal->n_slots == 0 ? 16 : wal->n_slots * 2;
-        struct wal_file **slots = realloc(wal->slots, n * sizeof(slots[0]));
-        if (slots == NULL || n > WAL_SLOTS_MAX) {
+        struct wal_file **slots = n > WAL_SLOTS_MAX ? NULL : realloc(wal->slots, n * sizeof(slots[0]));
+        if (slots == NULL) {
             return ERR_NOMEM;
         }
         memset(slots + wal->n_slots, 0, (n - wal->n_slots) * sizeof(slots[0]));
@@ -59,6 +80,7 @@ void wal_file_remove(struct wal *wal, struct wal_file *file)
 {
     assert(wal->slots[file->slot] == file && file->live_entries == 0 && file->pins == 0);
     wal->slots[file->slot] = NULL;
+    wal->slot_free = file->slot < wal->slot_free ? file->slot : wal->slot_free;
     file->slot = UINT32_MAX;
 }
 
@@ -103,10 +125,12 @@ void wal_file_pack(struct wal *wal, struct wal_file *file)
         const struct wal_range *range = &file->ranges[i];
         struct wal_group *g = wal_group_find(wal, range->group);
         if (g != NULL) {
-            wal_index_pack(&g->index, wal, range->index_min, range->index_max);
+            wal_index_pack(&g->index, range->index_min, range->index_max);
         }
     }
-    file->packed = true;
+    free(file->ranges);
+    file->ranges = NULL;
+    file->n_ranges = file->ranges_capacity = 0;
 }
 
 void wal_file_unpin(struct wal *wal, struct wal_file *file)
@@ -149,6 +173,9 @@ void wal_dropped(struct wal *wal, struct wal_file *file)
     assert(file->state == WAL_FILE_DROPPING && file->live_entries == 0);
     file->state = WAL_FILE_DROPPED;
     wal->reclaim_due = true;
+    if (file->pins > 0 && MUTANT(RECYCLE_UNDER_READER)) {
+        (void)env_file_truncate(wal->env, file->file, 0);
+    }
 }
 
 void wal_reclaim(struct wal *wal)
@@ -160,16 +187,13 @@ void wal_reclaim(struct wal *wal)
         if (file == NULL) {
             continue;
         }
-        if (file->state == WAL_FILE_SEALED && file->live_entries == 0 && wal->carry.walk.file != file &&
-            !wal->closing) {
+        if (file->state == WAL_FILE_SEALED && file->live_entries == 0 && !file->carrying && !wal->closing) {
             drop_start(wal, file);
         } else if (file->state == WAL_FILE_DROPPED && file->pins == 0) {
             wal_file_remove(wal, file);
             wal_retire(wal, file);
         } else if (file->state == WAL_FILE_SEALED && !wal->closing) {
-            if (!file->packed) {
-                wal_file_pack(wal, file);
-            }
+            wal_file_pack(wal, file);
             wal_toc_save(wal, file);
         }
     }

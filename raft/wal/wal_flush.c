@@ -56,6 +56,8 @@ static void switch_complete(struct wal *wal)
 {
     if (wal->current != NULL) {
         wal->current->state = WAL_FILE_SEALED;
+        wal->current->closed_ms = env_now_ms(wal->env);
+        wal->paging.files_unsaved++;
     }
     wal->current = wal->flush.file;
     wal->file_took_ns = env_now_ns(wal->env) - wal->switched_ns;

@@ -160,7 +160,7 @@ struct wal_disk_toc {
     uint32_t n_spans;
     uint32_t n_entries;
     uint32_t body_crc; /* of all that follows this struct */
-    uint32_t reserved;
+    uint32_t scattered; /* 1: the file is worth sorting */
     uint32_t crc; /* of everything before it */
 };
 static_assert(sizeof(struct wal_disk_toc) == 56 && offsetof(struct wal_disk_toc, crc) == 52, "on disk");
@@ -182,6 +182,72 @@ struct wal_disk_place {
     uint32_t length;   /* of the payload */
 };
 static_assert(sizeof(struct wal_disk_place) == 8, "on disk");
+
+/* ---- the saved index ---------------------------------------------------------------------------------------------
+ *
+ *   index = wal_disk_index | a wal_disk_closed for each file | groups | a wal_disk_page_file for each file of pages
+ *   group = wal_disk_indexed | for each of its pages: wal_disk_page, then its runs of terms or its packed items
+ *   pages-<sequence>.log = packed pages | the same again
+ *
+ * It says what all tables of contents say together, sorted by group. If anything is wrong with it, a start reads these
+ * instead. So older programs can ignore it, too. */
+
+#define WAL_INDEX_MAGIC 0x3130584449574e43ull /* "CNWIDX01" */
+
+struct wal_disk_index {
+    uint64_t magic;
+    struct uuid uuid;
+    uint64_t size;     /* including this struct */
+    uint64_t file_end; /* it covers the files with lower sequences */
+    uint32_t page_shift;
+    uint32_t n_files;
+    uint32_t n_groups;
+    uint32_t n_page_files;
+    uint32_t body_crc; /* of all that follows this struct */
+    uint32_t crc;      /* of everything before it */
+};
+static_assert(sizeof(struct wal_disk_index) == 64, "on disk");
+
+struct wal_disk_closed {
+    uint64_t sequence;
+    uint64_t salt;
+    uint64_t size;
+    uint64_t end_sequence; /* its last flush that counts */
+    uint64_t live_bytes;
+    uint64_t live_entries;
+    uint32_t slot; /* its name in packed items */
+    uint32_t scattered;
+};
+static_assert(sizeof(struct wal_disk_closed) == 56, "on disk");
+
+struct wal_disk_indexed {
+    uint64_t group;
+    uint64_t replica;
+    uint64_t incarnation;
+    uint64_t first;
+    uint64_t last;
+};
+static_assert(sizeof(struct wal_disk_indexed) == 40, "on disk");
+
+struct wal_disk_page {
+    uint64_t file; /* sequence of its file of pages; 0: @size bytes of packed items follow, and the rest is 0 */
+    uint64_t file_min;
+    uint64_t file_max;
+    uint32_t position;
+    uint32_t size;
+    uint32_t crc;
+    uint32_t length;  /* of an average entry */
+    uint32_t n_terms; /* pairs of term and last index follow */
+    uint32_t has_change;
+};
+static_assert(sizeof(struct wal_disk_page) == 48, "on disk");
+
+struct wal_disk_page_file {
+    uint64_t sequence;
+    uint32_t copy_at;
+    uint32_t pages;
+};
+static_assert(sizeof(struct wal_disk_page_file) == 16, "on disk");
 
 #define WAL_RECORD_ALIGN 8u
 #define WAL_ENTRY_OVERHEAD (sizeof(struct wal_disk_record) + ENTRY_HEADER_SIZE)

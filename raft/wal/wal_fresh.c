@@ -12,37 +12,8 @@ struct tail_copy {
     struct recover *recover;
     struct buf *buf;
     const uint8_t *from; /* the flush in the image; @buf has the same bytes */
-    struct wal_copy *copy; /* of the group whose records are being read */
     int status;
 };
-
-static void copy_done(struct wal_write *write)
-{
-    struct wal_copy *copy = container_of(write, struct wal_copy, write);
-
-    wal_copy_settle(copy);
-    wal_copy_free(copy);
-}
-
-static struct wal_copy *copy_new(struct wal *wal, struct wal_group *g, uint32_t slot)
-{
-    struct wal_copy *copy = calloc(1, sizeof(*copy));
-
-    if (copy == NULL) {
-        return NULL;
-    }
-    copy->wal = wal;
-    copy->slot = slot;
-    copy->write.group = g;
-    copy->write.done = copy_done;
-    copy->write.entries = malloc(sizeof(struct entry *));
-    copy->moves = calloc(1, sizeof(copy->moves[0]));
-    if (copy->write.entries == NULL || copy->moves == NULL) {
-        wal_copy_free(copy);
-        return NULL;
-    }
-    return copy;
-}
 
 /* Queue each live entry of the last flush as a COPY. */
 static void copy_record(void *data, const struct wal_disk_record *record, const uint8_t *body, uint64_t position,
@@ -53,7 +24,8 @@ static void copy_record(void *data, const struct wal_disk_record *record, const 
     uint32_t slot = tail->recover->found[tail->recover->tail].file->slot;
     struct wal_group *g = wal_group_find(wal, record->group);
     const struct wal_item *item;
-    struct wal_copy *copy;
+    struct wal_item from;
+    struct entry *entry;
     struct entry header;
     uint8_t *at;
 
@@ -64,20 +36,13 @@ static void copy_record(void *data, const struct wal_disk_record *record, const 
     if (item == NULL || item->file != slot || item->position != position) {
         return;
     }
-    copy = copy_new(wal, g, slot);
-    if (copy == NULL) {
-        tail->status = ERR_NOMEM;
-        return;
-    }
+    from = *item;
     at = tail->buf->data + (body - tail->from);
-    tail->status = entry_decode(at, tail->buf, at + ENTRY_HEADER_SIZE, &copy->write.entries[0]);
-    if (tail->status != 0) {
-        wal_copy_free(copy);
-        return;
+    tail->status = entry_decode(at, tail->buf, at + ENTRY_HEADER_SIZE, &entry);
+    if (tail->status == 0) {
+        tail->status = wal_copy_start(g, &entry, &from, 1, NULL, NULL);
+        entry_release(entry);
     }
-    copy->moves[0].from = (uint32_t)position;
-    copy->write.n_entries = 1;
-    wal_enqueue(wal, &copy->write, WAL_OP_COPY);
 }
 
 static int queue_tail(struct recover *r)
@@ -101,7 +66,7 @@ static int queue_tail(struct recover *r)
     if (wal_scan_next(&scan) != WAL_SCAN_FLUSH) {
         return wal_recover_fail(r, ERR_IO, "the last flush reads differently now", f->sequence);
     }
-    tail.from = r->image.data + scan.position;
+    tail.from = wal_image_at(&r->image, scan.position, scan.header.length);
     tail.buf = buf_new(NULL, scan.header.length);
     if (tail.buf == NULL) {
         return ERR_NOMEM;
@@ -261,23 +226,35 @@ int wal_fresh_begin(struct recover *r, bool is_new)
     return 0;
 }
 
-/* Delete the tables of contents of files that do not count any more. */
-static bool delete_tocs(struct recover *r)
+static bool side_counts(const struct recover *r, const struct side_file *side)
 {
+    const struct found *f = wal_recover_find(r, side->sequence);
+
+    if (side->is_toc) {
+        return f != NULL && f->file != NULL;
+    }
+    list_for_each (node, &r->wal->paging.files) {
+        if (list_entry(node, struct wal_page_file, link)->sequence == side->sequence) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Delete the tables of contents and the parts of the index that do not count any more. */
+static bool delete_sides(struct recover *r)
+{
+    char path[ENV_PATH_MAX];
     bool changed = false;
 
-    for (size_t i = 0; i < r->n_tocs; i++) {
-        char path[ENV_PATH_MAX];
-        bool counts = false;
-        for (size_t k = 0; k < r->n_found && !counts; k++) {
-            counts = r->found[k].sequence == r->tocs[i] && r->found[k].file != NULL;
-        }
-        if (!counts) {
-            wal_path(r->wal, "toc", r->tocs[i], path);
+    for (size_t i = 0; i < r->n_sides; i++) {
+        if (!side_counts(r, &r->sides[i])) {
+            wal_path(r->wal, r->sides[i].is_toc ? "toc" : "pages", r->sides[i].sequence, path);
             changed = env_path_unlink(r->wal->env, path) == 0 || changed;
         }
     }
-    return changed;
+    snprintf(path, sizeof(path), "%s/" WAL_INDEX_NAME ".tmp", r->wal->dir);
+    return env_path_unlink(r->wal->env, path) == 0 || changed;
 }
 
 /* Files that do not count become ready files or are deleted. A failure here only costs disk space. */
@@ -286,7 +263,7 @@ void wal_fresh_tidy_up(struct recover *r)
     struct wal *wal = r->wal;
     char from[ENV_PATH_MAX];
     char to[ENV_PATH_MAX];
-    bool changed = delete_tocs(r);
+    bool changed = delete_sides(r);
 
     for (size_t i = 0; i < r->n_found; i++) {
         struct found *f = &r->found[i];

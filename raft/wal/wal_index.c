@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/varint.h"
 #include "raft/wal/wal_internal.h"
 
 bool wal_grow(void **items, size_t n, size_t *capacity, size_t size)
@@ -22,341 +21,208 @@ bool wal_grow(void **items, size_t n, size_t *capacity, size_t size)
     return p != NULL;
 }
 
-static uint64_t chunk_of(uint64_t i)
-{
-    return i / WAL_CHUNK_ITEMS;
-}
-
-/* ---- packed chunks ----------------------------------------------------------------------------------------------- */
-
-/* Each item is a byte of flags, then what is not as in the item before it: file, term, kind; then the distance from the
- * record before it, and the length. */
-enum { PACKED_HOLE = 1, PACKED_FILE = 2, PACKED_TERM = 4, PACKED_KIND = 8 };
-#define PACKED_ITEM_MAX (1 + 4 + 8 + 1 + 2 * UVARINT32_SIZE_MAX)
-
-/* Whether nothing but the cleaner changes these items any more. */
-static bool can_pack(const struct wal *wal, const struct wal_item *items, uint64_t first, uint64_t last)
-{
-    for (uint64_t i = first; i <= last; i++) {
-        const struct wal_item *item = &items[i % WAL_CHUNK_ITEMS];
-        if (item->file >= WAL_AT_QUEUE || wal->slots[item->file]->state == WAL_FILE_CURRENT ||
-            item->position % WAL_RECORD_ALIGN != 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void pack_item(struct writer *w, const struct wal_item *item, const struct wal_item *before)
-{
-    bool new_file = item->file != before->file || item->position < before->position;
-    uint8_t flags = (uint8_t)((new_file ? PACKED_FILE : 0) | (item->term != before->term ? PACKED_TERM : 0) |
-                              (item->kind != before->kind ? PACKED_KIND : 0));
-
-    writer_u8(w, flags);
-    if (flags & PACKED_FILE) {
-        writer_u32(w, item->file);
-    }
-    if (flags & PACKED_TERM) {
-        writer_u64(w, item->term);
-    }
-    if (flags & PACKED_KIND) {
-        writer_u8(w, item->kind);
-    }
-    writer_uvarint32(w, (item->position - (new_file ? 0 : before->position)) / WAL_RECORD_ALIGN);
-    writer_uvarint32(w, item->length);
-}
-
-static uint32_t take_number(const uint8_t **at)
-{
-    uint32_t value = 0;
-    unsigned shift = 0;
-
-    while (**at >= 0x80) {
-        value |= (uint32_t)(*(*at)++ & 0x7f) << shift;
-        shift += 7;
-    }
-    return value | (uint32_t) * (*at)++ << shift;
-}
-
-static void take_bytes(const uint8_t **at, void *to, size_t size)
-{
-    memcpy(to, *at, size);
-    *at += size;
-}
-
-/* No cursor, because these bytes never left the memory, and a start unpacks each entry. */
-static void unpack(const uint8_t *at, struct wal_item *items)
-{
-    struct wal_item item = {.file = WAL_AT_NONE};
-
-    for (uint32_t i = 0; i < WAL_CHUNK_ITEMS; i++) {
-        uint8_t flags = *at++;
-        if (flags & PACKED_HOLE) {
-            items[i] = (struct wal_item){.file = WAL_AT_NONE};
-            continue;
-        }
-        if (flags & PACKED_FILE) {
-            take_bytes(&at, &item.file, sizeof(item.file));
-            item.position = 0;
-        }
-        if (flags & PACKED_TERM) {
-            take_bytes(&at, &item.term, sizeof(item.term));
-        }
-        if (flags & PACKED_KIND) {
-            take_bytes(&at, &item.kind, sizeof(item.kind));
-        }
-        item.position += take_number(&at) * WAL_RECORD_ALIGN;
-        item.length = take_number(&at);
-        items[i] = item;
-    }
-}
-
-static void chunk_pack(struct wal_chunk *chunk, uint64_t first, uint64_t last)
-{
-    uint8_t bytes[WAL_CHUNK_ITEMS * PACKED_ITEM_MAX];
-    struct wal_item before = {.file = WAL_AT_NONE};
-    struct writer w;
-
-    writer_init(&w, bytes, sizeof(bytes));
-    for (uint64_t i = 0; i < WAL_CHUNK_ITEMS; i++) {
-        if (i < first % WAL_CHUNK_ITEMS || i > last % WAL_CHUNK_ITEMS) {
-            writer_u8(&w, PACKED_HOLE);
-            continue;
-        }
-        pack_item(&w, &chunk->items[i], &before);
-        before = chunk->items[i];
-    }
-    assert(!writer_failed(&w));
-    chunk->packed = malloc(w.position);
-    if (chunk->packed != NULL) { /* else it stays as it is */
-        memcpy(chunk->packed, bytes, w.position);
-        free(chunk->items);
-        chunk->items = NULL;
-    }
-}
-
-static void chunk_free(const struct wal_index *index, struct wal_chunk *chunk)
-{
-    if (chunk->packed != NULL && index->unpacked->from == chunk->packed) {
-        index->unpacked->from = NULL;
-    }
-    free(chunk->packed);
-    free(chunk->items);
-}
-
-static struct wal_chunk *chunk_at(const struct wal_index *index, uint64_t i)
-{
-    return &index->chunks[index->begin + (chunk_of(i) - chunk_of(index->first))];
-}
-
-void wal_index_pack(struct wal_index *index, const struct wal *wal, uint64_t first, uint64_t last)
-{
-    first = first > index->first ? first : index->first;
-    last = last < index->last ? last : index->last;
-    for (uint64_t i = first; i <= last; i = (chunk_of(i) + 1) * WAL_CHUNK_ITEMS) {
-        struct wal_chunk *chunk = chunk_at(index, i);
-        uint64_t begin = chunk_of(i) * WAL_CHUNK_ITEMS;
-        uint64_t end = begin + WAL_CHUNK_ITEMS - 1;
-        begin = begin > index->first ? begin : index->first;
-        if (end <= index->last && chunk->items != NULL && can_pack(wal, chunk->items, begin, end)) {
-            chunk_pack(chunk, begin, end);
-        }
-    }
-}
-
 /* ---- the index --------------------------------------------------------------------------------------------------- */
 
-static void chunks_free(struct wal_index *index, size_t from, size_t to)
+uint64_t wal_page_last(const struct wal *wal, uint64_t i)
 {
-    for (size_t c = from; c < to; c++) {
-        chunk_free(index, &index->chunks[index->begin + c]);
+    return i | ((UINT64_C(1) << wal->paging.page_shift) - 1);
+}
+
+/* The position of the page of entry @i. */
+static size_t page_at(const struct wal_index *index, uint64_t i)
+{
+    unsigned shift = index->wal->paging.page_shift;
+
+    return (size_t)((i >> shift) - (index->first >> shift));
+}
+
+struct wal_page **wal_index_page(const struct wal_index *index, uint64_t i)
+{
+    return &index->pages[page_at(index, i)];
+}
+
+static size_t chunk_at(const struct wal_index *index, uint64_t i)
+{
+    return (size_t)(i >> index->wal->paging.chunk_shift) % WAL_PAGE_CHUNKS;
+}
+
+static void pages_free(struct wal_index *index, size_t begin, size_t end)
+{
+    for (size_t p = begin; p < end; p++) {
+        wal_page_free(index->wal, index->pages[p]);
     }
 }
 
-/* Make the index empty; the next entry is @first. All memory is freed, because a deleted group stays empty. */
-int wal_index_reset(struct wal_index *index, uint64_t first)
+void wal_index_reset(struct wal_index *index, uint64_t first)
 {
-    chunks_free(index, 0, index->count);
-    free(index->chunks);
-    index->chunks = NULL;
-    index->capacity = 0;
-    index->begin = 0;
-    index->count = 0;
-    index->first = first;
-    index->last = first - 1;
-    return 0;
+    pages_free(index, 0, index->count);
+    free(index->pages);
+    *index = (struct wal_index){.wal = index->wal, .first = first, .last = first - 1};
 }
 
-void wal_index_close(struct wal_index *index)
+static const struct wal_term_run *term_run(const struct wal_page *page, uint64_t i)
 {
-    chunks_free(index, 0, index->count);
-    free(index->chunks);
-    memset(index, 0, sizeof(*index));
+    const struct wal_term_run *run = page->terms;
+
+    while (run->last < i) {
+        run++;
+    }
+    return run;
 }
 
 const struct wal_item *wal_index_at(const struct wal_index *index, uint64_t i)
 {
-    static const struct wal_item hole = {.file = WAL_AT_NONE};
-    const struct wal_chunk *chunk;
+    struct wal_item *estimate = &index->wal->paging.estimate;
+    const struct wal_page *page;
 
     if (i < index->first || i > index->last) {
         return NULL;
     }
-    chunk = chunk_at(index, i);
-    if (chunk->items != NULL) {
-        return &chunk->items[i % WAL_CHUNK_ITEMS];
+    page = *wal_index_page(index, i);
+    if (page == NULL) {
+        *estimate = (struct wal_item){.file = WAL_AT_NONE};
+    } else if (page->chunks == NULL) {
+        *estimate = (struct wal_item){.term = term_run(page, i)->term, .length = page->length, .file = WAL_AT_PAGE};
+    } else {
+        return wal_chunks_at(index->wal, page->chunks, i);
     }
-    if (chunk->packed == NULL) {
-        return &hole;
-    }
-    if (index->unpacked->from != chunk->packed) {
-        unpack(chunk->packed, index->unpacked->items);
-        index->unpacked->from = chunk->packed;
-    }
-    return &index->unpacked->items[i % WAL_CHUNK_ITEMS];
+    return estimate;
 }
 
-uint64_t wal_index_packed_until(const struct wal_index *index, uint64_t i)
+void wal_group_run(const struct wal_group *g, uint64_t index, struct wal_run *run)
 {
-    uint64_t end = (chunk_of(i) + 1) * WAL_CHUNK_ITEMS - 1;
+    const struct wal_page *page = *wal_index_page(&g->index, index);
+    const struct wal_item *item;
 
-    if (chunk_at(index, i)->packed == NULL) {
-        return i - 1;
+    if (page->chunks == NULL && !page->has_change) {
+        const struct wal_term_run *terms = term_run(page, index);
+        *run = (struct wal_run){terms->last, terms->term, page->length, false};
+        return;
     }
-    return end < index->last ? end : index->last;
+    run->is_change = wal_group_kind(g, index) == ENTRY_CHANGE;
+    item = wal_index_at(&g->index, index);
+    *run = (struct wal_run){index, item->term, item->length, run->is_change};
 }
 
-/* Errors: ERR_NOMEM. */
-static int chunk_open(const struct wal_index *index, struct wal_chunk *chunk)
+/* Make the page of entry @i ready for a change. */
+static int page_open(struct wal_index *index, uint64_t i, struct wal_page **out)
 {
-    if (chunk->items != NULL) {
-        return 0;
+    struct wal_page **page = wal_index_page(index, i);
+    int rv;
+
+    if (*page == NULL) {
+        struct wal_chunk *chunks = calloc(WAL_PAGE_CHUNKS, sizeof(*chunks));
+        *page = chunks == NULL ? NULL : malloc(sizeof(**page));
+        if (*page == NULL) {
+            free(chunks);
+            return ERR_NOMEM;
+        }
+        **page = (struct wal_page){.chunks = chunks, .file_min = UINT64_MAX};
     }
-    chunk->items = malloc(WAL_CHUNK_ITEMS * sizeof(chunk->items[0]));
-    if (chunk->items == NULL) {
-        return ERR_NOMEM;
+    rv = wal_page_need(index->wal, *page);
+    if (rv == 0) {
+        wal_page_unplace(index->wal, *page);
+        *out = *page;
     }
-    for (uint32_t i = 0; i < WAL_CHUNK_ITEMS && chunk->packed == NULL; i++) {
-        chunk->items[i] = (struct wal_item){.file = WAL_AT_NONE};
-    }
-    if (chunk->packed != NULL) {
-        unpack(chunk->packed, chunk->items);
-        chunk_free(index, &(struct wal_chunk){.packed = chunk->packed});
-        chunk->packed = NULL;
-    }
-    return 0;
+    return rv;
 }
 
-struct wal_item *wal_index_edit(struct wal_index *index, uint64_t i)
+int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *item)
 {
-    struct wal_chunk *chunk;
+    struct wal *wal = index->wal;
+    struct wal_page *page = NULL;
+    int rv = page_open(index, i, &page);
 
-    if (i < index->first || i > index->last) {
-        return NULL;
+    rv = rv != 0 ? rv : wal_chunk_open(wal, &page->chunks[chunk_at(index, i)]);
+    if (rv != 0) {
+        return rv;
     }
-    chunk = chunk_at(index, i);
-    return chunk_open(index, chunk) == 0 ? &chunk->items[i % WAL_CHUNK_ITEMS] : NULL;
-}
-
-/* Make room for @more chunks at the end. */
-static int chunks_reserve(struct wal_index *index, size_t more)
-{
-    size_t capacity = index->capacity == 0 ? 4 : index->capacity * 2;
-    struct wal_chunk *chunks;
-
-    if (index->begin + index->count + more <= index->capacity) {
-        return 0;
+    page->chunks[chunk_at(index, i)].items[i & ((1u << wal->paging.chunk_shift) - 1)] = *item;
+    if (item->file < WAL_AT_PAGE) {
+        uint64_t file = wal->slots[item->file]->sequence;
+        page->file_min = file < page->file_min ? file : page->file_min;
+        page->file_max = file > page->file_max ? file : page->file_max;
     }
-    if (index->begin > 0 && index->begin >= index->capacity / 2 && index->count + more <= index->capacity) {
-        memmove(index->chunks, index->chunks + index->begin, index->count * sizeof(index->chunks[0]));
-        index->begin = 0;
-        return 0;
-    }
-    while (capacity < index->begin + index->count + more) {
-        capacity *= 2;
-    }
-    chunks = realloc(index->chunks, capacity * sizeof(chunks[0]));
-    if (chunks == NULL) {
-        return ERR_NOMEM;
-    }
-    index->chunks = chunks;
-    index->capacity = capacity;
     return 0;
 }
 
 int wal_index_extend(struct wal_index *index, uint64_t last)
 {
-    size_t count = (size_t)(chunk_of(last) - chunk_of(index->first)) + 1;
-    int rv;
+    uint64_t i = index->last + 1;
 
-    assert(last > index->last);
-    /* The last chunk may still have items that were cut off. */
-    while (index->last < last && (size_t)(chunk_of(index->last + 1) - chunk_of(index->first)) < index->count) {
-        struct wal_chunk *chunk = chunk_at(index, index->last + 1);
-        if (chunk_open(index, chunk) != 0) {
-            return ERR_NOMEM;
-        }
-        index->last++;
-        chunk->items[index->last % WAL_CHUNK_ITEMS] = (struct wal_item){.file = WAL_AT_NONE};
-    }
-    if (count > index->count) {
-        rv = chunks_reserve(index, count - index->count);
+    assert(last >= i);
+    /* The last page may still have items that were cut off. */
+    for (; i <= last && page_at(index, i) < index->count; i++) {
+        int rv = wal_index_put(index, i, &(struct wal_item){.file = WAL_AT_NONE});
         if (rv != 0) {
             return rv;
         }
-        memset(&index->chunks[index->begin + index->count], 0, (count - index->count) * sizeof(index->chunks[0]));
-        index->count = count;
+    }
+    while (index->count <= page_at(index, last)) {
+        if (!wal_grow((void **)&index->pages, index->count, &index->capacity, sizeof(*index->pages))) {
+            return ERR_NOMEM;
+        }
+        index->pages[index->count++] = NULL;
     }
     index->last = last;
     return 0;
 }
 
-int wal_index_push(struct wal_index *index, struct wal_item **out)
-{
-    int rv = wal_index_extend(index, index->last + 1);
-
-    if (rv != 0) {
-        return rv;
-    }
-    *out = wal_index_edit(index, index->last);
-    return *out == NULL ? ERR_NOMEM : 0;
-}
-
 void wal_index_truncate(struct wal_index *index, uint64_t last)
 {
-    size_t keep;
+    struct wal_page *page;
 
     if (last >= index->last) {
         return;
     }
     if (last < index->first) {
-        last = index->first - 1;
-        keep = 0;
-    } else {
-        keep = (size_t)(chunk_of(last) - chunk_of(index->first)) + 1;
+        wal_index_reset(index, index->first);
+        return;
     }
-    chunks_free(index, keep, index->count);
-    index->count = keep;
+    pages_free(index, page_at(index, last) + 1, index->count);
+    index->count = page_at(index, last) + 1;
     index->last = last;
+    page = *wal_index_page(index, last);
+    if (page != NULL && wal_page_need(index->wal, page) == 0) {
+        wal_page_unplace(index->wal, page); /* only full pages have a place */
+    }
 }
 
 void wal_index_trim(struct wal_index *index, uint64_t first)
 {
+    struct wal_page *page;
     size_t gone;
 
     if (first <= index->first) {
         return;
     }
     if (first > index->last) {
-        (void)wal_index_reset(index, first);
+        wal_index_reset(index, first);
         return;
     }
-    gone = (size_t)(chunk_of(first) - chunk_of(index->first));
-    chunks_free(index, 0, gone);
-    index->begin += gone;
+    gone = page_at(index, first);
+    pages_free(index, 0, gone);
     index->count -= gone;
+    memmove(index->pages, index->pages + gone, index->count * sizeof(*index->pages));
     index->first = first;
+    page = index->pages[0];
+    for (size_t c = 0; page != NULL && page->chunks != NULL && c < chunk_at(index, first); c++) {
+        wal_chunk_clear(index->wal, &page->chunks[c]);
+    }
+}
+
+void wal_index_pack(struct wal_index *index, uint64_t first, uint64_t last)
+{
+    uint64_t n = UINT64_C(1) << index->wal->paging.chunk_shift;
+
+    first = first > index->first ? first : index->first;
+    last = last < index->last ? last : index->last;
+    for (uint64_t i = first; i <= last; i = (i / n + 1) * n) {
+        struct wal_page *page = *wal_index_page(index, i);
+        if (page != NULL && page->chunks != NULL) {
+            wal_chunk_pack(index, &page->chunks[chunk_at(index, i)], i / n * n);
+        }
+    }
 }
 
 /* ---- recent entries ---------------------------------------------------------------------------------------------- */

@@ -7,46 +7,10 @@
 
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_format.h"
+#include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
 
-/* ---- index: the file position of each kept entry of a group
- * ------------------------------------------------------- */
-
-#define WAL_AT_NONE UINT32_MAX         /* recovery has not found it (yet) */
-#define WAL_AT_QUEUE (UINT32_MAX - 1u) /* only in memory */
-
-struct wal_item {
-    uint64_t term;
-    uint32_t length;
-    uint32_t file;     /* slot, or WAL_AT_* */
-    uint32_t position; /* of the record's local header in the file */
-    uint8_t kind;
-};
-static_assert(sizeof(struct wal_item) <= 32, "ten million entries take 320 MB at most");
-
-/* Items that are written to a file which is finished are packed: about 6 bytes each. One of the two is set; if neither
- * is, recovery has found none of the entries yet. */
-struct wal_chunk {
-    struct wal_item *items;
-    uint8_t *packed;
-};
-
-/* The packed chunk that was looked at last. All groups share it. */
-struct wal_unpacked {
-    const uint8_t *from;
-    struct wal_item items[WAL_CHUNK_ITEMS];
-};
-
-/* The items of entries [first, last], in chunks of WAL_CHUNK_ITEMS, so that growing copies no items. */
-struct wal_index {
-    struct wal_chunk *chunks;
-    struct wal_unpacked *unpacked;
-    size_t capacity; /* of @chunks */
-    size_t begin;    /* the first one in use */
-    size_t count;
-    uint64_t first;
-    uint64_t last; /* first - 1: empty */
-};
+/* ---- groups ------------------------------------------------------------------------------------------------------ */
 
 /* References to the newest entries, from @first to the index's last, in a ring with a power of two of places. */
 struct wal_recent {
@@ -85,20 +49,6 @@ struct wal_group {
 
 /* Make room for one more item in an array with @n items. False: out of memory. */
 bool wal_grow(void **items, size_t n, size_t *capacity, size_t size);
-
-int wal_index_reset(struct wal_index *index, uint64_t first);
-void wal_index_close(struct wal_index *index);
-/* Valid until the next call for any group. NULL: not kept. */
-const struct wal_item *wal_index_at(const struct wal_index *index, uint64_t i);
-/* The entries from @i to this one are packed, so they are all in files. Below @i: it is not packed. */
-uint64_t wal_index_packed_until(const struct wal_index *index, uint64_t i);
-/* The same, to be changed. Also NULL if there is no memory, which cannot happen for an entry that is not in a finished
- * file yet. */
-struct wal_item *wal_index_edit(struct wal_index *index, uint64_t i);
-int wal_index_push(struct wal_index *index, struct wal_item **out) MUST_USE; /* adds an item at the end; ERR_NOMEM */
-int wal_index_extend(struct wal_index *index, uint64_t last) MUST_USE; /* adds items with WAL_AT_NONE; ERR_NOMEM */
-void wal_index_truncate(struct wal_index *index, uint64_t last);
-void wal_index_trim(struct wal_index *index, uint64_t first); /* above the last: it becomes empty and continues at @first */
 
 int wal_recent_push(struct wal_recent *recent, uint64_t last, struct entry *entry) MUST_USE; /* takes a reference */
 struct entry *wal_recent_at(const struct wal_recent *recent, uint64_t last, uint64_t i);
@@ -143,6 +93,8 @@ struct wal_toc {
     struct wal_owner *owners;
     size_t n_owners;
     size_t owners_capacity;
+    uint64_t runs;   /* of entries of one group that follow each other */
+    uint64_t copied_bytes;
     bool incomplete; /* there was no memory: the next start reads the file */
 };
 
@@ -162,13 +114,15 @@ struct wal_file {
     struct wal_name last; /* its last flush */
     uint32_t damages;    /* corrupt places that recovery has handled */
     bool new_damage;     /* recovery found new ones */
-    bool carry_failed;
+    bool carrying;       /* the cleaner empties it */
+    bool scattered;      /* each group's entries lie in short runs, as they were appended */
+    uint64_t carry_after_ms;
+    uint64_t closed_ms;  /* or when the log was opened */
     uint64_t live_bytes;
     uint64_t live_entries;
-    struct wal_range *ranges;
+    struct wal_range *ranges; /* until their index items are packed */
     uint32_t n_ranges;
     uint32_t ranges_capacity;
-    bool packed;        /* the index items of its entries, as far as possible */
     struct wal_toc toc; /* until it is written */
     bool has_toc;       /* there is a toc file */
     bool unchecked;     /* the start did not read it */
@@ -208,19 +162,18 @@ static inline struct wal_write_impl *wal_write_impl(struct wal_write *write)
     return (struct wal_write_impl *)(void *)write->impl;
 }
 
-/* Old and new position of a carried entry. */
+/* Old and new place of an entry that is written again. */
 struct wal_move {
-    uint32_t from;    /* position in the file of wal_copy.slot */
-    uint32_t to_slot; /* WAL_AT_NONE: not written, because the entry was dead by then */
-    uint32_t to;
+    struct wal_item from;
+    struct wal_item to; /* WAL_AT_NONE: not written (yet) */
 };
 
-/* Entries that are being carried forward. Until their flush is durable, reads use the old position. */
 struct wal_copy {
     struct wal_write write;
     struct wal *wal;
-    uint32_t slot;
-    struct wal_move *moves; /* of the entries */
+    void (*done)(void *data);
+    void *data;
+    struct wal_move moves[]; /* of the entries */
 };
 
 /* One flush: one write to the file. Only one runs at a time, so its memory is reused. */
@@ -252,11 +205,12 @@ struct wal_fifo_item {
     uint64_t index;
 };
 
-/* Goes through the live entries of a file. */
+/* Goes through the live entries of files. It begins zeroed, but for @file. */
 struct wal_walk {
-    struct wal_file *file;
-    uint32_t range;
-    uint64_t index; /* next index to examine in the range; 0: its first */
+    struct wal_file *file; /* NULL: the files of the cleaner */
+    uint64_t group;
+    uint64_t index; /* the next one to look at */
+    bool done;
 };
 
 struct wal {
@@ -270,7 +224,7 @@ struct wal {
     uint32_t inline_max_bytes;
 
     struct wal_group *groups;  /* uthash */
-    struct wal_unpacked unpacked;
+    struct wal_paging paging;
     struct list streamed;
     size_t n_streamed;
 
@@ -287,6 +241,7 @@ struct wal {
 
     struct wal_file **slots; /* by slot; NULL: free */
     uint32_t n_slots;
+    uint32_t slot_free; /* no slot below it is free */
     struct wal_file *current;
     struct wal_file *next; /* prepared but not in use yet; has no slot */
     bool preparing;
@@ -310,9 +265,15 @@ struct wal {
 
     struct {
         bool active;
-        bool waiting; /* for its read or its write */
+        bool sorting;
+        uint32_t steps;    /* that wait for their reads or writes */
+        uint64_t file_min; /* the sequences of its files */
+        uint64_t file_max;
         struct wal_walk walk;
     } carry;
+    uint32_t n_copies;       /* queued or being written */
+    uint64_t appended_bytes; /* since the last tick */
+    bool quiet;              /* little was appended between the last two ticks */
 
     struct {
         struct timer timer;
@@ -332,10 +293,6 @@ struct wal {
     void *closed_data;
     struct wal_stats stats;
 };
-
-/* wal_index.c */
-/* Pack the items of [first, last], as far as all of their chunks is in finished files. */
-void wal_index_pack(struct wal_index *index, const struct wal *wal, uint64_t first, uint64_t last);
 
 /* wal.c */
 void wal_hook_run(struct env_hook *hook);
@@ -379,9 +336,12 @@ void wal_jobs_abandon(struct wal *wal);
 
 /* wal_files.c */
 void wal_path(const struct wal *wal, const char *kind, uint64_t sequence, char path[ENV_PATH_MAX]);
+/* Make a small, durable file with these bytes; unless @copy_at is 0, they stand there again. On a worker. */
+int wal_write_whole(const struct wal *wal, const char *path, void *data, size_t size, uint64_t copy_at) MUST_USE;
 struct wal_file *wal_file_new(uint64_t sequence, uint64_t size); /* without a slot, not open; NULL: out of memory */
 void wal_file_set_salt(struct wal_file *file, uint64_t salt);
 int wal_file_add(struct wal *wal, struct wal_file *file) MUST_USE; /* gives it a slot. Errors: ERR_NOMEM */
+int wal_file_add_at(struct wal *wal, struct wal_file *file, uint32_t slot) MUST_USE; /* a free one */
 void wal_file_remove(struct wal *wal, struct wal_file *file);      /* from its slot */
 void wal_file_free(struct wal *wal, struct wal_file *file);        /* closes it */
 /* Record that entries of @g in [index_min, index_max] may be in @file. Errors: ERR_NOMEM */
@@ -400,10 +360,18 @@ void wal_tick_fire(struct timer *timer);
 
 /* wal_carry.c */
 void wal_carry_step(struct wal *wal);
-void wal_copy_settle(struct wal_copy *copy); /* the copies are durable: use the new positions */
+
+/* wal_copy.c */
+/* Queue copies of @entries, which are of one page and were read at the places @from. @done may be NULL.
+ * Errors: ERR_NOMEM. */
+int wal_copy_start(struct wal_group *g, struct entry *const *entries, const struct wal_item *from, uint32_t n,
+                   void (*done)(void *data), void *data) MUST_USE;
+bool wal_copy_counts(const struct wal_copy *copy, uint32_t i); /* the entry was not replaced or trimmed since */
+void wal_copy_settle(struct wal_copy *copy, uint32_t i);       /* it is durable: use the new place */
 void wal_copy_free(struct wal_copy *copy);
-/* Find the next live entries of the file: [first, first + n) of one group. False: none found within one turn's limit.
- * At the end, @walk->range is the file's n_ranges. */
+
+/* wal_walk.c */
+/* Find the next live entries: [first, first + n) of one group. False: @walk->done, or ask again in a later turn. */
 bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **out, uint64_t *first, uint32_t *n);
 
 /* wal_check.c */
@@ -412,7 +380,7 @@ void wal_check_fire(struct timer *timer);
 /* wal_toc.c */
 /* An entry of @g stands at @position of @file. */
 void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnation, const struct entry *entry,
-                 uint64_t position);
+                 uint64_t position, bool is_copy);
 void wal_toc_cut(struct wal_toc *toc, uint64_t position); /* the file ends there */
 void wal_toc_close(struct wal_toc *toc);
 void wal_toc_save(struct wal *wal, struct wal_file *file); /* on a worker, if there is something to write */
@@ -425,7 +393,7 @@ struct wal_toc_view {
 };
 struct wal_image;
 /* Errors: ERR_CORRUPT or others: read the file itself. */
-int wal_toc_check(const struct wal_image *image, struct wal_toc_view *out) MUST_USE;
+int wal_toc_check(struct wal_image *image, struct wal_toc_view *out) MUST_USE;
 
 /* wal_read.c: read consecutive entries by a worker */
 struct wal_read_job {
@@ -447,6 +415,7 @@ void wal_read_job_start(struct wal_read_job *job);
 void wal_read_answer_unfounded(struct wal *wal);
 
 /* wal_recover.c */
-int wal_recover(struct wal *wal, struct wal_recovery *recovery, char *errmsg) MUST_USE;
+/* Errors: those of wal_open(); ERR_BUSY nothing was written, try again without @use_index. */
+int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, char *errmsg) MUST_USE;
 
 #endif

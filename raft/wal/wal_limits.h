@@ -29,6 +29,12 @@
 #define WAL_SLOTS_MAX (1u << 20)              /* files that may exist at the same time */
 #define WAL_CARRY_BYTES (512u << 10)          /* per step of carrying forward, which is one read and one write */
 #define WAL_CARRY_ENTRIES 256u                /* per step */
+#define WAL_CARRY_STEPS_MAX 64u               /* steps at the same time, ... */
+#define WAL_CARRY_ROUND_BYTES (2u << 20)      /* ... and their bytes */
+#define WAL_CARRY_FILES_MAX 64u               /* that are emptied together */
+#define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be read */
+#define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */
+#define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
 #define WAL_CARRY_LIVE_PERCENT 25u            /* live entries are carried out of a file when less than this of it is live */
 #define WAL_CARRY_LIVE_PERCENT_HALF 50u       /* ... when half of the space is in use */
@@ -37,6 +43,16 @@
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */
 #define WAL_READ_CHUNK (4u << 20)             /* bytes per pread during recovery */
 #define WAL_CHUNK_ITEMS 128u                  /* index items per allocation */
+#define WAL_PAGE_CHUNKS 8u                    /* chunks that go to disk and come back together */
+#define WAL_PAGES_LOADED_MAX 2048u            /* pages that are on disk and stay in memory too, about 7 KB each */
+#define WAL_SMALL_PAGES_LOADED 4u             /* the same with wal_tuning.small_pages */
+#define WAL_PAGE_READS_MAX 8u                 /* at the same time, to find the files of dead entries */
+#define WAL_PAGE_MOVES_MAX 256u               /* pages that leave stale files, each time the index is saved */
+#define WAL_PAGE_TRIES 6u                     /* to read a page: its two copies by turns */
+#define WAL_PAGE_FILE_MAX (1u << 30)          /* bytes of pages in one file */
+#define WAL_SAVE_FILES 16u                    /* the index is saved when so many files were closed, ... */
+#define WAL_SAVE_SHARE 200u                   /* ... and so many times its own size */
+#define WAL_WINDOW_BYTES (32u << 20)          /* room for the part of a file that recovery looks at: a whole flush */
 #define WAL_CACHE_ENTRY_OVERHEAD 160u         /* bytes counted for a cached entry in addition to its payload */
 
 #endif

@@ -314,6 +314,8 @@ void wal_tick_fire(struct timer *timer)
         }
         return;
     }
+    wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
+    wal->appended_bytes = 0;
     sample_start(wal);
     wal_prepare_next(wal);
     top_up(wal);

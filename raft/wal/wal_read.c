@@ -120,6 +120,12 @@ static void read_complete(struct wal_job *base)
     for (uint32_t i = 0; i < job->n; i++) {
         wal_file_unpin(base->wal, job->files[i]);
     }
+    for (uint32_t i = 0; i < job->n;) {
+        struct run run = next_run(job, i);
+        base->wal->stats.disk_reads++;
+        base->wal->stats.disk_read_bytes += run.to - run.from;
+        i = run.end;
+    }
     job->done(job);
 }
 
@@ -158,7 +164,7 @@ int wal_read_job_new(struct wal *wal, const struct wal_group *g, uint64_t first,
     job->n = n;
     for (uint32_t i = 0; i < n; i++) {
         job->items[i] = *wal_index_at(&g->index, first + i);
-        assert(job->items[i].file < WAL_AT_QUEUE);
+        assert(job->items[i].file < WAL_AT_PAGE);
         job->files[i] = wal->slots[job->items[i].file];
         job->files[i]->pins++;
     }
@@ -173,11 +179,13 @@ void wal_read_job_start(struct wal_read_job *job)
 
 /* ---- wal_read ---------------------------------------------------------------------------------------------------- */
 
-/* Stored in wal_read.impl while a failed read waits for the end of the turn. */
+/* Stored in wal_read.impl while a failed read waits for the end of the turn, or a read for a page of the index. */
 struct read_impl {
     struct list link;
     struct wal_read *read;
     int status;
+    struct wal_group *group;
+    uint64_t term; /* of the first entry */
 };
 static_assert(sizeof(struct read_impl) <= sizeof(((struct wal_read *)0)->impl), "wal_read.impl is too small");
 
@@ -223,7 +231,7 @@ static bool read_cached(struct wal_group *g, struct wal_read *read)
     uint32_t n = 0;
 
     while (n < read->n_max && read->first + n <= g->index.last) {
-        bytes += wal_index_at(&g->index, read->first + n)->length;
+        bytes += wal_cached(g, read->first + n)->length;
         if (n > 0 && bytes > read->bytes_max) {
             break;
         }
@@ -238,6 +246,27 @@ static bool read_cached(struct wal_group *g, struct wal_read *read)
     }
     read->n = n;
     return true;
+}
+
+static void page_loaded(void *data, int status)
+{
+    struct read_impl *impl = data;
+    struct wal_read *read = impl->read;
+
+    if (status == 0 && wal_group_term(impl->group, read->first) != impl->term) {
+        status = ERR_NOT_FOUND;
+    }
+    if (status != 0 || wal_read(impl->group->index.wal, read)) {
+        read->done(read, status);
+    }
+}
+
+static bool read_page_first(struct wal *wal, struct wal_group *g, struct wal_read *read)
+{
+    struct read_impl *impl = (struct read_impl *)(void *)read->impl;
+
+    *impl = (struct read_impl){.read = read, .group = g, .term = wal_group_term(g, read->first)};
+    return wal_page_load(g, read->first, page_loaded, impl) == 0 ? false : answer_later(wal, read, ERR_NOMEM);
 }
 
 bool wal_read(struct wal *wal, struct wal_read *read)
@@ -258,11 +287,15 @@ bool wal_read(struct wal *wal, struct wal_read *read)
     }
     /* Read from the files up to the first entry that is in memory. */
     while (n < read->n_max && read->first + n <= g->index.last && read->first + n < g->recent.first) {
-        bytes += wal_index_at(&g->index, read->first + n)->length;
-        if (n > 0 && bytes > read->bytes_max) {
+        const struct wal_item *item = wal_index_at(&g->index, read->first + n);
+        bytes += item->length;
+        if (item->file == WAL_AT_PAGE || (n > 0 && bytes > read->bytes_max)) {
             break;
         }
         n++;
+    }
+    if (n == 0) {
+        return read_page_first(wal, g, read);
     }
     if (wal_read_job_new(wal, g, read->first, n, &job) != 0) {
         return answer_later(wal, read, ERR_NOMEM);

@@ -35,10 +35,11 @@ static void list_name(void *data, const char *name)
 {
     struct recover *r = data;
     struct found f = {0};
+    bool is_toc = parse_name(name, "toc", &f.sequence);
 
-    if (parse_name(name, "toc", &f.sequence)) {
-        if (wal_grow((void **)&r->tocs, r->n_tocs, &r->tocs_capacity, sizeof(r->tocs[0]))) {
-            r->tocs[r->n_tocs++] = f.sequence; /* else it stays, and the next start deletes it */
+    if (is_toc || parse_name(name, "pages", &f.sequence)) {
+        if (wal_grow((void **)&r->sides, r->n_sides, &r->sides_capacity, sizeof(r->sides[0]))) {
+            r->sides[r->n_sides++] = (struct side_file){f.sequence, is_toc}; /* else the next start deletes it */
         }
         return;
     }
@@ -96,7 +97,7 @@ int wal_recover_examine(struct recover *r, struct found *f)
     }
     r->image_sequence = 0;
     wal_path(r->wal, "wal", f->sequence, path);
-    rv = wal_image_load(&r->image, r->wal->env, path, &r->recovery->bytes_read);
+    rv = wal_image_open(&r->image, r->wal->env, path, &r->recovery->bytes_read);
     if (rv != 0) {
         return wal_recover_fail(r, rv, "read", f->sequence);
     }
@@ -117,22 +118,37 @@ int wal_recover_examine(struct recover *r, struct found *f)
     return 0;
 }
 
+void wal_recover_count(struct recover *r, struct found *f, struct wal_file *file, uint64_t salt)
+{
+    f->file = file;
+    file->state = WAL_FILE_SEALED;
+    file->closed_ms = env_now_ms(r->wal->env);
+    wal_file_set_salt(file, salt);
+    r->wal->stats.bytes_total += file->size;
+    r->recovery->files++;
+}
+
 static int count_file(struct recover *r, struct found *f, uint64_t size, uint64_t salt)
 {
-    f->file = wal_file_new(f->sequence, size);
-    if (f->file == NULL) {
+    struct wal_file *file = wal_file_new(f->sequence, size);
+
+    if (file == NULL || wal_file_add(r->wal, file) != 0) {
+        free(file);
         return ERR_NOMEM;
     }
-    f->file->state = WAL_FILE_SEALED;
-    wal_file_set_salt(f->file, salt);
-    if (wal_file_add(r->wal, f->file) != 0) {
-        wal_file_free(r->wal, f->file);
-        f->file = NULL;
-        return ERR_NOMEM;
-    }
-    r->wal->stats.bytes_total += f->file->size;
-    r->recovery->files++;
+    wal_recover_count(r, f, file, salt);
+    r->wal->paging.files_unsaved++;
     return 0;
+}
+
+void wal_recover_unread(struct found *f)
+{
+    f->file->last = (struct wal_name){f->live->end_sequence, f->live->end_crc};
+    f->file->damages = f->live->damages;
+    f->file->end = f->file->size; /* it is never written again */
+    f->file->synced_end = UINT64_MAX;
+    f->file->has_toc = true;
+    f->file->unchecked = true;
 }
 
 /* ---- replay ------------------------------------------------------------------------------------------------------ */
@@ -198,14 +214,11 @@ static int find_base(struct recover *r)
     return ERR_NOT_FOUND;
 }
 
-static struct found *find_file(struct recover *r, uint64_t sequence)
+struct found *wal_recover_find(const struct recover *r, uint64_t sequence)
 {
-    for (size_t i = 0; i < r->n_found; i++) {
-        if (r->found[i].sequence == sequence && !r->found[i].ready) {
-            return &r->found[i];
-        }
-    }
-    return NULL;
+    struct found key = {.sequence = sequence};
+
+    return r->n_found == 0 ? NULL : bsearch(&key, r->found, r->n_found, sizeof(key), found_compare);
 }
 
 static void scan_whole(struct recover *r, size_t i, struct wal_scan *scan)
@@ -237,14 +250,14 @@ static void scan_whole(struct recover *r, size_t i, struct wal_scan *scan)
     r->found[i].file->synced_end = r->found[i].file->size;
 }
 
-static int file_size(struct recover *r, uint64_t sequence, uint64_t *size)
+int wal_recover_size(const struct recover *r, const char *kind, uint64_t sequence, uint64_t *size)
 {
     struct env *env = r->wal->env;
     struct env_file *file;
     char path[ENV_PATH_MAX];
     int rv;
 
-    wal_path(r->wal, "wal", sequence, path);
+    wal_path(r->wal, kind, sequence, path);
     rv = env_file_open(env, path, ENV_OPEN_READ, &file);
     if (rv == 0) {
         rv = env_file_size(env, file, size);
@@ -261,20 +274,17 @@ static bool replay_toc(struct recover *r, struct found *f, const struct wal_disk
     uint64_t size;
 
     wal_path(r->wal, "toc", f->sequence, path);
-    if (live->damages > 0 || wal_image_load(&r->toc, r->wal->env, path, &r->recovery->bytes_read) != 0 ||
+    if (live->damages > 0 || wal_image_open(&r->toc, r->wal->env, path, &r->recovery->bytes_read) != 0 ||
         wal_toc_check(&r->toc, &toc) != 0 || toc.header.end_sequence != live->end_sequence ||
-        toc.header.end_crc != live->end_crc || file_size(r, f->sequence, &size) != 0 || size != toc.header.size ||
-        count_file(r, f, size, toc.header.salt) != 0) {
+        toc.header.end_crc != live->end_crc || wal_recover_size(r, "wal", f->sequence, &size) != 0 ||
+        size != toc.header.size || count_file(r, f, size, toc.header.salt) != 0) {
         return false;
     }
     r->replay.file = f->file;
     wal_replay_toc(&r->replay, &toc);
     wal_file_pack(r->wal, f->file);
-    f->file->last = (struct wal_name){live->end_sequence, live->end_crc};
-    f->file->end = size; /* it is never written again */
-    f->file->synced_end = size;
-    f->file->has_toc = true;
-    f->file->unchecked = true;
+    wal_recover_unread(f);
+    f->file->scattered = toc.header.scattered != 0;
     return true;
 }
 
@@ -284,13 +294,10 @@ static int replay_old(struct recover *r)
     r->replay.old = true;
     for (size_t i = 0; i < r->base; i++) {
         struct found *f = &r->found[i];
-        const struct wal_disk_live *live = NULL;
+        const struct wal_disk_live *live = f->live;
         struct wal_scan scan;
         int rv;
-        for (uint32_t k = 0; k < r->replay.n_live && live == NULL; k++) {
-            live = r->replay.live[k].sequence == f->sequence && !f->ready ? &r->replay.live[k] : NULL;
-        }
-        if (live == NULL || replay_toc(r, f, live)) {
+        if (live == NULL || f->sequence < r->indexed_end || replay_toc(r, f, live)) {
             continue;
         }
         rv = wal_recover_examine(r, f);
@@ -383,7 +390,7 @@ static void check_files(struct recover *r)
 {
     for (uint32_t k = 0; k < r->replay.n_live; k++) {
         uint64_t sequence = r->replay.live[k].sequence;
-        struct found *f = find_file(r, sequence);
+        struct found *f = wal_recover_find(r, sequence);
         if (dropped(r, sequence)) {
             if (f != NULL && f->file != NULL) {
                 f->file->state = WAL_FILE_DROPPED;
@@ -396,7 +403,7 @@ static void check_files(struct recover *r)
 
 /* ---- all together ------------------------------------------------------------------------------------------------ */
 
-static int read_log(struct recover *r, bool *is_new)
+static int read_log(struct recover *r, bool use_index, bool *is_new)
 {
     int rv;
 
@@ -413,7 +420,16 @@ static int read_log(struct recover *r, bool *is_new)
     r->tail = r->base;
     r->tail_position = WAL_BLOCK_SIZE;
     r->tail_prev = r->found[r->base].identity.prev;
-    rv = replay_old(r);
+    for (uint32_t k = 0; k < r->replay.n_live; k++) {
+        struct found *f = wal_recover_find(r, r->replay.live[k].sequence);
+        if (f != NULL) {
+            f->live = &r->replay.live[k];
+        }
+    }
+    rv = use_index ? wal_restore(r) : 0;
+    if (rv == 0) {
+        rv = replay_old(r);
+    }
     if (rv == 0) {
         rv = replay_new(r);
     }
@@ -424,6 +440,9 @@ static int read_log(struct recover *r, bool *is_new)
         return r->errmsg[0] != 0 ? rv : wal_recover_fail(r, rv, "replay", 0);
     }
     check_files(r);
+    if (r->recovery->by_index && wal_restore_finish(r) != 0) {
+        return ERR_CORRUPT;
+    }
     wal_replay_finish(&r->replay);
     return 0;
 }
@@ -447,7 +466,7 @@ static void choose_uuid(struct recover *r)
     }
 }
 
-int wal_recover(struct wal *wal, struct wal_recovery *recovery, char *errmsg)
+int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, char *errmsg)
 {
     struct recover r = {.wal = wal, .recovery = recovery, .errmsg = errmsg};
     bool is_new = false;
@@ -458,7 +477,14 @@ int wal_recover(struct wal *wal, struct wal_recovery *recovery, char *errmsg)
     r.replay.recovery = recovery;
     rv = list_files(&r);
     if (rv == 0) {
-        rv = read_log(&r, &is_new);
+        rv = read_log(&r, use_index, &is_new);
+    }
+    /* The saved index may know of changes that never became durable. So it never decides that something is lost. */
+    if (recovery->by_index && (rv != 0 || r.replay.holes || r.replay.all_damaged)) {
+        rv = ERR_BUSY;
+    }
+    if (rv == 0 && !recovery->by_index && !is_new) {
+        wal_save_delete(wal);
     }
     if (rv == 0 && !is_new) {
         choose_uuid(&r);
@@ -478,9 +504,9 @@ int wal_recover(struct wal *wal, struct wal_recovery *recovery, char *errmsg)
         recovery->all_damaged = r.replay.all_damaged;
     }
     wal_replay_close(&r.replay);
-    free(r.image.data);
-    free(r.toc.data);
-    free(r.tocs);
+    wal_image_close(&r.image);
+    wal_image_close(&r.toc);
+    free(r.sides);
     free(r.found);
     return rv;
 }

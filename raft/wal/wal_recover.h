@@ -12,7 +12,14 @@ struct found {
     bool taken;    /* a ready file that was used as the fresh file */
     bool examined; /* @identity was read from the file */
     struct wal_identity identity;
+    const struct wal_disk_live *live; /* set if the checkpoint lists it */
     struct wal_file *file; /* set if the file counts; it has a slot */
+};
+
+/* A table of contents, or a file with pages of the index. */
+struct side_file {
+    uint64_t sequence;
+    bool is_toc;
 };
 
 struct recover {
@@ -26,9 +33,10 @@ struct recover {
     struct wal_image image;
     uint64_t image_sequence; /* the file that it holds; 0: none */
     struct wal_image toc;
-    uint64_t *tocs; /* sequences of the tables of contents */
-    size_t n_tocs;
-    size_t tocs_capacity;
+    struct side_file *sides;
+    size_t n_sides;
+    size_t sides_capacity;
+    uint64_t indexed_end; /* the saved index covers the files with lower sequences */
     struct wal_replay replay;
     size_t base; /* index in found: the newest file with a complete checkpoint */
     /* The last complete flush: everything before it was synced, but maybe not the flush itself. */
@@ -41,6 +49,16 @@ struct recover {
 int wal_recover_fail(struct recover *r, int rv, const char *what, uint64_t sequence);
 /* Load the file into r->image and find out its identity. */
 int wal_recover_examine(struct recover *r, struct found *f) MUST_USE;
+
+struct found *wal_recover_find(const struct recover *r, uint64_t sequence); /* NULL: there is no such file */
+int wal_recover_size(const struct recover *r, const char *kind, uint64_t sequence, uint64_t *size) MUST_USE;
+void wal_recover_count(struct recover *r, struct found *f, struct wal_file *file, uint64_t salt); /* @f counts */
+void wal_recover_unread(struct found *f); /* its entries are known without reading it */
+
+/* wal_restore.c. After an error of these two, recovery must begin again without the saved index. */
+int wal_restore(struct recover *r) MUST_USE;        /* does nothing if there is no index that fits */
+int wal_restore_finish(struct recover *r) MUST_USE; /* everything is replayed */
+int wal_saved_check(struct wal_image *image, struct wal_disk_index *out) MUST_USE; /* Errors: ERR_CORRUPT */
 
 /* wal_fresh.c */
 int wal_fresh_begin(struct recover *r, bool is_new) MUST_USE;

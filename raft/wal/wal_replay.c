@@ -68,27 +68,40 @@ static void damage_group(struct wal_replay *replay, uint64_t group, uint64_t rep
 
 /* ---- entries ----------------------------------------------------------------------------------------------------- */
 
+struct wal_group *wal_replay_group(struct wal *wal, uint64_t group, uint64_t replica, uint64_t incarnation)
+{
+    struct wal_group *g = wal_group_find(wal, group);
+    bool counts = g != NULL && g->replica == replica && g->now.incarnation == incarnation &&
+                  !(g->now.flags & WAL_STATE_TOMBSTONE);
+
+    return counts ? g : NULL;
+}
+
 /* @entry stands at @position of the file. */
 static void put_item(struct wal_replay *replay, struct wal_group *g, const struct entry *entry, uint64_t position)
 {
     struct wal_file *file = replay->file;
-    struct wal_item *item;
+    struct wal_item item = {.term = entry->term,
+                            .length = entry->length,
+                            .file = file->slot,
+                            .position = (uint32_t)position,
+                            .kind = entry->kind};
+    struct wal_page *page;
 
-    if (entry->index < g->index.first || entry->index > g->index.last) {
+    if (replay->old && entry->index == g->index.last + 1 && MUTANT(REPLACED_COMES_BACK)) {
+        replay->status = wal_index_extend(&g->index, entry->index);
+    }
+    if (entry->index < g->index.first || entry->index > g->index.last || replay->status != 0) {
         return;
     }
-    item = wal_index_edit(&g->index, entry->index);
-    if (item == NULL) {
-        replay->status = ERR_NOMEM;
+    page = *wal_index_page(&g->index, entry->index);
+    replay->status = page == NULL ? 0 : wal_page_need(replay->wal, page);
+    if (replay->status != 0) {
         return;
     }
-    wal_item_dead(replay->wal, item);
-    *item = (struct wal_item){.term = entry->term,
-                              .length = entry->length,
-                              .file = file->slot,
-                              .position = (uint32_t)position,
-                              .kind = entry->kind};
-    wal_item_alive(replay->wal, item);
+    wal_item_dead(replay->wal, wal_index_at(&g->index, entry->index));
+    wal_item_alive(replay->wal, &item);
+    replay->status = wal_index_put(&g->index, entry->index, &item);
     if (wal_file_note(file, g, entry->index, entry->index) != 0) {
         replay->status = ERR_NOMEM;
     }
@@ -106,11 +119,10 @@ static bool extend(struct wal_replay *replay, struct wal_group *g, uint64_t last
 static void replay_entry(struct wal_replay *replay, const struct wal_disk_record *r, const uint8_t *body,
                          uint64_t position, bool payload_ok)
 {
-    struct wal_group *g = wal_group_find(replay->wal, r->group);
+    struct wal_group *g = wal_replay_group(replay->wal, r->group, r->replica, r->incarnation);
     struct entry entry;
 
-    if (g == NULL || g->replica != r->replica || g->now.incarnation != r->incarnation ||
-        (g->now.flags & WAL_STATE_TOMBSTONE)) {
+    if (g == NULL || replay->status != 0) {
         return; /* from an earlier incarnation of the group */
     }
     if (entry_decode_header(body, &entry) != 0) {
@@ -121,7 +133,7 @@ static void replay_entry(struct wal_replay *replay, const struct wal_disk_record
         damage_group(replay, r->group, r->replica, entry.index, entry.index);
         return;
     }
-    wal_toc_add(replay->file, g, r->incarnation, &entry, position);
+    wal_toc_add(replay->file, g, r->incarnation, &entry, position, r->kind == WAL_COPY);
     if (replay->old || (r->kind == WAL_COPY && !MUTANT(COPY_TRUNCATES))) {
         put_item(replay, g, &entry, position);
         return;
@@ -148,10 +160,8 @@ void wal_replay_toc(struct wal_replay *replay, const struct wal_toc_view *toc)
 
     for (uint32_t s = 0; s < toc->header.n_spans; s++) {
         const struct wal_disk_span *span = &toc->spans[s];
-        struct wal_group *g = wal_group_find(replay->wal, span->group);
-        bool counts = g != NULL && g->replica == span->replica && g->now.incarnation == span->incarnation &&
-                      !(g->now.flags & WAL_STATE_TOMBSTONE);
-        for (uint32_t i = 0; i < span->n && counts; i++) {
+        struct wal_group *g = wal_replay_group(replay->wal, span->group, span->replica, span->incarnation);
+        for (uint32_t i = 0; i < span->n && g != NULL; i++) {
             struct entry entry = {
                 .index = span->first + i, .term = span->term, .length = place[i].length, .kind = (uint8_t)span->kind};
             put_item(replay, g, &entry, place[i].position);
@@ -201,7 +211,7 @@ static struct wal_group *replay_created(struct wal_replay *replay, const struct 
     }
     g->now.incarnation = r->incarnation;
     set_hard_state(g, s);
-    (void)wal_index_reset(&g->index, s->first);
+    wal_index_reset(&g->index, s->first);
     return g;
 }
 
@@ -251,7 +261,7 @@ static void replay_record(void *data, const struct wal_disk_record *r, const uin
         replay_entry(replay, r, body, position, payload_ok);
         return;
     }
-    if (replay->old) {
+    if (replay->old || replay->status != 0) {
         return;
     }
     if (wal_kind_has_state(r->kind)) {
@@ -391,19 +401,14 @@ static bool file_dropped(const struct wal_replay *replay, const struct wal_item 
 }
 
 /* If entries of the group were found in no file, it is damaged, and keeps only the entries before them. */
-static void find_holes(struct wal_replay *replay, struct wal_group *g, bool any_dropped)
+static void find_holes(struct wal_replay *replay, struct wal_group *g)
 {
     for (uint64_t i = g->index.first; i <= g->index.last; i++) {
-        const struct wal_item *item;
-        if (!any_dropped) {
-            uint64_t until = wal_index_packed_until(&g->index, i);
-            if (until >= i) {
-                i = until;
-                continue;
-            }
-        }
-        item = wal_index_at(&g->index, i);
-        if (item->file == WAL_AT_NONE || file_dropped(replay, item)) {
+        const struct wal_item *item = wal_index_at(&g->index, i);
+        if (item->file == WAL_AT_PAGE) {
+            i = wal_page_last(replay->wal, i);
+        } else if (item->file == WAL_AT_NONE || file_dropped(replay, item)) {
+            replay->holes = true;
             g->now.flags |= WAL_STATE_DAMAGED;
             wal_group_drop_above(replay->wal, g, i - 1);
             return;
@@ -416,17 +421,12 @@ void wal_replay_finish(struct wal_replay *replay)
     struct wal *wal = replay->wal;
     struct wal_group *g;
     struct wal_group *next;
-    bool any_dropped = false;
 
-    for (uint32_t s = 0; s < wal->n_slots; s++) {
-        const struct wal_file *file = wal->slots[s];
-        any_dropped = any_dropped || (file != NULL && file->state == WAL_FILE_DROPPED && file->live_entries > 0);
-    }
     for (size_t i = 0; i < replay->n_suspicions; i++) {
         judge(replay, &replay->suspicions[i]);
     }
     HASH_ITER (hh, wal->groups, g, next) {
-        find_holes(replay, g, any_dropped);
+        find_holes(replay, g);
         if (replay->all_damaged && !(g->now.flags & WAL_STATE_TOMBSTONE)) {
             g->now.flags |= WAL_STATE_DAMAGED;
         }

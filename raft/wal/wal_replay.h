@@ -27,6 +27,7 @@ struct wal_replay {
     size_t suspicions_capacity;
     uint32_t damages; /* corrupt places found in @file */
     bool all_damaged;
+    bool holes; /* some entries were found in no file */
     uint64_t *dropped; /* sequences of files */
     size_t n_dropped;
     size_t dropped_capacity;
@@ -37,6 +38,8 @@ struct wal_replay {
     int status; /* sticky: ERR_NOMEM */
 };
 
+/* The group, if entries of this replica and incarnation count. Else NULL. */
+struct wal_group *wal_replay_group(struct wal *wal, uint64_t group, uint64_t replica, uint64_t incarnation);
 /* Replay an older file by its table of contents. */
 void wal_replay_toc(struct wal_replay *replay, const struct wal_toc_view *toc);
 /* Replay the flush that @scan found: a complete one, or a damaged one. */

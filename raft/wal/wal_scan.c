@@ -11,81 +11,113 @@
 static int image_reserve(struct wal_image *image, uint64_t size)
 {
     if (size > image->capacity) {
-        uint8_t *data = aligned_alloc(ENV_DIRECT_ALIGN, (size_t)size);
-        if (data == NULL) {
+        uint8_t *window = aligned_alloc(ENV_DIRECT_ALIGN, (size_t)size);
+        if (window == NULL) {
             return ERR_NOMEM;
         }
-        free(image->data);
-        image->data = data;
+        free(image->window);
+        image->window = window;
         image->capacity = (size_t)size;
+        image->begin = image->end = 0;
     }
     return 0;
 }
 
-/* If a read fails, read again block by block. Blocks that fail again are filled with zeros. */
-static void read_piece(struct wal_image *image, struct env *env, struct env_file *file, uint64_t offset, size_t size)
+/* Add @size bytes to the window. If a read fails, read again block by block. */
+static void read_piece(struct wal_image *image, size_t size)
 {
+    uint8_t *to = image->window + (image->end - image->begin);
+    uint64_t offset = image->end;
     size_t n = 0;
 
-    if (env_file_read(env, file, image->data + offset, size, offset, &n) == 0) {
-        memset(image->data + offset + n, 0, size - n);
+    image->end += size;
+    *image->bytes_read += size;
+    if (env_file_read(image->env, image->file, to, size, offset, &n) == 0) {
+        memset(to + n, 0, size - n);
         return;
     }
     for (size_t at = 0; at < size; at += WAL_BLOCK_SIZE) {
-        if (env_file_read(env, file, image->data + offset + at, WAL_BLOCK_SIZE, offset + at, &n) != 0) {
+        if (env_file_read(image->env, image->file, to + at, WAL_BLOCK_SIZE, offset + at, &n) != 0) {
             n = 0;
             if (offset + at < image->unreadable) {
                 image->unreadable = offset + at;
             }
         }
-        memset(image->data + offset + at + n, 0, WAL_BLOCK_SIZE - n);
+        memset(to + at + n, 0, WAL_BLOCK_SIZE - n);
     }
 }
 
-int wal_image_load(struct wal_image *image, struct env *env, const char *path, uint64_t *bytes_read)
+const uint8_t *wal_image_at(struct wal_image *image, uint64_t offset, uint64_t size)
 {
-    struct env_file *file;
-    uint64_t size;
+    uint64_t begin = offset / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
+    uint64_t end = wal_round_up(offset + size, WAL_READ_CHUNK);
+
+    end = end < image->size ? end : image->size;
+    if (begin >= image->begin && end <= image->end) {
+        return image->window + (offset - image->begin);
+    }
+    if (image_reserve(image, end - begin) != 0) {
+        env_fatal(image->env, "shard log: out of memory");
+    }
+    if (begin >= image->begin && begin < image->end) {
+        memmove(image->window, image->window + (begin - image->begin), (size_t)(image->end - begin));
+    } else {
+        image->end = begin;
+    }
+    image->begin = begin;
+    read_piece(image, (size_t)(end - image->end));
+    return image->window + (offset - begin);
+}
+
+static void close_file(struct wal_image *image)
+{
+    if (image->file != NULL) {
+        env_file_close(image->env, image->file);
+        image->file = NULL;
+    }
+}
+
+int wal_image_open(struct wal_image *image, struct env *env, const char *path, uint64_t *bytes_read)
+{
+    uint64_t size = 0;
     int rv;
 
-    rv = env_file_open(env, path, ENV_OPEN_READ | (MUTANT(TRUST_PAGE_CACHE) ? 0 : ENV_OPEN_DIRECT), &file);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = env_file_size(env, file, &size);
-    if (rv != 0) {
-        goto out;
-    }
-    size = wal_round_up(size < WAL_BLOCK_SIZE ? WAL_BLOCK_SIZE : size, WAL_BLOCK_SIZE);
-    rv = image_reserve(image, size);
-    if (rv != 0) {
-        goto out;
-    }
-    image->size = size;
+    close_file(image);
+    image->env = env;
+    rv = env_file_open(env, path, ENV_OPEN_READ | (MUTANT(TRUST_PAGE_CACHE) ? 0 : ENV_OPEN_DIRECT), &image->file);
+    rv = rv != 0 ? rv : env_file_size(env, image->file, &size);
+    image->size = wal_round_up(size < WAL_BLOCK_SIZE ? WAL_BLOCK_SIZE : size, WAL_BLOCK_SIZE);
     image->unreadable = UINT64_MAX;
-    for (uint64_t at = 0; at < size; at += WAL_READ_CHUNK) {
-        uint64_t piece = size - at < WAL_READ_CHUNK ? size - at : WAL_READ_CHUNK;
-        read_piece(image, env, file, at, (size_t)piece);
-    }
-    *bytes_read += size;
-out:
-    env_file_close(env, file);
-    return rv;
+    image->bytes_read = bytes_read;
+    image->begin = image->end = 0;
+    return rv != 0 ? rv : image_reserve(image, image->size < WAL_WINDOW_BYTES ? image->size : WAL_WINDOW_BYTES);
+}
+
+void wal_image_close(struct wal_image *image)
+{
+    close_file(image);
+    free(image->window);
+    *image = (struct wal_image){0};
 }
 
 /* ---- identity ---------------------------------------------------------------------------------------------------- */
 
-/* Whether there is a flush's header at @at that was written while the file was in use as @sequence. */
-static bool flush_at(const struct wal_image *image, uint64_t at, uint64_t sequence, struct wal_disk_flush *out)
+static bool any_flush_at(struct wal_image *image, uint64_t at, struct wal_disk_flush *out)
 {
-    return wal_flush_check(image->data + at, at, image->size - at, out) == 0 && out->file_sequence == sequence;
+    return at < image->size && wal_flush_check(wal_image_at(image, at, sizeof(*out)), at, image->size - at, out) == 0;
 }
 
-int wal_identify(const struct wal_image *image, uint64_t sequence, struct wal_identity *identity)
+/* Whether there is a flush's header at @at that was written while the file was in use as @sequence. */
+static bool flush_at(struct wal_image *image, uint64_t at, uint64_t sequence, struct wal_disk_flush *out)
+{
+    return any_flush_at(image, at, out) && out->file_sequence == sequence;
+}
+
+int wal_identify(struct wal_image *image, uint64_t sequence, struct wal_identity *identity)
 {
     struct wal_disk_file header;
     struct wal_disk_flush flush;
-    int rv = wal_file_check_header(image->data, &header);
+    int rv = wal_file_check_header(wal_image_at(image, 0, sizeof(header)), &header);
 
     memset(identity, 0, sizeof(*identity));
     if (rv == ERR_VERSION) {
@@ -121,7 +153,7 @@ int wal_identify(const struct wal_image *image, uint64_t sequence, struct wal_id
 
 /* ---- scanning ---------------------------------------------------------------------------------------------------- */
 
-void wal_scan_init(struct wal_scan *scan, const struct wal_image *image, uint64_t file_sequence,
+void wal_scan_init(struct wal_scan *scan, struct wal_image *image, uint64_t file_sequence,
                    const struct wal_identity *identity)
 {
     memset(scan, 0, sizeof(*scan));
@@ -156,6 +188,7 @@ static bool find_later(const struct wal_scan *scan, uint64_t from, uint64_t sequ
 static void find_groups(struct wal_scan *scan, uint64_t sequence)
 {
     uint64_t at = scan->position + sizeof(struct wal_disk_flush);
+    uint64_t size = scan->has_header ? scan->header.length : WAL_FLUSH_BYTES_MAX; /* the list must stay in the window */
     struct wal_disk_groups list;
 
     scan->groups = NULL;
@@ -163,8 +196,8 @@ static void find_groups(struct wal_scan *scan, uint64_t sequence)
     if (at >= scan->image->size) {
         return; /* the file ends early */
     }
-    if (wal_groups_check(scan->image->data + at, (size_t)(scan->image->size - at), scan->salt, &list, &scan->groups) ==
-            0 &&
+    size = size < scan->image->size - at ? size : scan->image->size - at;
+    if (wal_groups_check(wal_image_at(scan->image, at, size), (size_t)size, scan->salt, &list, &scan->groups) == 0 &&
         list.sequence == sequence) {
         scan->n_groups = list.n_groups;
     } else {
@@ -252,14 +285,11 @@ static enum wal_scan_result scan_gap(struct wal_scan *scan)
         }
         return WAL_SCAN_DAMAGED;
     }
-    if (MUTANT(STALE_RECYCLED) && scan->at < scan->image->size &&
-        wal_flush_check(scan->image->data + scan->at, scan->at, scan->image->size - scan->at, &scan->header) == 0) {
+    if (MUTANT(STALE_RECYCLED) && any_flush_at(scan->image, scan->at, &scan->header)) {
         scan->seed = wal_record_seed(scan->header.salt);
         return scan_flush(scan);
     }
-    if (scan->at < scan->image->size) {
-        scan->stale = wal_flush_check(scan->image->data + scan->at, scan->at, scan->image->size - scan->at, &here) == 0;
-    }
+    scan->stale = any_flush_at(scan->image, scan->at, &here);
     return WAL_SCAN_END;
 }
 
@@ -283,7 +313,7 @@ bool wal_scan_records(const struct wal_scan *scan, bool check_payloads,
                                    uint64_t position, bool payload_ok),
                       void *data)
 {
-    const uint8_t *base = scan->image->data + scan->position;
+    const uint8_t *base = wal_image_at(scan->image, scan->position, scan->header.length);
     uint64_t at = sizeof(struct wal_disk_flush) + sizeof(struct wal_disk_groups) +
                   (uint64_t)scan->header.n_groups * sizeof(struct wal_disk_group);
 

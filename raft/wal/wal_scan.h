@@ -5,16 +5,26 @@
 
 #include "raft/wal/wal_internal.h"
 
-/* A whole file in memory, read without the page cache. The memory is reused for the next file. */
+/* A file that is read without the page cache. Only a window of it is in memory, whatever its size. It begins zeroed,
+ * and can be opened again for the next file. */
 struct wal_image {
-    uint8_t *data; /* aligned */
+    struct env *env;
+    struct env_file *file;
+    uint64_t size;       /* a multiple of the block size; zeros after the file's end */
+    uint64_t unreadable; /* the lowest offset that could not be read so far; UINT64_MAX: none */
+    uint64_t *bytes_read;
+    uint8_t *window; /* aligned; has the bytes [begin, end) */
     size_t capacity;
-    uint64_t size; /* a multiple of the block size; zeros after the file's end */
-    uint64_t unreadable; /* the lowest offset that could not be read; UINT64_MAX: none */
+    uint64_t begin;
+    uint64_t end;
 };
 
 /* Errors: ERR_NOMEM, ERR_IO (the file cannot be opened), ERR_NOT_FOUND. */
-int wal_image_load(struct wal_image *image, struct env *env, const char *path, uint64_t *bytes_read) MUST_USE;
+int wal_image_open(struct wal_image *image, struct env *env, const char *path, uint64_t *bytes_read) MUST_USE;
+void wal_image_close(struct wal_image *image);
+/* The @size bytes from @offset on, as far as the file has them. Blocks that cannot be read are zeros. They stay valid
+ * until others are asked for. */
+const uint8_t *wal_image_at(struct wal_image *image, uint64_t offset, uint64_t size);
 
 /* The identity of a file, from its header, or from one of its flushes if the header is unreadable. */
 struct wal_identity {
@@ -28,7 +38,7 @@ struct wal_identity {
 };
 
 /* Sets @identity->known if the file was in use under @sequence. Errors: ERR_VERSION. */
-int wal_identify(const struct wal_image *image, uint64_t sequence, struct wal_identity *identity) MUST_USE;
+int wal_identify(struct wal_image *image, uint64_t sequence, struct wal_identity *identity) MUST_USE;
 
 enum wal_scan_result {
     WAL_SCAN_END,
@@ -37,7 +47,7 @@ enum wal_scan_result {
 };
 
 struct wal_scan {
-    const struct wal_image *image;
+    struct wal_image *image;
     uint64_t file_sequence;
     uint64_t salt;
     uint32_t seed;
@@ -62,7 +72,7 @@ struct wal_scan {
     bool stale;           /* at the end: data of an earlier use of the file follows */
 };
 
-void wal_scan_init(struct wal_scan *scan, const struct wal_image *image, uint64_t file_sequence,
+void wal_scan_init(struct wal_scan *scan, struct wal_image *image, uint64_t file_sequence,
                    const struct wal_identity *identity);
 enum wal_scan_result wal_scan_next(struct wal_scan *scan);
 

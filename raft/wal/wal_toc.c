@@ -33,7 +33,7 @@ static bool find_owner(struct wal_file *file, struct wal_group *g, uint64_t inca
 }
 
 void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnation, const struct entry *entry,
-                 uint64_t position)
+                 uint64_t position, bool is_copy)
 {
     struct wal_toc *toc = &file->toc;
 
@@ -45,6 +45,10 @@ void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnatio
         toc->incomplete = true;
         return;
     }
+    toc->runs += toc->n == 0 || toc->rows[toc->n - 1].owner != g->toc_owner;
+    toc->copied_bytes += is_copy ? wal_entry_size(entry->length) : 0;
+    /* What the cleaner wrote is as sorted as it gets. */
+    file->scattered = toc->runs > file->size / WAL_SCATTERED_BYTES && toc->copied_bytes < position / 2;
     toc->rows[toc->n++] = (struct wal_row){.index = entry->index,
                                            .term = entry->term,
                                            .owner = g->toc_owner,
@@ -150,6 +154,7 @@ static uint8_t *encode(const struct toc_job *job, size_t *size)
                                     .end_sequence = file->last.sequence,
                                     .end_crc = file->last.crc,
                                     .n_spans = n_spans,
+                                    .scattered = file->scattered,
                                     .n_entries = (uint32_t)toc->n,
                                     .body_crc = crc32c(0, header + 1, *size - sizeof(*header))};
     header->crc = crc32c(0, header, offsetof(struct wal_disk_toc, crc));
@@ -159,8 +164,6 @@ static uint8_t *encode(const struct toc_job *job, size_t *size)
 static void save_run(struct env_work *work)
 {
     struct toc_job *job = container_of(container_of(work, struct wal_job, work), struct toc_job, job);
-    struct env *env = job->job.wal->env;
-    struct env_file *file;
     char path[ENV_PATH_MAX];
     struct iovec iov;
 
@@ -171,14 +174,7 @@ static void save_run(struct env_work *work)
         return;
     }
     wal_path(job->job.wal, "toc", job->file->sequence, path);
-    job->status = env_file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE, &file);
-    if (job->status == 0) {
-        job->status = env_file_write(env, file, &iov, 1, 0, ENV_SYNC_DATA);
-        env_file_close(env, file);
-    }
-    if (job->status == 0) {
-        job->status = env_dir_sync(env, job->job.wal->dir);
-    }
+    job->status = wal_write_whole(job->job.wal, path, iov.iov_base, iov.iov_len, 0);
     free(iov.iov_base);
 }
 
@@ -244,22 +240,23 @@ static bool span_allowed(const struct wal_disk_toc *header, const struct wal_dis
     return true;
 }
 
-int wal_toc_check(const struct wal_image *image, struct wal_toc_view *out)
+int wal_toc_check(struct wal_image *image, struct wal_toc_view *out)
 {
+    const uint8_t *data = wal_image_at(image, 0, image->size);
     struct wal_disk_toc *h = &out->header;
     uint64_t room = image->size - sizeof(*h);
     uint64_t n = 0;
     uint64_t size;
 
-    memcpy(h, image->data, sizeof(*h));
+    memcpy(h, data, sizeof(*h));
     if (h->magic != WAL_TOC_MAGIC || h->crc != crc32c(0, h, offsetof(struct wal_disk_toc, crc))) {
         return ERR_CORRUPT;
     }
     size = (uint64_t)h->n_spans * sizeof(struct wal_disk_span) + (uint64_t)h->n_entries * sizeof(struct wal_disk_place);
-    if (size > room || h->body_crc != crc32c(0, image->data + sizeof(*h), (size_t)size)) {
+    if (size > room || h->body_crc != crc32c(0, data + sizeof(*h), (size_t)size)) {
         return ERR_CORRUPT;
     }
-    out->spans = (const struct wal_disk_span *)(const void *)(image->data + sizeof(*h));
+    out->spans = (const struct wal_disk_span *)(const void *)(data + sizeof(*h));
     out->places = (const struct wal_disk_place *)(const void *)(out->spans + h->n_spans);
     for (uint32_t i = 0; i < h->n_spans; i++) {
         if (out->spans[i].n > h->n_entries - n || !span_allowed(h, &out->spans[i], out->places + n)) {

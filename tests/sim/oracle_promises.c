@@ -28,7 +28,7 @@ static void check_stored(struct oracle *o, const struct seen_replica *r, const s
         oracle_violation(o, "group %" PRIu64 ": the log of node %" PRIu64 " ends at %" PRIu64 " in the core, at %" PRIu64
                          " on disk", g->id, r->key.node + 1, core_last(g->core), g->wal->index.last);
     }
-    if (item == NULL) {
+    if (item == NULL || item->file == WAL_AT_PAGE) {
         return;
     }
     file = item->file == WAL_AT_QUEUE || item->file == WAL_AT_NONE ? NULL : g->host->wal->slots[item->file];

@@ -228,7 +228,7 @@ static void a_tombstone_keeps_no_tables(void **state)
     for (int i = 0; i < 2; i++) { /* and after a restart */
         const struct wal_group *g = wal_group_find(fx.wal, 7);
         assert_null(g->recent.ring);
-        assert_null(g->index.chunks);
+        assert_null(g->index.pages);
         fx_reopen(&fx);
     }
     fx_free(&fx);

@@ -1,0 +1,150 @@
+/* Private to raft/wal: the file position of each kept entry of a group.
+ *
+ * An index is a row of pages, a page a row of chunks, a chunk a row of items. The older an item, the less memory it
+ * takes: 24 bytes in an open chunk, 6 in a packed one, and nothing in a page that is only on disk (wal_page.c). */
+#ifndef CAIRN_WAL_INDEX_H
+#define CAIRN_WAL_INDEX_H
+
+#include "proto/base/varint.h"
+#include "raft/wal/wal.h"
+#include "raft/wal/wal_format.h"
+
+#define WAL_AT_NONE UINT32_MAX         /* recovery has not found it (yet) */
+#define WAL_AT_QUEUE (UINT32_MAX - 1u) /* only in memory */
+#define WAL_AT_PAGE (UINT32_MAX - 2u)  /* in a closed file, but its page is not in memory: the length is an average */
+
+struct wal_item {
+    uint64_t term;
+    uint32_t length;
+    uint32_t file;     /* slot, or WAL_AT_* */
+    uint32_t position; /* of the record's local header in the file */
+    uint8_t kind;
+};
+
+/* Items that are in closed files are packed. One of the two is set; if neither is, the chunk has only holes. */
+struct wal_chunk {
+    struct wal_item *items;
+    uint8_t *packed; /* u16: size of the rest */
+};
+
+#define WAL_PACKED_CHUNK_MAX (2 + WAL_CHUNK_ITEMS * (1 + 4 + 8 + 1 + 2 * UVARINT32_SIZE_MAX))
+#define WAL_PACKED_PAGE_MAX (WAL_PAGE_CHUNKS * WAL_PACKED_CHUNK_MAX)
+
+/* A file pages-<sequence>.log: packed pages, and from @copy_at on the same again. */
+struct wal_page_file {
+    struct list link; /* in wal_paging.files */
+    uint64_t sequence;
+    uint32_t copy_at;
+    uint32_t pages; /* that were written to it */
+    uint32_t refs;  /* pages that are still there, and reads */
+    bool durable;
+    bool stale; /* damaged or nearly empty: its pages move to another one */
+};
+
+struct wal_page_place {
+    struct wal_page_file *file; /* NULL: the page is only in memory */
+    uint32_t position;
+    uint32_t size;
+    uint32_t crc;
+};
+
+/* The entries up to @last have this term. */
+struct wal_term_run {
+    uint64_t term;
+    uint64_t last;
+};
+
+struct wal_page {
+    struct wal_chunk *chunks; /* WAL_PAGE_CHUNKS; NULL: the page is only on disk */
+    uint64_t file_min;        /* the files with its entries have sequences from here ... */
+    uint64_t file_max;        /* ... to here */
+    struct wal_page_place place;
+    /* The rest counts while the page has a place. */
+    struct list link; /* in wal_paging.loaded, if it is in memory too */
+    struct wal_term_run *terms;
+    uint32_t length; /* of an average entry */
+    uint16_t n_terms;
+    bool has_change; /* an ENTRY_CHANGE */
+    bool loading;
+};
+
+/* The items of the entries [first, last]. */
+struct wal_index {
+    struct wal *wal;
+    struct wal_page **pages; /* from the one with @first on; NULL: a page of holes */
+    size_t count;
+    size_t capacity;
+    uint64_t first;
+    uint64_t last; /* first - 1: empty */
+};
+
+/* What all indexes of a log share. */
+struct wal_paging {
+    unsigned chunk_shift; /* a chunk has 1 << this many items */
+    unsigned page_shift;
+    const uint8_t *unpacked_from; /* the packed chunk that was looked at last */
+    struct wal_item unpacked[WAL_CHUNK_ITEMS];
+    struct wal_item estimate; /* the item of a page on disk that was looked at last */
+    struct list files;
+    struct list loaded; /* pages that may leave the memory, the least recently loaded first */
+    uint32_t n_loaded;
+    struct list dying; /* entries of pages on disk that were dropped. Their files still count them as live */
+    uint32_t n_dying;  /* including those whose pages are being read */
+    uint32_t n_burying;
+    uint32_t files_unsaved; /* files closed since the index was saved */
+    uint64_t saved_bytes;   /* its size then */
+    bool saving;
+    bool unreadable; /* recovery could not read a page */
+};
+
+/* wal_chunk.c */
+/* Write the packed form of @chunk, whose first item is entry @begin. Items that @index does not keep, or that are not in
+ * a closed file, may become holes. */
+void wal_chunk_write(struct writer *w, const struct wal_index *index, const struct wal_chunk *chunk, uint64_t begin);
+/* Read such bytes, which come from a disk. Errors: ERR_CORRUPT, ERR_NOMEM. */
+int wal_chunk_read(struct wal *wal, struct cursor *c, struct wal_chunk *out) MUST_USE;
+void wal_chunk_pack(const struct wal_index *index, struct wal_chunk *chunk, uint64_t begin); /* if it can be */
+int wal_chunk_open(struct wal *wal, struct wal_chunk *chunk) MUST_USE;                       /* Errors: ERR_NOMEM */
+void wal_chunk_clear(struct wal *wal, struct wal_chunk *chunk);
+/* Entry @i in the @chunks of its page. Valid until the next call. */
+const struct wal_item *wal_chunks_at(struct wal *wal, const struct wal_chunk *chunks, uint64_t i);
+void wal_chunks_free(struct wal *wal, struct wal_chunk *chunks);
+bool wal_item_is_closed(const struct wal *wal, const struct wal_item *item); /* only the cleaner moves it any more */
+
+/* wal_index.c */
+void wal_index_reset(struct wal_index *index, uint64_t first); /* empty, without memory; the next entry is @first */
+/* Valid until the next call for any group. NULL: not kept. */
+const struct wal_item *wal_index_at(const struct wal_index *index, uint64_t i);
+struct wal_page **wal_index_page(const struct wal_index *index, uint64_t i); /* of a kept entry */
+uint64_t wal_page_last(const struct wal *wal, uint64_t i); /* the last entry that the page of entry @i has room for */
+/* Replace the item of a kept entry. Errors: ERR_NOMEM, which cannot happen unless it is in a closed file. */
+int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *item) MUST_USE;
+int wal_index_extend(struct wal_index *index, uint64_t last) MUST_USE; /* adds holes. Errors: ERR_NOMEM */
+void wal_index_truncate(struct wal_index *index, uint64_t last);
+void wal_index_trim(struct wal_index *index, uint64_t first); /* above the last: it becomes empty */
+void wal_index_pack(struct wal_index *index, uint64_t first, uint64_t last);
+
+/* wal_page.c */
+void wal_paging_init(struct wal *wal);
+void wal_paging_close(struct wal *wal);
+void wal_paging_turn(struct wal *wal);
+void wal_page_free(struct wal *wal, struct wal_page *page);
+void wal_page_placed(struct wal *wal, struct wal_page *page);  /* it has got a place */
+void wal_page_unplace(struct wal *wal, struct wal_page *page); /* it stays in memory, because it is about to change */
+/* The chunks in @size packed bytes. Errors: ERR_CORRUPT, ERR_NOMEM. */
+int wal_page_unpack(struct wal *wal, const uint8_t *bytes, size_t size, struct wal_chunk **out) MUST_USE;
+/* Have a worker read the page with entry @i. @done may be NULL. Errors, also through @done: ERR_NOMEM. */
+int wal_page_load(struct wal_group *g, uint64_t i, void (*done)(void *data, int status), void *data) MUST_USE;
+/* Read the page now, if it is not in memory: for a start, and for rare cases. Errors, in recovery only: any. */
+int wal_page_need(struct wal *wal, struct wal_page *page) MUST_USE;
+/* The entries [first, last] of a page that is only on disk are dead. Their files learn of it a little later. */
+void wal_page_dies(struct wal *wal, const struct wal_page *page, uint64_t first, uint64_t last);
+void wal_pages_bury(struct wal *wal); /* ... or now: in recovery */
+
+/* wal_save.c */
+#define WAL_INDEX_NAME "index"
+bool wal_save_is_due(const struct wal *wal);
+void wal_save_start(struct wal *wal);
+void wal_save_delete(const struct wal *wal); /* the next start reads all tables of contents */
+
+#endif
