@@ -45,6 +45,8 @@ int cli_begin(struct cli *cli, const struct command *command, int argc, char **a
  * printed the error. */
 int cli_number(const struct command *command, const char *option, const char *text, int64_t min, int64_t max,
                int64_t *out);
+/* Cuts "orders/3" into the topic "orders" and the partition 3. Returns like cli_number(). */
+int cli_partition(const struct command *command, char *text, uint32_t *partition);
 /* Connects; the time of --timeout begins. Returns EXIT_OK, or the exit code after it has printed the error. */
 int cli_open(struct cli *cli);
 /* Prints "cairn: <text>" to stderr and returns the exit code for @error. */

@@ -31,8 +31,7 @@ static const struct arg move_table[] = {
     {0},
 };
 
-/* "orders/3" -> topic "orders", partition 3. */
-static int parse_partition(const struct command *command, char *text, uint32_t *partition)
+int cli_partition(const struct command *command, char *text, uint32_t *partition)
 {
     char *slash = strrchr(text, '/');
     int64_t number;
@@ -117,7 +116,7 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
         return cli_usage(command, "one of --to, --replicas and --cancel is needed: what is to happen?");
     }
     snprintf(topic, sizeof topic, "%s", operand);
-    rv = parse_partition(command, topic, &goal.partition);
+    rv = cli_partition(command, topic, &goal.partition);
     if (rv == EXIT_OK) {
         rv = parse_nodes(command, a.to, nodes, &goal.node_count);
     }

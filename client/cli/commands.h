@@ -17,6 +17,7 @@ extern const struct command command_node_drain;
 extern const struct command command_node_undrain;
 extern const struct command command_partition_list;
 extern const struct command command_partition_move;
+extern const struct command command_partition_recover;
 extern const struct command command_produce;
 extern const struct command command_consume;
 extern const struct command command_group_list;

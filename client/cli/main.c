@@ -34,7 +34,7 @@ const struct command *const cli_commands[] = {
     &command_topic_alter,
     &command_topic_delete,
     &command_partition_list,
-    &command_partition_move,
+    &command_partition_move, &command_partition_recover,
     &command_node_drain,
     &command_node_undrain,
     &command_produce,

@@ -9,15 +9,17 @@ void asks_init(struct cluster *c)
     list_init(&c->asks);
 }
 
-static int send(struct cluster *c, uint32_t node, uint64_t id, bool answer, const uint8_t *bytes, size_t size)
+static int send(struct cluster *c, uint32_t node, uint64_t id, const struct cluster_ask *question,
+                const uint8_t *bytes, size_t size)
 {
     Cairn__Cluster__PeerAsk m = CAIRN__CLUSTER__PEER_ASK__INIT;
     uint8_t *message;
     size_t packed;
-    int rv;
+    int rv = 0;
 
     m.id = id;
-    m.answer = answer;
+    m.answer = question == NULL;
+    m.subject = question != NULL ? question->subject : 0;
     m.body = (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)bytes};
     packed = cairn__cluster__peer_ask__get_packed_size(&m);
     message = malloc(packed);
@@ -25,7 +27,11 @@ static int send(struct cluster *c, uint32_t node, uint64_t id, bool answer, cons
         return ERR_NOMEM;
     }
     cairn__cluster__peer_ask__pack(&m, message);
-    rv = transport_control(c->transport, node, CALL_PEER_ASK, message, packed);
+    if (node == c->node) {
+        asks_receive(c, node, message, packed);
+    } else {
+        rv = transport_control(c->transport, node, CALL_PEER_ASK, message, packed);
+    }
     free(message);
     return rv;
 }
@@ -44,23 +50,23 @@ void cluster_ask(struct cluster *c, struct cluster_ask *ask, const uint8_t *byte
     ask->deadline_ms = env_now_ms(c->env) + CLUSTER_ASK_TIMEOUT_MS;
     list_push_back(&c->asks, &ask->link);
     if (rv == 0) {
-        rv = send(c, ask->node, ask->id, false, bytes, size);
+        rv = send(c, ask->node, ask->id, ask, bytes, size);
     }
     if (rv != 0) {
         end(ask, rv, NULL, 0);
     }
 }
 
-void cluster_on_ask(struct cluster *c, cluster_serve_cb serve, void *data)
+void cluster_on_ask(struct cluster *c, enum cluster_subject subject, cluster_serve_cb serve, void *data)
 {
-    c->serve = serve;
-    c->serve_data = data;
+    c->serve[subject] = serve;
+    c->serve_data[subject] = data;
 }
 
 void cluster_answer(struct cluster *c, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
 {
     if (!c->closing) {
-        (void)send(c, node, id, true, bytes, size); /* if it is lost, the asking node's time limit ends its question */
+        (void)send(c, node, id, NULL, bytes, size); /* if it is lost, the asking node's time limit ends its question */
     }
 }
 
@@ -71,8 +77,8 @@ void asks_receive(struct cluster *c, uint32_t node, const uint8_t *message, size
     if (m == NULL) {
         return;
     }
-    if (!m->answer && c->serve != NULL) {
-        c->serve(c->serve_data, node, m->id, m->body.data, m->body.len);
+    if (!m->answer && m->subject < CLUSTER_SUBJECTS && c->serve[m->subject] != NULL) {
+        c->serve[m->subject](c->serve_data[m->subject], node, m->id, m->body.data, m->body.len);
     }
     for (struct list *pos = c->asks.next; m->answer && pos != &c->asks; pos = pos->next) {
         struct cluster_ask *ask = list_entry(pos, struct cluster_ask, link);

@@ -11,6 +11,7 @@
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/shard.h"
+#include "raft/group/force.h"
 #include "raft/transport/transport.h"
 
 struct cluster;
@@ -130,6 +131,10 @@ bool cluster_is_current(const struct cluster *c);
 struct group *cluster_metadata_group(const struct cluster *c); /* NULL: this node has no replica of it yet */
 bool cluster_leads_metadata(const struct cluster *c);          /* this node leads it and may propose */
 
+/* This node's replica goes on as the only member of the metadata group, a moment after the call. Errors: those of
+ * group_force_check(), ERR_BUSY, ERR_NOMEM. */
+int cluster_force_metadata(struct cluster *c, struct group_force *f) MUST_USE;
+
 /* Have the metadata group commit @command, wherever its leader is, and return its reply. The command is packed at once.
  * @done runs exactly once: after this node has applied the command, or at the time limit. Errors in @done: the reply's,
  * ERR_NOT_FORMED, ERR_LEADER_NOT_READY, ERR_TIMEOUT, ERR_UNKNOWN_OUTCOME. */
@@ -173,10 +178,14 @@ void cluster_quorum(struct cluster *c, struct cluster_quorum *q);
 
 /* ---- questions between nodes ----------------------------------------------------------------------------------- */
 
-/* Ask @node something. @done runs once, perhaps inside the call, with the answer, or with an error: nobody knows
+/* Who answers a question. The numbers never change. */
+enum cluster_subject { CLUSTER_ASK_TRANSACTIONS, CLUSTER_ASK_COPIES, CLUSTER_SUBJECTS };
+
+/* Ask any @node something. @done runs once, perhaps inside the call, with the answer, or with an error: nobody knows
  * whether the other node did anything. The bytes are borrowed, there and here. */
 struct cluster_ask {
-    uint32_t node;
+    uint32_t node; /* may be this one */
+    enum cluster_subject subject;
     void (*done)(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size);
     /* used by the cluster */
     uint64_t id;
@@ -186,7 +195,7 @@ struct cluster_ask {
 void cluster_ask(struct cluster *c, struct cluster_ask *ask, const uint8_t *bytes, size_t size);
 /* @serve gets the questions of other nodes, and answers each with cluster_answer(), now or later. */
 typedef void (*cluster_serve_cb)(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
-void cluster_on_ask(struct cluster *c, cluster_serve_cb serve, void *data);
+void cluster_on_ask(struct cluster *c, enum cluster_subject subject, cluster_serve_cb serve, void *data);
 void cluster_answer(struct cluster *c, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 
 /* ---- where partitions end -------------------------------------------------------------------------------------- */

@@ -141,7 +141,7 @@ struct join {
     uint64_t request;     /* id of the request under way; 0: none */
     uint32_t via;         /* the node that was asked last */
     uint64_t deadline_ms; /* time limit of the request; without a request, the time of the next one */
-    uint64_t known_replica; /* a member has answered that this node has no newer metadata replica */
+    uint64_t sure_ms;     /* when a member last answered that this node has no newer metadata replica */
     struct join_service services[CLUSTER_JOINS_MAX];
 };
 
@@ -159,7 +159,7 @@ void join_registration(struct cluster *c, struct registration *storage);
 
 /* ---- metadata.c: the replica of group 0 ---------------------------------------------------------------------- */
 
-enum renewal { RENEWAL_NONE, RENEWAL_CLOSING, RENEWAL_ASKING, RENEWAL_DELETING };
+enum renewal { RENEWAL_NONE, RENEWAL_CLOSING, RENEWAL_ASKING, RENEWAL_WRITING };
 
 struct metadata_replica_state {
     struct group *group; /* NULL: not open */
@@ -204,7 +204,6 @@ static inline struct metadata_fsm *metadata_applied(const struct metadata_replic
 
 /* Compare the recovered log with the identity, and give up a damaged replica. Errors: ERR_CORRUPT. */
 int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg) MUST_USE;
-bool metadata_renewable(const struct cluster *c); /* there are other nodes */
 /* Give up this node's replica, and get an empty one with a new id. @why is for the log. */
 void metadata_renew(struct cluster *c, const char *why);
 /* True: the log has an earlier replica. It is being deleted, and the new one is opened after that. */
@@ -341,8 +340,8 @@ struct cluster {
     struct leaders leaders;
     struct log_ends log_ends;
     struct list asks; /* struct cluster_ask: without an answer */
-    cluster_serve_cb serve;
-    void *serve_data;
+    cluster_serve_cb serve[CLUSTER_SUBJECTS];
+    void *serve_data[CLUSTER_SUBJECTS];
     struct quorum_levels levels;
 
     struct timer tick;

@@ -30,8 +30,10 @@ void join_registration(struct cluster *c, struct registration *r)
 /* The node may have asked for a new replica just before a crash. Then no leader feeds the old one any more. */
 static bool doubts(const struct cluster *c)
 {
-    return !c->metadata.confirmed && c->metadata.group != NULL && c->join.known_replica != c->id.metadata_replica &&
-           env_now_ms(c->env) - c->started_ms > CLUSTER_JOIN_TIMEOUT_MS;
+    uint64_t since_ms = c->join.sure_ms > c->started_ms ? c->join.sure_ms : c->started_ms;
+
+    return !c->metadata.confirmed && c->metadata.group != NULL &&
+           env_now_ms(c->env) - since_ms > CLUSTER_JOIN_TIMEOUT_MS;
 }
 
 static bool wanted(const struct cluster *c)
@@ -141,7 +143,7 @@ void join_response(struct cluster *c, uint32_t node, const Cairn__Cluster__Contr
         log_event(c->env->logger, LOG_INFO, "join_delayed", "via=%u err=%s text=%s", node,
                   err_name((int)response->error), log_quote(quoted, sizeof quoted, response->text));
     } else if (response->replica <= c->id.metadata_replica) {
-        c->join.known_replica = c->id.metadata_replica;
+        c->join.sure_ms = env_now_ms(c->env);
     } else if (c->metadata.group != NULL) {
         metadata_renew(c, "the cluster has issued a newer one");
     } else {

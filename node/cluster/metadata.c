@@ -90,7 +90,7 @@ static void on_failed(void *data, int err, const char *text)
     c->metadata.failed = true;
     c->metadata.leading = false;
     c->metadata.ready = false;
-    if (err == ERR_CORRUPT && metadata_renewable(c)) {
+    if (err == ERR_CORRUPT) {
         metadata_renew(c, "its records are damaged");
         return;
     }

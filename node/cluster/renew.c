@@ -7,21 +7,15 @@
 
 #include "node/cluster/cluster_internal.h"
 
-bool metadata_renewable(const struct cluster *c)
-{
-    const struct metadata_fsm *m = c->metadata.fsm;
-
-    return c->id.founders.n > 1 || !c->id.founder || c->starts.known.n > 0 || metadata_fsm_nodes(m) > 1;
-}
-
 void metadata_renew(struct cluster *c, const char *why)
 {
     if (c->metadata.renewal != RENEWAL_NONE) {
         return;
     }
     log_event(c->env->logger, LOG_WARN, "metadata_replica_given_up",
-              "node=%u replica=%llu text=\"%s; this node gets a new copy of the metadata from the others\"", c->node,
-              (unsigned long long)c->id.metadata_replica, why);
+              "node=%u replica=%llu text=\"%s; this node gets a new copy of the metadata from the others. If no "
+              "majority of them is left, see: cairn partition recover --help\"",
+              c->node, (unsigned long long)c->id.metadata_replica, why);
     c->metadata.renewal = RENEWAL_CLOSING;
     cluster_wake(c);
 }
@@ -45,12 +39,42 @@ static void close_replica(struct cluster *c)
     m->renewal = RENEWAL_ASKING;
 }
 
-static void deleted(struct wal_write *write)
+static void written(void *data)
 {
-    struct cluster *c = container_of(write, struct cluster, metadata.deletion);
+    struct cluster *c = data;
 
     c->metadata.renewal = RENEWAL_NONE;
-    cluster_became_formed(c); /* opens the new replica */
+    cluster_became_formed(c); /* opens the replica */
+}
+
+static void deleted(struct wal_write *write)
+{
+    written(container_of(write, struct cluster, metadata.deletion));
+}
+
+int cluster_force_metadata(struct cluster *c, struct group_force *f)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__RecoverPartition body = CAIRN__COMMAND__RECOVER_PARTITION__INIT;
+    struct group_host *host = shard_host(shards_at(c->shards, 0));
+    int rv = group_force_check(host, f);
+
+    if (rv != 0 || c->metadata.renewal == RENEWAL_WRITING || f->replica != c->id.metadata_replica) {
+        return rv != 0 ? rv : ERR_BUSY;
+    }
+    body.node = c->node;
+    body.replica = f->replica;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_RECOVER_PARTITION;
+    command.recover_partition = &body;
+    f->command = metadata_command_entry(&command);
+    if (f->command == NULL) {
+        return ERR_NOMEM;
+    }
+    close_replica(c);
+    c->metadata.renewal = RENEWAL_WRITING;
+    group_force(host, f, written, c);
+    entry_release(f->command);
+    return 0;
 }
 
 bool renew_clears_log(struct cluster *c)
@@ -70,7 +94,7 @@ bool renew_clears_log(struct cluster *c)
         wal_tombstone_forget(shard_wal(shard), METADATA_GROUP);
         return false;
     }
-    c->metadata.renewal = RENEWAL_DELETING;
+    c->metadata.renewal = RENEWAL_WRITING;
     c->metadata.deletion = (struct wal_write){.done = deleted};
     wal_group_delete(shard_wal(shard), found, &c->metadata.deletion);
     group_delete_snapshots(shard_host(shard), METADATA_GROUP);
@@ -93,10 +117,14 @@ static bool successor_knows_more(const struct cluster *c)
 void renew_turn(struct cluster *c)
 {
     struct metadata_replica_state *m = &c->metadata;
+    uint64_t term;
 
+    if (cluster_leader_of(c, METADATA_GROUP, &term) != 0 && m->group != NULL && group_left_behind(m->group, term)) {
+        metadata_renew(c, "an operator has recovered the metadata without it");
+    }
     if (m->renewal == RENEWAL_CLOSING) {
         close_replica(c);
-    } else if (m->successor != NULL && successor_knows_more(c)) {
+    } else if (m->successor != NULL && (m->ready || successor_knows_more(c))) {
         metadata_take_state(c, m->successor);
         m->successor = NULL;
         log_event(c->env->logger, LOG_INFO, "metadata_replica_renewed", "node=%u replica=%llu", c->node,
@@ -123,11 +151,6 @@ int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg)
     if (info.replica == c->id.metadata_replica ? !info.damaged && !info.tombstone
                                                : !cluster_log_lost_track(c, METADATA_GROUP)) {
         return 0;
-    }
-    if (!metadata_renewable(c)) {
-        snprintf(errmsg, ERRMSG_SIZE,
-                 "this node's copy of the metadata is corrupt, and no other node has one: restore the data directory");
-        return ERR_CORRUPT;
     }
     metadata_renew(c, "its records are damaged");
     return 0;

@@ -50,6 +50,7 @@ static const struct cluster_ops cluster_ops = {
 static void control_free(struct control *c)
 {
     reconcile_free(c);
+    copies_free(c);
     moves_free(c);
     balance_free(c);
     forget_free(c);
@@ -72,6 +73,7 @@ int control_open(const struct control_params *params, struct control **out, char
     c->default_partitions = params->default_partitions;
     c->default_replication = params->default_replication;
     list_init(&c->reconcile.operations);
+    list_init(&c->copies);
     moves_init(c);
     balance_init(c);
     forget_init(c);
@@ -86,6 +88,7 @@ int control_open(const struct control_params *params, struct control **out, char
     c->shards = cluster_shards(c->cluster);
     c->metadata = cluster_metadata(c->cluster);
     reconcile_open(c);
+    cluster_on_ask(c->cluster, CLUSTER_ASK_COPIES, copies_serve, c);
     *out = c;
 out:
     free(cluster);

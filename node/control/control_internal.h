@@ -67,6 +67,14 @@ void replace_tick(struct control *c, uint64_t now_ms);
 void replace_propose(struct control *c, uint64_t group, uint64_t replica, const struct metadata_node *n,
                      struct cluster_proposal *proposal);
 
+/* ---- copies.c: this node's part in the recovery of a partition ------------------------------------------------ */
+
+void copies_serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
+void copies_free(struct control *c);
+
+/* goals.c: also finds the coordinators' groups. NULL: there is no such partition. */
+const struct metadata_partition *goals_partition(const struct control *c, const char *topic, uint32_t partition);
+
 /* ---- moves.c: gives the groups that this node leads the members that the metadata wants ---------------------- */
 
 struct moves {
@@ -125,6 +133,7 @@ struct control {
     uint32_t default_replication;
     struct reconcile reconcile;
     struct replace replace;
+    struct list copies; /* struct copy_op under way */
     struct moves moves;
     struct balance balance;
     struct forget forget;

@@ -41,14 +41,14 @@ static int check_nodes(const struct control *c, struct control_move *m)
     return 0;
 }
 
-static const struct metadata_partition *partition_of(const struct control *c, const struct control_move *m)
+const struct metadata_partition *goals_partition(const struct control *c, const char *topic, uint32_t partition)
 {
     const struct metadata_topic *coordinators = metadata_fsm_coordinators(c->metadata);
-    const struct metadata_topic *t = metadata_fsm_topic_named(c->metadata, m->topic);
-    if (t == NULL && coordinators != NULL && strcmp(coordinators->name, m->topic) == 0) {
+    const struct metadata_topic *t = metadata_fsm_topic_named(c->metadata, topic);
+    if (t == NULL && coordinators != NULL && strcmp(coordinators->name, topic) == 0) {
         t = coordinators;
     }
-    return metadata_topic_partition(t, m->partition);
+    return metadata_topic_partition(t, partition);
 }
 
 /* What the cluster's nodes have; counted when it is needed for the first time. */
@@ -82,7 +82,7 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
 
 static int check_move(const struct control *c, struct nodes *nodes, struct control_move *m)
 {
-    const struct metadata_partition *p = partition_of(c, m);
+    const struct metadata_partition *p = goals_partition(c, m->topic, m->partition);
 
     if (metadata_fsm_version(c->metadata) < METADATA_MOVES_VERSION) {
         return refuse(
@@ -108,7 +108,7 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
 
 static Cairn__Command__PartitionMove *goal_new(const struct control *c, const struct control_move *m)
 {
-    const struct metadata_partition *p = partition_of(c, m);
+    const struct metadata_partition *p = goals_partition(c, m->topic, m->partition);
     Cairn__Command__PartitionMove *goal = calloc(1, sizeof *goal);
     if (goal == NULL) {
         return NULL;

@@ -76,7 +76,8 @@ static void replace_corrupt(struct control *c)
         if (!healable(p) && !l->hopeless_told) {
             l->hopeless_told = true;
             log_event(c->env->logger, LOG_ERROR, "replica_not_replaceable",
-                      "group=%llu topic=%s partition=%u replicas=%u text=\"too few replicas are left to heal it\"",
+                      "group=%llu topic=%s partition=%u replicas=%u text=\"too few replicas are left to heal it; "
+                      "see: cairn partition recover --help\"",
                       (unsigned long long)l->group, p->topic->name, p->partition, p->n_replicas);
         }
     }

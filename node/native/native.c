@@ -7,6 +7,7 @@
 
 #include "node/native/native_internal.h"
 #include "proto/native/operate.pb-c.h"
+#include "proto/native/recover.pb-c.h"
 
 struct native_handler {
     uint16_t call;

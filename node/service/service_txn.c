@@ -206,7 +206,7 @@ void service_init_txns(struct service *s)
     list_init(&s->txns.verifies);
     timer_init(&s->txns.timer, on_timer);
     env_timer_start(s->env, &s->txns.timer, SERVICE_TXN_SWEEP_MS);
-    cluster_on_ask(s->cluster, service_txn_serve, s);
+    cluster_on_ask(s->cluster, CLUSTER_ASK_TRANSACTIONS, service_txn_serve, s);
 }
 
 void service_end_txns(struct service *s)

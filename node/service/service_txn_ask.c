@@ -281,6 +281,7 @@ static void ask_peer(struct txn_call *call, uint32_t node)
     assert(cairn__cluster__transaction_ask__get_packed_size(&m) <= sizeof bytes);
     size = cairn__cluster__transaction_ask__pack(&m, bytes);
     call->ask.node = node;
+    call->ask.subject = CLUSTER_ASK_TRANSACTIONS;
     call->ask.done = peer_answered;
     cluster_ask(call->service->cluster, &call->ask, bytes, size);
 }

@@ -203,6 +203,7 @@ static int replica_start(struct shard *shard, struct group_params *params, enum 
 struct resume_scan {
     struct shard *shard;
     int err;
+    uint32_t damaged;
 };
 
 /* Other groups in the shard log are the metadata group, snapshots, and what was deleted. */
@@ -234,9 +235,26 @@ static void resume_one(void *data, struct wal_group *g)
 
 int replica_resume_all(struct shard *shard)
 {
-    struct resume_scan scan = {shard, 0};
+    struct resume_scan scan = {.shard = shard};
     wal_group_each(shard->wal, resume_one, &scan);
     return scan.err;
+}
+
+static void count_unresumed(void *data, struct wal_group *g)
+{
+    struct resume_scan *scan = data;
+    struct wal_group_info info;
+
+    wal_group_info(g, &info);
+    scan->damaged += info.damaged && !info.tombstone && (info.group & GROUP_STATE_LOG) == 0 &&
+                     group_host_find(scan->shard->host, info.group) == NULL;
+}
+
+uint32_t replica_count_unresumed(struct shard *shard)
+{
+    struct resume_scan scan = {.shard = shard};
+    wal_group_each(shard->wal, count_unresumed, &scan);
+    return scan.damaged;
 }
 
 /* End its requests. Those that wait for the group end when the caller closes or deletes it directly after this. */
@@ -336,6 +354,38 @@ void replica_delete_run(struct shard *shard, struct shard_op *op)
     resign(r, ERR_UNKNOWN_TOPIC);
     group_delete(r->group, deleted, del);
     replica_free(r);
+}
+
+static void forced(void *data)
+{
+    struct replica_force *f = data;
+    struct group_params params = {.group = f->force.group, .replica = f->force.replica};
+    struct shard *shard = f->op.shard;
+
+    if (list_empty(&shard->hook.link)) {
+        f->error = ERR_SHUTDOWN; /* the next start resumes it */
+    } else if (replica_find(shard, params.group, NULL) == NULL) {
+        f->error = replica_start(shard, &params, RESUME);
+    }
+    shard_op_complete(&f->op);
+}
+
+void replica_force_run(struct shard *shard, struct shard_op *op)
+{
+    struct replica_force *f = container_of(op, struct replica_force, op);
+    struct replica *r = replica_find(shard, f->force.group, NULL);
+
+    f->error = group_force_check(shard->host, &f->force);
+    if (f->error != 0) {
+        shard_op_complete(op);
+        return;
+    }
+    if (r != NULL) {
+        resign(r, ERR_NOT_LEADER);
+        group_close(r->group);
+        replica_free(r);
+    }
+    group_force(shard->host, &f->force, forced, f);
 }
 
 void replica_transfer_run(struct shard *shard, struct shard_op *op)

@@ -9,6 +9,7 @@
 #include "node/fsm/snapshot.h"
 #include "node/shard/shard.h"
 #include "node/shard/state_copy.h"
+#include "raft/group/force.h"
 
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
@@ -80,6 +81,7 @@ void replica_mark_dirty(struct replica *r);
 
 /* Resume every replica that the shard log knows. */
 int replica_resume_all(struct shard *shard) MUST_USE;
+uint32_t replica_count_unresumed(struct shard *shard); /* because they are damaged */
 void replica_wake_dirty(struct shard *shard);
 /* End all requests with ERR_SHUTDOWN and close the groups. */
 void replica_close_all(struct shard *shard);
@@ -111,6 +113,15 @@ struct replica_delete {
     struct wal_write write;
 };
 void replica_delete_run(struct shard *shard, struct shard_op *op);
+
+/* Go on as the only member of the group, also with a damaged replica. Errors: those of group_force_check() and
+ * group_resume(), ERR_SHUTDOWN. */
+struct replica_force {
+    struct shard_op op;
+    struct group_force force;
+    int error;
+};
+void replica_force_run(struct shard *shard, struct shard_op *op);
 
 /* Hand leadership to @node (0: to the member whose log is longest). */
 struct replica_transfer {

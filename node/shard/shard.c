@@ -591,6 +591,6 @@ void shard_stats_run(struct shard *shard, struct shard_op *op)
     stats_op->stats.log_full = space.used_bytes > space.limit_bytes;
     group_host_each(shard->host, count_group, &stats_op->stats);
     coordinator_replica_count(shard, &stats_op->stats);
-    stats_op->stats.failed += (uint32_t)shard->recovery.groups_damaged;
+    stats_op->stats.failed += replica_count_unresumed(shard);
     shard_op_complete(op);
 }

@@ -40,6 +40,7 @@
     X(ALTER_TOPIC, alter_topic, 25, 1, 1)                                                                              \
     X(REGISTRY, registry, 26, 1, 1)                                                                                    \
     X(MOVE_PARTITIONS, move_partitions, 27, 1, 1)                                                                      \
+    X(RECOVER_PARTITION, recover_partition, 60, 1, 1)                                                                  \
     X(DRAIN_NODE, drain_node, 28, 1, 1)                                                                                \
     X(INIT_TRANSACTIONS, init_transactions, 29, 1, 1)                                                                  \
     X(ADD_TO_TRANSACTION, add_to_transaction, 30, 1, 1)                                                                \

@@ -261,6 +261,10 @@ struct group_host {
     struct group_window *windows;
     const struct group *encoding; /* the one that encodes its state; NULL: none */
     uint64_t applied_bytes;       /* since snapshots_sweep() looked at all groups */
+    struct {
+        uint64_t replica; /* a damaged one, whose entries before @next could be read */
+        uint64_t next;
+    } examined;
     struct list refused; /* user reads beyond the commit index: answered in the hook */
     uint32_t outstanding; /* unfinished writes and reads; the host is freed when there are none */
     bool closed;

@@ -261,19 +261,29 @@ void wal_group_trim(struct wal *wal, struct wal_group *g, uint64_t index)
     wal_enqueue(wal, write, WAL_OP_TRIM);
 }
 
-void wal_group_damage(struct wal *wal, struct wal_group *g)
+static void mark(struct wal *wal, struct wal_group *g, bool damaged)
 {
     struct wal_write *write;
 
-    if ((g->now.flags & (WAL_STATE_DAMAGED | WAL_STATE_TOMBSTONE)) != 0 || wal->closing) {
+    if (damaged == ((g->now.flags & WAL_STATE_DAMAGED) != 0) || (g->now.flags & WAL_STATE_TOMBSTONE) || wal->closing) {
         return;
     }
-    g->now.flags |= WAL_STATE_DAMAGED;
+    g->now.flags ^= WAL_STATE_DAMAGED;
     write = own_write_new(g);
     if (write == NULL) {
         wal_fatal_nomem(wal);
     }
-    wal_enqueue(wal, write, WAL_OP_DAMAGE);
+    wal_enqueue(wal, write, damaged ? WAL_OP_DAMAGE : WAL_OP_REVIVE);
+}
+
+void wal_group_damage(struct wal *wal, struct wal_group *g)
+{
+    mark(wal, g, true);
+}
+
+void wal_group_revive(struct wal *wal, struct wal_group *g)
+{
+    mark(wal, g, false);
 }
 
 /* What is free in the current file and the next. */

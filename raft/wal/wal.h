@@ -155,6 +155,8 @@ void wal_group_trim(struct wal *wal, struct wal_group *g, uint64_t index);
  * restart. Nothing may be appended to it any more; its entries can still be read and deleted. Durable within
  * WAL_CLOSING_DELAY_MS. */
 void wal_group_damage(struct wal *wal, struct wal_group *g);
+/* Take the mark back, because an operator accepts what is left. Durable with the next write. */
+void wal_group_revive(struct wal *wal, struct wal_group *g);
 
 /* New records are refused while more than @limit_bytes are used. */
 struct wal_space {

@@ -343,6 +343,11 @@ static void encode_head(struct encoder *e, struct wal_write *write)
         g->logged.flags |= WAL_STATE_DAMAGED;
         encode_state(e, WAL_HARD_STATE, g);
         break;
+    case WAL_OP_REVIVE:
+        g->logged.flags |= WAL_STATE_REVIVED;
+        encode_state(e, WAL_HARD_STATE, g);
+        g->logged.flags &= ~(uint32_t)(WAL_STATE_REVIVED | WAL_STATE_DAMAGED);
+        break;
     case WAL_OP_FORGET:
         encode_forget(e, g);
         list_remove(&g->link);

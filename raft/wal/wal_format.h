@@ -121,7 +121,12 @@ struct wal_disk_record {
 };
 static_assert(sizeof(struct wal_disk_record) == 40, "on disk");
 
-enum wal_state_flags { WAL_STATE_FOUNDER = 1, WAL_STATE_DAMAGED = 2, WAL_STATE_TOMBSTONE = 4 };
+enum wal_state_flags {
+    WAL_STATE_FOUNDER = 1,
+    WAL_STATE_DAMAGED = 2,
+    WAL_STATE_TOMBSTONE = 4,
+    WAL_STATE_REVIVED = 8 /* only in one record, which takes WAL_STATE_DAMAGED back */
+};
 
 /* A group's state at this point of the log. Every record with a state has the complete one. */
 struct wal_disk_state {

@@ -140,6 +140,7 @@ enum wal_op {
     WAL_OP_TRIM, /* this and the following are the log's own; they cause no flush, but wait for the next or the closing one */
     WAL_OP_FORGET,
     WAL_OP_DAMAGE,
+    WAL_OP_REVIVE,
     WAL_OP_DROP
 };
 

@@ -184,6 +184,9 @@ static void set_hard_state(struct wal_group *g, const struct wal_disk_state *s)
     g->now.term = s->term;
     g->now.vote = s->vote;
     g->now.flags |= s->flags;
+    if (s->flags & WAL_STATE_REVIVED) {
+        g->now.flags &= ~(uint32_t)(WAL_STATE_REVIVED | WAL_STATE_DAMAGED);
+    }
 }
 
 static void set_bounds(struct wal_replay *replay, struct wal_group *g, const struct wal_disk_state *s)

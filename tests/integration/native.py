@@ -181,7 +181,8 @@ class Client:
         return {"cluster_id": _one(m, 1, b"").hex(), "node": _one(m, 2), "metadata_leader": _one(m, 3),
                 "metadata_term": _one(m, 4), "nodes": [_node(n) for n in m.get(5, [])], "topics": _one(m, 6),
                 "partitions": _one(m, 7), "without_leader": _one(m, 8),
-                "shards": [{"groups": _one(s, 2), "leading": _one(s, 3), "log_bytes": _one(s, 4), "damaged": _one(s, 6)}
+                "shards": [{"groups": _one(s, 2), "leading": _one(s, 3), "log_bytes": _one(s, 4),
+                            "log_bytes_max": _one(s, 5), "damaged": _one(s, 6)}
                            for s in map(decode, m.get(9, []))],
                 "metadata_voters": _uints(m, 12)}
 

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import bad_input  # noqa: E402
 import command  # noqa: E402
 import configuration  # noqa: E402
+import disks  # noqa: E402
 import examples  # noqa: E402
 import faults  # noqa: E402
 import formation  # noqa: E402
@@ -24,7 +25,7 @@ import topics  # noqa: E402
 import transactions  # noqa: E402
 from cluster import SCALE, TestFailure, say  # noqa: E402
 
-TESTS = {}
+TESTS = dict(disks.TESTS)
 for module in (faults, formation, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                operating, transactions):
     TESTS.update(module.TESTS)

@@ -33,6 +33,40 @@
 extern "C" {
 #endif
 
+/* ---- a partition whose majority is lost for good ---- */
+
+enum cairn_copy_state { CAIRN_COPY_UNREACHABLE, CAIRN_COPY_EMPTY, CAIRN_COPY_DAMAGED, CAIRN_COPY_WHOLE };
+
+/* What a node has of the partition. Of a damaged copy, only the part that can be kept counts. */
+struct cairn_copy {
+    uint32_t node;
+    enum cairn_copy_state state;
+    uint64_t entries;   /* the index at which its replicated log ends */
+    int64_t end_offset; /* after its last record; -1: not known */
+    int64_t time_ms;    /* of its last write; 0: not known */
+};
+
+struct cairn_recovery {
+    const struct cairn_copy *copies;
+    size_t copy_count;
+    bool has_majority; /* there is nothing to recover */
+    uint32_t node;     /* where the partition goes on, */
+    bool empty;        /* ... without any records */
+};
+
+enum cairn_recover_flag {
+    CAIRN_RECOVER_ACCEPT_DATA_LOSS = 1, /* without it, the call only tells what would happen */
+    CAIRN_RECOVER_EMPTY = 2             /* keep no copy */
+};
+
+/* Lets the partition go on with the copy of @node (0: the best one), and deletes all other copies. This can lose
+ * acknowledged records. The metadata is partition 0 of "__cluster_metadata". Errors: CAIRN_ERR_UNKNOWN_TOPIC,
+ * CAIRN_ERR_REFUSED (it has a majority, the metadata has none, or there is no such copy), CAIRN_ERR_VERSION. */
+CAIRN_API int cairn_admin_recover_partition(struct cairn_client *client, const char *topic, uint32_t partition,
+                                            uint32_t node, unsigned flags, uint32_t timeout_ms,
+                                            struct cairn_recovery **recovery, struct cairn_error *error);
+CAIRN_API void cairn_recovery_free(struct cairn_recovery *recovery); /* NULL is allowed */
+
 /* ---- configs of the whole cluster ---- */
 
 struct cairn_config {

@@ -93,6 +93,7 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
     X(ISSUE_METADATA_REPLICA, issue_metadata_replica, 1)                                                               \
     X(SET_CLUSTER_VERSION, set_cluster_version, 1)                                                                     \
     X(REPLACE_REPLICA, replace_replica, 1)                                                                             \
+    X(RECOVER_PARTITION, recover_partition, METADATA_REPAIR_VERSION)                                                   \
     X(CREATE_COORDINATORS, create_coordinators, 2)                                                                     \
     X(CREATE_PARTITIONS, create_partitions, 2)                                                                         \
     X(REGISTER_SCHEMA, register_schema, REGISTRY_VERSION)                                                              \

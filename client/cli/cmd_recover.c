@@ -1,0 +1,257 @@
+/* Recovers partitions whose majority is lost for good: says what will be lost, asks, and does exactly that. */
+#include <string.h>
+#include <time.h>
+
+#include "client/cli/cli.h"
+#include "client/cli/commands.h"
+#include "client/cli/json.h"
+
+#define METADATA "__cluster_metadata"
+#define COORDINATORS "__consumer_offsets"
+
+struct recover_args {
+    bool accept;
+    bool all;
+    uint32_t from;
+    bool empty;
+    bool yes;
+    bool dry_run;
+};
+
+static const struct arg table[] = {
+    {"accept-data-loss", 0, ARG_FLAG, offsetof(struct recover_args, accept), NULL,
+     "give up acknowledged records that only the lost replicas have"},
+    {"all", 0, ARG_FLAG, offsetof(struct recover_args, all), NULL,
+     "the metadata, and every partition that has no majority but a copy"},
+    {"from", 0, ARG_U32, offsetof(struct recover_args, from), "NODE", "keep this node's copy instead of the best one"},
+    {"empty", 0, ARG_FLAG, offsetof(struct recover_args, empty), NULL, "keep no copy, and begin again at offset 0"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct recover_args, dry_run), NULL, "only say what would be lost"},
+    {"yes", 'y', ARG_FLAG, offsetof(struct recover_args, yes), NULL, "do not ask"},
+    {0},
+};
+
+static const char *const states[] = {"unreachable", "empty", "damaged", "whole"};
+
+struct run {
+    struct cli *cli;
+    struct recover_args args;
+    json_t *plans; /* one for each partition without a majority */
+    size_t done;   /* so many of them were dealt with */
+    size_t left_out;
+};
+
+static const char *time_text(int64_t time_ms, char out[HUMAN_SIZE])
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm tm;
+
+    if (time_ms <= 0 || gmtime_r(&seconds, &tm) == NULL || strftime(out, HUMAN_SIZE, "%F %T UTC", &tm) == 0) {
+        return "-";
+    }
+    return out;
+}
+
+static void loss_text(const char *topic, const struct cairn_recovery *r, char *out, size_t size)
+{
+    const char *what = strcmp(topic, METADATA) == 0       ? "changes of topics, configs, users and nodes"
+                       : strcmp(topic, COORDINATORS) == 0 ? "committed offsets and decisions of transactions"
+                                                          : "records";
+    char time[HUMAN_SIZE];
+
+    snprintf(out, size, "ALL its %s", what);
+    for (size_t i = 0; i < r->copy_count && !r->empty; i++) {
+        const struct cairn_copy *c = &r->copies[i];
+        if (c->node == r->node && c->end_offset >= 0) {
+            snprintf(out, size, "any records from offset %lld on; new records get their offsets",
+                     (long long)c->end_offset);
+        } else if (c->node == r->node) {
+            snprintf(out, size, "any %s after %s", what,
+                     c->time_ms > 0 ? time_text(c->time_ms, time) : "the end of this copy");
+        }
+    }
+}
+
+static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
+{
+    static const char *const titles[] = {"NODE", "COPY", "ENTRIES", "END OFFSET", "LAST WRITE"};
+    struct table *t = table_new(titles, "rlrrl");
+
+    for (size_t i = 0; i < r->copy_count; i++) {
+        const struct cairn_copy *c = &r->copies[i];
+        char cells[4][HUMAN_SIZE];
+        snprintf(cells[0], HUMAN_SIZE, "%u", c->node);
+        snprintf(cells[1], HUMAN_SIZE, c->entries > 0 ? "%llu" : "-", (unsigned long long)c->entries);
+        snprintf(cells[2], HUMAN_SIZE, c->end_offset >= 0 ? "%lld" : "-", (long long)c->end_offset);
+        table_add(t, cells[0], states[c->state], cells[1], cells[2], time_text(c->time_ms, cells[3]));
+    }
+    table_print(t, cli);
+    table_free(t);
+}
+
+static void add_plan(struct run *run, const char *topic, uint32_t partition, const struct cairn_recovery *r)
+{
+    json_t *copies = json_array();
+    char loss[160];
+
+    loss_text(topic, r, loss, sizeof loss);
+    for (size_t i = 0; i < r->copy_count; i++) {
+        const struct cairn_copy *c = &r->copies[i];
+        json_array_append_new(copies, json_pack("{s:I, s:s, s:I, s:I, s:I}", "node", (json_int_t)c->node, "state",
+                                                states[c->state], "entries", (json_int_t)c->entries, "end_offset",
+                                                (json_int_t)c->end_offset, "time_ms", (json_int_t)c->time_ms));
+    }
+    json_array_append_new(run->plans, json_pack("{s:s, s:I, s:I, s:b, s:s, s:o, s:b}", "topic", topic, "partition",
+                                                (json_int_t)partition, "node", (json_int_t)r->node, "empty", r->empty,
+                                                "loses", loss, "copies", copies, "recovered", false));
+    if (!run->cli->json && !run->args.all) {
+        print_copies(run->cli, r);
+    }
+    fprintf(run->cli->json ? stderr : stdout, "%s/%u would go on from node %u. It loses %s.\n", topic, partition,
+            r->node, loss);
+}
+
+/* Returns the library's error. */
+static int look(struct run *run, const char *topic, uint32_t partition, struct cairn_error *error)
+{
+    struct cairn_recovery *r;
+    int rv = cairn_admin_recover_partition(run->cli->client, topic, partition, run->args.from,
+                                           run->args.empty ? CAIRN_RECOVER_EMPTY : 0, cli_left_ms(run->cli), &r, error);
+
+    cli_answered(run->cli);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!r->has_majority && r->empty && !run->args.empty) {
+        fprintf(stderr, "cairn: no living node has a copy of %s/%u. To lose ALL of it, name it and add --empty\n", topic,
+                partition);
+        run->left_out++;
+    } else if (!r->has_majority) {
+        add_plan(run, topic, partition, r);
+    }
+    cairn_recovery_free(r);
+    return 0;
+}
+
+static int look_topic(struct run *run, const char *topic, struct cairn_error *error)
+{
+    int rv = 0;
+
+    for (uint32_t partition = 0; rv == 0; partition++) {
+        rv = look(run, topic, partition, error);
+    }
+    return rv == CAIRN_ERR_UNKNOWN_TOPIC ? 0 : rv;
+}
+
+static int look_all(struct run *run, struct cairn_error *error)
+{
+    struct cairn_topic_list *list = NULL;
+    int rv = look_topic(run, COORDINATORS, error);
+
+    if (rv == 0) {
+        rv = cairn_admin_list_topics(run->cli->client, cli_left_ms(run->cli), &list, error);
+    }
+    for (size_t i = 0; rv == 0 && i < list->count; i++) {
+        rv = look_topic(run, list->topics[i].name, error);
+    }
+    cairn_topic_list_free(list);
+    return rv;
+}
+
+/* Asks for the plans that were shown last, and carries them out. */
+static int carry_out(struct run *run)
+{
+    struct cli *cli = run->cli;
+    int rv;
+
+    if (run->done == json_array_size(run->plans) || run->args.dry_run) {
+        return EXIT_OK;
+    }
+    if (!run->args.accept) {
+        fflush(stdout);
+        return cli_usage(cli->command, "nothing was changed. Bring the lost nodes back, or add --accept-data-loss");
+    }
+    rv = cli_confirm(cli, run->args.yes, "All other copies will be deleted, also if their nodes return. Go on?");
+    for (; rv == EXIT_OK && run->done < json_array_size(run->plans); run->done++) {
+        json_t *plan = json_array_get(run->plans, run->done);
+        const char *topic = json_string_value(json_object_get(plan, "topic"));
+        uint32_t partition = (uint32_t)json_integer_value(json_object_get(plan, "partition"));
+        uint32_t node = (uint32_t)json_integer_value(json_object_get(plan, "node"));
+        unsigned flags = CAIRN_RECOVER_ACCEPT_DATA_LOSS | (run->args.empty ? CAIRN_RECOVER_EMPTY : 0);
+        struct cairn_recovery *r;
+        struct cairn_error error;
+
+        if (cairn_admin_recover_partition(cli->client, topic, partition, node, flags, cli_left_ms(cli), &r, &error) != 0) {
+            return cli_fail(&error);
+        }
+        cairn_recovery_free(r);
+        cli_answered(cli);
+        json_object_set_new(plan, "recovered", json_true());
+        if (!cli->json) {
+            printf("Recovered %s/%u.\n", topic, partition);
+        }
+    }
+    return rv;
+}
+
+static int recover(struct run *run, const char *topic, uint32_t partition)
+{
+    struct cairn_error error;
+    int rv = look(run, topic, partition, &error) != 0 ? cli_fail(&error) : carry_out(run);
+
+    if (rv == EXIT_OK && run->args.all && run->done < json_array_size(run->plans)) {
+        fprintf(stderr, "cairn: the partitions can be looked at only when the metadata has a majority again\n");
+    } else if (rv == EXIT_OK && run->args.all) {
+        rv = look_all(run, &error) != 0 ? cli_fail(&error) : carry_out(run);
+    }
+    if (rv == EXIT_OK && run->left_out == 0 && json_array_size(run->plans) == 0 && !run->cli->json) {
+        printf("Nothing to recover: a majority of the replicas is alive and whole.\n");
+    }
+    return rv == EXIT_OK && run->left_out > 0 ? EXIT_FAILED : rv;
+}
+
+static int run_recover(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct run run = {.cli = cli};
+    char topic[300] = METADATA;
+    uint32_t partition = 0;
+    int first;
+    int rv = cli_parse(cli, command, argc, argv, &run.args, &first);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (argc - first != !run.args.all || (run.args.all && (run.args.empty || run.args.from != 0))) {
+        return cli_usage(command, "name one partition, or use --all without --from and --empty");
+    }
+    rv = EXIT_OK;
+    if (!run.args.all) {
+        snprintf(topic, sizeof topic, "%s", argv[first]);
+        rv = cli_partition(command, topic, &partition);
+    }
+    if (rv == EXIT_OK) {
+        rv = cli_open(cli);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    run.plans = json_array();
+    rv = recover(&run, topic, partition);
+    if (cli->json && (rv == EXIT_OK || json_array_size(run.plans) > 0)) {
+        json_print(json_incref(run.plans));
+    }
+    json_decref(run.plans);
+    return rv;
+}
+
+const struct command command_partition_recover = {
+    .name = "partition recover",
+    .summary = "Go on with a partition whose majority is lost for good",
+    .operands = "[TOPIC/PARTITION]",
+    .examples = "  cairn partition recover orders/0 --dry-run\n"
+                "  cairn partition recover orders/0 --accept-data-loss\n"
+                "  cairn partition recover --all --accept-data-loss\n",
+    .notes = "This can lose acknowledged records, and cannot be undone. Make sure that the lost nodes are switched off, "
+             "and not only cut off. The metadata is " METADATA "/0; it must have a majority first.",
+    .args = table,
+    .run = run_recover,
+};

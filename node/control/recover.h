@@ -1,0 +1,54 @@
+/* Lets a partition whose majority is lost for good go on with the best copy that is left. Hub thread. */
+#ifndef CAIRN_CONTROL_RECOVER_H
+#define CAIRN_CONTROL_RECOVER_H
+
+#include "node/control/control.h"
+#include "proto/native/recover.pb-c.h"
+
+#define RECOVER_METADATA_NAME "__cluster_metadata"
+#define RECOVER_COPIES_MAX 32
+
+struct recover_copy {
+    Cairn__Native__PartitionCopy told;
+    uint64_t voters[CORE_MEMBERS_MAX];
+    uint64_t listed; /* the replica that the metadata has on this node; 0: any counts */
+    struct control_recover *recover;
+    struct cluster_ask ask;
+};
+
+/* The caller embeds it, zeroed, and owns it again at @done. Texts are borrowed until then. */
+struct control_recover {
+    const char *topic;
+    uint32_t partition;
+    bool accept_data_loss; /* false: only fill in the results */
+    uint32_t timeout_ms;
+    const char *user; /* for the audit line */
+    const char *address;
+    void (*done)(struct control_recover *r);
+    /* wishes, and then results */
+    uint32_t node; /* where it goes on; 0: with the best copy */
+    bool empty;    /* without any records */
+    /* results */
+    int error;
+    char text[ERRMSG_SIZE];
+    bool has_majority;
+    struct recover_copy copies[RECOVER_COPIES_MAX];
+    uint32_t n_copies;
+    /* used by the control */
+    struct control *control;
+    uint64_t revision;
+    uint64_t deadline_ms;
+    uint32_t origin[METADATA_REPLICAS_MAX];
+    uint32_t n_origin;
+    uint32_t pending;
+    Cairn__Native__CopyAsk question;
+    struct cluster_ask ask;
+    struct cluster_barrier barrier;
+    struct cluster_proposal proposal;
+};
+
+/* @done runs once, perhaps inside the call. Errors with @text: ERR_UNKNOWN_TOPIC, ERR_VERSION, ERR_REFUSED (it has a
+ * majority, the metadata has none, or the wish cannot be met), ERR_BUSY, those of cluster_propose(). */
+void control_recover(struct control *c, struct control_recover *r);
+
+#endif

@@ -1,0 +1,126 @@
+"""Disks that rot, and nodes that are lost for good."""
+import glob
+import os
+import subprocess
+
+from cluster import SCALE, Cluster, check, wait_until
+from operating import Operator
+
+LIMIT_S = 90
+RECORD_HEADERS = 40 + 64 + 61  # bytes before a batch's first record: of the shard log, the entry and the batch
+
+
+class RottingCluster(Cluster):
+    """Its logs may tell of corrupt data."""
+
+    def check_logs(self):
+        for node in self.nodes.values():
+            check(not any(word in node.log() for word in ("Assertion", "Sanitizer", "fatal")), node.log()[-600:])
+
+
+class Writer(Operator):
+    """Also writes and reads partition 0 of topics. Each call of write() makes at least one flush of its own."""
+
+    def write(self, topic, *values):
+        done = subprocess.run(self.words("--timeout 90s produce -t %s --partition 0" % topic), capture_output=True,
+                              text=True, input="".join(v + "\n" for v in values), timeout=200 * SCALE)
+        check(done.returncode == 0, "produce: " + done.stderr)
+
+    def expect(self, topic, *values):
+        found = self.run("--timeout 90s consume -t %s --partition 0" % topic).split()
+        check(found == list(values), "%s has %s, not %s" % (topic, found[:9], values[:9]))
+
+
+def places(node, text):
+    """Where @text stands in the node's shard logs."""
+    for path in sorted(glob.glob(os.path.join(node.data_dir, "shard-*", "wal-*.log"))):
+        with open(path, "rb") as f:
+            at = f.read(4 << 20).find(text.encode())
+        if at >= 0:
+            yield path, at
+
+
+def flip(path, at):
+    with open(path, "r+b") as f:
+        os.pwrite(f.fileno(), bytes([os.pread(f.fileno(), 1, at)[0] ^ 0x10]), at)
+        os.fsync(f.fileno())
+
+
+def rot(node, text, shift=0):
+    for path, at in wait_until("node %d has %s" % (node.id, text), lambda: list(places(node, text)), LIMIT_S, 0.1):
+        flip(path, at + shift)
+
+
+def wait_logged(node, event, times=1):
+    wait_until("node %d logs %s" % (node.id, event), lambda: node.log().count(event) >= times, LIMIT_S, 0.1)
+
+
+def lost_majority(env):
+    """Two nodes of three are lost with records that the third lacks. They return after the recovery, and do no harm."""
+    with Cluster(env.cairnd) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        cairn = Writer(env, cluster)
+        one, two, three = cluster.nodes.values()
+        cluster.create_topic("t", 1)
+        cairn.write("t", "kept-0", "kept-1")
+        cairn.run("partition recover t/0 --accept-data-loss --yes", 0, "Nothing to recover")
+        cairn.run("partition recover t/7", 1, "no such partition")
+        wait_until("node 1 has the records", lambda: list(places(one, "kept-1")), LIMIT_S)
+        one.term()
+        cairn.write("t", "lost-2", "lost-3")
+        cluster.create_topic("lost", 1, 1)
+        cluster.power_cut()
+        one.start()
+        cairn.run("--timeout 60s partition recover --all", 2, "add --accept-data-loss")
+        cairn.run("partition recover --all --accept-data-loss", 2, "confirm with --yes")
+        check(" audit " not in one.log(), "nothing happens without both")
+        cairn.run("partition recover --all --accept-data-loss --yes", 0, "loses any records from offset 2 on")
+        check(one.log().count("audit action=recover_partition") == 2, "an audit line for the metadata, and one for t")
+        cairn.write("t", "new-2")
+        one.kill()
+        for node in (two, three):  # first they are a majority among themselves
+            node.start()
+        cluster.wait_leaders("t", LIMIT_S)
+        one.start()
+        for node in (two, three):
+            wait_logged(node, "metadata_replica_renewed")
+        wait_until("t has three replicas", lambda: not cairn.json("partition list --moving"), LIMIT_S, 0.2)
+        wait_until("three vote", lambda: len(cluster.status(one)["metadata_voters"]) == 3, LIMIT_S)
+        one.term()
+        cairn.write("t", "new-3")
+        cairn.expect("t", "kept-0", "kept-1", "new-2", "new-3")
+        check("lost" not in cairn.run("topic list"), "the lost topic stays lost")
+
+
+def only_copy_damaged(env):
+    """A damaged replica without peers keeps what lies before the damage, or begins empty."""
+    with RottingCluster(env.cairnd, nodes=1, shards=2) as cluster:
+        cluster.start()
+        cluster.wait_formed(1)
+        cairn = Writer(env, cluster)
+        node = cluster.nodes[1]
+        for topic in "ab":
+            cluster.create_topic(topic, 1, 1)
+            for i in range(3):
+                cairn.write(topic, "value-%s%d" % (topic, i))
+        node.term()
+        rot(node, "value-a1")
+        rot(node, "value-b1", 20 - RECORD_HEADERS)
+        node.start()
+        plans = wait_until("both have stopped", lambda: [p for p in [cairn.json("partition recover --all --dry-run")]
+                                                         if len(p) == 2], LIMIT_S, 0.3)[0]
+        check([(c["state"], c["end_offset"]) for p in plans for c in p["copies"]] == [("damaged", 1)] * 2, str(plans))
+        cairn.run("partition recover a/0 --from 2 --accept-data-loss --yes", 1, "node 2 has no copy")
+        cairn.run("partition recover a/0 --accept-data-loss --yes", 0, "Recovered a/0")
+        cairn.run("partition recover b/0 --empty --accept-data-loss --yes", 0, "ALL its records")
+        for topic in "ab":
+            cairn.write(topic, "new")
+        for _ in range(2):
+            node.kill()
+            node.start()
+            cairn.expect("a", "value-a0", "new")
+            cairn.expect("b", "new")
+
+
+TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged)}
