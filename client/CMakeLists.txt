@@ -6,6 +6,7 @@ set(client_engine
     src/engine/meta.c src/engine/producer.c src/engine/producer_answer.c src/engine/producer_send.c
     src/engine/transaction.c)
 set(client_api
+    src/admin_clients.c src/driver_conn.c src/driver_tls.c
     src/admin_config.c src/admin_result.c
     src/admin_call.c src/admin_drain.c src/admin_groups.c src/admin_move.c src/admin_offsets.c src/admin_registry.c src/admin_status.c src/admin_topics.c src/admin_transactions.c src/client.c src/consumer.c
     src/consumer_group.c src/consumer_wait.c src/driver_uv.c src/error.c src/event.c src/fork_guard.c src/options.c
@@ -21,7 +22,7 @@ cairn_room(cairn_client_engine
 # Everything, for programs in this tree.
 cairn_room(cairn_client
     SOURCES ${client_api}
-    LIBS cairn_client_engine PkgConfig::UV)
+    LIBS cairn_client_engine cairn_tls PkgConfig::UV)
 target_include_directories(cairn_client PUBLIC include)
 
 # What is installed: nothing but CAIRN_API is visible.
@@ -29,7 +30,7 @@ add_library(cairn_shared SHARED ${client_api})
 set_target_properties(cairn_shared PROPERTIES
     OUTPUT_NAME cairn VERSION ${PROJECT_VERSION} SOVERSION 0 C_VISIBILITY_PRESET hidden)
 target_include_directories(cairn_shared PRIVATE include)
-target_link_libraries(cairn_shared PRIVATE cairn_flags cairn_client_engine PkgConfig::UV)
+target_link_libraries(cairn_shared PRIVATE cairn_flags cairn_client_engine cairn_tls PkgConfig::UV)
 target_link_options(cairn_shared PRIVATE LINKER:--exclude-libs,ALL)
 if(NOT CAIRN_SANITIZE) # clang's sanitizers leave their runtime to the program
     target_link_options(cairn_shared PRIVATE LINKER:--no-undefined)
@@ -41,6 +42,7 @@ install(DIRECTORY include/cairn DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONEN
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/cairn.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT client)
 
 add_executable(cairn_cli
+    cli/authority.c cli/cmd_cert.c cli/cmd_client.c
     cli/cmd_config.c cli/confirm.c
     cli/args.c cli/bench.c cli/bench_consume.c cli/bench_produce.c cli/cmd_cluster.c cli/coded.c cli/cmd_consume.c
     cli/cmd_group.c cli/cmd_node.c cli/cmd_partition.c cli/cmd_produce.c cli/cmd_reset.c cli/cmd_schema.c cli/cmd_schema_copy.c cli/cmd_topic.c cli/cmd_txn.c cli/group_print.c cli/help.c cli/json.c cli/lines.c

@@ -51,6 +51,7 @@ class Node:
         command = ["nsenter", "--net=" + Network.namespace(self.number), c.cairnd, "--node.id=%d" % self.number,
                    "--data.dir=" + os.path.join(self.disk.path, "data"),
                    "--cluster.seeds=" + ",".join("%d@%s:%d" % (n, address(n), PEER) for n in c.seeds),
+                   "--insecure=true",
                    "--peer.listen=%s:%d" % (own, PEER), "--listeners=client@%s:%d" % (own, CLIENT),
                    "--kafka.listeners=kafka@%s:%d" % (own, KAFKA)] + ["--%s=%s" % kv for kv in CONFIG.items()]
         env = dict(os.environ, LD_PRELOAD=c.preload, CAIRN_JEPSEN_FAULTS=self.faults_path, **c.environment)

@@ -16,6 +16,8 @@
 #include "node/config/config.h"
 #include "node/log_file.h"
 #include "node/node.h"
+#include "node/safety.h"
+#include "proto/base/address.h"
 #include "raft/core/core.h"
 #include "raft/env/env_uv.h"
 
@@ -39,6 +41,8 @@ struct program {
     struct config config;
     struct coordinator_config groups;
     struct node_params params;
+    char tls_dir[ENV_PATH_MAX];
+    char admin_listen[ENV_PATH_MAX + 32];
     struct logger logger;
     struct log_file log;
     struct env *env;
@@ -111,6 +115,11 @@ static void fill_params(struct program *p)
      * otherwise two full nodes would wait for each other. */
     n->memory_max_bytes = c->memory_max_bytes / 4 * 3;
     n->connections_max = c->connections_max;
+    n->gate = (struct conn_gate){.handshakes_per_second = c->tls_handshakes_per_second,
+                                 .newcomers_max = c->connections_unauthenticated_max,
+                                 .timeout_ms = c->authentication_timeout_ms};
+    snprintf(p->admin_listen, sizeof p->admin_listen, ADDRESS_UNIX "%s/admin.sock", c->data_dir);
+    n->admin_listen = p->admin_listen;
     n->idle_timeout_ms = c->connection_idle_timeout_ms;
     n->auto_create_topics = c->auto_create_topics;
     n->auto_create = (struct service_auto_create){.per_second = c->auto_create_per_second, .max = c->auto_create_max};
@@ -126,6 +135,7 @@ static void fill_params(struct program *p)
         .cluster.data_dir = c->data_dir,
         .cluster.node = c->node_id,
         .cluster.rack = c->node_rack,
+        .cluster.tls = {.library = &tls_openssl, .dir = safety_tls_dir(c, p->tls_dir), .insecure = c->insecure},
         .cluster.peer_listen = c->peer_listen,
         .cluster.peer_advertised = config_peer_advertised(c),
         .cluster.n_seeds = c->cluster_seeds.n,
@@ -252,6 +262,7 @@ static void on_terminate(struct env *env, void *data, int signum)
     p->stopping = true;
     log_event(&p->logger, LOG_INFO, "signal", "node=%" PRIu32 " signal=%d", p->config.node_id, signum);
     addresses_remove(p);
+    (void)env_path_unlink(env, p->admin_listen + strlen(ADDRESS_UNIX));
     env_timer_start(env, &p->stuck, (uint64_t)p->config.stop_timeout_ms + STOP_GRACE_MS);
     node_stop(p->node, p->config.stop_timeout_ms, on_closed, p);
 }
@@ -324,6 +335,9 @@ static int run(struct program *p)
     if (rv != 0) {
         return complain(p->errmsg, rv == ERR_CONFIG ? EXIT_CORRECT_FIRST : EXIT_FAILURE);
     }
+    if (!p->config.core_dumps) {
+        safety_forbid_core_dumps();
+    }
     files = raise_files_limit();
     if (files < p->config.connections_max + FILES_SPARE) {
         log_event(&p->logger, LOG_WARN, "open_files_limit_low", "limit=%" PRIu64 " wanted=%" PRIu32, files,
@@ -370,7 +384,7 @@ static int act(struct program *p, const struct config_input *input)
     if (p->config.action == CONFIG_RUN) {
         return run(p);
     }
-    if (config_check_places(&p->config, p->errmsg) != 0) {
+    if (config_check_places(&p->config, p->errmsg) != 0 || safety_check(&p->config, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
     if (p->config.warning[0] != '\0') {

@@ -23,6 +23,13 @@ struct node {
     void *closed_data;
 };
 
+static void write_metrics(void *data, struct metrics_text *text)
+{
+    struct node *n = data;
+    node_metrics(n->conns, text);
+    node_certificate_metrics(node_cluster(n), text);
+}
+
 /* Binds all ports before anything is written to the disk, so that a busy port changes nothing there. Connections are
  * refused until the node can answer, so clients try another node. */
 static int bind_all(struct node *n, const struct node_params *params, struct cluster_params *cluster, char *errmsg)
@@ -35,6 +42,7 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
             return rv;
         }
         snprintf(n->addresses[i], sizeof n->addresses[i], "%s", conns_address(n->conns, i));
+        cluster->tls.addresses[i] = n->addresses[i];
         snprintf(told->name, sizeof told->name, "%s", l->name);
         snprintf(told->address, sizeof told->address, "%s",
                  l->advertised[0] != '\0' ? l->advertised : n->addresses[i]);
@@ -42,8 +50,10 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
     cluster->n_listeners = params->n_listeners;
     if (params->http_listen != NULL && params->http_listen[0] != '\0') {
         struct http_params http = {
-            .env = n->env, .address = params->http_listen, .more = node_metrics, .more_data = n->conns};
-        return http_open(&http, &n->http, errmsg);
+            .env = n->env, .address = params->http_listen, .more = write_metrics, .more_data = n};
+        int rv = http_open(&http, &n->http, errmsg);
+        cluster->tls.addresses[PORT_HTTP] = rv == 0 ? http_address(n->http) : NULL;
+        return rv;
     }
     return 0;
 }
@@ -55,6 +65,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
         .memory_max_bytes = params->memory_max_bytes,
         .connections_max = params->connections_max,
         .idle_timeout_ms = params->idle_timeout_ms,
+        .gate = params->gate,
         .kafka = {.auto_create_topics = params->auto_create_topics,
                   .auto_create = params->auto_create,
                   .default_partitions = params->control.default_partitions,
@@ -108,6 +119,10 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     }
     if (conns_serve(n->conns, n->service, errmsg) != 0) {
         env_fatal(n->env, errmsg);
+    }
+    /* Only now, when the data directory is locked. Some file systems have no sockets; the node works there too. */
+    if (params->admin_listen != NULL && conns_serve_admin(n->conns, params->admin_listen, errmsg) != 0) {
+        log_event(n->env->logger, LOG_WARN, "admin_socket_missing", "text=\"%s\"", errmsg);
     }
     free(control_params);
     *out = n;

@@ -18,6 +18,8 @@ struct node_params {
     /* limit for the bytes received and held for clients and peers; beyond it, client sockets are read no further */
     uint64_t memory_max_bytes;
     uint32_t connections_max;
+    struct conn_gate gate;
+    const char *admin_listen; /* whoever can connect here is an administrator: "unix:PATH"; NULL: nowhere */
     bool auto_create_topics;                /* a Kafka client creates a topic by asking for its metadata */
     struct service_auto_create auto_create; /* limits for that; zero: the defaults */
     uint32_t idle_timeout_ms; /* client connections without any traffic are closed after this time; 0: never */

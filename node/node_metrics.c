@@ -1,5 +1,7 @@
 #include "node/node_metrics.h"
 
+#include <sys/param.h>
+
 #include "node/conn/conn.h"
 
 void node_metrics(void *conns, struct metrics_text *text)
@@ -24,4 +26,36 @@ void node_metrics(void *conns, struct metrics_text *text)
                   (int64_t)s.bytes_out);
     metrics_value(text, "cairn_client_reads_paused_total", METRICS_COUNTER,
                   "How often the node stopped reading from a client because of a limit.", (int64_t)s.paused);
+    metrics_value(text, "cairn_connections_unauthenticated", METRICS_GAUGE,
+                  "Client connections that have not completed TLS and authentication yet.", s.newcomers);
+    metrics_value(text, "cairn_tls_handshakes_total", METRICS_COUNTER, "TLS handshakes that clients have completed.",
+                  (int64_t)s.tls.handshakes);
+    metrics_value(text, "cairn_tls_handshakes_resumed_total", METRICS_COUNTER,
+                  "TLS handshakes that clients have completed with a session ticket.", (int64_t)s.tls.resumed);
+    metrics_value(text, "cairn_tls_handshakes_failed_total", METRICS_COUNTER,
+                  "TLS handshakes of clients that have failed.", (int64_t)s.tls.failed);
+}
+
+void node_certificate_metrics(const struct cluster *cluster, struct metrics_text *text)
+{
+    char warning[ERRMSG_SIZE];
+    int64_t until_ms = INT64_MAX;
+    bool expires = false;
+    bool refused = false;
+
+    for (enum tls_role role = 0; role < TLS_CLIENT; role++) {
+        const struct cluster_certificate *own = cluster_certificate(cluster, role);
+        if (own->context != NULL) {
+            until_ms = MIN(until_ms, MIN(own->context->until_ms, own->context->trusted_until_ms));
+        }
+        expires |= cluster_certificate_expires(cluster, role, warning);
+        refused |= own->refusal[0] != '\0';
+    }
+    if (until_ms != INT64_MAX) {
+        metrics_value(text, "cairn_certificate_expiry_timestamp_seconds", METRICS_GAUGE,
+                      "When the first of this node's certificates and authorities expires.", until_ms / 1000);
+    }
+    metrics_value(text, "cairn_certificate_expiring", METRICS_GAUGE,
+                  "1 if a certificate or an authority expires within 30 days, or has expired.", expires);
+    metrics_value(text, "cairn_certificate_refused", METRICS_GAUGE, "1 if the files in tls.dir cannot be used.", refused);
 }

@@ -6,5 +6,7 @@
 
 /* @conns is a struct conns. Hub thread. */
 void node_metrics(void *conns, struct metrics_text *text);
+struct cluster;
+void node_certificate_metrics(const struct cluster *cluster, struct metrics_text *text);
 
 #endif

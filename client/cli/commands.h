@@ -6,6 +6,8 @@
 
 extern const struct command command_cluster_status;
 extern const struct command command_cluster_upgrade;
+extern const struct command command_cluster_cert;
+extern const struct command command_client_list;
 extern const struct command command_config_get;
 extern const struct command command_config_set;
 extern const struct command command_topic_create;

@@ -26,6 +26,8 @@ const struct arg cli_args[] = {
 const struct command *const cli_commands[] = {
     &command_cluster_status,
     &command_cluster_upgrade,
+    &command_cluster_cert,
+    &command_client_list,
     &command_config_get,
     &command_config_set,
     &command_topic_create,

@@ -1,7 +1,11 @@
 #include "client/src/client.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/un.h>
+
+#include "proto/base/address.h"
 
 const char *cairn_version(void)
 {
@@ -35,16 +39,21 @@ static bool address_valid(const char *text, size_t length)
 
 static int bootstrap_add(struct engine_config *config, const char *text, size_t length, struct cairn_error *error)
 {
+    char address[CLIENT_ADDRESS_SIZE];
+
     if (config->bootstrap_count == CLIENT_BOOTSTRAP_MAX) {
         return error_set(error, ERR_INVALID, "bootstrap: more than %d addresses", CLIENT_BOOTSTRAP_MAX);
     }
-    if (!address_valid(text, length)) {
+    snprintf(address, CLIENT_ADDRESS_SIZE, "%.*s", (int)length, text);
+    if (address_path(address) != NULL && strlen(address_path(address)) >= sizeof((struct sockaddr_un *)0)->sun_path) {
+        return error_set(error, ERR_INVALID, "bootstrap: the path is too long for a socket; use a relative one");
+    }
+    if (address_path(address) == NULL && !address_valid(text, length)) {
         return error_set(error, ERR_INVALID,
                          "bootstrap: \"%.*s\" is not HOST:PORT with a port from 1 to 65535 (IPv6: [::1]:7400)",
                          (int)(length < 100 ? length : 100), text);
     }
-    memcpy(config->bootstrap[config->bootstrap_count], text, length);
-    config->bootstrap[config->bootstrap_count][length] = '\0';
+    strcpy(config->bootstrap[config->bootstrap_count], address);
     config->bootstrap_count++;
     return 0;
 }
@@ -69,11 +78,27 @@ static int bootstrap_parse(struct engine_config *config, const char *text, struc
     return 0;
 }
 
+struct tls_options {
+    int on;
+    const char *paths[TLS_FILES];
+};
+
+/* *out stays NULL without TLS. */
+static int tls_open(const struct tls_options *o, struct driver_tls **out, struct cairn_error *error)
+{
+    bool on = o->on || o->paths[TLS_TRUSTED] != NULL || o->paths[TLS_CERTIFICATE] != NULL || o->paths[TLS_KEY] != NULL;
+    char errmsg[ERRMSG_SIZE];
+    int rv = on ? driver_tls_new(o->paths, out, errmsg) : 0;
+
+    return rv != 0 ? error_set(error, rv, "TLS: %s", errmsg) : 0;
+}
+
 int cairn_client_open(const char *bootstrap, const struct cairn_options *options, struct cairn_client **out,
                       struct cairn_error *error)
 {
     struct cairn_client *client;
     struct engine_config config;
+    struct tls_options tls = {0};
     int rv = ARGUMENTS("open client", error, {"bootstrap", bootstrap}, {"out", out});
 
     if (rv != 0) {
@@ -83,6 +108,10 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
     {
         const struct option_field fields[] = {
             {.name = "client_id", .kind = OPTION_TEXT, .target = &config.client_id},
+            {.name = "tls", .kind = OPTION_CHOICE, .target = &tls.on, .choices = "false|true"},
+            {.name = "tls_ca_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_TRUSTED]},
+            {.name = "tls_cert_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_CERTIFICATE]},
+            {.name = "tls_key_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_KEY]},
             {.name = "connect_timeout_ms",
              .kind = OPTION_U32,
              .target = &config.connect_timeout_ms,
@@ -111,6 +140,7 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
         goto out;
     }
     rv = bootstrap_parse(&config, bootstrap, error);
+    rv = rv != 0 ? rv : tls_open(&tls, &client->tls, error);
     if (rv != 0) {
         goto out;
     }
@@ -120,7 +150,7 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
         error_set(error, rv, "open client: %s", err_text(rv));
         goto out;
     }
-    rv = driver_start(&client->driver, &config, client_event);
+    rv = driver_start(&client->driver, &config, client->tls, client_event);
     if (rv != 0) {
         leaders_close(&client->leaders);
         rv = error_set(error, rv, "open client: start its thread: %s", err_text(rv));
@@ -131,6 +161,7 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
     client = NULL;
 out:
     free(config.bootstrap);
+    driver_tls_free(client != NULL ? client->tls : NULL);
     free(client);
     return rv;
 }
@@ -178,6 +209,7 @@ int cairn_client_close(struct cairn_client *client)
         return ERR_BUSY;
     }
     driver_stop(&client->driver);
+    driver_tls_free(client->tls);
     leaders_close(&client->leaders);
     fork_guard_close(&client->fork);
     free(client);

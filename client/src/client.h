@@ -23,6 +23,7 @@ void leaders_close(struct leaders *l);
 
 struct cairn_client {
     struct driver driver;
+    struct driver_tls *tls; /* NULL: plaintext */
     struct fork_guard fork;
     struct leaders leaders;
     uint32_t request_timeout_ms;

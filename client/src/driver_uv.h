@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
+#include "client/src/driver_tls.h"
 #include "client/src/engine/engine.h"
 #include "client/src/engine/events.h"
 
@@ -13,6 +14,7 @@ struct driver {
     struct client_io io;
     struct engine engine; /* the loop thread's */
     void (*event)(struct driver *d, const struct engine_event *event); /* the owner's */
+    struct driver_tls *tls; /* borrowed; NULL: plaintext */
     uv_loop_t loop;
     uv_async_t async;
     uv_prepare_t prepare;
@@ -35,7 +37,7 @@ struct driver_task {
 };
 
 /* @event is called on the loop thread, while the engine is not at work. Errors: ERR_NOMEM, ERR_INVALID, ERR_IO. */
-int driver_start(struct driver *d, const struct engine_config *config,
+int driver_start(struct driver *d, const struct engine_config *config, struct driver_tls *tls,
                  void (*event)(struct driver *d, const struct engine_event *event)) MUST_USE;
 /* Closes all connections and joins the thread. */
 void driver_stop(struct driver *d);
@@ -48,5 +50,10 @@ void driver_run(struct driver *d, void (*run)(struct engine *engine, void *arg),
 bool driver_on_loop(struct driver *d);
 /* The clock that the engine's turns use. */
 uint64_t driver_now_ns(void);
+
+/* driver_conn.c: the functions of struct client_io for connections. */
+int driver_connect(struct client_io *io, struct conn *conn, const char *address);
+void driver_send(struct client_io *io, struct conn *conn, const struct iovec *iov, unsigned count);
+void driver_close(struct client_io *io, struct conn *conn);
 
 #endif

@@ -188,6 +188,7 @@ static void turn(struct env_hook *hook)
     formation_turn(c);
     renew_turn(c);
     metadata_turn(c);
+    ports_follow(c);
     cluster_calls_turn(c); /* its callbacks may close this node */
     if (c->closing) {
         return;
@@ -217,6 +218,8 @@ static void tick(struct timer *timer)
         clock_tick(c, now_ms);
         cluster_peers_tick(c, now_ms);
         starts_tick(c, now_ms);
+        certificates_tick(c, now_ms);
+        ports_follow(c);
         formation_tick(c, now_ms);
         join_tick(c, now_ms);
         metadata_tick(c, now_ms);
@@ -386,6 +389,7 @@ static void cluster_free(struct cluster *c)
     leaders_free(c);
     log_ends_free(c);
     cluster_peers_free(c);
+    certificates_free(c);
     free(c->starts.data);
     state_copy_close(&c->metadata.copy, &metadata_fsm_kind);
     metadata_fsm_free(c->metadata.fsm);
@@ -442,7 +446,10 @@ int cluster_open(const struct cluster_params *params, struct cluster **out, char
         goto err_after_alloc;
     }
     starts_open(c);
-    rv = open_shards(c, params, errmsg);
+    rv = ports_open(c, &params->tls, errmsg);
+    if (rv == 0) {
+        rv = open_shards(c, params, errmsg);
+    }
     if (rv != 0) {
         goto err_after_transport;
     }

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/cluster/ports.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/shard.h"
 #include "raft/group/force.h"
@@ -52,6 +53,7 @@ struct cluster_params {
     uint32_t n_seeds;
     struct cluster_listener listeners[METADATA_LISTENERS_MAX];
     uint32_t n_listeners;
+    struct cluster_tls_params tls;
     uint32_t shards; /* for a new data directory; an existing one must have the same count */
     uint64_t log_file_bytes;
     uint64_t log_max_bytes; /* for all shards together */
@@ -179,7 +181,7 @@ void cluster_quorum(struct cluster *c, struct cluster_quorum *q);
 /* ---- questions between nodes ----------------------------------------------------------------------------------- */
 
 /* Who answers a question. The numbers never change. */
-enum cluster_subject { CLUSTER_ASK_TRANSACTIONS, CLUSTER_ASK_COPIES, CLUSTER_SUBJECTS };
+enum cluster_subject { CLUSTER_ASK_TRANSACTIONS, CLUSTER_ASK_COPIES, CLUSTER_ASK_CENSUS, CLUSTER_SUBJECTS };
 
 /* Ask any @node something. @done runs once, perhaps inside the call, with the answer, or with an error: nobody knows
  * whether the other node did anything. The bytes are borrowed, there and here. */

@@ -314,6 +314,30 @@ void asks_end(struct cluster *c);
 
 /* ---- cluster.c ----------------------------------------------------------------------------------------------- */
 
+/* ---- ports.c, certificates.c ---- */
+
+struct ports {
+    struct cluster_port all[PORTS];
+    bool insecure;
+    bool followed;     /* the modes are those of the metadata */
+    uint32_t stored;   /* a bit for each port that requires TLS, as in the file */
+    uint64_t retry_ms; /* the file is not written before */
+};
+
+struct certificates {
+    struct cluster_certificate of[TLS_CLIENT]; /* by enum tls_role */
+    uint64_t warn_ms[TLS_CLIENT];              /* no warning about its expiry before */
+    uint64_t read_ms;                          /* when the files are read again */
+    struct certificates_job *job;
+};
+
+/* Errors: ERR_CONFIG with @errmsg. */
+int ports_open(struct cluster *c, const struct cluster_tls_params *params, char *errmsg) MUST_USE;
+void ports_follow(struct cluster *c); /* the metadata or a certificate may have changed */
+void certificates_open(struct cluster *c, const struct cluster_tls_params *params);
+void certificates_tick(struct cluster *c, uint64_t now_ms);
+void certificates_free(struct cluster *c);
+
 struct cluster {
     struct env *env;
     const struct cluster_ops *ops;
@@ -332,6 +356,8 @@ struct cluster {
     struct cluster_peer *peers;
     bool peers_changed;
     struct starts starts;
+    struct ports ports;
+    struct certificates certificates;
     struct clock clock;
     struct formation formation;
     struct join join;

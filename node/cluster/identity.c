@@ -88,6 +88,7 @@ static int store(struct identity *id, struct identity *next)
     put_uuid(&m.disk_id, &next->disk_id);
     m.shards = next->shards;
     m.boot = next->boot;
+    m.guarded = next->guarded;
     seed_list_messages(&next->pledge, &lists[0]);
     m.pledge = lists[0].pointers;
     m.n_pledge = next->pledge.n;
@@ -135,6 +136,7 @@ static int take(struct identity *id, const Cairn__Cluster__NodeIdentity *m)
     id->node = m->node;
     id->shards = m->shards;
     id->boot = m->boot;
+    id->guarded = m->guarded;
     id->metadata_replica = m->metadata_replica;
     id->founder = m->founder;
     if (get_uuid(&m->disk_id, &id->disk_id) != 0 || get_uuid(&m->cluster_id, &id->cluster_id) != 0 ||
@@ -217,6 +219,7 @@ static int make(struct identity *id, const struct identity_params *params, char 
     next.node = params->node;
     next.shards = params->shards;
     next.boot = 1;
+    next.guarded = true;
     next.disk_id = uuid_from_random(env_random(id->env), env_random(id->env));
     rv = store(id, &next);
     if (rv != 0) {

@@ -22,6 +22,7 @@ struct identity {
     struct uuid disk_id;
     uint32_t shards;
     uint64_t boot;
+    bool guarded; /* the directory was made by a program that guards its ports (ports.h) */
     struct seed_list pledge;   /* n 0: no pledge */
     struct uuid cluster_id;    /* nil: not part of a cluster yet */
     struct seed_list founders; /* the list whose hash is the cluster id */

@@ -6,6 +6,11 @@
 
 #include "node/conn/conn_internal.h"
 
+static uint32_t limit_of(uint32_t value)
+{
+    return value != 0 ? value : UINT32_MAX;
+}
+
 struct conns *conns_new(const struct conns_params *params)
 {
     struct conns *c = calloc(1, sizeof *c);
@@ -14,6 +19,10 @@ struct conns *conns_new(const struct conns_params *params)
     }
     c->params = *params;
     c->env = params->env;
+    c->params.gate.newcomers_max = limit_of(params->gate.newcomers_max);
+    c->params.gate.timeout_ms = limit_of(params->gate.timeout_ms);
+    streams_init(&c->streams, c->env, params->pool, limit_of(params->gate.handshakes_per_second));
+    list_init(&c->newcomers);
     list_init(&c->open);
     list_init(&c->ended);
     list_init(&c->dirty);
@@ -37,6 +46,7 @@ int conns_bind(struct conns *c, const struct conn_listener_params *listener, cha
         return ERR_CONFIG;
     }
     l->conns = c;
+    l->port = c->n_listeners;
     l->door = listener->protocol == CONN_KAFKA ? &conn_kafka_door : &conn_native_door;
     snprintf(l->name, sizeof l->name, "%s", listener->name);
     rv = env_bind(c->env, listener->address, &l->listener, errmsg);
@@ -65,6 +75,16 @@ int conns_serve(struct conns *c, struct service *service, char *errmsg)
     return 0;
 }
 
+int conns_serve_admin(struct conns *c, const char *address, char *errmsg)
+{
+    struct conn_listener *l = &c->listeners[c->n_listeners];
+    int rv;
+    *l = (struct conn_listener){.conns = c, .name = "admin.sock", .port = SERVICE_PORT_ADMIN, .door = &conn_native_door};
+    rv = env_listen(c->env, address, conn_accept, l, &l->listener, errmsg);
+    c->n_listeners += rv == 0;
+    return rv;
+}
+
 /* Free @c and report the end, once no connection is open or still closing. */
 static void maybe_closed(struct conns *c)
 {
@@ -77,6 +97,7 @@ static void maybe_closed(struct conns *c)
         void *data = c->closed_data;
         env_hook_remove(&c->serve);
         env_hook_remove(&c->hook);
+        streams_close(&c->streams);
         free(c);
         closed(data);
     }
@@ -109,6 +130,7 @@ void conns_close(struct conns *c, void (*closed)(void *data), void *data)
         conn_flush(conn); /* answers that are ready may still be sent */
         conn_close(conn, NULL);
     }
+    streams_stop(&c->streams);
     c->ending++; /* the message is part of @c, so @c must not be freed before it has run */
     c->close_message.run = close_later;
     env_post(c->env, &c->close_message);
@@ -129,10 +151,13 @@ void conns_abandon(struct conns *c)
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         env_listener_close(c->env, c->listeners[i].listener);
     }
+    streams_stop(&c->streams);
+    streams_close(&c->streams);
     free(c);
 }
 
 void conns_stats(const struct conns *c, struct conns_stats *stats)
 {
     *stats = c->stats;
+    stats->tls = c->streams.stats;
 }

@@ -10,7 +10,7 @@
 
 #include "node/kafka/kafka.h"
 #include "node/service/service.h"
-#include "raft/env/env.h"
+#include "raft/stream/stream.h"
 
 struct conns;
 
@@ -54,6 +54,15 @@ struct conns;
 #define CONN_OUT_MAX_BYTES (16u << 20)
 #define CONN_OUT_SHORT_MAX_BYTES (128u << 10) /* the same when memory is short */
 
+#define CONN_NEWCOMER_MAX_BYTES (64u << 10) /* that a client may send before it has authenticated */
+
+/* Limits for clients that have not completed TLS and authentication. 0: no limit. */
+struct conn_gate {
+    uint32_t handshakes_per_second;
+    uint32_t newcomers_max;
+    uint32_t timeout_ms;
+};
+
 enum conn_protocol { CONN_NATIVE, CONN_KAFKA };
 
 struct conn_listener_params {
@@ -69,6 +78,7 @@ struct conns_params {
     uint64_t memory_max_bytes;
     uint32_t connections_max;
     uint32_t idle_timeout_ms; /* 0: never */
+    struct conn_gate gate;
     struct kafka_settings kafka;
 };
 
@@ -80,12 +90,16 @@ int conns_bind(struct conns *c, const struct conn_listener_params *listener, cha
 const char *conns_address(const struct conns *c, uint32_t i); /* as bound */
 /* Accept and serve connections from now on. Errors with @errmsg: those of env_listener_start(). */
 int conns_serve(struct conns *c, struct service *service, char *errmsg) MUST_USE;
+/* Also serve administrators at @address ("unix:PATH"). Call it after conns_serve(). Errors: those of env_listen(). */
+int conns_serve_admin(struct conns *c, const char *address, char *errmsg) MUST_USE;
 /* Accept no more connections and close the open ones. Calls @closed when none is left. */
 void conns_close(struct conns *c, void (*closed)(void *data), void *data);
 void conns_abandon(struct conns *c); /* call it between service_abandon() and service_free() */
 
 struct conns_stats {
     uint32_t open;
+    uint32_t newcomers; /* of these, those that have not completed TLS and authentication */
+    struct streams_stats tls;
     uint64_t accepted;
     uint64_t refused;   /* because connections_max was reached */
     uint64_t malformed; /* closed because of malformed bytes */

@@ -6,6 +6,7 @@
 #include "node/kafka/kafka.h"
 #include "node/kafka/kafka_reader.h"
 #include "node/native/native.h"
+#include "node/service/service_client.h"
 #include "proto/native/frame.h"
 
 struct conn;
@@ -33,6 +34,7 @@ extern const struct conn_door conn_kafka_door;
 struct conn_listener {
     struct conns *conns;
     char name[32];
+    unsigned port; /* as in struct service_client */
     const struct conn_door *door;
     struct env_listener *listener;
 };
@@ -50,8 +52,10 @@ struct conns {
     struct conns_params params;
     struct env *env;
     struct service *service; /* NULL until conns_serve() */
-    struct conn_listener listeners[METADATA_LISTENERS_MAX];
+    struct conn_listener listeners[METADATA_LISTENERS_MAX + 1]; /* with admin.sock */
     uint32_t n_listeners;
+    struct streams streams;
+    struct list newcomers; /* conn_gate.c; the oldest first */
     struct list open; /* the least recently used one first */
     struct list ended;     /* closed, but not freed yet */
     struct list dirty;     /* connections with answers to send, or that may go on */
@@ -87,6 +91,11 @@ struct conns {
 struct conn {
     struct conns *conns;
     struct env_conn *socket;
+    struct stream stream; /* on @socket */
+    struct service_client entry;
+    struct list newcomer;
+    uint64_t knocked_ms; /* when it became one */
+    size_t newcomer_bytes;
     const struct conn_door *door;
     union {
         struct {
@@ -155,6 +164,14 @@ void conns_ended(struct conns *c);
 /* Whether the client must wait because of its own backlog: it sends faster than it reads answers, or faster than a
  * partition can accept. */
 bool conn_backlogged(const struct conn *conn);
+
+/* conn_gate.c */
+void conn_gate_init(struct conn *conn, unsigned port);
+void conn_gate_leave(struct conn *conn);
+const struct tls_context *conn_gate_context(void *conn); /* these two are of struct stream_ops */
+void conn_gate_opened(void *conn);
+bool conn_gate_received(struct conn *conn, size_t n); /* false: the connection was closed */
+void conn_gate_sweep(struct conns *c);
 
 /* conn_serve.c */
 /* Bytes have come. Handles the frames now if nobody waits, and otherwise when it is the connection's turn. */

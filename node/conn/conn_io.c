@@ -33,6 +33,8 @@ void conn_free(struct conn *conn)
     list_remove(&conn->paused);
     list_remove(&conn->serve);
     list_remove(&conn->stranger);
+    conn_gate_leave(conn);
+    stream_free(&conn->stream);
     conn->door->close(conn);
     free(conn);
 }
@@ -95,12 +97,13 @@ void conn_close(struct conn *conn, const char *reason)
     list_remove(&conn->dirty);
     list_remove(&conn->paused);
     conn_serve_never(conn);
+    conn_gate_leave(conn);
     conn_place_leave(conn);
     conn_count_frame(conn);
     c->stats.open--;
     c->ending++;
     conn->session_idle = conn->door->session_close(conn);
-    env_conn_close(c->env, conn->socket, socket_closed, conn);
+    stream_close(&conn->stream, socket_closed, conn);
 }
 
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
@@ -173,11 +176,14 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
         return;
     }
     if (n < 0) {
-        conn_close(conn, NULL);
+        conn_close(conn, n == -ERR_TLS ? conn->stream.why : NULL);
         return;
     }
     if (n == 0) {
         end(conn);
+        return;
+    }
+    if (!conn_gate_received(conn, (size_t)n)) {
         return;
     }
     conn->last_ms = env_now_ms(conn->conns->env);
@@ -189,9 +195,10 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     conn_received(conn);
 }
 
-static const struct env_conn_callbacks conn_callbacks = {
-    .alloc = on_alloc,
-    .read = on_read,
+static const struct stream_ops conn_ops = {
+    .io = {.alloc = on_alloc, .read = on_read},
+    .context = conn_gate_context,
+    .opened = conn_gate_opened,
 };
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
@@ -266,7 +273,7 @@ void conn_flush(struct conn *conn)
         conn->partial_offset = offset;
     }
     conn->write_busy = true;
-    env_conn_write(conn->conns->env, conn->socket, &conn->write, conn->iov, n);
+    stream_write(&conn->stream, &conn->write, conn->iov, n);
 }
 
 /* ---- turns and time ---------------------------------------------------------------------------------------------------- */
@@ -288,7 +295,7 @@ void conn_go_on(struct conn *conn)
             conn->reading = true;
             /* the idle time begins now, because the client was not being read */
             conn->last_ms = env_now_ms(conn->conns->env);
-            env_conn_read_start(conn->conns->env, conn->socket, &conn_callbacks, conn);
+            stream_resume(&conn->stream);
         }
     }
 }
@@ -360,6 +367,7 @@ void conn_sweep(struct timer *timer)
             conn->door->trim(conn);
         }
     }
+    conn_gate_sweep(c);
     conn_share_sweep(c);
     if (c->lines_left_out > 0) {
         log_event(c->env->logger, LOG_WARN, "clients_closed", "not_logged=%u", c->lines_left_out);
@@ -403,5 +411,6 @@ void conn_accept(struct env_listener *listener, void *data, struct env_conn *soc
     list_push_back(&c->open, &conn->link);
     c->stats.open++;
     conn->reading = true;
-    env_conn_read_start(c->env, socket, &conn_callbacks, conn);
+    conn_gate_init(conn, l->port);
+    stream_accept(&conn->stream, &c->streams, socket, &conn_ops, conn);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/conn/conn_internal.h"
+#include "proto/base/address.h"
 
 /* ---- memory ---------------------------------------------------------------------------------------------------------- */
 
@@ -148,11 +149,6 @@ bool conn_gets_memory(struct conn *conn)
 
 /* ---- places ---------------------------------------------------------------------------------------------------------- */
 
-static bool is_loopback(const char *peer)
-{
-    return strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0 || strncmp(peer, "[::ffff:127.", 12) == 0;
-}
-
 static struct conn_host *host_of(struct conns *c, const char *peer)
 {
     return &c->hosts[(service_hash_client(peer) >> 32) % CONN_HOSTS];
@@ -280,7 +276,7 @@ bool conn_place_free(struct conns *c, const char *peer)
         (void)make_place(c, peer); /* one more, so that the spare places become free again */
     }
     /* A client on this machine may take a spare place, so that an operator can always connect. */
-    if (taken < c->params.connections_max + CONN_SPARE_PLACES && (made || is_loopback(peer))) {
+    if (taken < c->params.connections_max + CONN_SPARE_PLACES && (made || address_is_local(peer))) {
         return true;
     }
     say_refused(c);

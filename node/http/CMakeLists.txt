@@ -1,3 +1,3 @@
 cairn_room(cairn_http
-    SOURCES http.c metrics.c metrics_partitions.c metrics_tables.c metrics_text.c
+    SOURCES http.c relay.c metrics.c metrics_partitions.c metrics_tables.c metrics_text.c
     LIBS cairn_registry cairn_service PkgConfig::MICROHTTPD)

@@ -1,19 +1,15 @@
 #include "node/http/http.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <microhttpd.h>
 
 #include "node/http/metrics.h"
+#include "node/http/relay.h"
 #include "node/registry/rest.h"
 #include "node/service/service_drain.h"
 #include "node/service/service_view.h"
@@ -25,7 +21,8 @@
 struct http {
     struct http_params params;
     struct service *service; /* set before the daemon starts */
-    int fd;                  /* listening socket; the daemon owns it once it runs */
+    struct env_listener *listener;
+    struct relays relays;
     struct MHD_Daemon *daemon;
     char address[ENV_ADDRESS_MAX];
     /* Number of requests given to the hub since the start, and the STOPPING bit. Once that is set, no more requests are
@@ -49,6 +46,8 @@ struct http_request {
     struct env_message message;
     struct http *http;
     struct MHD_Connection *connection;
+    uint64_t relay;
+    char peer[SERVICE_PEER_SIZE];
     char *target; /* as the client has sent it */
     char *body;
     size_t body_size;
@@ -91,16 +90,23 @@ static void answer(struct http_request *r)
     MHD_resume_connection(r->connection);
 }
 
-static void close_if_answered(struct http *h)
+static void on_relays_closed(struct relays *relays)
 {
+    struct http *h = container_of(relays, struct http, relays);
     void (*closed)(void *data) = h->closed;
     void *closed_data = h->closed_data;
+    free(h);
+    closed(closed_data);
+}
+
+static void close_if_answered(struct http *h)
+{
     if (!h->closing || h->answered < h->awaited) {
         return;
     }
+    env_listener_close(h->params.env, h->listener);
     MHD_stop_daemon(h->daemon); /* waits for the library's thread, which never waits for the hub */
-    free(h);
-    closed(closed_data);
+    relays_close(&h->relays, on_relays_closed);
 }
 
 static void on_collected(struct metrics *m)
@@ -133,11 +139,6 @@ static void on_called(struct rest_call *call)
 
 static void ask_registry(struct http_request *r)
 {
-    service_identity_init(&r->who);
-    r->ctx.who = &r->who;
-    r->ctx.listener = "http";
-    r->ctx.client = "";
-    r->ctx.address = "";
     r->call.target = r->target;
     r->call.body = r->body_size > 0 ? r->body : "";
     r->call.body_size = r->body_size;
@@ -185,10 +186,22 @@ static void check_ready(struct http_request *r)
     check->drain.node = service_self(r->http->service);
     check->drain.timeout_ms = READY_TIMEOUT_MS;
     check->drain.done = on_checked;
-    service_identity_init(&r->who);
-    r->ctx.who = &r->who;
-    r->ctx.listener = "http";
     service_drain(r->http->service, &r->ctx, &check->drain);
+}
+
+/* Copy what the connection knows of its client, because the request may outlive it. False: it has ended. */
+static bool identify(struct http_request *r)
+{
+    const struct service_context *ctx = relay_context(&r->http->relays, r->relay);
+    if (ctx == NULL) {
+        return false;
+    }
+    r->who = *ctx->who;
+    snprintf(r->peer, sizeof r->peer, "%s", ctx->address);
+    r->ctx = *ctx;
+    r->ctx.who = &r->who;
+    r->ctx.address = r->peer;
+    return true;
 }
 
 static void on_message(struct env_message *message)
@@ -196,6 +209,10 @@ static void on_message(struct env_message *message)
     struct http_request *r = container_of(message, struct http_request, message);
     struct http *h = r->http;
     struct http_collection *c;
+    if (!identify(r)) {
+        answer_text(r, 0, NULL);
+        return;
+    }
     if (!h->closing && r->about != HTTP_METRICS) {
         switch (r->about) {
         case HTTP_HEALTH: /* the hub's loop runs */
@@ -314,6 +331,7 @@ static void *on_target(void *cls, const char *target, struct MHD_Connection *con
     if (r != NULL) {
         r->http = cls;
         r->connection = connection;
+        r->relay = relay_id(connection);
         r->target = strdup(target);
     }
     return r;
@@ -425,93 +443,23 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **co
 
 /* ---- opening ---------------------------------------------------------------------------------------------------- */
 
-static int bind_to(const struct addrinfo *at, int *out)
-{
-    int one = 1;
-    int fd = socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return err_from_errno(errno);
-    }
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) != 0 || bind(fd, at->ai_addr, at->ai_addrlen) != 0) {
-        int saved = errno;
-        close(fd);
-        errno = saved;
-        return saved == EADDRINUSE ? ERR_EXISTS : saved == EADDRNOTAVAIL ? ERR_NOT_FOUND : err_from_errno(saved);
-    }
-    *out = fd;
-    return 0;
-}
-
-/* Keep the host as it was written, and replace the port by the one that was bound. */
-static void set_address(struct http *h, const char *asked)
-{
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } bound;
-    socklen_t size = sizeof bound;
-    memset(&bound, 0, sizeof bound);
-    int rv = getsockname(h->fd, &bound.any, &size);
-    assert(rv == 0);
-    (void)rv;
-    snprintf(h->address, sizeof h->address, "%.*s:%u", (int)(strrchr(asked, ':') - asked), asked,
-             ntohs(bound.any.sa_family == AF_INET6 ? bound.v6.sin6_port : bound.v4.sin_port));
-}
-
-/* Resolve an address such as "127.0.0.1:9404", "[::1]:9404" or "localhost:0". */
-static int resolve(const char *address, struct addrinfo **out)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
-    char host[ENV_ADDRESS_MAX];
-    const char *colon = strrchr(address, ':');
-    size_t length = colon == NULL ? 0 : (size_t)(colon - address);
-    if (length == 0 || length >= sizeof host || colon[1] == '\0' ||
-        strspn(colon + 1, "0123456789") != strlen(colon + 1)) {
-        return ERR_INVALID;
-    }
-    if (length > 2 && address[0] == '[' && colon[-1] == ']') {
-        address++;
-        length -= 2;
-    }
-    memcpy(host, address, length);
-    host[length] = '\0';
-    return getaddrinfo(host, colon + 1, &hints, out) == 0 ? 0 : ERR_NOT_FOUND;
-}
-
 int http_open(const struct http_params *params, struct http **out, char *errmsg)
 {
-    struct addrinfo *at;
-    struct http *h;
-    int rv = resolve(params->address, &at);
+    struct http *h = calloc(1, sizeof *h);
+    char why[ERRMSG_SIZE] = ": out of memory";
+    int rv = h == NULL ? ERR_NOMEM : env_bind(params->env, params->address, &h->listener, why);
     if (rv != 0) {
-        snprintf(errmsg, ERRMSG_SIZE, "http.listen = %.150s: %s", params->address,
-                 rv == ERR_INVALID ? "not host:port" : "the host's name does not resolve");
+        const char *reason = strstr(why, ": ");
+        snprintf(errmsg, ERRMSG_SIZE, "http.listen = %.100s%s", params->address, reason != NULL ? reason : "");
+        free(h);
         return rv;
     }
-    h = calloc(1, sizeof *h);
-    if (h == NULL) {
-        rv = ERR_NOMEM;
-        snprintf(errmsg, ERRMSG_SIZE, "%s", err_text(rv));
-        goto err;
-    }
     h->params = *params;
-    list_init(&h->collecting);
-    rv = bind_to(at, &h->fd);
-    if (rv != 0) {
-        snprintf(errmsg, ERRMSG_SIZE, "http.listen = %.150s: %s", params->address, strerror(errno));
-        goto err_after_calloc;
-    }
-    set_address(h, params->address);
     h->params.address = NULL;
-    freeaddrinfo(at);
+    list_init(&h->collecting);
+    snprintf(h->address, sizeof h->address, "%s", env_listener_address(params->env, h->listener));
     *out = h;
     return 0;
-err_after_calloc:
-    free(h);
-err:
-    freeaddrinfo(at);
-    return rv;
 }
 
 /* Write the library's messages to the log, one line each. */
@@ -528,25 +476,27 @@ static void on_library_log(void *cls, const char *format, va_list args)
 
 int http_serve(struct http *h, struct service *service)
 {
-    const unsigned flags =
-        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
+    const unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME |
+                           MHD_USE_ERROR_LOG | MHD_USE_NO_LISTEN_SOCKET;
+    char errmsg[ERRMSG_SIZE];
     h->service = service;
-    if (listen(h->fd, HTTP_CONNECTIONS_MAX) != 0) {
-        return err_from_errno(errno);
-    }
+    /* The relays limit the connections. The library may still have some whose relay has ended. */
     h->daemon = MHD_start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_library_log, h,
-                                 MHD_OPTION_URI_LOG_CALLBACK, on_target, h, MHD_OPTION_LISTEN_SOCKET, h->fd,
-                                 MHD_OPTION_NOTIFY_COMPLETED, on_completed, h, MHD_OPTION_CONNECTION_LIMIT,
-                                 HTTP_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT, HTTP_CONNECTIONS_HOST_MAX,
+                                 MHD_OPTION_URI_LOG_CALLBACK, on_target, h, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
+                                 h, MHD_OPTION_CONNECTION_LIMIT, 2 * HTTP_CONNECTIONS_MAX,
                                  MHD_OPTION_CONNECTION_TIMEOUT, HTTP_IDLE_TIMEOUT_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
                                  (size_t)HTTP_CONNECTION_MEMORY_BYTES, MHD_OPTION_END);
-    return h->daemon == NULL ? ERR_NOMEM : 0;
+    if (h->daemon == NULL) {
+        return ERR_NOMEM;
+    }
+    relays_init(&h->relays, h->params.env, service, h->daemon);
+    return env_listener_start(h->params.env, h->listener, relays_accept, &h->relays, errmsg);
 }
 
 void http_abandon(struct http *h)
 {
     assert(h->daemon == NULL);
-    close(h->fd);
+    env_listener_close(h->params.env, h->listener);
     free(h);
 }
 

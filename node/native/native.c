@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/native/native_internal.h"
+#include "proto/native/census.pb-c.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/recover.pb-c.h"
 

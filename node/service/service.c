@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/service/service_census.h"
 #include "node/service/service_internal.h"
 #include "proto/base/crc32c.h"
 
@@ -19,11 +20,13 @@ struct service *service_new(struct env *env, struct control *control, const char
     s->started_ms = env_now_ms(env);
     list_init(&s->producing);
     list_init(&s->late);
+    list_init(&s->clients);
     list_init(&s->creating);
     list_init(&s->electing);
     list_init(&s->initializing);
     list_init(&s->schema_works);
     timer_init(&s->sweep, service_sweep);
+    cluster_on_ask(s->cluster, CLUSTER_ASK_CENSUS, service_census_serve, s);
     service_init_waits(s);
     service_init_lags(s);
     service_init_groups(s);

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "node/service/service_internal.h"
+#include "node/service/service_lockout.h"
+#include "proto/tls/tls_name.h"
 
 #define READ_TIMEOUT_MS 2000u /* longest wait for current values */
 
@@ -19,6 +21,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     char name[CLUSTER_CONFIG_KEY_SIZE];
 
     switch (cluster_config_find(change->key, name)) {
+    case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
+        return change->value[0] != '\0' ? tls_rules_check(change->value, c->text) : 0;
     default:
         return 0;
     }
@@ -53,6 +57,23 @@ static void propose(struct service_config *c)
     cluster_propose(c->service->cluster, &command, &c->proposal);
 }
 
+static void checked(struct service_config *c, int error)
+{
+    if (error != 0 || c->validate_only) {
+        finish(c, error);
+        return;
+    }
+    propose(c);
+}
+
+static void counted(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)
+{
+    struct service_config *c = data;
+
+    error = c->service->ending ? ERR_SHUTDOWN : error;
+    checked(c, error != 0 ? error : lockout_judge(c, nodes, n));
+}
+
 static void current(struct cluster_barrier *barrier, int error)
 {
     struct service_config *c = container_of(barrier, struct service_config, barrier);
@@ -66,11 +87,11 @@ static void current(struct cluster_barrier *barrier, int error)
         error = cluster_config_check(service_metadata(c->service), c->changes[i].key, c->changes[i].value, c->text);
         error = error != 0 ? error : veto(c, &c->changes[i]);
     }
-    if (error != 0 || c->validate_only) {
-        finish(c, error);
+    if (error == 0 && lockout_possible(c)) {
+        service_census(c->service, 0, c->changes, c->n_changes, counted, c);
         return;
     }
-    propose(c);
+    checked(c, error);
 }
 
 void service_config(struct service *s, const struct service_context *ctx, struct service_config *c)

@@ -16,6 +16,7 @@
 struct service {
     struct env *env;
     struct cluster *cluster;
+    struct list clients; /* struct service_client */
     struct control *control; /* chooses nodes for topics */
     const char *version;
     uint64_t started_ms;

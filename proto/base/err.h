@@ -71,7 +71,8 @@
     X(ERR_PRODUCER_MAPPING, 60, false, "the transactional id is not known, or has another producer id")                \
     X(ERR_TRANSACTION_TIMEOUT, 61, false, "the transaction timeout is outside the allowed range")                      \
     X(ERR_UNSTABLE_OFFSET, 62, true, "a transaction that has not ended yet changes this committed offset")             \
-    X(ERR_UNKNOWN_PRODUCER, 63, false, "ask for a new epoch of the producer id")
+    X(ERR_UNKNOWN_PRODUCER, 63, false, "ask for a new epoch of the producer id")                                       \
+    X(ERR_TLS, 70, true, "TLS is required, or has failed")
 
 enum {
     ERR_OK = 0,

@@ -110,6 +110,10 @@
     X(MOVE_TAKES_BACK, "a replica that was removed from its group comes back with its old id")                         \
     X(MOVE_DELETES_EARLY, "a replica's data is deleted as soon as another node is to have it")                         \
     X(MOVE_OLD_GOAL_WINS, "a move ends although its goal was replaced by a newer one")                                 \
+    /* TLS */                                                                                                          \
+    X(REQUIRED_WITHOUT_CERTIFICATE, "TLS between nodes is required although a node has no certificate")                \
+    X(CLIENT_CERTIFICATE_AS_PEER, "a client's certificate is accepted from a peer")                                    \
+    X(TLS_FORGOTTEN_AT_START, "a node that starts takes plaintext until it has heard that TLS is required")            \
     /* node/cluster: identity */                                                                                       \
     X(BOOTSTRAP_SEED_MISSING, "a cluster is founded without the pledge of one seed")                                   \
     X(RESUME_AFTER_WIPE, "a node whose disk was wiped uses its old replica ids again")                                 \

@@ -248,7 +248,8 @@ static inline void env_post(struct env *env, struct env_message *message)
 }
 
 /* Reserve the address "host:port". Port 0 takes any free port (see env_listener_address). Connections are refused until
- * env_listener_start(). On failure @errmsg (ERRMSG_SIZE) says why.
+ * env_listener_start(). "unix:/DIR/NAME" replaces that file by a socket that only this user can open.
+ * On failure @errmsg (ERRMSG_SIZE) says why.
  * Errors that may go away: ERR_EXISTS another program uses the port, ERR_NOT_FOUND this machine does not have the
  * address yet, or the name does not resolve yet. Others: ERR_INVALID not host:port, ERR_REFUSED not permitted,
  * ERR_IO. */

@@ -18,11 +18,16 @@ static uint64_t now_ns(struct env *env)
     return uv_hrtime();
 }
 
-static int64_t wall_ms(struct env *env)
+int64_t env_uv_wall_ms(void)
 {
     struct timespec ts;
     clock_gettime(CLOCK_REALTIME, &ts);
     return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+}
+
+static int64_t wall_ms(struct env *env)
+{
+    return env_uv_wall_ms();
 }
 
 static uint64_t rotate_left(uint64_t x, int k)

@@ -12,11 +12,16 @@ struct env_uv_params {
 /* Create the first loop of a program. Errors: ERR_NOMEM, ERR_IO. */
 int env_uv_new(const struct env_uv_params *params, struct env **out) MUST_USE;
 
+int64_t env_uv_wall_ms(void); /* as env_wall_ms(), for a program without a loop */
+
 /* Run the loop on the calling thread until env_loop_stop(). */
 void env_uv_run(struct env *env);
 
 /* Run @cb on the loop's thread when the process gets SIGTERM or SIGINT (first loop only). */
 int env_uv_on_terminate(struct env *env, void (*cb)(struct env *env, void *data, int signum), void *data) MUST_USE;
+
+/* Make a connection of one socket of a pair. Owns @fd from now on, also on failure. Errors: ERR_NOMEM, ERR_IO. */
+int env_uv_adopt(struct env *env, int fd, struct env_conn **out) MUST_USE;
 
 /* If the process crashes, it first ends all its connections. The kernel does so only after it has written a core dump and
  * freed the memory, which takes seconds for each GiB, and other nodes would wait so long for a dead leader. */

@@ -71,7 +71,7 @@ void env_uv_address_format(const struct sockaddr *sa, char *out, size_t out_size
         inet_ntop(AF_INET6, &in6->sin6_addr, text, sizeof text);
         snprintf(out, out_size, "[%s]:%u", text, ntohs(in6->sin6_port));
     } else {
-        snprintf(out, out_size, "unknown:0");
+        snprintf(out, out_size, sa->sa_family == AF_UNIX ? "unix:0" : "unknown:0");
     }
 }
 

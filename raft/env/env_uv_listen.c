@@ -2,12 +2,16 @@
  * descriptors. */
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include "proto/base/address.h"
 #include "raft/env/env_uv_impl.h"
 
 struct env_listener {
@@ -142,6 +146,45 @@ static int open_socket(const struct sockaddr *sa, int *out)
     return 0;
 }
 
+/* A socket's address has only 108 bytes, so a longer path is reached through its open directory. */
+static int bind_path(int fd, const char *path)
+{
+    struct sockaddr_un sa = {.sun_family = AF_UNIX};
+    const char *name = strrchr(path, '/');
+    char parent[ENV_PATH_MAX];
+    int dir = -1;
+    if (snprintf(sa.sun_path, sizeof sa.sun_path, "%s", path) >= (int)sizeof sa.sun_path && name != NULL) {
+        snprintf(parent, sizeof parent, "%.*s", (int)(name - path), path);
+        dir = open(parent, O_PATH | O_CLOEXEC);
+        snprintf(sa.sun_path, sizeof sa.sun_path, "/proc/self/fd/%d%s", dir, name);
+    }
+    int errnum = bind(fd, (const struct sockaddr *)&sa, sizeof sa) == 0 ? 0 : errno;
+    if (dir >= 0) {
+        close(dir);
+    }
+    return errnum;
+}
+
+/* Nobody can connect before listen(), so the mode is set in time. */
+static int open_local(const char *path, int *out)
+{
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return errno;
+    }
+    unlink(path);
+    int errnum = bind_path(fd, path);
+    if (errnum == 0 && chmod(path, 0600) != 0) {
+        errnum = errno;
+    }
+    if (errnum != 0) {
+        close(fd);
+        return errnum;
+    }
+    *out = fd;
+    return 0;
+}
+
 /* With SO_REUSEADDR, an address can be bound twice until one socket listens. Between our own listeners this is a
  * mistake, so report it at once. */
 static bool bound_here(const struct env_uv *e, const char *address)
@@ -167,7 +210,8 @@ int env_uv_bind(struct env *env, const char *address, struct env_listener **out,
     struct env_uv *e = env_uv_of(env);
     struct sockaddr_storage sa;
     socklen_t size = sizeof sa;
-    int rv = resolve_here(address, &sa, errmsg);
+    const char *path = address_path(address);
+    int rv = path != NULL ? 0 : resolve_here(address, &sa, errmsg);
     if (rv != 0) {
         return rv;
     }
@@ -176,14 +220,15 @@ int env_uv_bind(struct env *env, const char *address, struct env_listener **out,
         snprintf(errmsg, ERRMSG_SIZE, "listen on %.100s: out of memory", address);
         return ERR_NOMEM;
     }
-    int errnum = open_socket((const struct sockaddr *)&sa, &listener->fd);
+    int errnum = path != NULL ? open_local(path, &listener->fd) : open_socket((const struct sockaddr *)&sa, &listener->fd);
     if (errnum != 0) {
         free(listener);
         return listen_error(address, errnum, errmsg);
     }
     getsockname(listener->fd, (struct sockaddr *)&sa, &size);
     env_uv_address_format((const struct sockaddr *)&sa, listener->address, sizeof listener->address);
-    rv = bound_here(e, listener->address) ? -EADDRINUSE : uv_poll_init(&e->loop, &listener->poll, listener->fd);
+    rv = path == NULL && bound_here(e, listener->address) ? -EADDRINUSE
+                                                          : uv_poll_init(&e->loop, &listener->poll, listener->fd);
     if (rv != 0) {
         close(listener->fd);
         free(listener);

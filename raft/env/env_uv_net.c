@@ -60,6 +60,12 @@ int env_uv_conn_adopt(struct env_uv *e, int fd, const struct sockaddr *peer, str
     return 0;
 }
 
+int env_uv_adopt(struct env *env, int fd, struct env_conn **out)
+{
+    const struct sockaddr_storage peer = {.ss_family = AF_UNIX};
+    return env_uv_conn_adopt(env_uv_of(env), fd, (const struct sockaddr *)&peer, out);
+}
+
 /* ---- reading ---- */
 
 static void on_closed(uv_handle_t *handle);

@@ -76,6 +76,11 @@ void dial_now(struct dial *dial)
         (peer->out[TRANSPORT_URGENT] == NULL || peer->out[TRANSPORT_URGENT]->state != LINK_UP)) {
         return; /* it is opened when the urgent lane is up */
     }
+    if (t->tls_mode == TLS_REQUIRED && secure_context(peer) == NULL) {
+        complain(peer, ERR_TLS);
+        dial_later(dial);
+        return;
+    }
     attempt = calloc(1, sizeof(*attempt));
     if (attempt == NULL) {
         dial_later(dial);

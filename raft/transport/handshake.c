@@ -45,13 +45,17 @@ static void refused(struct link *link, const struct frame *frame)
         link_close(link, "a refusal that cannot be read", ERR_MALFORMED);
         return;
     }
+    if (secure_refused(link, err)) {
+        link_close(link, "the peer requires TLS", ERR_CLOSED);
+        return;
+    }
     if (refusal_fresh(t, link->node, err)) {
         log_event(t->env->logger, LOG_WARN, "peer_refuses_us", "node=%u peer=%s error=%s text=%s", link->node,
                   env_conn_peer(t->env, link->conn), err_name(err), log_quote(quoted, sizeof(quoted), text));
     }
     if (link->outgoing && link->peer != NULL) {
         link->peer->dials[link->lane].failures += 8; /* straight to the longest back-off */
-        if (t->ops->refused != NULL) {
+        if (t->ops->refused != NULL && secure_check(link, link->node, quoted) == 0) {
             t->ops->refused(t->data, link->node, err, text);
         }
     }
@@ -94,8 +98,11 @@ void handshake_start(struct link *link)
 static int judge(struct link *link, const struct hello *hello, char *text)
 {
     struct transport *t = link->t;
-    int rv = hello_check(hello, &t->self, link->outgoing ? link->node : 0, &t->boots, text);
+    int rv = secure_check(link, hello->id.node, text);
 
+    if (rv == 0) {
+        rv = hello_check(hello, &t->self, link->outgoing ? link->node : 0, &t->boots, text);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -154,9 +161,9 @@ static void up(struct link *link)
     link->state = LINK_UP;
     link->heard_ms = env_now_ms(t->env);
     link->ping_ms = link->heard_ms;
-    log_event(t->env->logger, LOG_INFO, "peer_link_up", "node=%u direction=%s lane=%s peer=%s", link->node,
+    log_event(t->env->logger, LOG_INFO, "peer_link_up", "node=%u direction=%s lane=%s peer=%s tls=%d", link->node,
               link->outgoing ? "out" : "in", link->lane == TRANSPORT_DATA ? "data" : "urgent",
-              env_conn_peer(t->env, link->conn));
+              env_conn_peer(t->env, link->conn), link->stream.tls != NULL);
 }
 
 /* A hello on an incoming link. */

@@ -7,6 +7,7 @@
 
 #include "proto/native/calls.h"
 #include "proto/native/frame.h"
+#include "raft/stream/stream.h"
 #include "raft/transport/hello.h"
 #include "raft/transport/outbox.h"
 #include "raft/transport/peer_frame.h"
@@ -33,6 +34,9 @@
 #define REFUSAL_LOG_MS 10000  /* the same refusal of the same peer is logged once in this time */
 #define REFUSAL_LOG_SLOTS 64
 #define URGENT_IOV_MAX 16
+#define TLS_HANDSHAKES_PER_SECOND 200
+#define TLS_SETTLE_MS 400  /* links outlast a change of the mode by once to twice this, so that all nodes hear of it */
+#define TLS_RETRY_MS 10000 /* where TLS is only preferred and has failed, it is tried again after this time */
 
 enum link_state {
     LINK_HELLO = 1, /* connected; the peer's hello is awaited */
@@ -46,10 +50,12 @@ struct peer;
 struct link {
     struct transport *t;
     struct env_conn *conn;
+    struct stream stream; /* on @conn */
     struct list link; /* of transport.links */
     struct peer *peer; /* NULL: not known yet, or removed */
     enum link_state state;
     bool outgoing;
+    bool tls_demanded; /* this node required TLS when the link began */
     bool paused;  /* data lane: no free memory; waits for the pause timer */
     bool trickle; /* it may read once although it is paused */
     uint8_t lane;
@@ -127,6 +133,8 @@ struct peer {
     int64_t clock_ahead_ms;
     uint64_t clock_ms; /* when that was measured; 0: never */
     struct life life;
+    bool requires_tls;       /* it has refused plaintext */
+    uint64_t plain_until_ms; /* TLS to it has failed */
     UT_hash_handle hh;
 };
 
@@ -145,6 +153,10 @@ struct transport {
     void *data;
 
     struct env_listener *listener;
+    struct streams streams;
+    const struct tls_context *tls; /* NULL: no certificate */
+    enum tls_mode tls_mode;
+    uint64_t tls_settled_ms;
     char address[ENV_ADDRESS_MAX];
     struct peer *peers; /* by node */
     struct list links;
@@ -212,6 +224,14 @@ void link_tick(struct link *link, uint64_t now_ms);
 void link_resume(struct link *link);
 void link_release(struct link *link); /* no longer held: what came meanwhile is read */
 void transport_accept(struct env_listener *listener, void *data, struct env_conn *conn);
+
+/* secure.c */
+const struct tls_context *secure_context(const struct peer *peer); /* to call it with; NULL: in plaintext */
+/* Whether @link may speak for @node. Errors: ERR_TLS with @text. */
+int secure_check(const struct link *link, uint32_t node, char *text) MUST_USE;
+bool secure_refused(struct link *link, int err); /* true: the peer only wants TLS, and the next attempt has it */
+void secure_link_ends(struct link *link);
+bool secure_outdated(const struct link *link, uint64_t now_ms); /* it does not fit the mode any more */
 
 /* handshake.c */
 void handshake_start(struct link *link); /* send our hello on an outgoing link */

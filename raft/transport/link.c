@@ -11,7 +11,12 @@
 static void on_alloc(struct env_conn *conn, void *data, uint8_t **base, size_t *len);
 static void on_read(struct env_conn *conn, void *data, ssize_t n);
 
-static const struct env_conn_callbacks link_callbacks = {.alloc = on_alloc, .read = on_read};
+static const struct tls_context *on_tls(void *data)
+{
+    return ((struct link *)data)->t->tls;
+}
+
+static const struct stream_ops link_ops = {.io = {.alloc = on_alloc, .read = on_read}, .context = on_tls};
 
 struct link *link_new(struct transport *t, struct env_conn *conn, bool outgoing, uint8_t lane, struct peer *peer)
 {
@@ -32,6 +37,7 @@ struct link *link_new(struct transport *t, struct env_conn *conn, bool outgoing,
     link->t = t;
     link->conn = conn;
     link->outgoing = outgoing;
+    link->tls_demanded = t->tls_mode == TLS_REQUIRED;
     link->lane = lane;
     link->peer = peer;
     link->node = peer != NULL ? peer->node : 0;
@@ -44,7 +50,11 @@ struct link *link_new(struct transport *t, struct env_conn *conn, bool outgoing,
     frame_reader_init(&link->reader, t->pool, &limits, HELLO_BUFFER_SIZE);
     list_init(&link->flush_link);
     list_push_back(&t->links, &link->link);
-    env_conn_read_start(t->env, conn, &link_callbacks, link);
+    if (outgoing) {
+        stream_connect(&link->stream, &t->streams, conn, secure_context(peer), &link_ops, link);
+    } else {
+        stream_accept(&link->stream, &t->streams, conn, &link_ops, link);
+    }
     return link;
 }
 
@@ -52,6 +62,7 @@ void link_free(struct link *link)
 {
     list_remove(&link->link);
     list_remove(&link->flush_link);
+    stream_free(&link->stream);
     frame_reader_close(&link->reader);
     outbox_close(&link->outbox);
     free(link->iov);
@@ -70,7 +81,8 @@ static void on_closed(void *data)
 static void log_end(struct link *link, const char *reason, int err)
 {
     struct transport *t = link->t;
-    bool garbage = err == ERR_MALFORMED || err == ERR_CORRUPT || err == ERR_VERSION || err == ERR_TOO_BIG;
+    bool garbage = err == ERR_MALFORMED || err == ERR_CORRUPT || err == ERR_VERSION || err == ERR_TOO_BIG ||
+                   err == ERR_TLS;
     char quoted[ERRMSG_SIZE];
 
     if (garbage) {
@@ -102,10 +114,11 @@ void link_close(struct link *link, const char *reason, int err)
         assert(t->strangers > 0);
         t->strangers--;
     }
+    secure_link_ends(link);
     link->state = LINK_CLOSING;
     link->peer = NULL;
     list_remove(&link->flush_link);
-    env_conn_close(t->env, link->conn, on_closed, link);
+    stream_close(&link->stream, on_closed, link);
     if (peer == NULL) {
         return;
     }
@@ -165,7 +178,7 @@ static void link_pause(struct link *link)
 void link_resume(struct link *link)
 {
     link->paused = false;
-    env_conn_read_start(link->t->env, link->conn, &link_callbacks, link);
+    stream_resume(&link->stream);
 }
 
 static void on_alloc(struct env_conn *conn, void *data, uint8_t **base, size_t *len)
@@ -335,6 +348,10 @@ static void on_read(struct env_conn *conn, void *data, ssize_t n)
     if (link->state == LINK_CLOSING) {
         return;
     }
+    if (n == -ERR_TLS) {
+        link_close(link, link->stream.why, ERR_TLS);
+        return;
+    }
     if (n <= 0) {
         bool cut = frame_reader_partial(&link->reader);
         if (n == 0 && link->peer != NULL && link->state == LINK_UP && !link->held) {
@@ -387,7 +404,7 @@ void link_say(struct link *link, const struct frame_header *h, const uint8_t *me
     link->say_busy = true;
     link->say.done = on_said;
     link->t->stats.bytes_out += iov.iov_len;
-    env_conn_write(link->t->env, link->conn, &link->say, &iov, 1);
+    stream_write(&link->stream, &link->say, &iov, 1);
 }
 
 static void on_written(struct env_write *write, int status);
@@ -407,7 +424,7 @@ void link_flush(struct link *link)
         t->stats.bytes_out += link->outbox.flying->bytes;
     }
     link->write.done = on_written;
-    env_conn_write(t->env, link->conn, &link->write, link->iov, n);
+    stream_write(&link->stream, &link->write, link->iov, n);
 }
 
 static void on_written(struct env_write *write, int status)
@@ -462,6 +479,10 @@ void link_tick(struct link *link, uint64_t now_ms)
         if (now_ms - link->opened_ms > TRANSPORT_HELLO_TIMEOUT_MS) {
             link_close(link, "no hello in time", ERR_TIMEOUT);
         }
+        return;
+    }
+    if (secure_outdated(link, now_ms)) {
+        link_close(link, "it is made again, to fit peers.tls", ERR_CLOSED);
         return;
     }
     if (link->heard_bytes < QUIET_BYTES) {

@@ -436,6 +436,7 @@ int transport_open(const struct transport_params *params, struct transport **out
     t->data = params->data;
     t->confirm_callers = params->confirm_callers;
     t->drawn = uuid_from_random(env_random(t->env), env_random(t->env));
+    streams_init(&t->streams, t->env, t->pool, TLS_HANDSHAKES_PER_SECOND);
     list_init(&t->links);
     list_init(&t->flush);
     list_init(&t->attempts);
@@ -466,6 +467,7 @@ static void on_closed(struct env_message *message)
     void (*closed)(void *data) = t->closed;
     void *data = t->closed_data;
 
+    streams_close(&t->streams);
     free(t);
     if (closed != NULL) {
         closed(data);
@@ -506,6 +508,7 @@ void transport_close(struct transport *t, void (*closed)(void *data), void *data
     list_for_each_safe (node, &t->links) {
         link_close(list_entry(node, struct link, link), "closing", ERR_SHUTDOWN);
     }
+    streams_stop(&t->streams);
     transport_link_gone(t);
 }
 
@@ -525,6 +528,7 @@ void transport_abandon(struct transport *t)
         HASH_DEL(t->peers, peer);
         free(peer);
     }
+    streams_close(&t->streams);
     free(t);
 }
 

@@ -13,6 +13,7 @@
 
 #include "proto/base/entry.h"
 #include "proto/base/uuid.h"
+#include "proto/tls/tls.h"
 #include "raft/env/env.h"
 
 struct transport;
@@ -90,6 +91,11 @@ void transport_know_start(struct transport *t, const struct transport_identity *
 
 /* This node has become part of a cluster. Links that were opened without this cluster id are reconnected. */
 void transport_set_cluster(struct transport *t, const struct uuid *cluster_id);
+
+/* With TLS_PREFERRED this node calls with TLS, and in plaintext if that fails. With TLS_REQUIRED it speaks nothing else.
+ * Links that do not fit @mode are made again within a second. @context (may be NULL) is borrowed until the next call. */
+void transport_set_tls(struct transport *t, enum tls_mode mode, const struct tls_context *context);
+bool transport_peer_encrypted(const struct transport *t, uint32_t node); /* the outgoing links are up, with TLS */
 
 /* Keep a link to @node at @address: connect, and reconnect after a delay with jitter. Call it again to change the
  * address.

@@ -70,7 +70,8 @@ class Program:
         environment["CAIRN_BOOTSTRAP"] = bootstrap or self.cluster.bootstrap()
         self.runs += 1
         return subprocess.Popen(["/bin/bash", "-c", 'set -o pipefail; exec "$0" "$@" ' + shell, self.path] + list(arguments) +
-                                ["--timeout", "%dms" % (timeout_s * 1000)], env=environment, **pipes)
+                                ["--timeout", "%dms" % (timeout_s * 1000)], env=environment, cwd=self.cluster.dir,
+                                **pipes)
 
     def run(self, arguments, shell="", stdin=LINES, limit_s=None, **options):
         """Returns (exit status, output, errors). Fails if the command takes too long."""

@@ -12,7 +12,8 @@ import sys
 TOPS = ("proto", "raft", "node", "client")
 
 PROTO = {"proto/base", "proto/record", "proto/native", "proto/kafka"}
-RAFT = {"raft/env", "raft/core", "raft/wal", "raft/segment", "raft/transport", "raft/group"}
+TLS = {"proto/tls"}
+RAFT = TLS | {"raft/env", "raft/stream", "raft/core", "raft/wal", "raft/segment", "raft/transport", "raft/group"}
 SCHEMA = {"proto/schema"}  # not for state machines: they must not depend on what a parser says
 DOORS = {"node/native", "node/kafka", "node/http"}
 CLUSTER = PROTO | RAFT | {"node/fsm", "node/shard", "node/cluster"}
@@ -27,11 +28,13 @@ ARROWS = {
     "proto/native": {"proto/base", "proto/record"},
     "proto/kafka": {"proto/base", "proto/record"},
     "proto/schema": {"proto/base"},
+    "proto/tls": {"proto/base"},
     "raft/env": PROTO,
+    "raft/stream": PROTO | TLS | {"raft/env"},
     "raft/core": PROTO | {"raft/env"},
     "raft/wal": PROTO | {"raft/env"},
     "raft/segment": PROTO | {"raft/env"},
-    "raft/transport": PROTO | {"raft/env"},
+    "raft/transport": PROTO | TLS | {"raft/env", "raft/stream"},
     "raft/group": PROTO | RAFT,
     "node/fsm": PROTO,
     "node/shard": PROTO | RAFT | {"node/fsm"},
@@ -45,7 +48,7 @@ ARROWS = {
     "node/conn": SERVICE | DOORS,
     "node/config": CONTROL,
     "node": SERVICE | DOORS | {"node/conn", "node/config"},  # main.c, node.c
-    "client": PROTO | SCHEMA,
+    "client": PROTO | TLS | SCHEMA,
 }
 
 # System headers that only some places may include: pattern, places (folders, or files in full), reason.

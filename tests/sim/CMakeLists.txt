@@ -3,6 +3,8 @@ cairn_room(cairn_sim_env
     SOURCES disk.c disk_dir.c disk_lies.c files.c loop.c net.c net_conn.c net_connect.c net_faults.c node.c swarm.c work.c world.c
     LIBS cairn_env cairn_base)
 
+cairn_room(cairn_sim_tls SOURCES tls_standin.c LIBS cairn_tls)
+
 foreach(part disk lies loop net swarm)
     cairn_test(test_sim_${part} SOURCES test_sim_${part}.c LIBS cairn_sim_env)
     set_tests_properties(test_sim_${part} PROPERTIES LABELS sim)
@@ -15,7 +17,8 @@ if(TARGET cairn_node)
                 client_pedant.c client_prober.c client_expiring.c client_mover.c client_committer.c client_schemas.c client_teller.c oracle.c oracle_life.c oracle_log.c oracle_promises.c oracle_records.c oracle_state.c oracle_topics.c oracle_retention.c
                 real_client.c real_client_consumer.c real_client_driver.c real_client_group.c real_client_member.c
                 real_client_oracle.c real_client_producer.c real_client_saver.c transfers.c
-        LIBS cairn_sim_env cairn_node cairn_client_engine)
+                client_locksmith.c
+        LIBS cairn_sim_env cairn_sim_tls cairn_node cairn_client_engine)
     add_executable(cairn-sim cairn_sim.c)
     target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 

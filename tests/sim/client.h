@@ -52,6 +52,7 @@ extern const struct client_kind client_real_consumer;
 extern const struct client_kind client_real_both;    /* several clients on one engine, as in one application */
 extern const struct client_kind client_real_members; /* of a consumer group */
 extern const struct client_kind client_admin;        /* creates the topics, and deletes one */
+extern const struct client_kind client_locksmith;    /* switches TLS between nodes on and off */
 extern const struct client_kind client_mover;        /* moves partitions between nodes */
 extern const struct client_kind client_pedant;       /* raises epochs and sends records again, more often than any real
                                                         client */

@@ -291,6 +291,9 @@ static void make_machines(struct fleet *c)
     m = fleet_machine_add(c, "c1");
     m->kinds[m->n++] = (c->params->seed >> 1 & 1) == 0 ? &client_producer_believer : &client_producer_idempotent;
     m->kinds[m->n++] = &client_producer_plain;
+    if (fleet_has_tls(c)) {
+        m->kinds[m->n++] = &client_locksmith;
+    }
     m = fleet_machine_add(c, "c2");
     m->kinds[m->n++] = &client_prober;
     if (real == 0) {

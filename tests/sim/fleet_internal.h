@@ -5,6 +5,7 @@
 #include "node/fsm/consumer/coordinator.h"
 #include "node/node.h"
 #include "tests/sim/fleet.h"
+#include "tests/sim/tls_standin.h"
 
 struct fleet;
 
@@ -21,6 +22,7 @@ struct fleet_node {
     unsigned i; /* from 0; node id - 1 */
     struct node *node; /* NULL: down */
     struct env *env;
+    struct standin certificates;
     uint64_t begun_ns; /* when it was started */
     bool stopping;
     bool rotten;  /* its disk has lied, so it may refuse to start */
@@ -83,6 +85,12 @@ struct fleet {
     bool healed;
     bool over; /* nobody is started again */
 };
+
+/* In these runs the nodes have certificates, and TLS between them is switched on and off. */
+static inline bool fleet_has_tls(const struct fleet *c)
+{
+    return c->params->seed % 7 == 6;
+}
 
 /* fleet_mix.c: what is drawn from the seed. */
 uint64_t fleet_draw(struct fleet *c, uint64_t low, uint64_t high);

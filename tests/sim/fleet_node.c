@@ -42,6 +42,7 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
         .cluster.node = n->i + 1,
         .cluster.rack = "",
         .cluster.peer_listen = peer,
+        .cluster.tls = {.library = fleet_has_tls(c) ? &n->certificates.library : NULL, .dir = "/tls", .insecure = true},
         .cluster.n_seeds = c->config.seeds,
         .cluster.shards = c->config.shards,
         .cluster.log_file_bytes = c->config.log_file_bytes,
@@ -237,6 +238,9 @@ void fleet_node_init(struct fleet *c, unsigned i)
     snprintf(host, sizeof host, "n%u", i + 1);
     n->cluster = c;
     n->i = i;
+    standin_init(&n->certificates);
+    standin_certify_node(&n->certificates, i + 1, 1, INT64_MAX);
+    n->certificates.trusts_nodes = 1;
     n->machine = sim_node_new(c->world, host);
     sim_node_make_dirs(n->machine, "/var");
 }

@@ -22,6 +22,7 @@
     X(leader_changes)     /* ... beside each group's first */                                                          \
     X(committed)          /* entries */                                                                                \
     X(truncated)          /* times that a log lost uncommitted entries to a leader's */                                \
+    X(tls_steps)          /* changes of peers.tls */                                                                   \
     X(digests)            /* states compared */                                                                        \
     X(snapshots)          /* states encoded, restored and compared */                                                  \
     X(snapshots_followed) /* ... and compared again with the entries behind them applied */                            \

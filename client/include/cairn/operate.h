@@ -67,6 +67,39 @@ CAIRN_API int cairn_admin_recover_partition(struct cairn_client *client, const c
                                             struct cairn_recovery **recovery, struct cairn_error *error);
 CAIRN_API void cairn_recovery_free(struct cairn_recovery *recovery); /* NULL is allowed */
 
+/* ---- who is connected ---- */
+
+/* Connections to one node that differ only in their port. */
+struct cairn_connections {
+    const char *listener;
+    const char *host;
+    const char *client_id; /* any bytes that the client has chosen */
+    const char *principal; /* the user */
+    const char *proof;     /* "none", "local", "certificate", or a SASL mechanism */
+    bool encrypted;
+    uint32_t count;
+    uint64_t age_ms; /* of the oldest */
+};
+
+struct cairn_node_clients {
+    uint32_t node;
+    const char *addresses; /* of the node's ports, separated by commas */
+    bool answered;         /* otherwise its clients are not known */
+    const struct cairn_connections *clients;
+    size_t count;
+    uint32_t unlisted; /* connections that did not fit into the answer */
+};
+
+struct cairn_client_list {
+    const struct cairn_node_clients *nodes;
+    size_t count;
+};
+
+/* @node 0: of all nodes. */
+CAIRN_API int cairn_admin_list_clients(struct cairn_client *client, uint32_t node, uint32_t timeout_ms,
+                                       struct cairn_client_list **list, struct cairn_error *error);
+CAIRN_API void cairn_client_list_free(struct cairn_client_list *list); /* NULL is allowed */
+
 /* ---- configs of the whole cluster ---- */
 
 struct cairn_config {

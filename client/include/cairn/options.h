@@ -28,6 +28,12 @@
  *
  * Client
  *   client_id                a name for this client in the logs of the nodes. Default: empty
+ *   tls                      true: encrypt all connections, and check that a node's certificate names its host. Each
+ *                            of the next three options also turns this on. Default: false
+ *   tls_ca_file              the authorities that are trusted (PEM). Default: those of the system
+ *   tls_cert_file            this client's certificate (PEM), if it shall say who the client is. Default: none
+ *   tls_key_file             its key, which others must not be able to read. If one of the three files is replaced,
+ *                            new connections use the new one
  *   connect_timeout_ms       how long to wait for a connection before the client tries the next address. Default: 1000
  *   request_timeout_ms       if nothing of an answer arrives for this long, the client closes the connection.
  *                            Default: 5000

@@ -1,0 +1,120 @@
+/* The way in. A *newcomer* is a client that has not completed its TLS handshake, or has not authenticated where it must.
+ * Anybody can be one, so their number, their bytes and their time are limited. */
+#include "node/conn/conn_internal.h"
+
+static bool must_authenticate(const struct conn *conn)
+{
+    return false; /* ACL */
+}
+
+static void arrived(struct conn *conn)
+{
+    conn->conns->stats.newcomers -= !list_empty(&conn->newcomer);
+    list_remove(&conn->newcomer);
+}
+
+/* Of the oldest newcomers, one from the host with the most connections. */
+static void make_room(struct conns *c)
+{
+    struct conn *found = NULL;
+    uint32_t seen = 0;
+
+    for (struct list *pos = c->newcomers.next; pos != &c->newcomers && seen++ < CONN_PLACE_SEARCH_MAX; pos = pos->next) {
+        struct conn *conn = list_entry(pos, struct conn, newcomer);
+        if (conn->stream.state == STREAM_OPEN && !must_authenticate(conn)) {
+            arrived(conn);
+            return;
+        }
+        found = found == NULL || conn->host->open > found->host->open ? conn : found;
+    }
+    c->stats.evicted++;
+    conn_close(found, "connections.unauthenticated.max is reached: it makes room for a new client");
+}
+
+static void count_newcomer(struct conn *conn)
+{
+    struct conns *c = conn->conns;
+
+    if (!list_empty(&conn->newcomer)) {
+        return;
+    }
+    if (c->stats.newcomers >= c->params.gate.newcomers_max) {
+        make_room(c);
+    }
+    c->stats.newcomers++;
+    conn->knocked_ms = env_now_ms(c->env);
+    list_push_back(&c->newcomers, &conn->newcomer);
+}
+
+void conn_gate_init(struct conn *conn, unsigned port)
+{
+    conn->entry = (struct service_client){.port = port, .ctx = conn->ctx, .who = conn->who};
+    list_init(&conn->entry.link);
+    list_init(&conn->newcomer);
+    if (port != SERVICE_PORT_ADMIN && must_authenticate(conn)) {
+        count_newcomer(conn);
+    }
+}
+
+void conn_gate_leave(struct conn *conn)
+{
+    arrived(conn);
+    list_remove(&conn->entry.link);
+}
+
+const struct tls_context *conn_gate_context(void *data)
+{
+    struct conn *conn = data;
+
+    count_newcomer(conn);
+    return service_client_context(conn->conns->service, &conn->entry);
+}
+
+void conn_gate_opened(void *data)
+{
+    struct conn *conn = data;
+    char reason[ERRMSG_SIZE];
+
+    if (!service_client_enter(conn->conns->service, &conn->entry, conn->stream.tls, reason)) {
+        conn_close(conn, reason);
+    } else if (must_authenticate(conn)) {
+        count_newcomer(conn);
+    } else {
+        arrived(conn);
+    }
+}
+
+bool conn_gate_received(struct conn *conn, size_t n)
+{
+    if (list_empty(&conn->newcomer)) {
+        return true;
+    }
+    conn->newcomer_bytes += n;
+    if (!must_authenticate(conn)) {
+        arrived(conn);
+    } else if (conn->newcomer_bytes > CONN_NEWCOMER_MAX_BYTES) {
+        conn_close(conn, "it has sent too much before it has authenticated");
+    }
+    return !conn->closed;
+}
+
+void conn_gate_sweep(struct conns *c)
+{
+    uint64_t now_ms = env_now_ms(c->env);
+    char reason[ERRMSG_SIZE];
+
+    list_for_each_safe (pos, &c->open) {
+        struct conn *conn = list_entry(pos, struct conn, link);
+        bool open = conn->stream.state == STREAM_OPEN;
+        if (open && !service_client_stays(c->service, &conn->entry, reason)) {
+            conn_close(conn, reason);
+        } else if (list_empty(&conn->newcomer)) {
+            continue;
+        } else if (open && !must_authenticate(conn)) {
+            arrived(conn);
+        } else if (now_ms - conn->knocked_ms > c->params.gate.timeout_ms) {
+            c->stats.timed_out++;
+            conn_close(conn, "it has not completed TLS and authentication within authentication.timeout.ms");
+        }
+    }
+}

@@ -1,0 +1,291 @@
+#include "node/http/relay.h"
+
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/http/http.h"
+#include "raft/env/env_uv.h"
+
+#define SWEEP_MS 1000
+
+/* One direction. It is read no further while its bytes are written. */
+struct way {
+    struct env_write write;
+    bool busy;
+    uint64_t since_ms;
+    uint8_t bytes[RELAY_BUFFER_BYTES];
+};
+
+struct relay {
+    struct relays *all;
+    struct list link;
+    uint64_t id;
+    uint32_t host; /* a hash */
+    struct stream outer;
+    struct env_conn *inner; /* to the library; NULL until the client has entered */
+    int inner_fd;
+    bool inner_ended;
+    unsigned closing; /* sockets that are not closed yet; 0: the relay is open */
+    struct service_client entry;
+    struct service_identity who;
+    struct service_context ctx;
+    struct way request;
+    struct way answer;
+};
+
+static const struct env_conn_callbacks inner_callbacks;
+
+static void finish_if_empty(struct relays *all)
+{
+    if (all->closed != NULL && all->count == 0) {
+        streams_close(&all->streams);
+        all->closed(all);
+    }
+}
+
+static void on_closed(void *data)
+{
+    struct relay *r = data;
+    struct relays *all = r->all;
+
+    if (--r->closing == 0) {
+        stream_free(&r->outer);
+        free(r);
+        all->count--;
+        finish_if_empty(all);
+    }
+}
+
+static void relay_close(struct relay *r)
+{
+    if (r->closing > 0) {
+        return;
+    }
+    r->closing = r->inner != NULL ? 2 : 1;
+    list_remove(&r->link);
+    list_remove(&r->entry.link);
+    stream_close(&r->outer, on_closed, r);
+    if (r->inner != NULL) {
+        env_conn_close(r->all->env, r->inner, on_closed, r);
+    }
+}
+
+static void way_alloc(struct way *way, uint8_t **base, size_t *len)
+{
+    *base = way->bytes;
+    *len = way->busy ? 0 : sizeof way->bytes;
+}
+
+/* ---- from the client to the library ---- */
+
+static void outer_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t *len)
+{
+    way_alloc(&((struct relay *)data)->request, base, len);
+}
+
+static void outer_read(struct env_conn *socket, void *data, ssize_t n)
+{
+    struct relay *r = data;
+    struct iovec iov = {r->request.bytes, (size_t)n};
+
+    if (n < 0 || r->inner == NULL) {
+        relay_close(r);
+    } else if (n == 0) {
+        shutdown(r->inner_fd, SHUT_WR); /* the client may still wait for its answer */
+    } else {
+        r->request.busy = true;
+        env_conn_write(r->all->env, r->inner, &r->request.write, &iov, 1);
+    }
+}
+
+/* After a failure the library's last answer may still be there to read. */
+static void request_written(struct env_write *write, int status)
+{
+    struct relay *r = container_of(write, struct relay, request.write);
+
+    r->request.busy = false;
+    stream_resume(&r->outer);
+}
+
+/* ---- from the library to the client ---- */
+
+static void inner_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t *len)
+{
+    way_alloc(&((struct relay *)data)->answer, base, len);
+}
+
+static void send_answer(struct relay *r, size_t size)
+{
+    struct iovec iov = {r->answer.bytes, size};
+
+    r->answer.busy = true;
+    r->answer.since_ms = env_now_ms(r->all->env);
+    stream_write(&r->outer, &r->answer.write, &iov, 1);
+}
+
+static void inner_read(struct env_conn *socket, void *data, ssize_t n)
+{
+    struct relay *r = data;
+
+    r->inner_ended = n <= 0;
+    if (n > 0) {
+        send_answer(r, (size_t)n);
+    } else if (!r->answer.busy) {
+        relay_close(r);
+    }
+}
+
+static void answer_written(struct env_write *write, int status)
+{
+    struct relay *r = container_of(write, struct relay, answer.write);
+
+    r->answer.busy = false;
+    if (status != 0 || r->inner == NULL || r->inner_ended) {
+        relay_close(r);
+    } else if (r->closing == 0) {
+        env_conn_read_start(r->all->env, r->inner, &inner_callbacks, r);
+    }
+}
+
+static const struct env_conn_callbacks inner_callbacks = {inner_alloc, inner_read};
+
+/* ---- opening ---- */
+
+/* The library keeps nothing of a new connection but its address. So the id travels as one. */
+static bool hand_over(struct relay *r)
+{
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6};
+    int fds[2];
+
+    memcpy(&address.sin6_addr, &r->id, sizeof r->id);
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) != 0) {
+        return false;
+    }
+    if (env_uv_adopt(r->all->env, fds[0], &r->inner) != 0) {
+        close(fds[1]);
+        return false;
+    }
+    r->inner_fd = fds[0];
+    env_conn_read_start(r->all->env, r->inner, &inner_callbacks, r);
+    return MHD_add_connection(r->all->daemon, fds[1], (struct sockaddr *)&address, sizeof address) == MHD_YES;
+}
+
+uint64_t relay_id(struct MHD_Connection *connection)
+{
+    const void *address = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+    uint64_t id;
+
+    memcpy(&id, &((const struct sockaddr_in6 *)address)->sin6_addr, sizeof id);
+    return id;
+}
+
+const struct service_context *relay_context(struct relays *all, uint64_t id)
+{
+    list_for_each (pos, &all->open) {
+        struct relay *r = list_entry(pos, struct relay, link);
+        if (r->id == id) {
+            return &r->ctx;
+        }
+    }
+    return NULL;
+}
+
+static const struct tls_context *outer_context(void *data)
+{
+    struct relay *r = data;
+
+    return service_client_context(r->all->service, &r->entry);
+}
+
+static void outer_opened(void *data)
+{
+    struct relay *r = data;
+    char reason[ERRMSG_SIZE];
+
+    if (!service_client_enter(r->all->service, &r->entry, r->outer.tls, reason)) {
+        r->request.busy = true; /* for ever */
+        send_answer(r, (size_t)snprintf((char *)r->answer.bytes, sizeof r->answer.bytes,
+                                        "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: text/plain\r\n"
+                                        "Content-Length: %zu\r\n\r\n%s\n",
+                                        strlen(reason) + 1, reason));
+    } else if (!hand_over(r)) {
+        relay_close(r);
+    }
+}
+
+static bool has_place(const struct relays *all, uint32_t host)
+{
+    uint32_t of_host = 0;
+
+    list_for_each (pos, &all->open) {
+        of_host += list_entry(pos, struct relay, link)->host == host;
+    }
+    return all->count < HTTP_CONNECTIONS_MAX && of_host < HTTP_CONNECTIONS_HOST_MAX;
+}
+
+void relays_accept(struct env_listener *listener, void *data, struct env_conn *socket)
+{
+    static const struct stream_ops ops = {{outer_alloc, outer_read}, outer_context, outer_opened};
+    struct relays *all = data;
+    const char *peer = env_conn_peer(all->env, socket);
+    uint32_t host = (uint32_t)(service_hash_client(peer) >> 32);
+    struct relay *r = has_place(all, host) ? calloc(1, sizeof *r) : NULL;
+
+    if (r == NULL) {
+        env_conn_close(all->env, socket, NULL, NULL);
+        return;
+    }
+    r->all = all;
+    r->id = ++all->last_id;
+    r->host = host;
+    r->request.write.done = request_written;
+    r->answer.write.done = answer_written;
+    r->answer.since_ms = env_now_ms(all->env);
+    service_identity_init(&r->who);
+    r->ctx = (struct service_context){.who = &r->who, .listener = "http", .client = "", .address = peer};
+    r->entry = (struct service_client){.port = PORT_HTTP, .ctx = &r->ctx, .who = &r->who};
+    list_init(&r->entry.link);
+    list_push_back(&all->open, &r->link);
+    all->count++;
+    stream_accept(&r->outer, &all->streams, socket, &ops, r);
+}
+
+/* The library ends idle connections. It cannot see those that have not entered, or that do not take their answer. */
+static void sweep(struct timer *timer)
+{
+    struct relays *all = container_of(timer, struct relays, sweep);
+    char reason[ERRMSG_SIZE];
+
+    list_for_each_safe (pos, &all->open) {
+        struct relay *r = list_entry(pos, struct relay, link);
+        bool waits = r->inner == NULL || r->answer.busy;
+        if (waits ? env_now_ms(all->env) - r->answer.since_ms > HTTP_IDLE_TIMEOUT_S * 1000
+                  : !service_client_stays(all->service, &r->entry, reason)) {
+            relay_close(r);
+        }
+    }
+    env_timer_start(all->env, timer, SWEEP_MS);
+}
+
+void relays_init(struct relays *all, struct env *env, struct service *service, struct MHD_Daemon *daemon)
+{
+    *all = (struct relays){.env = env, .service = service, .daemon = daemon};
+    streams_init(&all->streams, env, NULL, RELAY_HANDSHAKES_PER_SECOND);
+    list_init(&all->open);
+    timer_init(&all->sweep, sweep);
+    env_timer_start(env, &all->sweep, SWEEP_MS);
+}
+
+void relays_close(struct relays *all, void (*closed)(struct relays *all))
+{
+    all->closed = closed;
+    list_for_each_safe (pos, &all->open) {
+        relay_close(list_entry(pos, struct relay, link));
+    }
+    env_timer_stop(all->env, &all->sweep);
+    streams_stop(&all->streams);
+    finish_if_empty(all);
+}

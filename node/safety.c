@@ -1,0 +1,71 @@
+#include "node/safety.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "proto/base/address.h"
+#include "raft/env/env_uv.h"
+
+const char *safety_tls_dir(const struct config *c, char out[ENV_PATH_MAX])
+{
+    snprintf(out, ENV_PATH_MAX, c->tls_dir[0] != '\0' ? "%s" : "%s/tls", c->tls_dir[0] != '\0' ? c->tls_dir : c->data_dir);
+    return out;
+}
+
+/* @found, or else @address if other machines can reach it. */
+static const char *exposed(const char *found, const char *address)
+{
+    bool local = address[0] == '\0' || address_is_local(address) || strncmp(address, "localhost:", 10) == 0;
+
+    return found != NULL || local ? found : address;
+}
+
+static const char *exposed_to_clients(const struct config *c)
+{
+    const char *found = NULL;
+
+    for (uint32_t i = 0; i < c->listeners.n; i++) {
+        found = exposed(found, c->listeners.items[i].address);
+    }
+    for (uint32_t i = 0; i < c->kafka_listeners.n; i++) {
+        found = exposed(found, c->kafka_listeners.items[i].address);
+    }
+    return exposed(found, c->http_listen);
+}
+
+int safety_check(const struct config *c, char *errmsg)
+{
+    char path[ENV_PATH_MAX + 16];
+    bool is_new;
+
+    snprintf(path, sizeof path, "%s/identity", c->data_dir);
+    is_new = access(path, F_OK) != 0;
+    for (enum tls_role role = 0; role < TLS_CLIENT; role++) {
+        const char *address = role == TLS_PEER ? exposed(NULL, c->peer_listen) : exposed_to_clients(c);
+        struct tls_context *context;
+        int rv = certificate_load(&tls_openssl, safety_tls_dir(c, path), c->node_id, role, NULL, env_uv_wall_ms(),
+                                  &context, errmsg);
+        tls_context_free(context);
+        if (rv != 0 && rv != ERR_NOT_FOUND) {
+            return ERR_CONFIG;
+        }
+        if (rv != 0 && address != NULL && is_new && !c->insecure) {
+            return port_refuse(address, errmsg);
+        }
+    }
+    return 0;
+}
+
+/* Linux ignores a limit of 0 if dumps go to a program, but honours a limit of 1. Where that cannot be set, the filter
+ * leaves all memory out. PR_SET_DUMPABLE would also keep profilers away. */
+void safety_forbid_core_dumps(void)
+{
+    const struct rlimit limit = {1, 1};
+    FILE *filter = fopen("/proc/self/coredump_filter", "we");
+
+    (void)setrlimit(RLIMIT_CORE, &limit);
+    if (filter != NULL) {
+        fputs("0", filter);
+        fclose(filter);
+    }
+}

@@ -1,0 +1,32 @@
+/* The clients that are connected to this node, and what TLS says about them. The same rules hold for all doors.
+ *
+ * Hub thread. */
+#ifndef CAIRN_SERVICE_CLIENT_H
+#define CAIRN_SERVICE_CLIENT_H
+
+#include "node/service/service.h"
+
+#define SERVICE_PORT_ADMIN PORTS /* admin.sock */
+
+/* A connection embeds it, and fills in the first three members. */
+struct service_client {
+    unsigned port; /* node/cluster/ports.h, or SERVICE_PORT_ADMIN */
+    const struct service_context *ctx;
+    struct service_identity *who;
+    const char *certificate; /* its name; empty: the client has shown none */
+    uint64_t entered_ms;
+    struct list link; /* the connection initializes it, and removes it when it ends */
+};
+
+/* For a client that begins with TLS. NULL: the port does not take it. */
+const struct tls_context *service_client_context(const struct service *s, const struct service_client *client);
+/* The client speaks plaintext (@tls NULL), or has completed its handshake. Sets its identity, and borrows @tls until the
+ * connection ends. False: the connection must be closed for @reason (ERRMSG_SIZE). */
+bool service_client_enter(struct service *s, struct service_client *client, const struct tls_session *tls,
+                          char *reason) MUST_USE;
+/* Whether a client that has entered may stay, now that settings may have changed. */
+bool service_client_stays(const struct service *s, const struct service_client *client, char *reason) MUST_USE;
+/* Whether @rules still give the client the principal that it has. */
+bool service_client_keeps_name(const struct service_client *client, const char *rules);
+
+#endif

@@ -1,0 +1,177 @@
+#include "node/service/service_lockout.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/service/service_internal.h"
+#include "proto/base/mutant.h"
+
+#define NAMES_SIZE 130 /* for the clients in the text of a refusal */
+
+/* ---- on each node ---- */
+
+/* The value of a config after the changes. @name stands for the '*' in its key, or is "". NULL: it has none. */
+static const char *value_after(const struct service *s, const Cairn__Native__CensusQuestion *q, enum cluster_config id,
+                               const char *name)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+    const char *initial = name[0] != '\0' ? NULL : cluster_config_rows[id].rule.value_default;
+    char found[CLUSTER_CONFIG_KEY_SIZE];
+
+    for (size_t i = q->n_changes; i-- > 0;) {
+        if (cluster_config_find(q->changes[i]->key, found) == id && strcmp(found, name) == 0) {
+            return q->changes[i]->value[0] != '\0' ? q->changes[i]->value : initial;
+        }
+    }
+    return name[0] != '\0' ? cluster_config_named(m, id, name) : cluster_config_text(m, id);
+}
+
+static const char *listener_after(const struct service *s, const Cairn__Native__CensusQuestion *q,
+                                  enum cluster_config all, enum cluster_config one, const char *listener)
+{
+    const char *own = value_after(s, q, one, listener);
+
+    return own != NULL ? own : value_after(s, q, all, "");
+}
+
+void lockout_init(struct lockout *future, const struct service *s, const Cairn__Native__CensusQuestion *q)
+{
+    bool certified = tls_usable(cluster_certificate(s->cluster, TLS_SERVER)->context, env_wall_ms(s->env));
+
+    *future = (struct lockout){.rules = value_after(s, q, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES, ""), .unserved = ""};
+    for (unsigned i = 0; i < PORT_PEERS; i++) {
+        const struct cluster_port *port = cluster_port(s->cluster, i);
+        if (port->name == NULL) {
+            continue;
+        }
+        future->tls[i] = tls_mode_of(listener_after(s, q, CLUSTER_CONFIG_TLS, CLUSTER_CONFIG_LISTENER_TLS, port->name));
+        future->tls[i] = port->guarded ? TLS_REQUIRED : future->tls[i];
+        if (future->tls[i] == TLS_REQUIRED && port->mode != TLS_REQUIRED && !certified) {
+            future->unserved = port->name;
+        }
+    }
+}
+
+bool lockout_hits(const struct lockout *future, const struct service_client *client)
+{
+    if (client->port == SERVICE_PORT_ADMIN) {
+        return false;
+    }
+    return future->tls[client->port] == (client->who->encrypted ? TLS_OFF : TLS_REQUIRED) ||
+           !service_client_keeps_name(client, future->rules);
+}
+
+/* ---- on the node that decides ---- */
+
+static bool requires_peers_tls(const struct service_config *c)
+{
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        if (cluster_config_find(c->changes[i].key, NULL) == CLUSTER_CONFIG_PEERS_TLS &&
+            tls_mode_of(c->changes[i].value) == TLS_REQUIRED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool lockout_possible(const struct service_config *c)
+{
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        switch (cluster_config_find(c->changes[i].key, NULL)) {
+        case CLUSTER_CONFIG_TLS:
+        case CLUSTER_CONFIG_LISTENER_TLS:
+        case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
+            return true;
+        default:
+            break;
+        }
+    }
+    return requires_peers_tls(c);
+}
+
+#define REFUSE(c, ...) (snprintf((c)->text, sizeof(c)->text, __VA_ARGS__), ERR_INVALID_CONFIG)
+
+/* Why @judge would refuse @shown. NULL: it would not. */
+static const char *distrust(const Cairn__Native__NodeCensus *judge, const Cairn__Native__PeerCertificate *shown)
+{
+    if (judge->wall_ms < shown->from_ms || judge->wall_ms >= shown->until_ms) {
+        return "by its clock, the certificate has expired or is not valid yet";
+    }
+    for (size_t i = 0; i < judge->certificate->n_trusted; i++) {
+        if (judge->certificate->trusted[i] == shown->issuer) {
+            return NULL;
+        }
+    }
+    return "the authority is not in its nodes-ca.crt";
+}
+
+/* A node that does not answer may live behind a broken network, so it counts. */
+static int judge_peers(struct service_config *c, Cairn__Native__NodeCensus *const *nodes, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (!nodes[i]->answered) {
+            return REFUSE(c, "peers.tls=required could lock out node %u, which does not answer. Start it or remove it",
+                          nodes[i]->node);
+        }
+        if (nodes[i]->certificate == NULL) {
+            return MUTANT(REQUIRED_WITHOUT_CERTIFICATE)
+                       ? 0
+                       : REFUSE(c, "peers.tls=required would lock out node %u, which has no usable certificate. See "
+                                   "`cairn cluster cert --help` and `cairn cluster check`",
+                                nodes[i]->node);
+        }
+    }
+    for (uint32_t i = 0; i < n * n; i++) {
+        const char *why = distrust(nodes[i % n], nodes[i / n]->certificate);
+        if (why != NULL) {
+            return REFUSE(c, "peers.tls=required would lock out node %u. Node %u refuses its certificate: %s",
+                          nodes[i / n]->node, nodes[i % n]->node, why);
+        }
+    }
+    return 0;
+}
+
+/* Append the client to @names, unless it is there or does not fit. */
+static void name_client(char *names, const Cairn__Native__ConnectedClient *client)
+{
+    char name[NAMES_SIZE];
+    char id[48];
+
+    snprintf(name, sizeof name, " %s at %s;",
+             log_quote(id, sizeof id, client->client_id[0] != '\0' ? client->client_id : client->principal), client->host);
+    if (strstr(names, name) == NULL && strlen(names) + strlen(name) < NAMES_SIZE) {
+        strcat(names, name);
+    }
+}
+
+int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *nodes, uint32_t n)
+{
+    char names[NAMES_SIZE] = "";
+    uint32_t connections = 0;
+
+    if (requires_peers_tls(c) && judge_peers(c, nodes, n) != 0) {
+        return ERR_INVALID_CONFIG;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        const Cairn__Native__NodeCensus *node = nodes[i];
+        if (node->unserved[0] != '\0') {
+            return REFUSE(c, "node %u has no usable certificate, so nobody could connect to its listener %s. See "
+                             "`cairn cluster cert --help` and `cairn cluster check`",
+                          node->node, node->unserved);
+        }
+        if (!node->answered && !c->force) {
+            return REFUSE(c, "node %u does not answer, so nobody knows whether this locks out its clients. Try again, "
+                             "or use --force",
+                          node->node);
+        }
+        connections += node->connections;
+        for (size_t k = 0; k < node->n_clients; k++) {
+            name_client(names, node->clients[k]);
+        }
+    }
+    if (connections > 0 && !c->force) {
+        return REFUSE(c, "this would lock out %u connection%s:%s see `cairn client list`. Change them, or use --force",
+                      connections, connections == 1 ? "" : "s", names);
+    }
+    return 0;
+}

@@ -1,0 +1,25 @@
+/* What the text of an address tells: "host:port", or "unix:PATH" for a socket in the file system. */
+#ifndef CAIRN_BASE_ADDRESS_H
+#define CAIRN_BASE_ADDRESS_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#define ADDRESS_UNIX "unix:"
+
+/* NULL: it is host:port, also if the host's name is "unix". */
+static inline const char *address_path(const char *address)
+{
+    const char *path = strncmp(address, ADDRESS_UNIX, strlen(ADDRESS_UNIX)) == 0 ? address + strlen(ADDRESS_UNIX) : "";
+
+    return path[strspn(path, "0123456789")] != '\0' ? path : NULL;
+}
+
+/* Whether only this machine can be at the other end. The host must be a number, as a socket reports it. */
+static inline bool address_is_local(const char *address)
+{
+    return strncmp(address, "127.", 4) == 0 || strncmp(address, "[::1]", 5) == 0 ||
+           strncmp(address, "[::ffff:127.", 12) == 0 || strncmp(address, ADDRESS_UNIX, strlen(ADDRESS_UNIX)) == 0;
+}
+
+#endif

@@ -1,0 +1,26 @@
+/* Private to proto/tls: shared by the files that use OpenSSL. */
+#ifndef CAIRN_TLS_OPENSSL_H
+#define CAIRN_TLS_OPENSSL_H
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "proto/tls/tls.h"
+
+struct openssl_context {
+    struct tls_context base; /* first */
+    SSL_CTX *ctx;
+};
+
+int openssl_read_file(const struct tls_library *library, const char *path, bool secret, char **text, char *errmsg);
+int openssl_context_new(const struct tls_library *library, const struct tls_source *source, int64_t now_ms,
+                        struct tls_context **out, char *errmsg);
+void openssl_context_free(struct tls_context *context);
+
+STACK_OF(X509) *openssl_certificates(const char *pem); /* NULL: there is none, or one is damaged */
+EVP_PKEY *openssl_key(const char *pem);                /* NULL: it is damaged, or needs a password */
+bool openssl_name(const X509 *certificate, char out[TLS_NAME_SIZE]); /* false: it is too long */
+const char *openssl_reason(void); /* of this thread's oldest error; forgets all errors */
+
+#endif

@@ -1,0 +1,377 @@
+/* Checks certificates, keys and authorities, and makes a context of OpenSSL from them. */
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/pem.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "proto/tls/openssl.h"
+
+#define TICKET_LIFE_S (7 * 24 * 3600) /* RFC 8446 4.6.1 allows no more */
+#define CHAIN_DEPTH_MAX 6
+#define PATH_SHOWN_MAX 100u
+
+/* The files while they are checked. */
+struct parts {
+    const struct tls_source *source;
+    STACK_OF(X509) *lists[TLS_FILES];
+    EVP_PKEY *key;
+    int64_t now_ms;
+    char *errmsg;
+};
+
+static int __attribute__((format(printf, 3, 4))) refuse(char *errmsg, const char *path, const char *format, ...)
+{
+    size_t cut = strlen(path) - MIN(strlen(path), PATH_SHOWN_MAX);
+    size_t n = (size_t)snprintf(errmsg, ERRMSG_SIZE, "%s%s: ", cut > 0 ? "..." : "", path + cut);
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(errmsg + n, ERRMSG_SIZE - n, format, args);
+    va_end(args);
+    return ERR_CONFIG;
+}
+
+#define REFUSE(p, file, ...) refuse((p)->errmsg, (p)->source->paths[file], __VA_ARGS__)
+
+static int read_open_file(int fd, const char *path, bool secret, char **text, char *errmsg)
+{
+    struct stat st;
+
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > TLS_FILE_MAX_BYTES) {
+        return refuse(errmsg, path, "this is not a file of at most 1 MiB");
+    }
+    /* Root may give a key to the service through a group, as Debian and Kubernetes do. */
+    if (secret && (st.st_mode & (st.st_uid == 0 ? 0027 : 0077)) != 0) {
+        return refuse(errmsg, path, "other users have access to this key (mode %03o); use chmod 600", st.st_mode & 0777);
+    }
+    *text = calloc(1, (size_t)st.st_size + 1);
+    if (*text == NULL || read(fd, *text, (size_t)st.st_size) != st.st_size) {
+        free(*text);
+        *text = NULL;
+        return refuse(errmsg, path, "the file cannot be read to its end");
+    }
+    return 0;
+}
+
+int openssl_read_file(const struct tls_library *library, const char *path, bool secret, char **text, char *errmsg)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int rv;
+
+    if (fd < 0) {
+        rv = errno == ENOENT ? ERR_NOT_FOUND : ERR_CONFIG;
+        refuse(errmsg, path, "%s", strerrordesc_np(errno));
+        return rv;
+    }
+    rv = read_open_file(fd, path, secret, text, errmsg);
+    close(fd);
+    return rv;
+}
+
+const char *openssl_reason(void)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_error());
+
+    ERR_clear_error();
+    return reason != NULL ? reason : "no reason is known";
+}
+
+/* Without this, OpenSSL asks on the terminal. */
+static int no_password(char *out, int size, int writing, void *data)
+{
+    return -1;
+}
+
+STACK_OF(X509) *openssl_certificates(const char *pem)
+{
+    STACK_OF(X509) *list = sk_X509_new_null();
+    BIO *bio = BIO_new_mem_buf(pem, -1);
+    X509 *next = NULL;
+
+    ERR_clear_error();
+    while (list != NULL && bio != NULL && (next = PEM_read_bio_X509(bio, NULL, no_password, NULL)) != NULL &&
+           sk_X509_push(list, next) > 0) {
+    }
+    if (next != NULL || sk_X509_num(list) <= 0 || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+        X509_free(next);
+        sk_X509_pop_free(list, X509_free);
+        list = NULL;
+    }
+    BIO_free(bio);
+    ERR_clear_error();
+    return list;
+}
+
+EVP_PKEY *openssl_key(const char *pem)
+{
+    BIO *bio = BIO_new_mem_buf(pem, -1);
+    EVP_PKEY *key = bio != NULL ? PEM_read_bio_PrivateKey(bio, NULL, no_password, NULL) : NULL;
+
+    BIO_free(bio);
+    return key;
+}
+
+bool openssl_name(const X509 *certificate, char out[TLS_NAME_SIZE])
+{
+    const unsigned long flags = XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB;
+    BIO *bio = BIO_new(BIO_s_mem());
+    int n = bio != NULL ? X509_NAME_print_ex(bio, X509_get_subject_name(certificate), 0, flags) : -1;
+    bool fits = n == 0 || (n > 0 && n < TLS_NAME_SIZE && BIO_read(bio, out, n) == n);
+
+    out[fits ? n : 0] = '\0';
+    BIO_free(bio);
+    return fits;
+}
+
+static int64_t ms_of(const ASN1_TIME *when)
+{
+    struct tm tm;
+
+    return ASN1_TIME_to_tm(when, &tm) == 1 ? (int64_t)timegm(&tm) * 1000 : 0;
+}
+
+static uint64_t key_hash(const X509 *certificate)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+    uint64_t hash = 0;
+
+    X509_pubkey_digest(certificate, EVP_sha256(), digest, NULL);
+    for (size_t i = 0; i < sizeof hash; i++) {
+        hash = hash << 8 | digest[i];
+    }
+    return hash;
+}
+
+static int parse(struct parts *p)
+{
+    for (enum tls_file f = 0; f < TLS_FILES; f++) {
+        const char *text = p->source->texts[f];
+        if (text != NULL && f == TLS_KEY && (p->key = openssl_key(text)) == NULL) {
+            return REFUSE(p, f, "this is not a complete private key in PEM format without a password");
+        }
+        /* A damaged file of foreign authorities is refused where they are trusted. */
+        if (text != NULL && f != TLS_KEY && (p->lists[f] = openssl_certificates(text)) == NULL && f != TLS_FOREIGN) {
+            return REFUSE(p, f, "the file is incomplete, or has no certificates in PEM format");
+        }
+    }
+    return 0;
+}
+
+/* A chain is valid only while all its certificates are. */
+static void narrow(struct tls_context *c, const STACK_OF(X509) *chain)
+{
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        c->from_ms = MAX(c->from_ms, ms_of(X509_get0_notBefore(sk_X509_value(chain, i))));
+        c->until_ms = MIN(c->until_ms, ms_of(X509_get0_notAfter(sk_X509_value(chain, i))));
+    }
+}
+
+static int take_certificate(struct openssl_context *c, struct parts *p)
+{
+    STACK_OF(X509) *chain = p->lists[TLS_CERTIFICATE];
+    X509 *own = sk_X509_value(chain, 0);
+    char date[TLS_DATE_SIZE];
+    bool taken;
+
+    narrow(&c->base, chain);
+    if (p->now_ms >= c->base.until_ms) {
+        return REFUSE(p, TLS_CERTIFICATE, "the certificate expired on %s", tls_date(c->base.until_ms, date));
+    }
+    if (p->now_ms < c->base.from_ms) {
+        return REFUSE(p, TLS_CERTIFICATE, "the certificate is not valid before %s", tls_date(c->base.from_ms, date));
+    }
+    if (p->key == NULL || X509_check_private_key(own, p->key) != 1) {
+        return REFUSE(p, TLS_CERTIFICATE, "the certificate does not fit its key");
+    }
+    if (!openssl_name(own, c->base.name)) {
+        return REFUSE(p, TLS_CERTIFICATE, "the certificate's name has more than %d bytes", TLS_NAME_SIZE - 1);
+    }
+    taken = SSL_CTX_use_certificate(c->ctx, own) == 1 && SSL_CTX_use_PrivateKey(c->ctx, p->key) == 1;
+    for (int i = 1; taken && i < sk_X509_num(chain); i++) {
+        taken = SSL_CTX_add1_chain_cert(c->ctx, sk_X509_value(chain, i)) == 1;
+    }
+    return taken ? 0 : REFUSE(p, TLS_CERTIFICATE, "%s", openssl_reason());
+}
+
+/* Whether certificates of the authority for @clients would also pass as those of the authority for @nodes. */
+static bool passes_as(X509 *clients, X509 *nodes)
+{
+    return key_hash(clients) == key_hash(nodes) || X509_verify(clients, X509_get0_pubkey(nodes)) == 1;
+}
+
+static int take_authorities(struct openssl_context *c, struct parts *p)
+{
+    STACK_OF(X509) *trusted = p->lists[TLS_TRUSTED];
+    enum tls_role role = p->source->role;
+    char date[TLS_DATE_SIZE];
+    int64_t last_ms = 0;
+
+    if (role == TLS_PEER && sk_X509_num(trusted) > (int)TLS_AUTHORITIES_MAX) {
+        return REFUSE(p, TLS_TRUSTED, "the file has more than %u authorities", TLS_AUTHORITIES_MAX);
+    }
+    for (int i = 0; i < sk_X509_num(trusted); i++) {
+        X509 *one = sk_X509_value(trusted, i);
+        int64_t until_ms = ms_of(X509_get0_notAfter(one));
+        for (int k = 0; k < sk_X509_num(p->lists[TLS_FOREIGN]); k++) {
+            X509 *other = sk_X509_value(p->lists[TLS_FOREIGN], k);
+            if (role == TLS_PEER ? passes_as(other, one) : passes_as(one, other)) {
+                return REFUSE(p, TLS_TRUSTED, "nodes and clients share an authority, so a client could pass as a node");
+            }
+        }
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(c->ctx), one) != 1 ||
+            (role == TLS_SERVER && SSL_CTX_add_client_CA(c->ctx, one) != 1)) {
+            return REFUSE(p, TLS_TRUSTED, "%s", openssl_reason());
+        }
+        if (role == TLS_PEER) {
+            c->base.trusted[c->base.n_trusted++] = key_hash(one);
+        }
+        c->base.trusted_until_ms = MIN(c->base.trusted_until_ms, until_ms);
+        last_ms = MAX(last_ms, until_ms);
+    }
+    return p->now_ms < last_ms ? 0 : REFUSE(p, TLS_TRUSTED, "the authority expired on %s", tls_date(last_ms, date));
+}
+
+/* A node judges its own certificate as the others will. */
+static int verify_own(struct openssl_context *c, struct parts *p, int purpose)
+{
+    STACK_OF(X509) *chain = p->lists[TLS_CERTIFICATE];
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    int error = X509_V_ERR_OUT_OF_MEM;
+
+    if (check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(c->ctx), sk_X509_value(chain, 0), chain)) {
+        X509_STORE_CTX_set_time(check, 0, (time_t)(p->now_ms / 1000));
+        X509_STORE_CTX_set_purpose(check, purpose);
+        error = X509_verify_cert(check) == 1 ? X509_V_OK : MAX(X509_STORE_CTX_get_error(check), X509_V_ERR_UNSPECIFIED);
+    }
+    if (error == X509_V_OK) {
+        chain = X509_STORE_CTX_get0_chain(check);
+        narrow(&c->base, chain);
+        c->base.issuer = key_hash(sk_X509_value(chain, sk_X509_num(chain) - 1));
+    }
+    X509_STORE_CTX_free(check);
+    return error == X509_V_OK ? 0
+                              : REFUSE(p, TLS_CERTIFICATE, "the authorities for nodes do not accept it: %s",
+                                       X509_verify_cert_error_string(error));
+}
+
+/* In TLS 1.2, whoever learns the key of the tickets can read old sessions. So only TLS 1.3 gets tickets. */
+static int on_version_known(SSL *ssl, int *alert, void *data)
+{
+    if (SSL_version(ssl) < TLS1_3_VERSION) {
+        SSL_set_options(ssl, SSL_OP_NO_TICKET);
+    }
+    return SSL_TLSEXT_ERR_OK;
+}
+
+/* A ticket never says who a client is: its certificate may have expired since. */
+static SSL_TICKET_RETURN on_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name, size_t size,
+                                   SSL_TICKET_STATUS status, void *data)
+{
+    bool valid = status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW;
+
+    return valid && SSL_SESSION_get0_peer(session) == NULL ? SSL_TICKET_RETURN_USE_RENEW
+                                                           : SSL_TICKET_RETURN_IGNORE_RENEW;
+}
+
+/* The keys of tickets follow from the files. So tickets outlive a restart, and end when a file is replaced. */
+static bool allow_tickets(SSL_CTX *ctx, const struct tls_source *source)
+{
+    static const unsigned char label[] = "cairn tickets";
+    EVP_MD_CTX *hash = EVP_MD_CTX_new();
+    uint8_t keys[80];
+    bool ok = hash != NULL && EVP_DigestInit(hash, EVP_shake256()) && EVP_DigestUpdate(hash, label, sizeof label);
+
+    for (enum tls_file f = 0; ok && f < TLS_FOREIGN; f++) {
+        ok = source->texts[f] == NULL || EVP_DigestUpdate(hash, source->texts[f], strlen(source->texts[f]));
+    }
+    ok = ok && EVP_DigestFinalXOF(hash, keys, sizeof keys) && SSL_CTX_set_tlsext_ticket_keys(ctx, keys, sizeof keys) &&
+         SSL_CTX_set_session_id_context(ctx, label, sizeof label) && SSL_CTX_set_num_tickets(ctx, 1) &&
+         SSL_CTX_set_session_ticket_cb(ctx, NULL, on_ticket, NULL) &&
+         SSL_CTX_set_tlsext_servername_callback(ctx, on_version_known);
+    SSL_CTX_set_timeout(ctx, TICKET_LIFE_S);
+    explicit_bzero(keys, sizeof keys);
+    EVP_MD_CTX_free(hash);
+    return ok;
+}
+
+static bool configure(SSL_CTX *ctx, const struct tls_source *source)
+{
+    bool trusts = source->texts[TLS_TRUSTED] != NULL;
+
+    SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
+    SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_verify_depth(ctx, CHAIN_DEPTH_MAX);
+    /* An intermediate authority can be trusted without its root, which may have others. */
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+    if (!SSL_CTX_set_min_proto_version(ctx, source->role == TLS_PEER ? TLS1_3_VERSION : TLS1_2_VERSION) ||
+        !SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") ||
+        !SSL_CTX_set_cipher_list(ctx, "ECDHE+AESGCM:ECDHE+CHACHA20") ||
+        !SSL_CTX_set1_groups_list(ctx, "X25519:P-256")) { /* with others, a stranger could make handshakes costly */
+        return false;
+    }
+    switch (source->role) {
+    case TLS_PEER:
+        SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+        return SSL_CTX_set_num_tickets(ctx, 0);
+    case TLS_SERVER:
+        SSL_CTX_set_verify(ctx, trusts ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);
+        return allow_tickets(ctx, source);
+    default:
+        SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+        return trusts || SSL_CTX_set_default_verify_paths(ctx);
+    }
+}
+
+static int fill(struct openssl_context *c, struct parts *p)
+{
+    int rv = parse(p);
+
+    if (rv == 0 && p->lists[TLS_CERTIFICATE] != NULL) {
+        rv = take_certificate(c, p);
+    }
+    if (rv == 0 && p->lists[TLS_TRUSTED] != NULL) {
+        rv = take_authorities(c, p);
+    }
+    if (rv == 0 && p->source->role == TLS_PEER) {
+        rv = verify_own(c, p, X509_PURPOSE_SSL_SERVER);
+        rv = rv != 0 ? rv : verify_own(c, p, X509_PURPOSE_SSL_CLIENT);
+    }
+    return rv;
+}
+
+int openssl_context_new(const struct tls_library *library, const struct tls_source *source, int64_t now_ms,
+                        struct tls_context **out, char *errmsg)
+{
+    struct parts p = {.source = source, .now_ms = now_ms, .errmsg = errmsg};
+    struct openssl_context *c = calloc(1, sizeof *c);
+    int rv = ERR_NOMEM;
+
+    if (c != NULL && (c->ctx = SSL_CTX_new(TLS_method())) != NULL && configure(c->ctx, source)) {
+        c->base = (struct tls_context){.library = library, .until_ms = INT64_MAX, .trusted_until_ms = INT64_MAX};
+        rv = fill(c, &p);
+    } else {
+        snprintf(errmsg, ERRMSG_SIZE, "OpenSSL cannot be set up: %s", openssl_reason());
+    }
+    for (enum tls_file f = 0; f < TLS_FILES; f++) {
+        sk_X509_pop_free(p.lists[f], X509_free);
+    }
+    EVP_PKEY_free(p.key);
+    ERR_clear_error();
+    if (rv == 0) {
+        *out = &c->base;
+    } else if (c != NULL) {
+        openssl_context_free(&c->base);
+    }
+    return rv;
+}
+
+void openssl_context_free(struct tls_context *context)
+{
+    SSL_CTX_free(((struct openssl_context *)context)->ctx);
+    free(context);
+}

@@ -1,0 +1,22 @@
+/* Private to raft/stream. */
+#ifndef CAIRN_STREAM_INTERNAL_H
+#define CAIRN_STREAM_INTERNAL_H
+
+#include "raft/stream/stream.h"
+
+/* stream.c */
+void stream_open(struct stream *s);
+void stream_go_on(struct stream *s);        /* give the owner what was kept, then read the socket again */
+void stream_end(struct stream *s, int err); /* tell the owner; 0: the other side has closed */
+void stream_fail(struct stream *s, const char *why);
+void stream_keep_last(struct stream *s, size_t size); /* the other kept bytes were used */
+
+/* stream_handshake.c */
+void stream_queue(struct stream *s);
+void stream_schedule(struct stream *s, struct list *list);
+
+/* stream_write.c */
+void stream_flush(struct stream *s);
+void stream_drop_writes(struct stream *s);
+
+#endif

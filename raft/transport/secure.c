@@ -1,0 +1,93 @@
+/* Which links are encrypted, and whose certificate counts.
+ *
+ * Nodes learn of a new mode at different times, and a node that was down knows an old one. So a node with a certificate
+ * answers TLS in every mode, and calls with TLS whoever asks for it. Then any two modes work together. */
+#include <stdio.h>
+
+#include "proto/base/mutant.h"
+#include "proto/tls/tls_name.h"
+#include "raft/transport/internal.h"
+
+void transport_set_tls(struct transport *t, enum tls_mode mode, const struct tls_context *context)
+{
+    if (mode == t->tls_mode && context == t->tls) {
+        return;
+    }
+    for (struct peer *peer = t->peers; peer != NULL; peer = peer->hh.next) {
+        peer->plain_until_ms = 0;
+        peer->requires_tls = peer->requires_tls && mode == t->tls_mode;
+    }
+    t->tls_mode = mode;
+    t->tls = context;
+    t->tls_settled_ms = env_now_ms(t->env) + TLS_SETTLE_MS + t->self.node * TICK_MS % TLS_SETTLE_MS;
+}
+
+bool transport_peer_encrypted(const struct transport *t, uint32_t node)
+{
+    const struct peer *peer = peer_find(t, node);
+
+    return transport_peer_up(t, node) && peer->out[TRANSPORT_URGENT]->stream.tls != NULL &&
+           peer->out[TRANSPORT_DATA]->stream.tls != NULL;
+}
+
+const struct tls_context *secure_context(const struct peer *peer)
+{
+    const struct transport *t = peer->t;
+    bool wanted = t->tls_mode == TLS_REQUIRED || peer->requires_tls ||
+                  (t->tls_mode == TLS_PREFERRED && env_now_ms(t->env) >= peer->plain_until_ms);
+
+    return wanted && tls_usable(t->tls, env_wall_ms(t->env)) ? t->tls : NULL;
+}
+
+int secure_check(const struct link *link, uint32_t node, char *text)
+{
+    const struct tls_session *tls = link->stream.tls;
+
+    if (tls == NULL && link->t->tls_mode == TLS_REQUIRED) {
+        snprintf(text, ERRMSG_SIZE, "node %u requires TLS between nodes; both need a valid certificate in tls.dir",
+                 link->t->self.node);
+        return ERR_TLS;
+    }
+    if (tls != NULL && tls_name_node(tls->name) != node && !MUTANT(CLIENT_CERTIFICATE_AS_PEER)) {
+        snprintf(text, ERRMSG_SIZE, "node %u needs a certificate with CN=" TLS_NODE_PREFIX "%u, but has one for %.120s",
+                 node, node, tls->name);
+        return ERR_TLS;
+    }
+    return 0;
+}
+
+bool secure_refused(struct link *link, int err)
+{
+    if (err != ERR_TLS || !link->outgoing || link->stream.tls != NULL || link->peer == NULL) {
+        return false;
+    }
+    link->peer->requires_tls = true;
+    return secure_context(link->peer) != NULL;
+}
+
+void secure_link_ends(struct link *link)
+{
+    if (!link->outgoing || link->peer == NULL || link->stream.tls == NULL) {
+        return;
+    }
+    if (link->lane == TRANSPORT_URGENT) {
+        link->peer->requires_tls = false; /* if it still does, it says so again */
+    }
+    if (link->state != LINK_UP) {
+        link->peer->plain_until_ms = env_now_ms(link->t->env) + TLS_RETRY_MS;
+    }
+}
+
+bool secure_outdated(const struct link *link, uint64_t now_ms)
+{
+    const struct transport *t = link->t;
+    const struct peer *called = link->outgoing ? link->peer : NULL;
+
+    if (now_ms < t->tls_settled_ms) {
+        return false;
+    }
+    if (link->stream.tls == NULL) {
+        return t->tls_mode == TLS_REQUIRED || (called != NULL && secure_context(called) != NULL);
+    }
+    return t->tls_mode < TLS_PREFERRED && (called != NULL ? !called->requires_tls : link->tls_demanded);
+}
