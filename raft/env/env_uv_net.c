@@ -35,9 +35,26 @@ struct env_conn *env_uv_conn_new(struct env_uv *e)
     return conn;
 }
 
+/* TCP doubles its pause after each lost packet. After a cut of 3.2 s, a link would stay silent for 3 s more, which
+ * breaks I5. Linux 6.15 can limit the pause; older ones can only keep it short while few packets are under way.
+ * With the limit, the kernel gives a connection up after about 15 s without any answer. */
+static void resend_soon(struct env_conn *conn)
+{
+    const int rto_max_option = 44; /* TCP_RTO_MAX_MS */
+    const int rto_max_ms = 1000;   /* the least that Linux takes */
+    const int on = 1;
+    uv_os_fd_t fd;
+
+    if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &on, sizeof on);
+        (void)setsockopt(fd, IPPROTO_TCP, rto_max_option, &rto_max_ms, sizeof rto_max_ms);
+    }
+}
+
 void env_uv_conn_opened(struct env_conn *conn, const struct sockaddr *peer)
 {
     uv_tcp_nodelay(&conn->tcp, 1);
+    resend_soon(conn);
     env_uv_address_format(peer, conn->peer, sizeof conn->peer);
 }
 
