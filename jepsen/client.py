@@ -1,8 +1,9 @@
 """One client of the cluster: a program that obeys lines (native/client.c, native/kafka_client.py). To end it is to crash."""
+import contextlib
 import os
+import select
 import subprocess
 import sys
-import threading
 
 from cluster import CLIENT, KAFKA
 
@@ -27,15 +28,13 @@ class Client:
 
     def _call(self, *words):
         """The words of the answer, without the first one."""
-        watch = threading.Timer(ANSWER_LIMIT_S, self.process.kill)
-        watch.start()
         try:
             self.process.stdin.write(" ".join(map(str, words)) + "\n")
+            if not select.select([self.process.stdout], [], [], ANSWER_LIMIT_S)[0]:
+                raise ClientError("no answer in %d s" % ANSWER_LIMIT_S)
             answer = self.process.stdout.readline().split()
         except OSError as e:
             raise ClientError(str(e)) from e
-        finally:
-            watch.cancel()
         if not answer or answer[0] == "error":
             raise ClientError(" ".join(answer[1:]) or "the client has ended")
         return answer[1:]
@@ -100,5 +99,6 @@ class Client:
     def crash(self):
         self.process.kill()
         self.process.wait()
-        self.process.stdin.close()
+        with contextlib.suppress(BrokenPipeError):
+            self.process.stdin.close()
         self.process.stdout.close()

@@ -66,7 +66,8 @@ class Node:
                     self._serve(process is self.process)
                     return
             except subprocess.SubprocessError:
-                time.sleep(0.05)
+                pass
+            time.sleep(0.1)
 
     def _serve(self, serves):
         self.serves = serves
@@ -132,7 +133,7 @@ class Cluster:
         self.environment = {"CAIRN_MUTANT": mutant} if mutant else {}
         self.seeds = list(range(1, nodes + 1))
         self.lock = threading.Lock()
-        self.healthy = False
+        self.healthy = self.written = False
         self.rotten = 0             # the only node whose disk may rot: index in @nodes
         self.nodes_max = nodes + 2
         self.network = Network(os.path.join(build, "jepsen", "jepsen_switch"), self.nodes_max)
@@ -155,13 +156,15 @@ class Cluster:
     def bootstrap(self, port):
         return ",".join("%s:%d" % (address(n), port) for n in self.seeds)
 
-    def note_health(self):
+    def note_health(self, written=None):
         """Records whether a majority of each partition's replicas is up and connected. With three replicas on any of the
-        nodes, at most one node may be missing. Clients must reach every node, because any may be a leader."""
+        nodes, at most one node may be missing. Clients must reach every node, because any may be a leader.
+        @written: whether clients write from now on; other times do not count."""
         with self.lock:
+            self.written = self.written if written is None else written
             good = [n.number for n in self.nodes if n.serves and not n.impaired]
             cut = {pair for pair, link in self.network.links.items() if link == CUT}
-            healthy = not any(0 in pair for pair in cut) and any(
+            healthy = self.written and not any(0 in pair for pair in cut) and any(
                 not any((a, b) in cut for a in group for b in group)
                 for group in itertools.combinations(good, len(self.nodes) - 1))
             if healthy != self.healthy:
@@ -181,6 +184,16 @@ class Cluster:
                 except (subprocess.SubprocessError, ValueError):
                     pass
         return None
+
+    def hanging(self, deadline):
+        """The transactional ids that still have an open transaction at @deadline."""
+        while True:
+            listed = self.ask("txn", "list")
+            complete = listed is not None and listed["nodes_silent"] == 0
+            found = [t["id"] for t in listed["transactions"]] if complete else ["(not all nodes answer)"]
+            if not found or time.monotonic() > deadline:
+                return found
+            time.sleep(1)
 
     def damaged(self):
         """How many replicas are damaged and not replaced yet."""

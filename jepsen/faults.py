@@ -2,7 +2,7 @@
 import errno
 import time
 
-from network import PARTITIONS
+from network import PARTITIONS, alone
 
 READY_LIMIT_S = 30
 MOST_LOST = (600, 15000, 0, 0, 0)
@@ -56,9 +56,9 @@ def wait_serves(node):
 
 
 def partition(cluster, nodes, rng):
-    """nodes or clients cannot reach each other: halves, one way, a bridge, a ring, clients from a node"""
-    pattern = rng.choice(PARTITIONS)
-    links = pattern([node.number for node in cluster.nodes], rng)
+    """nodes or clients cannot reach each other: one node, halves, one way, a bridge, a ring, clients from a node"""
+    pattern = rng.choice((alone, *PARTITIONS))
+    links = pattern([node.number for node in cluster.nodes], (nodes or cluster.nodes)[0].number if pattern is alone else rng)
     cluster.set_links(links)
     text = ", ".join("%s-%s" % ("clients" if a == 0 else "n%d" % a, "clients" if b == 0 else "n%d" % b)
                      for a, b in sorted(links))
@@ -169,4 +169,4 @@ def join(cluster, nodes, rng):
 
 
 FAULTS = {f.__name__: f for f in (kill, stop, pause, restart, partition, slow, power, full, eio, flip, clock, join)}
-NO_TARGETS = (restart, partition, flip, join)  # they choose for themselves
+NO_TARGETS = (restart, flip, join)  # they choose for themselves

@@ -1,8 +1,6 @@
 """Numbers from a history, for the report and for people. They decide nothing; the checkers do."""
-from bisect import bisect_right
 from collections import Counter
 
-from checkers.facts import sends
 from checkers.service import SECOND, healthy_times
 
 
@@ -61,20 +59,19 @@ def unread(facts):
     return series
 
 
-def resumptions(facts):
-    """Sorted seconds that clients waited until a write to a key succeeded again, for each fault that left a majority
-    connected, and each key that somebody wrote to. It counts from the first attempt that was under way after the fault."""
-    writes = {}  # key -> [(end, begin, type)]
-    for op in facts.done:
-        for key in {key for key, _, _ in sends(op)}:
-            writes.setdefault(key, []).append((op.time, facts.begin[op.index].time, op.type))
-    healthy, pauses = healthy_times(facts.history), []
-    for fault, *_ in faults(facts.history):
-        until = next((end for start, end in healthy if start <= fault < end), None)
-        for attempts in writes.values():
-            after = attempts[bisect_right(attempts, (fault,)):]
-            good = next((end for end, _, type in after if type == "ok"), None)
-            if until is not None and good is not None and good < until:
-                first = min(begin for _, begin, _ in after if begin < good)
-                pauses.append((good - max(fault, first)) / SECOND)
-    return sorted(pauses)
+DEATHS = ("kill", "power", "stop", "pause", "restart", "eio", "flip")  # faults that take a node away, and its leaders
+
+
+def waits(facts, probe, names=None):
+    """Sorted seconds, one for each fault that left a majority connected: the longest that a write waited from then on, until
+    the next fault. Times without a majority do not count. @probe: the writes of the probe, each of which goes to all
+    partitions; else those of the other clients. @names: only these faults."""
+    writes = [(facts.begin[op.index].time, op.time) for op in facts.done
+              if op.f == "send" and op.more.get("probe", False) == probe]
+    healthy, struck, found = healthy_times(facts.history), faults(facts.history), []
+    for i, (begin, end, name, *_) in enumerate(struck):
+        until = next((b for a, b in healthy if a <= begin and end <= b), None)
+        if until is not None and (names is None or name in names):
+            until = min([until] + [later[0] for later in struck[i + 1:]])
+            found.append(max((min(b, until) - max(a, begin) for a, b in writes), default=0) / SECOND)
+    return sorted(seconds for seconds in found if seconds > 0)

@@ -60,6 +60,11 @@ def halves(nodes, rng):
     return {(a, b): CUT for a in nodes for b in nodes if (a in one) != (b in one)}
 
 
+def alone(nodes, victim):
+    """One node and the others do not hear each other."""
+    return {(a, b): CUT for a in nodes for b in nodes if (a == victim) != (b == victim)}
+
+
 def one_way(nodes, rng):
     """One node is heard but does not hear, or the other way round."""
     victim, deaf = rng.choice(nodes), rng.random() < 0.5

@@ -142,16 +142,19 @@ def verdicts(verdict, history):
 def numbers(facts):
     """What the run measured: [(name, text)]"""
     sends, transactions = (sorted(took for _, took in measure.latencies(facts).get(f, ())) for f in ("send", "txn"))
-    pauses = measure.resumptions(facts)
 
     def three(values):
+        if not values:
+            return "-"
         return "p50 %.3f s, p99 %.3f s, longest %.3f s" % (*(measure.percentile(values, p) for p in (50, 99)), values[-1])
     return [("operations", len(facts.done)), ("records acknowledged", sum(1 for op in facts.writer.values() if op.type == "ok")),
             ("faults", len(measure.faults(facts.history))),
-            ("a send took", three(sends) if sends else "-"),
+            ("a send took", three(sends)),
             *([("transactions committed", len(transactions)), ("a committed transaction took", three(transactions))]
               if transactions else []),
-            ("writes resumed after a fault that left a majority", three(pauses) if pauses else "-"),
+            ("all partitions took writes again after a death", three(measure.waits(facts, True, measure.DEATHS))),
+            ("the same after any fault that left a majority", three(measure.waits(facts, True))),
+            ("the slowest other client waited after a death", three(measure.waits(facts, False, measure.DEATHS))),
             ("groups of operations in cycles that need the order of writes (normal)", write_cycles(facts))]
 
 

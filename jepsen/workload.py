@@ -21,9 +21,11 @@ ABORTED_SHARE = 0.2  # of the transactions end on purpose, before any of their s
 STEPS_MAX = 4        # of a transaction
 HURRY_MS = 1000      # at most until an abort, although a record is not answered
 AMOUNT_MAX = 100
+PLAIN_SHARE = 0.15   # of the clients write without transactions, between those of the others
+PROBE_S = 0.2        # between two writes of the probe
 
 # partitions: of a topic. records: of one send. members: which share of the clients is in a consumer group.
-# transactions: what those clients that know transactions do in them.
+# transactions: what the clients do in them.
 WORKLOADS = {
     "queue": dict(partitions=4, records=1, members=0.25, life_s=CRASH_S),
     "pipelined": dict(partitions=24, records=20, members=0.25, life_s=CRASH_S),
@@ -90,8 +92,8 @@ class Load:
         self.keys = Keys(cluster, self.profile["partitions"])
         self.over = threading.Event()
         self.wants_topic = threading.Event()
-        self.workers = workers + 1  # the last one reads everything at the end
-        self.threads = [Worker(self, i) for i in range(workers)]
+        self.workers = workers + 2  # with the probe, and the one that reads everything at the end
+        self.threads = [Worker(self, i) for i in range(workers)] + [Probe(self, workers)]
 
     def start(self):
         for thread in self.threads:
@@ -124,11 +126,11 @@ class Worker(threading.Thread):
 
     # ---- one client's life ----
 
-    def open(self, group=None):
+    def open(self, group=None, kind=None):
         load = self.load
         self.group = group
         self.more = {"group": group} if group else {}
-        self.kind = self.rng.choice(load.kinds)
+        self.kind = kind or self.rng.choice(load.kinds)
         self.client = Client(self.kind, load.cluster, load.build, group)
         self.next = {}  # key -> offset of the next record to poll
         self.end = time.monotonic() + self.rng.expovariate(1 / load.profile["life_s"])
@@ -182,7 +184,7 @@ class Worker(threading.Thread):
 
     # ---- operations ----
 
-    def send(self, to=None):
+    def send(self, to=None, **more):
         """Sends a record to each of the keys @to, or as many as the workload wants to one of those that are written now.
         Returns {key: offset}, or nothing if this did not succeed."""
         keys = self.load.keys
@@ -193,7 +195,7 @@ class Worker(threading.Thread):
         def action():
             type, done[:] = self.send_steps(steps)
             return type, done, {}
-        if not self.do("send", steps, action):
+        if not self.do("send", steps, action, **more):
             return {}
         self.count(len(steps))
         return {key: offset for _, key, (offset, _) in done}
@@ -346,12 +348,12 @@ class Worker(threading.Thread):
         """One client, until it crashes."""
         load = self.load
         self.open(self.rng.choice(GROUPS) if self.rng.random() < load.profile["members"] else None)
-        transactions = "transactions" in load.profile and self.kind == "kafka"
+        transactions = "transactions" in load.profile and self.rng.random() >= PLAIN_SHARE
         if transactions and not self.begin_transactions():
             return
         if not (self.subscribe() if self.group else self.assign(self.some_keys())):
             return
-        while self.client is not None and not load.over.wait(self.rng.expovariate(load.rate / load.workers)):
+        while self.client is not None and not load.over.wait(self.rng.expovariate(load.rate / (load.workers - 2))):
             if time.monotonic() > self.end:
                 load.recorder.add(self.process, "invoke", "crash")
                 load.recorder.add(self.process, "info", "crash")
@@ -407,3 +409,13 @@ class Worker(threading.Thread):
             elif self.client is not None:
                 self.crash()
         return left or {"every key": None}
+
+
+class Probe(Worker):
+    """Writes to every partition all the time, and does nothing else. The other clients write now and then, and may all be
+    waiting for something else, so they cannot tell for how long a partition took no writes."""
+
+    def live(self):
+        self.open(kind="cairn")
+        while self.client is not None and not self.load.over.wait(PROBE_S):
+            self.send(self.load.keys.now(), probe=True)

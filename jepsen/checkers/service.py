@@ -5,7 +5,6 @@ from .facts import found, sends
 
 SECOND = 1000000000
 GAP_MAX = 2 * SECOND
-GAP_AFTER_OUTAGE_MAX = 5 * SECOND  # TCP tries again the later the longer a cut has lasted
 
 
 class Highest:
@@ -52,13 +51,19 @@ def _committed(facts):
                 yield op.more.get("group"), key, offset, op
 
 
+def _same_place(facts, key, low, high):
+    """Both offsets lie in one gap between two records. Some clients commit the offset before a marker, some the one after it."""
+    offsets = facts.logs[key].values if key in facts.logs else ()
+    return low - 1 in offsets and high <= min((offset for offset in offsets if offset >= low), default=-1)
+
+
 def offset_back(facts):
     """A committed offset that falls. Offset -1 means that the group has none."""
     highest = {}
     for group, key, offset, op in _committed(facts):
         known = highest.setdefault((group, key), Highest())
         before = known.before(facts.begin[op.index].time)
-        if before and offset < before[0]:
+        if before and offset < before[0] and not _same_place(facts, key, offset, before[0]):
             yield found("group %s, key %s: offset %s is committed after offset %s" % (group, key, offset, before[0]),
                         before[1], op, key=key)
         known.add(op.time, offset, op)
@@ -113,13 +118,11 @@ def healthy_times(history):
 
 
 def unavailable(facts):
-    """A majority is connected, and no write succeeds for 2 s (5 s after a time without a majority)."""
+    """A majority is connected, and no write succeeds for 2 s."""
     good = sorted(op.time for op in facts.done if op.type == "ok" and any(True for _ in sends(op)))
     for begin, end in healthy_times(facts.history):
-        limit = GAP_AFTER_OUTAGE_MAX
         points = [begin, *good[bisect_left(good, begin):bisect_left(good, end)], end]
         for a, b in zip(points, points[1:]):
-            if b - a > limit:
+            if b - a > GAP_MAX:
                 yield found("no write succeeded for %.1f s from second %.1f on, although a majority was connected" %
                             ((b - a) / SECOND, a / SECOND))
-            limit = GAP_MAX

@@ -15,6 +15,14 @@
  *     committed TOPIC PARTITION ...
  *     ends TOPIC PARTITION ...
  *         offsets OFFSET ...
+ *     transactional ID                    from now on, everything is sent in transactions
+ *     begin
+ *     hurry MILLISECONDS TOPIC PARTITION VALUE
+ *                                         sends a record, and does not wait longer for its answer
+ *     offsets TOPIC PARTITION OFFSET ...  commits them as a part of the transaction
+ *     end commit|abort
+ *     seek TOPIC PARTITION OFFSET ...
+ *         ok
  *
  * Instead of each of these answers there may be: error CODE TEXT */
 #include <pthread.h>
@@ -26,6 +34,7 @@
 
 #define WORDS_MAX 4096
 #define TIMEOUT_MS 5000
+#define TRANSACTION_MS 15000 /* for each of its calls */
 #define DELIVERY_TIMEOUT_MS "8000"
 
 struct result {
@@ -75,29 +84,51 @@ static void on_delivery(void *arg, const struct cairn_delivery *delivery)
     pthread_mutex_unlock(&lock);
 }
 
+/* @word: TOPIC PARTITION VALUE */
+static void send_one(char **word, struct result *result)
+{
+    struct cairn_message message = {
+        .topic = word[0], .partition = atoi(word[1]), .value = word[2], .value_size = strlen(word[2]), .tag = result};
+
+    pthread_mutex_lock(&lock);
+    waiting++;
+    pthread_mutex_unlock(&lock);
+    int rv = cairn_producer_send(producer, &message, NULL);
+    if (rv != 0) { /* it will not be sent, and there is no callback */
+        pthread_mutex_lock(&lock);
+        *result = (struct result){rv, -1};
+        waiting--;
+        pthread_mutex_unlock(&lock);
+    }
+}
+
+/* @id: the transactional id, or NULL. */
+static int open_producer(const char *id, struct cairn_error *error)
+{
+    struct cairn_options *options = cairn_options_new();
+
+    cairn_options_set(options, "delivery_timeout_ms", DELIVERY_TIMEOUT_MS);
+    cairn_options_set(options, "max_block_ms", DELIVERY_TIMEOUT_MS);
+    cairn_options_set(options, "linger_ms", "0"); /* so that several batches are under way */
+    if (id != NULL) {
+        cairn_options_set(options, "transactional_id", id);
+        cairn_options_set(options, "transaction_timeout_ms", "10000");
+    }
+    int rv = cairn_producer_open(client, options, &producer, error);
+    if (rv == 0) {
+        cairn_producer_on_delivery(producer, on_delivery, NULL);
+    }
+    cairn_options_free(options);
+    return rv;
+}
+
 static void run_send(void)
 {
     static struct result results[WORDS_MAX / 3];
-    struct cairn_error error;
     size_t n = (n_words - 1) / 3;
 
     for (size_t i = 0; i < n; i++) {
-        char **word = &words[1 + 3 * i];
-        struct cairn_message message = {.topic = word[0],
-                                        .partition = atoi(word[1]),
-                                        .value = word[2],
-                                        .value_size = strlen(word[2]),
-                                        .tag = &results[i]};
-        pthread_mutex_lock(&lock);
-        waiting++;
-        pthread_mutex_unlock(&lock);
-        int rv = cairn_producer_send(producer, &message, &error);
-        if (rv != 0) { /* it will not be sent, and there is no callback */
-            pthread_mutex_lock(&lock);
-            results[i] = (struct result){rv, -1};
-            waiting--;
-            pthread_mutex_unlock(&lock);
-        }
+        send_one(&words[1 + 3 * i], &results[i]);
     }
     pthread_mutex_lock(&lock);
     while (waiting > 0) {
@@ -233,6 +264,60 @@ static void run_ends(void)
     answer_offsets(end_offset);
 }
 
+/* ---- transactions ---- */
+
+static void run_transactional(void)
+{
+    struct cairn_error error = {0};
+
+    cairn_producer_close(producer, 0);
+    answer(open_producer(words[1], &error), &error);
+}
+
+static void run_begin(void)
+{
+    struct cairn_error error = {0};
+
+    answer(cairn_producer_begin(producer, TRANSACTION_MS, &error), &error);
+}
+
+static void run_hurry(void)
+{
+    static struct result ignored;
+
+    send_one(&words[2], &ignored);
+    cairn_producer_flush(producer, (uint32_t)atoi(words[1]), NULL);
+    puts("ok");
+}
+
+/* libcairn knows by itself what was polled, and must arrive at the offsets that the line names. */
+static void run_offsets(void)
+{
+    struct cairn_error error = {0};
+
+    answer(cairn_producer_send_offsets(producer, consumer, TRANSACTION_MS, &error), &error);
+}
+
+static void run_end(void)
+{
+    struct cairn_error error = {0};
+
+    answer((strcmp(words[1], "commit") == 0 ? cairn_producer_commit : cairn_producer_abort)(producer, TRANSACTION_MS,
+                                                                                            &error),
+           &error);
+}
+
+static void run_seek(void)
+{
+    struct cairn_error error = {0};
+    int rv = 0;
+
+    for (size_t i = 1; rv == 0 && i + 2 < n_words; i += 3) {
+        rv = cairn_consumer_seek(consumer, words[i], atoi(words[i + 1]), atoll(words[i + 2]), &error);
+    }
+    answer(rv, &error);
+}
+
 /* ---- the program ---- */
 
 static const struct {
@@ -240,7 +325,9 @@ static const struct {
     void (*run)(void);
 } commands[] = {{"send", run_send}, {"assign", run_assign}, {"subscribe", run_subscribe},
                 {"poll", run_poll}, {"commit", run_commit}, {"committed", run_committed},
-                {"ends", run_ends}};
+                {"ends", run_ends}, {"begin", run_begin},   {"transactional", run_transactional},
+                {"end", run_end},   {"hurry", run_hurry},   {"offsets", run_offsets},
+                {"seek", run_seek}};
 
 static void obey(char *line)
 {
@@ -264,14 +351,9 @@ static int open_all(const char *bootstrap, const char *group, struct cairn_error
     struct cairn_options *options = cairn_options_new();
     int rv = cairn_client_open(bootstrap, NULL, &client, error);
 
-    cairn_options_set(options, "delivery_timeout_ms", DELIVERY_TIMEOUT_MS);
-    cairn_options_set(options, "max_block_ms", DELIVERY_TIMEOUT_MS);
-    cairn_options_set(options, "linger_ms", "0"); /* so that several batches are under way */
     if (rv == 0) {
-        rv = cairn_producer_open(client, options, &producer, error);
+        rv = open_producer(NULL, error);
     }
-    cairn_options_free(options);
-    options = cairn_options_new();
     if (group != NULL) {
         cairn_options_set(options, "group_id", group);
         cairn_options_set(options, "session_timeout_ms", "6000");
@@ -299,7 +381,6 @@ int main(int argc, char **argv)
         fprintf(stderr, "client: %s\n", error.text);
         return 1;
     }
-    cairn_producer_on_delivery(producer, on_delivery, NULL);
     cairn_consumer_on_rebalance(consumer, on_rebalance, NULL);
     while (getline(&line, &size, stdin) > 0) {
         obey(line);

@@ -1,16 +1,6 @@
 """A producer and a consumer of confluent-kafka that obey the same lines as client.c, and answer in the same way:
 
     kafka_client.py BOOTSTRAP [GROUP]
-
-It also knows transactions. All of these lines are answered with: ok
-
-    transactional ID                    from now on, everything is sent in transactions
-    begin
-    hurry MILLISECONDS TOPIC PARTITION VALUE
-                                        sends a record, and does not wait longer for its answer
-    offsets TOPIC PARTITION OFFSET ...  commits them as a part of the transaction
-    end commit|abort
-    seek TOPIC PARTITION OFFSET ...
 """
 import os
 import sys
