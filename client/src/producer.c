@@ -504,7 +504,8 @@ int cairn_producer_close(struct cairn_producer *p, uint32_t timeout_ms)
     }
     uv_mutex_lock(&p->mutex);
     rv = p->waiters > 0 || p->ending ? ERR_BUSY : 0;
-    is_open = p->engine->transaction.state == TRANSACTION_OPEN || p->engine->transaction.state == TRANSACTION_FLUSHING;
+    is_open = p->engine->transaction.state == TRANSACTION_OPEN || p->engine->transaction.state == TRANSACTION_FLUSHING ||
+              p->engine->transaction.chained;
     uv_mutex_unlock(&p->mutex);
     if (rv != 0) {
         return rv; /* a thread waits in send or flush, and would use freed memory when it wakes */

@@ -4,6 +4,43 @@
 #include "node/service/service_txn.h"
 #include "proto/kafka/messages/api_versions.h"
 
+#define LEVEL_0_VERSION_MIN 4 /* older Java clients fail on a supported feature that begins with level 0 */
+
+/* KIP-584. Clients use a feature when it is finalized, which it is from the cluster version @since on. */
+static const struct {
+    const char *name;
+    int16_t level;
+    uint32_t since;
+} features[] = {
+    {"group.version", 1, 6},
+    {"transaction.version", 2, TXN_VERSION_2_SINCE},
+};
+#define FEATURES (sizeof features / sizeof features[0])
+
+static bool fill_features(struct kafka_request *r, struct kafka_api_versions_response *response)
+{
+    uint32_t version = metadata_fsm_version(service_metadata(r->service));
+
+    response->supported_features = kafka_alloc(r, FEATURES, sizeof *response->supported_features);
+    response->finalized_features = kafka_alloc(r, FEATURES, sizeof *response->finalized_features);
+    if (response->supported_features == NULL || response->finalized_features == NULL) {
+        return false;
+    }
+    response->finalized_features_epoch = version;
+    for (size_t i = 0; i < FEATURES; i++) {
+        struct kafka_string name = kafka_string(features[i].name);
+        if (r->version >= LEVEL_0_VERSION_MIN) {
+            response->supported_features[response->supported_features_count++] =
+                (struct kafka_api_versions_response_supported_feature){name, 0, features[i].level};
+        }
+        if (version >= features[i].since) {
+            response->finalized_features[response->finalized_features_count++] =
+                (struct kafka_api_versions_response_finalized_feature){name, features[i].level, features[i].level};
+        }
+    }
+    return true;
+}
+
 /* Report exactly the APIs that have a handler: clients rely on every key in this list. */
 static bool fill_keys(struct kafka_request *r, struct kafka_api_versions_response *response)
 {
@@ -41,7 +78,7 @@ int kafka_api_versions(struct kafka_request *r)
                  r->header.client_id.length > 0 ? r->header.client_id.data : "");
     }
     kafka_api_versions_response_init(&response);
-    if (!fill_keys(r, &response)) {
+    if (!fill_keys(r, &response) || !fill_features(r, &response)) {
         return ERR_NOMEM;
     }
     /* The client sends nothing else before this answer. So whatever an abandoned connection still delivers is older. */

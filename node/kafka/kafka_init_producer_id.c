@@ -40,19 +40,6 @@ static void begun(struct service_txn *t)
     }
 }
 
-/* A new producer id is at hand, in case that the coordinator needs one. */
-static void has_id(struct service_init_producer *init)
-{
-    struct state *s = container_of(init, struct state, init);
-
-    if (init->error != 0) {
-        answer(s->r, kafka_error_from_err(init->error, KAFKA_COORDINATOR), -1, -1);
-        return;
-    }
-    s->txn.op.request.fresh_id = init->producer_id;
-    kafka_txn_ask(s->r, &s->txn, begun);
-}
-
 static void begin_transactional(struct kafka_request *r, struct state *s)
 {
     struct txn_request *request = &s->txn.op.request;
@@ -73,9 +60,7 @@ static void begin_transactional(struct kafka_request *r, struct state *s)
     request->epoch = s->m.producer_epoch;
     request->timeout_ms = s->m.transaction_timeout_ms;
     request->asks_again = r->version == ASKS_AGAIN_VERSION;
-    s->init.producer_id = -1;
-    s->init.done = has_id;
-    service_init_producer(r->service, &r->ctx, &s->init);
+    kafka_txn_ask(r, &s->txn, begun);
 }
 
 int kafka_init_producer_id(struct kafka_request *r)

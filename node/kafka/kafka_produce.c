@@ -11,6 +11,7 @@
 
 #define ZSTD_VERSION_MIN 7 /* KIP-110 */
 #define ABORTABLE_VERSION_MIN 11 /* KIP-890 */
+#define ADDS_VERSION_MIN 12      /* transaction.version 2 */
 #define ACKS_ALL -1
 
 struct state {
@@ -270,6 +271,7 @@ int kafka_produce(struct kafka_request *r)
     }
     if (s->m.transactional_id.length > 0 && s->m.transactional_id.length <= TXN_ID_MAX) {
         p->transaction = strndup(s->m.transactional_id.data, (size_t)s->m.transactional_id.length);
+        p->adds = r->version >= ADDS_VERSION_MIN && service_has_transactions_2(r->service);
     }
     p->data = r;
     p->done = produced;

@@ -4,12 +4,17 @@
 
 #define FENCED_VERSION_MIN 2
 #define OLD_VERSION_MAX 1 /* librdkafka's; see judge_end() in node/fsm/txn */
+#define RAISES_VERSION_MIN 5 /* transaction.version 2 */
 
-static void answer(struct kafka_request *r, int error)
+static void answer(struct kafka_request *r, const struct txn_op *op, int error)
 {
     struct kafka_end_txn_response response;
     kafka_end_txn_response_init(&response);
     response.error_code = kafka_txn_error(r, error, FENCED_VERSION_MIN);
+    if (error == 0 && op->request.version_2) {
+        response.producer_id = op->producer_id;
+        response.producer_epoch = op->epoch;
+    }
     kafka_answer(r, &response);
 }
 
@@ -17,7 +22,7 @@ static void ended(struct service_txn *t)
 {
     struct kafka_request *r = t->data;
     if (!kafka_txn_hangs_up(r, t->op.error)) {
-        answer(r, t->op.error);
+        answer(r, &t->op, t->op.error);
     }
 }
 
@@ -36,7 +41,7 @@ int kafka_end_txn(struct kafka_request *r)
     }
     rv = kafka_txn_id(r, m.transactional_id, &t->op.request.id);
     if (rv != 0) {
-        answer(r, rv);
+        answer(r, &t->op, rv);
         return 0;
     }
     t->op.request.verb = TXN_END;
@@ -44,6 +49,7 @@ int kafka_end_txn(struct kafka_request *r)
     t->op.request.epoch = m.producer_epoch;
     t->op.request.commit = m.committed;
     t->op.request.is_old = r->version <= OLD_VERSION_MAX;
+    t->op.request.version_2 = r->version >= RAISES_VERSION_MIN;
     kafka_txn_ask(r, t, ended);
     return 0;
 }

@@ -4,6 +4,8 @@
 #include "node/kafka/kafka_txn.h"
 #include "proto/kafka/messages/txn_offset_commit.h"
 
+#define ADDS_VERSION_MIN 5 /* transaction.version 2 */
+
 struct commit_state {
     struct service_groups *calls;
     struct txn_call verify;
@@ -140,6 +142,7 @@ int kafka_txn_offset_commit(struct kafka_request *r)
     s->verify.question.group = commit->group;
     s->verify.question.producer_id = s->m.producer_id;
     s->verify.question.epoch = s->m.producer_epoch;
+    s->verify.question.adds = r->version >= ADDS_VERSION_MIN;
     s->verify.data = r;
     s->verify.done = verified;
     service_txn_ask(r->service, &s->verify, SERVICE_TXN_VERIFY_MS);

@@ -82,6 +82,7 @@ int native_produce(struct native_session *session, struct native_call *call)
     }
     rv = ERR_NOMEM;
     if (m->transactional_id[0] != '\0') {
+        p->adds = m->adds;
         p->transaction = strdup(m->transactional_id);
         if (p->transaction == NULL) {
             goto out;

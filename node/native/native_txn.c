@@ -7,7 +7,6 @@
 
 struct transaction_request {
     struct native_request request;
-    struct service_init_producer init;
     struct service_txn txn;
     uint64_t *partitions;
 };
@@ -69,20 +68,8 @@ static void initialized(struct service_txn *t)
 
     response.producer_id = t->op.producer_id;
     response.producer_epoch = t->op.epoch;
+    response.version = t->op.request.version_2 ? 2 : 1;
     answer(r, &response.base);
-}
-
-/* A new producer id is at hand, in case that the coordinator needs one. */
-static void has_id(struct service_init_producer *init)
-{
-    struct transaction_request *r = container_of(init, struct transaction_request, init);
-
-    if (init->error != 0) {
-        fail(r, init->error);
-        return;
-    }
-    r->txn.op.request.fresh_id = init->producer_id;
-    ask(r, initialized);
 }
 
 int native_init_transactions(struct native_session *session, struct native_call *call)
@@ -110,9 +97,7 @@ int native_init_transactions(struct native_session *session, struct native_call 
         return 0;
     }
     r->txn.op.request.timeout_ms = (int32_t)m->timeout_ms;
-    r->init.producer_id = -1;
-    r->init.done = has_id;
-    service_init_producer(session->service, &r->request.ctx, &r->init);
+    ask(r, initialized);
     return 0;
 }
 
@@ -182,6 +167,8 @@ static void committed(struct service_txn *t)
     struct transaction_request *r = container_of(t, struct transaction_request, txn);
     Cairn__Native__CommitTransactionResponse response = CAIRN__NATIVE__COMMIT_TRANSACTION_RESPONSE__INIT;
 
+    response.producer_id = t->op.producer_id;
+    response.producer_epoch = t->op.epoch;
     answer(r, &response.base);
 }
 
@@ -197,7 +184,13 @@ int native_commit_transaction(struct native_session *session, struct native_call
     if (r == NULL) {
         return ERR_NOMEM;
     }
+    if (m->raises && !service_has_transactions_2(session->service)) {
+        fail(r, ERR_LEADER_NOT_READY); /* the client knows of the upgrade, and this node does not yet */
+        return 0;
+    }
     r->txn.op.request.commit = true;
+    r->txn.op.request.version_2 = m->raises;
+    r->txn.op.request.chain = m->chain;
     ask(r, committed);
     return 0;
 }

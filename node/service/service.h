@@ -96,6 +96,7 @@ struct service_produce {
      * client's connection must not read on. May be NULL. */
     uint32_t *held_back;
     char *transaction; /* the transactional id; NULL: none. Freed with the request */
+    bool adds;         /* the batches add their partitions to the transaction */
     uint32_t n;
     uint32_t pending;
     uint32_t waiting; /* parts that wait for room in their partition */

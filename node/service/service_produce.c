@@ -112,6 +112,7 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
         part->op.inspection.client = client;
         part->op.waits = part_waits;
         part->op.transaction = p->transaction;
+        part->op.adds = p->adds;
         part->op.verifier = service_verifier(s);
         part->op.deadline_ms = p->deadline_ms;
         part->op.error = find_partition(s, part);

@@ -10,6 +10,11 @@ bool service_has_transactions(const struct service *s)
     return metadata_fsm_version(service_metadata(s)) >= PARTITION_TRANSACTIONS_METADATA_VERSION;
 }
 
+bool service_has_transactions_2(const struct service *s)
+{
+    return metadata_fsm_version(service_metadata(s)) >= TXN_VERSION_2_SINCE;
+}
+
 uint64_t service_next_age(struct service *s)
 {
     return shards_next_age(cluster_shards(s->cluster));
@@ -31,9 +36,10 @@ static void submit(struct service_txn *t)
 
 /* If the client does not ask for a new epoch after an abort, offsets that it sent before may still come through an
  * older connection, and would count in its next transaction. */
-static bool may_send_late(const struct txn_request *r)
+static bool may_send_late(const struct txn *decided, const struct txn_request *r)
 {
-    return r->verb != TXN_END || (!r->commit && !r->is_old);
+    return decided->state == TXN_PREPARE_ABORT &&
+           (r->verb != TXN_END || !(r->version_2 || (r->is_old && decided->asks_again)));
 }
 
 static void op_done(struct shard_op *op)
@@ -43,24 +49,46 @@ static void op_done(struct shard_op *op)
     if (t->op.txn != NULL && t->op.request.verb != TXN_DESCRIBE) {
         struct txn *decided = t->op.txn;
         t->op.txn = NULL;
-        service_txn_mark(t->service, t->op.group, decided, t->op.term, may_send_late(&t->op.request));
+        service_txn_mark(t->service, t->op.group, decided, t->op.term, may_send_late(decided, &t->op.request));
         if (t->op.error == ERR_TRANSACTION_BUSY) {
-            submit(t); /* InitProducerId has aborted what was open: it continues after the markers */
+            submit(t); /* the request continues after the markers */
             return;
         }
     }
     t->done(t);
 }
 
+static void has_id(struct service_init_producer *init)
+{
+    struct service_txn *t = container_of(init, struct service_txn, init);
+
+    if (init->error != 0) {
+        t->op.error = init->error;
+        t->done(t);
+        return;
+    }
+    t->op.request.fresh_id = init->producer_id;
+    submit(t);
+}
+
 void service_txn(struct service *s, const struct service_context *ctx, struct service_txn *t)
 {
+    struct txn_request *r = &t->op.request;
+
     service_enter(ctx);
+    r->version_2 = (r->version_2 || r->verb == TXN_INIT) && service_has_transactions_2(s);
     t->service = s;
-    t->op.age = ctx->age;
+    t->op.age = r->verb == TXN_END && r->version_2 ? 0 : ctx->age; /* its epoch tells whether it is late */
     t->op.txn = NULL;
     t->op.op.run = txn_op_run;
     t->op.op.done = op_done;
-    submit(t);
+    if (txn_may_need_id(r)) {
+        t->init.producer_id = -1;
+        t->init.done = has_id;
+        service_init_producer(s, ctx, &t->init);
+    } else {
+        submit(t);
+    }
 }
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
@@ -171,6 +199,7 @@ static void verify(void *data, struct verify *v)
     v->call = call;
     call->question =
         (struct txn_question){.id = v->id, .partition = v->group, .producer_id = v->producer_id, .epoch = v->epoch};
+    call->question.adds = v->adds;
     call->data = v;
     call->done = verify_done;
     service_txn_ask(s, call, SERVICE_TXN_VERIFY_MS);

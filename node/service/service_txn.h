@@ -22,18 +22,22 @@
 
 /* False: the cluster's version is too low. */
 bool service_has_transactions(const struct service *s);
+/* Whether transaction.version is 2: batches and offsets add themselves to their transaction, and its end raises the
+ * epoch. Before that, the verbs treat such requests as those of version 1. */
+bool service_has_transactions_2(const struct service *s);
 /* The age of a client's connection: take it when the connection is made, and again when ApiVersions is answered. */
 uint64_t service_next_age(struct service *s);
 
 /* ---- clients ---------------------------------------------------------------------------------------------------- */
 
-/* A request to the coordinator on this node. Set op.request and @done. The service takes op.age from the context.
- * Errors: those of struct txn_op. */
+/* A request to the coordinator on this node. Set op.request and @done. The service takes op.age from the context,
+ * and provides request.fresh_id. Errors: those of struct txn_op and of service_init_producer(). */
 struct service_txn {
     struct txn_op op;
     void (*done)(struct service_txn *t); /* the request then belongs to the caller */
     void *data;
     struct service *service;
+    struct service_init_producer init;
 };
 void service_txn(struct service *s, const struct service_context *ctx, struct service_txn *t);
 
@@ -55,6 +59,7 @@ void service_list_txns_close(struct service_list_txns *l);
 /* A question to the leader of a group, on whichever node. */
 struct txn_question {
     bool is_marker; /* else: verify that transaction @id is open, and has the partition or the group */
+    bool adds;      /* ... and add it if not */
     const char *id;
     uint64_t partition; /* its Raft group; 0: the consumer group */
     const char *group;

@@ -49,6 +49,11 @@ static void reply(struct serving *v, int error, int64_t number)
 static void verified(struct shard_op *op)
 {
     struct serving *v = container_of(op, struct serving, op.verify.op);
+    struct txn *decided = v->op.verify.txn;
+
+    if (decided != NULL) {
+        service_txn_mark(v->service, v->op.verify.group, decided, v->op.verify.term, false);
+    }
     reply(v, v->op.verify.error, v->op.verify.number);
 }
 
@@ -73,6 +78,7 @@ static void begin_verify(struct serving *v, const struct txn_question *q, uint64
     op->group = service_internal_group(v->service, q->id);
     op->request = (struct txn_request){
         .verb = TXN_VERIFY,
+        .version_2 = q->adds,
         .id = q->id,
         .producer_id = q->producer_id,
         .epoch = q->epoch,
@@ -140,6 +146,7 @@ static bool read_question(const Cairn__Cluster__TransactionAsk *m, struct txn_qu
 {
     *q = (struct txn_question){0};
     if (m->kind_case == CAIRN__CLUSTER__TRANSACTION_ASK__KIND_VERIFY) {
+        q->adds = m->verify->adds;
         q->id = m->verify->id;
         q->partition = m->verify->partition;
         q->group = m->verify->group;
@@ -270,6 +277,7 @@ static void ask_peer(struct txn_call *call, uint32_t node)
         m.kind_case = CAIRN__CLUSTER__TRANSACTION_ASK__KIND_MARKER;
         m.marker = &marker;
     } else {
+        verify.adds = q->adds;
         verify.id = text(q->id);
         verify.partition = q->partition;
         verify.group = text(q->group);
@@ -323,6 +331,7 @@ static void try(struct txn_call *call)
 void service_txn_ask(struct service *s, struct txn_call *call, uint32_t timeout_ms)
 {
     call->service = s;
+    call->question.adds = call->question.adds && service_has_transactions_2(s);
     call->deadline_ms = timeout_ms == 0 ? 0 : env_now_ms(s->env) + timeout_ms;
     list_init(&call->link);
     if (s->ending) {

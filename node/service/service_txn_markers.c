@@ -10,8 +10,7 @@ struct marking {
     uint64_t internal; /* the coordinator's Raft group */
     struct txn *txn;
     uint32_t left; /* markers that are not written, plus one while they are begun */
-    struct txn_op completed;
-    uint64_t again_ms; /* when to tell the coordinator again; 0: not now */
+    struct txn_op marked;
     uint32_t n;
     struct txn_call calls[];
 };
@@ -23,26 +22,19 @@ static void marking_free(struct marking *m)
     free(m);
 }
 
+/* If the leader has changed, the next coordinator begins anew. */
 static void told(struct shard_op *op)
 {
-    struct marking *m = container_of(op, struct marking, completed.op);
-    if ((m->completed.error == ERR_BUSY || m->completed.error == ERR_NOMEM ||
-         m->completed.error == ERR_TRANSACTION_BUSY) &&
-        !m->service->ending) {
-        m->again_ms = env_now_ms(m->service->env) + SERVICE_TXN_RETRY_MS;
-        return;
-    }
-    marking_free(m); /* after a change of leaders, the next coordinator begins anew */
+    marking_free(container_of(op, struct marking, marked.op));
 }
 
 static void tell(struct marking *m)
 {
-    m->again_ms = 0;
-    m->completed.group = m->internal;
-    m->completed.request = (struct txn_request){.verb = TXN_COMPLETED, .id = m->txn->id, .number = m->txn->number};
-    m->completed.op.run = txn_op_run;
-    m->completed.op.done = told;
-    shards_submit(cluster_shards(m->service->cluster), m->internal, &m->completed.op);
+    m->marked.group = m->internal;
+    m->marked.request = (struct txn_request){.verb = TXN_MARKED, .id = m->txn->id, .number = m->txn->number};
+    m->marked.op.run = txn_op_run;
+    m->marked.op.done = told;
+    shards_submit(cluster_shards(m->service->cluster), m->internal, &m->marked.op);
 }
 
 static void written(struct marking *m)
@@ -96,8 +88,8 @@ void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uin
             .is_marker = true,
             .partition = i < txn->n_partitions ? txn->partitions[i] : 0,
             .group = i < txn->n_partitions ? NULL : txn->groups[i - txn->n_partitions],
-            .producer_id = txn->producer_id,
-            .epoch = txn->epoch,
+            .producer_id = txn_has_rolled(txn) ? txn->previous_id : txn->producer_id,
+            .epoch = txn_has_rolled(txn) ? INT16_MAX : txn->epoch,
             .number = txn->number,
             .commit = txn->state == TXN_PREPARE_COMMIT,
             .coordinator_epoch = (int32_t)term,
@@ -112,7 +104,7 @@ void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uin
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */
 
-/* A transaction that was open for too long, or an id that was not used for a week. */
+/* A transaction that is marked or was open for too long, or an id that was not used for a week. */
 struct due {
     struct service_txn txn;
     struct txn *of;
@@ -135,7 +127,7 @@ static void end_due(struct service *s, struct txn *txn)
         return;
     }
     due->of = txn;
-    due->txn.op.request.verb = txn->state == TXN_ONGOING ? TXN_EXPIRED : TXN_FORGET;
+    due->txn.op.request.verb = txn->marked ? TXN_COMPLETED : txn->state == TXN_ONGOING ? TXN_EXPIRED : TXN_FORGET;
     due->txn.op.request.id = txn->id;
     due->txn.op.request.number = txn->number;
     due->txn.done = due_done;
@@ -156,7 +148,7 @@ static void swept(struct shard_op *op)
         struct txn *txn = sweep->op.txns[i];
         if (s->ending) {
             txn_free(txn);
-        } else if (txn_is_decided(txn)) {
+        } else if (txn_is_decided(txn) && !txn->marked) {
             service_txn_mark(s, sweep->op.group, txn, sweep->op.term, txn->state == TXN_PREPARE_ABORT);
         } else {
             end_due(s, txn);
@@ -170,12 +162,6 @@ void service_txn_sweep(struct service *s)
 {
     const struct metadata_topic *t = metadata_fsm_coordinators(service_metadata(s));
 
-    list_for_each_safe (pos, &s->txns.markings) {
-        struct marking *m = list_entry(pos, struct marking, link);
-        if (m->again_ms != 0) {
-            tell(m);
-        }
-    }
     for (uint32_t i = 0; t != NULL && i < t->n_partitions; i++) {
         struct sweep *sweep;
         if (cluster_leader_of(s->cluster, t->partitions[i].group, NULL) != cluster_self(s->cluster)) {

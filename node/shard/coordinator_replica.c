@@ -281,7 +281,7 @@ static void feed(struct coordinator_replica *r, struct coordinator_op *op)
         coordinator_list(c, now, &op->u.list);
         break;
     case COORDINATOR_SETTLE:
-        if (op->renew) {
+        if (op->renew && !MUTANT(OFFSETS_OUTLIVE_ABORT)) {
             txn_coordinator_renew(r->txns, op->u.settle.group, op->u.settle.producer_id);
         }
         coordinator_settle(c, now, &op->u.settle);

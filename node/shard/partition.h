@@ -48,6 +48,7 @@ struct partition_produce {
     /* The transactional id, borrowed until op.done. NULL: the batch belongs to no transaction. */
     const char *transaction;
     struct verifier verifier; /* set together with it */
+    bool adds;                /* see struct verify */
     /* results */
     int error;
     char text[ERRMSG_SIZE]; /* with ERR_INVALID_RECORD and the like */
@@ -63,7 +64,7 @@ struct partition_produce {
     /* in the batches of struct inspected_batches, or in one of the partition's lists: waiting, duplicates, verifying */
     struct list link;
     uint64_t ticket; /* of the verification under way; 0: it waits behind another batch of its producer */
-    bool outdated;   /* a marker came meanwhile: verify again */
+    int64_t ended; /* the highest number of a marker of its producer that came during the verification */
     struct env_message wait_begins;
     struct env_message wait_ends;
     uint64_t term; /* of the leadership that accepted it, or has the original of this duplicate in flight */

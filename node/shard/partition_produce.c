@@ -174,6 +174,11 @@ static bool must_verify(struct partition *p, struct partition_produce *produce, 
     if (is_open && open.epoch == batch->producer_epoch) {
         return false;
     }
+    /* In version 2 each transaction begins with sequence number 0, so a forgotten producer is no excuse for a gap. */
+    if (produce->adds && batch->base_sequence != 0 && !partition_fsm_knows_producer(p->fsm, batch->producer_id)) {
+        *error = ERR_OUT_OF_ORDER_SEQUENCE;
+        return false;
+    }
     *error = partition_verify(p, produce);
     return *error == 0;
 }

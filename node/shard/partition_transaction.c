@@ -48,7 +48,8 @@ static int ask(struct partition *p, struct partition_produce *produce)
         return ERR_NOMEM;
     }
     produce->ticket = ++p->tickets;
-    produce->outdated = false;
+    produce->ended = -1;
+    v->adds = produce->adds;
     v->verifier = produce->verifier;
     v->group = p->replica.id;
     v->ticket = produce->ticket;
@@ -138,9 +139,9 @@ static void conclude(struct partition *p, struct partition_produce *first, const
     struct transaction open;
     struct list ready;
     struct list *pos;
-    int rv = v->error;
+    int rv = v->error != 0 && MUTANT(LATE_BATCH_OPENS) ? 0 : v->error;
 
-    if (first->outdated && !MUTANT(VERIFICATION_OUTLIVES_MARKER)) {
+    if (first->ended >= v->number && !MUTANT(VERIFICATION_OUTLIVES_MARKER)) {
         rv = ask(p, first);
         if (rv == 0) {
             return;
@@ -268,7 +269,9 @@ static void marker_judge(struct partition_marker *m, bool confirmed)
     /* What was verified before this marker may not be true any more. */
     list_for_each (pos, &p->verifying) {
         struct partition_produce *produce = list_entry(pos, struct partition_produce, link);
-        produce->outdated = produce->outdated || producer_of(produce) == m->marker.producer_id;
+        if (producer_of(produce) == m->marker.producer_id && produce->ended < m->number) {
+            produce->ended = m->number;
+        }
     }
     if (partition_fsm_transaction(p->fsm, m->marker.producer_id, &open) &&
         (open.number == m->number || MUTANT(MARKER_WITHOUT_NUMBER))) {
@@ -278,7 +281,7 @@ static void marker_judge(struct partition_marker *m, bool confirmed)
         m->barrier.done = marker_confirmed;
         rv = group_barrier(p->replica.group, &m->barrier);
     } else {
-        marker_finish(m, 0);
+        marker_finish(m, MUTANT(REPEATED_MARKER_REFUSED) ? ERR_BUSY : 0);
         return;
     }
     if (rv != 0) {

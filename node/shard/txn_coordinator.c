@@ -18,6 +18,7 @@ struct live {
     int64_t seen_number; /* the open transaction that was seen ... */
     uint64_t seen_ms;    /* ... since then; its timeout begins here */
     uint64_t writing_ms; /* when the markers were given to somebody; 0: not yet */
+    int64_t marked;      /* the number of the last transaction whose markers are all written */
     UT_hash_handle hh;
     char key[];
 };
@@ -86,6 +87,34 @@ static void forget_live(struct txn_coordinator *c)
     }
 }
 
+/* Nothing is remembered of an id that does not exist, or clients could fill the memory with names. */
+static void forget_unknown(struct txn_coordinator *c, const char *id)
+{
+    struct live *l = txns_find(txns_of(c), id) == NULL ? find_live(c, id) : NULL;
+    if (l != NULL && !l->busy) {
+        HASH_DEL(c->table, l);
+        free(l);
+    }
+}
+
+/* A transaction is over when its markers are written. Storing that would cost the next one a round of syncs, so its
+ * first change does it, or the next sweep. If this leader dies before, the next one sends the markers again. */
+static bool is_marked(const struct txn_coordinator *c, const struct txn *txn)
+{
+    const struct live *l = txn != NULL && txn_is_decided(txn) ? find_live(c, txn->id) : NULL;
+    return l != NULL && l->marked == txn->number;
+}
+
+/* The state as clients see it. */
+static const struct txn *present(const struct txn_coordinator *c, const struct txn *stored, struct txn *room)
+{
+    if (!is_marked(c, stored)) {
+        return stored;
+    }
+    *room = txn_after_markers(stored);
+    return room;
+}
+
 /* ---- old connections --------------------------------------------------------------------------------------------- */
 
 /* Compare the ages at the moment of acting: a request may have waited anywhere before. @age 0: no connection. */
@@ -130,7 +159,7 @@ void txn_coordinator_renew(struct txn_coordinator *c, const char *group, int64_t
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void act(struct txn_coordinator *c, struct txn_op *op);
+static void act(struct txn_coordinator *c, struct txn_op *op, const struct list *behind);
 
 static void finish(struct txn_op *op, int error)
 {
@@ -144,7 +173,6 @@ static void fill(const struct txn_coordinator *c, struct txn_op *op, const struc
     if (txn != NULL) {
         op->producer_id = txn->producer_id;
         op->epoch = txn->epoch;
-        op->number = txn->number;
     }
 }
 
@@ -166,7 +194,7 @@ static void release_held(struct txn_coordinator *c, const char *id)
         if (rv != 0) {
             finish(op, rv);
         } else {
-            act(c, op);
+            act(c, op, &ready);
         }
     }
 }
@@ -223,6 +251,7 @@ static void saved(struct group_proposal *proposal, int status)
         l->writing_ms = 0;
     }
     snprintf(id, sizeof id, "%s", op->request.id); /* @op may be gone after its answer */
+    forget_unknown(c, id);
     finish(op, op->error);
     release_held(c, id);
 }
@@ -265,47 +294,81 @@ static int propose(struct txn_coordinator *c, struct txn_op *op, struct txn_verd
     return 0;
 }
 
-/* This replica leads, and has confirmed that. */
-static void act(struct txn_coordinator *c, struct txn_op *op)
+/* True: @op waits, for its own change or for another one. False: op->error is its answer. */
+static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct txn *txn, struct txn_verdict *v)
+{
+    struct live *l = live_of(c, op->request.id);
+    bool only_reads = op->request.verb == TXN_VERIFY && !v->save;
+
+    op->error = l == NULL ? ERR_NOMEM : v->error;
+    if (l == NULL || txn_is_strange(v->error)) {
+        return false;
+    }
+    if (!is_newest(c, l, op->age)) {
+        op->error = ERR_CLOSED;
+    } else if (op->request.verb == TXN_DESCRIBE) {
+        op->txn = txn == NULL ? NULL : txn_copy(txn);
+        op->error = txn != NULL && op->txn == NULL ? ERR_NOMEM : v->error;
+    } else if (v->error == ERR_TRANSACTION_BUSY && !v->save && !l->busy && l->writing_ms == 0) {
+        (void)give_markers(c, op, txn); /* the last leader has left them, and a client waits */
+    } else if ((l->busy && !only_reads) || (v->error == ERR_TRANSACTION_BUSY && !v->save)) {
+        hold(c, op);
+        return true;
+    } else if (v->save && txn == NULL && txns_count(txns_of(c)) >= TXNS_MAX) {
+        op->error = ERR_BUSY;
+    } else if (v->next.state == TXN_PREPARE_COMMIT && l->marked != v->next.number && MUTANT(MARKER_BEFORE_DECISION)) {
+        if (l->writing_ms != 0) {
+            hold(c, op);
+            return true;
+        }
+        (void)give_markers(c, op, &v->next);
+        op->error = ERR_TRANSACTION_BUSY;
+    } else if (v->save || v->forget) {
+        int rv = propose(c, op, v);
+        l->busy = rv == 0;
+        op->error = rv == 0 ? v->error : rv;
+        return rv == 0;
+    }
+    return false;
+}
+
+/* This replica leads, and has confirmed that. The partitions that requests @behind it add are saved with its change. */
+static void act(struct txn_coordinator *c, struct txn_op *op, const struct list *behind)
 {
     const struct txn *txn = txns_find(txns_of(c), op->request.id);
-    struct live *l = live_of(c, op->request.id);
+    const struct live *l = find_live(c, op->request.id);
     struct txn_verdict v;
-    int rv;
+    struct txn room;
 
+    if (op->request.verb != TXN_COMPLETED) {
+        txn = present(c, txn, &room);
+    }
     txn_judge(txn, &op->request, &v);
-    fill(c, op, txn);
-    if (l == NULL) {
-        rv = ERR_NOMEM;
-    } else if (txn_is_strange(v.error)) {
-        rv = v.error;
-    } else if (!is_newest(c, l, op->age)) {
-        rv = ERR_CLOSED;
-    } else if (op->request.verb == TXN_VERIFY || op->request.verb == TXN_DESCRIBE) {
-        rv = v.error;
-        if (rv == 0 && op->request.verb == TXN_DESCRIBE) {
-            op->txn = txn_copy(txn);
-            rv = op->txn == NULL ? ERR_NOMEM : 0;
-        }
-    } else if (l->busy || (v.error == ERR_TRANSACTION_BUSY && !v.save)) {
-        txn_verdict_close(&v);
-        hold(c, op);
-        return;
-    } else if (!v.save && !v.forget) {
-        rv = v.error;
-    } else if (txn == NULL && txns_count(txns_of(c)) >= TXNS_MAX) {
-        rv = ERR_BUSY;
-    } else {
-        op->error = v.error;
-        rv = propose(c, op, &v);
-        if (rv == 0) {
-            l->busy = true;
-            txn_verdict_close(&v);
-            return;
+    if (v.save && l != NULL && !l->busy) {
+        list_for_each (pos, behind) {
+            txn_verdict_include(&v, &list_entry(pos, struct txn_op, link)->request);
         }
     }
+    fill(c, op, txn);
+    op->number = v.number;
+    if (!carry_out(c, op, txn, &v)) {
+        forget_unknown(c, op->request.id);
+        finish(op, op->error);
+    }
     txn_verdict_close(&v);
-    finish(op, rv);
+}
+
+static void note_marked(struct txn_coordinator *c, struct txn_op *op)
+{
+    const struct txn *txn = txns_find(txns_of(c), op->request.id);
+    struct live *l = txn != NULL && txn->number == op->request.number ? live_of(c, txn->id) : NULL;
+
+    if (l != NULL) {
+        l->marked = txn->number;
+        l->writing_ms = 0;
+        release_held(c, op->request.id);
+    }
+    finish(op, 0);
 }
 
 static void confirmed(struct group_barrier *barrier, int status)
@@ -317,7 +380,7 @@ static void confirmed(struct group_barrier *barrier, int status)
         finish(op, rv);
         return;
     }
-    act(coordinator_replica_txns(r), op);
+    act(coordinator_replica_txns(r), op, &coordinator_replica_txns(r)->held);
 }
 
 void txn_op_run(struct shard *shard, struct shard_op *shard_op)
@@ -333,6 +396,10 @@ void txn_op_run(struct shard *shard, struct shard_op *shard_op)
         finish(op, rv);
         return;
     }
+    if (op->request.verb == TXN_MARKED) {
+        note_marked(coordinator_replica_txns(r), op);
+        return;
+    }
     /* A leader that was deposed and does not know it must answer nothing, not even "this was done before". */
     if (!group_confirmed(coordinator_replica_txns(r)->replica->group) && !MUTANT(TRANSACTION_BEFORE_BARRIER)) {
         op->barrier.done = confirmed;
@@ -342,7 +409,7 @@ void txn_op_run(struct shard *shard, struct shard_op *shard_op)
         }
         return;
     }
-    act(coordinator_replica_txns(r), op);
+    act(coordinator_replica_txns(r), op, &coordinator_replica_txns(r)->held);
 }
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */
@@ -370,7 +437,7 @@ static bool is_due(struct txn_coordinator *c, const struct txn *txn, bool unused
     if (txn->state == TXN_ONGOING) {
         return has_timed_out(c, l, txn);
     }
-    if (l->writing_ms != 0 && now_ms(c) - l->writing_ms < MARKERS_AGAIN_MS) {
+    if (!is_marked(c, txn) && l->writing_ms != 0 && now_ms(c) - l->writing_ms < MARKERS_AGAIN_MS) {
         return false;
     }
     l->writing_ms = now_ms(c);
@@ -388,14 +455,14 @@ static void end_holds(struct txn_coordinator *c)
     }
 }
 
-static void add(struct txn_sweep *sweep, const struct txn *txn)
+static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked)
 {
     sweep->txns[sweep->n] = txn_copy(txn);
     if (sweep->txns[sweep->n] == NULL) {
         sweep->error = ERR_NOMEM;
         return;
     }
-    sweep->n++;
+    sweep->txns[sweep->n++]->marked = marked;
 }
 
 void txn_sweep_run(struct shard *shard, struct shard_op *op)
@@ -422,8 +489,11 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     }
     for (const struct txn *txn = txns_next(txns_of(c), NULL); sweep->txns != NULL && txn != NULL;
          txn = txns_next(txns_of(c), txn)) {
-        if (sweep->all || is_due(c, txn, unused)) {
-            add(sweep, txn);
+        struct txn room;
+        if (sweep->all) {
+            add(sweep, present(c, txn, &room), false);
+        } else if (is_due(c, txn, unused)) {
+            add(sweep, txn, is_marked(c, txn));
         }
     }
     if (unused && !sweep->all) {

@@ -28,9 +28,9 @@ struct txn_op {
     int error;
     int64_t producer_id;
     int16_t epoch;
-    int64_t number; /* of the newest transaction */
-    /* A copy of the id's state; the caller frees it. DESCRIBE: the present one. Else: the transaction was decided by
-     * this call, and the caller writes its markers, then submits COMPLETED. */
+    int64_t number; /* VERIFY: of the open transaction */
+    /* A copy of the id's state; the caller frees it. DESCRIBE: the present one. Else: the transaction is decided,
+     * and the caller writes its markers, then submits MARKED. */
     struct txn *txn;
     uint64_t term; /* of the coordinator's leadership */
     /* the coordinator's */
@@ -41,8 +41,8 @@ struct txn_op {
 void txn_op_run(struct shard *shard, struct shard_op *op);
 
 /* Finds what is due in one internal group, none if this replica does not lead: decided transactions whose markers
- * nobody writes, transactions that are open for too long, ids that were not used for a week. With @all it lists every
- * id. The caller frees the array and its items. */
+ * nobody writes or that are marked, transactions that are open for too long, ids that were not used for a week. With
+ * @all it lists every id. The caller frees the array and its items. */
 struct txn_sweep {
     struct shard_op op;
     uint64_t group;

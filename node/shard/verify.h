@@ -23,6 +23,7 @@ struct verify {
     uint64_t group; /* the partition's */
     int64_t producer_id;
     int16_t epoch;
+    bool adds; /* the coordinator adds the partition if the transaction lacks it */
     char id[TXN_ID_MAX + 1];
     /* The answer. Errors: ERR_TRANSACTION_STATE, ERR_PRODUCER_FENCED, ERR_PRODUCER_MAPPING, ERR_TRANSACTION_BUSY,
      * ERR_TRANSACTION_UNVERIFIED. */

@@ -81,6 +81,13 @@
     X(HOLE_IS_COMPACTION, "a replica that lacks old records takes that for compaction, and does not copy them")        \
     X(DELETE_TOO_MUCH, "the part of the log with which it exceeds retention.bytes is deleted as a whole")              \
     /* transactions */                                                                                                 \
+    X(MARKER_BEFORE_DECISION, "the markers of a transaction are written before its decision is durable")               \
+    X(STABLE_AT_APPEND, "the last stable offset moves when a marker is appended, not when it is committed")            \
+    X(LATE_BATCH_OPENS, "a batch opens a transaction in its partition, whatever the coordinator says")                 \
+    X(REPEATED_MARKER_REFUSED, "a marker that finds no open transaction is refused, each time it comes")               \
+    X(RECORDS_BEFORE_MARKER, "readers of committed records get those of a transaction before its marker")              \
+    X(OFFSETS_BEFORE_MARKER, "offsets that a transaction commits are visible before its marker")                       \
+    X(OFFSETS_OUTLIVE_ABORT, "offsets that were sent before an abort count in the next transaction")                   \
     X(VERIFICATION_OUTLIVES_MARKER, "a marker does not cancel the verification of a batch that is under way")          \
     X(MARKER_WITHOUT_NUMBER, "a marker ends whatever transaction its producer has open")                               \
     X(EPOCH_KEPT_AFTER_ABORT, "old clients go on with the same epoch and sequence numbers after an abort")             \

@@ -8,6 +8,7 @@ endfunction()
 cairn_bench(record_bench LIBS cairn_record)
 cairn_bench(limits_bench LIBS cairn_env)
 cairn_bench(wal_bench LIBS cairn_wal)
+cairn_bench(txn_bench LIBS cairn_client)
 
 # The peer that run.py --kafka measures beside the native client (Debian: librdkafka-dev).
 find_package(PkgConfig REQUIRED)

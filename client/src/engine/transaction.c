@@ -12,6 +12,7 @@
 
 #define CALL_TIMEOUT_MS 10000 /* then a new call is made */
 #define RETRY_MS 50
+#define CHAIN_MS 50 /* the longest pause between chained transactions */
 
 /* Wakes threads of the program. Locked. */
 static void tell(struct producer *p)
@@ -31,6 +32,7 @@ static void go_to(struct producer *p, enum transaction_state state, int error, c
     if (t->state == TRANSACTION_COMMITTING) {
         t->outcome = error;
     }
+    t->chained = state == TRANSACTION_READY && t->state == TRANSACTION_COMMITTING && t->chains;
     t->state = state;
     t->error = error;
     snprintf(t->text, sizeof t->text, "%s", text);
@@ -123,15 +125,24 @@ static const char *reason(int status, const struct engine_call *call)
                : call->text;
 }
 
+static bool take_epoch(struct producer *p, int64_t id, int32_t epoch)
+{
+    if (id < 0 || epoch < 0 || epoch > INT16_MAX) {
+        return false;
+    }
+    p->producer_id = id;
+    p->producer_epoch = (int16_t)epoch;
+    return true;
+}
+
 static int renewed(struct producer *p, const struct frame *frame)
 {
     Cairn__Native__InitTransactionsResponse *m =
         cairn__native__init_transactions_response__unpack(NULL, frame->header.message_length, frame->message);
-    bool valid = m != NULL && m->producer_id >= 0 && m->producer_epoch >= 0 && m->producer_epoch <= INT16_MAX;
+    bool valid = m != NULL && take_epoch(p, m->producer_id, m->producer_epoch);
 
     if (valid) {
-        p->producer_id = m->producer_id;
-        p->producer_epoch = (int16_t)m->producer_epoch;
+        p->transaction.version_2 = m->version >= 2;
     }
     if (m != NULL) {
         cairn__native__init_transactions_response__free_unpacked(m, NULL);
@@ -239,6 +250,12 @@ bool transaction_has(struct producer *p, struct producer_partition *pp)
 {
     struct transaction *t = &p->transaction;
 
+    if (t->version_2 && pp->added_in != t->number) {
+        t->chains = t->partitions == 0 ? p->engine->now_ns < t->idle_ns : t->chains;
+        t->partitions++;
+        t->used = true;
+        pp->added_in = t->number;
+    }
     if (pp->added_in == t->number) {
         return true;
     }
@@ -249,6 +266,26 @@ bool transaction_has(struct producer *p, struct producer_partition *pp)
     return false;
 }
 
+static void count_end(struct transaction *t)
+{
+    t->number++;
+    t->used = false;
+    t->partitions = 0;
+}
+
+/* False: the next epoch must be asked for. */
+static bool take_next_epoch(struct producer *p, const struct frame *frame)
+{
+    Cairn__Native__CommitTransactionResponse *m =
+        cairn__native__commit_transaction_response__unpack(NULL, frame->header.message_length, frame->message);
+    bool valid = m != NULL && take_epoch(p, m->producer_id, m->producer_epoch);
+
+    if (m != NULL) {
+        cairn__native__commit_transaction_response__free_unpacked(m, NULL);
+    }
+    return valid;
+}
+
 static void commit_done(struct engine_call *call, int status, const struct frame *frame)
 {
     struct producer *p = call->owner;
@@ -257,9 +294,9 @@ static void commit_done(struct engine_call *call, int status, const struct frame
 
     call_ended(p, call);
     if (status == 0) {
-        t->number++;
-        t->used = false;
-        go_to(p, TRANSACTION_RENEWING, 0, "");
+        count_end(t);
+        t->idle_ns = p->engine->now_ns + CHAIN_MS * NS_PER_MS;
+        go_to(p, t->version_2 && take_next_epoch(p, frame) ? TRANSACTION_READY : TRANSACTION_RENEWING, 0, "");
     } else if (!is_final(status)) {
         t->commit_repeated = t->commit_repeated || call->sent > 0;
         later(p);
@@ -278,6 +315,8 @@ static void send_commit(struct producer *p)
     m.transactional_id = p->config.transactional_id;
     m.producer_id = p->producer_id;
     m.producer_epoch = p->producer_epoch;
+    m.raises = p->transaction.version_2;
+    m.chain = p->transaction.chains ? p->transaction.partitions : 0;
     ask(p, CALL_COMMIT_TRANSACTION, &m.base, commit_done);
 }
 
@@ -329,7 +368,7 @@ void transaction_abort(struct producer *p)
 {
     struct transaction *t = &p->transaction;
 
-    if (!takes_records(t)) {
+    if (!takes_records(t) && !(t->state == TRANSACTION_READY && t->chained)) {
         return;
     }
     if (t->call != NULL) {
@@ -338,14 +377,14 @@ void transaction_abort(struct producer *p)
     }
     accum_lock(&p->accum);
     p->accum.flushing -= t->state == TRANSACTION_FLUSHING;
+    t->outcome = takes_records(t) ? ERR_CANCELLED : t->outcome;
     t->state = TRANSACTION_RENEWING;
-    t->outcome = ERR_CANCELLED;
     t->error = 0;
     t->text[0] = '\0';
     tell(p);
     accum_unlock(&p->accum);
-    t->number++;
-    t->used = false;
+    count_end(t);
+    t->chains = false;
     producer_drop(p);
     engine_wake_at(p->engine, 0);
 }
@@ -364,6 +403,10 @@ static enum transaction_state look(struct producer *p)
         t->state = t->error != 0 ? TRANSACTION_OPEN : TRANSACTION_COMMITTING;
         t->outcome = t->error;
         tell(p);
+    }
+    if (t->state == TRANSACTION_READY && t->chained && p->engine->now_ns >= t->idle_ns) {
+        t->state = TRANSACTION_RENEWING;
+        t->chains = false;
     }
     state = t->state;
     accum_unlock(&p->accum);
@@ -400,6 +443,10 @@ void transaction_turn(struct producer *p)
         }
         break;
     case TRANSACTION_READY:
+        if (t->chained) {
+            engine_wake_at(p->engine, t->idle_ns);
+        }
+        break;
     case TRANSACTION_STOPPED:
         break;
     }

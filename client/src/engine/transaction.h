@@ -2,10 +2,13 @@
  * group's offsets, count all together or not at all.
  * The id's coordinator gives each transaction an epoch of its own. So the cluster refuses requests of earlier
  * transactions that arrive late. Asking for the next epoch also ends what is open: that is how a transaction is
- * aborted. Before the first batch of a partition is sent, the coordinator is told that the partition belongs to the
- * transaction.
+ * aborted. A batch adds its partition to the transaction, and the answer to the commit has the next epoch. (Clusters
+ * before version 6 need a call for each of the two.)
+ * If transactions follow each other closely, they are chained: the commit of one also begins the next at the
+ * coordinator, with the same partitions. That saves two rounds of syncs. If the program then pauses, the empty
+ * transaction is aborted, because its timeout would fence the producer.
  *
- *     RENEWING -> READY -> OPEN -> FLUSHING -> COMMITTING -> RENEWING
+ *     RENEWING -> READY -> OPEN -> FLUSHING -> COMMITTING -> READY
  *                           |----- abort -----> RENEWING
  *     STOPPED: another producer has the id now, or nobody knows whether the last transaction was committed
  */
@@ -42,7 +45,12 @@ struct transaction {
     int outcome; /* of the last commit that has ended */
     char text[2 * ERRMSG_SIZE];
     bool offsets_sent;
+    bool chained; /* the coordinator may have begun the present or next transaction with the last commit */
     /* The engine's. */
+    bool version_2;           /* the cluster needs no calls to add partitions, or for the epoch after a commit */
+    bool chains;              /* the commit of the present transaction asks for a chain */
+    uint32_t partitions;      /* that it has written to */
+    uint64_t idle_ns;         /* from then on, the last commit is too long ago for a chain */
     uint64_t number;          /* counts transactions */
     uint64_t flush;           /* FLUSHING: the last batch, for accum_flushed() */
     bool used;                /* the coordinator may know of it */

@@ -74,6 +74,22 @@ static void forget_ended(struct consumer_groups *f)
 
 /* ---- commands ---------------------------------------------------------------------------------------------------- */
 
+/* The offsets go from the transaction to the group. */
+static int publish(struct consumer_groups *f, struct pending_commit *p)
+{
+    struct consumer_groups_reply reply = {0};
+    struct saved_item *item = groups_find_item(f, p->item.group.id->data);
+    int rv;
+
+    if (item == NULL && p->item.group.n_offsets > 0) {
+        rv = groups_add_item(f, p->item.group.id->data, &reply, &item);
+        if (item == NULL) {
+            return rv; /* there are too many groups: as if the group had been deleted since */
+        }
+    }
+    return item == NULL ? 0 : groups_move_offsets(&p->item, item, f->age.ms);
+}
+
 int groups_apply_pend(struct consumer_groups *f, const Cairn__Command__ConsumerGroupPend *c,
                       struct consumer_groups_reply *reply)
 {
@@ -108,23 +124,8 @@ int groups_apply_pend(struct consumer_groups *f, const Cairn__Command__ConsumerG
         p->open = true;
         p->number = c->number;
     }
-    return groups_set_offsets(&p->item, commit, f->age.ms);
-}
-
-/* The offsets go from the transaction to the group. */
-static int publish(struct consumer_groups *f, struct pending_commit *p)
-{
-    struct consumer_groups_reply reply = {0};
-    struct saved_item *item = groups_find_item(f, p->item.group.id->data);
-    int rv;
-
-    if (item == NULL && p->item.group.n_offsets > 0) {
-        rv = groups_add_item(f, p->item.group.id->data, &reply, &item);
-        if (item == NULL) {
-            return rv; /* there are too many groups: as if the group had been deleted since */
-        }
-    }
-    return item == NULL ? 0 : groups_move_offsets(&p->item, item, f->age.ms);
+    rv = groups_set_offsets(&p->item, commit, f->age.ms);
+    return rv == 0 && MUTANT(OFFSETS_BEFORE_MARKER) ? publish(f, p) : rv;
 }
 
 int groups_apply_settle(struct consumer_groups *f, const Cairn__Command__ConsumerGroupSettle *c)

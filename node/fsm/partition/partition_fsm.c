@@ -194,7 +194,7 @@ int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry)
     }
     if (entry->time_ms > p->time_ms) {
         p->time_ms = entry->time_ms;
-        producers_expire(p->applied, PARTITION_PRODUCER_EXPIRY_MS, PARTITION_PRODUCERS_MAX);
+        producers_expire(p->applied, PARTITION_PRODUCER_EXPIRY_MS, PARTITION_PRODUCERS_MAX, p->transactions);
     }
     return 0;
 }
@@ -212,6 +212,14 @@ int64_t partition_fsm_high_watermark(const struct partition_fsm *p)
 int64_t partition_fsm_last_stable(const struct partition_fsm *p)
 {
     int64_t stable = transactions_stable(p->transactions, p->high_watermark);
+    const struct transaction *oldest = transactions_next(p->transactions, NULL);
+    struct transaction open;
+
+    if (oldest != NULL && (MUTANT(RECORDS_BEFORE_MARKER) ||
+                           (MUTANT(STABLE_AT_APPEND) && !partition_fsm_transaction(p, oldest->producer_id, &open)))) {
+        oldest = transactions_next(p->transactions, oldest);
+        stable = oldest == NULL ? p->high_watermark : oldest->first_offset;
+    }
     return stable > p->log_start ? stable : p->log_start;
 }
 
@@ -263,6 +271,11 @@ static const struct producer *newest_state(const struct partition_fsm *p, int64_
 {
     const struct producer *producer = producers_find(p->inflight, producer_id);
     return producer != NULL ? producer : producers_find(p->applied, producer_id);
+}
+
+bool partition_fsm_knows_producer(const struct partition_fsm *p, int64_t producer_id)
+{
+    return newest_state(p, producer_id) != NULL;
 }
 
 /* Whether the batches of this epoch have been accepted up to and including @refusal's. */

@@ -57,6 +57,7 @@ struct partition_producer {
 uint32_t partition_fsm_list_producers(const struct partition_fsm *p, struct partition_producer *out, uint32_t n_max);
 /* A checksum over the whole applied state, without the in-flight part. */
 uint32_t partition_fsm_digest(const struct partition_fsm *p);
+bool partition_fsm_knows_producer(const struct partition_fsm *p, int64_t producer_id); /* batches in flight count */
 uint32_t partition_fsm_producers(const struct partition_fsm *p);
 
 /* ---- the leader's judgement ------------------------------------------------------------------------------------- */

@@ -182,11 +182,16 @@ void producers_advance(struct producers *t, int64_t entry_ms)
     age_advance(&t->age, entry_ms);
 }
 
-void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count_max)
+void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count_max, const struct transactions *open)
 {
-    while (t->oldest != NULL &&
-           (t->age.ms - t->oldest->heard_ms > silent_max_ms || producers_count(t) > count_max)) {
-        producers_remove(t, t->oldest);
+    struct producer *p = t->oldest;
+
+    while (p != NULL && (t->age.ms - p->heard_ms > silent_max_ms || producers_count(t) > count_max)) {
+        struct producer *newer = p->newer;
+        if (transactions_offset(open, p->id) < 0) {
+            producers_remove(t, p);
+        }
+        p = newer;
     }
 }
 

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/partition/transactions.h"
 #include "node/fsm/age.h"
 #include "node/fsm/partition/partition_fsm.h"
 
@@ -55,8 +56,9 @@ struct age *producers_age(struct producers *t); /* for snapshots */
 /* Call it for each applied entry, before its batch is noted. @entry_ms is the entry's time (node/fsm/age.h). */
 void producers_advance(struct producers *t, int64_t entry_ms);
 /* Forget producers that were silent for longer than @silent_max_ms. If more than @count_max are left, forget those that were
- * silent longest. */
-void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count_max);
+ * silent longest.
+ * Those with an @open transaction stay, or a retry would write its batch twice. */
+void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count_max, const struct transactions *open);
 /* The producer that was silent longest; follow ->newer for the others. NULL: there is none. */
 const struct producer *producers_oldest(const struct producers *t);
 uint32_t producers_count(const struct producers *t);

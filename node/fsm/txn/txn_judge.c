@@ -19,6 +19,7 @@ static void go_to(struct txn_verdict *v, const struct txn *now, enum txn_state s
     v->save = true;
     v->next = *now;
     v->next.state = state;
+    v->next.chained = now->chained && state == TXN_ONGOING;
     v->next.partitions = NULL;
     v->next.groups = NULL;
     v->next.n_partitions = 0;
@@ -55,6 +56,27 @@ static void decide(struct txn_verdict *v, const struct txn *now, bool commit)
     (void)copy_parts(v, now, 0);
 }
 
+static bool has_present_epoch(const struct txn *now, const struct txn_request *r)
+{
+    return r->producer_id == now->producer_id && r->epoch == now->epoch;
+}
+
+/* The producer has asked for the present epoch, but the answer may have been lost. */
+static bool has_last_epoch(const struct txn *now, const struct txn_request *r)
+{
+    return r->epoch >= 0 && r->epoch == now->last_epoch &&
+           r->producer_id == (txn_has_rolled(now) ? now->previous_id : now->producer_id);
+}
+
+/* The epochs are used up: the producer goes on with a new id. */
+static void roll(struct txn_verdict *v, const struct txn_request *r)
+{
+    v->next.producer_id = r->fresh_id;
+    v->next.epoch = 0;
+    v->next.previous_id = r->producer_id;
+    v->next.last_epoch = TXN_EPOCH_MAX;
+}
+
 /* ---- InitProducerId ---------------------------------------------------------------------------------------------- */
 
 static void init_new(const struct txn_request *r, struct txn_verdict *v)
@@ -86,8 +108,7 @@ static void judge_init(const struct txn *now, const struct txn_request *r, struc
         init_new(r, v);
         return;
     }
-    if (names_epoch &&
-        (r->producer_id != now->producer_id || (r->epoch != now->epoch && r->epoch != now->last_epoch))) {
+    if (names_epoch && !has_present_epoch(now, r) && !has_last_epoch(now, r)) {
         v->error = ERR_PRODUCER_FENCED;
         return;
     }
@@ -109,6 +130,9 @@ static void judge_init(const struct txn *now, const struct txn_request *r, struc
     if (now->epoch >= TXN_EPOCH_MAX) {
         init_new(r, v);
         v->next.number = now->number;
+        if (names_epoch && r->version_2) {
+            roll(v, r);
+        }
         return;
     }
     go_to(v, now, TXN_EMPTY);
@@ -125,7 +149,7 @@ static int check_producer(const struct txn *now, const struct txn_request *r)
     if (now == NULL || r->producer_id != now->producer_id) {
         return ERR_PRODUCER_MAPPING;
     }
-    return r->epoch == now->epoch ? 0 : ERR_PRODUCER_FENCED;
+    return r->epoch == now->epoch && r->epoch <= TXN_EPOCH_MAX ? 0 : ERR_PRODUCER_FENCED;
 }
 
 static void judge_add(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
@@ -146,6 +170,7 @@ static void judge_add(const struct txn *now, const struct txn_request *r, struct
     }
     go_to(v, now, TXN_ONGOING);
     v->next.number += !is_open;
+    v->next.last_epoch = txn_has_rolled(now) ? -1 : now->last_epoch;
     if (!copy_parts(v, is_open ? now : &nothing, r->n_partitions)) {
         return;
     }
@@ -161,6 +186,58 @@ static void judge_add(const struct txn *now, const struct txn_request *r, struct
         v->save = false;
         v->error = ERR_TOO_BIG;
     }
+}
+
+void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r)
+{
+    struct txn *next = &v->next;
+    uint64_t *partitions;
+
+    if (!v->save || next->state != TXN_ONGOING || next->n_partitions >= TXN_PARTITIONS_MAX || r->verb != TXN_VERIFY ||
+        !r->version_2 || r->n_partitions != 1 || !has_present_epoch(next, r) || strcmp(next->id, r->id) != 0 ||
+        txn_has_partition(next, r->partitions[0])) {
+        return;
+    }
+    partitions = realloc(next->partitions, (next->n_partitions + 1) * sizeof *partitions);
+    if (partitions != NULL) {
+        next->partitions = partitions;
+        partitions[next->n_partitions++] = r->partitions[0];
+    }
+}
+
+/* KIP-890: every end raises the epoch, so a late request cannot reach the next transaction. */
+static void judge_end_2(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
+{
+    if (txn_is_decided(now)) {
+        v->error = ERR_TRANSACTION_BUSY;
+        return;
+    }
+    if (now->state == TXN_ONGOING) {
+        decide(v, now, r->commit);
+    } else if (r->commit) {
+        v->error = ERR_TRANSACTION_STATE;
+        return;
+    } else {
+        go_to(v, now, TXN_COMPLETE_ABORT); /* the client cannot know whether a failed batch has opened it */
+    }
+    if (now->epoch == TXN_EPOCH_MAX) {
+        roll(v, r);
+        return;
+    }
+    v->next.epoch = (int16_t)(now->epoch + 1);
+    v->next.last_epoch = now->epoch;
+    v->next.chained = r->commit && r->chain != 0 && r->chain == now->n_partitions;
+}
+
+/* The answer to an end of version 2 that comes again. */
+static int judge_end_again(const struct txn *now, const struct txn_request *r)
+{
+    bool committed = now->chained || now->state == TXN_PREPARE_COMMIT || now->state == TXN_COMPLETE_COMMIT;
+
+    if (!committed && now->state != TXN_PREPARE_ABORT && now->state != TXN_COMPLETE_ABORT) {
+        return ERR_PRODUCER_FENCED;
+    }
+    return committed == r->commit ? 0 : ERR_TRANSACTION_STATE;
 }
 
 static void judge_end(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
@@ -184,14 +261,26 @@ static void judge_end(const struct txn *now, const struct txn_request *r, struct
 
 static void judge_verify(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
 {
-    bool has_part = r->group != NULL ? txn_has_group(now, r->group) : txn_has_partition(now, r->partitions[0]);
-    v->error = now->state == TXN_ONGOING && has_part ? 0 : ERR_TRANSACTION_STATE;
+    struct txn open = txn_is_decided(now) ? txn_after_markers(now) : *now; /* a chained one need not wait for them */
+    bool has_part = r->group != NULL ? txn_has_group(&open, r->group) : txn_has_partition(&open, r->partitions[0]);
+
+    if (open.state == TXN_ONGOING && has_part) {
+        v->number = open.number;
+    } else if (r->version_2) {
+        judge_add(now, r, v);
+        v->number = v->next.number;
+        v->error = v->error == ERR_TOO_BIG ? ERR_TRANSACTION_STATE : v->error;
+    } else {
+        v->error = ERR_TRANSACTION_STATE;
+    }
 }
 
 static void judge_completed(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
 {
     if (now != NULL && txn_is_decided(now) && now->number == r->number) {
-        go_to(v, now, now->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT);
+        struct txn next = txn_after_markers(now);
+        go_to(v, &next, next.state);
+        (void)copy_parts(v, &next, 0);
     }
 }
 
@@ -211,6 +300,8 @@ void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_ve
     case TXN_INIT:
         judge_init(now, r, v);
         return;
+    case TXN_MARKED:
+        return;
     case TXN_COMPLETED:
         judge_completed(now, r, v);
         return;
@@ -228,12 +319,18 @@ void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_ve
     case TXN_VERIFY:
         break;
     }
+    if (r->verb == TXN_END && r->version_2 && now != NULL && has_last_epoch(now, r)) {
+        v->error = judge_end_again(now, r);
+        return;
+    }
     v->error = check_producer(now, r);
     if (v->error != 0) {
         return;
     }
     if (r->verb == TXN_ADD) {
         judge_add(now, r, v);
+    } else if (r->verb == TXN_END && r->version_2) {
+        judge_end_2(now, r, v);
     } else if (r->verb == TXN_END) {
         judge_end(now, r, v);
     } else {

@@ -1,8 +1,8 @@
 /* What the coordinator of a transactional id answers, and what it stores before. Pure: from the present state and a
  * request follow the next state and the answer. The caller replicates the next state, and answers when it is applied.
  *
- * The protocol is Kafka's, with the rules that make it safe for clients which do not raise their epoch with every
- * transaction (README.md). */
+ * The protocols are Kafka's two. In version 2 every end raises the epoch. Version 1 has the rules that make it safe
+ * without that (README.md). */
 #ifndef CAIRN_FSM_TXN_JUDGE_H
 #define CAIRN_FSM_TXN_JUDGE_H
 
@@ -13,8 +13,9 @@ enum txn_verb {
     TXN_ADD,       /* AddPartitionsToTxn, AddOffsetsToTxn */
     TXN_END,       /* EndTxn */
     TXN_VERIFY,    /* a partition's leader, or a consumer group's coordinator: is the transaction open, and has it this
-                      part? */
-    TXN_COMPLETED, /* all markers of transaction @number are written */
+                      part? In version 2, a missing part is added */
+    TXN_MARKED,    /* all markers of transaction @number are written. The leader only remembers it */
+    TXN_COMPLETED, /* store this, because no other change has followed */
     TXN_EXPIRED,   /* transaction @number has been open for too long */
     TXN_FORGET,    /* the id was not used for a week */
     TXN_DESCRIBE
@@ -25,9 +26,10 @@ struct txn_request {
     const char *id;
     int64_t producer_id; /* -1: not given (INIT) */
     int32_t epoch;
-    int64_t number; /* COMPLETED, EXPIRED */
+    int64_t number; /* MARKED, COMPLETED, EXPIRED */
+    bool version_2; /* VERIFY, END: the client uses it. INIT: the cluster has it */
+    int64_t fresh_id; /* a new producer id, if txn_may_need_id() */
     /* INIT */
-    int64_t fresh_id; /* a new producer id, in case that one is needed */
     int32_t timeout_ms;
     bool asks_again; /* see struct txn */
     /* ADD; VERIFY with one partition or the group */
@@ -37,11 +39,17 @@ struct txn_request {
     /* END */
     bool commit;
     bool is_old; /* EndTxn version 0 or 1 */
+    uint32_t chain; /* a commit of version 2: if the transaction has so many partitions, the next begins with them */
 };
+static inline bool txn_may_need_id(const struct txn_request *r)
+{
+    return r->verb == TXN_INIT || (r->verb == TXN_END && r->version_2 && r->epoch >= TXN_EPOCH_MAX);
+}
 
 struct txn_verdict {
     /* The answer, after saving if that is necessary. ERR_TRANSACTION_BUSY: ask again when the state has changed. */
     int error;
+    int64_t number;  /* VERIFY: of the open transaction */
     bool save;       /* @next is to be stored */
     bool forget;     /* the id is to be forgotten */
     struct txn next; /* borrows from the present state and the request, except for the two arrays */
@@ -51,6 +59,8 @@ struct txn_verdict {
  * ERR_TRANSACTION_BUSY, ERR_TRANSACTION_STATE, ERR_UNKNOWN_PRODUCER, ERR_TOO_BIG, ERR_NOT_FOUND (DESCRIBE), ERR_NOMEM.
  */
 void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_verdict *v);
+/* If @v saves an open transaction, and @r waits to add its partition to the same one, @v saves that partition too. */
+void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r);
 void txn_verdict_close(struct txn_verdict *v);
 /* Whether the request comes from the present producer. If not, the connection that it came on proves nothing. */
 static inline bool txn_is_strange(int error)

@@ -53,6 +53,21 @@ bool txn_has_group(const struct txn *t, const char *group)
     return false;
 }
 
+struct txn txn_after_markers(const struct txn *t)
+{
+    struct txn next = *t;
+
+    next.n_groups = 0;
+    if (t->chained) {
+        next.state = TXN_ONGOING;
+        next.number++;
+    } else {
+        next.state = t->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT;
+        next.n_partitions = 0;
+    }
+    return next;
+}
+
 static bool is_open(const struct txn *t)
 {
     return t->state == TXN_ONGOING || txn_is_decided(t);
@@ -130,6 +145,8 @@ void txn_command(const struct txn *t, Cairn__Command__TransactionSave *c)
     c->producer_id = t->producer_id;
     c->epoch = t->epoch;
     c->last_epoch = t->last_epoch;
+    c->previous_id = t->previous_id;
+    c->chained = t->chained;
     c->timeout_ms = t->timeout_ms;
     c->state = t->state;
     c->number = t->number;
@@ -204,6 +221,7 @@ static uint32_t digest_one(const struct txn *t)
                          t->number,      t->asks_again, t->start_ms,   t->changed_ms, t->n_partitions};
     uint32_t crc = crc32c(0, words, sizeof words);
     crc = crc32c(crc, t->id, strlen(t->id) + 1);
+    crc += (uint32_t)t->previous_id + t->chained;
     if (t->n_partitions > 0) {
         crc = crc32c(crc, t->partitions, t->n_partitions * sizeof *t->partitions);
     }
@@ -270,6 +288,8 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
         .producer_id = c->producer_id,
         .epoch = (int16_t)c->epoch,
         .last_epoch = (int16_t)c->last_epoch,
+        .previous_id = c->previous_id,
+        .chained = c->chained,
         .timeout_ms = c->timeout_ms,
         .state = (enum txn_state)c->state,
         .number = c->number,

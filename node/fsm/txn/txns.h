@@ -19,6 +19,7 @@
 #define TXN_EPOCH_MAX 32766                    /* 32767 is left for fencing */
 #define TXN_TIMEOUT_MAX_MS 900000              /* transaction.max.timeout.ms */
 #define TXN_EXPIRY_MS (7LL * 24 * 3600 * 1000) /* transactional.id.expiration.ms */
+#define TXN_VERSION_2_SINCE 6                  /* the cluster version that has transaction.version 2 */
 
 /* Stored: do not change the numbers. */
 enum txn_state {
@@ -37,12 +38,16 @@ struct txn {
     int64_t producer_id;
     int16_t epoch;
     int16_t last_epoch; /* the epoch before, if its producer asked for the present one; -1: none */
+    int64_t previous_id; /* the producer id of @last_epoch, if txn_has_rolled() */
     int32_t timeout_ms;
     enum txn_state state;
     int64_t number; /* how many transactions the id has begun; markers carry it */
     /* Its last InitProducerId was version 4. If its EndTxn is version 0 or 1, too, the client is librdkafka, and asks
      * for a new epoch when an abort is answered with ERR_UNKNOWN_PRODUCER. */
     bool asks_again;
+    /* Decided: the next transaction is already open, with the same partitions. Ongoing: it began in this way. */
+    bool chained;
+    bool marked;        /* never stored; in a copy: it is decided, and all its markers are written */
     int64_t start_ms;   /* entry time of the beginning */
     int64_t changed_ms; /* by the age of the state machine */
     uint32_t n_partitions;
@@ -54,6 +59,13 @@ static inline bool txn_is_decided(const struct txn *t)
 {
     return t->state == TXN_PREPARE_COMMIT || t->state == TXN_PREPARE_ABORT;
 }
+/* The epochs of its last producer id are used up, and no transaction has begun with the new one. */
+static inline bool txn_has_rolled(const struct txn *t)
+{
+    return t->epoch == 0 && t->last_epoch == TXN_EPOCH_MAX;
+}
+/* The state that follows a decided transaction when its markers are written. Borrows from @t. */
+struct txn txn_after_markers(const struct txn *t);
 bool txn_has_partition(const struct txn *t, uint64_t group);
 bool txn_has_group(const struct txn *t, const char *group);
 struct txn *txn_copy(const struct txn *t) MUST_USE; /* NULL: out of memory */

@@ -251,6 +251,25 @@ static void producers_expire_by_entry_time_alone(void **state)
     assert_int_equal(judge(log, 9, 0, 0, 1, &offset), PARTITION_APPEND); /* begins anew */
 }
 
+static void a_producer_with_an_open_transaction_does_not_expire(void **state)
+{
+    struct log *log = *state;
+    struct entry *begin = partition_fsm_begin_entry(&(struct transaction){.producer_id = 9, .number = 1});
+    int64_t offset;
+
+    begin->index = ++log->index;
+    begin->term = 1;
+    begin->time_ms = log->time_ms;
+    assert_int_equal(apply(log, begin), 0);
+    entry_release(begin);
+    assert_int_equal(apply_batch(log, 0, 9, 0, 0, 1), 0);
+    for (int32_t n = 0; n <= PARTITION_PRODUCER_EXPIRY_MS / AGE_STEP_MAX_MS; n++) {
+        log->time_ms += AGE_STEP_MAX_MS;
+        assert_int_equal(apply_batch(log, n + 1, 10, 0, n, 1), 0);
+    }
+    assert_int_equal(judge(log, 9, 0, 0, 1, &offset), PARTITION_DUPLICATE);
+}
+
 static void refuse(struct log *log, int64_t producer, int16_t epoch, int32_t sequence)
 {
     struct record_batch_header h = header_of(producer, epoch, sequence, 1);
@@ -782,6 +801,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(epochs_fence_and_begin_at_zero, setup, teardown),
         cmocka_unit_test_setup_teardown(sequences_wrap_to_zero, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_in_flight_is_judged_against_and_dies_at_step_down, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_producer_with_an_open_transaction_does_not_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(producers_expire_by_entry_time_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(a_gap_behind_a_refused_batch_is_not_the_producers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_holds_no_gap_against_anybody, setup, teardown),

@@ -11,10 +11,10 @@
 static const struct {
     int16_t key, min, max, flexible;
 } expected[] = {
-    {0, 0, 11, 9}, {1, 4, 18, 12}, {2, 1, 11, 6},     {3, 0, 13, 9}, {8, 2, 9, 8},  {9, 1, 9, 6},  {10, 0, 5, 3},
+    {0, 0, 12, 9}, {1, 4, 18, 12}, {2, 1, 11, 6},     {3, 0, 13, 9}, {8, 2, 9, 8},  {9, 1, 9, 6},  {10, 0, 5, 3},
     {11, 0, 9, 6}, {12, 0, 4, 4},  {13, 0, 5, 4},     {14, 0, 5, 4}, {15, 0, 6, 5}, {16, 0, 5, 3}, {17, 0, 1, NEVER},
     {18, 0, 4, 3}, {19, 2, 7, 5},  {20, 1, 6, 4},     {21, 0, 2, 2}, {22, 0, 5, 2}, {23, 2, 4, 4}, {24, 0, 3, 3},
-    {25, 0, 4, 3}, {26, 0, 4, 3},  {28, 0, 4, 3},     {29, 1, 3, 2}, {30, 1, 3, 2}, {31, 1, 3, 2}, {32, 1, 4, 4},
+    {25, 0, 4, 3}, {26, 0, 5, 3},  {28, 0, 5, 3},     {29, 1, 3, 2}, {30, 1, 3, 2}, {31, 1, 3, 2}, {32, 1, 4, 4},
     {33, 0, 2, 2}, {35, 1, 4, 2},  {36, 0, 2, 2},     {37, 0, 3, 2}, {42, 0, 2, 2}, {43, 0, 2, 2}, {44, 0, 1, 1},
     {45, 0, 1, 0}, {46, 0, 0, 0},  {47, 0, 0, NEVER}, {48, 0, 1, 1}, {49, 0, 1, 1}, {50, 0, 0, 0}, {51, 0, 0, 0},
     {55, 0, 2, 0}, {57, 0, 2, 0},  {60, 0, 2, 0},     {61, 0, 0, 0}, {65, 0, 0, 0}, {66, 0, 2, 0}, {74, 0, 1, 0},
@@ -59,8 +59,8 @@ static void old_produce_is_advertised_and_not_served(void **state)
     (void)state;
     assert_false(kafka_api_serves(produce, 2));
     assert_true(kafka_api_serves(produce, 3));
-    assert_true(kafka_api_serves(produce, 11));
-    assert_false(kafka_api_serves(produce, 12));
+    assert_true(kafka_api_serves(produce, 12));
+    assert_false(kafka_api_serves(produce, 13));
 }
 
 static void headers_follow_the_flexible_version_but_for_api_versions(void **state)

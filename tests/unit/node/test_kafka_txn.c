@@ -34,6 +34,8 @@ struct producer {
     int32_t sequence[2]; /* next, by partition */
 };
 
+static int16_t produce_version;
+
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
 /* Like a client's first request on a new connection. */
@@ -161,7 +163,7 @@ static struct kafka_produce_response_partition write_one(struct kafka_door *at, 
     m.timeout_ms = 10000;
     m.topic_data = &t;
     m.topic_data_count = 1;
-    kafka_door_ask(at, KAFKA_API_PRODUCE, 7, &m, &r);
+    kafka_door_ask(at, KAFKA_API_PRODUCE, produce_version, &m, &r);
     if (r.responses[0].partition_responses[0].error_code == 0) {
         p->sequence[partition]++;
     }
@@ -221,6 +223,7 @@ static int setup_txn(void **state)
 {
     setup(state);
     find(&k);
+    produce_version = 7;
     return 0;
 }
 
@@ -621,6 +624,100 @@ static void late_offsets_of_an_older_connection_do_not_count(void **state)
     assert_closed(&new, KAFKA_API_TXN_OFFSET_COMMIT, 3, &late);
 }
 
+static unsigned coordinator_by(unsigned node)
+{
+    struct kafka_find_coordinator_request m;
+    struct kafka_find_coordinator_response r;
+    struct kafka_door at;
+
+    kafka_door_open(&at, &d, node);
+    find(&at);
+    kafka_find_coordinator_request_init(&m);
+    m.key = kafka_string(ID);
+    m.key_type = 1;
+    kafka_door_ask(&at, KAFKA_API_FIND_COORDINATOR, 2, &m, &r);
+    kafka_door_close(&at);
+    return (unsigned)r.node_id;
+}
+
+/* The old coordinator would take the commit of the second transaction for a repetition of the first one's. */
+static void a_deposed_coordinator_confirms_no_commit(void **state)
+{
+    struct producer p = {-1, -1, {0, 0}};
+    struct kafka_end_txn_request m;
+    struct kafka_end_txn_response r;
+    struct kafka_door new;
+    unsigned old;
+
+    door_defaults(&d);
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 2, 3, &topic), 0);
+    old = coordinator_by(1);
+    kafka_door_open(&k, &d, old);
+    greet(&k);
+    assert_int_equal(init(&k, 4, &p), 0);
+    assert_int_equal(add(&k, &p), 0);
+    assert_int_equal(end(&k, 1, &p, true), 0);
+    door_run(&d, 1000);
+    sim_net_partition(d.world, 1ull << sim_node_id(d.nodes[old - 1].machine));
+    while (coordinator_by(old % 3 + 1) == old) {
+        door_run(&d, 10);
+    }
+    kafka_door_open(&new, &d, coordinator_by(old % 3 + 1));
+    greet(&new);
+    assert_int_equal(add(&new, &p), 0);
+    fill_end(&m, &p, true);
+    kafka_door_send(&k, KAFKA_API_END_TXN, 1, &m);
+    door_run(&d, 50);
+    sim_net_heal(d.world);
+    assert_true(kafka_door_wait(&k, KAFKA_API_END_TXN, 1, &r, 10000));
+    assert_int_equal(r.error_code, KAFKA_ERROR_NOT_COORDINATOR);
+    kafka_door_close(&new);
+}
+
+/* ---- transaction.version 2 --------------------------------------------------------------------------------------- */
+
+static int16_t end_2(struct producer *p, bool commit)
+{
+    struct kafka_end_txn_request m;
+    struct kafka_end_txn_response r;
+    fill_end(&m, p, commit);
+    kafka_door_ask(&k, KAFKA_API_END_TXN, 5, &m, &r);
+    if (r.error_code == 0) {
+        *p = (struct producer){r.producer_id, r.producer_epoch, {0, 0}};
+    }
+    return r.error_code;
+}
+
+static void parts_add_themselves_and_each_end_raises_the_epoch(void **state)
+{
+    struct producer p = {-1, -1, {0, 0}};
+    struct kafka_txn_offset_commit_request m;
+    struct kafka_txn_offset_commit_response r;
+    struct producer late;
+    int64_t stable;
+
+    produce_version = 12;
+    assert_int_equal(init(&k, 5, &p), 0);
+    assert_int_equal(write_in(&k, &p, 0), 0);
+    fill_commit(&m, &p, 5);
+    kafka_door_ask(&k, KAFKA_API_TXN_OFFSET_COMMIT, 5, &m, &r);
+    assert_int_equal(r.topics[0].partitions[0].error_code, 0);
+    late = p;
+    assert_int_equal(end_2(&p, true), 0);
+    assert_int_equal(p.epoch, late.epoch + 1);
+    assert_int_equal(write_in(&k, &p, 0), 0); /* waits for the markers inside the node */
+    assert_int_equal(committed(true), 5);
+    assert_int_equal(write_in(&k, &late, 1), KAFKA_ERROR_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(end_2(&late, true), KAFKA_ERROR_PRODUCER_FENCED);
+    p.sequence[1] = 1;
+    assert_int_not_equal(write_in(&k, &p, 1), 0);
+    assert_int_not_equal(write_in(&k, &p, 1), 0); /* in version 1, it might have been forgotten */
+    assert_int_equal(end_2(&p, false), 0);
+    await_markers();
+    assert_int_equal(read_committed(0, &stable), 1);
+}
+
 /* ---- people ------------------------------------------------------------------------------------------------------ */
 
 static void open_transactions_are_listed_and_described(void **state)
@@ -701,6 +798,8 @@ int main(void)
         TEST(a_late_batch_opens_no_transaction),
         TEST(a_marker_that_comes_twice_does_not_end_the_next_transaction),
         TEST(late_offsets_of_an_older_connection_do_not_count),
+        cmocka_unit_test_teardown(a_deposed_coordinator_confirms_no_commit, teardown),
+        TEST(parts_add_themselves_and_each_end_raises_the_epoch),
         TEST(open_transactions_are_listed_and_described),
         TEST(unusable_requests_get_errors),
     };

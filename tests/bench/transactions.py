@@ -1,0 +1,29 @@
+#!/usr/bin/env python3
+"""Measures what transactions cost: starts three nodes, and runs txn_bench. A round writes 180 MB to the disk."""
+import argparse
+import os
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "integration"))
+
+from cluster import Cluster  # noqa: E402
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", default="10")
+    parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
+    parser.add_argument("--cairnd", help="another build of the node")
+    args = parser.parse_args()
+    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster:
+        cluster.start()
+        cluster.wait_formed()
+        cluster.create_topic("bench", 3)
+        cluster.wait_leaders("bench")
+        return subprocess.call([os.path.join(args.build, "tests", "bench", "txn_bench"), cluster.bootstrap(), "bench", args.rounds])
+
+
+if __name__ == "__main__":
+    sys.exit(main())

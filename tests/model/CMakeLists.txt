@@ -1,0 +1,16 @@
+add_executable(txn-model main.cc client.cc cluster.cc)
+target_compile_features(txn-model PRIVATE cxx_std_17)
+target_compile_options(txn-model PRIVATE -O2 -Wall -Wextra -Werror)
+
+function(model_test name verdict)
+    add_test(NAME model_${name} COMMAND txn-model ${ARGN})
+    set_tests_properties(model_${name} PROPERTIES LABELS slow PASS_REGULAR_EXPRESSION "^${verdict}")
+endfunction()
+
+model_test(librdkafka HOLDS batches=2 breaks=1 expiries=1 deletions=1)
+model_test(java HOLDS java=1 offsets=1 breaks=1 moves=1 timeouts=1 late-markers=1)
+foreach(rule newest since-leader new-epoch verify cancel number confirm keep-open)
+    model_test(without_${rule} BREAKS breaks=1 moves=2 late-markers=1 expiries=1 without=${rule})
+endforeach()
+model_test(without_offsets BREAKS offsets=1 breaks=1 without=offsets)
+model_test(without_renew BREAKS java=1 offsets=1 breaks=1 without=renew)

@@ -1,0 +1,129 @@
+/* The coordinator's answers in transaction.version 2: ends that come again, the last epoch, and chains. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/fsm/txn/txn_judge.h"
+
+#define OLD_ID 7
+#define NEW_ID 8
+
+static struct txns *txns;
+static uint64_t partition = 100;
+static int64_t verified; /* the number in the last answer */
+
+static const struct txn *now(void)
+{
+    return txns_find(txns, "a");
+}
+
+static void save(const struct txn *t)
+{
+    Cairn__Command__TransactionSave c;
+    txn_command(t, &c);
+    assert_int_equal(txns_save(txns, &c, 0, 0), 0);
+}
+
+static void given(enum txn_state state, int16_t epoch)
+{
+    static char id[] = "a";
+    struct txn t = {.id = id, .producer_id = OLD_ID, .epoch = epoch, .last_epoch = (int16_t)(epoch - 1), .state = state};
+    save(&t);
+}
+
+static int ask(enum txn_verb verb, int64_t producer_id, int32_t epoch, bool commit, uint32_t chain)
+{
+    struct txn_request r = {.verb = verb, .id = "a", .producer_id = producer_id, .epoch = epoch, .version_2 = true};
+    struct txn_verdict v;
+
+    r.number = now()->number;
+    r.fresh_id = txn_may_need_id(&r) ? NEW_ID : -1;
+    r.partitions = &partition;
+    r.n_partitions = 1;
+    r.commit = commit;
+    r.chain = chain;
+    txn_judge(now(), &r, &v);
+    if (v.save) {
+        save(&v.next);
+    }
+    verified = v.number;
+    txn_verdict_close(&v);
+    return v.error;
+}
+
+static void ends_without_an_open_transaction_follow_kip_890(void **state)
+{
+    static const struct {
+        enum txn_state state;
+        int errors[2][2]; /* abort, commit; with the last epoch, with the present one */
+    } rows[] = {
+        {TXN_EMPTY, {{ERR_PRODUCER_FENCED, 0}, {ERR_PRODUCER_FENCED, ERR_TRANSACTION_STATE}}},
+        {TXN_COMPLETE_ABORT, {{0, 0}, {ERR_TRANSACTION_STATE, ERR_TRANSACTION_STATE}}},
+        {TXN_COMPLETE_COMMIT, {{ERR_TRANSACTION_STATE, 0}, {0, ERR_TRANSACTION_STATE}}},
+        {TXN_PREPARE_COMMIT, {{ERR_TRANSACTION_STATE, ERR_TRANSACTION_BUSY}, {0, ERR_TRANSACTION_BUSY}}},
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        for (int commit = 0; commit < 2; commit++) {
+            for (int present = 0; present < 2; present++) {
+                int error = rows[i].errors[commit][present];
+                given(rows[i].state, 5);
+                assert_int_equal(ask(TXN_END, OLD_ID, 4 + present, commit, 0), error);
+                assert_int_equal(now()->epoch, 5 + (present && error == 0));
+            }
+        }
+    }
+}
+
+static void after_the_last_epoch_comes_a_new_id_also_if_the_answer_is_lost(void **state)
+{
+    static const enum txn_verb verbs[] = {TXN_END, TXN_INIT};
+
+    for (int i = 0; i < 2; i++) {
+        given(verbs[i] == TXN_END ? TXN_ONGOING : TXN_EMPTY, TXN_EPOCH_MAX);
+        for (int attempt = 0; attempt < 2; attempt++) {
+            assert_int_equal(ask(verbs[i], OLD_ID, TXN_EPOCH_MAX, true, 0), 0);
+            assert_true(txn_has_rolled(now()) && now()->producer_id == NEW_ID && now()->previous_id == OLD_ID);
+        }
+        assert_int_equal(ask(TXN_COMPLETED, -1, -1, false, 0), 0);
+        assert_int_equal(ask(TXN_VERIFY, NEW_ID, 0, false, 0), 0);
+        assert_false(txn_has_rolled(now())); /* so the next markers have the new id */
+        assert_int_equal(ask(TXN_END, OLD_ID, TXN_EPOCH_MAX, true, 0), ERR_PRODUCER_MAPPING);
+    }
+}
+
+static void a_chained_commit_begins_the_next_transaction(void **state)
+{
+    given(TXN_EMPTY, 1);
+    assert_int_equal(ask(TXN_VERIFY, OLD_ID, 1, false, 0), 0);
+    assert_int_equal(ask(TXN_END, OLD_ID, 1, true, 1), 0);
+    assert_int_equal(ask(TXN_VERIFY, OLD_ID, 2, false, 0), 0);
+    assert_int_equal(verified, 2);
+    assert_int_equal(ask(TXN_END, OLD_ID, 2, true, 1), ERR_TRANSACTION_BUSY);
+    assert_int_equal(ask(TXN_COMPLETED, -1, -1, false, 0), 0);
+    assert_int_equal(ask(TXN_END, OLD_ID, 1, true, 1), 0); /* again: it ends nothing */
+    assert_true(now()->state == TXN_ONGOING && now()->number == 2 && txn_has_partition(now(), partition));
+    partition++; /* the producer writes to another one now, so the chain ends */
+    assert_int_equal(ask(TXN_VERIFY, OLD_ID, 2, false, 0), 0);
+    assert_int_equal(ask(TXN_END, OLD_ID, 2, true, 1), 0);
+    assert_int_equal(ask(TXN_COMPLETED, -1, -1, false, 0), 0);
+    assert_int_equal(now()->state, TXN_COMPLETE_COMMIT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(ends_without_an_open_transaction_follow_kip_890),
+        cmocka_unit_test(after_the_last_epoch_comes_a_new_id_also_if_the_answer_is_lost),
+        cmocka_unit_test(a_chained_commit_begins_the_next_transaction),
+    };
+    int failed;
+
+    txns = txns_new();
+    failed = cmocka_run_group_tests(tests, NULL, NULL);
+    txns_free(txns);
+    return failed;
+}
