@@ -17,7 +17,7 @@ if(TARGET cairn_node)
                 client_pedant.c client_prober.c client_expiring.c client_mover.c client_committer.c client_schemas.c client_teller.c oracle.c oracle_life.c oracle_log.c oracle_promises.c oracle_records.c oracle_state.c oracle_topics.c oracle_retention.c
                 real_client.c real_client_consumer.c real_client_driver.c real_client_group.c real_client_member.c
                 real_client_oracle.c real_client_producer.c real_client_saver.c transfers.c
-                client_locksmith.c
+                client_locksmith.c fleet_bank.c teller_channel.c teller_reader.c
         LIBS cairn_sim_env cairn_sim_tls cairn_node cairn_client_engine)
     add_executable(cairn-sim cairn_sim.c)
     target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
@@ -40,6 +40,10 @@ if(TARGET cairn_node)
              --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
     add_test(NAME sim_cluster_repeats COMMAND ${run} --seeds ${repeats} --twice)
     set_tests_properties(sim_cluster sim_cluster_repeats PROPERTIES LABELS sim TIMEOUT 1200)
+    foreach(clients old new)
+        add_test(NAME sim_bank_${clients} COMMAND ${run} --seeds ${seeds} --least 10 --time-limit 3 "--extra=--bank ${clients}")
+        set_tests_properties(sim_bank_${clients} PROPERTIES LABELS sim TIMEOUT 1200)
+    endforeach()
     add_test(NAME sim_cluster_too_short COMMAND cairn-sim --seed 1 --seconds 6)
     set_tests_properties(sim_cluster_too_short PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "usage: cairn-sim")
 

@@ -14,6 +14,7 @@
 static int usage(void)
 {
     fprintf(stderr, "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--trace] [--mutant NAME]\n"
+            "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
             "       cairn-sim --mutants\n"
             "S: at least %d\n"
             "LIST: "
@@ -29,6 +30,7 @@ int main(int argc, char **argv)
 {
     struct fleet_params params = {.seconds = 30};
     struct fleet_result r;
+    const char *bank = NULL;
     bool seeded = false;
     int rv;
 
@@ -57,6 +59,8 @@ int main(int argc, char **argv)
             params.nodes = (unsigned)strtoul(value, NULL, 10);
         } else if (strcmp(argv[i], "--faults") == 0) {
             params.faults = value;
+        } else if (strcmp(argv[i], "--bank") == 0 && (strcmp(value, "old") == 0 || strcmp(value, "new") == 0)) {
+            bank = value;
         } else if (strcmp(argv[i], "--mutant") == 0) {
             rv = mutants_choose(value);
             if (rv != 0) {
@@ -74,7 +78,11 @@ int main(int argc, char **argv)
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_CHUNK_MAX);
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_MAX);
     (void)mallopt(M_TOP_PAD, HEAP_CHUNK_MAX);
-    fleet_run(&params, &r);
+    if (bank != NULL) {
+        fleet_run_bank(&params, strcmp(bank, "old") == 0, &r);
+    } else {
+        fleet_run(&params, &r);
+    }
     printf("seed %" PRIu64 " ok hash %016" PRIx64 " events %" PRIu64 " virtual_ms %" PRIu64 " nodes %u shards %u\n", params.seed,
            r.hash, r.events, r.virtual_ns / 1000000, r.nodes, r.shards);
 #define X(name) printf(#name "=%" PRIu64 " ", r.counts.name);

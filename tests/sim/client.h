@@ -11,6 +11,9 @@
 
 #define CLIENT_TOPICS_MAX 3
 
+struct teller;
+enum teller_habit { HABIT_LIBRDKAFKA, HABIT_JAVA_3, HABIT_VERSION_2, HABITS };
+
 /* Shared by all clients of a run: what they must do, and the oracles that they report to. */
 struct workload {
     struct oracle *oracle;
@@ -27,6 +30,9 @@ struct workload {
     uint32_t request_timeout_ms;
     uint32_t delivery_timeout_ms; /* after this time a producer gives up and raises its epoch; 0: never */
     uint32_t fetch_max_bytes;
+    enum teller_habit habit;
+    /* Only with --bank: the teller takes its next step now. True: a fault strikes it. */
+    bool (*on_step)(struct workload *w, const struct teller *t);
     uint64_t healed_ns;     /* 0: faults go on */
     bool stop;              /* send no new batches, create no new topics */
 };

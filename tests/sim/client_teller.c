@@ -1,428 +1,148 @@
-/* A transactional producer, and a reader of committed records, that speak Kafka's protocol as librdkafka does: one
- * epoch for many transactions, and requests that are sent again on new connections when old ones break.
- *
- * Each transaction writes one record to two of the partitions. The reader must see both records of a committed
- * transaction and none of an aborted one. When the faults have ended, no partition may hold readers back for ever. */
+/* The teller's producer. Each transaction moves an amount between two accounts, with one record for each, and most
+ * also commit an offset of a consumer group. It has the habits of one of Kafka's clients. It aborts at any step, and
+ * is replaced at any step by a successor, beside which it lives on as a zombie. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/arena.h"
-#include "proto/kafka/kafka_api.h"
-#include "proto/kafka/kafka_codec.h"
-#include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/add_offsets_to_txn.h"
 #include "proto/kafka/messages/add_partitions_to_txn.h"
-#include "proto/kafka/messages/create_topics.h"
 #include "proto/kafka/messages/end_txn.h"
-#include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/find_coordinator.h"
 #include "proto/kafka/messages/init_producer_id.h"
-#include "proto/kafka/messages/metadata.h"
 #include "proto/kafka/messages/produce.h"
+#include "proto/kafka/messages/txn_offset_commit.h"
 #include "proto/record/record_builder.h"
-#include "tests/sim/client.h"
-#include "tests/sim/transfers.h"
+#include "tests/sim/teller.h"
 
 #define TICK_MS 10
-#define BACKOFF_MS 50
 #define REQUEST_MS 3000
-#define ID "teller"
-#define FRAME_MAX (1u << 20)
-#define ABORT_PERCENT 30
+#define TIMEOUT_MS 10000 /* of a transaction */
+#define REST_MS 20
+#define ABORT_PERCENT 35
 
-struct teller;
-
-/* One connection at a time, with one request. */
-struct channel {
-    struct teller *teller;
-    unsigned node; /* 0: none */
-    struct env_conn *socket;
-    struct dialing *dialing; /* NULL: no attempt to connect is under way */
-    bool busy;
-    int16_t key;
-    int16_t version;
-    uint64_t deadline_ns;
-    uint64_t wait_ns;
-    uint8_t *in;
-    size_t in_size;
-    void (*answered)(struct teller *t, const void *response); /* NULL: nobody knows what became of the request */
-    uint8_t out[2048];                                        /* waits for the connection */
-    size_t out_size;
+static const struct habit {
+    int16_t produce; /* versions of requests */
+    int16_t offsets;
+    int16_t end;
+    bool renews;    /* asks for a new epoch if it aborts a batch without an answer. Else it uses its sequence again */
+    bool version_2; /* adds nothing, and gets a new epoch with each end */
+} habits[] = {
+    [HABIT_LIBRDKAFKA] = {7, 3, 1, false, false},
+    [HABIT_JAVA_3] = {9, 3, 3, true, false},
+    [HABIT_VERSION_2] = {12, 5, 5, false, true},
 };
 
-/* An attempt to connect. It may take minutes if the machine is gone, so the channel can give it up. */
-struct dialing {
-    struct channel *channel; /* NULL: given up */
-    struct list link;
-};
+static void go_on(struct teller *t);
 
-struct writing {
-    struct env_write write;
-    struct list link;
-    uint8_t bytes[2048];
-};
+/* ---- answers ----------------------------------------------------------------------------------------------------- */
 
-enum step { STEP_INIT, STEP_ADD, STEP_FIRST, STEP_SECOND, STEP_END };
-struct teller {
-    struct env *env;
-    struct workload *w;
-    struct client_tick tick;
-    struct client_net *net; /* for random numbers */
-    struct channel coordinator;
-    struct channel leader;
-    struct channel reader;
-    struct channel asker; /* for the topic */
-    struct list writes;
-    struct list dials;
-    bool exists;
-    unsigned leaders[TRANSFERS_ACCOUNTS];
-    enum step step;
-    unsigned coordinator_node;
-    int64_t producer_id;
-    int16_t epoch;
-    int32_t sequence[TRANSFERS_ACCOUNTS];
-    struct transfers transfers;
-    bool commit;
-    bool fresh;       /* a transaction was committed that had begun after healing */
-    unsigned account; /* the reader's next partition */
-    int64_t offset[TRANSFERS_ACCOUNTS];
-    bool at_end[TRANSFERS_ACCOUNTS];
-    uint8_t batch[512];
-};
-
-static uint64_t now_ns(const struct teller *t)
-{
-    return env_now_ns(t->env);
-}
-
-/* ---- connections ------------------------------------------------------------------------------------------------- */
-
-static void hang_up(struct channel *c)
-{
-    if (c->socket != NULL) {
-        env_conn_close(c->teller->env, c->socket, NULL, NULL);
-    }
-    if (c->dialing != NULL) {
-        c->dialing->channel = NULL;
-    }
-    c->socket = NULL;
-    c->dialing = NULL;
-    c->in_size = 0;
-}
-
-static void fail(struct channel *c)
-{
-    hang_up(c);
-    if (c->busy) {
-        c->busy = false;
-        c->wait_ns = now_ns(c->teller) + BACKOFF_MS * SIM_MS;
-        c->answered(c->teller, NULL);
-    }
-}
-
-static void on_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t *length)
-{
-    struct channel *c = data;
-    *base = c->in + c->in_size;
-    *length = FRAME_MAX - c->in_size;
-}
-
-static void take_answer(struct channel *c, size_t size)
-{
-    const struct kafka_api *api = kafka_api_find(c->key);
-    struct arena arena;
-    struct cursor cursor;
-    uint64_t response[64];
-    int rv;
-
-    assert(api->response->body->size <= sizeof response);
-    arena_init(&arena, 8u << 20);
-    cursor_init(&cursor, c->in + 4, size - 4);
-    (void)cursor_i32_be(&cursor); /* correlation: there is only one request */
-    if (kafka_api_response_header(api, c->version) == 1) {
-        (void)cursor_u8(&cursor);
-    }
-    rv = kafka_decode(api->response, &cursor, c->version, &arena, response);
-    if (rv != 0) {
-        oracle_violation(c->teller->w->oracle, "teller: an answer to %s that cannot be read", api->name);
-    }
-    c->busy = false;
-    c->answered(c->teller, response);
-    arena_close(&arena);
-}
-
-static void on_read(struct env_conn *socket, void *data, ssize_t n)
-{
-    struct channel *c = data;
-    size_t size;
-
-    if (n <= 0) {
-        fail(c);
-        return;
-    }
-    c->in_size += (size_t)n;
-    if (c->in_size < 4) {
-        return;
-    }
-    size = 4 + ((size_t)c->in[0] << 24 | (size_t)c->in[1] << 16 | (size_t)c->in[2] << 8 | c->in[3]);
-    assert(size <= FRAME_MAX);
-    if (c->in_size >= size) {
-        c->in_size = 0;
-        take_answer(c, size);
-    }
-}
-
-static const struct env_conn_callbacks callbacks = {on_alloc, on_read};
-
-static void on_written(struct env_write *write, int status)
-{
-    struct writing *w = container_of(write, struct writing, write);
-    list_remove(&w->link);
-    free(w);
-}
-
-static void send_out(struct channel *c)
-{
-    struct writing *w = malloc(sizeof *w);
-    struct iovec iov;
-    assert(w != NULL);
-    memcpy(w->bytes, c->out, c->out_size);
-    w->write.done = on_written;
-    list_push_back(&c->teller->writes, &w->link);
-    iov = (struct iovec){w->bytes, c->out_size};
-    env_conn_write(c->teller->env, c->socket, &w->write, &iov, 1);
-}
-
-static void on_connect(struct env *env, void *data, int status, struct env_conn *socket)
-{
-    struct dialing *d = data;
-    struct channel *c = d->channel;
-
-    list_remove(&d->link);
-    free(d);
-    if (c == NULL) {
-        if (status == 0) {
-            env_conn_close(env, socket, NULL, NULL);
-        }
-        return;
-    }
-    c->dialing = NULL;
-    if (status != 0) {
-        fail(c);
-        return;
-    }
-    c->socket = socket;
-    env_conn_read_start(env, socket, &callbacks, c);
-    if (c->busy) {
-        send_out(c);
-    }
-}
-
-static void dial(struct channel *c)
-{
-    struct dialing *d = calloc(1, sizeof *d);
-    char address[32];
-
-    assert(d != NULL);
-    d->channel = c;
-    c->dialing = d;
-    list_push_back(&c->teller->dials, &d->link);
-    snprintf(address, sizeof address, "n%u:9093", c->node);
-    if (env_connect(c->teller->env, address, on_connect, d) != 0) {
-        list_remove(&d->link);
-        free(d);
-        c->dialing = NULL; /* the time limit ends the request */
-    }
-}
-
-/* Sends a request, on a new connection if there is none to @node. */
-static void ask(struct channel *c, unsigned node, int16_t key, int16_t version, const void *request,
-                void (*answered)(struct teller *t, const void *response))
-{
-    const struct kafka_api *api = kafka_api_find(key);
-    struct writer w;
-    int rv;
-
-    assert(!c->busy && node != 0);
-    if (node != c->node) {
-        hang_up(c);
-    }
-    writer_init(&w, c->out, sizeof c->out);
-    writer_i32_be(&w, 0);
-    writer_i16_be(&w, key);
-    writer_i16_be(&w, version);
-    writer_i32_be(&w, 1);
-    writer_i16_be(&w, -1);
-    if (kafka_api_request_header(api, version) == 2) {
-        writer_u8(&w, 0); /* no tagged fields */
-    }
-    rv = kafka_encode(api->request, &w, version, request);
-    assert(rv == 0);
-    c->out_size = w.position;
-    writer_init(&w, c->out, 4);
-    writer_i32_be(&w, (int32_t)c->out_size - 4);
-    c->node = node;
-    c->key = key;
-    c->version = version;
-    c->answered = answered;
-    c->busy = true;
-    c->deadline_ns = now_ns(c->teller) + REQUEST_MS * SIM_MS;
-    if (c->socket != NULL) {
-        send_out(c);
-    } else {
-        dial(c);
-    }
-}
-
-/* Whether the channel may send now. A request without an answer is given up, and its connection abandoned: its bytes
- * may still arrive. */
-static bool is_free(struct channel *c)
-{
-    if (c->busy && now_ns(c->teller) >= c->deadline_ns) {
-        fail(c);
-    }
-    return !c->busy && now_ns(c->teller) >= c->wait_ns;
-}
-
-static void back_off(struct channel *c)
-{
-    c->wait_ns = now_ns(c->teller) + (BACKOFF_MS + client_random(c->teller->net, BACKOFF_MS)) * SIM_MS;
-}
-
-static unsigned any_node(struct teller *t)
-{
-    return 1 + (unsigned)client_random(t->net, t->w->n_nodes);
-}
-
-/* ---- the topic --------------------------------------------------------------------------------------------------- */
-
-static void on_created(struct teller *t, const void *response)
-{
-    const struct kafka_create_topics_response *r = response;
-    back_off(&t->asker);
-    t->exists =
-        r != NULL && (r->topics[0].error_code == 0 || r->topics[0].error_code == KAFKA_ERROR_TOPIC_ALREADY_EXISTS);
-}
-
-static void on_metadata(struct teller *t, const void *response)
-{
-    const struct kafka_metadata_response *r = response;
-    back_off(&t->asker);
-    for (int32_t i = 0; r != NULL && r->topics_count == 1 && i < r->topics[0].partitions_count; i++) {
-        int32_t p = r->topics[0].partitions[i].partition_index;
-        if (r->topics[0].partitions[i].leader_id > 0 && p < TRANSFERS_ACCOUNTS) {
-            t->leaders[p] = (unsigned)r->topics[0].partitions[i].leader_id;
-        }
-    }
-}
-
-static void look(struct teller *t)
-{
-    /* clocks may be wrong by days */
-    struct kafka_create_topics_request_config configs[] = {
-        {kafka_string("retention.ms"), kafka_string("-1")},
-        {kafka_string("message.timestamp.after.max.ms"), kafka_string("9223372036854775807")},
-    };
-    struct kafka_create_topics_request create;
-    struct kafka_create_topics_request_topic topic;
-    struct kafka_metadata_request m;
-    struct kafka_metadata_request_topic named;
-    bool lost = false;
-
-    for (int i = 0; i < TRANSFERS_ACCOUNTS; i++) {
-        lost |= t->leaders[i] == 0;
-    }
-    if (!lost || !is_free(&t->asker)) {
-        return;
-    }
-    if (!t->exists) {
-        kafka_create_topics_request_init(&create);
-        kafka_create_topics_request_topic_init(&topic);
-        topic.name = kafka_string(TRANSFERS_TOPIC);
-        topic.num_partitions = TRANSFERS_ACCOUNTS;
-        topic.replication_factor = (int16_t)t->w->replication;
-        topic.configs = configs;
-        topic.configs_count = 2;
-        create.topics = &topic;
-        create.topics_count = 1;
-        create.timeout_ms = 2000;
-        ask(&t->asker, any_node(t), KAFKA_API_CREATE_TOPICS, 2, &create, on_created);
-        return;
-    }
-    kafka_metadata_request_init(&m);
-    kafka_metadata_request_topic_init(&named);
-    named.name = kafka_string(TRANSFERS_TOPIC);
-    m.topics = &named;
-    m.topics_count = 1;
-    ask(&t->asker, any_node(t), KAFKA_API_METADATA, 4, &m, on_metadata);
-}
-
-/* ---- transactions ------------------------------------------------------------------------------------------------ */
-
-static bool is_passing(int16_t code)
-{
-    return code == KAFKA_ERROR_CONCURRENT_TRANSACTIONS || code == KAFKA_ERROR_NOT_ENOUGH_REPLICAS ||
-           kafka_error_retriable(code);
-}
-
-static void find_again(struct teller *t)
-{
-    back_off(&t->coordinator);
-    t->coordinator_node = 0;
-}
-
-/* The producer was fenced, or cannot go on: its successor ends what is open. */
+/* A successor takes over, and ends what is open. */
 static void begin_anew(struct teller *t)
 {
+    oracle_trace(t->w->oracle, "teller: a successor takes over");
+    oracle_counts(t->w->oracle)->txn_successors++;
     if (t->transfers.n > 0 && transfers_present(&t->transfers)->fate == FATE_OPEN) {
         transfers_present(&t->transfers)->fate = FATE_ABORTED;
     }
-    t->producer_id = -1;
-    t->epoch = -1;
+    t->zombie = t->self;
+    t->self = (struct identity){.id = -1, .epoch = -1};
     t->step = STEP_INIT;
-    back_off(&t->coordinator);
+}
+
+/* Where this teller is the only client, nothing but the timeout may stop its producer. */
+static void stopped(struct teller *t, int code)
+{
+    uint64_t begun_ns = t->transfers.n == 0 ? 0 : transfers_present(&t->transfers)->begun_ns;
+
+    if (t->w->on_step != NULL && sim_world_now(t->w->world) - begun_ns < TIMEOUT_MS * SIM_MS) {
+        oracle_violation(t->w->oracle, "teller: step %d of transaction %u gets the fatal error %d without a cause",
+                         t->step, t->transfers.n - 1, code);
+    }
+    begin_anew(t);
+}
+
+#define NO_ANSWER KAFKA_ERROR_NETWORK_EXCEPTION
+
+/* False: the step is tried again, perhaps at another @node, or the producer gives up its transaction or its life. */
+static bool succeeded(struct teller *t, int channel, unsigned *node, int code)
+{
+    oracle_trace(t->w->oracle, "teller: transaction %u epoch %d step %d at n%u: %d", t->transfers.n - 1, t->self.epoch,
+                 t->step, t->channels[channel].node, code);
+    if (code == 0) {
+        if (channel == TO_COORDINATOR && t->last_node != t->channels[channel].node) {
+            t->former_node = t->last_node;
+            t->last_node = t->channels[channel].node;
+        }
+        return true;
+    }
+    channel_back_off(&t->channels[channel]);
+    if (code != KAFKA_ERROR_CONCURRENT_TRANSACTIONS && !kafka_error_retriable((int16_t)code)) {
+        stopped(t, code);
+        return false;
+    }
+    *node = 0;
+    if (t->step != STEP_INIT && !t->commit && teller_random(t, 3) != 0) {
+        t->step = STEP_END;
+    } else if (teller_has_trouble(t)) {
+        begin_anew(t);
+    }
+    return false;
+}
+
+static bool is_needed(struct teller *t, enum step step)
+{
+    if (t->habit->version_2 && (step == STEP_ADD || step == STEP_ADD_GROUP)) {
+        return false;
+    }
+    return (step != STEP_ADD_GROUP && step != STEP_OFFSETS) || transfers_present(&t->transfers)->has_offset;
+}
+
+static void go_to(struct teller *t, enum step step)
+{
+    while (!is_needed(t, step)) {
+        step++;
+    }
+    t->step = step;
+    memset(t->at_end, 0, sizeof t->at_end);
+    t->offsets_at_end = t->offsets_at_end && step != STEP_END && step != STEP_BEGIN;
+    channels_deliver_late(t, false);
+    if (t->w->on_step == NULL) {
+        return; /* beside other clients, it takes one step a tick */
+    }
+    if (t->w->on_step(t->w, t) && teller_random(t, 3) == 0) {
+        t->rest_ns = env_now_ns(t->env) + REST_MS * SIM_MS;
+    }
+    if (step == STEP_BEGIN || step == STEP_INIT || step == STEP_END) {
+        teller_read(t);
+    }
+    go_on(t);
 }
 
 static void on_found(struct teller *t, const void *response)
 {
     const struct kafka_find_coordinator_response *r = response;
-    back_off(&t->coordinator);
+    channel_back_off(&t->channels[TO_COORDINATOR]);
     t->coordinator_node = r != NULL && r->error_code == 0 ? (unsigned)r->node_id : 0;
 }
 
 static void on_init(struct teller *t, const void *response)
 {
     const struct kafka_init_producer_id_response *r = response;
-    if (r == NULL || is_passing(r->error_code)) {
-        find_again(t);
-    } else if (r->error_code != 0) {
-        begin_anew(t);
-    } else {
-        t->producer_id = r->producer_id;
-        t->epoch = r->producer_epoch;
-        memset(t->sequence, 0, sizeof t->sequence);
-        t->step = STEP_ADD;
+    if (succeeded(t, TO_COORDINATOR, &t->coordinator_node, r == NULL ? NO_ANSWER : r->error_code)) {
+        t->self = (struct identity){.id = r->producer_id, .epoch = r->producer_epoch};
+        go_to(t, STEP_BEGIN);
     }
-}
-
-static void begin_transfer(struct teller *t)
-{
-    transfers_begin(&t->transfers, sim_world_now(t->w->world));
-    t->commit = client_random(t->net, 100) >= ABORT_PERCENT;
 }
 
 static void on_added(struct teller *t, const void *response)
 {
     const struct kafka_add_partitions_to_txn_response *r = response;
-    int16_t code = r == NULL ? 0 : r->topics[0].partitions[0].error_code;
-    if (r == NULL || is_passing(code)) {
-        find_again(t);
-    } else if (code != 0) {
-        begin_anew(t);
-    } else {
-        t->step = STEP_FIRST;
+    if (succeeded(t, TO_COORDINATOR, &t->coordinator_node,
+                  r == NULL ? NO_ANSWER : r->topics[0].partitions[0].error_code)) {
+        go_to(t, STEP_FIRST);
     }
 }
 
@@ -430,36 +150,72 @@ static void on_produced(struct teller *t, const void *response)
 {
     const struct kafka_produce_response *r = response;
     uint64_t value[3];
-    unsigned account = transfers_record(&t->transfers, t->step == STEP_FIRST ? 0 : 1, value);
-    int16_t code = r == NULL ? 0 : r->responses[0].partition_responses[0].error_code;
+    unsigned account = transfers_record(&t->transfers, t->step == STEP_SECOND, value);
 
-    if (t->step != STEP_FIRST && t->step != STEP_SECOND) {
-        return; /* the transaction was given up meanwhile */
-    }
-    if (r == NULL || is_passing(code)) {
-        t->leaders[account] = 0;
-        back_off(&t->leader);
-        if (!t->commit && client_random(t->net, 2) == 0) {
-            t->step = STEP_END; /* the record may be there. Its sequence number will be used again */
-        }
-    } else if (code != 0) {
-        begin_anew(t);
-    } else {
-        t->sequence[account]++;
-        t->step = t->step == STEP_FIRST ? STEP_SECOND : STEP_END;
+    t->unresolved = !succeeded(t, TO_LEADER, &t->leaders[account],
+                               r == NULL ? NO_ANSWER : r->responses[0].partition_responses[0].error_code);
+    if (!t->unresolved) {
+        t->self.sequence[account]++;
+        go_to(t, t->step + 1);
     }
 }
 
-static void produce(struct teller *t)
+static void on_group_added(struct teller *t, const void *response)
 {
-    int part = t->step == STEP_FIRST ? 0 : 1;
+    const struct kafka_add_offsets_to_txn_response *r = response;
+    if (succeeded(t, TO_COORDINATOR, &t->coordinator_node, r == NULL ? NO_ANSWER : r->error_code)) {
+        /* A group may be in a transaction that commits no offset for this partition. */
+        transfers_present(&t->transfers)->has_offset = teller_random(t, 4) != 0;
+        go_to(t, STEP_OFFSETS);
+    }
+}
+
+static void on_offsets(struct teller *t, const void *response)
+{
+    const struct kafka_txn_offset_commit_response *r = response;
+    if (succeeded(t, TO_GROUP, &t->group_node, r == NULL ? NO_ANSWER : r->topics[0].partitions[0].error_code)) {
+        go_to(t, STEP_END);
+    }
+}
+
+static void on_ended(struct teller *t, const void *response)
+{
+    const struct kafka_end_txn_response *r = response;
+    struct transfer *transfer = transfers_present(&t->transfers);
+    int code = r == NULL ? NO_ANSWER : r->error_code;
+    bool must_renew = t->w->habit == HABIT_LIBRDKAFKA && !t->commit && code == KAFKA_ERROR_UNKNOWN_PRODUCER_ID;
+
+    if (!succeeded(t, TO_COORDINATOR, &t->coordinator_node, must_renew ? 0 : code)) {
+        return;
+    }
+    oracle_counts(t->w->oracle)->txn_commits += t->commit;
+    oracle_counts(t->w->oracle)->txn_aborts += !t->commit;
+    transfer->fate = t->commit ? FATE_COMMITTED : FATE_ABORTED;
+    t->fresh |= t->commit && t->w->healed_ns != 0 && transfer->begun_ns >= t->w->healed_ns;
+    if (t->habit->version_2) {
+        t->self = (struct identity){.id = r->producer_id, .epoch = r->producer_epoch};
+    }
+    go_to(t, must_renew || (t->habit->renews && t->unresolved) ? STEP_INIT : STEP_BEGIN);
+}
+
+/* If the zombie has changed anything, the reader finds it. */
+static void on_zombie(struct teller *t, const void *response)
+{
+    oracle_counts(t->w->oracle)->txn_zombies += response != NULL;
+}
+
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
+
+static void produce(struct teller *t, struct channel *c, const struct identity *as, channel_answer_cb answered)
+{
     uint64_t value[3];
-    unsigned account = transfers_record(&t->transfers, part, value);
+    unsigned account = transfers_record(&t->transfers, t->step == STEP_SECOND, value);
     struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
     struct kafka_produce_request m;
     struct kafka_produce_request_topic topic;
     struct kafka_produce_request_partition p;
     struct record_builder b;
+    uint8_t batch[256];
     uint8_t *bytes;
     size_t size;
     int rv;
@@ -467,12 +223,12 @@ static void produce(struct teller *t)
     if (t->leaders[account] == 0) {
         return;
     }
-    record_builder_init(&b, t->batch, sizeof t->batch);
+    record_builder_init(&b, batch, sizeof batch);
     rv = record_builder_append(&b, NULL, -1, value, sizeof value, NULL, 0, env_wall_ms(t->env));
     assert(rv == 0);
-    stamp.producer_id = t->producer_id;
-    stamp.producer_epoch = t->epoch;
-    stamp.base_sequence = t->sequence[account];
+    stamp.producer_id = as->id;
+    stamp.producer_epoch = as->epoch;
+    stamp.base_sequence = as->sequence[account];
     stamp.attributes = RECORD_ATTRIBUTE_TRANSACTIONAL;
     rv = record_builder_finish(&b, &stamp, NULL, &bytes, &size);
     assert(rv == 0);
@@ -484,203 +240,139 @@ static void produce(struct teller *t)
     topic.name = kafka_string(TRANSFERS_TOPIC);
     topic.partition_data = &p;
     topic.partition_data_count = 1;
-    m.transactional_id = kafka_string(ID);
+    m.transactional_id = kafka_string(TELLER_ID);
     m.acks = -1;
     m.timeout_ms = REQUEST_MS;
     m.topic_data = &topic;
     m.topic_data_count = 1;
-    ask(&t->leader, t->leaders[account], KAFKA_API_PRODUCE, 7, &m, on_produced);
+    channel_ask(c, t->leaders[account], KAFKA_API_PRODUCE, t->habit->produce, &m, answered);
 }
 
-static void on_ended(struct teller *t, const void *response)
+static void end(struct teller *t, struct channel *c, const struct identity *as, bool commit, channel_answer_cb answered)
 {
-    const struct kafka_end_txn_response *r = response;
-
-    if (r == NULL || is_passing(r->error_code)) {
-        find_again(t);
-    } else if (!t->commit && r->error_code == KAFKA_ERROR_UNKNOWN_PRODUCER_ID) {
-        t->step = STEP_INIT; /* with the present id and epoch */
-    } else if (r->error_code != 0) {
-        begin_anew(t);
-    } else {
-        transfers_present(&t->transfers)->fate = t->commit ? FATE_COMMITTED : FATE_ABORTED;
-        t->fresh |= t->commit && t->w->healed_ns != 0 && transfers_present(&t->transfers)->begun_ns >= t->w->healed_ns;
-        t->step = STEP_ADD;
-    }
+    struct kafka_end_txn_request m = {kafka_string(TELLER_ID), as->id, as->epoch, commit};
+    channel_ask(c, t->coordinator_node, KAFKA_API_END_TXN, t->habit->end, &m, answered);
 }
 
-static void end(struct teller *t)
+static void add(struct teller *t, struct channel *c)
 {
-    struct kafka_end_txn_request m;
-    kafka_end_txn_request_init(&m);
-    m.transactional_id = kafka_string(ID);
-    m.producer_id = t->producer_id;
-    m.producer_epoch = t->epoch;
-    m.committed = t->commit;
-    transfers_present(&t->transfers)->fate = t->commit ? FATE_MAYBE : FATE_ABORTED;
-    ask(&t->coordinator, t->coordinator_node, KAFKA_API_END_TXN, 1, &m, on_ended);
-}
-
-static void add(struct teller *t)
-{
-    struct kafka_add_partitions_to_txn_request m;
-    struct kafka_add_partitions_to_txn_request_topic topic;
-    int32_t partitions[2];
     uint64_t value[3];
+    int32_t partitions[2];
+    struct kafka_add_partitions_to_txn_request_topic topic = {kafka_string(TRANSFERS_TOPIC), partitions, 2};
+    struct kafka_add_partitions_to_txn_request m = {kafka_string(TELLER_ID), t->self.id, t->self.epoch, &topic, 1};
 
-    if (t->transfers.n == 0 || transfers_present(&t->transfers)->fate != FATE_OPEN) {
-        if (t->w->stop) {
-            return;
-        }
-        begin_transfer(t);
-    }
     partitions[0] = (int32_t)transfers_record(&t->transfers, 0, value);
     partitions[1] = (int32_t)transfers_record(&t->transfers, 1, value);
-    kafka_add_partitions_to_txn_request_init(&m);
-    topic = (struct kafka_add_partitions_to_txn_request_topic){kafka_string(TRANSFERS_TOPIC), partitions, 2};
-    m.transactional_id = kafka_string(ID);
-    m.producer_id = t->producer_id;
-    m.producer_epoch = t->epoch;
+    channel_ask(c, t->coordinator_node, KAFKA_API_ADD_PARTITIONS_TO_TXN, 0, &m, on_added);
+}
+
+static void add_group(struct teller *t, struct channel *c)
+{
+    struct kafka_add_offsets_to_txn_request m = {kafka_string(TELLER_ID), t->self.id, t->self.epoch,
+                                                 kafka_string(t->group)};
+    channel_ask(c, t->coordinator_node, KAFKA_API_ADD_OFFSETS_TO_TXN, 0, &m, on_group_added);
+}
+
+static void commit_offset(struct teller *t, struct channel *c)
+{
+    struct kafka_txn_offset_commit_request_partition p;
+    struct kafka_txn_offset_commit_request_topic topic = {kafka_string(TRANSFERS_TOPIC), &p, 1};
+    struct kafka_txn_offset_commit_request m;
+
+    if (t->group_node == 0) {
+        return;
+    }
+    kafka_txn_offset_commit_request_partition_init(&p);
+    kafka_txn_offset_commit_request_init(&m);
+    p.committed_offset = t->transfers.n - 1;
+    m.transactional_id = kafka_string(TELLER_ID);
+    m.group_id = kafka_string(t->group);
+    m.producer_id = t->self.id;
+    m.producer_epoch = t->self.epoch;
     m.topics = &topic;
     m.topics_count = 1;
-    ask(&t->coordinator, t->coordinator_node, KAFKA_API_ADD_PARTITIONS_TO_TXN, 0, &m, on_added);
+    channel_ask(c, t->group_node, KAFKA_API_TXN_OFFSET_COMMIT, t->habit->offsets, &m, on_offsets);
 }
 
-static void init(struct teller *t)
+static void init(struct teller *t, struct channel *c)
 {
-    struct kafka_init_producer_id_request m;
-    kafka_init_producer_id_request_init(&m);
-    m.transactional_id = kafka_string(ID);
-    m.transaction_timeout_ms = 10000;
-    m.producer_id = t->producer_id;
-    m.producer_epoch = t->epoch;
-    ask(&t->coordinator, t->coordinator_node, KAFKA_API_INIT_PRODUCER_ID, 4, &m, on_init); /* librdkafka's version */
+    struct kafka_init_producer_id_request m = {kafka_string(TELLER_ID), TIMEOUT_MS, t->self.id, t->self.epoch};
+    channel_ask(c, t->coordinator_node, KAFKA_API_INIT_PRODUCER_ID, 4, &m, on_init);
 }
 
-static void find(struct teller *t)
+static void find(struct teller *t, struct channel *c)
 {
     struct kafka_find_coordinator_request m;
     kafka_find_coordinator_request_init(&m);
-    m.key = kafka_string(ID);
+    m.key = kafka_string(TELLER_ID);
     m.key_type = 1;
-    ask(&t->coordinator, any_node(t), KAFKA_API_FIND_COORDINATOR, 2, &m, on_found);
+    channel_ask(c, teller_any_node(t), KAFKA_API_FIND_COORDINATOR, 2, &m, on_found);
+}
+
+static void ask_coordinator(struct teller *t, struct channel *c)
+{
+    if (t->former_node != 0 && teller_has_trouble(t)) {
+        t->coordinator_node = t->former_node; /* as if a node with old knowledge had named it */
+    }
+    if (t->coordinator_node == 0) {
+        find(t, c);
+    } else if (t->step == STEP_INIT) {
+        init(t, c);
+    } else if (t->step == STEP_ADD) {
+        add(t, c);
+    } else if (t->step == STEP_ADD_GROUP) {
+        add_group(t, c);
+    } else {
+        transfers_present(&t->transfers)->fate = t->commit ? FATE_MAYBE : FATE_ABORTED;
+        end(t, c, &t->self, t->commit, on_ended);
+    }
+}
+
+/* In the middle of its successor's transaction, the zombie writes or commits, on a new connection. */
+static void haunt(struct teller *t)
+{
+    struct channel *c = &t->channels[OF_ZOMBIE];
+
+    if (t->zombie.id < 0 || t->step != STEP_SECOND || !channel_is_free(c)) {
+        return;
+    }
+    c->node = 0;
+    if (t->coordinator_node != 0 && teller_random(t, 2) == 0) {
+        end(t, c, &t->zombie, true, on_zombie);
+    } else {
+        produce(t, c, &t->zombie, on_zombie);
+    }
+    t->zombie.id = -1;
+}
+
+static void begin(struct teller *t)
+{
+    transfers_begin(&t->transfers, sim_world_now(t->w->world));
+    transfers_present(&t->transfers)->has_offset = teller_random(t, 4) != 0;
+    t->commit = teller_random(t, 100) >= ABORT_PERCENT;
+    t->unresolved = false;
+    t->step = is_needed(t, STEP_ADD) ? STEP_ADD : STEP_FIRST;
 }
 
 static void go_on(struct teller *t)
 {
-    bool writes = t->step == STEP_FIRST || t->step == STEP_SECOND;
+    struct channel *c = t->channels;
 
-    if (writes && is_free(&t->leader)) {
-        produce(t);
-    } else if (!writes && is_free(&t->coordinator) && t->coordinator_node == 0) {
-        find(t);
-    } else if (!writes && is_free(&t->coordinator)) {
-        switch (t->step) {
-        case STEP_INIT:
-            init(t);
-            break;
-        case STEP_END:
-            end(t);
-            break;
-        default:
-            add(t);
-            break;
-        }
-    }
-}
-
-/* ---- the reader -------------------------------------------------------------------------------------------------- */
-
-/* As Kafka's reader does it: a producer's records are aborted from the first offset up to its next marker. */
-static bool is_aborted(const struct kafka_fetch_response_partition *p, const struct record_batch_header *h,
-                       int64_t *marked, size_t n_marked)
-{
-    for (int32_t i = 0; i < p->aborted_transactions_count; i++) {
-        bool over = (size_t)i < n_marked && marked[i] != 0;
-        if (!over && p->aborted_transactions[i].producer_id == h->producer_id &&
-            p->aborted_transactions[i].first_offset <= h->base_offset) {
-            if (record_batch_is_control(h)) {
-                marked[i] = 1;
-            }
-            return true;
-        }
-    }
-    return false;
-}
-
-static void read_batches(struct teller *t, const struct kafka_fetch_response_partition *p)
-{
-    const uint8_t *at = p->records.data;
-    size_t left = p->records.length > 0 ? (size_t)p->records.length : 0;
-    int64_t *marked = calloc((size_t)p->aborted_transactions_count + 1, sizeof *marked);
-    struct record_batch_header h;
-
-    assert(marked != NULL);
-    while (left > 0 && record_batch_peek(at, left, &h) == 0) {
-        bool aborted = is_aborted(p, &h, marked, (size_t)p->aborted_transactions_count);
-        struct record_iter it;
-        struct record record;
-        if (record_batch_offset_next(&h) > p->last_stable_offset) {
-            oracle_violation(t->w->oracle,
-                             "teller: account %u: read up to %" PRId64 ", the last stable offset is %" PRId64,
-                             t->account, record_batch_offset_next(&h), p->last_stable_offset);
-        }
-        if (h.base_offset >= t->offset[t->account] && !record_batch_is_control(&h) && !aborted) {
-            int rv = record_iter_init(&it, at, h.size, NULL);
-            assert(rv == 0);
-            while (record_iter_next(&it, &record)) {
-                transfers_read(&t->transfers, t->w->oracle, t->account, &record);
-            }
-        }
-        if (record_batch_offset_next(&h) > t->offset[t->account]) {
-            t->offset[t->account] = record_batch_offset_next(&h);
-        }
-        at += h.size;
-        left -= h.size;
-    }
-    free(marked);
-}
-
-static void on_fetched(struct teller *t, const void *response)
-{
-    const struct kafka_fetch_response *r = response;
-    const struct kafka_fetch_response_partition *p = r == NULL ? NULL : &r->responses[0].partitions[0];
-
-    if (p == NULL || p->error_code != 0) {
-        t->leaders[t->account] = 0;
-        back_off(&t->reader);
+    if (t->rest_ns != 0 || !channel_is_free(&c[TO_COORDINATOR]) || !channel_is_free(&c[TO_LEADER]) ||
+        !channel_is_free(&c[TO_GROUP]) || (t->step == STEP_BEGIN && t->w->stop)) {
         return;
     }
-    read_batches(t, p);
-    t->at_end[t->account] = t->offset[t->account] == p->high_watermark;
-    t->account = (t->account + 1) % TRANSFERS_ACCOUNTS;
-}
-
-static void read_on(struct teller *t)
-{
-    struct kafka_fetch_request m;
-    struct kafka_fetch_request_topic topic;
-    struct kafka_fetch_request_partition p;
-
-    if (!is_free(&t->reader) || t->leaders[t->account] == 0) {
-        return;
+    if (t->step == STEP_BEGIN) {
+        begin(t);
     }
-    kafka_fetch_request_init(&m);
-    kafka_fetch_request_topic_init(&topic);
-    kafka_fetch_request_partition_init(&p);
-    p.partition = (int32_t)t->account;
-    p.fetch_offset = t->offset[t->account];
-    p.partition_max_bytes = 4096;
-    topic.topic = kafka_string(TRANSFERS_TOPIC);
-    topic.partitions = &p;
-    topic.partitions_count = 1;
-    m.max_wait_ms = 20;
-    m.min_bytes = 1;
-    m.max_bytes = 4096;
-    m.isolation_level = 1;
-    m.topics = &topic;
-    m.topics_count = 1;
-    ask(&t->reader, t->leaders[t->account], KAFKA_API_FETCH, 11, &m, on_fetched);
+    haunt(t);
+    if (t->step == STEP_FIRST || t->step == STEP_SECOND) {
+        produce(t, &c[TO_LEADER], &t->self, on_produced);
+    } else if (t->step == STEP_OFFSETS) {
+        commit_offset(t, &c[TO_GROUP]);
+    } else {
+        ask_coordinator(t, &c[TO_COORDINATOR]);
+    }
 }
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
@@ -688,18 +380,21 @@ static void read_on(struct teller *t)
 static void tick(void *data)
 {
     struct teller *t = data;
-    look(t);
-    if (t->exists) {
-        go_on(t);
-        read_on(t);
-    }
-}
 
-static void open_channel(struct teller *t, struct channel *c)
-{
-    c->teller = t;
-    c->in = malloc(FRAME_MAX);
-    assert(c->in != NULL);
+    if (t->w->healed_ns != 0) {
+        t->request_ms = REQUEST_MS;
+        channels_deliver_late(t, true);
+    }
+    teller_look(t);
+    if (t->rest_ns != 0 && env_now_ns(t->env) >= t->rest_ns) {
+        t->rest_ns = 0;
+        channels_deliver_late(t, true); /* they are the first that a new leader hears of this producer */
+    } else if (t->exists) {
+        go_on(t);
+    }
+    if (t->exists && (t->w->on_step == NULL || t->w->stop)) {
+        teller_read(t);
+    }
 }
 
 static void *start(struct env *env, struct workload *w)
@@ -709,17 +404,14 @@ static void *start(struct env *env, struct workload *w)
     assert(t != NULL);
     t->env = env;
     t->w = w;
-    t->net = client_net_new(env, w);
+    t->habit = &habits[w->habit];
+    t->trouble_percent = w->on_step != NULL ? 5 + (unsigned)teller_random(t, 20) : 2;
+    t->request_ms = w->on_step != NULL ? 20 + (uint32_t)teller_random(t, 200) : REQUEST_MS;
     t->transfers.self = env_random(env);
-    list_init(&t->writes);
-    list_init(&t->dials);
-    t->step = STEP_INIT;
-    t->producer_id = -1;
-    t->epoch = -1;
-    open_channel(t, &t->coordinator);
-    open_channel(t, &t->leader);
-    open_channel(t, &t->reader);
-    open_channel(t, &t->asker);
+    snprintf(t->group, sizeof t->group, "teller-%" PRIx64, t->transfers.self);
+    t->self = (struct identity){.id = -1, .epoch = -1};
+    t->zombie = t->self;
+    channels_open(t);
     client_tick_start(&t->tick, env, TICK_MS, tick, t);
     return t;
 }
@@ -727,18 +419,7 @@ static void *start(struct env *env, struct workload *w)
 static void teller_abandon(void *client)
 {
     struct teller *t = client;
-    struct list *pos;
-    while ((pos = list_pop_front(&t->writes)) != NULL) {
-        free(list_entry(pos, struct writing, link));
-    }
-    while ((pos = list_pop_front(&t->dials)) != NULL) {
-        free(list_entry(pos, struct dialing, link));
-    }
-    client_net_abandon(t->net);
-    free(t->coordinator.in);
-    free(t->leader.in);
-    free(t->reader.in);
-    free(t->asker.in);
+    channels_abandon(t);
     free(t->transfers.v);
     free(t);
 }
@@ -753,7 +434,7 @@ static bool teller_idle(const void *client)
 {
     const struct teller *t = client;
     return t->w->stop && t->at_end[0] && t->at_end[1] && t->at_end[2] && transfers_torn(&t->transfers) < 0 &&
-           (t->transfers.n == 0 || t->transfers.v[t->transfers.n - 1].fate != FATE_OPEN);
+           t->offsets_at_end && t->step == STEP_BEGIN;
 }
 
 static void teller_describe(const void *client, char *out, size_t size)

@@ -314,6 +314,7 @@ static void make_machines(struct fleet *c)
     if (fleet_draw(c, 0, 1) == 0) {
         m = fleet_machine_add(c, "c3");
         m->kinds[m->n++] = &client_teller;
+        c->workload.habit = (enum teller_habit)(c->params->seed % HABITS);
         if (c->params->seed % 2 == 0) {
             m->kinds[m->n++] = &client_real_saver; /* needs the teller's topic */
         }
@@ -646,7 +647,7 @@ static void put_back_copy(struct fleet *c)
     }
 }
 
-static void write_log(void *data, struct sim_node *node, const char *line, size_t length)
+void fleet_write_log(void *data, struct sim_node *node, const char *line, size_t length)
 {
     struct fleet *c = data;
     oracle_trace(c->oracle, "%s: %.*s", sim_node_host(node), (int)length, line);
@@ -664,7 +665,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     sim_params_default(&sim);
     fleet_draw_world(c, &sim);
     sim.log_level = params->trace ? LOG_DEBUG : 0;
-    sim.log_write = write_log;
+    sim.log_write = fleet_write_log;
     sim.log_data = c;
     c->world = sim_world_new(params->seed, &sim);
     c->oracle = oracle_new(c->world, params->seed, c->n);

@@ -102,6 +102,7 @@ void fleet_draw_lies(struct fleet *c, struct sim_swarm_knobs *k);
 void fleet_choose_faults(struct fleet *c, struct sim_swarm_knobs *k); /* keep only the faults that --faults names */
 bool cluster_may(const struct fleet *c, const char *kind);
 
+void fleet_write_log(void *data, struct sim_node *node, const char *line, size_t length);
 void fleet_node_init(struct fleet *c, unsigned i);
 void fleet_node_start(struct fleet_node *n);
 void fleet_disk_stalls(struct fleet_node *n, bool on);

@@ -27,6 +27,12 @@
     X(snapshots)          /* states encoded, restored and compared */                                                  \
     X(snapshots_followed) /* ... and compared again with the entries behind them applied */                            \
     X(acks)               /* batches */                                                                                \
+    X(txn_commits) /* of the teller */                                                                                 \
+    X(txn_aborts)                                                                                                      \
+    X(txn_late) /* requests in abandoned connections */                                                                \
+    X(txn_successors)                                                                                                  \
+    X(txn_zombies)                                                                                                     \
+    X(txn_strikes) /* faults that were aimed at a step */                                                              \
     X(acked_records)                                                                                                   \
     X(retries)    /* batches sent again */                                                                             \
     X(unknown)    /* answers that said UNKNOWN_OUTCOME */                                                              \

@@ -44,11 +44,38 @@ void transfers_read(struct transfers *t, struct oracle *o, unsigned account, con
     transfer->seen |= (uint8_t)(1u << value[2]);
 }
 
+void transfers_offset_read(struct transfers *t, struct oracle *o, int64_t offset)
+{
+    if (offset < 0) {
+        return;
+    }
+    assert(offset < t->n);
+    if (t->v[offset].fate == FATE_OPEN || t->v[offset].fate == FATE_ABORTED) {
+        oracle_violation(o, "transfers: the offset of transaction %" PRId64 " is read, though it was not committed",
+                         offset);
+    }
+    t->v[offset].offset_seen = true;
+}
+
+static bool is_committed(const struct transfer *x)
+{
+    return x->fate == FATE_COMMITTED || x->seen != 0 || x->offset_seen;
+}
+
+int64_t transfers_offset(const struct transfers *t)
+{
+    int64_t i = (int64_t)t->n - 1;
+    while (i >= 0 && !(t->v[i].has_offset && is_committed(&t->v[i]))) {
+        i--;
+    }
+    return i;
+}
+
 int64_t transfers_torn(const struct transfers *t)
 {
     for (uint32_t i = 0; i < t->n; i++) {
         const struct transfer *x = &t->v[i];
-        if (x->fate == FATE_COMMITTED ? x->seen != 3 : x->seen != 0 && x->seen != 3) {
+        if (is_committed(x) && x->seen != 3) {
             return i;
         }
     }

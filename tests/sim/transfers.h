@@ -13,7 +13,9 @@ enum fate { FATE_OPEN, FATE_MAYBE, FATE_COMMITTED, FATE_ABORTED };
 
 struct transfer {
     uint8_t fate;
+    bool offset_seen;
     uint8_t seen; /* one bit for each of its two records */
+    bool has_offset; /* it commits its number as the offset of a consumer group */
     uint64_t begun_ns;
 };
 
@@ -32,6 +34,10 @@ static inline struct transfer *transfers_present(struct transfers *t)
 unsigned transfers_record(const struct transfers *t, int part, uint64_t value[3]);
 /* @record was read as committed. */
 void transfers_read(struct transfers *t, struct oracle *o, unsigned account, const struct record *record);
+/* @offset was read as the group's; -1: it has none. */
+void transfers_offset_read(struct transfers *t, struct oracle *o, int64_t offset);
+/* The offset of the last transaction that has one and is certainly committed. -1: none. */
+int64_t transfers_offset(const struct transfers *t);
 /* A transaction that is there in part. -1: none. */
 int64_t transfers_torn(const struct transfers *t);
 

@@ -1,0 +1,283 @@
+/* cairn-sim --bank: a short run with three nodes and the teller alone. Faults do not come by the clock here. They strike
+ * the leaders that the teller's next step needs, and end some steps later. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/service/service_internal.h"
+#include "tests/sim/fleet_internal.h"
+#include "tests/sim/teller.h"
+
+#define NODES 3
+#define COORDINATORS 2 /* internal groups; each one more costs elections */
+#define TRANSACTIONS 12 /* until healing */
+#define STEP_NS (2 * SIM_MS) /* about as long as a step takes */
+#define CUT_STEPS_MAX 8
+#define CUT_MAX_NS (2500 * SIM_MS)
+#define DOWN_MAX_NS (200 * SIM_MS)
+#define LIMIT_NS (30 * SIM_S) /* for each phase */
+
+enum strike { STRIKE_HAND_OVER, STRIKE_THERE_AND_BACK, STRIKE_LINK, STRIKE_ISOLATE, STRIKE_KILL, STRIKES };
+
+struct bank {
+    struct fleet fleet;
+    struct cluster_proposal coordinators;
+    enum strike kinds[2]; /* of this run */
+    unsigned percent;     /* of the steps are struck */
+    /* the last strike */
+    uint64_t group;
+    unsigned from; /* nodes, from 1 */
+    unsigned to;
+    unsigned cut_steps; /* until the network heals; 0: it is whole */
+    uint64_t cut_until_ns;
+};
+
+static void within(struct bank *b, uint64_t ns, void (*fn)(struct sim_world *world, void *data), void *data)
+{
+    sim_world_at(b->fleet.world, sim_world_now(b->fleet.world) + fleet_draw(&b->fleet, 0, ns), fn, data);
+}
+
+/* ---- faults ------------------------------------------------------------------------------------------------------ */
+
+static void hand_over_in_turn(struct env *env, void *data)
+{
+    struct bank *b = data;
+    struct shards *shards = cluster_shards(node_cluster(b->fleet.nodes[b->from - 1].node));
+    struct group *g = group_host_find(shard_host(shards_of_group(shards, b->group)), b->group);
+
+    oracle_counts(b->fleet.oracle)->transfers += g != NULL && group_transfer(g, b->to) == 0;
+}
+
+static void hand_over(struct sim_world *world, void *data)
+{
+    struct bank *b = data;
+    struct fleet_node *n = &b->fleet.nodes[b->from - 1];
+
+    if (n->node != NULL) {
+        (void)sim_node_call(n->machine, hand_over_in_turn, b);
+    }
+}
+
+static void hand_back(struct sim_world *world, void *data)
+{
+    struct bank *b = data;
+    unsigned from = b->from;
+
+    b->from = b->to;
+    b->to = from;
+    hand_over(world, b);
+}
+
+static void start_node(struct sim_world *world, void *data)
+{
+    fleet_node_start(data);
+}
+
+static void kill_node(struct sim_world *world, void *data)
+{
+    struct bank *b = data;
+    struct fleet_node *n = &b->fleet.nodes[b->from - 1];
+
+    sim_node_kill(n->machine, fleet_draw(&b->fleet, 0, 3) == 0 ? SIM_END_POWER : SIM_END_KILL);
+    within(b, DOWN_MAX_NS, start_node, n);
+}
+
+static void mend(struct sim_world *world, void *data)
+{
+    struct bank *b = data;
+
+    if (b->cut_steps == 0 || sim_world_now(world) >= b->cut_until_ns) {
+        b->cut_steps = 0;
+        sim_net_heal(world);
+    }
+}
+
+static void cut(struct bank *b, unsigned from, unsigned to, uint64_t ns)
+{
+    struct fleet *c = &b->fleet;
+
+    sim_net_block(c->world, c->nodes[from - 1].machine, c->nodes[to - 1].machine, true);
+    b->cut_steps = (unsigned)fleet_draw(c, 1, CUT_STEPS_MAX);
+    b->cut_until_ns = sim_world_now(c->world) + ns;
+    sim_world_at(c->world, b->cut_until_ns, mend, b);
+}
+
+static void strike(struct bank *b, enum strike kind)
+{
+    struct fleet *c = &b->fleet;
+    unsigned third = 1 + 2 + 3 - b->from - b->to;
+
+    oracle_trace(c->oracle, "bank: strike %d at group %u, from n%u to n%u", kind, (unsigned)b->group, b->from, b->to);
+    oracle_counts(c->oracle)->txn_strikes++;
+    if (kind == STRIKE_ISOLATE) {
+        cut(b, b->from, b->to, CUT_MAX_NS);
+        cut(b, b->from, third, CUT_MAX_NS);
+        cut(b, b->to, b->from, CUT_MAX_NS);
+        cut(b, third, b->from, CUT_MAX_NS);
+        return;
+    }
+    /* What the old leader still says to the third node, the new leader overtakes. */
+    if (kind == STRIKE_LINK || (kind == STRIKE_KILL && fleet_draw(c, 0, 1) == 0)) {
+        cut(b, b->from, third, CUT_MAX_NS / 4);
+    }
+    within(b, STEP_NS, kind == STRIKE_KILL ? kill_node : hand_over, b);
+    if (kind == STRIKE_THERE_AND_BACK) {
+        sim_world_at(c->world, sim_world_now(c->world) + 4 * STEP_NS, hand_back, b);
+    }
+}
+
+/* Mostly the transaction's coordinator; else the consumer group's, or a partition. 0: this node does not know it. */
+static uint64_t draw_group(struct fleet *c, const struct service *s, const struct teller *t)
+{
+    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), TRANSFERS_TOPIC);
+    uint64_t dice = fleet_draw(c, 0, 5);
+
+    if (dice == 0 && topic != NULL) {
+        return topic->partitions[fleet_draw(c, 0, TRANSFERS_ACCOUNTS - 1)].group;
+    }
+    return service_internal_group(s, dice == 1 ? t->group : TELLER_ID);
+}
+
+static bool on_step(struct workload *w, const struct teller *t)
+{
+    struct bank *b = container_of(w, struct bank, fleet.workload);
+    struct fleet *c = &b->fleet;
+    struct node *node = c->nodes[fleet_draw(c, 0, NODES - 1)].node;
+    unsigned leader;
+
+    w->stop = t->fresh;
+    if (b->cut_steps > 0) {
+        b->cut_steps--;
+        within(b, 0, mend, b);
+        return false;
+    }
+    if (t->transfers.n >= TRANSACTIONS && w->healed_ns == 0) {
+        w->healed_ns = sim_world_now(c->world);
+    }
+    if (w->healed_ns != 0 || node == NULL || fleet_draw(c, 0, 99) >= b->percent) {
+        return false;
+    }
+    b->group = draw_group(c, node_service(node), t);
+    leader = b->group == 0 ? 0 : cluster_leader_of(node_cluster(node), b->group, NULL);
+    if (leader == 0) {
+        return false;
+    }
+    b->from = leader;
+    b->to = (leader + (unsigned)fleet_draw(c, 0, 1)) % NODES + 1;
+    if (t->step == STEP_OFFSETS && b->to == t->group_node) {
+        b->to = 1 + 2 + 3 - b->from - b->to; /* so that a cut link delays the verification of these offsets */
+    }
+    strike(b, b->kinds[fleet_draw(c, 0, 1)]);
+    return true;
+}
+
+/* ---- the run ----------------------------------------------------------------------------------------------------- */
+
+static bool is_formed(void *data)
+{
+    struct fleet *c = data;
+
+    for (unsigned i = 0; i < NODES; i++) {
+        if (c->nodes[i].node == NULL || !service_has_transactions_2(node_service(c->nodes[i].node))) {
+            return false;
+        }
+    }
+    return metadata_fsm_nodes(cluster_metadata(node_cluster(c->nodes[0].node))) == NODES;
+}
+
+/* If this has failed, the teller's first request creates the usual number. */
+static void coordinators_created(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+}
+
+static void create_coordinators(struct env *env, void *data)
+{
+    struct bank *b = data;
+    struct service *s = node_service(b->fleet.nodes[0].node);
+    Cairn__Command__MetadataCommand *command;
+
+    if (control_place_coordinators(s->control, COORDINATORS, &command) == 0) {
+        b->coordinators.done = coordinators_created;
+        b->coordinators.timeout_ms = LIMIT_NS / SIM_MS;
+        cluster_propose(s->cluster, command, &b->coordinators);
+        cairn__command__metadata_command__free_unpacked(command, NULL);
+    }
+}
+
+static bool is_healed(void *data)
+{
+    return ((struct fleet *)data)->workload.healed_ns != 0;
+}
+
+static bool is_idle(void *data)
+{
+    return client_teller.idle(((struct fleet *)data)->machines[0].clients[0]);
+}
+
+static void run(struct bank *b)
+{
+    struct fleet *c = &b->fleet;
+    struct fleet_machine *m;
+    char text[300];
+
+    for (unsigned i = 0; i < NODES; i++) {
+        fleet_node_init(c, i);
+        fleet_node_start(&c->nodes[i]);
+    }
+    if (!sim_world_run_until_true(c->world, is_formed, c, LIMIT_NS)) {
+        oracle_violation(c->oracle, "bank: the cluster does not form");
+    }
+    (void)sim_node_call(c->nodes[0].machine, create_coordinators, b);
+    m = fleet_machine_add(c, "c0");
+    m->kinds[m->n++] = &client_teller;
+    fleet_machine_start(m);
+    if (!sim_world_run_until_true(c->world, is_healed, c, LIMIT_NS)) {
+        c->workload.healed_ns = sim_world_now(c->world);
+    }
+    if (!sim_world_run_until_true(c->world, is_idle, c, LIMIT_NS)) {
+        client_teller.describe(m->clients[0], text, sizeof text);
+        oracle_violation(c->oracle, "bank: a transaction hangs or is torn: %s", text);
+    }
+    for (unsigned i = 0; i < NODES; i++) {
+        sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
+    }
+}
+
+void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_result *result)
+{
+    struct bank *b = calloc(1, sizeof *b);
+    struct fleet *c = &b->fleet;
+    struct sim_params sim;
+
+    assert(b != NULL);
+    c->params = params;
+    c->n = NODES;
+    sim_rng_init(&c->rng, params->seed ^ 0xba4c);
+    b->kinds[0] = (enum strike)fleet_draw(c, 0, STRIKES - 1);
+    b->kinds[1] = (enum strike)fleet_draw(c, 0, STRIKE_LINK);
+    b->percent = (unsigned)fleet_draw(c, 2, 20);
+    c->config = (struct fleet_config){.seeds = NODES, .log_file_bytes = 256u << 10, .cache_bytes = 1u << 20};
+    c->config.shards = params->seed % 8 == 7 ? 2 : 1;
+    c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 2048, .state_percent = 50};
+    coordinator_config_default(&c->config.groups);
+    sim_params_default(&sim);
+    sim.log_level = params->trace ? LOG_DEBUG : 0;
+    sim.log_write = fleet_write_log;
+    sim.log_data = c;
+    c->world = sim_world_new(params->seed, &sim);
+    c->oracle = oracle_new(c->world, params->seed, NODES);
+    oracle_set_trace(c->oracle, params->trace);
+    c->workload = (struct workload){
+        .oracle = c->oracle, .world = c->world, .n_nodes = NODES, .replication = NODES, .on_step = on_step};
+    c->workload.habit = !old ? HABIT_VERSION_2 : params->seed % 3 == 0 ? HABIT_JAVA_3 : HABIT_LIBRDKAFKA;
+    run(b);
+    *result = (struct fleet_result){.hash = sim_world_hash(c->world),
+                                    .events = sim_world_events(c->world),
+                                    .virtual_ns = sim_world_now(c->world),
+                                    .nodes = NODES,
+                                    .shards = c->config.shards,
+                                    .counts = *oracle_counts(c->oracle),
+                                    .world = *sim_world_counts(c->world)};
+    sim_world_free(c->world);
+    oracle_free(c->oracle);
+    free(b);
+}
