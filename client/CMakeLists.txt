@@ -50,3 +50,7 @@ add_executable(cairn_cli
 set_target_properties(cairn_cli PROPERTIES OUTPUT_NAME cairn)
 target_link_libraries(cairn_cli PRIVATE cairn_client cairn_schema)
 install(TARGETS cairn_cli RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
+
+if(CAIRN_EXAMPLES)
+    add_subdirectory(examples)
+endif()

@@ -67,7 +67,7 @@ CALLS = re.compile(
     r"(?<![\w.>])(time|clock|clock_gettime|gettimeofday|timespec_get|ftime"
     r"|rand|rand_r|srand|random|srandom|drand48|lrand48|mrand48|getrandom|getentropy|arc4random\w*"
     r"|sleep|usleep|nanosleep|clock_nanosleep)\s*\(")
-CALLS_ALLOWED = ("raft/env", "client/src", "client/cli", "proto/base/log.c")
+CALLS_ALLOWED = ("raft/env", "client/src", "client/cli", "client/examples/common/program.c", "proto/base/log.c")
 
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.DOTALL)
 INCLUDE = re.compile(r"^[ \t]*#[ \t]*include[ \t]*(.*?)[ \t]*$", re.MULTILINE)
@@ -111,8 +111,8 @@ def check_own_include(path, room, target):
     target_room = room_of(target)
     if target_room is None:
         return f"{target} is in no room of the table"
-    if path.startswith("client/examples/"):
-        return "examples see what users see: cairn/ only"
+    if path.startswith("client/examples/") and not target.startswith("client/examples/"):
+        return "examples see what users see: cairn/ and their own headers only"
     if target_room != room and target_room not in ARROWS[room]:
         return f"{room} may not use {target_room}"
     return None
@@ -224,6 +224,7 @@ CASES = [
     ("client/src/a.c", '#include "raft/env/env.h"', "may not use raft/env"),
     ("client/cli/a.c", '#include "node/config/config.h"', "may not use node"),
     ("client/examples/a.c", '#include "client/src/engine.h"', "examples see what users see"),
+    ("client/examples/orders/a.c", '#include "client/examples/common/loop.h"', None),
     ("client/examples/a.c", "#include <cairn/cairn.h>", None),
     ("raft/wal/a.c", '#include "tests/sim/disk.h"', "written from the root"),
     ("raft/wal/a.c", '#include "wal.h"', "written from the root"),

@@ -1,0 +1,120 @@
+/* Nobody tells us the gateway's limit, and it changes. So we feel for it as TCP does: one more call while all goes
+ * well, and a tenth fewer after a burst of 429s. */
+#include "client/examples/payments/throttle.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "client/examples/common/loop.h"
+#include "client/examples/common/program.h"
+#include "client/examples/payments/jobs.h"
+
+#define BURST_REFUSALS 3
+#define CALM_MS 200       /* a smaller number of calls needs about this long to show at the gateway */
+#define OUTAGE_SILENCES 5 /* calls in a row without an answer */
+#define PROBE_EVERY_MS 500
+
+static int allowed = 8, running;
+static int successes, refusals; /* since @allowed changed */
+static int raises = 1000;       /* since it was last lowered; at first no limit is in sight */
+static int64_t lowered_us;
+static int silences;
+static bool outage;
+
+bool throttle_has_room(void)
+{
+    return !outage && running < allowed;
+}
+
+bool throttle_in_outage(void)
+{
+    return outage;
+}
+
+static void probe(void *arg);
+
+static bool is_silence(const struct reply *reply)
+{
+    return reply->status == 0 || reply->status > 501; /* 502 to 504 come from a proxy in front of the gateway */
+}
+
+static void on_probe(void *arg, const struct reply *reply)
+{
+    if (is_silence(reply)) {
+        loop_after(PROBE_EVERY_MS, probe, NULL);
+        return;
+    }
+    say("the gateway is back");
+    outage = false;
+    silences = 0;
+    jobs_pause(false);
+    jobs_run();
+}
+
+/* The probe is a search. A payment could fail for reasons of its own, and would keep all others waiting. */
+static void probe(void *arg)
+{
+    char url[URL_SIZE];
+
+    snprintf(url, sizeof url, "%s/charges?payment_id=probe", setting("url"));
+    http_call(&(struct call){.url = url, .timeout_ms = setting_number("timeout-ms"), .done = on_probe});
+}
+
+static void on_success(void)
+{
+    /* Near the number that was too much, wait for two rounds of calls. Well above it, the limit must have risen. */
+    int needed = raises > 2 + allowed / 5 ? 1 + allowed / 4 : 2 * allowed;
+
+    /* Calls that nobody uses prove nothing about the limit. */
+    if (jobs_ready() > 0 && ++successes >= needed && allowed < setting_number("calls-max")) {
+        allowed++;
+        raises++;
+        successes = refusals = 0;
+    }
+}
+
+static void on_refusal(void)
+{
+    successes = 0;
+    if (steady_us() - lowered_us > CALM_MS * 1000 && ++refusals >= BURST_REFUSALS) {
+        allowed = allowed > 1 ? allowed * 9 / 10 : 1;
+        lowered_us = steady_us();
+        refusals = raises = 0;
+    }
+}
+
+static void release(void *arg)
+{
+    running--;
+    jobs_run();
+}
+
+void throttle_begin(void)
+{
+    running++;
+}
+
+void throttle_end(const struct reply *reply, bool limited)
+{
+    silences = is_silence(reply) ? silences + 1 : 0;
+    if (silences >= OUTAGE_SILENCES && !outage) {
+        say("the gateway is away: pausing");
+        outage = true;
+        jobs_pause(true);
+        loop_after(PROBE_EVERY_MS, probe, NULL);
+    }
+    if (reply->status == 429) {
+        on_refusal();
+    } else if (reply->status == 200 && limited) {
+        on_success();
+    }
+    /* A refusal comes at once. If its place were free at once, the next job would be refused too, and the next. */
+    loop_after(reply->status == 429 ? MAX(reply->retry_after_ms, CALM_MS) : 0, release, NULL);
+}
+
+void throttle_status(struct request *request)
+{
+    http_answer(request, 200,
+                json_pack("{sb si si si}", "outage", outage, "allowed", allowed, "running", running, "ready",
+                          (int)jobs_ready()));
+}
