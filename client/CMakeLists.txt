@@ -1,5 +1,6 @@
 # The client: an engine without I/O, a driver on libuv, the library that is installed, and the cairn command.
 set(client_engine
+    src/engine/login.c
     src/engine/accum.c src/engine/assignor.c src/engine/batch.c src/engine/call.c src/engine/conn.c src/engine/conn_io.c src/engine/consumer.c
     src/engine/consumer_fetch.c src/engine/engine.c src/engine/events.c src/engine/marks.c src/engine/membership.c
     src/engine/membership_join.c src/engine/membership_offsets.c src/engine/membership_plan.c src/engine/membership_wire.c
@@ -11,13 +12,14 @@ set(client_api
     src/admin_call.c src/admin_drain.c src/admin_groups.c src/admin_move.c src/admin_offsets.c src/admin_registry.c src/admin_status.c src/admin_topics.c src/admin_transactions.c src/client.c src/consumer.c
     src/consumer_group.c src/consumer_wait.c src/driver_uv.c src/error.c src/event.c src/fork_guard.c src/options.c
     src/producer.c src/records.c src/admin_recover.c src/transaction.c)
+list(APPEND client_api src/admin_access.c src/credentials.c)
 set_source_files_properties(src/client.c src/engine/conn.c PROPERTIES
     COMPILE_DEFINITIONS CAIRN_VERSION="${PROJECT_VERSION}")
 
 # For the simulator and the tests: no libuv.
 cairn_room(cairn_client_engine
     SOURCES ${client_engine}
-    LIBS cairn_base cairn_record cairn_native_proto cairn_kafka_proto)
+    LIBS cairn_base cairn_record cairn_sasl cairn_native_proto cairn_kafka_proto)
 
 # Everything, for programs in this tree.
 cairn_room(cairn_client
@@ -47,6 +49,7 @@ add_executable(cairn_cli
     cli/args.c cli/bench.c cli/bench_consume.c cli/bench_produce.c cli/cmd_cluster.c cli/coded.c cli/cmd_consume.c
     cli/cmd_group.c cli/cmd_node.c cli/cmd_partition.c cli/cmd_produce.c cli/cmd_reset.c cli/cmd_schema.c cli/cmd_schema_copy.c cli/cmd_topic.c cli/cmd_txn.c cli/group_print.c cli/help.c cli/json.c cli/lines.c
     cli/main.c cli/output.c cli/record_out.c cli/record_print.c cli/record_read.c cli/registry.c cli/cmd_recover.c cli/stop.c cli/ui.c)
+target_sources(cairn_cli PRIVATE cli/cmd_acl.c cli/cmd_quota.c cli/cmd_user.c cli/profile.c)
 set_target_properties(cairn_cli PROPERTIES OUTPUT_NAME cairn)
 target_link_libraries(cairn_cli PRIVATE cairn_client cairn_schema)
 install(TARGETS cairn_cli RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)

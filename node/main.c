@@ -13,6 +13,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <openssl/rand.h>
+
 #include "node/config/config.h"
 #include "node/log_file.h"
 #include "node/node.h"
@@ -90,12 +92,28 @@ static int open_log(struct program *p)
     return rv;
 }
 
+static void fill_security(struct program *p)
+{
+    const struct config *c = &p->config;
+    struct service_security *s = &p->params.security;
+    if (RAND_bytes(s->secret, sizeof s->secret) != 1) {
+        env_fatal(p->env, "the system gives no random bytes");
+    }
+    if (scram_parse(c->admin_verifier, &s->admin_verifier)) {
+        snprintf(s->admin, sizeof s->admin, "%s", c->admin_user);
+    }
+    s->oauth_keys_file = c->oauth_keys_file[0] != '\0' ? c->oauth_keys_file : NULL;
+    s->oauth_issuer = c->oauth_issuer;
+    s->oauth_audience = c->oauth_audience;
+}
+
 static void fill_params(struct program *p)
 {
     const struct config *c = &p->config;
     struct node_params *n = &p->params;
     n->env = p->env;
     n->version = CAIRN_VERSION;
+    fill_security(p);
     n->n_listeners = c->listeners.n + c->kafka_listeners.n;
     for (uint32_t i = 0; i < n->n_listeners; i++) {
         bool kafka = i >= c->listeners.n;

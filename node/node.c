@@ -114,6 +114,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     if (n->service == NULL) {
         env_fatal(n->env, "out of memory"); /* the shards already run, so there is no way back */
     }
+    service_secure(n->service, &params->security);
     if (n->http != NULL && http_serve(n->http, n->service) != 0) {
         env_fatal(n->env, "the metrics port cannot be served: no memory, no thread, or another program has just taken it");
     }

@@ -17,7 +17,9 @@ enum cli_exit { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE =
 #define CLI_TIMEOUT_MS_DEFAULT 10000
 
 struct cli {
-    const char *bootstrap;
+    const char *bootstrap; /* NULL until cli_open(), if the user has named none */
+    const char *profile;
+    char profile_bootstrap[4096];
     bool json;
     uint32_t timeout_ms;
     bool timeout_given; /* by the user */
@@ -49,6 +51,8 @@ int cli_number(const struct command *command, const char *option, const char *te
 int cli_partition(const struct command *command, char *text, uint32_t *partition);
 /* Connects; the time of --timeout begins. Returns EXIT_OK, or the exit code after it has printed the error. */
 int cli_open(struct cli *cli);
+/* Adds the lines of the profile to @options. Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
+int profile_read(struct cli *cli, struct cairn_options *options);
 /* Prints "cairn: <text>" to stderr and returns the exit code for @error. */
 int cli_fail(const struct cairn_error *error);
 /* @command NULL: `cairn` itself. */

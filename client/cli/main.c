@@ -16,6 +16,8 @@
 const struct arg cli_args[] = {
     {"bootstrap", 'b', ARG_TEXT, offsetof(struct cli, bootstrap), "HOST:PORT[,..]",
      "nodes to ask first (CAIRN_BOOTSTRAP, else " CLI_BOOTSTRAP_DEFAULT ")"},
+    {"profile", 0, ARG_TEXT, offsetof(struct cli, profile), "FILE",
+     "user, password and TLS (CAIRN_PROFILE, else ~/.config/cairn/profile)"},
     {"json", 0, ARG_FLAG, offsetof(struct cli, json), NULL,
      "write JSON; a value X that is not UTF-8 is written as X_base64"},
     {"timeout", 0, ARG_DURATION_MS, offsetof(struct cli, timeout_ms), "TIME",
@@ -36,7 +38,8 @@ const struct command *const cli_commands[] = {
     &command_topic_alter,
     &command_topic_delete,
     &command_partition_list,
-    &command_partition_move, &command_partition_recover,
+    &command_partition_move,
+    &command_partition_recover,
     &command_node_drain,
     &command_node_undrain,
     &command_produce,
@@ -57,6 +60,19 @@ const struct command *const cli_commands[] = {
     &command_schema_delete,
     &command_schema_export,
     &command_schema_import,
+    &command_user_create,
+    &command_user_list,
+    &command_user_alter,
+    &command_user_delete,
+    &command_user_verifier,
+    &command_acl_allow,
+    &command_acl_deny,
+    &command_acl_revoke,
+    &command_acl_list,
+    &command_acl_check,
+    &command_acl_missing,
+    &command_quota_set,
+    &command_quota_list,
     &command_bench_produce,
     &command_bench_consume,
     &command_bench_latency,
@@ -120,13 +136,19 @@ int cli_number(const struct command *command, const char *option, const char *te
 
 int cli_open(struct cli *cli)
 {
+    struct cairn_options *options = cairn_options_new();
     struct cairn_error error;
+    int rv = profile_read(cli, options);
 
-    if (cairn_client_open(cli->bootstrap, NULL, &cli->client, &error) != 0) {
-        return cli_fail(&error);
+    if (cli->bootstrap == NULL) {
+        cli->bootstrap = cli->profile_bootstrap;
     }
+    if (rv == EXIT_OK && cairn_client_open(cli->bootstrap, options, &cli->client, &error) != 0) {
+        rv = cli_fail(&error);
+    }
+    cairn_options_free(options);
     cli->deadline_ns = clock_ns() + cli->timeout_ms * 1000000ull;
-    return EXIT_OK;
+    return rv;
 }
 
 uint32_t cli_left_ms(const struct cli *cli)
@@ -247,7 +269,8 @@ static int command_run(struct cli *cli, int argc, char **argv)
 int main(int argc, char **argv)
 {
     const char *bootstrap = getenv("CAIRN_BOOTSTRAP");
-    struct cli cli = {.bootstrap = bootstrap != NULL && bootstrap[0] != '\0' ? bootstrap : CLI_BOOTSTRAP_DEFAULT,
+    struct cli cli = {.bootstrap = bootstrap != NULL && bootstrap[0] != '\0' ? bootstrap : NULL,
+                      .profile_bootstrap = CLI_BOOTSTRAP_DEFAULT,
                       .stop_fd = -1,
                       .result = -1};
     int words;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/un.h>
 
+#include "client/src/credentials.h"
 #include "proto/base/address.h"
 
 const char *cairn_version(void)
@@ -97,6 +98,7 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
                       struct cairn_error *error)
 {
     struct cairn_client *client;
+    struct credentials credentials = {.mechanism = -1};
     struct engine_config config;
     struct tls_options tls = {0};
     int rv = ARGUMENTS("open client", error, {"bootstrap", bootstrap}, {"out", out});
@@ -112,6 +114,11 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
             {.name = "tls_ca_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_TRUSTED]},
             {.name = "tls_cert_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_CERTIFICATE]},
             {.name = "tls_key_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_KEY]},
+            {.name = "user", .kind = OPTION_TEXT, .target = &credentials.user},
+            {.name = "password", .kind = OPTION_TEXT, .target = &credentials.password},
+            {.name = "token", .kind = OPTION_TEXT, .target = &credentials.token},
+            {.name = "token_file", .kind = OPTION_TEXT, .target = &credentials.token_file},
+            {.name = "mechanism", .kind = OPTION_CHOICE, .target = &credentials.mechanism, .choices = LOGIN_MECHANISMS},
             {.name = "connect_timeout_ms",
              .kind = OPTION_U32,
              .target = &config.connect_timeout_ms,
@@ -141,6 +148,8 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
     }
     rv = bootstrap_parse(&config, bootstrap, error);
     rv = rv != 0 ? rv : tls_open(&tls, &client->tls, error);
+    credentials.encrypted = client->tls != NULL;
+    rv = rv != 0 ? rv : credentials_open(&credentials, &config.login, error);
     if (rv != 0) {
         goto out;
     }
@@ -157,9 +166,12 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
         goto out;
     }
     fork_guard_init(&client->fork);
+    client->login = config.login;
+    config.login = NULL;
     *out = client;
     client = NULL;
 out:
+    credentials_close(config.login);
     free(config.bootstrap);
     driver_tls_free(client != NULL ? client->tls : NULL);
     free(client);
@@ -211,6 +223,7 @@ int cairn_client_close(struct cairn_client *client)
     driver_stop(&client->driver);
     driver_tls_free(client->tls);
     leaders_close(&client->leaders);
+    credentials_close(client->login);
     fork_guard_close(&client->fork);
     free(client);
     return 0;

@@ -22,6 +22,7 @@ int leaders_init(struct leaders *l) MUST_USE;
 void leaders_close(struct leaders *l);
 
 struct cairn_client {
+    struct login *login; /* NULL: it has no credentials */
     struct driver driver;
     struct driver_tls *tls; /* NULL: plaintext */
     struct fork_guard fork;

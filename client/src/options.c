@@ -29,6 +29,7 @@ void cairn_options_free(struct cairn_options *options)
         struct option_pair *pair = options->pairs;
         options->pairs = pair->next;
         free(pair->name);
+        explicit_bzero(pair->value, strlen(pair->value)); /* it may be a password */
         free(pair->value);
         free(pair);
     }

@@ -143,6 +143,7 @@ int cluster_force_metadata(struct cluster *c, struct group_force *f) MUST_USE;
 struct cluster_proposal {
     void (*done)(struct cluster_proposal *p, int error, const struct metadata_reply *reply);
     uint32_t timeout_ms;
+    const char *user; /* who asked for it; the command carries this name. NULL: this node by itself */
     void *impl[24];
 };
 void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command, struct cluster_proposal *p);
@@ -181,7 +182,13 @@ void cluster_quorum(struct cluster *c, struct cluster_quorum *q);
 /* ---- questions between nodes ----------------------------------------------------------------------------------- */
 
 /* Who answers a question. The numbers never change. */
-enum cluster_subject { CLUSTER_ASK_TRANSACTIONS, CLUSTER_ASK_COPIES, CLUSTER_ASK_CENSUS, CLUSTER_SUBJECTS };
+enum cluster_subject {
+    CLUSTER_ASK_TRANSACTIONS,
+    CLUSTER_ASK_COPIES,
+    CLUSTER_ASK_CENSUS,
+    CLUSTER_ASK_AUDIT,
+    CLUSTER_SUBJECTS
+};
 
 /* Ask any @node something. @done runs once, perhaps inside the call, with the answer, or with an error: nobody knows
  * whether the other node did anything. The bytes are borrowed, there and here. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/cluster/call.h"
+#include "node/fsm/access/access_state.h"
 
 /* A proposal or barrier for which no struct cluster_call could be made. It is still answered, in the turn. */
 struct unmade {
@@ -347,9 +348,19 @@ static void fail_later(struct cluster *c, void *owner, void *impl, bool is_barri
     cluster_wake(c);
 }
 
+static struct entry *pack(struct cluster *c, const Cairn__Command__MetadataCommand *command, const char *user)
+{
+    Cairn__Command__MetadataCommand copy = *command;
+
+    if (user != NULL && metadata_fsm_version(cluster_metadata(c)) >= ACCESS_VERSION) {
+        copy.user = (char *)(uintptr_t)user;
+    }
+    return metadata_command_entry(&copy);
+}
+
 void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command, struct cluster_proposal *p)
 {
-    struct entry *packed = c->closing ? NULL : metadata_command_entry(command);
+    struct entry *packed = c->closing ? NULL : pack(c, command, p->user);
     struct cluster_call *call;
 
     if (packed == NULL || packed->length > CLUSTER_COMMAND_MAX_BYTES) {

@@ -117,7 +117,7 @@ static void receive_response(struct cluster *c, uint32_t node, const Cairn__Clus
 /* ---- peers' calls -------------------------------------------------------------------------------------------- */
 
 /* Check a peer's command before it is proposed: a committed command that cannot be understood stops every replica. */
-static struct entry *peer_command(const ProtobufCBinaryData *bytes)
+static struct entry *peer_command(struct cluster *c, uint32_t node, const ProtobufCBinaryData *bytes)
 {
     Cairn__Command__MetadataCommand *m;
     struct entry *entry = NULL;
@@ -131,6 +131,12 @@ static struct entry *peer_command(const ProtobufCBinaryData *bytes)
     }
     if (m->version <= METADATA_COMMAND_VERSION && m->kind_case != CAIRN__COMMAND__METADATA_COMMAND__KIND__NOT_SET) {
         entry = metadata_command_entry(m);
+    }
+    if (entry != NULL && m->user[0] != '\0') {
+        char user[ERRMSG_SIZE];
+        log_event(c->env->logger, LOG_DEBUG, "command_forwarded", "node=%u user=%s command=%s", node,
+                  log_quote(user, sizeof user, m->user),
+                  protobuf_c_message_descriptor_get_field(m->base.descriptor, m->kind_case)->name);
     }
     cairn__command__metadata_command__free_unpacked(m, NULL);
     return entry;
@@ -156,7 +162,7 @@ static void receive_request(struct cluster *c, uint32_t node, const Cairn__Clust
         return;
     }
     if (request->kind_case == CAIRN__CLUSTER__CONTROL_REQUEST__KIND_PROPOSE) {
-        command = peer_command(&request->propose);
+        command = peer_command(c, node, &request->propose);
         if (command == NULL) {
             respond_error(c, node, request->id, ERR_MALFORMED);
             return;

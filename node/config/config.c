@@ -32,8 +32,8 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
     char allowed[CONFIG_WHY_SIZE];
     char quoted[QUOTED_SIZE];
 
+    log_quote(quoted, sizeof quoted, key->secret ? "(not shown)" : value);
     if (source != CONFIG_DEFAULT && l->c->origin[at].source == source) {
-        log_quote(quoted, sizeof quoted, value);
         if (source == CONFIG_FILE) {
             snprintf(l->errmsg, CONFIG_ERRMSG_SIZE,
                      "%s%s = %s: given twice, the first time in line %" PRIu32 "; remove one of them", where, key->name,
@@ -46,7 +46,7 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
     }
     if (config_value_parse(key, value, l->c, why) != 0) {
         snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: %s%sallowed: %s", where, key->name,
-                 log_quote(quoted, sizeof quoted, value), why, why[0] == '\0' ? "" : "; ",
+                 quoted, why, why[0] == '\0' ? "" : "; ",
                  config_key_allowed(key, allowed));
         return ERR_CONFIG;
     }

@@ -49,6 +49,7 @@ enum config_source { CONFIG_DEFAULT, CONFIG_FILE, CONFIG_ENVIRONMENT, CONFIG_FLA
 #define CONFIG_FIELD_BOOL(field) bool field
 #define CONFIG_FIELD_LEVEL(field) enum log_level field
 #define CONFIG_FIELD_NAME(field) char field[64]
+#define CONFIG_FIELD_TEXT(field) char field[400]
 #define CONFIG_FIELD_PATH(field) char field[ENV_PATH_MAX]
 #define CONFIG_FIELD_ADDRESS(field) char field[ENV_ADDRESS_MAX]
 #define CONFIG_FIELD_SEEDS(field) struct config_seeds field

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/config/config_internal.h"
+#include "proto/auth/scram.h"
 
 #define MSG(...) snprintf(errmsg, CONFIG_ERRMSG_SIZE, __VA_ARGS__)
 
@@ -215,6 +216,23 @@ static int check_sizes(const struct config *c, char *errmsg)
     return 0;
 }
 
+static int check_users(const struct config *c, char *errmsg)
+{
+    struct scram_verifier verifier;
+
+    if ((c->admin_user[0] != '\0' || c->admin_verifier[0] != '\0') &&
+        (!access_user_valid(c->admin_user) || !scram_parse(c->admin_verifier, &verifier))) {
+        MSG("admin.user needs a user's name, and admin.verifier what `cairn user verifier` prints; a password is not "
+            "allowed there");
+        return ERR_CONFIG;
+    }
+    if (c->oauth_keys_file[0] != '\0' && (c->oauth_issuer[0] == '\0' || c->oauth_audience[0] == '\0')) {
+        MSG("oauth.keys.file needs oauth.issuer and oauth.audience, or tokens for other services would count");
+        return ERR_CONFIG;
+    }
+    return 0;
+}
+
 int config_check(const struct config *c, char *errmsg)
 {
     int rv = check_required(c, errmsg);
@@ -226,6 +244,9 @@ int config_check(const struct config *c, char *errmsg)
     }
     if (rv == 0) {
         rv = check_sizes(c, errmsg);
+    }
+    if (rv == 0) {
+        rv = check_users(c, errmsg);
     }
     if (rv == 0 && c->raft_election_timeout_ms <= 2 * c->raft_heartbeat_ms) {
         MSG("raft.election.timeout.ms = %" PRIu32 ": too short; allowed: more than %" PRIu32

@@ -15,6 +15,7 @@ enum config_type {
     CONFIG_LEVEL,    /* enum log_level */
     CONFIG_NAME,     /* char[max + 1] of letters, digits and . _ - */
     CONFIG_PATH,     /* char[max + 1] */
+    CONFIG_TEXT,     /* char[max + 1] */
     CONFIG_ADDRESS,  /* char[ENV_ADDRESS_MAX], its port at least min */
     CONFIG_SEEDS,    /* struct config_seeds */
     CONFIG_LISTENERS /* struct config_listeners, their ports at least min */
@@ -31,6 +32,7 @@ struct config_key {
     size_t offset; /* of the field in struct config */
     enum config_type type;
     bool required;
+    bool secret; /* its value is never printed */
     bool none; /* listeners: the word "none" stands for an empty list */
 };
 

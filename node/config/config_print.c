@@ -35,7 +35,9 @@ void config_print(const struct config *c, FILE *out)
         fprintf(out, "Allowed: %s. ", config_key_allowed(key, allowed));
         fprintf(out, "Default: %s.\n", key->initial != NULL ? key->initial : "not set");
         config_value_format(key, c, value);
-        if (value[0] != '\0') {
+        if (value[0] != '\0' && key->secret) {
+            fprintf(out, "#%s is set, and not shown here\n", key->name);
+        } else if (value[0] != '\0') {
             fprintf(out, "%s = %s\n", key->name, value);
         } else {
             fprintf(out, "#%s = %s\n", key->name, key->example);

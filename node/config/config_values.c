@@ -255,8 +255,8 @@ static bool path_valid(const char *text, uint64_t max)
 
 static bool text_parse(const struct config_key *key, const char *text, char *field)
 {
-    bool ok = key->type == CONFIG_PATH      ? path_valid(text, key->max)
-              : key->type == CONFIG_ADDRESS ? config_address_valid(text, (uint32_t)key->min)
+    bool ok = key->type == CONFIG_PATH || key->type == CONFIG_TEXT ? path_valid(text, key->max)
+              : key->type == CONFIG_ADDRESS                        ? config_address_valid(text, (uint32_t)key->min)
                                             : strlen(text) <= key->max && strspn(text, NAME_BYTES) == strlen(text);
     if (ok) {
         memcpy(field, text, strlen(text) + 1);
@@ -276,6 +276,7 @@ static void unset(const struct config_key *key, void *field)
         break;
     case CONFIG_NAME:
     case CONFIG_PATH:
+    case CONFIG_TEXT:
     case CONFIG_ADDRESS:
         *(char *)field = '\0';
         break;
@@ -323,6 +324,7 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
         break;
     case CONFIG_NAME:
     case CONFIG_PATH:
+    case CONFIG_TEXT:
     case CONFIG_ADDRESS:
         ok = text_parse(key, text, field);
         break;
@@ -361,6 +363,7 @@ void config_value_format(const struct config_key *key, const struct config *c, c
         break;
     case CONFIG_NAME:
     case CONFIG_PATH:
+    case CONFIG_TEXT:
     case CONFIG_ADDRESS:
         snprintf(out, CONFIG_VALUE_MAX_BYTES, "%s", (const char *)field);
         break;

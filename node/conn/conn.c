@@ -30,6 +30,7 @@ struct conns *conns_new(const struct conns_params *params)
     list_init(&c->strangers);
     list_init(&c->waiting);
     timer_init(&c->sweep, conn_sweep);
+    timer_init(&c->expel, conn_expel);
     c->serve.run = conn_serve;
     env_hook_add_at(c->env, &c->serve, ENV_PHASE_DECIDE);
     c->hook.run = conn_turn;
@@ -120,6 +121,7 @@ void conns_close(struct conns *c, void (*closed)(void *data), void *data)
     c->closed = closed;
     c->closed_data = data;
     env_timer_stop(c->env, &c->sweep);
+    env_timer_stop(c->env, &c->expel);
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         env_listener_close(c->env, c->listeners[i].listener);
     }
@@ -148,6 +150,7 @@ void conns_abandon(struct conns *c)
     env_hook_remove(&c->serve);
     env_hook_remove(&c->hook);
     env_timer_stop(c->env, &c->sweep);
+    env_timer_stop(c->env, &c->expel);
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         env_listener_close(c->env, c->listeners[i].listener);
     }

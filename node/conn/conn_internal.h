@@ -71,6 +71,8 @@ struct conns {
     struct env_hook serve; /* handles requests */
     struct env_hook hook;  /* sends answers */
     struct timer sweep;
+    struct timer expel;
+    uint64_t expel_revision; /* of the metadata, when @expel was last started */
     uint32_t sweeps;
     struct conns_stats stats;
     uint32_t ending; /* length of @ended, plus one while the message is under way */
@@ -128,6 +130,7 @@ struct conn {
     bool ended;   /* the client has closed it; it is closed here after the pending frames */
     bool doomed; /* must be closed, because there was no memory for an answer or for the reason in @doom */
     const char *doom;
+    const char *expelled; /* why it is closed at the next look; NULL: it stays */
     bool closed; /* closed by this node; the memory is freed when socket and session have ended */
     bool socket_gone;
     bool session_idle;
@@ -180,6 +183,11 @@ void conn_received(struct conn *conn);
 void conn_serve_later(struct conn *conn);
 void conn_serve_never(struct conn *conn);
 void conn_serve(struct env_hook *hook);
+
+/* conn_expel.c */
+void conn_expel_watch(struct conns *c); /* in each turn */
+void conn_expel_soon(struct conns *c);
+void conn_expel(struct timer *timer);
 
 /* conn_share.c */
 void conn_share_sweep(struct conns *c);

@@ -212,6 +212,9 @@ void conn_send(struct conn *conn, struct service_answer *r)
         conn_place_answered(conn);
         list_push_back(&conn->out, &r->link);
     }
+    if (conn->who->failed) {
+        conn_expel_soon(conn->conns);
+    }
     conn_wake(conn);
 }
 
@@ -336,6 +339,7 @@ void conn_turn(struct env_hook *hook)
     struct list dirty;
     struct list *pos;
 
+    conn_expel_watch(c);
     list_init(&dirty);
     list_splice_back(&dirty, &c->dirty);
     while ((pos = list_pop_front(&dirty)) != NULL) {

@@ -9,3 +9,5 @@ cairn_room(cairn_fsm
             consumer/coordinator_join.c consumer/coordinator_session.c consumer/coordinator_offsets.c consumer/coordinator_admin.c
             txn/txns.c txn/txn_judge.c
     LIBS cairn_native_proto cairn_record cairn_base PkgConfig::PROTOBUF_C)
+target_sources(cairn_fsm PRIVATE access/access_decide.c access/access_state.c)
+target_link_libraries(cairn_fsm PUBLIC cairn_access)

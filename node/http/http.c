@@ -8,6 +8,7 @@
 
 #include <microhttpd.h>
 
+#include "node/http/gate.h"
 #include "node/http/metrics.h"
 #include "node/http/relay.h"
 #include "node/registry/rest.h"
@@ -61,6 +62,7 @@ struct http_request {
     bool complete; /* false: there is no answer */
     struct service_context ctx;
     struct service_identity who;
+    struct http_gate gate;
     struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
 };
 
@@ -204,15 +206,10 @@ static bool identify(struct http_request *r)
     return true;
 }
 
-static void on_message(struct env_message *message)
+static void serve(struct http_request *r)
 {
-    struct http_request *r = container_of(message, struct http_request, message);
     struct http *h = r->http;
     struct http_collection *c;
-    if (!identify(r)) {
-        answer_text(r, 0, NULL);
-        return;
-    }
     if (!h->closing && r->about != HTTP_METRICS) {
         switch (r->about) {
         case HTTP_HEALTH: /* the hub's loop runs */
@@ -239,6 +236,45 @@ static void on_message(struct env_message *message)
     c->metrics.more_data = h->params.more_data;
     c->metrics.done = on_collected;
     metrics_collect(&c->metrics);
+}
+
+static void on_gate(struct http_gate *gate, unsigned status, const char *text)
+{
+    struct http_request *r = container_of(gate, struct http_request, gate);
+    char line[2 * ERRMSG_SIZE];
+
+    if (status == 0) {
+        serve(r);
+        return;
+    }
+    if (r->about == HTTP_REGISTRY) { /* none of the texts that it gets here needs an escape */
+        snprintf(line, sizeof line, "{\"error_code\":%u01,\"message\":\"%s\"}", status, text);
+    } else {
+        snprintf(line, sizeof line, "%s\n", text);
+    }
+    answer_text(r, status, strdup(line));
+}
+
+static void on_message(struct env_message *message)
+{
+    struct http_request *r = container_of(message, struct http_request, message);
+
+    if (!identify(r)) {
+        answer_text(r, 0, NULL);
+        return;
+    }
+    r->ctx.call = r->about == HTTP_REGISTRY  ? &service_call_registry
+                  : r->about == HTTP_METRICS ? &service_call_metrics
+                                             : &service_call_health;
+    if (r->http->closing) {
+        serve(r);
+        return;
+    }
+    r->gate.service = r->http->service;
+    r->gate.ctx = &r->ctx;
+    r->gate.who = &r->who;
+    r->gate.done = on_gate;
+    http_gate_pass(&r->gate);
 }
 
 void http_close(struct http *h, void (*closed)(void *data), void *data)
@@ -268,6 +304,8 @@ static enum MHD_Result respond(struct MHD_Connection *connection, unsigned statu
         return MHD_NO;
     }
     if (MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type) == MHD_YES &&
+        (status != MHD_HTTP_UNAUTHORIZED ||
+         MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"cairn\"") == MHD_YES) &&
         (status != MHD_HTTP_METHOD_NOT_ALLOWED ||
          MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, "GET, HEAD") == MHD_YES)) {
         rv = MHD_queue_response(connection, status, response);
@@ -318,6 +356,7 @@ static enum MHD_Result begin(struct http *h, struct http_request *r)
         return respond_text(r->connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
     }
     r->begun = true;
+    r->gate.authorization = MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
     r->message.run = on_message;
     MHD_suspend_connection(r->connection);
     env_post(h->params.env, &r->message);
@@ -423,7 +462,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
     if (!r->complete) {
         return respond_text(connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
     }
-    return r->about == HTTP_METRICS ? respond_metrics(r) : respond_call(r);
+    return r->about == HTTP_METRICS && r->call.answer == NULL ? respond_metrics(r) : respond_call(r);
 }
 
 static void on_completed(void *cls, struct MHD_Connection *connection, void **con_cls,

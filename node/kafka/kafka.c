@@ -7,18 +7,19 @@
 #include <string.h>
 
 #include "node/kafka/kafka_internal.h"
+#include "node/service/service_quota.h"
 #include "node/service/service_txn.h"
+#include "proto/base/mutant.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/sasl_authenticate.h"
-#include "proto/kafka/messages/sasl_handshake.h"
 
 /* ---- before this node's metadata is current ---------------------------------------------------------------------- */
 
 static void started(struct service_wait *start, int error)
 {
     struct kafka_session *session = container_of(start, struct kafka_session, start);
-    if (error == 0) {
+    if (error == 0 || start->holds == service_never) {
         session->wake(session);
         return;
     }
@@ -28,16 +29,31 @@ static void started(struct service_wait *start, int error)
 
 /* If a client gets old or empty metadata, it acts on it for minutes: librdkafka drops all addresses that it knows when
  * it gets an empty list of brokers, and Java's admin client keeps asking a wrong "controller". So all requests wait
- * until the metadata is current, except those that only negotiate. If the node does not hear from the cluster, the
+ * until the metadata is current, except ApiVersions. If the node does not hear from the cluster, the
  * connection is closed, because every client then tries its other addresses. */
 static bool must_await_start(struct kafka_session *session, int16_t key)
 {
-    if (service_is_current(session->service) || key == KAFKA_API_API_VERSIONS || key == KAFKA_API_SASL_HANDSHAKE ||
-        key == KAFKA_API_SASL_AUTHENTICATE) {
+    if (service_is_current(session->service) || key == KAFKA_API_API_VERSIONS) {
         return false;
     }
     if (list_empty(&session->start.link)) {
         (void)service_await(session->service, &session->start, SERVICE_START_TIMEOUT_MS); /* else the session ends */
+    }
+    return true;
+}
+
+/* Only requests that use a quota wait, so that heartbeats in front of them are not delayed. */
+static bool must_await_quota(struct kafka_session *session, const struct kafka_handler *handler)
+{
+    uint64_t now_ms = session->throttled_until_ms == 0 ? 0 : service_deadline_ms(session->service, 0);
+
+    if (now_ms >= session->throttled_until_ms ||
+        (handler->row->flags & (SERVICE_PRODUCES | SERVICE_FETCHES | SERVICE_MUTATES)) == 0) {
+        return false;
+    }
+    if (list_empty(&session->start.link)) {
+        session->start.holds = service_never;
+        (void)service_await(session->service, &session->start, (uint32_t)(session->throttled_until_ms - now_ms));
     }
     return true;
 }
@@ -96,6 +112,8 @@ static struct kafka_request *request_new(struct kafka_session *session, const st
     r->message = *message;
     r->buf = buf_acquire(buf);
     r->handler = find_handler(header->key);
+    r->ctx.call = r->handler->row;
+    r->whole = *message;
     arena_init(&r->arena, KAFKA_ARENA_SIZE_MAX);
     arena_init(&r->answer_arena, KAFKA_ANSWER_MAX_BYTES);
     list_push_back(&session->under_way, &r->link);
@@ -174,6 +192,8 @@ static void set_client(struct kafka_session *session, const struct kafka_header 
     if (session->client[0] == '\0' && header->client_id.length > 0) {
         snprintf(session->client, sizeof session->client, "%.*s",
                  header->client_id.length > 60 ? 60 : header->client_id.length, header->client_id.data);
+        snprintf(session->who.client_id, sizeof session->who.client_id, "%.*s", header->client_id.length,
+                 header->client_id.data);
     }
 }
 
@@ -215,6 +235,23 @@ static void end_fetch_waits(struct kafka_session *session, int16_t key)
     }
 }
 
+/* False: the request has been refused. Without authentication, a Kafka broker closes the connection, too. */
+static bool admit(struct kafka_request *r)
+{
+    char text[ERRMSG_SIZE];
+    int rv = service_admit(r->service, &r->ctx, &r->session->who, text);
+
+    if (rv == 0 || (rv == ERR_FORBIDDEN && MUTANT(DOOR_SKIPS_CHECK))) {
+        return true;
+    }
+    if (rv == ERR_FORBIDDEN) {
+        kafka_refuse(r, KAFKA_ERROR_CLUSTER_AUTHORIZATION_FAILED, text);
+    } else {
+        kafka_hang_up(r, text);
+    }
+    return false;
+}
+
 static int begin(struct kafka_session *session, const struct kafka_header *header, const struct cursor *message,
                  struct buf *buf, int (*handle)(struct kafka_request *r), char *errmsg)
 {
@@ -225,7 +262,7 @@ static int begin(struct kafka_session *session, const struct kafka_header *heade
         snprintf(errmsg, ERRMSG_SIZE, "out of memory for a request");
         return ERR_NOMEM;
     }
-    rv = handle(r);
+    rv = admit(r) ? handle(r) : 0;
     if (rv != 0) {
         snprintf(errmsg, ERRMSG_SIZE, "%srequest %s version %d: %s", rv == ERR_MALFORMED ? "malformed " : "",
                  header->api->name, header->version, err_text(rv));
@@ -286,8 +323,10 @@ static int take(struct kafka_session *session, const struct kafka_frame *frame, 
 
     cursor_init(&c, frame->data, frame->size);
     if (session->bare_tokens) {
-        snprintf(errmsg, ERRMSG_SIZE, "a SASL token: no mechanism is enabled");
-        return ERR_MALFORMED;
+        header = (struct kafka_header){.key = KAFKA_API_SASL_AUTHENTICATE,
+                                       .api = kafka_api_find(KAFKA_API_SASL_AUTHENTICATE)};
+        return session->changes > 0 ? ERR_BUSY
+                                    : begin(session, &header, &c, frame->buf, kafka_sasl_authenticate, errmsg);
     }
     rv = kafka_header_parse(&c, &header);
     handler = rv == 0 ? find_handler(header.key) : NULL;
@@ -299,7 +338,8 @@ static int take(struct kafka_session *session, const struct kafka_frame *frame, 
     }
     set_client(session, &header);
     end_fetch_waits(session, header.key);
-    if (must_await_start(session, header.key) || must_wait(session, header.key, handler->effect)) {
+    if (must_await_start(session, header.key) || must_wait(session, header.key, handler->effect) ||
+        must_await_quota(session, handler)) {
         return ERR_BUSY;
     }
     if (handler->effect == KAFKA_APPENDS || frame->size > KAFKA_COPY_MAX_BYTES) {
@@ -350,6 +390,7 @@ static void drop_held(struct kafka_session *session)
 bool kafka_session_close(struct kafka_session *session)
 {
     session->closed = true;
+    service_quota_leave(&session->who);
     drop_held(session);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
     list_for_each_safe (pos, &session->fetches) {
@@ -472,7 +513,11 @@ static void answer(struct kafka_request *r, int16_t version, const void *respons
     struct kafka_session *session = r->session;
     int rv = 0;
 
+    if ((r->handler->row->flags & SERVICE_AUDITED) != 0) {
+        kafka_audit(r, response);
+    }
     if (!session->closed) {
+        kafka_throttle(r, response);
         rv = encode(r, version, response, fetch, &r->answer);
     }
     if (r->answer != NULL) {
@@ -506,8 +551,31 @@ void kafka_answer_fetch(struct kafka_request *r, const void *response, struct se
     answer(r, r->version, response, fetch);
 }
 
+void kafka_answer_token(struct kafka_request *r, const char *token)
+{
+    size_t size = KAFKA_FRAME_PREFIX_SIZE + strlen(token);
+    struct service_answer *a = calloc(1, sizeof *a);
+    struct writer w;
+
+    if (a == NULL || (a->head = buf_new(r->session->pool, size)) == NULL) {
+        free(a);
+        kafka_drop(r);
+        return;
+    }
+    writer_init(&w, a->head->data, size);
+    writer_i32_be(&w, (int32_t)strlen(token));
+    writer_bytes(&w, token, strlen(token));
+    a->iov = a->iov_inline;
+    a->iov[a->n_iov++] = (struct iovec){a->head->data, size};
+    a->bytes = size;
+    r->answer = a;
+    r->session->waiting_bytes += size;
+    request_answered(r);
+}
+
 void kafka_answer_nothing(struct kafka_request *r)
 {
+    kafka_throttle(r, NULL);
     request_answered(r);
 }
 

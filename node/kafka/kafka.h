@@ -8,6 +8,7 @@
 #include "node/fsm/consumer/coordinator.h"
 #include "node/kafka/kafka_reader.h"
 #include "node/service/service_answer.h"
+#include "node/service/service_login.h"
 
 #define KAFKA_REQUEST_MAX_BYTES (100u << 20) /* per request; Kafka's socket.request.max.bytes */
 /* answers queued for a client that does not read; beyond it, fetches that are under way are answered without records */
@@ -37,9 +38,10 @@ struct kafka_session {
     const struct kafka_settings *settings;
     struct service_context ctx;
     struct service_identity who;
+    struct service_login login;
     char peer[SERVICE_PEER_SIZE]; /* address of the client; "" if there is none */
     struct buf_pool *pool; /* memory for answers; borrowed; NULL: plain malloc */
-    char end_reason[80];   /* the reason for send(NULL) */
+    char end_reason[128];  /* the reason for send(NULL) */
     char client[64];
     /* Queue @a for sending. May be called at any time while the session is open. NULL: there was no memory for an
      * answer, or no answer that the client would understand. The connection must then be closed, soon but not inside
@@ -59,7 +61,8 @@ struct kafka_session {
     bool hung_up; /* nothing is sent any more: an answer without those before it would confuse the client */
     bool is_held; /* @held waits for earlier requests or for this node's start; take no further frame */
     struct kafka_frame held;
-    struct service_wait start; /* used while @held waits for this node's start */
+    struct service_wait start;   /* used while @held waits for this node's start, or because of a quota */
+    uint64_t throttled_until_ms; /* the client was told to wait until then */
     bool bare_tokens;           /* after SaslHandshake 0, tokens come without a request header */
     size_t waiting_bytes;       /* size of the answers that wait for earlier ones */
     size_t out_bytes;           /* size of the answers that the socket has not taken yet; updated by the connection */

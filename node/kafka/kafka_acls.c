@@ -1,70 +1,222 @@
-/* DescribeAcls, CreateAcls, DeleteAcls: answered like a Kafka cluster without an authorizer. MirrorMaker 2 takes this
- * answer as "nothing to synchronise". */
-#include "node/kafka/kafka_internal.h"
+/* DescribeAcls, CreateAcls, DeleteAcls. Kafka's clients do not know rules for subjects, so they never see them. */
+#include <stdlib.h>
+
+#include "node/kafka/kafka_access.h"
 #include "proto/kafka/messages/create_acls.h"
 #include "proto/kafka/messages/delete_acls.h"
 #include "proto/kafka/messages/describe_acls.h"
 
-#define REASON "no authorizer is configured: this cluster has no access control lists"
+#define USER "User:"
+#define FILTERS_MAX 1000
+#define ANY 1 /* in a filter, for each of its numbers */
+enum { PATTERN_MATCH = 2, PATTERN_LITERAL, PATTERN_PREFIXED };
+enum { PERMISSION_DENY = 2, PERMISSION_ALLOW };
+
+static int8_t pattern_of(const Acl *rule)
+{
+    return rule->prefixed ? PATTERN_PREFIXED : PATTERN_LITERAL;
+}
+
+static int8_t permission_of(const Acl *rule)
+{
+    return rule->deny ? PERMISSION_DENY : PERMISSION_ALLOW;
+}
+
+/* "" if @principal is no user. */
+static const char *user_of(struct kafka_access *k, struct kafka_string principal)
+{
+    const char *text = kafka_access_text(k, principal);
+    return strncmp(text, USER, strlen(USER)) == 0 ? text + strlen(USER) : "";
+}
+
+/* The rules that fit the filter, in the request's memory. */
+static const Acl **select_rules(struct kafka_access *k, const struct kafka_delete_acls_request_filter *f, size_t *n)
+{
+    const struct access_list *all = kafka_access_list(k);
+    const char *name = kafka_access_text(k, f->resource_name_filter);
+    const char *user = user_of(k, f->principal_filter);
+    const int8_t pattern = f->pattern_type_filter;
+    const Acl **rules;
+
+    if (k->r->state == NULL) { /* one array for all filters */
+        k->r->state = kafka_access_array(k, all->n, sizeof *rules, NULL);
+    }
+    rules = k->r->state;
+    *n = 0;
+    for (size_t i = 0; !k->failed && i < all->n; i++) {
+        const Acl *rule = (const Acl *)all->items[i];
+        if (rule->resource != ACL_SUBJECT &&
+            (f->resource_type_filter == ANY || f->resource_type_filter == (int8_t)rule->resource) &&
+            (f->operation == ANY || f->operation == (int8_t)rule->operation) &&
+            (f->permission_type == ANY || f->permission_type == permission_of(rule)) &&
+            (pattern == ANY || pattern == PATTERN_MATCH || pattern == pattern_of(rule)) &&
+            (f->principal_filter.length < 0 || strcmp(user, rule->user) == 0) &&
+            (f->host_filter.length < 0 || kafka_string_equal(f->host_filter, kafka_string(rule->host))) &&
+            (f->resource_name_filter.length < 0 ||
+             (pattern == PATTERN_MATCH ? acl_covers_name(rule, name) : strcmp(name, rule->name) == 0))) {
+            rules[(*n)++] = rule;
+        }
+    }
+    return rules;
+}
+
+/* ---- describe ---------------------------------------------------------------------------------------------------- */
+
+static int by_resource(const void *left, const void *right)
+{
+    const Acl *a = *(const Acl *const *)left;
+    const Acl *b = *(const Acl *const *)right;
+
+    return a->resource != b->resource       ? (int)a->resource - (int)b->resource
+           : pattern_of(a) != pattern_of(b) ? pattern_of(a) - pattern_of(b)
+                                            : strcmp(a->name, b->name);
+}
+
+static void describe(struct kafka_access *k)
+{
+    const struct kafka_describe_acls_request *m = k->message;
+    const struct kafka_delete_acls_request_filter filter = {m->resource_type_filter, m->resource_name_filter,
+                                                            m->pattern_type_filter,  m->principal_filter,
+                                                            m->host_filter,          m->operation,
+                                                            m->permission_type};
+    struct kafka_describe_acls_response *response = k->response;
+    size_t n;
+    const Acl **rules = select_rules(k, &filter, &n);
+    struct kafka_describe_acls_response_acl *acls = kafka_access_array(k, n, sizeof *acls, NULL);
+
+    response->error_message = kafka_string(NULL);
+    response->resources = kafka_access_array(k, n, sizeof *response->resources, NULL);
+    if (k->failed) {
+        return;
+    }
+    qsort(rules, n, sizeof *rules, by_resource);
+    for (size_t i = 0; i < n; i++) {
+        const Acl *rule = rules[i];
+        if (i == 0 || by_resource(&rules[i - 1], &rules[i]) != 0) {
+            response->resources[response->resources_count++] = (struct kafka_describe_acls_response_resource){
+                .resource_type = (int8_t)rule->resource,
+                .resource_name = kafka_string(rule->name),
+                .pattern_type = pattern_of(rule),
+                .acls = &acls[i],
+            };
+        }
+        response->resources[response->resources_count - 1].acls_count++;
+        acls[i] = (struct kafka_describe_acls_response_acl){kafka_format(k->r, USER "%s", rule->user),
+                                                            kafka_string(rule->host), (int8_t)rule->operation,
+                                                            permission_of(rule)};
+    }
+}
 
 int kafka_describe_acls(struct kafka_request *r)
 {
-    struct kafka_describe_acls_request m;
-    struct kafka_describe_acls_response response;
-    int rv = kafka_describe_acls_request_decode(&r->message, r->version, &r->arena, &m);
+    static const struct kafka_access_api api = {ACCESS_ACLS, .run = describe};
+    return kafka_access(r, &api);
+}
 
-    if (rv != 0) {
-        return rv;
+/* ---- create ------------------------------------------------------------------------------------------------------ */
+
+static void create_begin(struct kafka_access *k)
+{
+    const struct kafka_create_acls_request *m = k->message;
+    struct kafka_create_acls_response *response = k->response;
+
+    response->results =
+        kafka_access_array(k, (size_t)m->creations_count, sizeof *response->results, &response->results_count);
+}
+
+static void create(struct kafka_access *k)
+{
+    const struct kafka_create_acls_request *m = k->message;
+    struct kafka_create_acls_response *response = k->response;
+
+    for (int32_t i = 0; i < m->creations_count; i++) {
+        const struct kafka_create_acls_request_creation *in = &m->creations[i];
+        Acl rule = acl_make(user_of(k, in->principal), in->operation, in->resource_type,
+                            kafka_access_text(k, in->resource_name), kafka_access_text(k, in->host));
+        char text[ERRMSG_SIZE] = "a rule is for \"" USER "name\", is literal or prefixed, and allows or denies";
+
+        rule.prefixed = in->resource_pattern_type == PATTERN_PREFIXED;
+        rule.deny = in->permission_type == PERMISSION_DENY;
+        if (rule.user[0] == '\0' || pattern_of(&rule) != in->resource_pattern_type ||
+            permission_of(&rule) != in->permission_type || access_check(ACCESS_ACLS, &rule.base, text) != 0) {
+            response->results[i].error_code = KAFKA_ERROR_INVALID_REQUEST;
+            response->results[i].error_message = kafka_format(k->r, "%s", text);
+        } else {
+            response->results[i].error_message = kafka_string(NULL);
+            kafka_access_add(k, &k->access.put, &rule.base);
+        }
     }
-    kafka_describe_acls_response_init(&response);
-    response.error_code = KAFKA_ERROR_SECURITY_DISABLED;
-    response.error_message = kafka_string(REASON);
-    kafka_answer(r, &response);
-    return 0;
+}
+
+static void create_fail(struct kafka_access *k)
+{
+    struct kafka_create_acls_response *response = k->response;
+
+    for (int32_t i = 0; i < response->results_count; i++) {
+        kafka_access_fail(k, &response->results[i].error_code, &response->results[i].error_message);
+    }
 }
 
 int kafka_create_acls(struct kafka_request *r)
 {
-    struct kafka_create_acls_request m;
-    struct kafka_create_acls_response response;
-    int rv = kafka_create_acls_request_decode(&r->message, r->version, &r->arena, &m);
+    static const struct kafka_access_api api = {ACCESS_ACLS, create_begin, create, create_fail};
+    return kafka_access(r, &api);
+}
 
-    if (rv != 0) {
-        return rv;
+/* ---- delete ------------------------------------------------------------------------------------------------------ */
+
+static void delete_begin(struct kafka_access *k)
+{
+    const struct kafka_delete_acls_request *m = k->message;
+    struct kafka_delete_acls_response *response = k->response;
+
+    k->failed = m->filters_count > FILTERS_MAX;
+    response->filter_results = kafka_access_array(k, (size_t)m->filters_count, sizeof *response->filter_results,
+                                                  &response->filter_results_count);
+}
+
+/* The answer has copies of the texts, because the rules are gone by then. */
+static void delete_rules(struct kafka_access *k)
+{
+    const struct kafka_delete_acls_request *m = k->message;
+    struct kafka_delete_acls_response *response = k->response;
+
+    for (int32_t i = 0; i < m->filters_count; i++) {
+        struct kafka_delete_acls_response_filter_result *out = &response->filter_results[i];
+        size_t n;
+        const Acl **rules = select_rules(k, &m->filters[i], &n);
+
+        out->error_message = kafka_string(NULL);
+        out->matching_acls = kafka_access_array(k, n, sizeof *out->matching_acls, &out->matching_acls_count);
+        for (int32_t j = 0; j < out->matching_acls_count; j++) {
+            out->matching_acls[j] = (struct kafka_delete_acls_response_matching_acl){
+                .error_message = kafka_string(NULL),
+                .resource_type = (int8_t)rules[j]->resource,
+                .resource_name = kafka_string(kafka_access_text(k, kafka_string(rules[j]->name))),
+                .pattern_type = pattern_of(rules[j]),
+                .principal = kafka_format(k->r, USER "%s", rules[j]->user),
+                .host = kafka_format(k->r, "%s", rules[j]->host),
+                .operation = (int8_t)rules[j]->operation,
+                .permission_type = permission_of(rules[j]),
+            };
+            kafka_access_add(k, &k->access.remove, &rules[j]->base);
+        }
     }
-    kafka_create_acls_response_init(&response);
-    response.results = kafka_alloc(r, (size_t)m.creations_count, sizeof *response.results);
-    if (response.results == NULL) {
-        return ERR_NOMEM;
+}
+
+static void delete_fail(struct kafka_access *k)
+{
+    struct kafka_delete_acls_response *response = k->response;
+
+    for (int32_t i = 0; i < response->filter_results_count; i++) {
+        struct kafka_delete_acls_response_filter_result *out = &response->filter_results[i];
+        out->matching_acls_count = 0;
+        kafka_access_fail(k, &out->error_code, &out->error_message);
     }
-    response.results_count = m.creations_count;
-    for (int32_t i = 0; i < m.creations_count; i++) {
-        response.results[i].error_code = KAFKA_ERROR_SECURITY_DISABLED;
-        response.results[i].error_message = kafka_string(REASON);
-    }
-    kafka_answer(r, &response);
-    return 0;
 }
 
 int kafka_delete_acls(struct kafka_request *r)
 {
-    struct kafka_delete_acls_request m;
-    struct kafka_delete_acls_response response;
-    int rv = kafka_delete_acls_request_decode(&r->message, r->version, &r->arena, &m);
-
-    if (rv != 0) {
-        return rv;
-    }
-    kafka_delete_acls_response_init(&response);
-    response.filter_results = kafka_alloc(r, (size_t)m.filters_count, sizeof *response.filter_results);
-    if (response.filter_results == NULL) {
-        return ERR_NOMEM;
-    }
-    response.filter_results_count = m.filters_count;
-    for (int32_t i = 0; i < m.filters_count; i++) {
-        response.filter_results[i].error_code = KAFKA_ERROR_SECURITY_DISABLED;
-        response.filter_results[i].error_message = kafka_string(REASON);
-    }
-    kafka_answer(r, &response);
-    return 0;
+    static const struct kafka_access_api api = {ACCESS_ACLS, delete_begin, delete_rules, delete_fail};
+    return kafka_access(r, &api);
 }

@@ -334,7 +334,10 @@ static void read_done(struct service_topic *read)
 
     for (uint32_t i = 0; i < s->n; i++) {
         struct alteration *a = &s->alterations[i];
-        if (read->error != 0) {
+        int16_t refusal = read->error != 0 ? 0 : kafka_authorize_config(s->r, a->type, a->name);
+        if (refusal != 0) {
+            refuse(a, refusal, err_text(ERR_FORBIDDEN));
+        } else if (read->error != 0) {
             refuse(a, kafka_error_from_err(read->error, KAFKA_CONTROLLER), read->text);
         } else if (!prepare(a)) {
             kafka_drop(s->r);

@@ -51,7 +51,7 @@ static int set_assignments(struct creation *c, const struct kafka_create_partiti
     const struct metadata_topic *t = kafka_find_topic(c->r, in->name);
     uint32_t *nodes;
 
-    if (t == NULL) {
+    if (t == NULL || !service_may(c->r->service, &c->r->ctx, ACL_ALTER, ACL_TOPIC, t->name)) {
         return 0; /* service_create_partitions() reports this error */
     }
     if ((int64_t)in->assignments_count != (int64_t)in->count - t->n_partitions) {
@@ -106,6 +106,7 @@ static int prepare(struct kafka_request *r, struct state *s, int32_t i)
     }
     c->topic.partitions = in->count > 0 ? (uint32_t)in->count : 0;
     c->topic.validate_only = s->m.validate_only;
+    c->topic.over_quota_allowed = r->version < 3; /* KIP-599 */
     c->topic.done = created;
     c->begun = c->out->error_code == 0;
     return rv;

@@ -224,6 +224,7 @@ static int prepare(struct kafka_request *r, struct state *s, int32_t i)
     }
     rv = set_configs(c, in);
     c->topic.validate_only = s->m.validate_only;
+    c->topic.over_quota_allowed = r->version < 6; /* KIP-599 */
     c->topic.done = created;
     c->begun = c->out->error_code == 0;
     return rv;

@@ -62,7 +62,7 @@ static int prepare(struct kafka_request *r, struct state *s, int32_t i)
         d->by_id = true;
         d->topic.topic_id = s->m.topics[i].topic_id;
         d->out->topic_id = d->topic.topic_id;
-        name = t == NULL ? name : kafka_format(r, "%s", t->name);
+        name = t == NULL || !service_sees_topic(r->service, &r->ctx, t->name) ? name : kafka_format(r, "%s", t->name);
         d->out->name = name;
     } else {
         d->out->name = name;
@@ -74,6 +74,7 @@ static int prepare(struct kafka_request *r, struct state *s, int32_t i)
             d->topic.name = "\1"; /* no topic has this name; an empty one would mean "by id" */
         }
     }
+    d->topic.over_quota_allowed = r->version < 5; /* KIP-599 */
     d->topic.done = deleted;
     return 0;
 }

@@ -1,7 +1,6 @@
 #include "node/kafka/kafka_internal.h"
 #include "proto/kafka/messages/describe_cluster.h"
 
-#define CLUSTER_OPERATIONS 8096 /* all operations allowed, as Kafka's bits */
 #define ENDPOINT_BROKERS 1
 
 static bool fill_brokers(struct kafka_request *r, const struct kafka_describe_cluster_request *m,
@@ -58,7 +57,7 @@ int kafka_describe_cluster(struct kafka_request *r)
     }
     response.controller_id = (int32_t)kafka_controller(r);
     if (m.include_cluster_authorized_operations) {
-        response.cluster_authorized_operations = CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = kafka_cluster_operations(r);
     }
     kafka_answer(r, &response);
     return 0;

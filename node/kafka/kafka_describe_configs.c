@@ -127,6 +127,10 @@ static bool fill_result(struct state *s, const struct kafka_describe_configs_req
     out->resource_type = in->resource_type;
     out->resource_name = in->resource_name;
     out->error_message = kafka_string(NULL);
+    out->error_code = kafka_authorize_config(s->r, in->resource_type, in->resource_name);
+    if (out->error_code != 0) {
+        return true;
+    }
     switch (in->resource_type) {
     case KAFKA_RESOURCE_TOPIC:
         t = kafka_find_topic(s->r, in->resource_name);

@@ -19,6 +19,7 @@ struct state {
     struct kafka_fetch_response response;
     struct place *places;
     uint32_t n_parts;
+    int16_t refusal; /* of the topic whose parts are being begun */
     bool failed; /* a partition already has its answer or will have an error, so the fetch must not wait */
 };
 
@@ -150,7 +151,9 @@ static void begin_part(struct kafka_request *r, struct state *s, const struct me
     if (s->m.isolation_level != READ_COMMITTED) {
         out->aborted_transactions_count = -1; /* not requested */
     }
-    if (metadata_topic_partition(t, in->partition) == NULL) {
+    if (s->refusal != 0) {
+        code = s->refusal;
+    } else if (metadata_topic_partition(t, in->partition) == NULL) {
         code = t == NULL && r->version >= IDS_VERSION_MIN ? KAFKA_ERROR_UNKNOWN_TOPIC_ID
                                                           : KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     } else if (in->fetch_offset < 0) {
@@ -183,6 +186,9 @@ static bool begin_parts(struct kafka_request *r, struct state *s, struct service
         const struct metadata_topic *t = r->version >= IDS_VERSION_MIN
                                              ? metadata_fsm_topic(service_metadata(r->service), &in->topic_id)
                                              : kafka_find_topic(r, in->topic);
+        s->refusal = t != NULL                      ? kafka_authorize(r, ACL_TOPIC, kafka_string(t->name))
+                     : r->version < IDS_VERSION_MIN ? kafka_authorize(r, ACL_TOPIC, in->topic)
+                                                    : 0;
         out->topic = in->topic;
         out->topic_id = in->topic_id;
         out->partitions = kafka_alloc(r, (size_t)in->partitions_count, sizeof *out->partitions);

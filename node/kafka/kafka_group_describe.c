@@ -2,9 +2,6 @@
 #include "node/kafka/kafka_group.h"
 #include "proto/kafka/messages/describe_groups.h"
 
-/* Everything that a client may do with a group, as bits of Kafka's operations: read 3, delete 6, describe 8. */
-#define GROUP_OPERATIONS (1 << 3 | 1 << 6 | 1 << 8)
-
 struct describe_state {
     struct service_groups *calls;
     bool operations; /* the client wants the allowed operations */
@@ -53,7 +50,9 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *des
         out->group_state = kafka_string(coordinator_state_name(describe->state));
         out->protocol_type = kafka_group_string(describe->protocol_type);
         out->protocol_data = kafka_group_string(describe->protocol);
-        out->authorized_operations = state->operations && r->version >= 3 ? GROUP_OPERATIONS : INT32_MIN;
+        out->authorized_operations = state->operations && r->version >= 3
+                                         ? service_operations(r->service, &r->ctx, ACL_GROUP, describe->group)
+                                         : INT32_MIN;
         return fill_members(r, describe, out);
     }
     out->error_code = kafka_group_error(error);

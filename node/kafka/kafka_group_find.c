@@ -150,6 +150,7 @@ int kafka_find_coordinator(struct kafka_request *r)
     r->state = state;
     state->pending = state->n + 1; /* one for this loop: answers may come inside the calls */
     for (uint32_t i = 0; i < state->n; i++) {
+        state->finds[i].transactional = m->key_type == KEY_TYPE_TRANSACTION;
         state->finds[i].data = r;
         state->finds[i].done = found;
         service_find_coordinator(r->service, &r->ctx, &state->finds[i]);

@@ -3,7 +3,7 @@
 #include "proto/kafka/messages/all.h"
 
 const struct kafka_handler kafka_handlers[] = {
-#define X(NAME, name, effect) {KAFKA_API_##NAME, KAFKA_##effect, kafka_##name},
+#define X(NAME, name, effect) {KAFKA_API_##NAME, KAFKA_##effect, kafka_##name, &service_call_##name},
     KAFKA_HANDLERS(X)
 #undef X
 };

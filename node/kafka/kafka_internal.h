@@ -4,6 +4,7 @@
 
 #include "node/kafka/kafka.h"
 #include "node/kafka/kafka_handlers.h"
+#include "node/service/service_rights.h"
 #include "node/service/service_view.h"
 #include "proto/base/arena.h"
 #include "proto/kafka/kafka_api.h"
@@ -21,6 +22,7 @@ struct kafka_request {
     struct kafka_header header;
     int16_t version;                 /* header.version */
     struct cursor message;           /* positioned at the message; the bytes stay until the request ends */
+    struct cursor whole;             /* the same, and handlers do not move it */
     struct buf *buf;                 /* the buffer that holds these bytes */
     struct arena arena;              /* arrays of the decoded message, and the handler's state */
     struct arena answer_arena;       /* kafka_alloc(): arrays of the response */
@@ -47,6 +49,7 @@ struct kafka_handler {
     int16_t key;
     enum kafka_effect effect;
     int (*handle)(struct kafka_request *r);
+    const struct service_call *row; /* the rights that it needs */
 };
 
 /* Make @timeout_ms the limit of the request; 0 or less: no limit was asked for. */
@@ -69,11 +72,23 @@ void kafka_answer_version(struct kafka_request *r, int16_t version, const void *
  * the log entries are sent without a copy. */
 void kafka_answer_fetch(struct kafka_request *r, const void *response, struct service_fetch *fetch);
 struct kafka_bytes kafka_records_of(const struct partition_fetch *op);
+/* With @code as the error of the whole response. If this version of it has no such field, the connection is closed. */
+void kafka_refuse(struct kafka_request *r, int16_t code, const char *text);
+/* After SaslHandshake 0: without a header. */
+void kafka_answer_token(struct kafka_request *r, const char *token);
 /* For requests without an answer: Produce with acks 0. */
 void kafka_answer_nothing(struct kafka_request *r);
 /* Closes the connection, because no answer can be made or the client would not understand it. @why is logged. */
 void kafka_hang_up(struct kafka_request *r, const char *why);
 void kafka_drop(struct kafka_request *r); /* out of memory */
+
+/* For each answer, before it is encoded. Throttling changes @response, which may be NULL. */
+void kafka_throttle(struct kafka_request *r, const void *response);
+void kafka_audit(struct kafka_request *r, const void *response);
+
+/* service_authorize() with Kafka's strings and error codes. Ask it before kafka_find_topic(). */
+int16_t kafka_authorize(struct kafka_request *r, enum acl_resource resource, struct kafka_string name) MUST_USE;
+int16_t kafka_authorize_config(struct kafka_request *r, int8_t resource_type, struct kafka_string name) MUST_USE;
 
 /* Helpers for several handlers. */
 const struct metadata_topic *kafka_find_topic(struct kafka_request *r,
@@ -86,6 +101,7 @@ bool kafka_endpoint(struct kafka_request *r, uint32_t node, struct kafka_string 
 bool kafka_node_usable(struct kafka_request *r, uint32_t node);
 /* The node that leads the partition, as far as this node knows. 0: none that can be reached. @epoch may be NULL. */
 uint32_t kafka_leader_of(struct kafka_request *r, const struct metadata_partition *p, int32_t *epoch);
+int32_t kafka_cluster_operations(struct kafka_request *r); /* that the client may do, as bits */
 uint32_t kafka_controller(struct kafka_request *r);
 /* Compares the leader epoch that a client has sent with the one that is known here (KIP-320). Returns 0,
  * FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH. @asked -1: the client did not send one. */

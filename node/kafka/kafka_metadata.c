@@ -4,15 +4,12 @@
 #include <string.h>
 
 #include "node/kafka/kafka_internal.h"
+#include "node/service/service_audit.h"
 #include "proto/kafka/messages/metadata.h"
 
 /* longest wait for current metadata: a topic may have been created a moment ago on another node */
 #define READ_TIMEOUT_MS 1000
 #define CREATE_TIMEOUT_MS 10000 /* longest wait for a topic that is created here */
-
-/* Everything that a client may do with each resource, as Kafka's bits. */
-#define TOPIC_OPERATIONS 3576
-#define CLUSTER_OPERATIONS 8096
 
 struct creation {
     struct kafka_request *r;
@@ -86,6 +83,7 @@ static bool fill_topic(struct state *s, const struct metadata_topic *t, struct k
 {
     out->name = kafka_string(t->name);
     out->topic_id = t->id;
+    out->is_internal = service_audit_owns(t->name);
     out->partitions = kafka_alloc(s->r, t->n_partitions, sizeof *out->partitions);
     if (out->partitions == NULL) {
         return false;
@@ -98,7 +96,7 @@ static bool fill_topic(struct state *s, const struct metadata_topic *t, struct k
     }
     out->partitions_count = (int32_t)t->n_partitions;
     if (s->m.include_topic_authorized_operations) {
-        out->topic_authorized_operations = TOPIC_OPERATIONS;
+        out->topic_authorized_operations = service_operations(s->r->service, &s->r->ctx, ACL_TOPIC, t->name);
     }
     return true;
 }
@@ -112,9 +110,14 @@ static bool fill_all_topics(struct state *s, struct kafka_metadata_response *res
         return false;
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
-        struct kafka_metadata_response_topic *out = &response->topics[response->topics_count++];
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        struct kafka_metadata_response_topic *out = &response->topics[response->topics_count];
+        if (!service_sees_topic(s->r->service, &s->r->ctx, t->name)) {
+            continue;
+        }
+        response->topics_count++;
         kafka_metadata_response_topic_init(out);
-        if (!fill_topic(s, list_entry(pos, struct metadata_topic, link), out)) {
+        if (!fill_topic(s, t, out)) {
             return false;
         }
     }
@@ -126,10 +129,18 @@ static bool by_id(const struct kafka_metadata_request_topic *asked)
     return asked->name.length < 0 || !uuid_is_nil(&asked->topic_id);
 }
 
+/* A topic that the client may not see takes the same way as one that does not exist. */
 static const struct metadata_topic *find(struct kafka_request *r, const struct kafka_metadata_request_topic *asked)
 {
-    return by_id(asked) ? metadata_fsm_topic(service_metadata(r->service), &asked->topic_id)
-                        : kafka_find_topic(r, asked->name);
+    const struct metadata_topic *t = by_id(asked) ? metadata_fsm_topic(service_metadata(r->service), &asked->topic_id)
+                                                  : kafka_find_topic(r, asked->name);
+    return t != NULL && service_sees_topic(r->service, &r->ctx, t->name) ? t : NULL;
+}
+
+static bool is_refused(struct kafka_request *r, const struct kafka_metadata_request_topic *asked)
+{
+    return by_id(asked) ? service_is_refusal(service_authorize_id(r->service, &r->ctx, &asked->topic_id))
+                        : kafka_authorize(r, ACL_TOPIC, asked->name) != 0;
 }
 
 /* Returns 0, or why no topic can have this name. */
@@ -196,12 +207,13 @@ static bool fill_asked_topics(struct state *s, struct kafka_metadata_response *r
     for (int32_t i = 0; i < n; i++) {
         struct kafka_metadata_response_topic *out = &response->topics[i];
         const struct metadata_topic *t = find(s->r, &s->m.topics[i]);
+        bool refused = is_refused(s->r, &s->m.topics[i]);
         kafka_metadata_response_topic_init(out);
         if (t != NULL && !fill_topic(s, t, out)) {
             return false;
         }
         if (t == NULL) {
-            out->error_code = why_missing(s, i);
+            out->error_code = refused ? KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED : why_missing(s, i);
             out->name = s->m.topics[i].name;
             out->topic_id = s->m.topics[i].topic_id;
             if (out->name.length < 0 && s->r->version < 12) {
@@ -234,7 +246,7 @@ static void answer(struct state *s)
     response.cluster_id = kafka_string(uuid_format(&id, cluster_id));
     response.controller_id = (int32_t)kafka_controller(r);
     if (s->m.include_cluster_authorized_operations) {
-        response.cluster_authorized_operations = CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = kafka_cluster_operations(r);
     }
     kafka_answer(r, &response);
 }
@@ -330,7 +342,7 @@ static int create_missing(struct state *s, uint32_t missing)
         const struct kafka_metadata_request_topic *asked = &s->m.topics[i];
         struct creation *c = &s->creations[s->n_creations];
         if (by_id(asked) || find(s->r, asked) != NULL || check_name(s->r, asked->name) != 0 ||
-            is_internal(asked->name)) {
+            is_internal(asked->name) || is_refused(s->r, asked)) {
             continue;
         }
         c->r = s->r;
@@ -338,7 +350,9 @@ static int create_missing(struct state *s, uint32_t missing)
         if (c->topic.name == NULL) {
             return ERR_NOMEM;
         }
-        c->refusal = admit(s->r);
+        c->refusal = service_authorize_as(s->r->service, &s->r->ctx, ACL_CREATE, ACL_TOPIC, c->topic.name) != 0
+                         ? KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED
+                         : admit(s->r);
         c->topic.timeout_ms = CREATE_TIMEOUT_MS;
         c->topic.done = created;
         s->n_creations++;

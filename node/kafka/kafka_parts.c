@@ -81,7 +81,7 @@ static bool make_array(struct kafka_request *r, void *s, const struct kafka_fiel
 /* ---- asking ----------------------------------------------------------------------------------------------------- */
 
 static void add_partition(struct kafka_parts *p, const struct layout *l, void *topic, const struct metadata_topic *t,
-                          int32_t partition, const void *in)
+                          int32_t partition, const void *in, int16_t refusal)
 {
     int32_t *count = count_of(topic, l->partitions);
     void *out = item_of(topic, l->partitions, *count);
@@ -90,14 +90,14 @@ static void add_partition(struct kafka_parts *p, const struct layout *l, void *t
 
     kafka_struct_init(l->partitions->inner, out);
     *(int32_t *)at(out, l->number->offset) = partition;
-    if (metadata_topic_partition(t, partition) != NULL) {
+    if (refusal == 0 && metadata_topic_partition(t, partition) != NULL) {
         part->topic_id = t->id;
         part->partition = (uint32_t)partition;
         what = p->api->ask(p, in, out, part);
     } else if (p->api->known_only) {
         what = KAFKA_PART_LEFT_OUT;
     } else {
-        *(int16_t *)at(out, l->error->offset) = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+        *(int16_t *)at(out, l->error->offset) = refusal != 0 ? refusal : KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     }
     if (what == KAFKA_PART_ASK) {
         p->places[p->n++] = (struct kafka_parts_place){in, out};
@@ -112,6 +112,7 @@ static bool add_topic(struct kafka_parts *p, const struct layout *l, const struc
     int32_t *topics = count_of(p->response, l->topics);
     void *topic = item_of(p->response, l->topics, *topics);
     int32_t n = in == NULL ? (int32_t)t->n_partitions : *count_of(in, asked->partitions);
+    int16_t refusal = kafka_authorize(p->r, ACL_TOPIC, name);
 
     *(struct kafka_string *)at(topic, l->name->offset) = name;
     if (!make_array(p->r, topic, l->partitions, (size_t)n)) {
@@ -121,7 +122,7 @@ static bool add_topic(struct kafka_parts *p, const struct layout *l, const struc
         const void *item = in == NULL ? NULL : item_of(in, asked->partitions, i);
         int32_t partition =
             item == NULL ? i : *(const int32_t *)at(item, asked->number == NULL ? 0 : asked->number->offset);
-        add_partition(p, l, topic, t, partition, item);
+        add_partition(p, l, topic, t, partition, item, refusal);
     }
     *topics += !p->api->known_only || *count_of(topic, l->partitions) > 0;
     return true;

@@ -20,6 +20,7 @@ struct state {
     struct kafka_produce_response_partition **parts; /* the response field for each part's result */
     uint32_t n_parts;
     bool failed; /* at least one partition has failed */
+    int16_t refusal; /* of the topic whose parts are being begun */
 };
 
 static void fail(struct state *s, struct kafka_produce_response_partition *out, int16_t code)
@@ -168,7 +169,7 @@ static void begin_part(struct kafka_request *r, struct state *s, const struct me
                        const struct kafka_produce_request_partition *in, struct kafka_produce_response_partition *out,
                        struct service_produce *p)
 {
-    int16_t code = check_batch(r, s, &in->records);
+    int16_t code = s->refusal != 0 ? s->refusal : check_batch(r, s, &in->records);
     struct service_produce_part *part;
 
     kafka_produce_response_partition_init(out);
@@ -200,6 +201,7 @@ static bool begin_parts(struct kafka_request *r, struct state *s, struct service
         const struct kafka_produce_request_topic *in = &s->m.topic_data[i];
         struct kafka_produce_response_topic *out = &s->response.responses[s->response.responses_count++];
         const struct metadata_topic *t = kafka_find_topic(r, in->name);
+        s->refusal = kafka_authorize(r, ACL_TOPIC, in->name);
         out->name = in->name;
         out->partition_responses = kafka_alloc(r, (size_t)in->partition_data_count, sizeof *out->partition_responses);
         if (out->partition_responses == NULL) {

@@ -1,56 +1,202 @@
-/* DescribeUserScramCredentials and AlterUserScramCredentials: no user has credentials. */
-#include "node/kafka/kafka_internal.h"
+/* DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554). */
+#include "node/kafka/kafka_access.h"
 #include "proto/kafka/messages/alter_user_scram_credentials.h"
 #include "proto/kafka/messages/describe_user_scram_credentials.h"
 
+#define USERS_MAX 1000 /* named in one request */
+
+typedef struct kafka_describe_user_scram_credentials_response_result Described;
+typedef struct kafka_alter_user_scram_credentials_response_result Altered;
+
+/* ---- describe ---------------------------------------------------------------------------------------------------- */
+
+static void describe_user(struct kafka_access *k, const char *user, Described *out)
+{
+    out->user = kafka_string(user);
+    out->error_message = kafka_string(NULL);
+    out->credential_infos = kafka_access_array(k, 2, sizeof *out->credential_infos, NULL);
+    for (enum scram_hash hash = SCRAM_SHA_256; !k->failed && hash <= SCRAM_SHA_512; hash++) {
+        const Credential *c = access_credential(service_access_state(k->r->service), user, hash);
+        if (c != NULL) {
+            out->credential_infos[out->credential_infos_count].mechanism = (int8_t)hash;
+            out->credential_infos[out->credential_infos_count++].iterations = (int32_t)c->iterations;
+        }
+    }
+    if (out->credential_infos_count == 0) {
+        out->error_code = KAFKA_ERROR_RESOURCE_NOT_FOUND;
+        out->error_message = kafka_string("this user has no SCRAM credentials");
+    }
+}
+
+static void describe(struct kafka_access *k)
+{
+    const struct kafka_describe_user_scram_credentials_request *m = k->message;
+    struct kafka_describe_user_scram_credentials_response *response = k->response;
+    const struct access_list *all = kafka_access_list(k);
+    const char *last = "";
+
+    k->failed = m->users_count > USERS_MAX;
+    response->error_message = kafka_string(NULL);
+    response->results =
+        kafka_access_array(k, m->users_count > 0 ? (size_t)m->users_count : all->n, sizeof(Described), NULL);
+    for (size_t i = 0; !k->failed && m->users_count <= 0 && i < all->n; i++) {
+        const char *user = ((const Credential *)all->items[i])->user;
+        if (strcmp(user, last) != 0) {
+            describe_user(k, user, &response->results[response->results_count++]);
+        }
+        last = user;
+    }
+    for (int32_t i = 0; !k->failed && i < m->users_count; i++) {
+        int32_t at = 0;
+        while (at < response->results_count && !kafka_string_equal(response->results[at].user, m->users[i].name)) {
+            at++;
+        }
+        if (at == response->results_count) {
+            describe_user(k, kafka_access_text(k, m->users[i].name), &response->results[response->results_count++]);
+        } else {
+            response->results[at] = (Described){.user = m->users[i].name,
+                                                .error_code = KAFKA_ERROR_DUPLICATE_RESOURCE,
+                                                .error_message = kafka_string("the user is named twice")};
+        }
+    }
+}
+
 int kafka_describe_user_scram_credentials(struct kafka_request *r)
 {
-    struct kafka_describe_user_scram_credentials_request m;
-    struct kafka_describe_user_scram_credentials_response response;
-    int rv = kafka_describe_user_scram_credentials_request_decode(&r->message, r->version, &r->arena, &m);
+    static const struct kafka_access_api api = {ACCESS_CREDENTIALS, .run = describe};
+    return kafka_access(r, &api);
+}
 
-    if (rv != 0) {
-        return rv;
+/* ---- alter: all changes of one user happen, or none -------------------------------------------------------------- */
+
+static void add_result(struct kafka_alter_user_scram_credentials_response *response, struct kafka_string user)
+{
+    for (int32_t i = 0; i < response->results_count; i++) {
+        if (kafka_string_equal(response->results[i].user, user)) {
+            return;
+        }
     }
-    kafka_describe_user_scram_credentials_response_init(&response);
-    response.error_message = kafka_string(NULL);
-    response.results_count = m.users_count > 0 ? m.users_count : 0;
-    response.results = kafka_alloc(r, (size_t)response.results_count, sizeof *response.results);
-    if (response.results == NULL) {
-        return ERR_NOMEM;
+    response->results[response->results_count++] = (Altered){user, 0, kafka_string(NULL)};
+}
+
+static void alter_begin(struct kafka_access *k)
+{
+    const struct kafka_alter_user_scram_credentials_request *m = k->message;
+    struct kafka_alter_user_scram_credentials_response *response = k->response;
+    int32_t n = m->deletions_count + m->upsertions_count;
+
+    k->failed = n > USERS_MAX;
+    response->results = kafka_access_array(k, (size_t)n, sizeof(Altered), NULL);
+    for (int32_t i = 0; !k->failed && i < n; i++) {
+        add_result(response,
+                   i < m->deletions_count ? m->deletions[i].name : m->upsertions[i - m->deletions_count].name);
     }
-    for (int32_t i = 0; i < response.results_count; i++) {
-        response.results[i].user = m.users[i].name;
-        response.results[i].error_code = KAFKA_ERROR_RESOURCE_NOT_FOUND;
-        response.results[i].error_message = kafka_string("this user has no SCRAM credentials");
+}
+
+static bool refuse(struct kafka_access *k, Altered *out, int16_t code, const char *text)
+{
+    out->error_code = code;
+    out->error_message = kafka_format(k->r, "%s", text);
+    return false;
+}
+
+/* *seen has a bit for each mechanism of this user so far. */
+static bool check_mechanism(struct kafka_access *k, Altered *out, int8_t mechanism, unsigned *seen)
+{
+    if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512) {
+        return refuse(k, out, KAFKA_ERROR_UNSUPPORTED_SASL_MECHANISM,
+                      "the mechanism is SCRAM-SHA-256 or SCRAM-SHA-512");
     }
-    kafka_answer(r, &response);
-    return 0;
+    if ((*seen & 1u << mechanism) != 0) {
+        return refuse(k, out, KAFKA_ERROR_DUPLICATE_RESOURCE, "the request changes this credential twice");
+    }
+    *seen |= 1u << mechanism;
+    return true;
+}
+
+static bool remove_credential(struct kafka_access *k, Altered *out, int8_t mechanism)
+{
+    const Credential *c =
+        access_credential(service_access_state(k->r->service), kafka_access_text(k, out->user), mechanism);
+
+    if (c == NULL) {
+        return refuse(k, out, KAFKA_ERROR_RESOURCE_NOT_FOUND, "this user has no such credential");
+    }
+    kafka_access_add(k, &k->access.remove, &c->base);
+    return true;
+}
+
+/* The salted password is as good as the password. It is forgotten here, and never replicated. */
+static bool put_credential(struct kafka_access *k, Altered *out,
+                           const struct kafka_alter_user_scram_credentials_request_upsertion *in)
+{
+    struct scram_verifier *v = kafka_access_array(k, 1, sizeof *v, NULL);
+    char text[ERRMSG_SIZE];
+    Credential c;
+
+    if (v == NULL || (size_t)in->salted_password.length != scram_key_size(in->mechanism)) {
+        return refuse(k, out, KAFKA_ERROR_UNACCEPTABLE_CREDENTIAL,
+                      "the salted password does not have the size of the hash");
+    }
+    v->hash = in->mechanism;
+    v->iterations = (uint32_t)in->iterations;
+    k->failed = scram_derive_salted(v, in->salted_password.data, NULL) != 0;
+    explicit_bzero((void *)(uintptr_t)in->salted_password.data, (size_t)in->salted_password.length);
+    c = scram_to_credential(kafka_access_text(k, in->name), v);
+    c.salt = (ProtobufCBinaryData){(size_t)in->salt.length, (uint8_t *)(uintptr_t)in->salt.data};
+    if (access_check(ACCESS_CREDENTIALS, &c.base, text) != 0) {
+        return refuse(k, out, KAFKA_ERROR_UNACCEPTABLE_CREDENTIAL, text);
+    }
+    kafka_access_add(k, &k->access.put, &c.base);
+    return true;
+}
+
+static void alter_user(struct kafka_access *k, Altered *out)
+{
+    const struct kafka_alter_user_scram_credentials_request *m = k->message;
+    size_t n_removed = k->access.remove.n_credentials;
+    size_t n_put = k->access.put.n_credentials;
+    unsigned seen = 0;
+    bool ok = true;
+
+    for (int32_t i = 0; ok && i < m->deletions_count; i++) {
+        if (kafka_string_equal(m->deletions[i].name, out->user)) {
+            ok = check_mechanism(k, out, m->deletions[i].mechanism, &seen) &&
+                 remove_credential(k, out, m->deletions[i].mechanism);
+        }
+    }
+    for (int32_t i = 0; ok && i < m->upsertions_count; i++) {
+        if (kafka_string_equal(m->upsertions[i].name, out->user)) {
+            ok =
+                check_mechanism(k, out, m->upsertions[i].mechanism, &seen) && put_credential(k, out, &m->upsertions[i]);
+        }
+    }
+    if (!ok) {
+        k->access.remove.n_credentials = n_removed;
+        k->access.put.n_credentials = n_put;
+    }
+}
+
+static void alter(struct kafka_access *k)
+{
+    struct kafka_alter_user_scram_credentials_response *response = k->response;
+
+    for (int32_t i = 0; i < response->results_count; i++) {
+        alter_user(k, &response->results[i]);
+    }
+}
+
+static void alter_fail(struct kafka_access *k)
+{
+    struct kafka_alter_user_scram_credentials_response *response = k->response;
+
+    for (int32_t i = 0; i < response->results_count; i++) {
+        kafka_access_fail(k, &response->results[i].error_code, &response->results[i].error_message);
+    }
 }
 
 int kafka_alter_user_scram_credentials(struct kafka_request *r)
 {
-    struct kafka_alter_user_scram_credentials_request m;
-    struct kafka_alter_user_scram_credentials_response response;
-    int rv = kafka_alter_user_scram_credentials_request_decode(&r->message, r->version, &r->arena, &m);
-
-    if (rv != 0) {
-        return rv;
-    }
-    kafka_alter_user_scram_credentials_response_init(&response);
-    response.results = kafka_alloc(r, (size_t)m.deletions_count + (size_t)m.upsertions_count, sizeof *response.results);
-    if (response.results == NULL) {
-        return ERR_NOMEM;
-    }
-    for (int32_t i = 0; i < m.deletions_count; i++) {
-        response.results[response.results_count++] = (struct kafka_alter_user_scram_credentials_response_result){
-            m.deletions[i].name, KAFKA_ERROR_RESOURCE_NOT_FOUND, kafka_string("this user has no SCRAM credentials")};
-    }
-    for (int32_t i = 0; i < m.upsertions_count; i++) {
-        response.results[response.results_count++] = (struct kafka_alter_user_scram_credentials_response_result){
-            m.upsertions[i].name, KAFKA_ERROR_UNSUPPORTED_SASL_MECHANISM,
-            kafka_string("no SASL mechanism is enabled on this cluster: credentials would have no effect")};
-    }
-    kafka_answer(r, &response);
-    return 0;
+    static const struct kafka_access_api api = {ACCESS_CREDENTIALS, alter_begin, alter, alter_fail};
+    return kafka_access(r, &api);
 }

@@ -10,7 +10,7 @@
 struct add_state {
     struct service_txn txn;
     struct kafka_add_partitions_to_txn_request m;
-    bool unknown; /* one of the partitions does not exist, so none is added */
+    bool unknown; /* one of the partitions does not exist or is forbidden, so none is added */
 };
 
 static int16_t code_of(const struct kafka_request *r, const struct add_state *s, const struct metadata_topic *t,
@@ -33,6 +33,7 @@ static void answer_added(struct kafka_request *r, struct add_state *s, int error
         const struct kafka_add_partitions_to_txn_request_topic *in = &s->m.topics[i];
         struct kafka_add_partitions_to_txn_response_topic *out = &response.topics[response.topics_count++];
         const struct metadata_topic *t = kafka_find_topic(r, in->name);
+        int16_t refusal = s->unknown ? kafka_authorize(r, ACL_TOPIC, in->name) : 0;
         out->name = in->name;
         out->partitions = kafka_alloc(r, (size_t)in->partitions_count, sizeof *out->partitions);
         if (out->partitions == NULL) {
@@ -41,7 +42,7 @@ static void answer_added(struct kafka_request *r, struct add_state *s, int error
         }
         for (int32_t k = 0; k < in->partitions_count; k++) {
             out->partitions[k].partition_index = in->partitions[k];
-            out->partitions[k].error_code = code_of(r, s, t, in->partitions[k], error);
+            out->partitions[k].error_code = refusal != 0 ? refusal : code_of(r, s, t, in->partitions[k], error);
             out->partitions_count++;
         }
     }
@@ -81,7 +82,7 @@ static int find_groups(struct kafka_request *r, struct add_state *s)
         const struct metadata_topic *t = kafka_find_topic(r, s->m.topics[i].name);
         for (int32_t k = 0; k < s->m.topics[i].partitions_count; k++) {
             const struct metadata_partition *p = metadata_topic_partition(t, s->m.topics[i].partitions[k]);
-            if (p == NULL) {
+            if (p == NULL || !service_may(r->service, &r->ctx, ACL_WRITE, ACL_TOPIC, t->name)) {
                 s->unknown = true;
             } else {
                 groups[s->txn.op.request.n_partitions++] = p->group;

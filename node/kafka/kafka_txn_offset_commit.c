@@ -135,6 +135,10 @@ int kafka_txn_offset_commit(struct kafka_request *r)
     if (rv == 0 && (s->m.group_id.length == 0 || s->m.group_id.length > CONSUMER_NAME_MAX)) {
         rv = ERR_INVALID_GROUP;
     }
+    if (rv == 0) {
+        rv = service_txn_authorize(r->service, &r->ctx,
+                                   &(struct txn_request){.id = s->verify.question.id, .group = commit->group});
+    }
     if (rv != 0) {
         answer(r, rv);
         return 0;

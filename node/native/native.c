@@ -6,19 +6,14 @@
 #include <string.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/service_quota.h"
 #include "proto/native/census.pb-c.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/recover.pb-c.h"
 
-struct native_handler {
-    uint16_t call;
-    const ProtobufCMessageDescriptor *message;
-    int (*handle)(struct native_session *session, struct native_call *call);
-};
-
 static const struct native_handler handlers[] = {
 #define X(NAME, name, number, version_min, version_max)                                                                \
-    {CALL_##NAME, &cairn__native__##name##_request__descriptor, native_##name},
+    {CALL_##NAME, &cairn__native__##name##_request__descriptor, native_##name, &service_call_##name},
     CALL_CLIENT_TABLE(X)
 #undef X
 };
@@ -38,6 +33,8 @@ void native_session_init(struct native_session *session, struct service *service
     session->pool = NULL;
     session->client[0] = '\0';
     session->requests = 0;
+    session->parked = 0;
+    session->login = (struct service_login){0};
     session->closed = false;
     session->out_bytes = 0;
     list_init(&session->under_way);
@@ -79,18 +76,6 @@ static int answer_unknown(struct native_session *session, const struct frame *fr
     return 0;
 }
 
-static int serve(struct native_session *session, const struct native_handler *handler, const struct frame *frame)
-{
-    struct native_call call = {
-        .frame = frame,
-        .message = protobuf_c_message_unpack(handler->message, NULL, frame->header.message_length, frame->message),
-    };
-    int rv = call.message == NULL ? ERR_MALFORMED : handler->handle(session, &call);
-
-    protobuf_c_message_free_unpacked(call.message, NULL);
-    return rv;
-}
-
 int native_session_receive(struct native_session *session, struct frame *frame, char *errmsg)
 {
     const struct native_handler *handler = find_handler(frame->header.call);
@@ -102,8 +87,8 @@ int native_session_receive(struct native_session *session, struct frame *frame, 
         return ERR_MALFORMED;
     }
     rv = handler == NULL ? ERR_UNKNOWN_CALL : call_check(frame->header.call, frame->header.call_version);
-    rv = rv != 0 ? answer_unknown(session, frame, rv) : serve(session, handler, frame);
-    if (rv != 0) {
+    rv = rv != 0 ? answer_unknown(session, frame, rv) : native_serve(session, handler, frame, errmsg);
+    if (rv != 0 && rv != ERR_CLOSED) {
         snprintf(errmsg, ERRMSG_SIZE, "%srequest %s: %s", rv == ERR_MALFORMED ? "malformed " : "",
                  call_name(frame->header.call), err_text(rv));
     }
@@ -114,6 +99,7 @@ int native_session_receive(struct native_session *session, struct frame *frame, 
 bool native_session_close(struct native_session *session)
 {
     session->closed = true;
+    service_quota_leave(&session->who);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
     list_for_each_safe(pos, &session->fetches)
     {
@@ -127,6 +113,7 @@ bool native_session_close(struct native_session *session)
 static void request_release(struct native_request *request)
 {
     ProtobufCMessage *message = request->message;
+    free(request->audit);
     request->free(request);
     protobuf_c_message_free_unpacked(message, NULL);
 }
@@ -155,6 +142,13 @@ void *native_request_new(struct native_session *session, const struct native_cal
     struct native_request *request = calloc(1, size);
     if (request == NULL) {
         return NULL;
+    }
+    if (call->message != NULL && (session->ctx.call->flags & SERVICE_AUDITED) != 0) {
+        request->audit = native_audit_detail(call->message);
+        if (request->audit == NULL) {
+            free(request);
+            return NULL;
+        }
     }
     request->session = session;
     request->ctx = session->ctx;
@@ -272,6 +266,9 @@ void native_answer(struct native_request *request, int status, const ProtobufCMe
     int refused = session->closed ? 0 : check_size(request, protobuf_c_message_get_packed_size(message));
     struct service_answer *r;
 
+    if (request->audit != NULL) {
+        native_audit(request, status, message);
+    }
     if (refused != 0) {
         Cairn__Native__Failure failure = CAIRN__NATIVE__FAILURE__INIT;
         failure.text =

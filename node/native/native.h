@@ -9,10 +9,12 @@
 #include <stdint.h>
 
 #include "node/service/service_answer.h"
+#include "node/service/service_login.h"
 #include "proto/native/frame.h"
 
 /* Metadata requests of a client that may wait at the same time, because all would be answered at once */
 #define NATIVE_METADATA_WAITS_MAX 16
+#define NATIVE_PARKED_MAX 16     /* calls of a client that wait for this node's start, or because of a quota */
 #define NATIVE_REQUESTS_MAX 1024 /* under way per connection; beyond it, the connection is read no further */
 /* answers queued for a client that does not read; beyond it, the client is read no further, and fetches that are under
  * way are answered without records */
@@ -25,6 +27,7 @@ struct native_session {
     struct service *service;
     struct service_context ctx;
     struct service_identity who;
+    struct service_login login;
     char peer[SERVICE_PEER_SIZE]; /* address of the client; "" if there is none */
     struct buf_pool *pool; /* memory for answers; borrowed; NULL: plain malloc */
     char client[64];
@@ -37,6 +40,7 @@ struct native_session {
     /* produce requests that wait for room in a partition; while above 0, the client is read no further */
     uint32_t held_back;
     uint32_t metadata_waits; /* Metadata requests that cannot be answered yet */
+    uint32_t parked;
     bool closed;
     size_t out_bytes;      /* answers that the socket has not taken yet; updated by the connection */
     struct list under_way; /* struct native_request */

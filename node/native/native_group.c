@@ -163,6 +163,7 @@ int native_find_coordinator(struct native_session *session, struct native_call *
     r->pending = (uint32_t)m->n_groups + 1; /* one for this loop: answers may come inside the calls */
     for (size_t i = 0; i < m->n_groups; i++) {
         r->finds[i].group = m->groups[i];
+        r->finds[i].transactional = m->transactional;
         r->finds[i].data = r;
         r->finds[i].done = found;
         service_find_coordinator(session->service, &r->request.ctx, &r->finds[i]);

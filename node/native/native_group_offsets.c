@@ -131,7 +131,14 @@ int native_commit_transaction_offsets(struct native_session *session, struct nat
                                                .epoch = (int16_t)m->producer_epoch};
     r->verify.data = r;
     r->verify.done = verified;
-    service_txn_ask(session->service, &r->verify, SERVICE_TXN_VERIFY_MS);
+    r->verify.error =
+        service_txn_authorize(session->service, &r->request.ctx,
+                              &(struct txn_request){.id = m->transactional_id, .group = m->offsets->group});
+    if (r->verify.error != 0) {
+        verified(&r->verify);
+    } else {
+        service_txn_ask(session->service, &r->verify, SERVICE_TXN_VERIFY_MS);
+    }
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #define CAIRN_NATIVE_INTERNAL_H
 
 #include "node/native/native.h"
+#include "node/service/service_rights.h"
 #include "node/service/service_view.h"
 #include "proto/native/calls.h"
 #include "proto/native/native.pb-c.h"
@@ -11,6 +12,7 @@
 struct native_request {
     struct native_session *session;
     struct service_context ctx; /* handlers set the deadline and the byte limit that the client asks for */
+    char *audit;                /* what it asks for, for the audit log; NULL: it is no administrative call */
     uint32_t correlation;
     uint16_t call;
     uint16_t call_version;
@@ -41,6 +43,19 @@ static inline const void *native_message(const struct native_call *call)
 CALL_CLIENT_TABLE(X)
 #undef X
 
+struct native_handler {
+    uint16_t call;
+    const ProtobufCMessageDescriptor *message;
+    int (*handle)(struct native_session *session, struct native_call *call);
+    const struct service_call *row; /* the rights that it needs */
+};
+/* Decode the call, and pass it to its handler if the client may make it. Errors: those of handlers; ERR_CLOSED, with
+ * the reason in @errmsg. */
+int native_serve(struct native_session *session, const struct native_handler *handler, const struct frame *frame,
+                 char *errmsg) MUST_USE;
+char *native_audit_detail(const ProtobufCMessage *request) MUST_USE; /* free() it. NULL: out of memory */
+void native_audit(struct native_request *request, int status, const ProtobufCMessage *response);
+
 /* Allocate a request that outlives its frame: @size bytes that begin with the struct native_request. NULL: out of
  * memory. */
 void *native_request_new(struct native_session *session, const struct native_call *call, size_t size) MUST_USE;
@@ -59,7 +74,8 @@ void native_answer(struct native_request *request, int status, const ProtobufCMe
 void native_fail(struct native_request *request, int error, const char *text);
 
 /* A topic's description. Free it with native_topic_info_free(). NULL: out of memory. */
-Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct metadata_topic *t) MUST_USE;
+Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct service_context *ctx,
+                                            const struct metadata_topic *t) MUST_USE;
 void native_topic_info_free(Cairn__Native__TopicInfo *info);
 Cairn__Native__NodeInfo **native_nodes(struct service *s, const struct service_context *ctx, size_t *n) MUST_USE;
 void native_nodes_free(Cairn__Native__NodeInfo **nodes, size_t n);

@@ -9,6 +9,7 @@ static void set_client(struct native_session *session, const Cairn__Native__Hell
 {
     snprintf(session->client, sizeof session->client, "%.20s/%.10s/%.30s", m->client_software, m->client_version,
              m->client_id);
+    snprintf(session->who.client_id, sizeof session->who.client_id, "%s", m->client_id);
 }
 
 int native_hello(struct native_session *session, struct native_call *call)
@@ -124,7 +125,8 @@ static Cairn__Native__KeyValue *key_value(const struct metadata_setting *setting
     return kv;
 }
 
-Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct metadata_topic *t)
+Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct service_context *ctx,
+                                            const struct metadata_topic *t)
 {
     Cairn__Native__TopicInfo *info = malloc(sizeof *info);
     if (info == NULL) {
@@ -147,7 +149,7 @@ Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct meta
         }
         info->n_partitions++;
     }
-    for (uint32_t i = 0; i < t->n_configs; i++) {
+    for (uint32_t i = 0; i < t->n_configs && service_may(s, ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name); i++) {
         info->configs[i] = key_value(&t->configs[i]);
         if (info->configs[i] == NULL) {
             goto err;
@@ -185,7 +187,7 @@ struct metadata_request {
     struct native_request request;
     const Cairn__Native__MetadataRequest *message;
     struct service_topic read;
-    struct service_wait wait; /* for the node's start, or then for leaders */
+    struct service_wait wait; /* for leaders */
     size_t topic;             /* the first one that may have a partition without a leader, */
     uint32_t partition;       /* and that partition */
     bool waits;               /* counted in the session's metadata_waits */
@@ -211,8 +213,8 @@ static bool may_wait(struct metadata_request *r)
     return r->waits;
 }
 
-/* @error is ERR_UNKNOWN_TOPIC, or ERR_LEADER_NOT_READY if this node could not check whether the topic was created
- * meanwhile. */
+/* @error is a refusal, ERR_UNKNOWN_TOPIC, or ERR_LEADER_NOT_READY if this node could not check whether the topic was
+ * created meanwhile. */
 static Cairn__Native__TopicInfo *unknown_topic(char *name, int error)
 {
     Cairn__Native__TopicInfo *info = malloc(sizeof *info);
@@ -240,6 +242,7 @@ static int collect_topics(struct metadata_request *r, Cairn__Native__MetadataRes
 {
     struct service *s = r->request.session->service;
     const struct metadata_fsm *m = service_metadata(s);
+    const struct service_context *ctx = &r->request.ctx;
     int unknown = r->read.error == 0 ? ERR_UNKNOWN_TOPIC : ERR_LEADER_NOT_READY;
     size_t bytes = 0;
     int rv = 0;
@@ -251,7 +254,8 @@ static int collect_topics(struct metadata_request *r, Cairn__Native__MetadataRes
     }
     if (r->message->n_topics == 0) {
         list_for_each (pos, metadata_fsm_topics(m)) {
-            rv = add_topic(response, native_topic_info(s, list_entry(pos, struct metadata_topic, link)), &bytes);
+            const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+            rv = service_sees_topic(s, ctx, t->name) ? add_topic(response, native_topic_info(s, ctx, t), &bytes) : 0;
             if (rv != 0) {
                 return rv;
             }
@@ -260,8 +264,10 @@ static int collect_topics(struct metadata_request *r, Cairn__Native__MetadataRes
     }
     for (size_t i = 0; i < r->message->n_topics && rv == 0; i++) {
         const struct metadata_topic *t = metadata_fsm_topic_named(m, r->message->topics[i]);
-        rv = add_topic(response, t == NULL ? unknown_topic(r->message->topics[i], unknown) : native_topic_info(s, t),
-                       &bytes);
+        int error = service_authorize(s, ctx, ACL_TOPIC, r->message->topics[i]);
+        error = error == 0 && t == NULL ? unknown : error;
+        rv = add_topic(response,
+                       error != 0 ? unknown_topic(r->message->topics[i], error) : native_topic_info(s, ctx, t), &bytes);
     }
     return rv;
 }
@@ -337,7 +343,8 @@ static bool all_known(const struct metadata_request *r)
 {
     const struct metadata_fsm *m = service_metadata(r->request.session->service);
     for (size_t i = 0; i < r->message->n_topics; i++) {
-        if (metadata_fsm_topic_named(m, r->message->topics[i]) == NULL) {
+        if (metadata_fsm_topic_named(m, r->message->topics[i]) == NULL ||
+            !service_sees_topic(r->request.session->service, &r->request.ctx, r->message->topics[i])) {
             return false;
         }
     }
@@ -360,16 +367,6 @@ static void begin_metadata(struct metadata_request *r)
     service_read_metadata(r->request.session->service, &r->request.ctx, &r->read);
 }
 
-static void started(struct service_wait *wait, int error)
-{
-    struct metadata_request *r = container_of(wait, struct metadata_request, wait);
-    if (error != 0) {
-        native_fail(&r->request, error, "this node has had no contact with the metadata leader since it started");
-        return;
-    }
-    begin_metadata(r);
-}
-
 int native_metadata(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__MetadataRequest *m = native_message(call);
@@ -384,14 +381,6 @@ int native_metadata(struct native_session *session, struct native_call *call)
     list_init(&r->wait.link);
     if (m->n_topics > NATIVE_TOPICS_MAX) {
         native_fail(&r->request, ERR_INVALID, "metadata: more topics named than a request may");
-        return 0;
-    }
-    if (!service_is_current(session->service)) {
-        r->wait.holds = service_has_started;
-        r->wait.done = started;
-        if (!may_wait(r) || !service_await(session->service, &r->wait, SERVICE_START_TIMEOUT_MS)) {
-            started(&r->wait, r->waits ? ERR_SHUTDOWN : ERR_BUSY);
-        }
         return 0;
     }
     begin_metadata(r);

@@ -2,6 +2,10 @@
 #include <string.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/service_quota.h"
+
+/* A client that owes more has not waited as it was told, or has just come. Its records are refused. */
+#define OWED_MAX_MS 1000
 
 static void produced(struct service_produce *p)
 {
@@ -35,6 +39,7 @@ static void produced(struct service_produce *p)
         }
         pointers[i] = r;
     }
+    response.throttle_ms = service_throttle_ms(s, &request->ctx);
     response.n_partitions = p->n;
     response.partitions = pointers;
     native_answer(request, 0, &response.base, NULL);
@@ -93,6 +98,7 @@ int native_produce(struct native_session *session, struct native_call *call)
         goto out;
     }
     native_limit(request, m->timeout_ms);
+    p->refusal = service_throttle_ms(session->service, &request->ctx) > OWED_MAX_MS ? ERR_THROTTLED : 0;
     p->data = request;
     p->done = produced;
     p->held_back = &session->held_back;

@@ -48,10 +48,12 @@ static void collected(struct service_status *st)
     response.node = service_self(s);
     response.metadata_leader_node = service_controller(s, &response.metadata_term);
     response.nodes = nodes;
-    response.topics = metadata_fsm_topic_count(m);
-    response.partitions = metadata_fsm_partition_count(m);
-    response.partitions_without_leader = service_partitions_without_leader(s);
-    response.n_shards = st->n;
+    if (service_may(s, &r->request.ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        response.topics = metadata_fsm_topic_count(m);
+        response.partitions = metadata_fsm_partition_count(m);
+        response.partitions_without_leader = service_partitions_without_leader(s);
+        response.n_shards = st->n;
+    }
     response.shards = pointers;
     response.node_version = (char *)(uintptr_t)service_version(s);
     response.uptime_ms = service_uptime_ms(s);

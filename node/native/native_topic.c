@@ -70,7 +70,7 @@ static void created(struct service_topic *topic)
         topic->error == 0 ? metadata_fsm_topic(service_metadata(s), &topic->topic_id) : NULL;
 
     if (t != NULL) { /* NULL also with validate_only */
-        response.topic = native_topic_info(s, t);
+        response.topic = native_topic_info(s, topic->ctx, t);
     }
     answer_topic(topic, &response.base);
     native_topic_info_free(response.topic);
@@ -173,6 +173,9 @@ static void listed(struct service_topic *topic)
     list_for_each (pos, metadata_fsm_topics(m)) {
         struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         Cairn__Native__TopicSummary *summary = &summaries[response.n_topics];
+        if (!service_sees_topic(topic->service, topic->ctx, t->name)) {
+            continue;
+        }
         cairn__native__topic_summary__init(summary);
         summary->name = t->name;
         summary->topic_id = native_uuid_bytes(&t->id);
@@ -225,7 +228,7 @@ static void described(struct cluster_log_ends *ends)
     struct service *s = r->request.session->service;
     Cairn__Native__DescribeTopicResponse response = CAIRN__NATIVE__DESCRIBE_TOPIC_RESPONSE__INIT;
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &r->topic.topic_id);
-    Cairn__Native__TopicInfo *info = t == NULL ? NULL : native_topic_info(s, t);
+    Cairn__Native__TopicInfo *info = t == NULL ? NULL : native_topic_info(s, &r->request.ctx, t);
     Cairn__Native__KeptRecords *kept = calloc(ends->n, sizeof *kept);
 
     if (info == NULL || kept == NULL) {
@@ -245,10 +248,10 @@ static void found(struct service_topic *topic)
     struct service *s = r->request.session->service;
     const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(s), topic->name);
     char text[ERRMSG_SIZE];
-    int rv;
+    int rv = topic->error != 0 ? topic->error : service_authorize(s, topic->ctx, ACL_TOPIC, topic->name);
 
-    if (topic->error != 0) {
-        native_fail(&r->request, topic->error, topic->text);
+    if (rv != 0) {
+        native_fail(&r->request, rv, topic->text);
         return;
     }
     if (t == NULL) {

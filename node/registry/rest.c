@@ -6,10 +6,23 @@
 
 #include "node/registry/rest_internal.h"
 
+bool rest_authorize(struct rest *r, enum acl_operation operation, const char *subject)
+{
+    int rv = service_authorize_as(r->service, &r->ctx, operation, subject != NULL ? ACL_SUBJECT : ACL_CLUSTER,
+                                  subject != NULL ? subject : ACL_CLUSTER_NAME);
+    if (rv != 0) {
+        rest_fail(r, REST_FORBIDDEN, "user %s lacks the right \"%s\" on %s", r->ctx.who->principal,
+                  acl_operation_name(operation), subject != NULL ? "the subject" : "the cluster");
+    }
+    return rv == 0;
+}
+
 static void run(struct rest *r)
 {
     r->attempts++;
-    r->route->run(r);
+    if (rest_authorize(r, r->route->operation, r->args[0])) {
+        r->route->run(r);
+    }
 }
 
 /* ---- answers ---------------------------------------------------------------------------------------------------- */
@@ -100,9 +113,23 @@ static void confirm(struct rest *r)
 
 /* ---- changes and work ------------------------------------------------------------------------------------------- */
 
+static void audit(struct rest *r, int error)
+{
+    const struct rest_call *call = r->call;
+    bool sets_rule = strcmp(call->method, "PUT") == 0;
+    char detail[SERVICE_AUDIT_DETAIL_SIZE];
+
+    snprintf(detail, sizeof detail, "%s %s%s%.*s", call->method, call->target, sets_rule ? " " : "",
+             sets_rule ? (int)call->body_size : 0, call->body);
+    service_audit(r->service, &r->ctx, detail, error != 0 ? err_name(error) : NULL, true);
+}
+
 static void on_changed(struct service_schema *c, int error)
 {
     struct rest *r = rest_of(c);
+    if (error == 0 || error == ERR_UNKNOWN_OUTCOME) {
+        audit(r, error);
+    }
     if (has_ended(r)) {
         return;
     }
@@ -163,8 +190,6 @@ void rest_serve(struct service *s, const struct service_context *ctx, struct res
         return;
     }
     rv = rest_parse_target(r);
-    /* When there are access rights, this is the place to ask for them: the route says what is done, and r->args[0] to
-     * which subject. */
     if (rv == ERR_NOMEM) {
         rest_fail(r, REST_STORE, "%s", err_text(rv));
     } else if (rv != 0) {

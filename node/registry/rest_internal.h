@@ -3,6 +3,7 @@
 #define CAIRN_REST_INTERNAL_H
 
 #include "node/registry/rest.h"
+#include "node/service/service_audit.h"
 #include "node/service/service_schema.h"
 #include "proto/record/codec.h"
 #include "proto/schema/json_printer.h"
@@ -17,6 +18,7 @@
 
 /* Confluent's error codes. The first three digits are the HTTP status. */
 enum rest_code {
+    REST_FORBIDDEN = 40301,
     REST_NO_ROUTE = 404,
     REST_NO_SUBJECT = 40401,
     REST_NO_VERSION = 40402,
@@ -46,6 +48,9 @@ struct rest_route {
     const char *path; /* ':' stands for any one part */
     void (*run)(struct rest *r);
     bool from_memory; /* what it answers never changes, so this node's own state will do */
+    /* What the client needs on the subject in the address, or on the cluster if there is none. With ACL_NOTHING, the
+     * handler leaves out what the client may not see. */
+    enum acl_operation operation;
 };
 
 struct rest_query {
@@ -100,6 +105,8 @@ FILE *rest_write(struct rest *r);
 void rest_finish(struct rest *r); /* with status 200 */
 /* Answer with an error. If something is missing, this node's state is confirmed first, and the request runs again. */
 void rest_fail(struct rest *r, unsigned code, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Whether the client has this right on @subject (NULL: on the cluster). If not, the request has been answered. */
+bool rest_authorize(struct rest *r, enum acl_operation operation, const char *subject);
 /* Have @command committed, then call @changed. If another request was faster, the whole request runs again. */
 void rest_change(struct rest *r, Cairn__Command__MetadataCommand *command, void (*changed)(struct rest *r));
 /* Run @work on a worker, then @worked on the hub. */

@@ -120,6 +120,9 @@ static int gather_references(struct rest *r)
         const struct registry_version *v = registry_version_of(registry_subject_named(all, ref->subject), ref->version);
         int rv = v == NULL || (v->deleted && p->id == 0) ? ERR_NOT_FOUND
                                                          : add_source(all, &p->sources, ref->name, v->schema, 0);
+        if (!rest_authorize(r, ACL_READ, ref->subject)) {
+            return ERR_FORBIDDEN;
+        }
         if (rv != 0) {
             return refuse_reference(r, ref, rv);
         }

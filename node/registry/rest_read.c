@@ -62,6 +62,34 @@ static const struct registry_version *find_version(struct rest *r)
     return v;
 }
 
+/* A client may read a schema if it may read one of the subjects that have it. Ids count up, so they are no secret.
+ * False: the request has been answered. */
+static bool authorize_schema(struct rest *r, const struct registry_schema *schema)
+{
+    const char *first = NULL;
+
+    if (!service_checks_rights(r->service, &r->ctx)) {
+        return true;
+    }
+    for (const struct registry_subject *s = service_registry(r->service)->subjects; s != NULL; s = s->hh.next) {
+        for (uint32_t i = 0; i < s->n; i++) {
+            if (s->versions[i].schema != schema) {
+                continue;
+            }
+            if (service_has_right(r->service, &r->ctx, ACL_READ, ACL_SUBJECT, s->name)) {
+                return true;
+            }
+            first = first != NULL ? first : s->name;
+        }
+    }
+    return rest_authorize(r, ACL_READ, first != NULL ? first : ACL_EVERY);
+}
+
+static bool may(const struct rest *r, enum acl_operation operation, const struct registry_subject *s)
+{
+    return service_may(r->service, &r->ctx, operation, ACL_SUBJECT, s->name);
+}
+
 /* The schema whose id is in the address. NULL: the request has been answered. */
 static const struct registry_schema *find_schema(struct rest *r)
 {
@@ -72,7 +100,7 @@ static const struct registry_schema *find_schema(struct rest *r)
     if (s == NULL) {
         rest_fail(r, REST_NO_SCHEMA, "Schema %.40s not found.", r->args[0]);
     }
-    return s;
+    return s != NULL && authorize_schema(r, s) ? s : NULL;
 }
 
 static void print_one(struct rest *r, const struct registry_schema *schema, const char *subject, uint32_t version,
@@ -99,7 +127,7 @@ void rest_get_subjects(struct rest *r)
     unsigned n = 0;
     putc('[', f);
     for (const struct registry_subject *s = service_registry(r->service)->subjects; s != NULL; s = s->hh.next) {
-        if (is_asked_for(r, s)) {
+        if (is_asked_for(r, s) && may(r, ACL_DESCRIBE, s)) {
             fputs(n++ > 0 ? "," : "", f);
             json_printer_text(&r->out, s->name);
         }
@@ -183,7 +211,7 @@ void rest_get_schemas(struct rest *r)
     uint32_t skipped = 0;
     uint64_t bytes = 0;
     for (const struct registry_subject *s = service_registry(r->service)->subjects; s != NULL; s = s->hh.next) {
-        if (is_asked_for(r, s) && !list_versions(r, s, &skipped)) {
+        if (is_asked_for(r, s) && may(r, ACL_READ, s) && !list_versions(r, s, &skipped)) {
             break;
         }
     }
@@ -232,7 +260,9 @@ void rest_get_schema_by_guid(struct rest *r)
     for (; s != NULL; s = s->by_id.next) {
         memcpy(guid.bytes, s->identity, sizeof guid.bytes);
         if (strcasecmp(uuid_format(&guid, text), r->args[0]) == 0) {
-            print_one(r, s, NULL, 0, REST_BY_ID);
+            if (authorize_schema(r, s)) {
+                print_one(r, s, NULL, 0, REST_BY_ID);
+            }
             return;
         }
     }
@@ -252,7 +282,8 @@ print_uses(struct rest *r,
     putc('[', rest_write(r));
     for (const struct registry_subject *s = service_registry(r->service)->subjects; s != NULL; s = s->hh.next) {
         for (uint32_t i = 0; i < s->n; i++) {
-            if (s->versions[i].schema == schema && (!s->versions[i].deleted || r->query.deleted)) {
+            if (s->versions[i].schema == schema && (!s->versions[i].deleted || r->query.deleted) &&
+                may(r, ACL_DESCRIBE, s)) {
                 fputs(n++ > 0 ? "," : "", rest_write(r));
                 print(r, s, &s->versions[i]);
                 if (once) {

@@ -16,6 +16,11 @@ struct service *service_new(struct env *env, struct control *control, const char
     s->env = env;
     s->control = control;
     s->cluster = control_cluster(control);
+    s->guard = service_guard_new(s);
+    if (s->guard == NULL) {
+        free(s);
+        return NULL;
+    }
     s->version = version;
     s->started_ms = env_now_ms(env);
     list_init(&s->producing);
@@ -42,12 +47,14 @@ void service_free(struct service *s)
     env_timer_stop(s->env, &s->sweep);
     env_timer_stop(s->env, &s->lag_timer);
     service_free_produce(s);
+    service_guard_free(s->guard);
     free(s);
 }
 
 void service_end(struct service *s)
 {
     s->ending = true;
+    service_guard_end(s->guard);
     service_end_waits(s);
     service_end_lags(s);
     service_end_produce(s);

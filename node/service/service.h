@@ -28,6 +28,7 @@ struct service;
  * request. Verbs borrow it until they are done. */
 struct service_context {
     const struct service_identity *who;
+    const struct service_call *call; /* which rights it needs (service_rights.h); may be NULL for this node itself */
     const char *listener;  /* name of the listener; answers contain the addresses that are advertised for it */
     const char *client;    /* the client's own name, for log lines */
     const char *address;   /* "host:port" of the client; "" if there is none */
@@ -69,6 +70,8 @@ struct service_wait {
 };
 bool service_await(struct service *s, struct service_wait *w, uint32_t timeout_ms);
 
+/* @holds for requests that only let the time pass. */
+bool service_never(struct service *s, struct service_wait *w);
 /* @holds for requests that arrive before service_is_current(). At that time the node's metadata is old or empty, and
  * clients act on a wrong answer for minutes. */
 bool service_has_started(struct service *s, struct service_wait *w);
@@ -97,6 +100,7 @@ struct service_produce {
     uint32_t *held_back;
     char *transaction; /* the transactional id; NULL: none. Freed with the request */
     bool adds;         /* the batches add their partitions to the transaction */
+    int refusal;       /* the door refuses all parts with this error */
     uint32_t n;
     uint32_t pending;
     uint32_t waiting; /* parts that wait for room in their partition */
@@ -125,6 +129,7 @@ struct service_fetch_part {
 };
 struct service_fetch {
     struct service *service;
+    const struct service_context *ctx;
     void (*done)(struct service_fetch *f); /* the request then belongs to the caller, until service_fetch_free() */
     void *data;
     uint32_t max_wait_ms;
@@ -151,6 +156,7 @@ void service_fetch_cancel(struct service_fetch *f);
 
 struct service_init_producer {
     struct service *service;
+    const char *transaction; /* in: the transactional id that it is for; NULL: none */
     int64_t producer_id; /* in: -1 for a new id, or an id whose epoch is to be raised; out: the id */
     int32_t epoch;       /* in: the current epoch; out: the epoch to use */
     int error;
@@ -163,6 +169,7 @@ void service_init_producer(struct service *s, const struct service_context *ctx,
 
 struct service_topic {
     struct service *service;
+    const struct service_context *ctx;
     /* in */
     const char *name; /* borrowed until @done */
     uint32_t partitions;
@@ -174,6 +181,7 @@ struct service_topic {
     const uint32_t *nodes;
     uint32_t nodes_partitions;
     bool validate_only;
+    bool over_quota_allowed; /* the client does not know ERR_THROTTLED; its door makes it wait afterwards */
     uint32_t timeout_ms;  /* of this verb alone; 0: until the context's deadline */
     struct uuid topic_id; /* delete: used if there is no name. out: the id of the created topic */
     /* out */

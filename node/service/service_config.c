@@ -99,6 +99,7 @@ void service_config(struct service *s, const struct service_context *ctx, struct
     service_enter(ctx);
     assert(c->n_changes <= SERVICE_CONFIG_CHANGES_MAX);
     c->service = s;
+    c->proposal.user = ctx->who->principal;
     c->ctx = ctx;
     c->barrier.done = current;
     c->barrier.timeout_ms = c->n_changes > 0 ? c->timeout_ms : READ_TIMEOUT_MS;

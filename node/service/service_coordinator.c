@@ -123,6 +123,11 @@ void service_find_coordinator(struct service *s, const struct service_context *c
         answer(f, ERR_SHUTDOWN);
         return;
     }
+    f->error = service_authorize(s, ctx, f->transactional ? ACL_TRANSACTIONAL_ID : ACL_GROUP, f->group);
+    if (f->error != 0) {
+        answer(f, f->error);
+        return;
+    }
     if (answer_if_known(s, f)) {
         return;
     }

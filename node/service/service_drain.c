@@ -176,6 +176,7 @@ void service_drain(struct service *s, const struct service_context *ctx, struct 
 {
     service_enter(ctx);
     d->service = s;
+    d->proposal.user = ctx->who->principal;
     d->barrier.done = current;
     d->barrier.timeout_ms = d->timeout_ms;
     cluster_barrier(s->cluster, &d->barrier);

@@ -28,20 +28,22 @@ void service_fetch_free(struct service_fetch *f)
 }
 
 /* Keep the answer within max_bytes by leaving out whole partitions. The first one always stays, so that a reader with a
- * small limit still makes progress. */
+ * small limit still makes progress. A client that has exceeded its quota gets no records. */
 static void trim(struct service_fetch *f)
 {
+    bool throttled = service_quota_owed_ms(f->service, f->ctx, QUOTA_FETCH) > 0;
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < f->n; i++) {
         struct partition_fetch *op = &f->parts[(f->first + i) % f->n].op;
         if (op->bytes == 0) {
             continue;
         }
-        if (bytes > 0 && bytes + op->bytes > f->max_bytes) {
+        if (throttled || (bytes > 0 && bytes + op->bytes > f->max_bytes)) {
             partition_fetch_release(op);
         }
         bytes += op->bytes;
     }
+    service_quota_use(f->service, f->ctx, QUOTA_FETCH, bytes);
 }
 
 static void release_one(struct service_fetch *f)
@@ -124,10 +126,12 @@ void service_fetch(struct service *s, const struct service_context *ctx, struct 
 
     service_enter(ctx);
     f->service = s;
+    f->ctx = ctx;
     f->max_bytes = ctx->bytes_max;
     if (f->max_bytes == 0 || f->max_bytes > SERVICE_FETCH_MAX_BYTES) {
         f->max_bytes = SERVICE_FETCH_MAX_BYTES;
     }
+    f->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, f->max_bytes);
     /* All partitions are read at the same time, so each gets a share of max_bytes. Each fetch begins with another
      * partition, so that none is left out for long if there is not enough for all. */
     share = f->n == 0 ? 0 : f->max_bytes / f->n;
@@ -143,7 +147,10 @@ void service_fetch(struct service *s, const struct service_context *ctx, struct 
         part->request = f;
         part->op.op.run = partition_fetch_run;
         part->op.op.done = part_done;
-        part->op.error = service_find_group(s, &part->topic_id, part->partition, &part->op.group);
+        part->op.error = service_authorize_id(s, ctx, &part->topic_id);
+        if (part->op.error == 0) {
+            part->op.error = service_find_group(s, &part->topic_id, part->partition, &part->op.group);
+        }
         if (part->op.error != 0) {
             part->completed = true;
             service_fetch_cancel(f);

@@ -115,12 +115,14 @@ static void name_parts(const struct service *s, struct coordinator_part *parts, 
     }
 }
 
-/* From the answer with all offsets of a group, remove those of deleted topics. */
-static void drop_deleted(const struct service *s, struct coordinator_fetch *f)
+/* From the answer with all offsets of a group, remove those of topics that are deleted or that the client may not see.
+ */
+static void drop_hidden_topics(const struct service_groups *g, struct coordinator_fetch *f)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < f->n_parts; i++) {
-        if (metadata_fsm_topic(service_metadata(s), &f->parts[i].topic) == NULL) {
+        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(g->service), &f->parts[i].topic);
+        if (t == NULL || !service_sees_topic(g->service, g->ctx, t->name)) {
             blob_release(f->parts[i].metadata_out);
         } else {
             f->parts[kept++] = f->parts[i];
@@ -129,17 +131,56 @@ static void drop_deleted(const struct service *s, struct coordinator_fetch *f)
     f->n_parts = kept;
 }
 
-static void before(struct service *s, struct coordinator_op *op)
+/* A part of a topic for which the client lacks the right gets an error, and shows nothing else. */
+static void authorize_parts(const struct service_groups *g, struct coordinator_part *parts, uint32_t n)
 {
+    for (uint32_t i = 0; i < n; i++) {
+        const struct metadata_topic *t = topic_of(g->service, &parts[i]);
+        const char *name = t != NULL ? t->name : parts[i].topic_name;
+        int rv = name == NULL ? 0 : service_authorize(g->service, g->ctx, ACL_TOPIC, name);
+        if (rv != 0) {
+            blob_release(parts[i].metadata_out);
+            parts[i] = (struct coordinator_part){.topic = parts[i].topic,
+                                                 .topic_name = "",
+                                                 .partition = parts[i].partition,
+                                                 .leader_epoch = -1,
+                                                 .offset = -1,
+                                                 .error = rv};
+        }
+    }
+}
+
+static void drop_hidden_groups(const struct service_groups *g, struct coordinator_list *list)
+{
+    bool all = service_may(g->service, g->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < list->n_groups; i++) {
+        if (all || service_may(g->service, g->ctx, ACL_DESCRIBE, ACL_GROUP, list->groups[i].id->data)) {
+            list->groups[kept++] = list->groups[i];
+        } else {
+            blob_release(list->groups[i].id);
+            blob_release(list->groups[i].protocol_type);
+        }
+    }
+    list->n_groups = kept;
+}
+
+static void before(const struct service_groups *g, struct coordinator_op *op)
+{
+    struct service *s = g->service;
+
     switch (op->verb) {
     case COORDINATOR_JOIN:
         op->u.join.uuid = uuid_from_random(env_random(s->env), env_random(s->env));
         break;
     case COORDINATOR_COMMIT:
         resolve(s, op->u.commit.parts, op->u.commit.n_parts, true);
+        authorize_parts(g, op->u.commit.parts, op->u.commit.n_parts);
         break;
     case COORDINATOR_FORGET:
         resolve(s, op->u.forget.parts, op->u.forget.n_parts, true);
+        authorize_parts(g, op->u.forget.parts, op->u.forget.n_parts);
         copy_names(s, op->u.forget.parts, op->u.forget.n_parts);
         break;
     case COORDINATOR_FETCH:
@@ -152,8 +193,10 @@ static void before(struct service *s, struct coordinator_op *op)
     }
 }
 
-static void after(struct service *s, struct coordinator_op *op)
+static void after(const struct service_groups *g, struct coordinator_op *op)
 {
+    struct service *s = g->service;
+
     switch (op->verb) {
     case COORDINATOR_COMMIT:
         name_parts(s, op->u.commit.parts, op->u.commit.n_parts);
@@ -164,9 +207,16 @@ static void after(struct service *s, struct coordinator_op *op)
         break;
     case COORDINATOR_FETCH:
         if (op->u.fetch.all && op->u.request.error == 0) {
-            drop_deleted(s, &op->u.fetch);
+            drop_hidden_topics(g, &op->u.fetch);
+        } else if (op->u.request.error == 0) {
+            authorize_parts(g, op->u.fetch.parts, op->u.fetch.n_parts);
         }
         name_parts(s, op->u.fetch.parts, op->u.fetch.n_parts);
+        break;
+    case COORDINATOR_LIST:
+        if (op->u.request.error == 0) {
+            drop_hidden_groups(g, &op->u.list);
+        }
         break;
     default:
         break;
@@ -186,7 +236,7 @@ static void release_one(struct service_groups *g)
 static void call_done(struct shard_op *op)
 {
     struct service_group_call *call = container_of(op, struct service_group_call, op.op);
-    after(call->request->service, &call->op);
+    after(call->request, &call->op);
     release_one(call->request);
 }
 
@@ -195,12 +245,13 @@ static void submit(struct service *s, struct service_group_call *call, uint64_t 
     call->op.group = internal;
     call->op.op.run = coordinator_op_run;
     call->op.op.done = call_done;
-    before(s, &call->op);
+    before(call->request, &call->op);
     shards_submit(cluster_shards(s->cluster), internal, &call->op.op);
 }
 
-static void begin(struct service *s, struct service_groups *g)
+static void begin(struct service *s, const struct service_context *ctx, struct service_groups *g)
 {
+    g->ctx = ctx;
     g->service = s;
     g->pending = g->n + 1; /* one for the loop that submits: answers may come inside the calls */
     for (uint32_t i = 0; i < g->n; i++) {
@@ -230,8 +281,9 @@ static void run_calls(struct service *s, struct service_groups *g, int error)
     for (uint32_t i = 0; i < g->n; i++) {
         struct service_group_call *call = &g->calls[i];
         uint64_t internal = service_internal_group(s, group_named(&call->op));
-        if (internal == 0 || s->ending) {
-            call->op.u.request.error = s->ending ? ERR_SHUTDOWN : ERR_NOT_COORDINATOR;
+        int refusal = s->ending ? ERR_SHUTDOWN : service_authorize(s, g->ctx, ACL_GROUP, group_named(&call->op));
+        if (internal == 0 || refusal != 0) {
+            call->op.u.request.error = refusal != 0 ? refusal : ERR_NOT_COORDINATOR;
             g->pending--;
         } else if (error != 0 && lacks(s, &call->op)) {
             call->op.u.request.error = error;
@@ -254,7 +306,7 @@ void service_groups(struct service *s, const struct service_context *ctx, struct
     uint32_t host = (uint32_t)(service_hash_client(ctx->address) >> 32);
 
     service_enter(ctx);
-    begin(s, g);
+    begin(s, ctx, g);
     for (uint32_t i = 0; i < g->n; i++) {
         g->calls[i].op.u.request.host = host;
     }
@@ -297,7 +349,7 @@ void service_list_groups(struct service *s, const struct service_context *ctx, s
     }
     l->groups->done = listed;
     l->groups->data = l;
-    begin(s, l->groups);
+    begin(s, ctx, l->groups);
     for (uint32_t i = 0; i < l->groups->n; i++) {
         struct service_group_call *call = &l->groups->calls[i];
         call->op.verb = COORDINATOR_LIST;

@@ -29,6 +29,7 @@
 struct service_find_coordinator {
     struct service *service;
     const char *group; /* in; borrowed until @done */
+    bool transactional; /* in: @group is a transactional id */
     /* out */
     int error;
     uint32_t node;
@@ -70,6 +71,7 @@ struct service_group_call {
 };
 struct service_groups {
     struct service *service;
+    const struct service_context *ctx;
     void (*done)(struct service_groups *g); /* the request then belongs to the caller, until service_groups_free() */
     void *data;
     uint32_t n;

@@ -13,7 +13,7 @@ bool service_identity_set(struct service_identity *who, enum service_proof proof
 {
     size_t size = strlen(principal) + 1;
 
-    if (size == 1 || size > sizeof who->principal) {
+    if (proof != SERVICE_PROOF_LOCAL && !access_user_valid(principal)) {
         return false;
     }
     memcpy(who->principal, principal, size);

@@ -7,9 +7,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SERVICE_PRINCIPAL_SIZE 256 /* a user's name, with its NUL */
-#define SERVICE_ANONYMOUS "ANONYMOUS"
-#define SERVICE_LOCAL_ADMIN "LOCAL"
+#include "proto/auth/access.h"
+
+#define SERVICE_PRINCIPAL_SIZE ACCESS_USER_SIZE /* a user's name, with its NUL */
+#define SERVICE_ANONYMOUS ACCESS_ANONYMOUS
+#define SERVICE_LOCAL_ADMIN ACCESS_LOCAL
 
 /* How the client has shown who it is. */
 enum service_proof {
@@ -24,6 +26,22 @@ enum service_proof {
 
 struct service_identity {
     char principal[SERVICE_PRINCIPAL_SIZE]; /* the user's name, without Kafka's "User:" */
+    char client_id[QUOTA_CLIENT_SIZE];      /* as the client calls itself; for quotas */
+    /* after a login (service_login.h) */
+    enum scram_hash hash; /* of the verifier that its password fitted; 0: it gave none */
+    uint8_t mark[16];     /* the beginning of that verifier's key, which shows whether the password has changed */
+    bool first_admin;     /* the verifier was that of the node's configuration */
+    uint64_t expires_ms;  /* 0: never */
+    bool failed;
+    bool offered;    /* it wanted to log in, but its listener authenticates nobody */
+    bool needs_sasl; /* it cannot connect to such a listener */
+    /* after its first call (service_admit()) */
+    bool admitted;
+    bool one_request; /* of HTTP: it counts as no connection */
+    unsigned n_counted;
+    struct quota_bucket *counted[2]; /* the quotas for which it counts as a connection */
+    uint64_t counted_revision;       /* of the metadata at that time */
+    /* from the start */
     enum service_proof proof;
     bool encrypted; /* set by the connection */
 };
@@ -32,7 +50,7 @@ extern const struct service_identity service_identity_node; /* for what this nod
 
 /* An anonymous client on a plain connection. */
 void service_identity_init(struct service_identity *who);
-/* The client has shown by @proof that it is @principal. False: the name is empty or too long, and nothing changed. */
+/* The client has shown by @proof that it is @principal. False: no user may have this name, and nothing changed. */
 bool service_identity_set(struct service_identity *who, enum service_proof proof, const char *principal);
 /* "none", "local", "certificate", or the name of the SASL mechanism. */
 const char *service_proof_name(enum service_proof proof);

@@ -8,6 +8,7 @@
 #include "node/service/service.h"
 #include "node/service/service_group.h"
 #include "node/service/service_parts.h"
+#include "node/service/service_quota.h"
 #include "node/service/service_txn.h"
 #include "node/service/service_view.h"
 
@@ -19,6 +20,7 @@ struct service {
     struct list clients; /* struct service_client */
     struct control *control; /* chooses nodes for topics */
     const char *version;
+    struct service_guard *guard; /* service_guard.h */
     uint64_t started_ms;
     struct list producing; /* struct service_produce, not answered yet */
     struct list late;      /* struct service_produce, answered as unknown while the shards have not finished */
@@ -53,15 +55,23 @@ struct service {
     struct service_txns txns;
 };
 
-/* Every verb begins with this call, so that a rule for all requests has one place. */
+/* Every verb begins with this call. A door that has not said which rights the request needs gets no further. */
 static inline void service_enter(const struct service_context *ctx)
 {
     assert(ctx->who != NULL && ctx->listener != NULL);
+    assert(ctx->call != NULL || ctx->who->proof == SERVICE_PROOF_LOCAL);
 }
 /* When the client's time is over, or the default time limit of requests. */
 uint64_t service_deadline_of(const struct service *s, const struct service_context *ctx);
 /* What all verbs on topics begin with. */
 void service_topic_begin(struct service *s, const struct service_context *ctx, struct service_topic *t);
+/* Whether the client may do @operation with the topic that @t names. If not, @t has ended. */
+bool service_topic_authorize(struct service_topic *t, enum acl_operation operation);
+/* Count @n partitions that are created or deleted. Errors: ERR_THROTTLED. */
+int service_topic_use_quota(struct service_topic *t, size_t n) MUST_USE;
+struct service_guard *service_guard_new(struct service *s) MUST_USE; /* NULL: out of memory */
+void service_guard_end(struct service_guard *g);
+void service_guard_free(struct service_guard *g);
 /* Find the group of a partition. Returns 0, or ERR_UNKNOWN_TOPIC (retriable, because this node's metadata may be
  * old). */
 int service_find_group(const struct service *s, const struct uuid *topic_id, uint32_t partition, uint64_t *group) MUST_USE;

@@ -206,7 +206,8 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
         take_part(l, l->ends.n++, &f->parts[i]);
     }
     for (r = topics.table; r != NULL; r = r->hh.next) {
-        for (uint32_t i = 0; i < r->topic->n_partitions; i++) {
+        bool seen = service_sees_topic(l->service, l->ctx, r->topic->name);
+        for (uint32_t i = 0; seen && i < r->topic->n_partitions; i++) {
             if (!r->committed[i]) {
                 take_uncommitted(l, l->ends.n++, r->topic, i);
             }

@@ -49,6 +49,7 @@ void service_move(struct service *s, const struct service_context *ctx, struct s
 {
     service_enter(ctx);
     m->service = s;
+    m->proposal.user = ctx->who->principal;
     m->barrier.done = current;
     m->barrier.timeout_ms = m->timeout_ms;
     cluster_barrier(s->cluster, &m->barrier);

@@ -119,7 +119,8 @@ void service_parts(struct service *s, const struct service_context *ctx, struct 
         part->request = p;
         part->op.any.op.run = verb->run;
         part->op.any.op.done = part_done;
-        part->error = begin_part(s, verb, part);
+        part->error = service_authorize_id(s, ctx, &part->topic_id);
+        part->error = part->error != 0 ? part->error : begin_part(s, verb, part);
         if (part->error != 0) {
             p->pending--;
             continue;

@@ -82,13 +82,16 @@ static void part_done(struct shard_op *op)
 }
 
 /* Find the partition's group, and what its topic requires of records. */
-static int find_partition(const struct service *s, struct service_produce_part *part)
+static int find_partition(struct service *s, const struct service_context *ctx, struct service_produce_part *part)
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &part->topic_id);
+    int rv = t == NULL ? ERR_UNKNOWN_TOPIC : service_authorize(s, ctx, ACL_TOPIC, t->name);
 
-    if (t != NULL) {
-        part->op.rules = metadata_fsm_rules(service_metadata(s), t);
+    if (rv != 0) {
+        return rv;
     }
+    service_quota_use(s, ctx, QUOTA_PRODUCE, part->op.size);
+    part->op.rules = metadata_fsm_rules(service_metadata(s), t);
     return service_find_group(s, &part->topic_id, part->partition, &part->op.group);
 }
 
@@ -97,6 +100,9 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
     uint64_t client = service_hash_client(ctx->address);
 
     service_enter(ctx);
+    if (p->refusal == 0 && p->transaction != NULL) {
+        p->refusal = service_authorize(s, ctx, ACL_TRANSACTIONAL_ID, p->transaction);
+    }
     p->service = s;
     p->deadline_ms = service_deadline_of(s, ctx);
     list_push_back(&s->producing, &p->link);
@@ -115,11 +121,12 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
         part->op.adds = p->adds;
         part->op.verifier = service_verifier(s);
         part->op.deadline_ms = p->deadline_ms;
-        part->op.error = find_partition(s, part);
+        part->op.error = p->refusal != 0 ? p->refusal : find_partition(s, ctx, part);
         part->op.base_offset = -1;
         if (part->op.error != 0) {
             buf_release(part->op.buf);
             part->op.buf = NULL;
+            part->op.bad_record = -1;
             part->completed = true;
             p->pending--;
             continue;

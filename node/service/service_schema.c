@@ -43,6 +43,7 @@ void service_schema_propose(struct service *s, const struct service_context *ctx
                             Cairn__Command__MetadataCommand *command, uint32_t timeout_ms)
 {
     service_enter(ctx);
+    c->proposal.user = ctx->who->principal;
     c->proposal.done = proposed;
     c->proposal.timeout_ms = timeout_ms;
     cluster_propose(s->cluster, command, &c->proposal);

@@ -22,12 +22,33 @@ void service_topic_begin(struct service *s, const struct service_context *ctx, s
 {
     service_enter(ctx);
     t->service = s;
+    t->ctx = ctx;
+    t->proposal.user = ctx->who->principal;
     t->text[0] = '\0';
     if (t->timeout_ms == 0) {
         uint64_t now_ms = env_now_ms(s->env);
         uint64_t deadline_ms = service_deadline_of(s, ctx);
         t->timeout_ms = deadline_ms > now_ms ? (uint32_t)(deadline_ms - now_ms) : 1;
     }
+}
+
+bool service_topic_authorize(struct service_topic *t, enum acl_operation operation)
+{
+    int rv = service_authorize_as(t->service, t->ctx, operation, ACL_TOPIC, t->name);
+
+    if (rv != 0) {
+        service_topic_finish(t, rv, NULL);
+    }
+    return rv == 0;
+}
+
+int service_topic_use_quota(struct service_topic *t, size_t n)
+{
+    if (!t->over_quota_allowed && service_quota_owed_ms(t->service, t->ctx, QUOTA_PARTITIONS) > 0) {
+        return ERR_THROTTLED; /* KIP-599 */
+    }
+    service_quota_use(t->service, t->ctx, QUOTA_PARTITIONS, t->validate_only ? 0 : n);
+    return 0;
 }
 
 uint32_t service_topic_timeout_ms(const struct service_topic *t)
@@ -204,6 +225,9 @@ static void create_known(struct cluster_barrier *barrier, int error)
     if (rv == 0) {
         rv = service_topic_place(t, command->create_topic->partitions, command->create_topic->n_partitions);
     }
+    if (rv == 0) {
+        rv = service_topic_use_quota(t, command->create_topic->n_partitions);
+    }
     if (rv != 0 || t->validate_only) {
         cairn__command__metadata_command__free_unpacked(command, NULL);
         service_topic_finish(t, rv, NULL);
@@ -219,6 +243,9 @@ static void create_known(struct cluster_barrier *barrier, int error)
 void service_create_topic(struct service *s, const struct service_context *ctx, struct service_topic *t)
 {
     service_topic_begin(s, ctx, t);
+    if (!service_topic_authorize(t, ACL_CREATE)) {
+        return;
+    }
     t->deadline_ms = env_now_ms(s->env) + service_topic_timeout_ms(t);
     service_topic_wait_init(t);
     t->barrier.done = create_known;
@@ -253,6 +280,13 @@ static void delete_known(struct cluster_barrier *barrier, int error)
         service_topic_finish(t, ERR_UNKNOWN_TOPIC, NULL);
         return;
     }
+    error =
+        service_authorize_as(t->service, t->ctx, ACL_DELETE, ACL_TOPIC, topic->name); /* it may be named by its id */
+    error = error != 0 ? error : service_topic_use_quota(t, topic->n_partitions);
+    if (error != 0) {
+        service_topic_finish(t, error, NULL);
+        return;
+    }
     t->topic_id = topic->id;
     del.topic_id.data = t->topic_id.bytes;
     del.topic_id.len = sizeof t->topic_id.bytes;
@@ -266,6 +300,9 @@ static void delete_known(struct cluster_barrier *barrier, int error)
 void service_delete_topic(struct service *s, const struct service_context *ctx, struct service_topic *t)
 {
     service_topic_begin(s, ctx, t);
+    if (t->name != NULL && t->name[0] != '\0' && !service_topic_authorize(t, ACL_DELETE)) {
+        return;
+    }
     t->barrier.done = delete_known;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
     cluster_barrier(s->cluster, &t->barrier);
@@ -357,6 +394,12 @@ void service_init_producer(struct service *s, const struct service_context *ctx,
 {
     service_enter(ctx);
     i->service = s;
+    i->error = i->transaction != NULL ? service_authorize(s, ctx, ACL_TRANSACTIONAL_ID, i->transaction)
+                                      : service_authorize(s, ctx, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    if (i->error != 0) {
+        i->done(i);
+        return;
+    }
     if (i->producer_id >= 0 && i->epoch >= 0 && i->epoch < SERVICE_PRODUCER_EPOCH_MAX) {
         i->epoch++;
         i->error = 0;

@@ -51,6 +51,9 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
         return;
     }
     rv = service_topic_place(t, command->create_partitions->partitions, command->create_partitions->n_partitions);
+    if (rv == 0) {
+        rv = service_topic_use_quota(t, command->create_partitions->n_partitions);
+    }
     if (rv != 0 || t->validate_only) {
         cairn__command__metadata_command__free_unpacked(command, NULL);
         service_topic_finish(t, rv, NULL);
@@ -65,6 +68,9 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
 void service_create_partitions(struct service *s, const struct service_context *ctx, struct service_topic *t)
 {
     service_topic_begin(s, ctx, t);
+    if (!service_topic_authorize(t, ACL_ALTER)) {
+        return;
+    }
     t->deadline_ms = env_now_ms(s->env) + service_topic_timeout_ms(t);
     service_topic_wait_init(t);
     t->barrier.done = create_partitions_known;
@@ -124,6 +130,9 @@ static void alter_known(struct cluster_barrier *barrier, int error)
 void service_alter_topic(struct service *s, const struct service_context *ctx, struct service_topic *t)
 {
     service_topic_begin(s, ctx, t);
+    if (!service_topic_authorize(t, ACL_ALTER_CONFIGS)) {
+        return;
+    }
     t->barrier.done = alter_known;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
     cluster_barrier(s->cluster, &t->barrier);

@@ -55,6 +55,9 @@ static void op_done(struct shard_op *op)
             return;
         }
     }
+    if (t->op.txn != NULL) {
+        (void)service_txn_censor(t->service, t->ctx, t->op.txn);
+    }
     t->done(t);
 }
 
@@ -82,7 +85,12 @@ void service_txn(struct service *s, const struct service_context *ctx, struct se
     t->op.txn = NULL;
     t->op.op.run = txn_op_run;
     t->op.op.done = op_done;
-    if (txn_may_need_id(r)) {
+    t->ctx = ctx;
+    t->op.error = service_txn_authorize(s, ctx, r);
+    if (t->op.error != 0) {
+        t->done(t);
+    } else if (txn_may_need_id(r)) {
+        t->init.transaction = r->id;
         t->init.producer_id = -1;
         t->init.done = has_id;
         service_init_producer(s, ctx, &t->init);
@@ -116,9 +124,14 @@ static void listed(struct shard_op *op)
         l->error = p->op.error;
     }
     if (txns != NULL) {
-        memcpy(txns + l->n, p->op.txns, p->op.n * sizeof *txns);
         l->txns = txns;
-        l->n += p->op.n;
+        for (uint32_t i = 0; i < p->op.n; i++) {
+            if (service_txn_censor(l->service, l->ctx, p->op.txns[i])) {
+                txns[l->n++] = p->op.txns[i];
+            } else {
+                txn_free(p->op.txns[i]);
+            }
+        }
     } else if (p->op.n > 0) {
         l->error = ERR_NOMEM;
         for (uint32_t i = 0; i < p->op.n; i++) {
@@ -135,6 +148,8 @@ void service_list_txns(struct service *s, const struct service_context *ctx, str
     const struct metadata_topic *t = metadata_fsm_coordinators(service_metadata(s));
 
     service_enter(ctx);
+    l->service = s;
+    l->ctx = ctx;
     l->error = 0;
     l->txns = NULL;
     l->n = 0;

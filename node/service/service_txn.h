@@ -38,8 +38,14 @@ struct service_txn {
     void *data;
     struct service *service;
     struct service_init_producer init;
+    const struct service_context *ctx;
 };
 void service_txn(struct service *s, const struct service_context *ctx, struct service_txn *t);
+
+/* Whether the client has the rights on all that @r names. Errors: those of service_authorize(). */
+int service_txn_authorize(struct service *s, const struct service_context *ctx, const struct txn_request *r) MUST_USE;
+/* Leave out of a copy of a transaction what the client may not see. False: it may not see the transaction. */
+bool service_txn_censor(const struct service *s, const struct service_context *ctx, struct txn *txn);
 
 /* All transactional ids whose coordinator is on this node. The request belongs to the caller again at @done, until
  * service_list_txns_close(). Errors: ERR_LEADER_NOT_READY, ERR_NOMEM: some are missing. */
@@ -50,6 +56,8 @@ struct service_list_txns {
     void (*done)(struct service_list_txns *l);
     void *data;
     uint32_t pending;
+    struct service *service;
+    const struct service_context *ctx;
 };
 void service_list_txns(struct service *s, const struct service_context *ctx, struct service_list_txns *l);
 void service_list_txns_close(struct service_list_txns *l);

@@ -43,6 +43,7 @@ void service_upgrade(struct service *s, const struct service_context *ctx, struc
 {
     service_enter(ctx);
     u->service = s;
+    u->proposal.user = ctx->who->principal;
     u->barrier.done = current;
     u->barrier.timeout_ms = u->timeout_ms;
     cluster_barrier(s->cluster, &u->barrier);

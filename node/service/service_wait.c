@@ -46,6 +46,11 @@ bool service_await(struct service *s, struct service_wait *w, uint32_t timeout_m
     return true;
 }
 
+bool service_never(struct service *s, struct service_wait *w)
+{
+    return false;
+}
+
 bool service_has_started(struct service *s, struct service_wait *w)
 {
     (void)w;

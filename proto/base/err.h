@@ -65,6 +65,12 @@
     X(ERR_SUBSCRIBED, 54, false, "the consumer group is subscribed to the topic")                                      \
     X(ERR_OFFSET_METADATA_TOO_BIG, 55, false, "the metadata of a committed offset is larger than the limit")           \
     X(ERR_INVALID_TIMESTAMP, 56, false, "record timestamp out of range")                                               \
+    X(ERR_AUTHENTICATION, 90, false, "authentication failed, or is required")                                          \
+    X(ERR_FORBIDDEN, 91, false, "the user lacks the right to do this")                                                 \
+    X(ERR_TOPIC_FORBIDDEN, 92, false, "the user lacks the right to do this with the topic")                            \
+    X(ERR_GROUP_FORBIDDEN, 93, false, "the user lacks the right to do this with the consumer group")                   \
+    X(ERR_TRANSACTION_FORBIDDEN, 94, false, "the user lacks the right to use the transactional id")                    \
+    X(ERR_THROTTLED, 95, true, "the client has used up its quota, try again later")                                    \
     X(ERR_TRANSACTION_STATE, 57, false, "the transaction is not open, or is not in a state for this request")          \
     X(ERR_TRANSACTION_BUSY, 58, true, "an earlier change of the transaction is not finished yet")                      \
     X(ERR_TRANSACTION_UNVERIFIED, 59, true, "the transaction's coordinator does not answer")                           \

@@ -49,13 +49,14 @@
     X(APPLY_SKIPS_AFTER_READ, "the entry after a part that was read from disk is not applied")                         \
     X(APPLY_WHILE_ENCODING, "entries are applied while the state is being encoded")                                    \
     X(CONFIRMED_WHILE_CUT_OFF, "a leader answers without a barrier although most voters' nodes do not answer")         \
-    X(SLEEPER_GOES_BY_TIMER, "a sleeping follower votes for others because it has heard nothing for long")              \
-    X(NODE_LIVES_SO_LEADER_LIVES, "a replica leads as long as its node lives, even if it says that it does not")        \
-    X(STOPPED_LEADING_UNTOLD, "a replica that stops leading tells nobody, and its node does not answer for it")         \
-    X(STANDS_UNASKED, "a follower that hears nothing stands for election although its leader's node lives")             \
-    X(WAKING_LEADER_COMMITS_ALONE, "what a leader proposes after it has slept counts as committed, because nodes live") \
-    X(RETURN_WAKES_NOBODY, "leaders sleep on when the node of a member comes back")                                     \
-    X(SLEEP_WITHOUT_COMMIT_INDEX, "followers sleep before they know that their last entries are committed")             \
+    X(SLEEPER_GOES_BY_TIMER, "a sleeping follower votes for others because it has heard nothing for long")             \
+    X(NODE_LIVES_SO_LEADER_LIVES, "a replica leads as long as its node lives, even if it says that it does not")       \
+    X(STOPPED_LEADING_UNTOLD, "a replica that stops leading tells nobody, and its node does not answer for it")        \
+    X(STANDS_UNASKED, "a follower that hears nothing stands for election although its leader's node lives")            \
+    X(WAKING_LEADER_COMMITS_ALONE,                                                                                     \
+      "what a leader proposes after it has slept counts as committed, because nodes live")                             \
+    X(RETURN_WAKES_NOBODY, "leaders sleep on when the node of a member comes back")                                    \
+    X(SLEEP_WITHOUT_COMMIT_INDEX, "followers sleep before they know that their last entries are committed")            \
     X(INSTALL_KEEPS_ENTRIES, "the install of a snapshot leaves the replica's own entries after it in the log")         \
     /* node: partitions, producers, readers */                                                                         \
     X(SERVE_ABOVE_HIGH_WATERMARK, "readers get everything that is in the log")                                         \
@@ -111,6 +112,10 @@
     X(SCHEMA_OLD_VERDICT, "a schema is accepted though its subject has changed since it was judged")                   \
     X(SCHEMA_ID_AGAIN, "the id of a schema that was deleted for good is given to the next one")                        \
     X(SCHEMA_ID_GUESSED, "a node answers with the id that it expects, not with the one that was committed")            \
+    /* users and rights */                                                                                             \
+    X(DOOR_SKIPS_CHECK, "Kafka's door serves a call without asking for its right")                                     \
+    X(REMOVED_USER_STAYS, "the connections of a user who was removed live on")                                         \
+    X(SNAPSHOT_LOSES_DENY, "a snapshot of the metadata leaves out the rules that deny")                                \
     /* moves */                                                                                                        \
     X(MOVE_UNCHECKED, "members change although no majority of the new ones is level")                                  \
     X(MOVE_PROMOTES_EMPTY, "a new replica gets a vote before it is level")                                             \

@@ -14,6 +14,7 @@
  * native.proto, and native_<name>() in node/native handles it. */
 #define CALL_CLIENT_TABLE(X)                                                                                           \
     X(HELLO, hello, 1, 1, 1)                                                                                           \
+    X(AUTHENTICATE, authenticate, 53, 1, 1)                                                                            \
     X(METADATA, metadata, 2, 1, 1)                                                                                     \
     X(PRODUCE, produce, 3, 1, 1)                                                                                       \
     X(FETCH, fetch, 4, 1, 1)                                                                                           \
@@ -39,6 +40,8 @@
     X(UPGRADE_CLUSTER, upgrade_cluster, 24, 1, 1)                                                                      \
     X(ALTER_TOPIC, alter_topic, 25, 1, 1)                                                                              \
     X(REGISTRY, registry, 26, 1, 1)                                                                                    \
+    X(DESCRIBE_ACCESS, describe_access, 54, 1, 1)                                                                      \
+    X(ALTER_ACCESS, alter_access, 55, 1, 1)                                                                            \
     X(MOVE_PARTITIONS, move_partitions, 27, 1, 1)                                                                      \
     X(RECOVER_PARTITION, recover_partition, 60, 1, 1)                                                                  \
     X(DRAIN_NODE, drain_node, 28, 1, 1)                                                                                \

@@ -26,6 +26,11 @@ EXPORTED = json.dumps({
     "value": json.dumps({"schema": '"long"', "subject": "imported", "version": 1, "id": 1000, "deleted": False}),
 }).encode()
 INPUTS = {"produce": LINES, "schema register": SCHEMA, "schema check": SCHEMA, "schema import": EXPORTED}
+INPUTS.update(dict.fromkeys(("user create", "user alter", "user verifier"), b"secret\n"))
+# Commands that must run before each run of an example. They fail if there is nothing to do.
+BEFORE = {"user create": "user delete billing", "user alter": "user create billing", "user delete": "user create billing",
+          "acl revoke": "acl allow billing --read payments-*", "acl check": "acl allow billing --read payments-*"}
+OFFLINE = ("user verifier",)  # they ask no cluster
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 
 
@@ -135,6 +140,8 @@ def ready(program, example):
         prepare(program)
     if example.name == "topic create":
         program.expect(0, ["topic", "delete", "orders"])
+    if example.name in BEFORE:
+        program.run(BEFORE[example.name].split())
     program.changed = changes
 
 
@@ -280,7 +287,7 @@ def command(env):
         check(len(examples) >= 15, "the table has %d commands" % len(examples))
         with concurrent.futures.ThreadPoolExecutor(len(examples)) as pool:  # they only wait for records
             for case in (missing_cluster, silent_cluster):
-                list(pool.map(lambda example: case(program, example), examples))
+                list(pool.map(lambda example: case(program, example), [e for e in examples if e.name not in OFFLINE]))
                 say("%s: %d commands" % (case.__name__, len(examples)))
         prepare(program)
         for case in (descriptors, json_answers, odd_names):

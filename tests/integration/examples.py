@@ -93,6 +93,7 @@ def headers(env, cluster):
         member.runs_on()
         check(member.end(signal.SIGTERM) == 0, "header_group does not end well")
     run(env, cluster, "header_group_admin", says="orders 0: 0 records behind")
+    run(env, cluster, "header_access", says="billing may read")
     run(env, cluster, "header_operate", says="moves.concurrency=")
 
 

@@ -21,14 +21,17 @@ import limits  # noqa: E402
 import moves  # noqa: E402
 import operating  # noqa: E402
 import retention  # noqa: E402
+import rights  # noqa: E402
 import topics  # noqa: E402
 import transactions  # noqa: E402
+import users  # noqa: E402
 from cluster import SCALE, TestFailure, say  # noqa: E402
 
 TESTS = dict(disks.TESTS)
 for module in (faults, formation, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                operating, transactions):
     TESTS.update(module.TESTS)
+TESTS.update(rights.TESTS, **users.TESTS)
 
 
 class Environment:

@@ -11,7 +11,7 @@ import sys
 
 TOPS = ("proto", "raft", "node", "client")
 
-PROTO = {"proto/base", "proto/record", "proto/native", "proto/kafka"}
+PROTO = {"proto/base", "proto/record", "proto/native", "proto/auth", "proto/kafka"}
 TLS = {"proto/tls"}
 RAFT = TLS | {"raft/env", "raft/stream", "raft/core", "raft/wal", "raft/segment", "raft/transport", "raft/group"}
 SCHEMA = {"proto/schema"}  # not for state machines: they must not depend on what a parser says
@@ -26,6 +26,7 @@ ARROWS = {
     "proto/base": set(),
     "proto/record": {"proto/base"},
     "proto/native": {"proto/base", "proto/record"},
+    "proto/auth": {"proto/base", "proto/native"},
     "proto/kafka": {"proto/base", "proto/record"},
     "proto/schema": {"proto/base"},
     "proto/tls": {"proto/base"},

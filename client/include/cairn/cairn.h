@@ -14,6 +14,7 @@
 #ifndef CAIRN_H
 #define CAIRN_H
 
+#include <cairn/access.h>
 #include <cairn/admin.h>
 #include <cairn/client.h>
 #include <cairn/consumer.h>

@@ -34,6 +34,12 @@
  *   tls_cert_file            this client's certificate (PEM), if it shall say who the client is. Default: none
  *   tls_key_file             its key, which others must not be able to read. If one of the three files is replaced,
  *                            new connections use the new one
+ *   user, password           who the client is. Where a listener authenticates nobody, it goes on without them.
+ *                            Default: none
+ *   token, token_file        a JSON Web Token in place of them. The file is read again for each authentication, so
+ *                            another program can renew it. Default: none
+ *   mechanism                SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER; the last two need TLS.
+ *                            Default: SCRAM-SHA-256, or OAUTHBEARER with a token
  *   connect_timeout_ms       how long to wait for a connection before the client tries the next address. Default: 1000
  *   request_timeout_ms       if nothing of an answer arrives for this long, the client closes the connection.
  *                            Default: 5000

@@ -196,6 +196,8 @@ static struct request *find_request(struct engine_call *c)
 
     m.groups = &c->group;
     m.n_groups = 1;
+    m.transactional = c->call == CALL_INIT_TRANSACTIONS || c->call == CALL_ADD_TO_TRANSACTION ||
+                      c->call == CALL_COMMIT_TRANSACTION || c->call == CALL_LIST_TRANSACTIONS;
     r = request_new(CALL_FIND_COORDINATOR, cairn__native__find_coordinator_request__get_packed_size(&m), 0, 0);
     if (r != NULL) {
         cairn__native__find_coordinator_request__pack(&m, request_message(r));
@@ -277,6 +279,11 @@ static void call_turn(struct engine_call *c)
     if (c->request == NULL && engine->now_ns >= c->retry_ns) {
         call_attempt(c);
     }
+    if (c->request == NULL && c->refusal != 0) {
+        call_end(c, c->refusal, NULL);
+        return;
+    }
+    c->refusal = 0;
     engine_wake_at(engine, c->deadline_ns);
     if (c->request != NULL) {
         engine_wake_at(engine, c->attempt_deadline_ns);
@@ -284,6 +291,17 @@ static void call_turn(struct engine_call *c)
         engine_wake_at(engine, c->retry_ns);
     } else {
         engine_wake_at(engine, engine->now_ns + CLIENT_TICK_MS * NS_PER_MS); /* a connection is being made */
+    }
+}
+
+void calls_refuse(struct engine *engine, int status, const char *text)
+{
+    list_for_each (pos, &engine->calls) {
+        struct engine_call *c = list_entry(pos, struct engine_call, link);
+        if (c->request == NULL) {
+            c->refusal = status;
+            snprintf(c->text, sizeof c->text, "%s", text);
+        }
     }
 }
 

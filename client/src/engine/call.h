@@ -29,6 +29,7 @@ struct engine_call {
     struct request *request; /* under way */
     uint64_t last;           /* serial of the connection that was asked; 0: none */
     int last_error;
+    int refusal;            /* calls_refuse() */
     char text[ERRMSG_SIZE]; /* of the last failure */
     uint8_t *message;
     size_t message_size;
@@ -50,6 +51,8 @@ bool call_for_group(struct engine_call *call, const char *group, uint32_t coordi
 /* Ends without @done. */
 void call_cancel(struct engine_call *call);
 
+/* The calls that wait for a connection end with @status in the next turn, unless they get one. */
+void calls_refuse(struct engine *engine, int status, const char *text);
 void calls_turn(struct engine *engine);
 /* All end with ERR_SHUTDOWN. */
 void calls_shutdown(struct engine *engine);

@@ -155,7 +155,6 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
 {
     static const uint8_t nil[sizeof conn->engine->cluster_id];
     struct engine *engine = conn->engine;
-    struct meta_node *node;
 
     /* A node that belongs to no cluster yet sends zeros. */
     if (m->cluster_id.len == sizeof nil && memcmp(m->cluster_id.data, nil, sizeof nil) != 0) {
@@ -170,11 +169,24 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
     if (m->payload_max_bytes > 0 && m->payload_max_bytes < conn->payload_max) {
         conn->payload_max = m->payload_max_bytes;
     }
+    conn->greeter = m->node;
+    if (engine->config.login != NULL) {
+        login_begin(conn);
+    } else {
+        conn_greeted(conn);
+    }
+}
+
+void conn_greeted(struct conn *conn)
+{
+    struct engine *engine = conn->engine;
+    struct meta_node *node;
+
     conn->state = CONN_READY;
     engine->meta.generation++; /* wakes everything that waits for a connection to a node */
     engine->trouble[0] = '\0';
     if (conn->node != NULL) {
-        if (m->node != 0 && m->node != conn->node->id) { /* another node has this address now */
+        if (conn->greeter != 0 && conn->greeter != conn->node->id) { /* another node has this address now */
             conn_drop(conn, ERR_NODE_MISMATCH);
             meta_node_doubt(engine, conn->node);
             return;
@@ -184,7 +196,7 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
         return;
     }
     engine->bootstrap_failures = 0;
-    node = m->node != 0 ? meta_node_get(engine, m->node, conn->address) : NULL;
+    node = conn->greeter != 0 ? meta_node_get(engine, conn->greeter, conn->address) : NULL;
     if (node != NULL && node->lanes[LANE_MAIN] == NULL) {
         conn->node = node;
         node->lanes[LANE_MAIN] = conn;

@@ -8,6 +8,7 @@
 #include <sys/uio.h>
 
 #include "client/src/engine/engine.h"
+#include "client/src/engine/login.h"
 #include "proto/base/list.h"
 #include "proto/native/calls.h"
 #include "proto/native/frame.h"
@@ -64,6 +65,9 @@ struct conn {
     uint64_t received_ns;         /* last bytes */
     uint64_t connect_deadline_ns; /* while connecting or greeting */
     uint32_t payload_max;         /* the largest frame that the node accepts */
+    uint32_t greeter;             /* the node that has answered the greeting */
+    uint64_t throttled_until_ns;  /* no records are sent before, because of a quota */
+    struct conn_login login;
     void *driver;
 };
 
@@ -92,6 +96,9 @@ void request_abandon(struct request *r);
 
 /* The connection has ended (CONN_CLOSING). Its node may be connected to again after a pause. For conn*.c. */
 void conn_detach(struct conn *conn, int err, const char *text);
+
+/* The greeting and the login are done: the connection becomes ready. */
+void conn_greeted(struct conn *conn);
 
 /* Close at the next turn. */
 void conn_drop(struct conn *conn, int err);

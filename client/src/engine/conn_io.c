@@ -46,6 +46,7 @@ void conns_tick(struct engine *engine)
         if (tick && conn->state != CONN_CLOSING) {
             conn_tick(conn);
         }
+        login_turn(conn);
         if (conn->down_wanted && conn->state != CONN_CLOSING) {
             conn_start_close(conn);
         }

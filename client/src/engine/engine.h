@@ -44,6 +44,7 @@ struct client_io {
 
 struct engine_config {
     const char *client_id;
+    struct login *login;                    /* borrowed; NULL: the client does not authenticate */
     char (*bootstrap)[CLIENT_ADDRESS_SIZE]; /* copied */
     unsigned bootstrap_count;
     uint32_t connect_timeout_ms;

@@ -220,6 +220,7 @@ void producer_answer(struct request *r, int status, const struct frame *frame)
         conn_drop(r->conn, ERR_MALFORMED);
         return;
     }
+    r->conn->throttled_until_ns = p->engine->now_ns + m->throttle_ms * NS_PER_MS;
     for (uint32_t i = 0; i < r->payload_count; i++) {
         const Cairn__Native__ProducePartitionResult *result = result_for(m, i, entries[i].batch);
         struct answer a = {.err = ERR_UNKNOWN_OUTCOME};

@@ -146,6 +146,10 @@ static struct conn *partition_route(struct producer *p, struct producer_partitio
         producer_rewind(pp); /* another node leads now, so do not wait for the old leader's answer */
         pp->retrying = false;
     }
+    if (conn != NULL && engine->now_ns < conn->throttled_until_ns) {
+        engine_wake_at(engine, conn->throttled_until_ns);
+        return NULL;
+    }
     return conn;
 }
 

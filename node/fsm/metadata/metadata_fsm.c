@@ -69,6 +69,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
         node_free(m->nodes[i]);
     }
     registry_free(&m->registry);
+    access_close(&m->access);
     free(m);
 }
 
@@ -234,6 +235,13 @@ int metadata_apply_drain_node(struct metadata_fsm *m, const Cairn__Command__Meta
     }
     n->drained = c->drained;
     return 0;
+}
+
+int metadata_apply_change_access(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                                 struct metadata_reply *reply)
+{
+    reply->error = access_apply(&m->access, command->change_access, &reply->value, reply->text);
+    return reply->error == ERR_NOMEM ? ERR_NOMEM : 0;
 }
 
 int metadata_apply_allocate_producer_ids(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
@@ -434,7 +442,12 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     for (const struct deleted_topic *del = m->deleted; del != NULL; del = del->hh.next) {
         crc = crc32c(crc, &del->id, sizeof del->id);
     }
-    return registry_digest(&m->registry, crc);
+    return registry_digest(&m->registry, access_digest(&m->access, crc));
+}
+
+const struct access *metadata_fsm_access(const struct metadata_fsm *m)
+{
+    return &m->access;
 }
 
 const struct registry *metadata_fsm_registry(const struct metadata_fsm *m)

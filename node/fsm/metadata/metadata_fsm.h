@@ -52,6 +52,7 @@
 #define METADATA_PRODUCER_BLOCK_MAX 100000u
 #define METADATA_VOTERS_MAX 5
 
+struct access;
 struct metadata_fsm;
 struct registry;
 extern const struct fsm_kind metadata_fsm_kind;
@@ -148,6 +149,7 @@ uint64_t metadata_fsm_revision(const struct metadata_fsm *m);
 const struct uuid *metadata_fsm_cluster_id(const struct metadata_fsm *m); /* nil before FoundCluster */
 uint32_t metadata_fsm_digest(const struct metadata_fsm *m);
 const struct registry *metadata_fsm_registry(const struct metadata_fsm *m); /* of schemas */
+const struct access *metadata_fsm_access(const struct metadata_fsm *m);     /* users, rights and quotas */
 
 const struct metadata_node *metadata_fsm_node(const struct metadata_fsm *m, uint32_t node); /* NULL: not known */
 uint32_t metadata_fsm_nodes(const struct metadata_fsm *m);

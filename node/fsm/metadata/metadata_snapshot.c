@@ -1,5 +1,5 @@
 /* The cluster's metadata as items (proto/native/state.proto): a head, the nodes, each topic with its partitions behind
- * it, the coordinators in the same way, the ids of deleted topics, and the schema registry. */
+ * it, the coordinators in the same way, the ids of deleted topics, the schema registry, and users with their rights. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -138,7 +138,7 @@ static int put_deleted(const struct deleted_topic *del, struct snapshot *s)
     return snapshot_put(s, &item.base);
 }
 
-enum { STEP_HEAD, STEP_NODES, STEP_TOPICS, STEP_COORDINATORS, STEP_DELETED, STEP_REGISTRY, STEP_END };
+enum { STEP_HEAD, STEP_NODES, STEP_TOPICS, STEP_COORDINATORS, STEP_DELETED, STEP_REGISTRY, STEP_ACCESS, STEP_END };
 
 static void go_to(struct snapshot *s, int step, const void *at)
 {
@@ -211,6 +211,12 @@ static int encode(const void *fsm, struct snapshot *s)
     }
     case STEP_REGISTRY:
         rv = registry_encode(&m->registry, s, &last);
+        if (last) {
+            go_to(s, STEP_ACCESS, NULL);
+        }
+        return rv;
+    case STEP_ACCESS:
+        rv = access_encode(&m->access, s, &last);
         if (last) {
             go_to(s, STEP_END, NULL);
         }
@@ -349,6 +355,13 @@ static int take_deleted(struct metadata_fsm *m, const ProtobufCBinaryData *bytes
                                                                        : ERR_MALFORMED;
 }
 
+static int take_access(struct metadata_fsm *m, const Cairn__Native__AccessChange *change)
+{
+    struct metadata_reply reply = {0};
+    int rv = access_apply(&m->access, change, &reply.value, reply.text);
+    return rv == 0 || rv == ERR_NOMEM ? rv : ERR_MALFORMED;
+}
+
 static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size_t size)
 {
     struct metadata_fsm *m = fsm;
@@ -378,6 +391,8 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
                item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SCHEMA ||
                item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SUBJECT) {
         rv = registry_restore(&m->registry, item);
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_ACCESS) {
+        rv = take_access(m, item->access);
     } else {
         rv = ERR_VERSION;
     }

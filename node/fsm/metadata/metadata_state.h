@@ -2,6 +2,7 @@
 #ifndef CAIRN_FSM_METADATA_STATE_H
 #define CAIRN_FSM_METADATA_STATE_H
 
+#include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/schema/registry.h"
@@ -62,6 +63,7 @@ struct metadata_fsm {
     struct group_item *groups;
     struct deleted_topic *deleted;
     struct topic_item *coordinators; /* not in the topic tables; NULL: not created yet */
+    struct access access;
     struct registry registry;
     /* During a restore: the topic whose partitions are still being read. It is in no table yet. */
     struct {
@@ -96,6 +98,7 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
     X(RECOVER_PARTITION, recover_partition, METADATA_REPAIR_VERSION)                                                   \
     X(CREATE_COORDINATORS, create_coordinators, 2)                                                                     \
     X(CREATE_PARTITIONS, create_partitions, 2)                                                                         \
+    X(CHANGE_ACCESS, change_access, ACCESS_VERSION)                                                                    \
     X(REGISTER_SCHEMA, register_schema, REGISTRY_VERSION)                                                              \
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \
     X(SET_SCHEMA_RULES, set_schema_rules, REGISTRY_VERSION)                                                            \

@@ -10,112 +10,11 @@
 #include <string.h>
 
 #include "node/kafka/kafka_config.h"
-#include "proto/kafka/messages/alter_client_quotas.h"
-#include "proto/kafka/messages/alter_user_scram_credentials.h"
-#include "proto/kafka/messages/create_acls.h"
-#include "proto/kafka/messages/delete_acls.h"
-#include "proto/kafka/messages/describe_acls.h"
-#include "proto/kafka/messages/describe_client_quotas.h"
 #include "proto/kafka/messages/describe_configs.h"
 #include "proto/kafka/messages/describe_quorum.h"
-#include "proto/kafka/messages/describe_user_scram_credentials.h"
 #include "proto/kafka/messages/list_config_resources.h"
 #include "proto/kafka/messages/update_features.h"
 #include "tests/unit/node/kafka_calls.h"
-
-static void acls_are_disabled(void **state)
-{
-    struct kafka_describe_acls_request dq;
-    struct kafka_describe_acls_response dr;
-    struct kafka_create_acls_request cq;
-    struct kafka_create_acls_request_creation creation;
-    struct kafka_create_acls_response cr;
-    struct kafka_delete_acls_request rq;
-    struct kafka_delete_acls_request_filter filter;
-    struct kafka_delete_acls_response rr;
-
-    kafka_describe_acls_request_init(&dq);
-    kafka_door_ask(&k, KAFKA_API_DESCRIBE_ACLS, 3, &dq, &dr);
-    assert_int_equal(dr.error_code, KAFKA_ERROR_SECURITY_DISABLED);
-    kafka_create_acls_request_init(&cq);
-    kafka_create_acls_request_creation_init(&creation);
-    cq.creations = &creation;
-    cq.creations_count = 1;
-    kafka_door_ask(&k, KAFKA_API_CREATE_ACLS, 3, &cq, &cr);
-    assert_int_equal(cr.results_count, 1);
-    assert_int_equal(cr.results[0].error_code, KAFKA_ERROR_SECURITY_DISABLED);
-    kafka_delete_acls_request_init(&rq);
-    kafka_delete_acls_request_filter_init(&filter);
-    rq.filters = &filter;
-    rq.filters_count = 1;
-    kafka_door_ask(&k, KAFKA_API_DELETE_ACLS, 3, &rq, &rr);
-    assert_int_equal(rr.filter_results_count, 1);
-    assert_int_equal(rr.filter_results[0].error_code, KAFKA_ERROR_SECURITY_DISABLED);
-}
-
-static int16_t alter_quota(bool remove)
-{
-    struct kafka_alter_client_quotas_request m;
-    struct kafka_alter_client_quotas_request_entry entry;
-    struct kafka_alter_client_quotas_request_entity entity = {kafka_string("user"), kafka_string(NULL)};
-    struct kafka_alter_client_quotas_request_op op = {kafka_string("producer_byte_rate"), 1000, remove};
-    struct kafka_alter_client_quotas_response r;
-
-    kafka_alter_client_quotas_request_init(&m);
-    entry = (struct kafka_alter_client_quotas_request_entry){&entity, 1, &op, 1};
-    m.entries = &entry;
-    m.entries_count = 1;
-    kafka_door_ask(&k, KAFKA_API_ALTER_CLIENT_QUOTAS, 1, &m, &r);
-    assert_int_equal(r.entries_count, 1);
-    assert_int_equal(r.entries[0].entity_count, 1);
-    assert_true(kafka_string_equal(r.entries[0].entity[0].entity_type, entity.entity_type));
-    return r.entries[0].error_code;
-}
-
-static void there_are_no_quotas(void **state)
-{
-    struct kafka_describe_client_quotas_request m;
-    struct kafka_describe_client_quotas_response r;
-
-    kafka_describe_client_quotas_request_init(&m);
-    kafka_door_ask(&k, KAFKA_API_DESCRIBE_CLIENT_QUOTAS, 1, &m, &r);
-    assert_int_equal(r.error_code, 0);
-    assert_int_equal(r.entries_count, 0);
-    assert_int_equal(alter_quota(true), 0);
-    assert_int_equal(alter_quota(false), KAFKA_ERROR_UNSUPPORTED_VERSION);
-}
-
-static void there_are_no_scram_users(void **state)
-{
-    struct kafka_describe_user_scram_credentials_request m;
-    struct kafka_describe_user_scram_credentials_request_user user = {kafka_string("alice")};
-    struct kafka_describe_user_scram_credentials_response r;
-    struct kafka_alter_user_scram_credentials_request am;
-    struct kafka_alter_user_scram_credentials_request_deletion deletion = {kafka_string("alice"), 1};
-    struct kafka_alter_user_scram_credentials_request_upsertion upsertion = {.name = kafka_string("bob"),
-                                                                             .mechanism = 1};
-    struct kafka_alter_user_scram_credentials_response ar;
-
-    kafka_describe_user_scram_credentials_request_init(&m);
-    m.users_count = -1;
-    kafka_door_ask(&k, KAFKA_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &m, &r);
-    assert_int_equal(r.error_code, 0);
-    assert_int_equal(r.results_count, 0);
-    m.users = &user;
-    m.users_count = 1;
-    kafka_door_ask(&k, KAFKA_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &m, &r);
-    assert_int_equal(r.results_count, 1);
-    assert_int_equal(r.results[0].error_code, KAFKA_ERROR_RESOURCE_NOT_FOUND);
-    kafka_alter_user_scram_credentials_request_init(&am);
-    am.deletions = &deletion;
-    am.deletions_count = 1;
-    am.upsertions = &upsertion;
-    am.upsertions_count = 1;
-    kafka_door_ask(&k, KAFKA_API_ALTER_USER_SCRAM_CREDENTIALS, 0, &am, &ar);
-    assert_int_equal(ar.results_count, 2);
-    assert_int_equal(ar.results[0].error_code, KAFKA_ERROR_RESOURCE_NOT_FOUND);
-    assert_int_equal(ar.results[1].error_code, KAFKA_ERROR_UNSUPPORTED_SASL_MECHANISM);
-}
 
 static int16_t update_feature(int16_t version, int16_t level)
 {
@@ -345,9 +244,6 @@ static void no_follower_is_ahead_of_the_leader(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(acls_are_disabled),
-        TEST(there_are_no_quotas),
-        TEST(there_are_no_scram_users),
         TEST(no_feature_has_levels),
         TEST(config_resources_are_listed),
         TEST(what_has_no_configs_describes_as_empty),

@@ -1,0 +1,52 @@
+/* Users, administrators, access rules and quotas. They are part of the metadata group, so every node has all of them in
+ * memory. Each kind is one sorted table of the messages of proto/native/access.proto.
+ *
+ * What the functions return is valid until the next command is applied. */
+#ifndef CAIRN_FSM_ACCESS_STATE_H
+#define CAIRN_FSM_ACCESS_STATE_H
+
+#include "node/fsm/snapshot.h"
+#include "proto/auth/access.h"
+
+#define ACCESS_VERSION 6         /* the cluster version from which on there is access control */
+#define ACCESS_ITEMS_MAX 100000u /* in each table */
+#define ACCESS_SECRET_SIZE 32
+
+struct access_list {
+    ProtobufCMessage **items;
+    size_t n;
+    size_t capacity;
+};
+
+/* Zero: empty. */
+struct access {
+    struct access_list tables[ACCESS_TABLES];
+    bool used; /* it was changed at least once, and has @secret */
+    uint8_t secret[ACCESS_SECRET_SIZE];
+};
+
+void access_close(struct access *a);
+uint32_t access_digest(const struct access *a, uint32_t crc);
+/* *removed counts items. Errors: ERR_INVALID and ERR_TOO_BIG, with @text, and nothing has changed; ERR_NOMEM. */
+int access_apply(struct access *a, const Cairn__Native__AccessChange *change, int64_t *removed, char *text) MUST_USE;
+/* Encode the next item, a change that access_apply() restores; *done if there is none. Errors: ERR_NOMEM. */
+int access_encode(const struct access *a, struct snapshot *s, bool *done) MUST_USE;
+
+/* The position of the first item of @table that is not before @key. */
+size_t access_seek(const struct access *a, enum access_table table, const void *key);
+
+/* NULL: there is none. */
+const Credential *access_credential(const struct access *a, const char *user, enum scram_hash hash);
+const Admin *access_admin(const struct access *a, const char *user);
+const Quota *access_quota(const struct access *a, const char *user, const char *client, const char *address,
+                          enum quota_kind kind);
+
+/* ---- rules (access_decide.c). They do not look at administrators. ------------------------------------------------ */
+
+/* The rule that decides whether asked->user may do this from the address asked->host: one that denies, or else one that
+ * allows. NULL: there is none, so the answer is no. */
+const Acl *access_decide(const struct access *a, const Acl *asked);
+/* Whether the answer is yes for some name. With ACL_NOTHING: for some operation on some resource. */
+bool access_allows_some(const struct access *a, const Acl *asked);
+
+#endif

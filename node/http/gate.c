@@ -1,0 +1,60 @@
+#include "node/http/gate.h"
+
+#include <microhttpd.h>
+
+static void finish(struct http_gate *gate, int error, const char *text)
+{
+    gate->done(gate,
+               error == 0                    ? 0
+               : error == ERR_AUTHENTICATION ? MHD_HTTP_UNAUTHORIZED
+               : error == ERR_FORBIDDEN      ? MHD_HTTP_FORBIDDEN
+                                             : MHD_HTTP_SERVICE_UNAVAILABLE,
+               text);
+}
+
+static void admit(struct http_gate *gate)
+{
+    char text[ERRMSG_SIZE] = "";
+
+    gate->who->one_request = true;
+    finish(gate, service_admit(gate->service, gate->ctx, gate->who, text), text);
+}
+
+static void logged_in(struct service_login_step *step)
+{
+    struct http_gate *gate = container_of(step, struct http_gate, step);
+
+    if (step->error != 0) {
+        finish(gate, step->error, step->text);
+    } else {
+        admit(gate);
+    }
+}
+
+static void started(struct service_wait *start, int error)
+{
+    struct http_gate *gate = container_of(start, struct http_gate, start);
+    const char *names[SERVICE_MECHANISMS_MAX];
+
+    if (error != 0) {
+        finish(gate, error, "this node cannot reach the majority of the cluster, try again");
+    } else if (gate->authorization == NULL || service_mechanisms(gate->service, gate->ctx, names) == 0) {
+        admit(gate);
+    } else {
+        gate->step.login = &gate->login;
+        gate->step.who = gate->who;
+        gate->step.done = logged_in;
+        service_login_http(gate->service, gate->ctx, &gate->step, gate->authorization);
+    }
+}
+
+void http_gate_pass(struct http_gate *gate)
+{
+    gate->start.holds = service_has_started;
+    gate->start.done = started;
+    if (service_can_judge(gate->service, gate->ctx)) {
+        started(&gate->start, 0);
+    } else if (!service_await(gate->service, &gate->start, SERVICE_START_TIMEOUT_MS)) {
+        started(&gate->start, ERR_SHUTDOWN);
+    }
+}

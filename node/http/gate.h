@@ -1,0 +1,26 @@
+/* Decides whether a request of HTTP may be served. HTTP has no sessions, so each request brings its password or token.
+ *
+ * Hub thread. */
+#ifndef CAIRN_HTTP_GATE_H
+#define CAIRN_HTTP_GATE_H
+
+#include "node/service/service_login.h"
+#include "node/service/service_rights.h"
+
+/* The caller embeds it, zeroed. All that it points to is borrowed until @done. */
+struct http_gate {
+    struct service *service;
+    const struct service_context *ctx;
+    struct service_identity *who; /* that of the context */
+    const char *authorization;    /* the value of this header; NULL: there is none */
+    /* Runs once, perhaps inside the call. @status 0: serve the request. Otherwise answer with it and with @text. */
+    void (*done)(struct http_gate *gate, unsigned status, const char *text);
+    /* private */
+    struct service_wait start;
+    struct service_login login;
+    struct service_login_step step;
+};
+
+void http_gate_pass(struct http_gate *gate);
+
+#endif

@@ -1,0 +1,243 @@
+/* Authentication, and the calls about users, access rules and quotas. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/native/native_group.h"
+#include "node/service/service_access.h"
+
+/* ---- authenticate ------------------------------------------------------------------------------------------------ */
+
+struct login_request {
+    struct native_request request;
+    struct service_login_step step;
+};
+
+static void stepped(struct service_login_step *step)
+{
+    struct login_request *r = container_of(step, struct login_request, step);
+    Cairn__Native__AuthenticateResponse response = CAIRN__NATIVE__AUTHENTICATE_RESPONSE__INIT;
+
+    if (step->error != 0) {
+        native_fail(&r->request, step->error, step->text);
+        return;
+    }
+    response.data = (ProtobufCBinaryData){strlen(step->answer), (uint8_t *)step->answer};
+    response.complete = step->complete;
+    response.lifetime_ms = step->lifetime_ms;
+    native_answer(&r->request, 0, &response.base, NULL);
+}
+
+static void refuse_mechanism(struct native_request *request)
+{
+    struct native_session *session = request->session;
+    Cairn__Native__AuthenticateResponse response = CAIRN__NATIVE__AUTHENTICATE_RESPONSE__INIT;
+    const char *names[SERVICE_MECHANISMS_MAX];
+
+    if (service_mechanisms(session->service, &request->ctx, names) > 0) {
+        native_fail(request, ERR_AUTHENTICATION,
+                    "the node does not accept this mechanism here: PLAIN and OAUTHBEARER need TLS, and OAUTHBEARER "
+                    "needs oauth.keys.file on the node");
+        return;
+    }
+    session->who.offered = session->who.proof != SERVICE_PROOF_LOCAL;
+    response.not_needed = true;
+    native_answer(request, 0, &response.base, NULL);
+}
+
+int native_authenticate(struct native_session *session, struct native_call *call)
+{
+    const Cairn__Native__AuthenticateRequest *m = native_message(call);
+    bool first = m->mechanism[0] != '\0';
+    int rv = first ? service_login_begin(session->service, &session->ctx, &session->login, m->mechanism) : 0;
+    struct login_request *r;
+
+    explicit_bzero((void *)(uintptr_t)call->frame->message, call->frame->header.message_length);
+    if (rv == ERR_INVALID || (rv == 0 && !service_login_expects(&session->login))) {
+        return ERR_MALFORMED;
+    }
+    r = native_request_new(session, call, sizeof *r);
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    r->step.login = &session->login;
+    r->step.who = &session->who;
+    r->step.done = stepped;
+    if (rv != 0) {
+        refuse_mechanism(&r->request);
+    } else if (first && m->data.len == 0) {
+        stepped(&r->step);
+    } else {
+        service_login_step(session->service, &r->request.ctx, &r->step, m->data.data, m->data.len);
+    }
+    return 0;
+}
+
+/* ---- alter ------------------------------------------------------------------------------------------------------- */
+
+struct access_request {
+    struct native_request request;
+    struct service_access access;
+};
+
+static struct native_request *request_of(struct service_access *a)
+{
+    return &container_of(a, struct access_request, access)->request;
+}
+
+static int begin(struct native_session *session, struct native_call *call, uint32_t timeout_ms,
+                 const struct service_access *access)
+{
+    struct access_request *r = native_request_new(session, call, sizeof *r);
+
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    native_request_keep(&r->request, call);
+    native_limit(&r->request, timeout_ms);
+    r->request.long_answer = true;
+    r->access = *access;
+    service_access(session->service, &r->request.ctx, &r->access);
+    return 0;
+}
+
+/* Returns the tables that have items, as bits. */
+static uint32_t copy_items(const AccessItems *from, AccessItems *to)
+{
+    uint32_t tables = 0;
+
+    for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
+        size_t n;
+        ProtobufCMessage **items = access_items(from, table, &n);
+        access_items_set(to, table, items, n);
+        tables |= (uint32_t)(n > 0) << table;
+    }
+    return tables;
+}
+
+static int change(struct service_access *a)
+{
+    const Cairn__Native__AlterAccessRequest *m = (const void *)request_of(a)->message;
+
+    (void)copy_items(m->remove, &a->remove);
+    (void)copy_items(m->put, &a->put);
+    return 0;
+}
+
+static void altered(struct service_access *a)
+{
+    Cairn__Native__AlterAccessResponse response = CAIRN__NATIVE__ALTER_ACCESS_RESPONSE__INIT;
+
+    if (a->error != 0) {
+        native_fail(request_of(a), a->error, a->text);
+        return;
+    }
+    response.removed = a->removed;
+    native_answer(request_of(a), 0, &response.base, NULL);
+}
+
+int native_alter_access(struct native_session *session, struct native_call *call)
+{
+    const Cairn__Native__AlterAccessRequest *m = native_message(call);
+    struct service_access a = {.change = change, .done = altered};
+
+    a.tables = copy_items(m->remove, &a.remove) | copy_items(m->put, &a.put);
+    return begin(session, call, m->timeout_ms, &a);
+}
+
+/* ---- describe ---------------------------------------------------------------------------------------------------- */
+
+static void add_missing(void *data, Acl *asked, uint64_t count)
+{
+    Cairn__Native__DescribeAccessResponse *response = data;
+    Cairn__Native__MissingAcl *out = response->missing[response->n_missing++];
+
+    cairn__native__missing_acl__init(out);
+    out->acl = asked;
+    out->count = count;
+}
+
+/* Replace the credentials by copies without salt and keys, in *@block. */
+static bool hide_keys(AccessItems *items, void **block)
+{
+    Credential **copies = (Credential **)group_messages_new(items->n_credentials, sizeof(Credential), block);
+
+    for (size_t i = 0; copies != NULL && i < items->n_credentials; i++) {
+        cairn__native__credential__init(copies[i]);
+        copies[i]->user = items->credentials[i]->user;
+        copies[i]->mechanism = items->credentials[i]->mechanism;
+        copies[i]->iterations = items->credentials[i]->iterations;
+    }
+    items->credentials = copies;
+    return copies != NULL;
+}
+
+static void answer_lists(struct native_request *request, const Cairn__Native__DescribeAccessRequest *m)
+{
+    struct service *s = request->session->service;
+    Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
+    AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    void *blocks[2] = {NULL, NULL};
+
+    for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
+        const struct access_list *list = &service_access_state(s)->tables[table];
+        access_items_set(&items, table, list->items, (m->tables >> table & 1) != 0 ? list->n : 0);
+    }
+    response.items = &items;
+    response.missing = (Cairn__Native__MissingAcl **)group_messages_new(m->missing ? SERVICE_MISSING_MAX : 0,
+                                                                        sizeof **response.missing, &blocks[0]);
+    if (response.missing != NULL && hide_keys(&items, &blocks[1])) {
+        response.missing_incomplete = m->missing && !service_missing(s, add_missing, &response);
+        native_answer(request, 0, &response.base, NULL);
+    } else {
+        native_fail(request, ERR_NOMEM, NULL);
+    }
+    free(blocks[0]);
+    free(blocks[1]);
+}
+
+static void answer_check(struct native_request *request, const Acl *asked)
+{
+    Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
+    AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    Admin admin = CAIRN__NATIVE__ADMIN__INIT;
+    Admin *admins = &admin;
+    char text[ERRMSG_SIZE];
+    const Acl *rule;
+    bool is_admin;
+
+    if (access_check(ACCESS_ACLS, &asked->base, text) != 0) {
+        native_fail(request, ERR_INVALID, text);
+        return;
+    }
+    response.allowed = service_access_check(request->session->service, asked, &is_admin, &rule);
+    response.items = &items;
+    admin.user = asked->user;
+    items.admins = &admins;
+    items.n_admins = is_admin;
+    items.acls = (Acl **)(uintptr_t)&rule;
+    items.n_acls = rule != NULL;
+    native_answer(request, 0, &response.base, NULL);
+}
+
+static void described(struct service_access *a)
+{
+    const Cairn__Native__DescribeAccessRequest *m = (const void *)request_of(a)->message;
+
+    if (a->error != 0) {
+        native_fail(request_of(a), a->error, a->text);
+    } else if (m->check != NULL) {
+        answer_check(request_of(a), m->check);
+    } else {
+        answer_lists(request_of(a), m);
+    }
+}
+
+int native_describe_access(struct native_session *session, struct native_call *call)
+{
+    const Cairn__Native__DescribeAccessRequest *m = native_message(call);
+    uint32_t rules = m->missing || m->check != NULL ? 1u << ACCESS_ACLS : 0;
+
+    return begin(session, call, m->timeout_ms,
+                 &(struct service_access){.tables = m->tables | rules, .done = described});
+}

@@ -1,0 +1,153 @@
+/* What happens between a decoded call and its handler: it is admitted, refused, or has to wait. */
+#include <stdlib.h>
+
+#include "node/native/native_internal.h"
+#include "node/service/service_quota.h"
+#include "proto/native/operate.pb-c.h"
+
+#define THROTTLE_MAX_MS 1000 /* then a fetch is answered without records, long before its client gives up */
+
+/* Some calls only look, unless their message asks for a change. */
+static const struct service_call *row_of(const struct native_handler *handler, const void *message)
+{
+    const Cairn__Native__ClusterConfigRequest *config = message;
+    const Cairn__Native__UpgradeClusterRequest *upgrade = message;
+    const Cairn__Native__DrainNodeRequest *drain = message;
+
+    switch (handler->call) {
+    case CALL_CLUSTER_CONFIG:
+        return config->n_changes == 0 ? &service_call_describe_cluster_config : handler->row;
+    case CALL_UPGRADE_CLUSTER:
+        return !upgrade->finalize ? &service_call_inspect_cluster : handler->row;
+    case CALL_DRAIN_NODE:
+        return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
+    default:
+        return handler->row;
+    }
+}
+
+static int refuse(struct native_session *session, const struct frame *frame, int error, const char *text)
+{
+    struct native_request *request =
+        native_request_new(session, &(struct native_call){.frame = frame}, sizeof *request);
+
+    if (request == NULL) {
+        return ERR_NOMEM;
+    }
+    native_fail(request, error, text);
+    return 0;
+}
+
+/* ---- calls that wait --------------------------------------------------------------------------------------------- */
+
+struct parked {
+    struct native_request request;
+    struct service_wait wait;
+    const struct native_handler *handler;
+    struct frame frame;
+};
+
+static void parked_free(struct native_request *request)
+{
+    struct parked *p = container_of(request, struct parked, request);
+
+    list_remove(&p->wait.link);
+    buf_release(p->frame.buf);
+    free(p);
+}
+
+static int serve(struct native_session *session, const struct native_handler *handler, const struct frame *frame,
+                 bool may_wait, char *errmsg);
+
+static void unpark(struct service_wait *wait, int error)
+{
+    struct parked *p = container_of(wait, struct parked, wait);
+    struct native_session *session = p->request.session;
+    char errmsg[ERRMSG_SIZE] = "";
+    int rv =
+        error == ERR_SHUTDOWN || session->closed ? ERR_SHUTDOWN : serve(session, p->handler, &p->frame, false, errmsg);
+
+    session->parked--;
+    if (rv != 0) {
+        native_fail(&p->request, rv, errmsg);
+    } else {
+        native_request_end(&p->request);
+    }
+}
+
+static int park(struct native_session *session, const struct native_handler *handler, const struct frame *frame,
+                bool (*holds)(struct service *s, struct service_wait *w), uint32_t timeout_ms)
+{
+    struct parked *p = native_request_new(session, &(struct native_call){.frame = frame}, sizeof *p);
+
+    if (p == NULL) {
+        return ERR_NOMEM;
+    }
+    session->parked++;
+    p->request.free = parked_free;
+    p->handler = handler;
+    p->frame = *frame;
+    p->frame.buf = buf_acquire(frame->buf);
+    p->wait.holds = holds;
+    p->wait.done = unpark;
+    list_init(&p->wait.link);
+    if (!service_await(session->service, &p->wait, timeout_ms)) {
+        unpark(&p->wait, ERR_SHUTDOWN);
+    }
+    return 0;
+}
+
+/* ---- the gate ---------------------------------------------------------------------------------------------------- */
+
+/* Calls to partitions do not wait for this node's start. Each partition gets a retriable error at once, and the client
+ * looks for the leader again. */
+static bool awaits_start(const struct native_session *session, uint16_t call)
+{
+    if (call == CALL_METADATA) {
+        return !service_is_current(session->service);
+    }
+    return call != CALL_HELLO && call != CALL_PRODUCE && call != CALL_FETCH && call != CALL_LIST_OFFSETS &&
+           !service_can_judge(session->service, &session->ctx);
+}
+
+static int pass(struct native_session *session, const struct native_handler *handler, struct native_call *call,
+                bool may_wait, char *errmsg)
+{
+    uint32_t ms;
+    int rv;
+
+    session->ctx.call = row_of(handler, call->message);
+    if (awaits_start(session, handler->call)) {
+        return may_wait ? park(session, handler, call->frame, service_has_started, SERVICE_START_TIMEOUT_MS)
+                        : refuse(session, call->frame, ERR_LEADER_NOT_READY,
+                                 "this node has had no contact with the metadata leader since it started");
+    }
+    rv = service_admit(session->service, &session->ctx, &session->who, errmsg);
+    if (rv != 0) {
+        return rv == ERR_CLOSED ? rv : refuse(session, call->frame, rv, errmsg);
+    }
+    ms = may_wait && handler->call == CALL_FETCH ? service_throttle_ms(session->service, &session->ctx) : 0;
+    if (ms > 0) {
+        return park(session, handler, call->frame, service_never, ms < THROTTLE_MAX_MS ? ms : THROTTLE_MAX_MS);
+    }
+    return handler->handle(session, call);
+}
+
+static int serve(struct native_session *session, const struct native_handler *handler, const struct frame *frame,
+                 bool may_wait, char *errmsg)
+{
+    struct native_call call = {
+        .frame = frame,
+        .message = protobuf_c_message_unpack(handler->message, NULL, frame->header.message_length, frame->message),
+    };
+    int rv = call.message == NULL ? ERR_MALFORMED : pass(session, handler, &call, may_wait, errmsg);
+
+    protobuf_c_message_free_unpacked(call.message, NULL);
+    return rv;
+}
+
+int native_serve(struct native_session *session, const struct native_handler *handler, const struct frame *frame,
+                 char *errmsg)
+{
+    return serve(session, handler, frame, session->parked < NATIVE_PARKED_MAX, errmsg);
+}

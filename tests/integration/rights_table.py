@@ -1,0 +1,156 @@
+"""What each call needs, written down apart from the node's own table, and the values that make its request valid (wire.py).
+rights.py fails if an API, a native call or a route of the schema registry has no case here."""
+from wire import batch
+
+TOPIC, GROUP, TRANSACTION, SUBJECT = "secret-topic", "secret-group", "secret-transaction", "secret-subject"
+SCHEMA = '{"schema": "\\"long\\""}'
+TOPIC_ID, GUID = "<the topic's id>", "<the schema's guid>"
+
+COMMON = {"name": TOPIC, "topic": TOPIC, "topic_id": TOPIC_ID, "group_id": GROUP, "group": GROUP, "member_id": "m",
+          "member": "m", "transactional_id": TRANSACTION, "timeout_ms": 30000, "configs": [], "assignments": []}
+
+
+class Case:
+    """@needs: rights with "," for and, and "|" for or. "open": not even authentication. The answer of a case that @shows
+    a text has this text only for those who have the rights."""
+
+    def __init__(self, calls, needs, shows=None, since=0, **values):
+        self.calls, self.shows, self.since, self.values = calls.split(), shows, since, {**COMMON, **values}
+        self.open = needs == "open"
+        self.needs = [[tuple(right.split()) for right in one.split("|")] for one in needs.split(",") if one and not self.open]
+
+
+WRITE_TXN = "write transactional-id"
+OTHER = {"transactional_id": "secret-other"}  # leaves the open transaction alone
+BY_NAME = {"topic_id": b""}
+CREATE = "create topic | create cluster"
+IDEMPOTENT = "idempotent-write cluster | write topic"
+RESOURCES = (("topic", 2, TOPIC), ("cluster", 4, ""), ("cluster", 4, "1"), ("group", 32, GROUP))
+
+KAFKA = [
+    Case("api_versions sasl_handshake sasl_authenticate", "open", client_software_name="t", client_software_version="1"),
+    Case("produce", "write topic", transactional_id=None, acks=-1, records=batch()),
+    Case("produce", "write topic, " + WRITE_TXN, acks=-1, records=batch()),
+    Case("fetch", "read topic", forgotten_topics_data=[], replica_id=-1),
+    Case("fetch", "read topic", forgotten_topics_data=[], replica_id=1),  # CVE-2018-1288
+    Case("list_offsets offset_for_leader_epoch", "describe topic"),
+    Case("describe_producers", "read topic"),
+    Case("delete_records", "delete topic", offset=1),
+    Case("metadata", "describe topic", **BY_NAME),
+    Case("metadata", "describe topic", since=12, name=None),
+    Case("metadata", "describe topic", TOPIC, topics=None),
+    Case("metadata", "describe topic, " + CREATE, name="secret-new", **BY_NAME),
+    Case("create_topics", CREATE, name="secret-new", num_partitions=1, replication_factor=1),
+    Case("create_topics", CREATE, num_partitions=1, replication_factor=1),
+    Case("create_partitions", "alter topic", count=2),
+    Case("create_partitions", "alter topic", count=9, assignments={}),
+    Case("delete_topics", "delete topic", topic_names=TOPIC, **BY_NAME),
+    Case("delete_topics", "delete topic", since=6, name=None),
+    *(Case("describe_configs", "describe-configs " + kind, resource_type=number, resource_name=name)
+      for kind, number, name in RESOURCES),
+    *(Case("alter_configs incremental_alter_configs", "alter-configs " + kind, resource_type=number, resource_name=name,
+           configs={"name": "retention.bytes", "value": "99999999"}) for kind, number, name in RESOURCES),
+    Case("list_config_resources describe_client_quotas", "describe-configs cluster"),
+    Case("find_coordinator", "describe group", key=GROUP, coordinator_keys=GROUP),
+    Case("find_coordinator", "describe transactional-id", since=1, key_type=1, key=TRANSACTION, coordinator_keys=TRANSACTION),
+    Case("join_group sync_group heartbeat leave_group", "read group", session_timeout_ms=10000, protocol_type="consumer"),
+    Case("offset_commit", "read group, read topic", member_id="", committed_offset=7),
+    Case("offset_fetch", "describe group, describe topic", member_id=None),
+    Case("offset_delete", "delete group, read topic"),
+    Case("describe_groups", "describe group", groups=GROUP),
+    Case("list_groups", "describe group | describe cluster", GROUP),
+    Case("delete_groups", "delete group", groups_names=GROUP),
+    Case("init_producer_id", IDEMPOTENT, transactional_id=None),
+    Case("init_producer_id end_txn", WRITE_TXN, transaction_timeout_ms=60000, **OTHER),
+    Case("add_partitions_to_txn", "write topic, " + WRITE_TXN),
+    Case("add_offsets_to_txn", "read group, " + WRITE_TXN),
+    Case("txn_offset_commit", "read group, read topic, " + WRITE_TXN, member_id="", in_transaction=True),
+    Case("describe_transactions", "describe transactional-id", transactional_ids=TRANSACTION),
+    Case("list_transactions", "describe transactional-id", TRANSACTION, producer_id_filters=[]),
+    Case("describe_cluster", ""),
+    Case("describe_quorum list_partition_reassignments describe_acls describe_user_scram_credentials", "describe cluster"),
+    Case("describe_log_dirs", "describe cluster", TOPIC),
+    Case("elect_leaders alter_partition_reassignments update_features", "alter cluster", replicas=1),
+    Case("create_acls", "alter cluster", resource_type=2, resource_name="x", principal="User:x", host="*", operation=3,
+         permission_type=3),
+    Case("delete_acls", "alter cluster", resource_type_filter=1, principal_filter="User:spare", pattern_type_filter=1,
+         operation=1, permission_type=1),
+    Case("alter_user_scram_credentials", "alter cluster", deletions=[], name="x", mechanism=1, iterations=4096, salt=b"s",
+         salted_password=bytes(32)),
+    Case("alter_client_quotas", "alter-configs cluster", entity_type="user", entity_name="x", key="producer_byte_rate",
+         value=1e6),
+]
+
+ITEMS = {"acls": [], "credentials": [], "admins": [], "quotas": []}
+
+NATIVE = [
+    Case("hello", "open"),
+    Case("produce", "write topic", transactional_id=None, size=len(batch()), records=batch()),
+    Case("produce", "write topic, " + WRITE_TXN, size=len(batch()), records=batch()),
+    Case("fetch", "read topic"),
+    Case("list_offsets describe_topic metadata", "describe topic", topics=TOPIC),
+    Case("list_topics metadata", "describe topic", TOPIC),
+    Case("describe_topic metadata", "describe topic, describe-configs topic", "retention.ms"),
+    Case("create_topic", CREATE, name="secret-new"),
+    Case("alter_topic", "alter-configs topic", configs={"key": "retention.bytes", "value": "99999999"}),
+    Case("delete_topic", "delete topic", **BY_NAME),
+    Case("delete_topic", "delete topic", name=None),
+    Case("find_coordinator describe_groups group_lag", "describe group", groups=GROUP),
+    Case("find_coordinator", "describe transactional-id", groups=TRANSACTION, transactional=1),
+    Case("join_group sync_group group_heartbeat leave_group", "read group", session_timeout_ms=10000, protocol_type="consumer"),
+    Case("commit_offsets", "read group, read topic", member="", generation=-1, offset=7),
+    Case("fetch_offsets", "describe group, describe topic"),
+    Case("fetch_offsets group_lag", "describe group, describe topic", TOPIC, partitions=[]),
+    Case("list_groups", "describe group | describe cluster", GROUP),
+    Case("delete_offsets", "delete group, read topic"),
+    Case("delete_groups", "delete group", groups=GROUP),
+    Case("init_producer_id", IDEMPOTENT),
+    Case("init_transactions commit_transaction", WRITE_TXN, producer_id=-1, producer_epoch=-1, **OTHER),
+    Case("add_to_transaction", "write topic, read group, " + WRITE_TXN),
+    Case("commit_transaction_offsets", "read group, read topic, " + WRITE_TXN, member="", generation=-1, in_transaction=True),
+    Case("list_transactions", "describe transactional-id"),
+    Case("list_transactions", "describe transactional-id, describe topic", TOPIC, transactional_id=None),
+    Case("list_transactions", "describe transactional-id, describe group", GROUP),
+    Case("cluster_status", ""),
+    Case("cluster_status", "describe cluster", "log_bytes_max"),
+    Case("upgrade_cluster drain_node list_clients", "describe cluster", node=1),
+    Case("upgrade_cluster drain_node move_partitions recover_partition", "alter cluster", node=1, nodes=1, finalize=1, change=2),
+    Case("cluster_config", "describe-configs cluster", changes=[]),
+    Case("cluster_config", "alter-configs cluster", key="moves.concurrency", value="3"),
+    Case("describe_access", "describe cluster", tables=6, check=None),
+    Case("describe_access", "describe-configs cluster", tables=8, check=None),
+    Case("describe_access", "describe cluster, describe-configs cluster", tables=8),
+    Case("alter_access", "alter cluster", put={"admins": {"user": "x"}}, **ITEMS),
+    Case("alter_access", "alter-configs cluster", remove={"quotas": {"user": "spare", "kind": 1}}, **ITEMS),
+    Case("alter_access", "alter cluster, alter-configs cluster", put={"admins": {"user": "x"}}, remove={"quotas": {}}, **ITEMS),
+]
+
+
+def routes(method, targets, needs, shows=None, body=None):
+    return [Case("registry", needs, shows, method=method, target=target.replace("@", SUBJECT).replace("#", GUID), body=body)
+            for target in targets.split()]
+
+
+# These go through HTTP and through the native door.
+REGISTRY = [
+    *routes("GET", "/ /schemas/types /contexts /v1/metadata/id /v1/metadata/version", ""),
+    *routes("GET", "/subjects", "describe subject", SUBJECT),
+    *routes("GET", "/schemas", "read subject", SUBJECT),
+    *routes("GET", "/subjects/@/versions", "describe subject"),
+    *routes("GET", "/subjects/@/versions/1 /subjects/@/versions/1/schema /subjects/@/versions/1/referencedby /schemas/ids/1 "
+            "/schemas/ids/1/schema /schemas/ids/1/subjects /schemas/ids/1/versions /schemas/guids/#", "read subject"),
+    *routes("POST", "/subjects/@ /compatibility/subjects/@/versions /compatibility/subjects/@/versions/1", "read subject",
+            body=SCHEMA),
+    *routes("POST", "/subjects/secret-more/versions", "write subject", body=SCHEMA),
+    *routes("POST", "/subjects/secret-more/versions", "write subject, read subject",
+            body=SCHEMA[:-1] + ', "references": [{"name": "n", "subject": "%s", "version": 9}]}' % SUBJECT),
+    *routes("GET", "/config /mode", "describe-configs cluster"),
+    *routes("GET", "/config/@ /mode/@", "describe-configs subject"),
+    *routes("PUT", "/config /mode", "alter-configs cluster", body='{"compatibility": "NONE", "mode": "READWRITE"}'),
+    *routes("PUT", "/config/@ /mode/@", "alter-configs subject", body='{"compatibility": "NONE", "mode": "READWRITE"}'),
+    *routes("DELETE", "/config", "alter-configs cluster"),
+    *routes("DELETE", "/config/@ /mode/@", "alter-configs subject"),
+    *routes("DELETE", "/subjects/@ /subjects/@/versions/1", "delete subject"),
+]
+
+HTTP = [*routes("GET", "/health /ready", "open"), *routes("GET", "/metrics", "describe cluster")]

@@ -1,0 +1,199 @@
+"""Users, their passwords and tokens, the way from report to enforce, quotas and the audit log, with real nodes."""
+import json
+import os
+import subprocess
+import time
+
+import wire
+from cluster import check, say, wait_until
+from locked import PASSWORD, Http, Issuer, Locked
+from wire import Kafka, Native
+
+ALICE = {"user": "alice", "password": PASSWORD}
+BILLING = {"user": "billing", "password": PASSWORD}
+
+
+def works(door):
+    try:
+        return not door.ask("metadata", topics=[]).errors()
+    except ConnectionError:
+        return False
+
+
+def first_administrator(cluster, verifier):
+    root = {"user": "root", "password": PASSWORD}
+    node = cluster.nodes[1]
+    printed = subprocess.run(node.command(["--print-config"]), capture_output=True, text=True).stdout
+    check("admin.user = root" in printed and verifier[-20:] not in printed, "--print-config shows the verifier")
+    done = subprocess.run([word.replace(verifier, PASSWORD) for word in node.command(["--check-config"])], capture_output=True, text=True)
+    check(done.returncode == 2 and PASSWORD not in done.stderr, "a password in the configuration: " + done.stderr)
+    cluster.cairn("topic list", 1, "requires authentication", {})
+    cluster.cairn("topic list", 1, "the user or the password is wrong", {**root, "password": "no"})
+    cluster.cairn("user create billing", profile=root)
+    cluster.cairn("user list", 1, "lacks the right", BILLING)
+    cluster.cairn("user create alice --admin", profile=root)
+    cluster.cairn("user list", 1, "the user or the password is wrong", root)
+
+
+def passwords(cluster):
+    node = cluster.nodes[1]
+    for mechanism in "SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN":
+        cluster.cairn("user list", 0, "billing", {**ALICE, "mechanism": mechanism})
+    for door in Kafka, Native:
+        for bits in 256, 512:
+            with door(node) as d:
+                check(not d.scram("alice", PASSWORD, bits).errors() and works(d), "SCRAM with the right password")
+        tries = [(d, d.scram(user, "no")) for d, user in ((door(node), user) for user in ("alice", "nobody", "nobody"))]
+        salts = [d.challenge.split(",", 1)[1] for d, _ in tries]
+        check(tries[0][1].errors() and tries[0][1] == tries[1][1] and salts[1] == salts[2] and len(salts[0]) == len(salts[1]),
+              "the answers show who exists: %s" % tries)
+        check(all(d.is_closed() for d, _ in tries), "a connection has one try")
+    for door in Kafka, Native, Http:
+        check(not door(node).plain("alice", PASSWORD).errors() and door(node).plain("alice", "no").errors() and
+              door(node).plain("nobody", PASSWORD).errors(), "PLAIN through " + door.__name__)
+    with Kafka(node) as old:
+        old.ask("sasl_handshake", 0, mechanism="PLAIN")
+        check(old.exchange(b"\0alice\0" + PASSWORD.encode()) == b"" and works(old), "tokens without a header")
+    for change, password in ("alter billing --password", PASSWORD), ("delete billing", "new"):
+        doors = [Kafka(node), Native(node)]
+        check(not doors[0].scram("billing", password).errors() and not doors[1].plain("billing", password).errors(), "log in")
+        cluster.cairn("user " + change, stdin="new")
+        check(all(d.is_closed() for d in doors) and Http(node).plain("billing", password).errors(), "after user " + change)
+
+
+def tokens(cluster, old, new):
+    node = cluster.nodes[1]
+    good = old.token("alice")
+    forged = old.token("mallory").rsplit(".", 1)[0] + "." + good.rsplit(".", 1)[1]
+    for door in Kafka, Native, Http:
+        check(not door(node).bearer(good).errors() and door(node).bearer(forged).errors(), "tokens through " + door.__name__)
+    for token in (old.token("alice", exp=time.time() - 60), old.token("alice", nbf=time.time() + 3000), old.token("alice", exp=None),
+                  old.token("alice", iss="other"), old.token("alice", aud=["other"]), old.token("LOCAL"), new.token("alice"),
+                  old.token("alice", {"alg": "HS256"}), old.token("alice", {"alg": "none"}).rsplit(".", 1)[0] + "."):
+        check(Kafka(node).bearer(token).errors() == [58], "this token is accepted: " + token)
+    with open(old.file, "w") as f:
+        f.write('{"keys": [')
+    wait_until("a broken file is refused", lambda: not Native(node).bearer(good).errors() and "oauth_keys_refused" in node.log())
+    new.publish()
+    wait_until("the old key is gone", lambda: Native(node).bearer(good).errors())
+    with open(os.path.join(cluster.dir, "token"), "w") as f:
+        print(new.token("alice", aud=["other", "cairn"]), file=f)
+    cluster.cairn("user list", profile={"token_file": "token"})
+    check(good[-30:] not in node.log(), "the log has a token")
+
+
+def logins(env):
+    with Locked(env.build_dir) as cluster:
+        verifier = cluster.cairn("user verifier").strip()
+        cluster.config.update({"admin.user": "root", "admin.verifier": verifier})
+        issuers = Issuer(cluster, "RS256"), Issuer(cluster, "ES256")
+        issuers[0].publish()
+        cluster.begin()
+        cluster.cairn("config set authentication=required authorization=enforce --force")
+        first_administrator(cluster, verifier)
+        passwords(cluster)
+        tokens(cluster, *issuers)
+        found = subprocess.run(["grep", "-rlF", "-D", "skip", PASSWORD, "node1", "node1.log"], cwd=cluster.dir, capture_output=True)
+        check(not found.stdout, "the password is in %s" % found.stdout)
+        os.chmod(os.path.join(cluster.dir, "profile"), 0o644)
+        cluster.cairn("user list", 2, "chmod 600", ALICE)
+        check(cluster.nodes[1].term() == 0, "the node does not end well")
+
+
+# ---- from report to enforce ----
+
+def settle(cluster):
+    """Each node has applied all changes when it has answered a call that asks the metadata leader."""
+    for node in cluster.running():
+        cluster.cairn("user list", profile={"bootstrap": "unix:node%d/admin.sock" % node.id})
+
+
+def audit_records(cluster):
+    return [json.loads(line) for line in cluster.cairn("consume --topic __cairn_audit", None, profile=ALICE).splitlines()]
+
+
+def report_then_enforce(env):
+    with Locked(env.build_dir, 3) as cluster:
+        def work():
+            cluster.cairn("produce --topic payments-eu", profile=BILLING, stdin="one")
+            cluster.cairn("consume --topic payments-eu --group billing --count 1", 0, "one", BILLING)
+
+        cluster.begin()
+        for line in ("user create alice --admin", "user create billing", "topic create payments-eu", "topic create cards",
+                     "config set authentication=required authorization=report --force"):
+            cluster.cairn(line)
+        settle(cluster)
+        work()
+        with Kafka(cluster.nodes[2], "till") as client:
+            check(not client.scram("billing", PASSWORD).errors() and works(client), "log in")
+            cluster.cairn("config set authorization=enforce", 1, "till", ALICE)
+            cluster.cairn("config set authentication=off", 1, "till", ALICE)
+            missing = [line.split("  #")[0].split(" ", 1)[1] for line in cluster.cairn("acl missing", profile=ALICE).splitlines()]
+            check(missing == ["acl allow billing --read group:billing", "acl allow billing --read topic:payments-eu",
+                              "acl allow billing --write topic:payments-eu"], "acl missing prints %s" % missing)
+            for line in missing:
+                cluster.cairn(line, profile=ALICE)
+            cluster.cairn("acl missing", 0, "No call has lacked", ALICE)
+            cluster.cairn("config set authorization=enforce", profile=ALICE)
+            settle(cluster)
+            for _ in range(300):
+                check(client.ask("metadata", name="cards").errors() == [29], "a forbidden topic")
+        work()
+        check("cards" not in cluster.cairn("topic list", profile=BILLING), "the list has a forbidden topic")
+        cluster.cairn("acl deny '*' --write 'pay*' --host 127.0.0.0/8")
+        settle(cluster)
+        cluster.cairn("acl check billing write payments-eu --host 127.0.0.1", 1, "topic:pay*")
+        cluster.cairn("acl check billing write payments-eu --host 10.0.0.1", 0, "topic:payments-eu")
+        for line in ("produce --topic payments-eu", "consume --topic cards", "consume --topic payments-eu --group other"):
+            cluster.cairn(line, 1, "lacks the right", BILLING)
+        for line in "produce --topic __cairn_audit", "topic delete __cairn_audit":
+            cluster.cairn(line, 1, "lacks the right", ALICE)
+        for wanted in ({"user": "billing", "address": "127.0.0.1", "outcome": "refused", "detail": "describe topic cards"},
+                       {"user": "alice", "outcome": "done", "detail": "changes={ key=authorization value=enforce }"}):
+            wait_until("the audit log has %s" % wanted, lambda: any(wanted.items() <= r.items() for r in audit_records(cluster)), 60, 0.3)
+        check(cluster.nodes[2].term() == 0, "the node does not end well")
+        counts = [int(line.split("count=")[1].split()[0]) for line in cluster.nodes[2].log().splitlines()
+                  if "listener=kafka call=metadata outcome=refused" in line]
+        check(sum(counts) >= 300 and len(counts) <= 4, "300 equal refusals are logged as %s" % counts)
+
+
+# ---- quotas: a busy machine can only make clients slower, so only the lower limits of times are checked ----
+
+def takes(what, at_least_s, action):
+    begin = time.monotonic()
+    action()
+    say("%s: %.2f s" % (what, time.monotonic() - begin))
+    check(time.monotonic() - begin >= at_least_s, "%s was faster than its quota" % what)
+
+
+def quotas(env):
+    with Locked(env.build_dir) as cluster:
+        cluster.begin()
+        node = cluster.nodes[1]
+        for line in ("user create billing", "topic create t --partitions 1", "config set authentication=optional --force",
+                     "quota set --user billing --produce 1000000 --consume 1000000",
+                     "quota set --client slow --produce 100 --consume 1 --partitions 0.01 --connections 3"):
+            cluster.cairn(line)
+        lines = "\n".join("%0999d" % i for i in range(4000))
+        takes("libcairn writes 4 MB at 1 MB/s", 1.5, lambda: cluster.cairn("produce --topic t", profile=BILLING, stdin=lines))
+        takes("libcairn reads them", 1.5, lambda: cluster.cairn("consume --topic t", 0, lines, BILLING))
+        slow = [Kafka(node, "slow") for _ in range(4)]
+        check([works(client) for client in slow] == [True, True, True, False], "three connections are allowed")
+        fetched = [client.ask("fetch", 12, topic="t", partition_max_bytes=9999) for client in slow[:2]]
+        check([bool(a.all("records")[0]) for a in fetched] == [True, False] and fetched[1].all("throttle_time_ms")[0] > 0,
+              "a fetch over the quota is empty")
+        takes("a client that does not wait writes 260 bytes at 100 B/s, and again", 1.5, lambda: [
+            slow[2].ask("produce", 9, name="t", acks=1, records=wire.batch(bytes(190))) for _ in range(2)])
+        for client in slow:
+            client.close()
+        client = wait_until("closed connections do not count", lambda: works(c := Kafka(node, "slow")) and c)
+        answer = client.ask("create_topics", topics=[{"name": "a"}, {"name": "b"}], num_partitions=2, replication_factor=1,
+                            assignments=[], configs=[])
+        check(answer.errors() == [89] and answer.all("throttle_time_ms")[0] > 0, "the second topic is over the quota")
+        cluster.cairn("quota set --address '*' --new-connections 0.01")
+        check([works(Native(node)) for _ in range(2)] == [True, False], "the second connection is over the quota")
+        cluster.cairn("quota set --address '*' --new-connections none")
+        check(works(Native(node)), "the quota is gone")
+
+
+TESTS = {"logins": logins, "report_then_enforce": report_then_enforce, "quotas": quotas}
