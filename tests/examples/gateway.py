@@ -19,7 +19,8 @@ class Receiver(http.server.BaseHTTPRequestHandler):
 
 
 def post(s, name, key=None, amount=1000, path="/charges", **options):
-    return s.http("gateway-eu", path, {"payment_id": name, "amount": amount, "currency": "EUR"}, {"Idempotency-Key": key or name}, **options)
+    return s.http("gateway-eu", path, {"payment_id": name, "amount": amount, "currency": "EUR"},
+                  {"Idempotency-Key": key or name}, **options)
 
 
 def keys(s):
@@ -30,7 +31,8 @@ def keys(s):
     equal([post(s, name, "refund" + name, path="/refunds")[0] for name in ("a", "unpaid")], [200, 400])
     s.restart("gateway-eu")
     equal(post(s, "a"), first)
-    equal(s.http("gateway-eu", "/balance")[1]["balance"], [{"currency": "EUR", "charges": 2000, "refunds": 1000, "fees": 118, "net": 882}])
+    equal(s.http("gateway-eu", "/balance")[1]["balance"],
+          [{"currency": "EUR", "charges": 2000, "refunds": 1000, "fees": 118, "net": 882}])
     s.restart("gateway-eu", key_ms=0)
     post(s, "a")
     equal(len(s.http("gateway-eu", "/charges?payment_id=a")[1]), 3)
@@ -39,7 +41,8 @@ def keys(s):
 
 def failures(s):
     for fault, answers, booked in [("500", [500, 500], []), ("book-500", [500, 500], ["charge succeeded"]),
-                                   ("close", [0, 200], ["charge succeeded"]), ("decline", [402, 402], ["charge declined"]),
+                                   ("close", [0, 200], ["charge succeeded"]), ("decline", [402, 402],
+                                                                               ["charge declined"]),
                                    ("undecided", [200, 200], ["charge pending"])]:
         s.script(fault, charge=fault)
         equal(([post(s, fault)[0], post(s, fault)[0]], s.booked(fault)), (answers, booked))

@@ -44,13 +44,15 @@ class TestStage(Stage):
         """As the customers of the demonstrations do it, so that the proofs know about it."""
         with open(self.dir / "customers.sent", "a") as file:
             print(json.dumps({"path": path, "key": key, "body": body}), file=file)
-        self.until(lambda: self.http(server, path, body, {"Idempotency-Key": key, **headers})[0] == 202, f"{key} is accepted")
+        self.until(lambda: self.http(server, path, body, {"Idempotency-Key": key, **headers})[0] == 202,
+                   f"{key} is accepted")
 
     def pay(self, key, customer=None, amount=1000, **faults):
         payment_id = system.id_of("pay", "shop", key)
         if faults:
             self.script(payment_id, **faults)
-        self.request("api", "/payments", key, {"customer": customer or key, "merchant": "shop", "amount": amount, "currency": "EUR"})
+        self.request("api", "/payments", key,
+                     {"customer": customer or key, "merchant": "shop", "amount": amount, "currency": "EUR"})
         return payment_id
 
     def select(self, file, statement, *values):
@@ -61,7 +63,8 @@ class TestStage(Stage):
             db.close()
 
     def booked(self, payment_id):
-        return self.select("gateway-eu.db", "SELECT kind || ' ' || status FROM entries WHERE payment_id = ? ORDER BY id", payment_id)
+        return self.select("gateway-eu.db",
+                           "SELECT kind || ' ' || status FROM entries WHERE payment_id = ? ORDER BY id", payment_id)
 
     def await_booked(self, payment_id):
         self.until(lambda: self.booked(payment_id), "the gateway has the charge")
@@ -72,7 +75,8 @@ class TestStage(Stage):
         return [e["source"] for e in events if e["id"] == f"{correlation_id}:{kind}"]
 
     def await_event(self, correlation_id, kind, source, count=1, topic="payments.results"):
-        self.until(lambda: self.sources(correlation_id, kind, topic).count(source) >= count, f"{source} has published {kind}")
+        self.until(lambda: self.sources(correlation_id, kind, topic).count(source) >= count,
+                   f"{source} has published {kind}")
 
     def await_groups(self, *groups):
         """One after the other, so name them in the order in which records flow."""
@@ -89,5 +93,6 @@ def equal(have, want):
 
 def readme_block(folder, word):
     """The block of code with this word."""
-    [block] = [b for b in re.findall(r"^```\w*\n(.*?)^```", (EXAMPLES / folder / "README.md").read_text(), re.S | re.M) if word in b]
+    [block] = [b for b in re.findall(r"^```\w*\n(.*?)^```", (EXAMPLES / folder / "README.md").read_text(),
+                                     re.S | re.M) if word in b]
     return block

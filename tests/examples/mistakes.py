@@ -24,7 +24,8 @@ def ledger(s):
 
 def reconcile(s):
     s.pay("on-its-way", charge="hold", webhook="never")
-    s.until(lambda: s.select("ledger.db", "SELECT 1 FROM entries WHERE kind = 'correction'"), "it has corrected the ledger")
+    s.until(lambda: s.select("ledger.db", "SELECT 1 FROM entries WHERE kind = 'correction'"),
+            "it has corrected the ledger")
     s.release()
 
 
@@ -39,7 +40,8 @@ with TestStage() as stage:
     stage.pay("sound", webhook="never")
     before = prove(stage)
     assert before.returncode == 0, before
-    for case, service, harm in [(commit, "adapter-eu", "WRONG: lost"), (ledger, "ledger", "WRONG: ledger and gateway differ"),
+    for case, service, harm in [(commit, "adapter-eu", "WRONG: lost"),
+                                (ledger, "ledger", "WRONG: ledger and gateway differ"),
                                 (reconcile, "reconcile-eu", "WRONG: ledger entry that did not come through the log"),
                                 (key, "adapter-eu", "WRONG: charged twice")]:
         stage.restart(service, **{"break": case.__name__})

@@ -11,13 +11,15 @@ TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 def place(s, key, flow="saga", sku=None, **faults):
     order = system.id_of("ord", key, key)
     s.script(order, **faults)
-    s.request("checkout", "/orders", key, {"customer": key, "sku": sku or key, "quantity": 1, "flow": flow, "channel": "app"},
+    s.request("checkout", "/orders", key,
+              {"customer": key, "sku": sku or key, "quantity": 1, "flow": flow, "channel": "app"},
               traceparent=f"00-{TRACE}-00f067aa0ba902b7-01", tracestate="shop=1")
     return order
 
 
 def await_page(s, order, text):
-    return s.until(lambda: text in (page := str(s.http("story", f"/orders/{order}")[1])) and page, f"the page says {text}")
+    return s.until(lambda: text in (page := str(s.http("story", f"/orders/{order}")[1])) and page,
+                   f"the page says {text}")
 
 
 def late_charge_of_a_cancelled_order(s):

@@ -94,7 +94,8 @@ def key_that_keeps_answering_500(s):
     for fault, endings in ("book-500", [""]), ("500", ["", ".1"]):
         payment = s.pay(fault, charge=fault, search="500", webhook="never")
         finish(s, payment, ["adapter"])
-        equal(s.select("gateway-eu.db", "SELECT key FROM keys WHERE key LIKE ? ORDER BY key", payment + "%"), [payment + e for e in endings])
+        equal(s.select("gateway-eu.db", "SELECT key FROM keys WHERE key LIKE ? ORDER BY key", payment + "%"),
+              [payment + e for e in endings])
 
 
 def refund_while_the_charge_is_unknown(s):
@@ -147,10 +148,12 @@ def outage_makes_no_dead_letters(s):
 def unknown_outcome_in_a_rebalance(s):
     payment = held(s, "rebalance")
     s.serve("another", *s.commands["adapter-eu"], instance=2)
-    s.until(lambda: len(json.loads(s.cairn("group", "describe", "adapter-eu", "--json"))["members"]) == 2, "it has joined")
+    s.until(lambda: len(json.loads(s.cairn("group", "describe", "adapter-eu", "--json"))["members"]) == 2,
+            "it has joined")
     finish(s, payment, ["adapter"])
     s.processes["node1"].send_signal(signal.SIGSTOP)
-    status, answer = s.http("api", "/payments", {"customer": "unknown", "merchant": "shop", "amount": 1000, "currency": "EUR"},
+    status, answer = s.http("api", "/payments",
+                            {"customer": "unknown", "merchant": "shop", "amount": 1000, "currency": "EUR"},
                             {"Idempotency-Key": "unknown"})
     s.processes["node1"].send_signal(signal.SIGCONT)
     assert status == 503 and "repeat with the same key" in answer["error"], answer
@@ -166,7 +169,8 @@ def the_proof(s):
 
 def bad_records_stop_nobody(s):
     for topic in "payments.requests", "payments.results":
-        s.cairn("produce", "--topic", topic, text='no JSON\n{"id":"x","type":"payment.charged","correlation_id":"x","data":{}}\n')
+        s.cairn("produce", "--topic", topic,
+                text='no JSON\n{"id":"x","type":"payment.charged","correlation_id":"x","data":{}}\n')
     system.publish(s, "payments.results", CHARGED, [
         ("forged", 0, {"payment_id": "forged", "customer": "c", "merchant": "m", "amount": 5, "currency": "EUR"})])
     s.await_event("forged", "reconciliation.mismatch", "reconcile", topic="payments.alerts")

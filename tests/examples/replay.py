@@ -9,7 +9,8 @@ HOUR_MS = 3600000
 def payments(customer, hours_ago, count, apart_ms):
     age_ms = hours_ago * HOUR_MS + int(time.time() * 1000) % HOUR_MS - HOUR_MS // 2  # at half past: never at midnight
     return [(f"{customer}{i}", age_ms - i * apart_ms,
-             {"payment_id": f"{customer}{i}", "customer": customer, "merchant": "m", "amount": 100, "currency": "EUR"}) for i in range(count)]
+             {"payment_id": f"{customer}{i}", "customer": customer, "merchant": "m", "amount": 100,
+              "currency": "EUR"}) for i in range(count)]
 
 
 def warned(s, group):

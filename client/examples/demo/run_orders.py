@@ -42,10 +42,12 @@ class Show:
 
     def await_senders(self):
         stage = self.stage
-        self.screen.until(lambda: not stage.once & stage.processes.keys() and not stage.timers, "all orders are sent", self.limit_s)
+        self.screen.until(lambda: not stage.once & stage.processes.keys() and not stage.timers, "all orders are sent",
+                          self.limit_s)
 
     def await_services(self):
-        self.screen.until(lambda: self.lags.settled(system.gateways_idle(self.stage, ["eu"])), "all services have caught up", self.limit_s)
+        self.screen.until(lambda: self.lags.settled(system.gateways_idle(self.stage, ["eu"])),
+                          "all services have caught up", self.limit_s)
 
     def roll_out(self):
         self.stage.note("checkout now writes version 2 of order.placed; its consumers are not changed")
@@ -112,7 +114,8 @@ class Show:
         self.lags = start(stage)
         self.screen = Screen(stage, self.lags.table)
         self.under_faults("events", [*SERVICES, "checkout", "adapter-eu"], self.roll_out)
-        self.under_faults("saga", [*SERVICES, "coordinator", "coordinator", "story", f"node{self.dice.randint(1, 3)}"], self.outage)
+        self.under_faults("saga", [*SERVICES, "coordinator", "coordinator", "story", f"node{self.dice.randint(1, 3)}"],
+                          self.outage)
         self.await_services()
         table = []
         if arguments.compare > 0:

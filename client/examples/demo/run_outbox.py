@@ -60,6 +60,10 @@ def show(stage, arguments):
         stage.start(name, "outbox", "service")
     commit_late(stage)
     replace_relay(stage)
+    # The slot falls back, and the relay has lost its memory: only the log knows the position.
+    stage.crash("postgres", 0)
+    stage.crash("relay2", 0)
+    await_relay(stage)
     for victim in ["postgres", f"node{dice.randint(1, 3)}", *SERVICES] + ["relay2"] * (2 + arguments.seconds // 2):
         stage.after(dice.uniform(0, arguments.seconds), stage.crash, victim, dice.uniform(0.1, 1))
     screen = Screen(stage, lambda: content(stage))
@@ -71,7 +75,8 @@ def show(stage, arguments):
                 "the last transactions have ended")
     await_relay(stage)
     # A commit is decided before its markers are written. Until then, readers do not get its events.
-    stage.until(lambda: stage.cairn("consume", "--topic", "outbox.events").count("\n") >= int(stage.psql("SELECT count(*) FROM outbox")),
+    count = int(stage.psql("SELECT count(*) FROM outbox"))
+    stage.until(lambda: stage.cairn("consume", "--topic", "outbox.events").count("\n") >= count,
                 "the log has as many events as the outbox")
     screen.draw(last=True)
     print(stage.run(sys.executable, EXAMPLES / "outbox/proof.py"), end="")

@@ -87,7 +87,8 @@ class Show:
         """The adapter can use the whole limit only while payments are waiting and the gateway is there."""
         busy = gateway and adapter and not gateway["outage"] and not adapter["outage"] and adapter["ready"] > 0
         if busy and self.last_gateway and gateway["offered"] > self.last_gateway["offered"]:
-            self.busy.update({k: gateway[k] - self.last_gateway[k] for k in ("offered", "admitted", "refused")}, seconds=1)
+            self.busy.update({k: gateway[k] - self.last_gateway[k] for k in ("offered", "admitted", "refused")},
+                             seconds=1)
         self.last_gateway = gateway if busy else None
 
     def rate(self, name, count):
@@ -127,7 +128,8 @@ class Show:
     def print_figures(self):
         answers = self.stage.lines("customers.answers")
         before, during = (percentile([a["took_us"] / 1000 for a in answers if begin <= a["time_ms"] < end], 99)
-                          for begin, end in ((0, self.outage_ms), (self.outage_ms, self.outage_ms + self.arguments.outage * 1000)))
+                          for begin, end in ((0, self.outage_ms),
+                                             (self.outage_ms, self.outage_ms + self.arguments.outage * 1000)))
         print(f"The API's p99: {before:.1f} ms before the outage, {during:.1f} ms during it ({during / before:.2f} times).")
         if self.busy["admitted"]:
             print(f"In {self.busy['seconds']} s with a backlog, the adapter used "

@@ -126,7 +126,8 @@ class Stage:
         raise Failure(f"waited {seconds:.0f} s in vain until {what}")
 
     def attempt(self, *command, text=""):
-        return subprocess.run(command, cwd=self.dir, env=self.env, input=text, capture_output=True, text=True, timeout=600)
+        return subprocess.run(command, cwd=self.dir, env=self.env, input=text, capture_output=True, text=True,
+                              timeout=600)
 
     def run(self, *command, text=""):
         done = self.attempt(*command, text=text)
@@ -141,7 +142,8 @@ class Stage:
         """Returns the status and the body; 0 and None if there is no answer."""
         connection = http.client.HTTPConnection(self.address(name), timeout=seconds)
         try:
-            connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body), headers or {})
+            connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body),
+                               headers or {})
             answer = connection.getresponse()
             text = answer.read().decode()
             return answer.status, json.loads(text) if "json" in answer.headers["Content-Type"] else text
@@ -175,13 +177,15 @@ class Stage:
                         CAIRN_KAFKA=",".join(self.address(f"kafka{i}") for i in ids),
                         CAIRN_GATEWAY_SECRET=secrets.token_hex(), CAIRN_WEBHOOK_SECRET=secrets.token_hex())
         for i in ids:
-            self.start(f"node{i}", "cairnd", "--config=/dev/null", f"--node.id={i}", f"--data.dir={self.dir}/node{i}.data",
+            self.start(f"node{i}", "cairnd", "--config=/dev/null", f"--node.id={i}",
+                       f"--data.dir={self.dir}/node{i}.data",
                        "--cluster.seeds=" + ",".join(f"{k}@{self.address(f'peer{k}')}" for k in ids),
                        f"--peer.listen={self.address(f'peer{i}')}", f"--listeners=client@{self.address(f'node{i}')}",
                        f"--kafka.listeners=kafka@{self.address(f'kafka{i}')}", f"--topic.default.replication={nodes}",
                        "--log.file.bytes=32M", "--log.reserve.bytes=64M", "--group.initial.rebalance.delay.ms=0")
         for topic, partitions in topics.items():
-            self.until(lambda: self.attempt("cairn", "topic", "create", topic, f"--partitions={partitions}", "--if-missing",
+            self.until(lambda: self.attempt("cairn", "topic", "create", topic, f"--partitions={partitions}",
+                                            "--if-missing",
                                             "--config=retention.ms=-1").returncode == 0, f"the topic {topic} exists")
 
     def start_postgres(self):
@@ -202,7 +206,8 @@ class Stage:
         self.await_postgres()
 
     def await_postgres(self):
-        self.until(lambda: self.attempt("pg_isready", "-d", self.env["CAIRN_POSTGRES"]).returncode == 0, "PostgreSQL is up")
+        self.until(lambda: self.attempt("pg_isready", "-d", self.env["CAIRN_POSTGRES"]).returncode == 0,
+                   "PostgreSQL is up")
 
     def psql(self, statement):
         return self.run("psql", "-XAtc", statement, self.env["CAIRN_POSTGRES"]).strip()

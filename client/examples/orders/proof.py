@@ -33,9 +33,11 @@ def read_stories():
     """Order id -> its events, in the order of each partition."""
     stories = defaultdict(list)
     for topic in "orders.events", "orders.commands", "orders.sagas", "payments.requests", "payments.results":
-        for record in map(json.loads, subprocess.check_output(["cairn", "consume", "-t", topic, "--json", "--timeout=60s"]).splitlines()):
+        output = subprocess.check_output(["cairn", "consume", "--topic", topic, "--json", "--timeout=60s"])
+        for record in map(json.loads, output.splitlines()):
             event = json.loads(record["value"])
-            expect("fields", event["id"], set(event), {"id", "type", "version", "time", "source", "correlation_id", "data"})
+            expect("fields", event["id"], set(event),
+                   {"id", "type", "version", "time", "source", "correlation_id", "data"})
             event["trace"] = next(h["value"] for h in record["headers"] if h["key"] == "traceparent").split("-")[1]
             stories[event["correlation_id"]].append(event)
     return stories
@@ -63,7 +65,8 @@ def main():
     orders, stories = read_orders(), read_stories()
     money, parcels, shipped, ends = defaultdict(list), defaultdict(list), Counter(), defaultdict(Counter)
     at_gateway = 0
-    for name, kind, amount, fee in select("gateway-eu.db", "SELECT payment_id, kind, amount, fee FROM entries WHERE status = 'succeeded' ORDER BY id"):
+    succeeded = "SELECT payment_id, kind, amount, fee FROM entries WHERE status = 'succeeded' ORDER BY id"
+    for name, kind, amount, fee in select("gateway-eu.db", succeeded):
         money[name].append((kind, amount))
         at_gateway += (amount if kind == "charge" else -amount) - fee
     for parcel in map(json.loads, open("warehouse.jsonl")):

@@ -2,8 +2,7 @@
  * payments of the other.
  *
  * The adapter stores nothing, so it never knows whether it sees a record for the first time. Two rules make that safe:
- *  1. The keys of a payment are always ID, ID.1, ID.2, in this order. So a second adapter meets the first at the
- * gateway.
+ *  1. The keys of a payment are always ID, ID.1, ID.2, in this order. So two adapters meet under the same key.
  *  2. It searches for the charge before it uses a key that may have expired, and before it uses the next key. */
 #include <stdio.h>
 

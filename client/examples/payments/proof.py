@@ -35,7 +35,8 @@ def rows(path, table):
 def read_topic(name):
     """(partition, offset) -> the event, with the record's headers."""
     out = subprocess.check_output(["cairn", "consume", "--topic", f"payments.{name}", "--json", "--timeout=60s"])
-    return {(r["partition"], r["offset"]): dict(json.loads(r["value"]), headers={h["key"]: h["value"] for h in r.get("headers", [])})
+    return {(r["partition"], r["offset"]): dict(json.loads(r["value"]),
+                                                headers={h["key"]: h["value"] for h in r.get("headers", [])})
             for r in map(json.loads, out.splitlines())}
 
 
@@ -46,8 +47,10 @@ def read_wishes():
     now = time.strftime("%Y-%m", time.gmtime())
     months = [f"{year}-{month:02}" for year in range(2000, 2200) for month in range(1, 13)]
     for name, terms in {e["correlation_id"]: e["data"] for e in read_topic("subscriptions").values()}.items():
-        asked += [(f"{name}:{m}", terms) for m in months if terms["first_month"] <= m <= min(now, terms.get("last_month", now))]
-    return ({"pay_" + hmac.digest(terms["merchant"].encode(), key.encode(), "sha256").hex()[:24]: terms for key, terms in asked},
+        asked += [(f"{name}:{m}", terms)
+                  for m in months if terms["first_month"] <= m <= min(now, terms.get("last_month", now))]
+    return ({"pay_" + hmac.digest(terms["merchant"].encode(), key.encode(), "sha256").hex()[:24]: terms
+             for key, terms in asked},
             {line["path"].split("/")[2] for line in sent if line["path"].startswith("/refunds/")})
 
 
@@ -56,7 +59,8 @@ def check_dead_letters(log):
     for letter in log["dead-letters"].values():
         h = letter["headers"]
         original = log[h["dead.topic"].split(".")[1]].get((int(h["dead.partition"]), int(h["dead.offset"])), {})
-        require(h["dead.reason"] and original.get("id") == letter["id"], "dead letter without reason or origin", letter["id"])
+        require(h["dead.reason"] and original.get("id") == letter["id"], "dead letter without reason or origin",
+                letter["id"])
     return {(letter["headers"]["dead.group"].split("-")[0], letter["id"]) for letter in log["dead-letters"].values()}
 
 
@@ -67,11 +71,13 @@ def check_payments(payments, refunds, books, log, dead):
         pid, terms = entry["payment_id"], payments.get(entry["payment_id"], {})
         require(all(entry[k] == terms.get(k) for k in ("amount", "currency")), "nobody asked for this amount", pid)
         require((entry["currency"] == "USD") == (entry["file"] == "gateway-us.db"), "at the wrong gateway", pid)
-        facts[pid, {"charge": "charged", "refund": "refunded"}[entry["kind"]] if entry["status"] == "succeeded" else entry["status"]] += 1
+        kind = "charged" if entry["kind"] == "charge" else "refunded"
+        facts[pid, kind if entry["status"] == "succeeded" else entry["status"]] += 1
     in_log = {e["id"] for e in log["requests"].values()}
     for pid in payments:
         charged, declined, refunded = (facts[pid, kind] for kind in ("charged", "declined", "refunded"))
-        end = "charged" if charged else "declined" if declined else "dead" if ("adapter", f"{pid}:payment.requested") in dead else "lost"
+        is_dead = ("adapter", f"{pid}:payment.requested") in dead
+        end = "charged" if charged else "declined" if declined else "dead" if is_dead else "lost"
         ends.update({end: 1, "twice": int(charged > 1), "refunded": refunded})
         require(f"{pid}:payment.requested" in in_log, "sent, but not in the log", pid)
         require(end != "lost", "lost: not charged, not declined, not dead", pid)
@@ -91,7 +97,8 @@ def check_same(what, have, want):
 
 def check_ledger(payments, books, log, facts):
     events = rows("ledger.db", "events")
-    check_same("ledger events", ((e["payment_id"], e["kind"]) for e in events if e["kind"] in ("charged", "declined", "refunded")), facts)
+    check_same("ledger events", ((e["payment_id"], e["kind"])
+                                 for e in events if e["kind"] in ("charged", "declined", "refunded")), facts)
     for e in events:
         source = log["results"].get((e["source_partition"], e["source_offset"]), {})
         require(source.get("id") == e["event_id"], "ledger event that is not at its offset in the log", e["event_id"])
@@ -115,7 +122,8 @@ def check_ledger(payments, books, log, facts):
     sources = Counter(e["source"] for e in events)
     print(f"first in the ledger: {sources['adapter']} answers, {sources['api']} webhooks, {sources['reconcile']} from "
           f"reconciliation; {len(log['results']) - len(events)} repeats ignored")
-    problems["reconciliation raised an alert"] += [e["data"] for e in log["alerts"].values() if e["source"] == "reconcile"]
+    problems["reconciliation raised an alert"] += [e["data"]
+                                                   for e in log["alerts"].values() if e["source"] == "reconcile"]
 
 
 def expected_warnings(log):
@@ -134,7 +142,8 @@ def check_consumers(payments, log, facts, dead):
     check_same("e-mails", ids["email"], results | warnings)
     check_same("push messages", ids["push"], results)
     check_same("webhooks", set(ids["merchants"]) | {name for group, name in dead if group == "webhooks"}, results)
-    check_same("audit lines", ids["audit"], (f"payments.{t}/{p}/{o}" for t in ("requests", "results", "alerts") for p, o in log[t]))
+    check_same("audit lines", ids["audit"],
+               (f"payments.{t}/{p}/{o}" for t in ("requests", "results", "alerts") for p, o in log[t]))
     shown = subprocess.check_output(["psql", "-XAtc", "TABLE dashboard", os.environ["CAIRN_POSTGRES"]], text=True)
     shown = {line.split("|")[0]: line.split("|")[1:] for line in shown.split()}
     for currency in {terms["currency"] for terms in payments.values()}:

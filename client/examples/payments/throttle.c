@@ -15,6 +15,7 @@
 #define PROBE_EVERY_MS 500
 
 static int allowed = 8, running;
+static int resting;             /* places whose call was refused; they count as running */
 static int successes, refusals; /* since @allowed changed */
 static int raises = 1000;       /* since it was last lowered; at first no limit is in sight */
 static int64_t lowered_us;
@@ -62,11 +63,11 @@ static void probe(void *arg)
 
 static void on_success(void)
 {
-    /* Near the number that was too much, wait for two rounds of calls. Well above it, the limit must have risen. */
-    int needed = raises > 2 + allowed / 5 ? 1 + allowed / 4 : 2 * allowed;
+    /* Near the number that was too much, go slowly: each try costs refusals. Well above it, the limit has risen. */
+    int needed = raises > 2 + allowed / 5 ? 1 + allowed / 4 : 100;
 
     /* Calls that nobody uses prove nothing about the limit. */
-    if (jobs_ready() > 0 && ++successes >= needed && allowed < setting_number("calls-max")) {
+    if (jobs_ready() > 0 && resting == 0 && ++successes >= needed && allowed < setting_number("calls-max")) {
         allowed++;
         raises++;
         successes = refusals = 0;
@@ -89,6 +90,12 @@ static void release(void *arg)
     jobs_run();
 }
 
+static void end_rest(void *arg)
+{
+    resting--;
+    release(NULL);
+}
+
 void throttle_begin(void)
 {
     running++;
@@ -104,12 +111,16 @@ void throttle_end(const struct reply *reply, bool limited)
         loop_after(PROBE_EVERY_MS, probe, NULL);
     }
     if (reply->status == 429) {
+        /* A refusal comes at once. If its place were free at once, the next job would be refused too, and the next. */
         on_refusal();
-    } else if (reply->status == 200 && limited) {
+        resting++;
+        loop_after(MAX(reply->retry_after_ms, CALM_MS), end_rest, NULL);
+        return;
+    }
+    if (reply->status == 200 && limited) {
         on_success();
     }
-    /* A refusal comes at once. If its place were free at once, the next job would be refused too, and the next. */
-    loop_after(reply->status == 429 ? MAX(reply->retry_after_ms, CALM_MS) : 0, release, NULL);
+    loop_after(0, release, NULL); /* not at once: after a search, the same job needs the place for its request */
 }
 
 void throttle_status(struct request *request)

@@ -7,7 +7,8 @@ mails = Journal("email.jsonl")
 for batch in batches(arguments, ["payments.results", "payments.alerts"]):
     for _, event in batch:
         if event["type"] in RESULTS:
-            text = "Your payment of %d.%02d %s was %s." % (*divmod(event["data"]["amount"], 100), event["data"]["currency"],
+            text = "Your payment of %d.%02d %s was %s." % (*divmod(event["data"]["amount"], 100),
+                                                           event["data"]["currency"],
                                                            event["type"].removeprefix("payment."))
         elif event["type"] == "fraud.suspected":
             text = "We saw unusually many payments. Were they yours?"

@@ -56,12 +56,14 @@ def batches(arguments, topics, size=1000):
 class Writer:
     def __init__(self, arguments):
         # librdkafka's default partitioner would put a key into another partition than libcairn and Java do.
-        self.producer = Producer({"bootstrap.servers": arguments.kafka, "enable.idempotence": True, "partitioner": "murmur2_random"})
+        self.producer = Producer({"bootstrap.servers": arguments.kafka, "enable.idempotence": True,
+                                  "partitioner": "murmur2_random"})
 
     def write(self, topic, key, value, headers):
         """Returns when the record is durable."""
         errors = []
-        self.producer.produce(topic, key=key, value=value, headers=headers, on_delivery=lambda error, _: errors.append(error))
+        self.producer.produce(topic, key=key, value=value, headers=headers,
+                              on_delivery=lambda error, _: errors.append(error))
         self.producer.flush()
         if errors != [None]:
             raise KafkaException(*errors)
