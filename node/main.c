@@ -16,6 +16,7 @@
 #include <openssl/rand.h>
 
 #include "node/config/config.h"
+#include "node/fsck.h"
 #include "node/log_file.h"
 #include "node/node.h"
 #include "node/safety.h"
@@ -161,6 +162,7 @@ static void fill_params(struct program *p)
         .cluster.log_file_bytes = c->log_file_bytes,
         .cluster.log_max_bytes = c->log_max_bytes,
         .cluster.log_reserve_bytes = c->log_reserve_bytes,
+        .cluster.log_tuning.scrub_ms = c->log_scrub_interval_ms,
         .cluster.log_tuning.sort_after_ms = c->log_sort_after_ms,
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.peer_receive_max_bytes = c->memory_max_bytes,
@@ -415,6 +417,9 @@ static int act(struct program *p, const struct config_input *input)
 int main(int argc, char **argv, char **envp)
 {
     struct config_input input = {.argc = argc, .argv = argv, .envp = envp, .file_default = CONFIG_FILE_DEFAULT};
+    if (argc > 1 && strcmp(argv[1], "fsck") == 0) {
+        return fsck_main(argc - 2, argv + 2);
+    }
     struct program *p = calloc(1, sizeof *p);
     log_file_block_signal();
     if (p == NULL) {

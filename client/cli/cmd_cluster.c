@@ -89,10 +89,12 @@ static json_t *shards_json(const struct cairn_cluster_status *s)
     for (size_t i = 0; i < s->shard_count; i++) {
         const struct cairn_shard_status *h = &s->shards[i];
         json_array_append_new(shards,
-                              json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "shard", (json_int_t)h->shard, "groups",
+                              json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "shard", (json_int_t)h->shard, "groups",
                                         (json_int_t)h->groups, "leading", (json_int_t)h->leading, "log_bytes",
                                         (json_int_t)h->log_bytes, "log_bytes_max", (json_int_t)h->log_bytes_max,
-                                        "groups_damaged", (json_int_t)h->groups_damaged));
+                                        "groups_damaged", (json_int_t)h->groups_damaged, "scrub_pass_bytes",
+                                        (json_int_t)h->scrub_pass_bytes, "scrub_left_bytes",
+                                        (json_int_t)h->scrub_left_bytes));
     }
     return shards;
 }
@@ -217,20 +219,25 @@ static void clocks_text(struct cli *cli, const struct cairn_cluster_status *s)
 
 static void shards_text(struct cli *cli, const struct cairn_cluster_status *s)
 {
-    static const char *const titles[] = {"SHARD", "GROUPS", "LEADING", "LOG", "OF", "DAMAGED"};
-    struct table *t = table_new(titles, "rrrrrr");
+    static const char *const titles[] = {"SHARD", "GROUPS", "LEADING", "LOG", "OF", "DAMAGED", "SCRUBBED"};
+    struct table *t = table_new(titles, "rrrrrrr");
 
     for (size_t i = 0; i < s->shard_count; i++) {
         const struct cairn_shard_status *h = &s->shards[i];
         char cells[4][16];
         char bytes[2][HUMAN_SIZE];
+        char scrubbed[HUMAN_SIZE] = "off";
 
+        if (h->scrub_pass_bytes > 0) {
+            snprintf(scrubbed, sizeof scrubbed, "%u%%",
+                     (unsigned)((h->scrub_pass_bytes - h->scrub_left_bytes) * 100 / h->scrub_pass_bytes));
+        }
         snprintf(cells[0], sizeof cells[0], "%u", h->shard);
         snprintf(cells[1], sizeof cells[1], "%u", h->groups);
         snprintf(cells[2], sizeof cells[2], "%u", h->leading);
         snprintf(cells[3], sizeof cells[3], "%u", h->groups_damaged);
         table_add(t, cells[0], cells[1], cells[2], human_bytes((double)h->log_bytes, bytes[0]),
-                  h->log_bytes_max > 0 ? human_bytes((double)h->log_bytes_max, bytes[1]) : "-", cells[3]);
+                  h->log_bytes_max > 0 ? human_bytes((double)h->log_bytes_max, bytes[1]) : "-", cells[3], scrubbed);
     }
     printf("\nShards of node %u (version %s):\n", s->node, s->node_version);
     table_print(t, cli);

@@ -43,6 +43,8 @@ static const struct cairn_shard_status *shards_build(struct admin_memory *m,
                                                 .groups = s->groups,
                                                 .leading = s->leading,
                                                 .groups_damaged = s->groups_damaged,
+                                                .scrub_pass_bytes = s->scrub_pass_bytes,
+                                                .scrub_left_bytes = s->scrub_left_bytes,
                                                 .log_bytes = s->log_bytes,
                                                 .log_bytes_max = s->log_bytes_max,
                                                 .log_full_in_s = s->log_full_in_s};

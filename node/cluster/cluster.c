@@ -316,6 +316,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .clock = &c->clock.shared,
         .snapshots = params->snapshots,
         .snapshots_allowed = &c->metadata.snapshots_allowed,
+        .repairs = &c->metadata.repairs,
         .groups = params->groups,
         .retention_check_ms = params->retention_check_ms,
         .ops = &shards_ops,

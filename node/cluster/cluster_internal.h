@@ -169,6 +169,7 @@ struct metadata_replica_state {
     struct wal_write deletion; /* of the old replica */
     struct state_copy copy;
     _Atomic bool snapshots_allowed; /* the cluster's version allows them; all shards read it */
+    _Atomic(enum group_repairs) repairs; /* likewise */
     bool leading;
     bool ready;
     bool failed;

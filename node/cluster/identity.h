@@ -49,6 +49,7 @@ struct identity_params {
 int identity_open(struct identity *id, const struct identity_params *params, char *errmsg) MUST_USE;
 /* Only read the file @name in id->dir, with id->env. Errors: those of small_file_load(). */
 int identity_read(struct identity *id, const char *name) MUST_USE;
+int identity_check_starts(const struct identity *id) MUST_USE; /* the same for the file `starts` (starts.c) */
 void identity_close(struct identity *id); /* releases the lock */
 
 static inline bool identity_formed(const struct identity *id)

@@ -327,6 +327,11 @@ void metadata_turn(struct cluster *c)
     if (metadata_fsm_version(m->fsm) >= METADATA_SNAPSHOTS_VERSION) {
         atomic_store_explicit(&m->snapshots_allowed, true, memory_order_relaxed);
     }
+    if (metadata_fsm_version(m->fsm) >= METADATA_REPAIR_VERSION) {
+        m->repairs = GROUP_REPAIRS_YES;
+    } else if (m->current) {
+        m->repairs = GROUP_REPAIRS_NO;
+    }
     if (revision != m->revision) {
         m->revision = revision;
         m->retry_ms = 0;

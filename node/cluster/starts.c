@@ -12,13 +12,26 @@
 
 #define STARTS_MAGIC 0x54534e43u /* "CNST" */
 
+static int load(const struct identity *id, ProtobufCMessage **out)
+{
+    return small_file_load(id->env, id->dir, "starts", STARTS_MAGIC, &cairn__cluster__known_starts__descriptor, out);
+}
+
+int identity_check_starts(const struct identity *id)
+{
+    ProtobufCMessage *message = NULL;
+    int rv = load(id, &message);
+
+    protobuf_c_message_free_unpacked(message, NULL);
+    return rv;
+}
+
 void starts_open(struct cluster *c)
 {
-    const ProtobufCMessageDescriptor *kind = &cairn__cluster__known_starts__descriptor;
     struct transport_identity id = {0};
     const Cairn__Cluster__KnownStarts *m;
     ProtobufCMessage *message;
-    int rv = small_file_load(c->env, c->id.dir, "starts", STARTS_MAGIC, kind, &message);
+    int rv = load(&c->id, &message);
 
     memcpy(c->starts.dir, c->id.dir, sizeof c->starts.dir);
     if (rv == ERR_NOT_FOUND) {

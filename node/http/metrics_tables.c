@@ -22,6 +22,7 @@ const struct metrics_row metrics_shard_rows[] = {
     GAUGE32(shard_stats, ready, "raft_groups_ready", "Raft groups that this node leads and serves."),
     GAUGE32(shard_stats, asleep, "raft_groups_asleep", "Raft groups without work, which send no messages."),
     GAUGE32(shard_stats, failed, "raft_groups_failed", "Replicas that were stopped because their data is damaged."),
+    GAUGE32(shard_stats, rotten, "raft_entries_rotten", "Damaged log entries of which no copy was found yet."),
     GAUGE(shard_stats, log_bytes, "log_bytes",
           "Size of the shard log's files in bytes, without files that are kept for reuse."),
     GAUGE(shard_stats, log_bytes_max, "log_limit_bytes",
@@ -65,6 +66,12 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, disk_reads, "log_reads_total", "Reads of entries from the files of the shard log."),
     COUNTER(wal_stats, disk_read_bytes, "log_read_bytes_total", "Bytes that were read from these files."),
     COUNTER(wal_stats, pages_read, "log_index_reads_total", "Pages of the index that were read from disk."),
+    COUNTER(wal_stats, files_damaged, "log_files_damaged_total", "Files of the shard log in which damage was found."),
+    COUNTER(wal_stats, scrub_bytes, "scrub_read_bytes_total", "Bytes that the scrub has read."),
+    COUNTER(wal_stats, scrub_passes, "scrub_passes_total", "How often the scrub has read the whole shard log."),
+    GAUGE(wal_stats, scrub_pass_bytes, "scrub_pass_bytes", "Bytes of the scrub's present or last pass."),
+    GAUGE(wal_stats, scrub_left_bytes, "scrub_left_bytes", "Bytes that the scrub's present pass has yet to read."),
+    GAUGE(wal_stats, scrub_age_s, "scrub_age_seconds", "Time since the scrub ended a pass, or since the node started."),
     GAUGE(wal_stats, cache_bytes, "cache_bytes", "Bytes of recent log entries in memory."),
     COUNTER(wal_stats, cache_misses, "cache_misses_total", "Reads of log entries that were not in memory."),
 };
@@ -72,6 +79,8 @@ ROWS(wal);
 
 const struct metrics_row metrics_host_rows[] = {
     COUNTER(group_host_stats, messages_in, "raft_messages_received_total", "Raft messages from peers."),
+    COUNTER(group_host_stats, entries_repaired, "raft_entries_repaired_total",
+            "Damaged log entries that were fetched from another replica and stored again."),
     COUNTER(group_host_stats, messages_out, "raft_messages_sent_total", "Raft messages to peers."),
     COUNTER(group_host_stats, unknown_group, "raft_messages_unknown_group_total",
             "Raft messages that were dropped because this node does not know the group."),

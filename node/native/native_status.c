@@ -20,6 +20,8 @@ static void fill_shards(const struct service_status *st, Cairn__Native__ShardSta
         shard->leading = stats->leading;
         shard->log_bytes = stats->log_bytes;
         shard->log_bytes_max = stats->log_bytes_max > 0 ? stats->log_bytes_max : 1; /* 0 would mean "no limit" */
+        shard->scrub_pass_bytes = stats->wal.scrub_pass_bytes;
+        shard->scrub_left_bytes = stats->wal.scrub_left_bytes;
         shard->groups_damaged = stats->failed;
         shard->log_full_in_s = stats->log_full_in_s;
         pointers[i] = shard;

@@ -237,11 +237,11 @@ static void read_well(struct partition *p, const struct wal_read *read)
     }
 }
 
-/* A corrupt entry stops its replica (I6), and the client finds another one. */
+/* A corrupt entry is repaired (I6), and the client asks again. */
 int partition_read_failed(struct partition *p, const struct wal_read *read, int status)
 {
     if (p != NULL && (status == ERR_CORRUPT || (status == ERR_IO && stays_unreadable(p, read->first)))) {
-        group_damaged(p->replica.group, "an entry read for a client is corrupt");
+        group_suspect(p->replica.group, read);
         return ERR_NOT_LEADER;
     }
     /* the entry has moved, or cannot be read now: the client must try again */

@@ -252,6 +252,7 @@ static int shard_recover(const struct shards_params *params, struct shard *shard
         .file_size_bytes = params->log_file_bytes,
         .size_max_bytes = params->log_max_bytes,
         .reserve_bytes = params->log_reserve_bytes,
+        .keeps_rotten = params->repairs != NULL,
         .tuning = params->log_tuning,
         .cache_max_bytes = params->cache_max_bytes,
     };
@@ -298,6 +299,7 @@ static int shard_resume(const struct shards_params *params, struct shard *shard,
         .clock = params->clock,
         .snapshots = snapshot_limits(params),
         .snapshots_allowed = params->snapshots_allowed,
+        .repairs = params->repairs,
         .send = host_send,
         .leader = host_leader,
         .data = shard,
@@ -577,6 +579,7 @@ static void count_group(void *data, struct group *g)
     stats->ready += info.ready;
     stats->asleep += info.asleep;
     stats->failed += info.failed;
+    stats->rotten += group_rotten(g);
 }
 
 void shard_stats_run(struct shard *shard, struct shard_op *op)
@@ -585,6 +588,7 @@ void shard_stats_run(struct shard *shard, struct shard_op *op)
     struct wal_space space;
     wal_space(shard->wal, &space);
     stats_op->stats = shard->stats;
+    wal_stats(shard->wal, &stats_op->stats.wal);
     stats_op->stats.log_bytes = space.used_bytes;
     stats_op->stats.log_bytes_max = space.limit_bytes;
     stats_op->stats.log_full_in_s = log_space_full_in_s(shard, &space);

@@ -65,6 +65,7 @@ struct shards_params {
     const struct group_clock *clock; /* gives entries their time; the caller keeps it until the shards are closed */
     struct group_snapshot_limits snapshots;
     const _Atomic bool *snapshots_allowed; /* see struct group_host_params */
+    const _Atomic(enum group_repairs) *repairs;
     const struct coordinator_config *groups; /* settings of consumer groups; copied; NULL: the defaults */
     uint32_t retention_check_ms; /* how often each partition is checked for old records; 0: SHARD_RETENTION_CHECK_MS */
     const struct shards_ops *ops;
@@ -115,10 +116,12 @@ struct shard_stats {
     uint32_t ready;  /* leading and serving */
     uint32_t asleep; /* without work, so that they send nothing */
     uint32_t failed;
+    uint32_t rotten; /* entries that wait for their repair */
     uint64_t log_bytes;
     uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused */
     uint32_t log_full;      /* 1: it is full now */
     uint64_t log_full_in_s; /* at the rate of the last day; ten years: it does not grow */
+    struct wal_stats wal;
     uint64_t refused_full;  /* record batches */
     uint64_t produced_batches;
     uint64_t produced_bytes;

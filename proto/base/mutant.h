@@ -108,6 +108,8 @@
     X(COMMIT_UNFINISHED, "a client commits past a record that its program has not finished")                           \
     X(OFFSETS_EXPIRE_EARLY, "committed offsets expire after an hour")                                                  \
     X(EXPIRE_BY_A_JUMP, "offsets and producers are as old as a leader's clock says that jumped ahead")                 \
+    /* repair */                                                                                                       \
+    X(REPAIR_NOT_VERIFIED, "whatever a peer has at the index of a rotten entry is stored in its place")                \
     /* schemas */                                                                                                      \
     X(SCHEMA_OLD_VERDICT, "a schema is accepted though its subject has changed since it was judged")                   \
     X(SCHEMA_ID_AGAIN, "the id of a schema that was deleted for good is given to the next one")                        \

@@ -28,12 +28,11 @@ static void on_read(struct group_io *io, int status)
         group_dirty(g); /* a snapshot has replaced the log meanwhile */
         return;
     }
-    if (status == ERR_NOMEM || status == ERR_BUSY) {
-        wheel_file(g, g->host->now_ms + GROUP_TICK_MS); /* group_timer() marks it dirty, so it is tried again */
-        return;
-    }
     if (status == ERR_CORRUPT) {
-        group_damaged(g, "a committed entry read back is corrupt");
+        group_suspect(g, &io->read);
+    }
+    if (status == ERR_NOMEM || status == ERR_BUSY || status == ERR_CORRUPT) {
+        wheel_file(g, g->host->now_ms + GROUP_TICK_MS); /* group_timer() marks it dirty, so it is tried again */
         return;
     }
     if (status != 0) {

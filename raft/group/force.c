@@ -205,7 +205,7 @@ static void revive(void *data, struct wal_group *log)
     struct wal_group_info info;
 
     wal_group_info(log, &info);
-    if ((info.group & ~GROUP_STATE_LOG) == w->write.entries[0]->group) {
+    if (group_of_log(info.group) == w->write.entries[0]->group) {
         wal_group_revive(w->host->wal, log);
     }
 }

@@ -188,6 +188,7 @@ void group_close(struct group *g)
     if (list_empty(&host->groups)) {
         wheel_stop(host);
     }
+    free(g->repair);
     free(g->fail_text);
     free(g);
 }
@@ -240,6 +241,7 @@ bool group_read(struct group *g, struct wal_read *read)
     if (read->n_max > commit - read->first + 1) {
         read->n_max = (uint32_t)(commit - read->first + 1);
     }
+    repair_avoid(g, read);
     return wal_read(g->host->wal, read);
 }
 

@@ -28,6 +28,14 @@ struct group_host;
 
 /* The log that holds a group's snapshots is another group of the shard log: its id has this bit as well. */
 #define GROUP_STATE_LOG (UINT64_C(1) << 63)
+/* The group to which a group of the shard log belongs. The two highest bits tell which of its logs it is. */
+static inline uint64_t group_of_log(uint64_t log)
+{
+    return log & (UINT64_MAX >> 2);
+}
+
+/* Whether all nodes know the messages that repair entries. If not, a replica with a rotten entry is stopped. */
+enum group_repairs { GROUP_REPAIRS_UNKNOWN, GROUP_REPAIRS_NO, GROUP_REPAIRS_YES };
 
 /* The time that entries are stamped with: ahead_ms + the monotonic clock. A node's loops share it. Its owner sets it, and does
  * not follow a wall clock that other nodes contradict. */
@@ -59,6 +67,7 @@ struct group_host_params {
     struct group_snapshot_limits snapshots;
     /* Whether snapshots may be taken and logs cut: older programs cannot read such a log. NULL: they may. */
     const _Atomic bool *snapshots_allowed;
+    const _Atomic(enum group_repairs) *repairs; /* NULL: no */
     /* Queue a message for a peer (transport_send, or a mailbox to the loop that has the links). Everything is borrowed
      * for the call. An error means that the message was dropped. */
     int (*send)(void *data, uint32_t node, bool urgent, uint64_t group, const uint8_t *header, size_t size,
@@ -106,6 +115,7 @@ struct group_host_stats {
     uint64_t entry_bytes_in;    /* entries from leaders, with their headers */
     uint64_t entry_bytes_vain;  /* ... that were already there, or refused because others before them were missing */
     uint64_t entries_applied;
+    uint64_t entries_repaired;
     uint64_t submits;
     uint64_t proposals;
     uint64_t barriers;          /* barrier entries proposed */
@@ -169,6 +179,9 @@ int group_outline_part(struct group *g, const uint8_t *bytes, size_t size) MUST_
 void group_fail(struct group *g, int err, const char *text);
 /* Stop this replica for good, also after restarts, because data read from its log is corrupt (ERR_CORRUPT, I6). */
 void group_damaged(struct group *g, const char *text);
+/* @read has failed. The replica finds the rotten entries, and gets them from other replicas. Read again later. */
+void group_suspect(struct group *g, const struct wal_read *read);
+uint32_t group_rotten(const struct group *g); /* entries that are known to be rotten, and are not repaired yet */
 
 /* ---- life of a replica ------------------------------------------------------------------------------------------ */
 

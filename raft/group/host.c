@@ -133,18 +133,12 @@ static void delete_stray(void *data, struct wal_group *log)
     }
 }
 
-/* Entries that were written before this start are corrupt. */
-static void on_corrupt(void *data, uint64_t id)
+static void on_corrupt(void *data, const struct wal_read *read)
 {
-    struct group *g = group_host_find(data, id & ~GROUP_STATE_LOG);
-    struct wal_group_info info;
+    struct group *g = group_host_find(data, group_of_log(read->group));
 
-    if (g == NULL) {
-        return;
-    }
-    wal_group_info(g->wal, &info);
-    if ((id & GROUP_STATE_LOG) == 0 || info.first_index > 1) { /* the whole log replaces a snapshot */
-        group_damaged(g, "an entry of an older file is corrupt");
+    if (g != NULL) {
+        group_suspect(g, read);
     }
 }
 
@@ -232,6 +226,7 @@ void group_host_abandon(struct group_host *host)
             struct group_proposal *p = list_entry(list_pop_front(&g->queued), struct group_proposal, link);
             entry_release(p->entry);
         }
+        free(g->repair);
         free(g->fail_text);
         free(g);
     }
@@ -307,6 +302,25 @@ static void count_entries(struct group *g, struct entry *const *entries, size_t 
     }
 }
 
+/* Without barriers and commands nobody could read or delete, so they get the very last room (I8). So do batches that
+ * stand in their way, because the other replicas have not committed them either. */
+static bool has_room(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
+{
+    bool has_batch = false;
+
+    if (g->reserve_percent == 100 || wal_accepts_in_reserve(g->host->wal, g->reserve_percent) == 0) {
+        return true;
+    }
+    for (size_t i = 0; i < n; i++) {
+        has_batch |= entries[i]->kind == ENTRY_BATCH;
+    }
+    if (has_batch && (g->no_room_last != core_last(g->core) || commit > g->no_room_last)) {
+        g->no_room_last = core_last(g->core);
+        g->no_room_ms = g->host->now_ms;
+    }
+    return wal_has_last_room(g->host->wal) && (!has_batch || g->host->now_ms - g->no_room_ms >= GROUP_LEVEL_MS);
+}
+
 void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, const uint8_t *header, size_t size,
                         struct entry **entries, size_t n)
 {
@@ -326,6 +340,10 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
     }
     if (g->state != GROUP_OPEN || g->fail_err != 0) {
         host->stats.not_open++;
+        return;
+    }
+    if (size > 0 && header[0] == REPAIR_FORMAT) {
+        repair_receive(g, node, header, size, entries, n);
         return;
     }
     if (install_is_message(header, size)) {
@@ -363,7 +381,7 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
         return;
     }
     /* If the log is full, keep listening to the leader, but drop the entries. The leader sends them again. */
-    if (n > 0 && g->reserve_percent < 100 && wal_accepts_in_reserve(host->wal, g->reserve_percent) != 0) {
+    if (n > 0 && !has_room(g, m.append.commit, entries, n)) {
         host->stats.entries_refused++;
         message_strip(&m);
         n = 0;

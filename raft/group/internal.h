@@ -40,6 +40,7 @@ struct group_peer {
     bool full;     /* its log takes no new records */
     bool reading;  /* the next entries, from disk */
     bool reading_state; /* parts of a snapshot, from disk */
+    uint8_t repair_reads; /* of entries that have rotted there */
     bool asleep;   /* it has answered that it sleeps */
     bool again;    /* nothing was acknowledged since it is fed from @acked on: refusals may answer earlier messages */
     uint8_t version;      /* of the core's messages */
@@ -194,8 +195,11 @@ struct group {
     uint64_t needed; /* the owner needs no entries below this one */
     struct group_snapshots snapshots;
     struct group_install *install; /* a snapshot that the leader offers; NULL: none */
+    struct group_repair *repair;   /* NULL: nothing has rotted */
     int64_t time_ms; /* newest entry time known */
     uint64_t uncommitted_bytes;
+    uint64_t no_room_last; /* batches after this entry were refused, and are not committed, */
+    uint64_t no_room_ms;   /* ... since then */
     struct list queued;   /* proposals not submitted */
     struct list pending;  /* proposals submitted, by index */
     struct list barriers; /* waiters without an entry yet */
@@ -370,6 +374,13 @@ void install_persist(struct group *g, struct group_write *w, const struct core_s
 void install_check(struct group *g); /* the core has changed: the new state may replace the present one */
 void install_stop(struct group *g);
 
+/* repair.c */
+#define REPAIR_FORMAT 8 /* the first byte of its messages */
+void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_t size, struct entry *const *entries,
+                    size_t n);
+void repair_timer(struct group *g);
+void repair_avoid(const struct group *g, struct wal_read *read); /* let it end before an entry that is rotten */
+
 /* persist.c */
 struct group_write *write_new(struct group_host *host, struct group *g, uint32_t n_entries);
 void write_free(struct group_write *w);
@@ -384,6 +395,9 @@ struct group_io *io_start(struct group *g, uint64_t first, uint32_t n_max, void 
 /* The same, in the state log. */
 struct group_io *io_start_state(struct group *g, uint64_t first, uint32_t n_max,
                                 void (*done)(struct group_io *io, int status), struct group_peer *peer);
+/* The same, in any log of the group. */
+struct group_io *io_start_log(struct group *g, uint64_t log, uint64_t first, uint32_t n_max,
+                              void (*done)(struct group_io *io, int status), struct group_peer *peer);
 void io_drop(struct group_io *io);
 void io_deliver(struct group_host *host);
 void io_try_again(struct group_host *host);

@@ -112,7 +112,7 @@ void io_try_again(struct group_host *host)
     issue_waiting(host);
 }
 
-static struct group_io *start(struct group *g, uint64_t log, uint64_t first, uint32_t n_max,
+struct group_io *io_start_log(struct group *g, uint64_t log, uint64_t first, uint32_t n_max,
                               void (*done)(struct group_io *io, int status), struct group_peer *peer)
 {
     struct group_host *host = g->host;
@@ -130,6 +130,7 @@ static struct group_io *start(struct group *g, uint64_t log, uint64_t first, uin
     io->read.n_max = n_max < WAL_READ_ENTRIES_MAX ? n_max : WAL_READ_ENTRIES_MAX;
     io->read.bytes_max = READ_BYTES;
     io->read.done = on_read;
+    repair_avoid(g, &io->read);
     list_init(&io->wait_link);
     list_push_back(&g->ios, &io->link);
     if (host->reads < READS_MAX) {
@@ -143,13 +144,13 @@ static struct group_io *start(struct group *g, uint64_t log, uint64_t first, uin
 struct group_io *io_start(struct group *g, uint64_t first, uint32_t n_max, void (*done)(struct group_io *io, int status),
                           struct group_peer *peer)
 {
-    return start(g, g->id, first, n_max, done, peer);
+    return io_start_log(g, g->id, first, n_max, done, peer);
 }
 
 struct group_io *io_start_state(struct group *g, uint64_t first, uint32_t n_max,
                                 void (*done)(struct group_io *io, int status), struct group_peer *peer)
 {
-    return start(g, g->id | GROUP_STATE_LOG, first, n_max, done, peer);
+    return io_start_log(g, g->id | GROUP_STATE_LOG, first, n_max, done, peer);
 }
 
 void io_deliver(struct group_host *host)

@@ -46,6 +46,11 @@
  * message with the highest term there is would end all elections for good. */
 #define GROUP_TERM_REACH (1u << 20)
 
+#define REPAIR_ENTRIES_MAX 32           /* of a replica, at the same time */
+#define REPAIR_ROUND_MS 250             /* the members are asked again after this time */
+#define REPAIR_ROUNDS 12                /* at least, before a replica is given up */
+#define REPAIR_SEARCH_BYTES (32u << 20) /* read one by one after a failed read: more than any read has */
+
 #define GROUP_LEVEL_MS 1000       /* a replica is level if it has synced what was committed this long ago */
 #define GROUP_LEVEL_KEPT_MS 10000 /* after so long without a question it is not known */
 

@@ -32,7 +32,7 @@ static struct group_peer *peer_reuse(struct group *g)
 {
     for (struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
         bool member = g->core == NULL || core_config_find(core_config(g->core), peer->replica) != NULL;
-        if (!member && !peer->reading && !peer->reading_state) {
+        if (!member && !peer->reading && !peer->reading_state && peer->repair_reads == 0) {
             struct group_peer *next = peer->next;
             feed_stop(peer);
             memset(peer, 0, sizeof(*peer));

@@ -161,7 +161,7 @@ static void on_entries(struct group_io *io, int status)
     peer->reading = false;
     window_reading(peer, 0);
     if (status == ERR_CORRUPT) {
-        group_damaged(g, "an entry read back for a peer is corrupt");
+        group_suspect(g, &io->read);
     }
     if (is_fed(peer) && status != 0) {
         g->host->stats.sends_dropped++;

@@ -86,6 +86,9 @@ void group_timer(struct group *g)
     }
     feed_check(g);
     stand_due(g);
+    if (g->repair != NULL) {
+        repair_timer(g);
+    }
     /* A hand-over may have ended, a read must be retried, or the log can be cut now. */
     if (g->snapshots.changed || !list_empty(&g->queued) || !list_empty(&g->barriers) ||
         g->applied < core_commit(g->core)) {

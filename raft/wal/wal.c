@@ -315,6 +315,11 @@ static void space_of(const struct wal *wal, uint64_t reserve_bytes, struct wal_s
         .used_bytes = used, .limit_bytes = by_disk < limit ? by_disk : limit, .by_disk = by_disk < limit};
 }
 
+bool wal_has_last_room(const struct wal *wal)
+{
+    return wal->disk_free < wal->params.reserve_bytes && unwritten_bytes(wal) > wal->params.file_size_bytes / 4;
+}
+
 void wal_space(const struct wal *wal, struct wal_space *space)
 {
     space_of(wal, wal->params.reserve_bytes, space);
@@ -340,6 +345,7 @@ int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)
 void wal_stats(const struct wal *wal, struct wal_stats *stats)
 {
     *stats = wal->stats;
+    wal_check_stats(wal, stats);
     stats->files = 0;
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         stats->files += wal->slots[s] != NULL;
@@ -441,7 +447,7 @@ err_memory:
 
 int wal_open(const struct wal_params *params, struct wal **out, struct wal_recovery *recovery, char *errmsg)
 {
-    int rv = open_once(params, true, out, recovery, errmsg);
+    int rv = open_once(params, !params->read_only, out, recovery, errmsg);
 
     if (rv == ERR_BUSY) {
         log_event(params->env->logger, LOG_WARN, "wal_index_unused",
@@ -512,6 +518,7 @@ static void own_free_all(struct wal *wal)
 
 void wal_free(struct wal *wal)
 {
+    wal_check_free(wal);
     own_free_all(wal);
     group_free_all(wal);
     wal_paging_close(wal);

@@ -18,12 +18,15 @@ struct wal_group; /* one replica's part of the log: hard state, CREATED record, 
 
 struct wal_tuning {
     uint64_t sort_after_ms; /* scattered files of this age are sorted when the log is quiet; 0: never */
+    uint64_t scrub_ms;      /* the scrub reads everything once in this time; 0: never */
     bool small_pages;       /* for tests: even the index of a tiny log goes to disk */
 };
 
 struct wal_params {
     struct env *env;
     const char *dir;           /* must exist; used by this wal only */
+    bool keeps_rotten;         /* the owner repairs entries: one whose payload alone is corrupt does not damage its group */
+    bool read_only;            /* nothing is written; only for the accessors, wal_fsck() and wal_abandon() */
     struct buf_pool *pool;     /* buffers for reads */
     uint32_t shard;            /* for log lines and headers */
     uint64_t file_size_bytes;  /* size of a new file, e.g. 64 MiB; a multiple of 4096, with room for the largest entry */
@@ -67,10 +70,24 @@ void wal_close(struct wal *wal, void (*closed)(void *data), void *data);
 /* Free everything without writing to the disk (a simulated crash, or after a failed start). */
 void wal_abandon(struct wal *wal);
 
-/* A start does not read what older files hold. From now on the log reads it little by little. @corrupt runs for each
- * group with a corrupt entry, which is the caller's to judge. */
-void wal_check_start(struct wal *wal, void (*corrupt)(void *data, uint64_t group), void *data);
+/* Begin to scrub, and to empty damaged files. @corrupt tells of entries that could not all be read (group, first and
+ * n_max of @read), again and again until they are rewritten or gone. */
+struct wal_read;
+void wal_check_start(struct wal *wal, void (*corrupt)(void *data, const struct wal_read *read), void *data);
 void wal_check_stop(struct wal *wal);
+
+#define WAL_DAMAGE_GROUPS_MAX 16
+struct wal_damage {
+    const char *path;
+    const char *what;  /* for people */
+    uint64_t position; /* of the flush */
+    bool derived;      /* the file only repeats what the log says */
+    uint64_t groups[WAL_DAMAGE_GROUPS_MAX]; /* the first of those that have records in the flush */
+    uint32_t n_groups;
+};
+/* Read all files of a read-only log now. Errors: those of env_dir_list(). */
+int wal_fsck(struct wal *wal, void (*found)(void *data, const struct wal_damage *damage), void *data,
+             uint64_t *bytes_read) MUST_USE;
 
 /* ---- groups --------------------------------------------------------------------------------------------------- */
 
@@ -172,6 +189,8 @@ uint64_t wal_flush_ms(const struct wal *wal);
 int wal_accepts(const struct wal *wal) MUST_USE;
 /* The same for writes that may use @percent of the reserve. */
 int wal_accepts_in_reserve(const struct wal *wal, unsigned percent) MUST_USE;
+/* Another program has taken the reserve, but the log's own files still have room for small writes. */
+bool wal_has_last_room(const struct wal *wal);
 
 /* ---- reading -------------------------------------------------------------------------------------------------- */
 
@@ -219,6 +238,13 @@ struct wal_stats {
     uint64_t bytes_live;
     uint64_t bytes_carried;   /* COPY records written */
     uint64_t bytes_total;     /* all files */
+    uint64_t files_damaged;   /* found since the start */
+    uint64_t scrub_bytes;     /* read */
+    uint64_t scrub_passes;    /* complete ones */
+    uint64_t scrub_pass_bytes; /* of the present or last pass */
+    uint64_t scrub_left_bytes;
+    uint64_t scrub_age_s;     /* since the end of the last pass, or since the start */
+    uint64_t scrub_interval_s;
     uint64_t cache_bytes;
     uint64_t cache_misses;    /* reads that a worker had to do */
     uint64_t disk_reads;      /* calls that read entries from files, ... */

@@ -87,6 +87,16 @@ static void choose_scattered(struct wal *wal, const struct wal_space *space, uin
     }
 }
 
+static void choose_rotten(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
+{
+    for (uint32_t s = 0; s < wal->n_slots && !wal->carry.active; s++) {
+        struct wal_file *file = wal->slots[s];
+        if (may_carry(file, now_ms) && file->rotten && space->used_bytes <= space->limit_bytes) {
+            take(wal, file);
+        }
+    }
+}
+
 static void choose(struct wal *wal)
 {
     uint64_t now_ms = env_now_ms(wal->env);
@@ -95,7 +105,10 @@ static void choose(struct wal *wal)
     wal_space(wal, &space);
     wal->carry.walk = (struct wal_walk){0};
     wal->carry.sorting = false;
-    choose_emptiest(wal, percent_worth(&space), now_ms);
+    choose_rotten(wal, &space, now_ms);
+    if (!wal->carry.active) {
+        choose_emptiest(wal, percent_worth(&space), now_ms);
+    }
     if (!wal->carry.active && wal->quiet && wal->params.tuning.sort_after_ms != 0) {
         choose_scattered(wal, &space, now_ms);
     }
@@ -111,19 +124,38 @@ static void step_ends(void *data)
     env_wake(wal->env);
 }
 
+/* Entries that are still in memory need no repair. Returns how many come before them. */
+static uint32_t report_unreadable(struct wal_read_job *job, const struct wal_group *g)
+{
+    struct wal *wal = job->job.wal;
+    struct wal_read read = {.group = job->group, .first = job->first, .n_max = job->n};
+    struct entry *cached;
+
+    while (read.n_max > 0 && (cached = wal_cached(g, read.first + read.n_max - 1)) != NULL) {
+        read.n_max--;
+        entry_release(job->entries[read.n_max]);
+        job->entries[read.n_max] = entry_acquire(cached);
+    }
+    if (read.n_max > 0 && wal->check.corrupt != NULL) {
+        wal->check.corrupt(wal->check.data, &read);
+    }
+    return read.n_max;
+}
+
 /* The group may have changed during the read: wal_copy_counts() checks each entry again. */
 static void carry_read(struct wal_read_job *job)
 {
     struct wal *wal = job->job.wal;
     struct wal_group *g = wal_group_find(wal, job->group);
+    uint32_t skip = job->status != 0 && g != NULL ? report_unreadable(job, g) : 0;
 
     if (job->status != 0) {
         log_event(wal->env->logger, LOG_WARN, "wal_carry_failed", "shard=%u group=%llu index=%llu error=%s",
                   wal->params.shard, (unsigned long long)job->group, (unsigned long long)job->first,
                   err_name(job->status));
     }
-    if (job->status != 0 || g == NULL || wal->closing ||
-        wal_copy_start(g, job->entries, job->items, job->n, step_ends, wal) != 0) {
+    if (skip == job->n || g == NULL || wal->closing ||
+        wal_copy_start(g, job->entries + skip, job->items + skip, job->n - skip, step_ends, wal) != 0) {
         step_ends(wal);
     }
 }

@@ -104,5 +104,6 @@ int wal_rewrite(struct wal *wal, struct wal_group *g, struct entry *entry, void 
         return ERR_BUSY;
     }
     wal->slots[item.file]->carrying = false;
+    wal_file_rotten(wal, wal->slots[item.file], "an entry", item.position);
     return wal_copy_start(g, &entry, &item, 1, done, data);
 }

@@ -189,7 +189,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
     bool fresh = file->end == file->fresh_end;
     struct wal_plan plan;
 
-    if (!fresh && too_little_room(wal, room)) {
+    if ((!fresh && too_little_room(wal, room)) || (file->rotten && wal->next != NULL)) {
         switch_start(wal);
         return;
     }

@@ -123,7 +123,7 @@ static int open_fresh(struct wal *wal, const char *path, struct wal_file *file)
     return rv;
 }
 
-/* The disk is full: use a ready file as the fresh one. False: there is none. */
+/* The disk is full: use a ready file as the fresh one, or the one that was prepared as the next. False: there is none. */
 static bool take_ready(struct recover *r, const char *path)
 {
     struct wal *wal = r->wal;
@@ -131,16 +131,48 @@ static bool take_ready(struct recover *r, const char *path)
 
     for (size_t i = 0; i < r->n_found; i++) {
         struct found *f = &r->found[i];
-        if (!f->ready || f->taken) {
+        bool unused = f->ready || (i > r->base && f->examined && !f->identity.known);
+        if (!unused || f->taken) {
             continue;
         }
-        wal_path(wal, "ready", f->sequence, from);
+        wal_path(wal, f->ready ? "ready" : "wal", f->sequence, from);
         f->taken = env_path_rename(wal->env, from, path) == 0;
         if (f->taken) {
             return true;
         }
     }
     return false;
+}
+
+/* Several starts on a full disk have used up those files. The last file gives up the space that it has not used, and
+ * the fresh one is no larger than that. False: it is too little. */
+static bool take_rest(struct recover *r)
+{
+    struct wal *wal = r->wal;
+    const struct found *f = r->n_found > 0 ? &r->found[r->tail] : NULL;
+    uint64_t needed = WAL_FILE_SIZE_MIN + wal->queue_bytes + 8 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed);
+    char path[ENV_PATH_MAX];
+    struct env_file *file;
+    uint64_t size;
+    int rv;
+
+    if (f == NULL || f->used_bytes == 0 || r->replay.damages > 0 || wal_recover_size(r, "wal", f->sequence, &size) != 0 ||
+        size < f->used_bytes + needed) {
+        return false;
+    }
+    wal_path(wal, "wal", f->sequence, path);
+    if (env_file_open(wal->env, path, ENV_OPEN_WRITE, &file) != 0) {
+        return false;
+    }
+    rv = env_file_truncate(wal->env, file, f->used_bytes);
+    rv = rv != 0 ? rv : env_file_sync(wal->env, file);
+    env_file_close(wal->env, file);
+    if (f->file != NULL) {
+        wal->stats.bytes_total -= f->file->size - f->used_bytes;
+        f->file->size = f->file->end = f->used_bytes;
+    }
+    wal->current->size = (size - f->used_bytes - WAL_FILE_SIZE_MIN / 2) / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
+    return rv == 0;
 }
 
 static int write_fresh(struct recover *r, struct wal_name prev, const char *path)
@@ -153,8 +185,8 @@ static int write_fresh(struct recover *r, struct wal_name prev, const char *path
     while (rv == ERR_NO_SPACE && take_ready(r, path)) {
         rv = open_fresh(wal, path, file);
     }
-    if (rv != 0) {
-        return rv;
+    if (rv == ERR_NO_SPACE && take_rest(r)) {
+        rv = open_fresh(wal, path, file);
     }
     if (rv == 0) {
         rv = wal_encode_begin(wal, file, prev.sequence + 1, prev);

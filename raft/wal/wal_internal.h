@@ -125,7 +125,8 @@ struct wal_file {
     uint32_t ranges_capacity;
     struct wal_toc toc; /* until it is written */
     bool has_toc;       /* there is a toc file */
-    bool unchecked;     /* the start did not read it */
+    bool unchecked;     /* in this pass of the scrub */
+    bool rotten;        /* the cleaner must empty it */
 };
 
 /* ---- queue and flush --------------------------------------------------------------------------------------------- */
@@ -206,9 +207,8 @@ struct wal_fifo_item {
     uint64_t index;
 };
 
-/* Goes through the live entries of files. It begins zeroed, but for @file. */
+/* Goes through the live entries of the cleaner's files. It begins zeroed. */
 struct wal_walk {
-    struct wal_file *file; /* NULL: the files of the cleaner */
     uint64_t group;
     uint64_t index; /* the next one to look at */
     bool done;
@@ -278,9 +278,14 @@ struct wal {
 
     struct {
         struct timer timer;
-        bool waiting;         /* for its read */
-        struct wal_walk walk; /* the file is pinned */
-        void (*corrupt)(void *data, uint64_t group);
+        struct wal_scrub *scrub; /* of one file; NULL: none */
+        bool passing;
+        uint32_t slot;  /* the next one to look at */
+        uint64_t bytes; /* read in this pass, of @total */
+        uint64_t total;
+        uint64_t began_ms;
+        uint64_t ended_ms;
+        void (*corrupt)(void *data, const struct wal_read *read);
         void *data;
     } check;
 
@@ -377,6 +382,9 @@ bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **ou
 
 /* wal_check.c */
 void wal_check_fire(struct timer *timer);
+void wal_check_free(struct wal *wal);
+void wal_check_stats(const struct wal *wal, struct wal_stats *stats);
+void wal_file_rotten(struct wal *wal, struct wal_file *file, const char *what, uint64_t position);
 
 /* wal_toc.c */
 /* An entry of @g stands at @position of @file. */

@@ -39,7 +39,8 @@
 #define WAL_CARRY_LIVE_PERCENT 25u            /* live entries are carried out of a file when less than this of it is live */
 #define WAL_CARRY_LIVE_PERCENT_HALF 50u       /* ... when half of the space is in use */
 #define WAL_CARRY_LIVE_PERCENT_FULL 85u       /* ... when three quarters are in use */
-#define WAL_CHECK_DELAY_MS 20u                /* between two reads of up to WAL_CARRY_BYTES that check old entries */
+#define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */
+#define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */
 #define WAL_READ_CHUNK (4u << 20)             /* bytes per pread during recovery */
 #define WAL_CHUNK_ITEMS 128u                  /* index items per allocation */

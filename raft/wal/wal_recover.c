@@ -148,7 +148,6 @@ void wal_recover_unread(struct found *f)
     f->file->end = f->file->size; /* it is never written again */
     f->file->synced_end = UINT64_MAX;
     f->file->has_toc = true;
-    f->file->unchecked = true;
 }
 
 /* ---- replay ------------------------------------------------------------------------------------------------------ */
@@ -243,6 +242,7 @@ static void scan_whole(struct recover *r, size_t i, struct wal_scan *scan)
             r->tail_prev = (struct wal_name){scan->header.prev_sequence, scan->header.prev_crc};
         }
     }
+    r->found[i].used_bytes = scan->at;
     r->recovery->torn_bytes += scan->torn_bytes;
     r->recovery->stale_records += scan->stale;
     r->found[i].file->last = scan->end_known ? scan->end : scan->chain;
@@ -470,6 +470,7 @@ int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, 
 {
     struct recover r = {.wal = wal, .recovery = recovery, .errmsg = errmsg};
     bool is_new = false;
+    bool writes = !wal->params.read_only;
     int rv;
 
     errmsg[0] = 0;
@@ -483,20 +484,22 @@ int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, 
     if (recovery->by_index && (rv != 0 || r.replay.holes || r.replay.all_damaged)) {
         rv = ERR_BUSY;
     }
-    if (rv == 0 && !recovery->by_index && !is_new) {
+    if (rv == 0 && !recovery->by_index && !is_new && writes) {
         wal_save_delete(wal);
     }
     if (rv == 0 && !is_new) {
         choose_uuid(&r);
     }
-    if (rv == 0) {
+    if (rv == 0 && writes) {
         rv = wal_fresh_begin(&r, is_new);
     }
-    if (rv == 0) {
+    if (rv == 0 && writes) {
         rv = wal_fresh_open_files(&r);
     }
-    if (rv == 0) {
+    if (rv == 0 && writes) {
         wal_fresh_tidy_up(&r);
+    }
+    if (rv == 0) {
         if (env_disk_free(wal->env, wal->dir, &wal->disk_free) != 0) {
             wal->disk_free = UINT64_MAX;
         }

@@ -12,6 +12,7 @@ struct found {
     bool taken;    /* a ready file that was used as the fresh file */
     bool examined; /* @identity was read from the file */
     struct wal_identity identity;
+    uint64_t used_bytes; /* if it was read: where its last flush ends */
     const struct wal_disk_live *live; /* set if the checkpoint lists it */
     struct wal_file *file; /* set if the file counts; it has a slot */
 };

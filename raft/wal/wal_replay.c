@@ -129,7 +129,8 @@ static void replay_entry(struct wal_replay *replay, const struct wal_disk_record
         damage_group(replay, r->group, r->replica, 0, UINT64_MAX);
         return;
     }
-    if (!payload_ok) {
+    /* If only the payload is corrupt, the replica still knows all that it has promised. */
+    if (!payload_ok && !(replay->keeps_rotten && entry.length == r->length - ENTRY_HEADER_SIZE)) {
         damage_group(replay, r->group, r->replica, entry.index, entry.index);
         return;
     }
@@ -342,6 +343,7 @@ void wal_replay_checkpoint(struct wal_replay *replay, const struct wal_scan *sca
 void wal_replay_damage(struct wal_replay *replay, const struct wal_scan *scan)
 {
     replay->damages++;
+    replay->keeps_rotten = replay->wal->params.keeps_rotten && scan->proven;
     /* A damaged checkpoint loses nothing: the records before it say the same, and recovery started from a readable
      * one. */
     if (scan->checkpoint) {

@@ -27,6 +27,7 @@ struct wal_replay {
     size_t suspicions_capacity;
     uint32_t damages; /* corrupt places found in @file */
     bool all_damaged;
+    bool keeps_rotten; /* in the flush that is replayed */
     bool holes; /* some entries were found in no file */
     uint64_t *dropped; /* sequences of files */
     size_t n_dropped;

@@ -2,16 +2,14 @@
  * between which files its entries lie. */
 #include "raft/wal/wal_internal.h"
 
-static bool wants_page(const struct wal *wal, const struct wal_walk *walk, const struct wal_page *page)
+static bool wants_page(const struct wal *wal, const struct wal_page *page)
 {
-    return page->file_min <= (walk->file != NULL ? walk->file->sequence : wal->carry.file_max) &&
-           page->file_max >= (walk->file != NULL ? walk->file->sequence : wal->carry.file_min);
+    return page->file_min <= wal->carry.file_max && page->file_max >= wal->carry.file_min;
 }
 
-static bool wants(const struct wal *wal, const struct wal_walk *walk, const struct wal_item *item)
+static bool wants(const struct wal *wal, const struct wal_item *item)
 {
-    return walk->file != NULL ? item->file == walk->file->slot
-                              : item->file < WAL_AT_PAGE && wal->slots[item->file]->carrying;
+    return item->file < WAL_AT_PAGE && wal->slots[item->file]->carrying;
 }
 
 /* Go on in a page that is in memory, up to entry @last. Returns how many wanted entries stand before walk->index. */
@@ -22,7 +20,7 @@ static uint32_t search_page(struct wal *wal, struct wal_walk *walk, const struct
 
     for (; walk->index <= last && walk->index <= g->index.last; walk->index++) {
         const struct wal_item *item = wal_index_at(&g->index, walk->index);
-        bool wanted = wants(wal, walk, item);
+        bool wanted = wants(wal, item);
         if (n > 0 && (!wanted || n == WAL_CARRY_ENTRIES || bytes + item->length > WAL_CARRY_BYTES)) {
             break;
         }
@@ -51,7 +49,7 @@ bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **ou
                 env_wake(wal->env);
                 return false;
             }
-            if (!wants_page(wal, walk, page)) {
+            if (!wants_page(wal, page)) {
                 walk->index = wal_page_last(wal, begin) + 1;
                 continue;
             }

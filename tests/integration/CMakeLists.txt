@@ -50,11 +50,14 @@ if(TARGET cairnd)
         set_tests_properties(integration_${name} PROPERTIES LABELS integration TIMEOUT 300 RUN_SERIAL TRUE
                              ENVIRONMENT "CAIRN_TEST_SCALE=${scale};PYTHONDONTWRITEBYTECODE=1")
     endforeach()
-    foreach(name lost_majority only_copy_damaged)
+    foreach(name lost_majority only_copy_damaged rot_everywhere)
         add_test(NAME integration_${name}
                  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
         set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)
     endforeach()
+    add_test(NAME integration_full_disks
+             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
+    set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)
     # These write much, and do nothing that others do not do: without sanitizers only.
     foreach(name small_log keep_less many_commits full_log deaf_readers)
         set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow")

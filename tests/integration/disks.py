@@ -1,5 +1,6 @@
 """Disks that rot, and nodes that are lost for good."""
 import glob
+import json
 import os
 import subprocess
 
@@ -22,21 +23,26 @@ class Writer(Operator):
     """Also writes and reads partition 0 of topics. Each call of write() makes at least one flush of its own."""
 
     def write(self, topic, *values):
-        done = subprocess.run(self.words("--timeout 90s produce -t %s --partition 0" % topic), capture_output=True,
+        done = subprocess.run(self.words("--timeout %ds produce -t %s -p 0" % (LIMIT_S, topic)), capture_output=True,
                               text=True, input="".join(v + "\n" for v in values), timeout=200 * SCALE)
         check(done.returncode == 0, "produce: " + done.stderr)
 
     def expect(self, topic, *values):
-        found = self.run("--timeout 90s consume -t %s --partition 0" % topic).split()
+        found = self.run("--timeout %ds consume -t %s -p 0" % (LIMIT_S, topic)).split()
         check(found == list(values), "%s has %s, not %s" % (topic, found[:9], values[:9]))
 
 
 def places(node, text):
-    """Where @text stands in the node's shard logs."""
+    """Where @text stands in the node's shard logs, in the first block of a flush."""
     for path in sorted(glob.glob(os.path.join(node.data_dir, "shard-*", "wal-*.log"))):
-        with open(path, "rb") as f:
-            at = f.read(4 << 20).find(text.encode())
-        if at >= 0:
+        try:
+            with open(path, "rb") as f:
+                data = f.read(1 << 20)
+        except FileNotFoundError:
+            continue  # the node has just dropped it
+        at = data.find(text.encode())
+        written_as = data[at // 4096 * 4096 + 24:][:8]  # a recycled file still has flushes of its earlier use
+        if at >= 0 and int.from_bytes(written_as, "little") == int(path[-20:-4], 16):
             yield path, at
 
 
@@ -123,4 +129,61 @@ def only_copy_damaged(env):
             cairn.expect("b", "new")
 
 
-TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged)}
+def fsck(env, node, status):
+    done = subprocess.run([env.cairnd, "fsck", node.data_dir, "--json"], capture_output=True, text=True)
+    check(done.returncode == status, "fsck ended with %d: %s%s" % (done.returncode, done.stdout, done.stderr))
+    return json.loads(done.stdout) if done.stdout else done.stderr
+
+
+def try_fsck(env, node):
+    """Each kind of damage is named, and nothing is written."""
+    def files():
+        return {p: os.stat(p).st_mtime_ns for p in glob.glob(node.data_dir + "/**", recursive=True)}
+    before = files()
+    (shard,) = fsck(env, node, 0)["shards"]
+    check(sorted(r["kind"] for r in shard["replicas"]) == ["metadata", "partition"] and files() == before, str(shard))
+    ((log, at),) = places(node, "value-1")
+    flush = at // 4096 * 4096
+    identity, copy, starts = ((os.path.join(node.data_dir, n), 20) for n in ("identity", "identity.copy", "starts"))
+    for spots, status, says in (([identity], 1, "from the other copy"), ([identity, copy], 3, "cannot start"),
+                                ([starts], 1, "starts"), ([(log, 30)], 1, "header of the file"),
+                                ([(log, 4096 + 30)], 1, "a checkpoint"), ([(log, at)], 1, "a record"),
+                                ([(log, flush)], 1, "the replica of group"), ([(log, flush + 100)], 1, "list of groups"),
+                                ([(log, flush), (log, flush + 100)], 1, "All replicas")):
+        for spot in spots:
+            flip(*spot)
+        findings = str(fsck(env, node, status)["findings"])
+        check(says in findings, "fsck does not say '%s': %s" % (says, findings))
+        for spot in spots:
+            flip(*spot)
+
+
+def rot_everywhere(env):
+    """All three replicas rot, each at another record. Nothing is lost, and no replica is replaced."""
+    with RottingCluster(env.cairnd, config={"log.scrub.interval.ms": "500"}) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        cairn = Writer(env, cluster)
+        nodes = list(cluster.nodes.values())
+        values = ["value-%d" % i for i in range(8)]
+        cluster.create_topic("t", 1)
+        for value in values:
+            cairn.write("t", value)
+            wait_until("all have it", lambda: all(list(places(node, value)) for node in nodes), LIMIT_S)
+        check("is running" in fsck(env, nodes[0], 2), "fsck leaves a running node alone")
+        cluster.power_cut()
+        try_fsck(env, nodes[0])
+        for times, first in ((1, 0), (2, 3)):  # while they are down; while they run, and nobody reads
+            for node, value in zip(nodes, values[first:]):
+                rot(node, value)
+            cluster.restart_all()
+            for node in nodes:
+                wait_logged(node, "entry_repaired", times)
+                wait_until("the damaged file is gone", lambda: not list(places(node, "falue-")), LIMIT_S, 0.1)
+            cairn.expect("t", *values)
+        cluster.power_cut()
+        for node in nodes:
+            check("replica_replaced" not in node.log() and fsck(env, node, 0)["verdict"] == "whole", "repair in place")
+
+
+TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere)}

@@ -684,6 +684,9 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
         fleet_sleeps(c);
     }
     c->over = true;
+    if (is_whole(c) && fleet_scrubs(c)) {
+        fleet_repairs(c);
+    }
     if (c->config.copy && is_whole(c)) {
         put_back_copy(c);
     } else {

@@ -110,6 +110,12 @@ void fleet_transfers_start(struct fleet *c, uint64_t begin_ns);
 void fleet_clocks_start(struct fleet *c, uint64_t begin_ns);
 void fleet_day_goes_by(struct fleet *c);
 void fleet_sleeps(struct fleet *c);            /* all nodes run, and nobody has work */
+void fleet_repairs(struct fleet *c);           /* likewise */
+/* Whether the nodes scrub their logs, again and again. */
+static inline bool fleet_scrubs(const struct fleet *c)
+{
+    return c->params->seed % 4 == 1 || c->config.lies;
+}
 void fleet_check_sends(const struct fleet *c); /* at the end, when all nodes are down */
 bool fleet_may_lie(void *data); /* the cluster's; for sim_swarm_lies_while() */
 void fleet_node_stop(struct fleet_node *n); /* properly, as after SIGTERM */

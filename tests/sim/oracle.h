@@ -67,6 +67,10 @@
     X(rots)                /* a bit of a log was flipped, behind which the log went on */                              \
     X(rot_found)           /* replicas that recovery stopped for it */                                                 \
     X(replaced)            /* ... that got a successor, which has everything */                                        \
+    X(entries_rotted)      /* by fleet_repair.c */                                                                     \
+    X(entries_repaired)                                                                                                \
+    X(files_damaged)                                                                                                   \
+    X(scrubs)              /* complete passes */                                                                       \
     X(rot_refused)         /* nodes that would not start with it */                                                    \
     X(trims)               /* commands that moved a log start */                                                       \
     X(expired)             /* batches that were deleted by them */                                                     \

@@ -166,6 +166,12 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct node *node)
         struct group_host_stats host;
         wal_stats(shard_wal(shard), &wal);
         group_host_stats(shard_host(shard), &host);
+        if (wal.files_damaged > 0 && !o->rotten[i] && o->counts.entries_rotted == 0) {
+            oracle_violation(o, "node %u has found a damaged file, though no disk has rotted", i + 1);
+        }
+        o->counts.files_damaged += wal.files_damaged;
+        o->counts.scrubs += wal.scrub_passes;
+        o->counts.entries_repaired += host.entries_repaired;
         o->counts.files_recycled += wal.files_recycled;
         o->counts.carried_bytes += wal.bytes_carried;
         o->counts.disk_reads += wal.cache_misses;

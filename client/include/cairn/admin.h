@@ -111,6 +111,8 @@ struct cairn_shard_status {
     /* After how many seconds the log is full, if it grows as fast as in the last 24 hours. 315360000 (ten years): it
      * does not grow, or this is not known yet. */
     uint64_t log_full_in_s;
+    uint64_t scrub_pass_bytes; /* what the search for damage reads in its present or last pass; 0: it is off */
+    uint64_t scrub_left_bytes;
 };
 
 /* The health of the cluster, as the node that answers sees it. The shards are those of this node. */

@@ -37,6 +37,9 @@ struct fleet {
     struct sim_world *world;
     uint32_t n;
     struct fleet_node nodes[CLUSTER_NODES_MAX];
+    uint64_t log_file_bytes; /* 0: 1 MiB */
+    struct wal_tuning log_tuning;
+    struct group_snapshot_limits snapshots;
     /* every cluster id for which a metadata leader was ever ready to serve */
     struct uuid working[CLUSTER_FOUNDED_MAX];
     uint32_t n_working;

@@ -6,10 +6,10 @@
 
 #define WAIT_MAX (600 * SIM_S)
 
-static void on_corrupt(void *data, uint64_t group)
+static void on_corrupt(void *data, const struct wal_read *read)
 {
     struct fx *fx = data;
-    struct wal_group *g = wal_group_find(fx->wal, group);
+    struct wal_group *g = wal_group_find(fx->wal, read->group);
 
     assert_non_null(g);
     wal_group_damage(fx->wal, g);
@@ -22,6 +22,7 @@ static void program_start(struct env *env, void *data)
     fx->params.env = env;
     fx->params.dir = FX_DIR;
     fx->params.pool = fx->pool;
+    fx->params.tuning.scrub_ms = 3600 * 1000; /* once, after the start */
     fx->wal = NULL;
     fx->open_status = wal_open(&fx->params, &fx->wal, &fx->recovery, fx->errmsg);
     if (fx->open_status == 0) {

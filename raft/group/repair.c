@@ -1,0 +1,334 @@
+/* Repairs entries that have rotted on this disk, while the replica goes on.
+ *
+ * After a read has failed, its entries are read one by one. For each rotten one the other members are asked. The index
+ * of the shard log still knows its term, and entries with the same index and term are equal (Raft 5.3). So any member's
+ * copy will do, and the replica may vote meanwhile. The replica is given up only if it cannot go on without the entry,
+ * and waiting does not help. */
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proto/base/cursor.h"
+#include "proto/base/mutant.h"
+#include "raft/group/internal.h"
+
+struct rotten {
+    uint64_t index;
+    uint64_t term;
+    uint32_t rounds;   /* of questions */
+    uint32_t answered; /* members without a copy, by their place in the configuration: in this round */
+    uint32_t lacking;  /* ... those whose log does not have the entry */
+    bool storing;
+};
+
+struct group_repair {
+    uint64_t next_ms;
+    uint64_t search_end; /* entries before it are being read one by one; 0: none are */
+    uint64_t search_bytes;
+    uint64_t state_log; /* a log of its states has rotted, and there is no majority to replace the replica; 0: no */
+    uint64_t state_index;
+    uint32_t n;
+    struct rotten rotten[REPAIR_ENTRIES_MAX];
+};
+
+static struct rotten *find(const struct group *g, uint64_t index)
+{
+    for (uint32_t i = 0; g->repair != NULL && i < g->repair->n; i++) {
+        if (g->repair->rotten[i].index == index && g->repair->rotten[i].term == wal_group_term(g->wal, index)) {
+            return &g->repair->rotten[i];
+        }
+    }
+    return NULL;
+}
+
+static void tell(const struct group *g, enum log_level level, const char *event, uint64_t index)
+{
+    log_event(g->host->env->logger, level, event, "group=%" PRIu64 " replica=%" PRIu64 " index=%" PRIu64, g->id,
+              g->replica, index);
+}
+
+static enum group_repairs allowed(const struct group *g)
+{
+    return g->host->params.repairs == NULL ? GROUP_REPAIRS_NO : atomic_load(g->host->params.repairs);
+}
+
+/* ---- messages --------------------------------------------------------------------------------------------------- */
+
+#define MESSAGE_SIZE 28
+
+enum { ASK = 1, GIVE, LACKS, ROTTEN_TOO };
+
+static void send(struct group *g, uint32_t node, uint64_t to, uint8_t type, uint64_t index, struct entry *entry)
+{
+    const struct group_host_params *host = &g->host->params;
+    uint8_t out[MESSAGE_SIZE];
+    struct writer w;
+
+    writer_init(&w, out, sizeof(out));
+    writer_u8(&w, REPAIR_FORMAT);
+    writer_u8(&w, type);
+    writer_u16(&w, 0);
+    writer_u64(&w, g->replica);
+    writer_u64(&w, to);
+    writer_u64(&w, index);
+    assert(!writer_failed(&w) && w.position == sizeof(out));
+    g->host->stats.messages_out++;
+    if (host->send(host->data, node, entry == NULL, g->id, out, sizeof(out), &entry, entry != NULL) != 0) {
+        g->host->stats.sends_dropped++; /* the next round asks again */
+    }
+}
+
+static void give(struct group_io *io, int status)
+{
+    struct group *g = io->group;
+    uint8_t type = status == 0 ? GIVE : status == ERR_CORRUPT ? ROTTEN_TOO : LACKS;
+
+    io->peer->repair_reads--;
+    if (status == ERR_CORRUPT) {
+        group_suspect(g, &io->read);
+    }
+    if (status == 0 || status == ERR_CORRUPT || status == ERR_NOT_FOUND) {
+        send(g, io->peer->node, io->peer->replica, type, io->read.first, status == 0 ? io->read.entries[0] : NULL);
+    }
+}
+
+static void stored(void *data)
+{
+    struct group_write *w = data;
+    struct group *g = w->group;
+    struct rotten *r = g != NULL ? find(g, w->sequence) : NULL;
+
+    if (r != NULL) {
+        tell(g, LOG_WARN, "entry_repaired", r->index);
+        g->host->stats.entries_repaired++;
+        *r = g->repair->rotten[--g->repair->n];
+        group_dirty(g);
+    }
+    write_free(w);
+}
+
+static void store(struct group *g, struct rotten *r, struct entry *entry)
+{
+    struct group_write *w = write_new(g->host, g, 0);
+
+    if (w == NULL) {
+        return;
+    }
+    w->sequence = r->index;
+    r->storing = wal_rewrite(g->host->wal, g->wal, entry, stored, w) == 0;
+    if (!r->storing) {
+        write_free(w);
+    }
+}
+
+/* A member may have an entry of another term at this index, which was never committed. */
+static bool is_copy(const struct group *g, const struct rotten *r, struct entry *entry)
+{
+    if (MUTANT(REPAIR_NOT_VERIFIED)) {
+        entry->term = r->term;
+    }
+    return entry->group == g->id && entry->index == r->index && entry->term == r->term && entry_intact(entry);
+}
+
+static void answered(struct group *g, uint64_t from, uint8_t type, uint64_t index, struct entry *entry)
+{
+    const struct core_config *config = core_config(g->core);
+    const struct core_member *member = core_config_find(config, from);
+    struct rotten *r = find(g, index);
+
+    if (r == NULL || r->storing || member == NULL) {
+        return;
+    }
+    if (entry != NULL && is_copy(g, r, entry)) {
+        store(g, r, entry);
+        return;
+    }
+    r->answered |= 1u << (member - config->members);
+    r->lacking |= (uint32_t)(type != ROTTEN_TOO) << (member - config->members);
+}
+
+void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_t size, struct entry *const *entries,
+                    size_t n)
+{
+    struct group_peer *peer;
+    uint64_t from, to, index;
+    struct cursor c;
+    uint8_t type;
+
+    cursor_init(&c, header + 1, size - 1);
+    type = cursor_u8(&c);
+    (void)cursor_u16(&c);
+    from = cursor_u64(&c);
+    to = cursor_u64(&c);
+    index = cursor_u64(&c);
+    if (cursor_failed(&c) || cursor_left(&c) != 0 || type < ASK || type > ROTTEN_TOO || n != (type == GIVE)) {
+        g->host->stats.malformed++;
+    } else if (!group_addressed(g, node, from, to)) {
+        g->host->stats.misdirected++;
+    } else if (type != ASK) {
+        answered(g, from, type, index, n > 0 ? entries[0] : NULL);
+    } else if ((peer = group_peer(g, from)) != NULL && peer->repair_reads < REPAIR_ENTRIES_MAX) {
+        peer->repair_reads += io_start(g, index, 1, give, peer) != NULL;
+    }
+}
+
+/* ---- asking, and giving up -------------------------------------------------------------------------------------- */
+
+static void ask(struct group *g, struct rotten *r)
+{
+    const struct core_config *config = core_config(g->core);
+
+    r->rounds++;
+    r->answered = r->lacking = 0;
+    for (uint32_t i = 0; i < config->n && allowed(g) == GROUP_REPAIRS_YES; i++) {
+        const struct core_member *m = &config->members[i];
+        if (m->id != g->replica) {
+            send(g, group_address_node(m->address), m->id, ASK, r->index, NULL);
+        }
+    }
+}
+
+/* Nobody has a copy, or the group can go on without the members that have not answered. */
+static bool is_hopeless(const struct group *g, const struct rotten *r)
+{
+    const struct core_config *config = core_config(g->core);
+    uint32_t silent = 0;
+    uint32_t lacking = 0;
+
+    if (allowed(g) == GROUP_REPAIRS_UNKNOWN) {
+        return g->applied < core_commit(g->core); /* the entry may be what keeps the node from knowing */
+    }
+    for (uint32_t i = 0; i < config->n; i++) {
+        const struct core_member *m = &config->members[i];
+        bool lacks = (r->lacking >> i & 1) != 0;
+        if (lacks && m->id == core_leader(g->core)) {
+            return true;
+        }
+        silent += m->id != g->replica && (r->answered >> i & 1) == 0;
+        lacking += lacks && m->role == CORE_VOTER;
+    }
+    return silent == 0 || lacking > core_config_voters(config) / 2;
+}
+
+static void next_round(struct group *g, struct rotten *r)
+{
+    if (allowed(g) == GROUP_REPAIRS_NO || (r->rounds >= REPAIR_ROUNDS && r->index > g->applied && is_hopeless(g, r))) {
+        group_damaged(g, "an entry is corrupt, and no other replica gives a copy");
+        return;
+    }
+    if (r->rounds == REPAIR_ROUNDS) {
+        tell(g, LOG_ERROR, "entry_not_repaired", r->index);
+    }
+    if (r->rounds >= REPAIR_ROUNDS && r->index < g->needed && r->index <= g->applied) {
+        group_free_space(g); /* a snapshot can take its place */
+    }
+    ask(g, r);
+}
+
+void repair_timer(struct group *g)
+{
+    struct group_repair *repair = g->repair;
+    const struct wal_group *states = repair->state_log != 0 ? wal_group_find(g->host->wal, repair->state_log) : NULL;
+
+    if (g->host->now_ms >= repair->next_ms) {
+        repair->next_ms = g->host->now_ms + REPAIR_ROUND_MS;
+        for (uint32_t i = repair->n; i-- > 0;) {
+            struct rotten *r = &repair->rotten[i];
+            if (wal_group_term(g->wal, r->index) != r->term) {
+                *r = repair->rotten[--repair->n]; /* it was cut off or replaced */
+            } else if (!r->storing) {
+                next_round(g, r);
+            }
+        }
+    }
+    if (states == NULL || wal_group_kind(states, repair->state_index) == 0) {
+        repair->state_log = 0;
+    }
+    if (repair->n == 0 && repair->search_end == 0 && repair->state_log == 0) {
+        free(repair);
+        g->repair = NULL;
+        return;
+    }
+    wheel_file(g, repair->next_ms);
+}
+
+/* ---- finding the rotten entries --------------------------------------------------------------------------------- */
+
+/* Snapshots differ from replica to replica, so nobody has a copy. */
+static void state_rotted(struct group *g, uint64_t log, uint64_t index)
+{
+    if (core_config_voters(core_config(g->core)) >= 3) {
+        group_damaged(g, "a snapshot is corrupt");
+    } else if (g->repair->state_log == 0) {
+        tell(g, LOG_ERROR, "snapshot_not_repaired", index);
+        g->repair->state_log = log;
+        g->repair->state_index = index;
+        group_free_space(g);
+    }
+}
+
+static void rotted(struct group *g, uint64_t index)
+{
+    struct group_repair *repair = g->repair;
+    uint64_t term = wal_group_term(g->wal, index);
+
+    if (term != 0 && find(g, index) == NULL && repair->n < REPAIR_ENTRIES_MAX) {
+        tell(g, LOG_WARN, "entry_rotten", index);
+        repair->rotten[repair->n] = (struct rotten){.index = index, .term = term};
+        next_round(g, &repair->rotten[repair->n++]);
+    }
+}
+
+static void searched(struct group_io *io, int status)
+{
+    struct group *g = io->group;
+    struct group_repair *repair = g->repair;
+    uint64_t next = io->read.first + 1;
+    bool open = g->state == GROUP_OPEN && g->fail_err == 0;
+
+    if (open && status == ERR_CORRUPT && io->read.group == g->id) {
+        rotted(g, io->read.first);
+    } else if (open && status == ERR_CORRUPT) {
+        state_rotted(g, io->read.group, io->read.first);
+    }
+    repair->search_bytes += status == 0 ? io->read.entries[0]->length : 0;
+    if (!open || (status != 0 && status != ERR_CORRUPT) || next >= repair->search_end ||
+        repair->search_bytes > REPAIR_SEARCH_BYTES || io_start_log(g, io->read.group, next, 1, searched, NULL) == NULL) {
+        repair->search_end = 0;
+    }
+}
+
+void group_suspect(struct group *g, const struct wal_read *read)
+{
+    if (g->state != GROUP_OPEN || (read->group == g->id && read->n_max == 1 && find(g, read->first) != NULL)) {
+        return;
+    }
+    if (g->repair == NULL) {
+        g->repair = calloc(1, sizeof(*g->repair));
+        if (g->repair == NULL) {
+            return;
+        }
+        host_now(g->host);
+        g->repair->next_ms = g->host->now_ms + REPAIR_ROUND_MS;
+        wheel_file(g, g->repair->next_ms);
+    }
+    if (g->repair->search_end == 0 && io_start_log(g, read->group, read->first, 1, searched, NULL) != NULL) {
+        g->repair->search_end = read->first + read->n_max;
+        g->repair->search_bytes = 0;
+    }
+}
+
+void repair_avoid(const struct group *g, struct wal_read *read)
+{
+    for (uint32_t i = 0; g->repair != NULL && read->group == g->id && i < g->repair->n; i++) {
+        uint64_t index = g->repair->rotten[i].index;
+        if (index >= read->first && index - read->first < read->n_max) {
+            read->n_max = index > read->first ? (uint32_t)(index - read->first) : 1;
+        }
+    }
+}
+
+uint32_t group_rotten(const struct group *g)
+{
+    return g->repair == NULL ? 0 : g->repair->n + (g->repair->state_log != 0);
+}

@@ -1,0 +1,82 @@
+/* Checks all files of a log that was opened read-only. */
+#include <stdio.h>
+#include <string.h>
+
+#include "raft/wal/wal_recover.h"
+#include "raft/wal/wal_verify.h"
+
+struct fsck {
+    struct wal *wal;
+    void (*found)(void *data, const struct wal_damage *damage);
+    void *data;
+    uint64_t bytes_read;
+};
+
+static void check_log_file(struct fsck *f, const struct wal_file *file)
+{
+    struct wal_verify v;
+
+    wal_verify_init(&v, f->wal, file);
+    while (!v.done) {
+        struct wal_damage damage = {.path = v.path};
+        wal_verify_step(&v);
+        damage.what = v.status != 0 ? "the whole file" : v.damage;
+        damage.position = v.scan.position;
+        while (v.damage != NULL && !v.scan.checkpoint && damage.n_groups < v.scan.n_groups &&
+               damage.n_groups < WAL_DAMAGE_GROUPS_MAX) {
+            damage.groups[damage.n_groups] = v.scan.groups[damage.n_groups].group;
+            damage.n_groups++;
+        }
+        if (damage.what != NULL) {
+            f->found(f->data, &damage);
+        }
+    }
+    f->bytes_read += v.bytes_read;
+    wal_image_close(&v.image);
+}
+
+/* A file of pages has the same bytes twice. */
+static bool halves_differ(struct wal_image *image)
+{
+    const uint8_t *bytes = wal_image_at(image, 0, image->size);
+
+    return memcmp(bytes, bytes + image->size / 2, (size_t)(image->size / 2)) != 0;
+}
+
+static void check_side_file(void *data, const char *name)
+{
+    struct fsck *f = data;
+    bool is_toc = strncmp(name, "toc-", 4) == 0;
+    bool is_index = strcmp(name, WAL_INDEX_NAME) == 0;
+    char path[2 * ENV_PATH_MAX];
+    struct wal_damage damage = {.path = path, .what = is_toc ? "a table of contents" : "the index", .derived = true};
+    struct wal_image image = {0};
+    struct wal_disk_index index;
+    struct wal_toc_view toc;
+
+    if (!is_toc && !is_index && strncmp(name, "pages-", 6) != 0) {
+        return;
+    }
+    snprintf(path, sizeof(path), "%s/%s", f->wal->dir, name);
+    if (wal_image_open(&image, f->wal->env, path, &f->bytes_read) != 0 ||
+        (is_toc ? wal_toc_check(&image, &toc) != 0 : is_index ? wal_saved_check(&image, &index) != 0 : halves_differ(&image))) {
+        f->found(f->data, &damage);
+    }
+    wal_image_close(&image);
+}
+
+int wal_fsck(struct wal *wal, void (*found)(void *data, const struct wal_damage *damage), void *data,
+             uint64_t *bytes_read)
+{
+    struct fsck f = {.wal = wal, .found = found, .data = data};
+    int rv;
+
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        if (wal->slots[s] != NULL && wal->slots[s]->state == WAL_FILE_SEALED) {
+            check_log_file(&f, wal->slots[s]);
+        }
+    }
+    rv = env_dir_list(wal->env, wal->dir, check_side_file, &f);
+    *bytes_read = f.bytes_read;
+    return rv;
+}
