@@ -251,7 +251,8 @@ const struct command command_partition_recover = {
                 "  cairn partition recover orders/0 --accept-data-loss\n"
                 "  cairn partition recover --all --accept-data-loss\n",
     .notes = "This can lose acknowledged records, and cannot be undone. Make sure that the lost nodes are switched off, "
-             "and not only cut off. The metadata is " METADATA "/0; it must have a majority first.",
+             "and not only cut off. The metadata is " METADATA "/0; it must have a majority first. A node that "
+             "has started without that obeys only through --bootstrap unix:DATA_DIR/admin.sock.",
     .args = table,
     .run = run_recover,
 };

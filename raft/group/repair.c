@@ -25,7 +25,7 @@ struct group_repair {
     uint64_t next_ms;
     uint64_t search_end; /* entries before it are being read one by one; 0: none are */
     uint64_t search_bytes;
-    uint64_t state_log; /* a log of its states has rotted, and there is no majority to replace the replica; 0: no */
+    uint64_t state_log; /* a log of its states has rotted, and the replica cannot be replaced now; 0: no */
     uint64_t state_index;
     uint32_t n;
     struct rotten rotten[REPAIR_ENTRIES_MAX];
@@ -254,10 +254,14 @@ void repair_timer(struct group *g)
 
 /* ---- finding the rotten entries --------------------------------------------------------------------------------- */
 
-/* Snapshots differ from replica to replica, so nobody has a copy. */
+/* Snapshots differ from replica to replica, so nobody has a copy. The replica waits while another one is being
+ * replaced, because the group needs its vote. */
 static void state_rotted(struct group *g, uint64_t log, uint64_t index)
 {
-    if (core_config_voters(core_config(g->core)) >= 3) {
+    const struct core_config *config = core_config(g->core);
+    uint32_t voters = core_config_voters(config);
+
+    if (voters >= 3 && (voters == config->n || g->wakeful)) { /* the metadata group always has learners */
         group_damaged(g, "a snapshot is corrupt");
     } else if (g->repair->state_log == 0) {
         tell(g, LOG_ERROR, "snapshot_not_repaired", index);

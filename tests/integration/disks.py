@@ -32,6 +32,17 @@ class Writer(Operator):
         check(found == list(values), "%s has %s, not %s" % (topic, found[:9], values[:9]))
 
 
+class Local(Operator):
+    """Works on a node's machine. A node that has started without a majority obeys nobody else."""
+
+    def __init__(self, env, node):
+        super().__init__(env, node.cluster)
+        self.socket = "unix:" + os.path.join(node.data_dir, "admin.sock")
+
+    def words(self, line):
+        return [self.program, "--bootstrap", self.socket, "--timeout", "%ds" % LIMIT_S, *line.split()]
+
+
 def places(node, text):
     """Where @text stands in the node's shard logs, in the first block of a flush."""
     for path in sorted(glob.glob(os.path.join(node.data_dir, "shard-*", "wal-*.log"))):
@@ -78,10 +89,11 @@ def lost_majority(env):
         cluster.create_topic("lost", 1, 1)
         cluster.power_cut()
         one.start()
-        cairn.run("--timeout 60s partition recover --all", 2, "add --accept-data-loss")
-        cairn.run("partition recover --all --accept-data-loss", 2, "confirm with --yes")
-        check(" audit " not in one.log(), "nothing happens without both")
-        cairn.run("partition recover --all --accept-data-loss --yes", 0, "loses any records from offset 2 on")
+        local = Local(env, one)
+        local.run("partition recover --all", 2, "add --accept-data-loss")
+        local.run("partition recover --all --accept-data-loss", 2, "confirm with --yes")
+        check("audit action=recover_partition" not in one.log(), "nothing happens without both")
+        local.run("partition recover --all --accept-data-loss --yes", 0, "loses any records from offset 2 on")
         check(one.log().count("audit action=recover_partition") == 2, "an audit line for the metadata, and one for t")
         cairn.write("t", "new-2")
         one.kill()
@@ -127,6 +139,16 @@ def only_copy_damaged(env):
             node.start()
             cairn.expect("a", "value-a0", "new")
             cairn.expect("b", "new")
+        cairn.write("a", "value-last")
+        cairn.write("b", "value-last")
+        node.term()
+        for path, at in list(places(node, "value-last")):  # now each shard log loses track, also of the metadata
+            for spot in (0, 100):
+                flip(path, at // 4096 * 4096 + spot)
+        node.start()
+        Local(env, node).run("partition recover --all --accept-data-loss --yes", 0, "Recovered __cluster_metadata/0")
+        cairn.expect("a", "value-a0", "new")
+        cairn.expect("b", "new")
 
 
 def fsck(env, node, status):
