@@ -92,6 +92,9 @@ void table_free(struct table *t);
 /* Say that a command has succeeded: "Deleted topic NAME.", or {"topic": NAME, "deleted": true}. Returns EXIT_OK. */
 int cli_done(const struct cli *cli, const char *kind, const char *name, const char *done);
 
+/* Tells whoever asks for two replicas what that means. */
+void cli_warn_replicas(size_t replicas);
+
 /* @text in a colour if the output is a terminal, otherwise without. Writes to @out. */
 enum colour { COLOUR_GOOD, COLOUR_BAD, COLOUR_DIM, COLOUR_BOLD };
 const char *coloured(const struct cli *cli, enum colour colour, const char *text, char out[128]);

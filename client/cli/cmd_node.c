@@ -12,11 +12,14 @@
 
 struct drain_args {
     bool wait;
+    bool dry_run;
 };
 
 static const struct arg drain_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct drain_args, wait), NULL,
      "wait up to a minute until the node can be stopped without stopping a partition"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct drain_args, dry_run), NULL,
+     "only tell whether a partition would stop without the node"},
     {0},
 };
 
@@ -51,6 +54,13 @@ static int refuse(const struct cairn_drain_info *info, int64_t node)
     return EXIT_FAILED;
 }
 
+static void show_single(const struct cairn_drain_info *info)
+{
+    if (info->single > 0) {
+        printf("%u partitions have their only replica there, and stop with it:%s\n", info->single, info->single_names);
+    }
+}
+
 static int show(const struct cli *cli, const struct cairn_drain_info *info, int64_t node)
 {
     if (cli->json) {
@@ -70,9 +80,7 @@ static int show(const struct cli *cli, const struct cairn_drain_info *info, int6
     }
     printf(can_stop(info) ? "Node %lld is drained and can be stopped.\n" : "Node %lld is being drained.\n",
            (long long)node);
-    if (info->single > 0) {
-        printf("%u partitions have their only replica there, and stop with it.\n", info->single);
-    }
+    show_single(info);
     return EXIT_OK;
 }
 
@@ -110,6 +118,27 @@ static int begin(struct cli *cli, const struct command *command, int argc, char 
     return rv == EXIT_OK ? -1 : rv;
 }
 
+static int dry_run(struct cli *cli, int64_t node)
+{
+    struct cairn_drain_info *info;
+    int rv = ask(cli, (uint32_t)node, CAIRN_DRAIN_TELL, false, NULL, &info);
+
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    if (info->stopping > 0) {
+        info->leading = 0; /* nobody has tried to take over */
+        rv = refuse(info, node);
+    } else if (cli->json) {
+        rv = show(cli, info, node);
+    } else {
+        printf("Node %lld could be drained: %u leaderships would move.\n", (long long)node, info->leading);
+        show_single(info);
+    }
+    cairn_drain_info_free(info);
+    return rv;
+}
+
 static int run_drain(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct drain_args a = {0};
@@ -119,6 +148,9 @@ static int run_drain(struct cli *cli, const struct command *command, int argc, c
 
     if (rv >= 0) {
         return rv;
+    }
+    if (a.dry_run) {
+        return dry_run(cli, node);
     }
     rv = ask(cli, (uint32_t)node, CAIRN_DRAIN_BEGIN, a.wait, can_stop, &info);
     if (rv != EXIT_OK) {

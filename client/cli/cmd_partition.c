@@ -99,6 +99,14 @@ static int wait_arrival(struct cli *cli, const char *topic, uint32_t partition)
     return EXIT_OK;
 }
 
+void cli_warn_replicas(size_t replicas)
+{
+    if (replicas == 2) {
+        fprintf(stderr, "cairn: warning: a partition with two replicas stops when either node does. Three survive the "
+                        "loss of one.\n");
+    }
+}
+
 static int run_move(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct move_args a = {0};
@@ -128,6 +136,7 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     if (cairn_admin_move_partitions(cli->client, topic, &goal, 1, cli_left_ms(cli), &error) != 0) {
         return cli_fail(&error);
     }
+    cli_warn_replicas(goal.node_count + goal.replicas);
     cli_answered(cli);
     if (a.wait) {
         rv = wait_arrival(cli, topic, goal.partition);

@@ -68,6 +68,7 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     if (rv != 0 && !(rv == CAIRN_ERR_TOPIC_EXISTS && a.if_missing)) {
         return cli_fail(&error);
     }
+    cli_warn_replicas(a.replication);
     if (cli->json) {
         json_print(json_pack("{s:s, s:b}", "topic", spec.name, "created", rv == 0 && !a.validate_only));
     } else if (a.validate_only) {
@@ -277,15 +278,55 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
     return rv;
 }
 
+#define COORDINATORS 16 /* partitions of __consumer_offsets, which clients cannot describe */
+
 struct alter_args {
+    uint32_t partitions;
+    uint32_t replicas;
     struct arg_list configs;
 };
 
 static const struct arg alter_table[] = {
+    {"partitions", 'p', ARG_U32, offsetof(struct alter_args, partitions), "N",
+     "have N partitions, more than now; keys then belong to other partitions than before"},
+    {"replicas", 'r', ARG_U32, offsetof(struct alter_args, replicas), "N",
+     "have N replicas of each partition; they are copied while the topic is used"},
     {"config", 'c', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE",
      "a new value; NAME= resets it to the default; can be repeated"},
     {0},
 };
+
+static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas)
+{
+    struct cairn_partition_goal *goals;
+    struct cairn_topic_info *info;
+    struct cairn_error error;
+    uint32_t n = COORDINATORS;
+    int rv;
+
+    if (strcmp(name, "__consumer_offsets") != 0) {
+        if (cairn_admin_describe_topic(cli->client, name, cli_left_ms(cli), &info, &error) != 0) {
+            return cli_fail(&error);
+        }
+        n = info->partition_count;
+        cairn_topic_info_free(info);
+    }
+    goals = calloc(n, sizeof *goals);
+    if (goals == NULL) {
+        fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        goals[i] = (struct cairn_partition_goal){.partition = i, .replicas = replicas};
+    }
+    rv = cairn_admin_move_partitions(cli->client, name, goals, n, cli_left_ms(cli), &error);
+    free(goals);
+    if (rv != 0) {
+        return cli_fail(&error);
+    }
+    cli_warn_replicas(replicas);
+    return EXIT_OK;
+}
 
 static int run_alter(struct cli *cli, const struct command *command, int argc, char **argv)
 {
@@ -299,17 +340,21 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     if (rv >= 0) {
         return rv;
     }
-    if (a.configs.count == 0) {
-        return cli_usage(command, "--config is missing: what is to change?");
+    if (a.configs.count == 0 && a.partitions == 0 && a.replicas == 0) {
+        return cli_usage(command, "--config is missing, or --partitions or --replicas: what is to change?");
     }
     rv = configs_parse(command, &a.configs, settings, names);
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (cairn_admin_alter_topic(cli->client, name, settings, a.configs.count, cli_left_ms(cli), &error) != 0) {
+    if ((a.configs.count > 0 &&
+         cairn_admin_alter_topic(cli->client, name, settings, a.configs.count, cli_left_ms(cli), &error) != 0) ||
+        (a.partitions > 0 &&
+         cairn_admin_create_partitions(cli->client, name, a.partitions, cli_left_ms(cli), &error) != 0)) {
         return cli_fail(&error);
     }
-    return cli_done(cli, "topic", name, "altered");
+    rv = a.replicas > 0 ? alter_replicas(cli, name, a.replicas) : EXIT_OK;
+    return rv != EXIT_OK ? rv : cli_done(cli, "topic", name, "altered");
 }
 
 static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -355,10 +400,12 @@ const struct command command_topic_describe = {
 
 const struct command command_topic_alter = {
     .name = "topic alter",
-    .summary = "Change the settings of a topic",
+    .summary = "Change a topic's settings, or its number of partitions or replicas",
     .operands = "NAME",
     .examples = "  cairn topic alter orders --config retention.ms=3600000\n"
-                "  cairn topic alter orders --config retention.ms= --config retention.bytes=1000000000\n",
+                "  cairn topic alter orders --config retention.ms= --config retention.bytes=1000000000\n"
+                "  cairn topic alter orders --partitions 12 --replicas 3\n",
+    .notes = "\"cairn partition list --moving\" shows which partitions still get or lose replicas.",
     .args = alter_table,
     .run = run_alter,
 };

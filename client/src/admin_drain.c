@@ -15,6 +15,7 @@ static struct cairn_drain_info *info_build(const Cairn__Native__DrainNodeRespons
     for (size_t i = 0; i < in->n_names; i++) {
         size += ADMIN_ROUND(strlen(in->names[i]) + 1);
     }
+    size += ADMIN_ROUND(strlen(in->single_names) + 1);
     if (!admin_memory_init(&m, size)) {
         return NULL;
     }
@@ -29,6 +30,7 @@ static struct cairn_drain_info *info_build(const Cairn__Native__DrainNodeRespons
                                       .behind = in->behind,
                                       .stopping = in->stopping,
                                       .single = in->single,
+                                      .single_names = admin_memory_text(&m, in->single_names),
                                       .names = names,
                                       .name_count = in->n_names};
     return info;

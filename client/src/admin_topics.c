@@ -76,6 +76,24 @@ int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const
     return rv;
 }
 
+int cairn_admin_create_partitions(struct cairn_client *client, const char *name, uint32_t total, uint32_t timeout_ms,
+                                  struct cairn_error *error)
+{
+    struct admin_call a = {.client = client, .call = CALL_CREATE_PARTITIONS, .timeout_ms = timeout_ms};
+    Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
+    int rv = ARGUMENTS("create partitions", error, {"name", name});
+
+    if (rv != 0) {
+        return rv;
+    }
+    m.name = admin_borrow(name);
+    m.partitions = total;
+    m.timeout_ms = timeout_ms;
+    rv = admin_run_packed(&a, &m.base, "create partitions", error);
+    admin_release(&a);
+    return rv;
+}
+
 int cairn_admin_delete_topic(struct cairn_client *client, const char *name, uint32_t timeout_ms,
                              struct cairn_error *error)
 {

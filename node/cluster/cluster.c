@@ -25,6 +25,9 @@ static void on_control(void *data, uint32_t node, uint16_t call, const uint8_t *
         return;
     }
     if (call != CALL_FORM && call != CALL_JOIN && !cluster_peers_is_member(c, node)) {
+        if (call == CALL_PEER_LEADERS && cluster_peers_find(c, node) != NULL) {
+            cluster_peers_find(c, node)->ignored = true;
+        }
         return; /* a node that is not a member may only ask to join */
     }
     switch (call) {
@@ -156,6 +159,7 @@ static void be_formed(struct cluster *c)
 {
     char errmsg[ERRMSG_SIZE] = "";
     note_founders(c);
+    transport_set_replica(c->transport, c->id.metadata_replica);
     transport_set_cluster(c->transport, &c->id.cluster_id);
     if (c->metadata.group == NULL && metadata_open(c, errmsg) != 0) {
         cluster_refuse(c, ERR_CORRUPT, errmsg);
@@ -218,6 +222,7 @@ static void tick(struct timer *timer)
         clock_tick(c, now_ms);
         cluster_peers_tick(c, now_ms);
         starts_tick(c, now_ms);
+        missed_tick(c, now_ms);
         certificates_tick(c, now_ms);
         ports_follow(c);
         formation_tick(c, now_ms);
@@ -245,6 +250,7 @@ static int take_params(struct cluster *c, const struct cluster_params *params, c
     c->env = params->env;
     c->pool = params->pool;
     c->node = params->node;
+    c->version_max = params->version_max != 0 ? params->version_max : METADATA_COMMAND_VERSION;
     c->ops = params->ops;
     c->data = params->data;
     if (params->rack != NULL && strlen(params->rack) >= sizeof c->rack) {
@@ -285,6 +291,10 @@ static int on_recovered(void *data, struct shards *set, char *errmsg)
         wals[i] = shard_recovery(shards_at(set, i))->wal_uuid;
     }
     rv = identity_check_wals(&c->id, wals, shards_count(set), errmsg);
+    if (rv == ERR_DISK_WIPED && renew_missing_logs(c, set)) {
+        snprintf(c->new_logs_text, sizeof c->new_logs_text, "%s", errmsg);
+        return 0;
+    }
     return rv != 0 ? rv : metadata_check_log(c, shard_wal(shards_at(set, 0)), errmsg);
 }
 
@@ -349,8 +359,11 @@ static int bind_peer_port(struct cluster *c, const struct cluster_params *params
 static int open_transport(struct cluster *c, const struct cluster_params *params, struct env_listener *listener,
                           char *errmsg)
 {
-    struct transport_identity self = {
-        .node = c->node, .disk_id = c->id.disk_id, .cluster_id = c->id.cluster_id, .boot = c->id.boot};
+    struct transport_identity self = {.node = c->node,
+                                      .disk_id = c->id.disk_id,
+                                      .cluster_id = c->id.cluster_id,
+                                      .boot = c->id.boot,
+                                      .metadata_replica = c->id.metadata_replica};
     struct transport_params transport_params = {
         .env = c->env,
         .pool = c->pool,
@@ -380,6 +393,7 @@ static void dial_first_peers(struct cluster *c)
         }
     }
     if (cluster_is_formed(c)) {
+        starts_dial(c);
         note_founders(c);
     }
 }
@@ -392,6 +406,7 @@ static void cluster_free(struct cluster *c)
     cluster_peers_free(c);
     certificates_free(c);
     free(c->starts.data);
+    protobuf_c_message_free_unpacked(c->starts.loaded, NULL);
     state_copy_close(&c->metadata.copy, &metadata_fsm_kind);
     metadata_fsm_free(c->metadata.fsm);
     metadata_fsm_free(c->metadata.successor);

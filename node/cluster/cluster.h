@@ -66,6 +66,7 @@ struct cluster_params {
     struct group_snapshot_limits snapshots;
     const struct coordinator_config *groups; /* settings of consumer groups; NULL: the defaults */
     uint32_t retention_check_ms;             /* how often partitions are checked for old records; 0: the default */
+    uint32_t version_max; /* the newest cluster version that this node says it knows; 0: the true one (simulation) */
     /* gives up this disk's pledge, for the case that a seed never comes up; refused once the cluster is formed */
     bool forget_pledge;
 };
@@ -108,6 +109,8 @@ int64_t cluster_clock_off_ms(const struct cluster *c, uint32_t node);
 bool cluster_node_alive(const struct cluster *c, uint32_t node); /* heard from recently */
 /* For answers to clients: also true if this node started so recently that it may not have heard from @node yet. */
 bool cluster_node_presumed_alive(const struct cluster *c, uint32_t node);
+/* On the leader of the metadata group: neither this node nor most living nodes hear @node. */
+bool cluster_node_missed(const struct cluster *c, uint32_t node);
 /* alive, and connected for at least @ms */
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
 /* A log of @node is full, so it can lead no partition that takes records. */

@@ -25,16 +25,21 @@ struct cluster_peer {
     uint64_t boot;                    /* its start that has answered there, */
     struct uuid start;                /* and what tells this start from others with the same number */
     struct uuid vouched;              /* its disk according to a member; nil: no member has reported one */
+    uint64_t metadata_replica;        /* as it answered at @address */
     bool changed;                     /* the transport does not know the new @address yet */
     bool up;
+    bool newcomer;     /* it has not joined yet; if it has a member's id, that member does not live */
     bool in_cluster;   /* its hello named our cluster */
     bool member;       /* known to be one (cluster_peers_is_member) */
     bool full;         /* it has said that one of its logs is full */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
     bool refuses_us;   /* it will always refuse this node, because of a wiped or restored disk */
+    bool ignored;      /* it has told what it leads before it was known as a member */
     bool met;          /* greeted since its link came up */
     uint64_t up_ms;    /* when its link came up */
     uint64_t heard_ms; /* last hello */
+    uint32_t missed[METADATA_MEMBERS_MAX]; /* nodes that it does not hear; 0: none */
+    uint64_t missed_ms;                    /* when it said so */
     UT_hash_handle hh;
 };
 
@@ -60,12 +65,28 @@ void cluster_peers_turn(struct cluster *c);
 void cluster_peers_tick(struct cluster *c, uint64_t now_ms);
 void cluster_peers_free(struct cluster *c);
 
+/* The nodes of the metadata, as messages that point into it. */
+struct member_messages {
+    Cairn__Cluster__SeedIdentity items[METADATA_NODES_MAX];
+    Cairn__Cluster__SeedIdentity *pointers[METADATA_NODES_MAX];
+    size_t n;
+};
+/* Leaves out founders that have their first disk and address, because everybody knows these. */
+void cluster_peers_members(const struct cluster *c, struct member_messages *out);
+
+/* ---- missed.c: which nodes the others do not hear -------------------------------------------------------------- */
+
+void missed_tick(struct cluster *c, uint64_t now_ms);
+void missed_receive(struct cluster *c, uint32_t node, const Cairn__Cluster__Leaders *m);
+
 /* ---- starts.c: the newest start of each member, on disk -------------------------------------------------------- */
 
 struct starts {
     struct hello_boots known; /* of members only */
     bool changed;             /* the file must be written */
     uint64_t retry_ms;
+    ProtobufCMessage *loaded; /* the file as it was at this start; NULL: there was none */
+    uint32_t members_crc;     /* of the members that the file should have */
     void (*idle)(void *data); /* the node closes, and waits for the file */
     /* one write, by a worker */
     struct env_work work;
@@ -77,6 +98,7 @@ struct starts {
 
 void starts_open(struct cluster *c);                               /* tells the transport, too */
 void starts_note(struct cluster *c, const struct cluster_peer *p); /* a member has been heard */
+void starts_dial(struct cluster *c);                               /* the members in the file */
 void starts_tick(struct cluster *c, uint64_t now_ms);
 /* True: a write is under way, and @idle runs after it. */
 bool starts_wait(struct cluster *c, void (*idle)(void *data));
@@ -205,6 +227,8 @@ static inline struct metadata_fsm *metadata_applied(const struct metadata_replic
 
 /* Compare the recovered log with the identity, and give up a damaged replica. Errors: ERR_CORRUPT. */
 int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg) MUST_USE;
+/* Shard logs are not those of the identity. True: they are empty, and this node asks whether it may go on with them. */
+bool renew_missing_logs(struct cluster *c, struct shards *set);
 /* Give up this node's replica, and get an empty one with a new id. @why is for the log. */
 void metadata_renew(struct cluster *c, const char *why);
 /* True: the log has an earlier replica. It is being deleted, and the new one is opened after that. */
@@ -346,6 +370,9 @@ struct cluster {
     struct buf_pool *pool;
     uint32_t node;
     uint64_t started_ms;
+    uint32_t version_max;
+    uint64_t new_logs; /* not 0: shard logs are missing, and the cluster has not allowed the empty ones yet */
+    char new_logs_text[ERRMSG_SIZE]; /* which ones, if it refuses */
     char rack[64];
     char advertised[ENV_ADDRESS_MAX];
     struct cluster_listener listeners[METADATA_LISTENERS_MAX];
@@ -356,6 +383,7 @@ struct cluster {
     struct transport *transport;
     struct cluster_peer *peers;
     bool peers_changed;
+    uint64_t missed_ms; /* when to tell next which nodes this one does not hear */
     struct starts starts;
     struct ports ports;
     struct certificates certificates;

@@ -107,24 +107,17 @@ static void hear_formed(struct cluster *c, uint32_t node, const struct seed_list
     struct uuid hash = seed_list_hash(founders);
     uint32_t rank = seed_list_rank(founders, c->node);
     struct cluster_peer *p = cluster_peers_find(c, node);
-    char text[ERRMSG_SIZE];
 
     if (!seed_list_complete(founders) || !uuid_equal(&hash, cluster_id)) {
         log_event(c->env->logger, LOG_WARN, "form_ignored", "node=%u text=\"its founders do not make its cluster id\"",
                   node);
         return;
     }
-    if (rank != UINT32_MAX) {
+    /* A founder with another disk asks to join. The metadata knows whether an operator has allowed it. */
+    if (rank != UINT32_MAX &&
+        (uuid_equal(&founders->seeds[rank].disk_id, &c->id.disk_id) || MUTANT(RESUME_AFTER_WIPE))) {
         if (seed_list_find(&c->formation.seeds, node) == NULL) {
             return; /* only the configured seeds may decide to which cluster this node belongs */
-        }
-        if (!uuid_equal(&founders->seeds[rank].disk_id, &c->id.disk_id) && !MUTANT(RESUME_AFTER_WIPE)) {
-            snprintf(text, sizeof text,
-                     "node %u is a founder of the cluster with another disk: this data directory was "
-                     "emptied or replaced; bring the old one back, or start with a new node id",
-                     c->node);
-            cluster_refuse(c, ERR_DISK_WIPED, text);
-            return;
         }
         /* That cluster could be founded because this disk had pledged to exactly this list. */
         if (identity_write_formed(&c->id, founders, rank < METADATA_VOTERS_MAX ? rank + 1 : 0,

@@ -376,7 +376,7 @@ int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t 
             snprintf(
                 errmsg, ERRMSG_SIZE,
                 "the log in %.80s/shard-%u is not the one this node had: its replicas have lost what they promised; "
-                "replace this node by one with an empty directory and a new id",
+                "bring it back, or delete this one and run \"cairn node replace\"",
                 id->dir, i);
             return ERR_DISK_WIPED;
         }
@@ -398,6 +398,18 @@ int identity_accept_wals(struct identity *id)
     next.wals_lost = 0;
     memcpy(next.wal_uuids, id->wals_found, sizeof next.wal_uuids);
     return store(id, &next);
+}
+
+void identity_allow_wals(struct identity *id)
+{
+    for (uint32_t i = 0; i < id->n_wals; i++) {
+        if (!uuid_equal(&id->wals_found[i], &id->wal_uuids[i])) {
+            id->wal_uuids[i] = id->wals_found[i];
+            id->wal_uuids[i].bytes[sizeof id->wal_uuids[i].bytes - 1] ^= 1; /* an earlier name of the same log */
+            id->wals_lost |= 1u << i;
+            assert(wal_lost_track(&id->wal_uuids[i], &id->wals_found[i]));
+        }
+    }
 }
 
 int identity_uncount_start(struct identity *id)

@@ -63,6 +63,9 @@ int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t 
 /* Record the logs that have lost track of their groups as they are now. Until then each start finds them so again. */
 int identity_accept_wals(struct identity *id) MUST_USE;
 
+/* Empty logs may take the place of missing ones. From the next write on, they count as logs that have lost track. */
+void identity_allow_wals(struct identity *id);
+
 /* The change is durable when each of these functions returns. After a failure nobody knows what is on disk: the node
  * must end (I7). */
 /* The others have refused this start, because the disk is an old copy. The next start gets the same number, so they

@@ -14,7 +14,8 @@ void join_registration(struct cluster *c, struct registration *r)
     r->message.disk_id.len = sizeof c->id.disk_id.bytes;
     r->message.peer_address = c->advertised;
     r->message.rack = c->rack;
-    r->message.version_max = METADATA_COMMAND_VERSION;
+    r->message.version_max = c->version_max;
+    r->message.new_logs = c->new_logs;
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         cairn__command__setting__init(&r->settings[i]);
         r->settings[i].key = c->listeners[i].name;
@@ -117,8 +118,14 @@ void join_tick(struct cluster *c, uint64_t now_ms)
 
 static void joined(struct cluster *c, uint64_t replica)
 {
-    int rv = cluster_is_formed(c) ? identity_write_replica(&c->id, replica)
-                                  : identity_write_formed(&c->id, &c->join.founders, replica, false);
+    int rv;
+
+    if (c->new_logs != 0) {
+        c->new_logs = 0;
+        identity_allow_wals(&c->id);
+    }
+    rv = cluster_is_formed(c) ? identity_write_replica(&c->id, replica)
+                              : identity_write_formed(&c->id, &c->join.founders, replica, false);
     if (rv != 0) {
         env_fatal(c->env, "the identity file cannot be written");
     }
@@ -137,8 +144,8 @@ void join_response(struct cluster *c, uint32_t node, const Cairn__Cluster__Contr
     }
     c->join.request = 0;
     c->join.deadline_ms = env_now_ms(c->env) + CLUSTER_JOIN_RETRY_MS;
-    if (response->error == ERR_DISK_WIPED || response->error == ERR_REFUSED) {
-        cluster_refuse(c, (int)response->error, response->text);
+    if (response->error == ERR_DISK_WIPED || response->error == ERR_REFUSED || response->error == ERR_NODE_REMOVED) {
+        cluster_refuse(c, (int)response->error, response->error == ERR_DISK_WIPED && c->new_logs != 0 ? c->new_logs_text : response->text);
     } else if (response->error != 0) {
         log_event(c->env->logger, LOG_INFO, "join_delayed", "via=%u err=%s text=%s", node,
                   err_name((int)response->error), log_quote(quoted, sizeof quoted, response->text));
@@ -238,6 +245,11 @@ void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cl
     registration = cairn__command__register_node__unpack(NULL, request->registration.len, request->registration.data);
     if (registration == NULL || !registration_of(c, node, registration)) {
         answer(c, node, id, ERR_MALFORMED, "a registration that is not the sender's own", 0);
+        goto out;
+    }
+    if (registration->new_logs != 0 && metadata_fsm_version(c->metadata.fsm) < METADATA_NODES_VERSION) {
+        answer(c, node, id, c->metadata.confirmed ? ERR_DISK_WIPED : ERR_VERSION,
+               "a shard log in the data directory is not the one this node had: bring it back", 0);
         goto out;
     }
     s = free_service(c);

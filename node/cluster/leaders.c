@@ -135,6 +135,10 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
     if (cluster_peers_find(c, node) != NULL) {
         cluster_peers_find(c, node)->full = m->full;
     }
+    missed_receive(c, node, m);
+    if (m->again) {
+        leaders_tell_all(c, node);
+    }
     for (size_t i = 0; i < m->n_hints; i++) {
         const Cairn__Cluster__LeaderHint *hint = m->hints[i];
         /* A node only speaks for itself. No term is above Raft's own limit: none could follow it. */
@@ -268,8 +272,24 @@ static void drop_deleted(struct cluster *c)
     }
 }
 
+static void ask_again(struct cluster *c, struct cluster_peer *p)
+{
+    Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
+    uint8_t message[32];
+
+    m.again = true;
+    m.full = c->leaders.full_shards != 0;
+    p->ignored = transport_control(c->transport, p->node, CALL_PEER_LEADERS, message,
+                                   cairn__cluster__leaders__pack(&m, message)) != 0;
+}
+
 void leaders_tick(struct cluster *c, uint64_t now_ms)
 {
+    for (struct cluster_peer *p = c->peers; p != NULL; p = p->hh.next) {
+        if (p->ignored && p->up && cluster_peers_is_member(c, p->node)) {
+            ask_again(c, p);
+        }
+    }
     if (now_ms >= c->leaders.next_all_ms) {
         if (c->leaders.next_all_ms != 0) {
             drop_deleted(c);

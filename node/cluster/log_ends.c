@@ -102,9 +102,27 @@ out:
     free(pointers);
 }
 
+/* A replica that has a successor is gone, even if its group has written nothing since. */
+static void drop_replaced(const struct cluster *c, struct partition_lag *lag)
+{
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata.fsm, lag->group);
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < lag->n_level; i++) {
+        const struct metadata_replica *r = p != NULL ? metadata_replica_on(p, lag->level[i]) : NULL;
+        if (r == NULL || r->replica <= lag->level_replicas[i]) {
+            lag->level[n++] = lag->level[i];
+        }
+    }
+    lag->n_level = n;
+}
+
 static void finish_batch(struct ends_batch *b)
 {
     struct cluster *c = b->cluster;
+    for (uint32_t i = 0; i < b->n; i++) {
+        drop_replaced(c, &b->ops[i].lag);
+    }
     for (uint32_t i = 0; b->ask != NULL && i < b->n; i++) {
         const struct partition_lag *lag = &b->ops[i].lag;
         struct cluster_log_end *end = &b->ask->ends[b->ops[i].place];

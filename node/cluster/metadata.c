@@ -199,7 +199,7 @@ static void found_cluster(struct cluster *c)
         nodes[i].disk_id.len = sizeof seed->disk_id.bytes;
         nodes[i].peer_address = seed->address;
         nodes[i].rack = none; /* each node sets its own rack when it sees that it is registered */
-        nodes[i].version_max = METADATA_COMMAND_VERSION;
+        nodes[i].version_max = c->version_max;
         pointers[i] = &nodes[i];
     }
     body.cluster_id.data = c->id.cluster_id.bytes;
@@ -219,8 +219,9 @@ static void found_cluster(struct cluster *c)
 
 static bool registration_differs(const struct cluster *c, const struct metadata_node *n)
 {
-    if (n == NULL || !n->told || n->version_max != METADATA_COMMAND_VERSION || strcmp(n->peer_address, c->advertised) != 0 ||
-        strcmp(n->rack, c->rack) != 0 || n->n_listeners != c->n_listeners) {
+    if (n == NULL || !n->told || n->replacing || n->version_max != c->version_max ||
+        strcmp(n->peer_address, c->advertised) != 0 || strcmp(n->rack, c->rack) != 0 ||
+        n->n_listeners != c->n_listeners) {
         return true;
     }
     for (uint32_t i = 0; i < c->n_listeners; i++) {

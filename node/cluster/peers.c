@@ -12,10 +12,17 @@ struct cluster_peer *cluster_peers_find(const struct cluster *c, uint32_t node)
     return p;
 }
 
+/* @disk_id NULL: only the node's id counts. */
+static bool is_removed(const struct cluster *c, uint32_t node, const struct uuid *disk_id)
+{
+    char text[ERRMSG_SIZE];
+    return metadata_check_tombstones(c->metadata.fsm, node, disk_id, text) != 0;
+}
+
 struct cluster_peer *cluster_peers_note(struct cluster *c, uint32_t node, const char *address)
 {
     struct cluster_peer *p = cluster_peers_find(c, node);
-    if (node == c->node || node == 0) {
+    if (node == c->node || node == 0 || is_removed(c, node, NULL)) {
         return NULL;
     }
     if (p == NULL) {
@@ -83,6 +90,12 @@ static bool was_member(const struct cluster *c, const struct cluster_peer *p)
     return false;
 }
 
+/* Whether the metadata has issued this replica id after the entries that this node has applied. */
+static bool admitted_later(const struct cluster *c, uint64_t metadata_replica)
+{
+    return metadata_replica >= metadata_fsm_issued(c->metadata.fsm);
+}
+
 static bool look_member(struct cluster *c, const struct cluster_peer *p)
 {
     struct uuid disk_id;
@@ -91,7 +104,8 @@ static bool look_member(struct cluster *c, const struct cluster_peer *p)
         return false;
     }
     if (cluster_peers_known_disk(c, p->node, &disk_id)) {
-        return uuid_equal(&disk_id, &p->disk_id) || MUTANT(RESUME_AFTER_WIPE);
+        return uuid_equal(&disk_id, &p->disk_id) || (p->in_cluster && admitted_later(c, p->metadata_replica)) ||
+               MUTANT(RESUME_AFTER_WIPE);
     }
     /* Our copy of the metadata may lag, or wait for a leader that this very node has to elect. */
     return p->in_cluster && (uuid_equal(&p->vouched, &p->disk_id) || has_metadata_replica(c, p->node) ||
@@ -111,29 +125,36 @@ bool cluster_peers_is_member(struct cluster *c, uint32_t node)
     return (p != NULL && p->member) || MUTANT(STRANGERS_HEARD);
 }
 
+void cluster_peers_members(const struct cluster *c, struct member_messages *out)
+{
+    out->n = 0;
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata.fsm); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(c->metadata.fsm, i);
+        uint32_t rank = seed_list_rank(&c->id.founders, n->node);
+        Cairn__Cluster__SeedIdentity *item = &out->items[out->n];
+        if (rank != UINT32_MAX && uuid_equal(&c->id.founders.seeds[rank].disk_id, &n->disk_id) &&
+            strcmp(c->id.founders.seeds[rank].address, n->peer_address) == 0) {
+            continue;
+        }
+        cairn__cluster__seed_identity__init(item);
+        item->node = n->node;
+        item->peer_address = (char *)(uintptr_t)n->peer_address;
+        item->disk_id.data = (uint8_t *)(uintptr_t)n->disk_id.bytes;
+        item->disk_id.len = sizeof n->disk_id.bytes;
+        out->pointers[out->n++] = item;
+    }
+}
+
 void cluster_peers_tell_members(struct cluster *c, uint32_t node)
 {
     Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
-    uint32_t count = metadata_fsm_nodes(c->metadata.fsm);
-    Cairn__Cluster__SeedIdentity *items = calloc(count + 1, sizeof *items);
-    Cairn__Cluster__SeedIdentity **pointers = calloc(count + 1, sizeof *pointers);
+    struct member_messages members;
     uint8_t *message = NULL;
     size_t size;
 
-    for (uint32_t i = 0; items != NULL && pointers != NULL && i < count; i++) {
-        const struct metadata_node *n = metadata_fsm_node_at(c->metadata.fsm, i);
-        if (seed_list_rank(&c->id.founders, n->node) != UINT32_MAX) {
-            continue; /* everybody knows the founders */
-        }
-        cairn__cluster__seed_identity__init(&items[m.n_members]);
-        items[m.n_members].node = n->node;
-        items[m.n_members].peer_address = (char *)(uintptr_t)n->peer_address;
-        items[m.n_members].disk_id.data = (uint8_t *)(uintptr_t)n->disk_id.bytes;
-        items[m.n_members].disk_id.len = sizeof n->disk_id.bytes;
-        pointers[m.n_members] = &items[m.n_members];
-        m.n_members++;
-    }
-    m.members = pointers;
+    cluster_peers_members(c, &members);
+    m.members = members.pointers;
+    m.n_members = members.n;
     m.full = c->leaders.full_shards != 0; /* each of these messages tells it */
     if (m.n_members > 0) {
         size = cairn__cluster__leaders__get_packed_size(&m);
@@ -144,8 +165,6 @@ void cluster_peers_tell_members(struct cluster *c, uint32_t node)
         (void)(transport_control(c->transport, node, CALL_PEER_LEADERS, message, size) == 0); /* lost: said again */
     }
     free(message);
-    free(items);
-    free(pointers);
 }
 
 void cluster_peers_tell_all_members(struct cluster *c)
@@ -163,10 +182,8 @@ void cluster_peers_tell_all_members(struct cluster *c)
 void cluster_peers_vouched(struct cluster *c, const Cairn__Cluster__SeedIdentity *m)
 {
     struct cluster_peer *p = cluster_peers_find(c, m->node);
-    struct uuid disk_id;
 
-    if (m->node == c->node || m->disk_id.len != sizeof disk_id.bytes ||
-        cluster_peers_known_disk(c, m->node, &disk_id)) {
+    if (m->disk_id.len != sizeof p->vouched.bytes) {
         return;
     }
     if (p == NULL) {
@@ -187,21 +204,38 @@ static uint32_t count_guests(const struct cluster *c)
     return n;
 }
 
-static int admit_formed(struct cluster *c, const struct transport_identity *peer, char *text)
+/* @peer has the id of a member, whose disk is @disk_id, but it has another disk. */
+static int admit_other_disk(struct cluster *c, const struct transport_identity *peer, const struct uuid *disk_id,
+                            char *text)
 {
-    struct uuid disk_id;
+    const struct metadata_node *n = metadata_fsm_node(c->metadata.fsm, peer->node);
+    bool empty = uuid_is_nil(&peer->cluster_id);
     char known[UUID_TEXT_SIZE];
     char told[UUID_TEXT_SIZE];
 
-    if (cluster_peers_known_disk(c, peer->node, &disk_id)) {
-        if (!uuid_equal(&disk_id, &peer->disk_id) && !MUTANT(RESUME_AFTER_WIPE)) {
-            snprintf(text, ERRMSG_SIZE,
-                     "node %u is known with disk %s, this is %s: its data directory was emptied or replaced; bring the "
-                     "old one back, or start with a new node id",
-                     peer->node, uuid_format(&disk_id, known), uuid_format(&peer->disk_id, told));
-            return ERR_DISK_WIPED;
-        }
+    if ((empty ? n != NULL && n->replacing : admitted_later(c, peer->metadata_replica)) || MUTANT(RESUME_AFTER_WIPE)) {
         return 0;
+    }
+    snprintf(text, ERRMSG_SIZE,
+             "node %u is known with disk %s, this is %s: its data directory was emptied or replaced; bring the "
+             "old one back, or run \"cairn node replace %u\"",
+             peer->node, uuid_format(disk_id, known), uuid_format(&peer->disk_id, told), peer->node);
+    /* Just after a start, the metadata may lack the operator's command. Then the node tries again. */
+    return empty && !c->metadata.confirmed && env_now_ms(c->env) - c->started_ms < CLUSTER_JOIN_TIMEOUT_MS
+               ? ERR_NOT_FORMED
+               : ERR_DISK_WIPED;
+}
+
+static int admit_formed(struct cluster *c, const struct transport_identity *peer, char *text)
+{
+    struct uuid disk_id;
+    int rv = metadata_check_tombstones(c->metadata.fsm, peer->node, &peer->disk_id, text);
+
+    if (rv != 0) {
+        return rv;
+    }
+    if (cluster_peers_known_disk(c, peer->node, &disk_id)) {
+        return uuid_equal(&disk_id, &peer->disk_id) ? 0 : admit_other_disk(c, peer, &disk_id, text);
     }
     if (!uuid_is_nil(&peer->cluster_id)) {
         return 0; /* another member has admitted it, and our metadata is old */
@@ -241,6 +275,8 @@ int cluster_peers_admit(void *data, const struct transport_identity *peer, char 
         p->formed = p->formed && uuid_equal(&p->disk_id, &peer->disk_id);
         p->disk_id = peer->disk_id;
         p->boot = peer->boot;
+        p->newcomer = cluster_is_formed(c) && uuid_is_nil(&peer->cluster_id);
+        p->metadata_replica = peer->metadata_replica;
         p->start = peer->start;
         p->in_cluster = cluster_is_formed(c) && uuid_equal(&peer->cluster_id, &c->id.cluster_id);
         p->member = false;
@@ -255,8 +291,17 @@ void cluster_peers_refused(void *data, uint32_t node, int err, const char *text)
     struct cluster_peer *p = cluster_peers_find(c, node);
     uint32_t refusing = 0;
 
+    if (err == ERR_NODE_REMOVED) { /* a tombstone is committed, so one node that has it is enough */
+        struct uuid disk_id;
+        if (cluster_peers_known_disk(c, node, &disk_id) || seed_list_find(&c->formation.seeds, node) != NULL ||
+            (p != NULL && !uuid_is_nil(&p->vouched))) {
+            cluster_refuse(c, err, text);
+        }
+        return;
+    }
     if (!cluster_is_formed(c)) {
-        if (err == ERR_DISK_WIPED || err == ERR_STALE_BOOT || err == ERR_REFUSED) {
+        /* If another member has let this disk in, the answer to the join decides. */
+        if ((err == ERR_DISK_WIPED && c->join.founders.n == 0) || err == ERR_STALE_BOOT || err == ERR_REFUSED) {
             cluster_refuse(c, err, text);
         }
         return;
@@ -318,8 +363,30 @@ static void follow_node(struct cluster *c, const struct metadata_node *n)
     }
 }
 
+static void drop(struct cluster *c, struct cluster_peer *p)
+{
+    transport_peer_remove(c->transport, p->node);
+    cluster_peers_link(c, p->node, false);
+    HASH_DEL(c->peers, p);
+    free(p);
+}
+
 void cluster_peers_follow_metadata(struct cluster *c)
 {
+    struct cluster_peer *p;
+    struct cluster_peer *next;
+    char text[ERRMSG_SIZE];
+
+    if (metadata_check_tombstones(c->metadata.fsm, c->node, &c->id.disk_id, text) != 0) {
+        cluster_refuse(c, ERR_NODE_REMOVED, text);
+        return;
+    }
+    HASH_ITER (hh, c->peers, p, next) {
+        if (is_removed(c, p->node, &p->disk_id)) {
+            log_event(c->env->logger, LOG_INFO, "peer_removed", "node=%u", p->node);
+            drop(c, p);
+        }
+    }
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata.fsm); i++) {
         const struct metadata_node *n = metadata_fsm_node_at(c->metadata.fsm, i);
         if (n->node != c->node) {
@@ -366,13 +433,10 @@ void cluster_peers_tick(struct cluster *c, uint64_t now_ms)
         return;
     }
     HASH_ITER (hh, c->peers, p, next) {
-        if (p->heard_ms != 0 && now_ms - p->heard_ms > CLUSTER_GUEST_MS &&
+        if (p->heard_ms != 0 && now_ms - p->heard_ms > CLUSTER_GUEST_MS && uuid_is_nil(&p->vouched) &&
             !cluster_peers_known_disk(c, p->node, &disk_id) && seed_list_find(&c->formation.seeds, p->node) == NULL) {
             log_event(c->env->logger, LOG_INFO, "guest_forgotten", "node=%u", p->node);
-            transport_peer_remove(c->transport, p->node);
-            cluster_calls_link_down(c, p->node);
-            HASH_DEL(c->peers, p);
-            free(p);
+            drop(c, p);
         }
     }
 }
@@ -390,7 +454,8 @@ void cluster_peers_free(struct cluster *c)
 bool cluster_node_alive(const struct cluster *c, uint32_t node)
 {
     const struct cluster_peer *p = cluster_peers_find(c, node);
-    return node == c->node || (p != NULL && p->up && transport_peer_silent_ms(c->transport, node) < CLUSTER_ALIVE_MS);
+    return node == c->node ||
+           (p != NULL && p->up && !p->newcomer && transport_peer_silent_ms(c->transport, node) < CLUSTER_ALIVE_MS);
 }
 
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms)

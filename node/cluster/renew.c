@@ -4,6 +4,7 @@
  * are deleted, so a start after a crash can tell from the log and the identity where to go on. The node keeps working
  * with the metadata that it had, until the new replica knows more. */
 #include <stdio.h>
+#include <string.h>
 
 #include "node/cluster/cluster_internal.h"
 
@@ -154,6 +155,34 @@ int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg)
     }
     metadata_renew(c, "its records are damaged");
     return 0;
+}
+
+static void note_group(void *data, struct wal_group *g)
+{
+    *(bool *)data = true;
+}
+
+bool renew_missing_logs(struct cluster *c, struct shards *set)
+{
+    bool alone = c->id.founders.n == 1 && c->id.founder && c->starts.known.n == 0;
+    bool has_groups = false;
+
+    for (uint32_t i = 0; i < c->id.n_wals; i++) {
+        const struct uuid *found = &c->id.wals_found[i];
+        uint64_t word;
+        if (!uuid_equal(found, &c->id.wal_uuids[i]) && !wal_lost_track(&c->id.wal_uuids[i], found)) {
+            wal_group_each(shard_wal(shards_at(set, i)), note_group, &has_groups);
+            memcpy(&word, found->bytes, sizeof word);
+            c->new_logs = (c->new_logs + word) | 1;
+        }
+    }
+    if (has_groups || !cluster_is_formed(c) || alone) {
+        return false;
+    }
+    /* The new replica comes by a join, which the metadata refuses without an operator's command. Until then the node
+     * founds and deletes nothing. */
+    metadata_renew(c, "a shard log is missing, which needs 'cairn node replace'");
+    return true;
 }
 
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group)

@@ -1,6 +1,9 @@
 /* The newest start of each member that this node has heard from, in the file `starts`. An old copy of a member's disk
  * has an older one, and is refused, also if all other nodes have restarted in the meantime.
  *
+ * The file also has the members' addresses. After a start of the whole cluster the metadata needs a leader before it
+ * names them, and the founders and seeds may be gone by then.
+ *
  * It is a file of its own and not part of `identity`, because an older program would drop what it does not know when it
  * writes that one. The file is written by a worker, once for the starts that were heard of in the same tick. */
 #include <stdlib.h>
@@ -8,6 +11,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/small_file.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
 #define STARTS_MAGIC 0x54534e43u /* "CNST" */
@@ -54,7 +58,29 @@ void starts_open(struct cluster *c)
             transport_know_start(c->transport, &id);
         }
     }
-    protobuf_c_message_free_unpacked(message, NULL);
+    c->starts.loaded = message;
+}
+
+void starts_dial(struct cluster *c)
+{
+    const Cairn__Cluster__KnownStarts *m = (const Cairn__Cluster__KnownStarts *)c->starts.loaded;
+    for (size_t i = 0; m != NULL && i < m->n_members; i++) {
+        cluster_peers_vouched(c, m->members[i]);
+    }
+}
+
+static void follow_members(struct cluster *c)
+{
+    struct member_messages members;
+    uint32_t crc = 0;
+
+    cluster_peers_members(c, &members);
+    for (size_t i = 0; i < members.n; i++) {
+        crc = crc32c(crc, members.items[i].disk_id.data, members.items[i].disk_id.len);
+        crc = crc32c(crc, members.items[i].peer_address, strlen(members.items[i].peer_address));
+    }
+    c->starts.changed |= crc != c->starts.members_crc;
+    c->starts.members_crc = crc;
 }
 
 void starts_note(struct cluster *c, const struct cluster_peer *p)
@@ -64,8 +90,11 @@ void starts_note(struct cluster *c, const struct cluster_peer *p)
     c->starts.changed |= hello_boots_note(&c->starts.known, &id);
 }
 
-static int encode(struct starts *s)
+static int encode(struct cluster *c)
 {
+    struct starts *s = &c->starts;
+    const Cairn__Cluster__KnownStarts *loaded = (const Cairn__Cluster__KnownStarts *)s->loaded;
+    struct member_messages members;
     Cairn__Cluster__KnownStarts m = CAIRN__CLUSTER__KNOWN_STARTS__INIT;
     Cairn__Cluster__KnownStart *items = calloc(s->known.n, sizeof *items);
     Cairn__Cluster__KnownStart **pointers = calloc(s->known.n, sizeof *pointers);
@@ -82,6 +111,14 @@ static int encode(struct starts *s)
         m.n_starts++;
     }
     m.starts = pointers;
+    if (c->metadata.confirmed) {
+        cluster_peers_members(c, &members);
+        m.members = members.pointers;
+        m.n_members = members.n;
+    } else if (loaded != NULL) {
+        m.members = loaded->members;
+        m.n_members = loaded->n_members;
+    }
     if (m.n_starts == s->known.n) {
         rv = small_file_encode(STARTS_MAGIC, &m.base, &s->data, &s->size);
     }
@@ -122,7 +159,10 @@ void starts_tick(struct cluster *c, uint64_t now_ms)
 {
     struct starts *s = &c->starts;
 
-    if (!s->changed || s->data != NULL || now_ms < s->retry_ms || encode(s) != 0) {
+    if (c->metadata.confirmed) {
+        follow_members(c);
+    }
+    if (!s->changed || s->data != NULL || now_ms < s->retry_ms || encode(c) != 0) {
         return;
     }
     s->changed = false;

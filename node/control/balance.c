@@ -22,26 +22,28 @@ static void transferred(struct shard_op *shard_op)
     free(op);
 }
 
-static void transfer(struct control *c, uint64_t group, uint32_t node)
+static void transfer(struct control *c, const struct metadata_partition *p, uint32_t node)
 {
-    struct balance_op *op = calloc(1, sizeof *op);
+    const struct metadata_replica *heir = metadata_replica_on(p, node);
+    struct balance_op *op = heir != NULL ? calloc(1, sizeof *op) : NULL;
     if (op == NULL) {
         return;
     }
     op->control = c;
-    op->transfer.group = group;
+    op->transfer.group = p->group;
+    op->transfer.replica = heir->replica;
     op->transfer.node = node;
     op->transfer.op.run = replica_transfer_run;
     op->transfer.op.done = transferred;
     list_push_back(&c->balance.transfers, &op->link);
-    shards_submit(c->shards, group, &op->transfer.op);
+    shards_submit(c->shards, p->group, &op->transfer.op);
 }
 
-/* A node that gets no leaderships, and gives away those that it wins: its log is full, or an operator has drained it. */
+/* A node that gets no leaderships, and gives away those that it wins: its log is full, it is drained, or it leaves. */
 static bool shuns_leadership(const struct control *c, uint32_t node)
 {
     const struct metadata_node *n = metadata_fsm_node(c->metadata, node);
-    return cluster_node_full(c->cluster, node) || (n != NULL && n->drained);
+    return cluster_node_full(c->cluster, node) || (n != NULL && (n->drained || n->leaving));
 }
 
 static void give_back(struct control *c)
@@ -54,7 +56,7 @@ static void give_back(struct control *c)
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
         if (p != NULL && p->preferred_node != c->node && !p->moves && !shuns_leadership(c, p->preferred_node) &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
-            transfer(c, group, p->preferred_node);
+            transfer(c, p, p->preferred_node);
             n++;
         }
     }
@@ -82,7 +84,7 @@ static void leave_metadata(struct control *c)
     for (uint32_t i = 0; i < config->n; i++) {
         uint32_t node = group_address_node(config->members[i].address);
         if (config->members[i].role == CORE_VOTER && node != c->node && cluster_node_alive(c->cluster, node) &&
-            !shuns_leadership(c, node) && group_transfer(g, node) == 0) {
+            members_is_listed(c, &config->members[i]) && !shuns_leadership(c, node) && group_transfer(g, node) == 0) {
             return;
         }
     }
@@ -102,7 +104,7 @@ static void leave(struct control *c)
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
         uint32_t node = p == NULL ? 0 : successor(c, p);
         if (node != 0) {
-            transfer(c, group, node);
+            transfer(c, p, node);
             n++;
         }
     }

@@ -30,6 +30,8 @@ static void on_tick(void *data, uint64_t now_ms)
     struct control *c = data;
     if (!cluster_refused(c->cluster)) {
         members_tick(c);
+        missing_tick(c, now_ms);
+        evacuate_tick(c, now_ms);
         reconcile_tick(c, now_ms);
         replace_tick(c, now_ms);
         moves_tick(c, now_ms);

@@ -44,6 +44,15 @@ int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command
 int control_place_partitions(struct control *c, const struct uuid *topic, uint32_t total,
                              Cairn__Command__MetadataCommand **out, char *text) MUST_USE;
 
+/* Propose ChangeNode. The caller sets @done and @timeout_ms of @proposal. */
+void control_change_node(struct control *c, uint32_t node, enum metadata_node_change change, uint64_t missing_ms,
+                         struct cluster_proposal *proposal);
+/* Whether @n has been missing for heal.after.ms. */
+bool control_node_dead(const struct control *c, const struct metadata_node *n);
+/* Whether @n leaves or is dead, and something keeps the cluster from emptying it. @why says what, and @help is the
+ * command that helps; both have ERRMSG_SIZE. */
+bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help);
+
 /* Make a command that gives partitions new sets of nodes. Their groups' leaders then move them. A move that is refused
  * gets its @error and @text, and is left out: the command may be empty. Errors: ERR_NOMEM.
  * Errors of a move: ERR_UNKNOWN_TOPIC, ERR_INVALID_REPLICAS, ERR_NOT_FOUND (nothing to cancel), ERR_VERSION. */

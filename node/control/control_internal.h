@@ -12,9 +12,38 @@
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
-/* ---- members.c: growing the metadata group, on its leader ---------------------------------------------------- */
+/* ---- members.c: members of the metadata group, on its leader ------------------------------------------------- */
 
 void members_tick(struct control *c);
+/* False: @m is a replica of a removed node, or it has a successor. */
+bool members_is_listed(const struct control *c, const struct core_member *m);
+
+/* ---- missing.c: for how long nodes have been missing, on the metadata's leader ------------------------------- */
+
+struct missing {
+    int64_t tick_ms; /* of the last tick; 0: this node did not lead then */
+    struct {
+        uint32_t node;
+        uint64_t ms;                /* not committed yet */
+    } counts[METADATA_MEMBERS_MAX]; /* in the order of the metadata's nodes */
+    bool proposing;
+    struct cluster_proposal proposal;
+};
+
+void missing_tick(struct control *c, uint64_t now_ms);
+bool missing_loses_vote(const struct control *c, const struct metadata_node *n);
+
+/* ---- evacuate.c: empties nodes that leave or are dead, on the metadata's leader ------------------------------ */
+
+struct evacuate {
+    uint64_t next_ms;
+    bool proposing;
+    struct cluster_proposal proposal;
+};
+
+void evacuate_tick(struct control *c, uint64_t now_ms);
+/* Whether the cluster began the move of @p for nodes that are back by now, or that stay after all. */
+bool evacuate_needless(const struct control *c, const struct metadata_partition *p);
 
 /* ---- reconcile.c: makes local groups match the metadata ------------------------------------------------------ */
 
@@ -85,6 +114,8 @@ struct moves {
     bool stepped;                   /* a group has changed: look again soon */
 };
 
+/* Take a step that changes the members of @g, or its leader. False: not now, or it is another kind of step. */
+bool moves_change(struct group *g, const struct move_step *step);
 void moves_init(struct control *c);
 void moves_tick(struct control *c, uint64_t now_ms);
 void moves_free(struct control *c);
@@ -134,6 +165,8 @@ struct control {
     struct reconcile reconcile;
     struct replace replace;
     struct list copies; /* struct copy_op under way */
+    struct missing missing;
+    struct evacuate evacuate;
     struct moves moves;
     struct balance balance;
     struct forget forget;

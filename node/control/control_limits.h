@@ -8,7 +8,10 @@
 #define CONTROL_REPLACE_MS 1000     /* how often corrupt replicas are looked for */
 #define CONTROL_MOVES_MS 1000       /* how often groups are compared with the replicas that they should have */
 #define CONTROL_MOVES_SOON_MS 100   /* ... while their members change */
-#define CONTROL_NEARLY_LEVEL 100    /* entries that a learner of the metadata group may lack before others get a vote with it */
+#define CONTROL_VOTER_GONE_MS 60000 /* a node loses its vote in the metadata group after it has been missing so long */
+#define CONTROL_MISSING_TICK_MAX_MS 500 /* of a longer time between two ticks, this node itself stood still */
+#define CONTROL_EVACUATE_MS 500     /* how often replicas are looked for on nodes that leave or are dead */
+#define CONTROL_EVACUATE_BATCH 32   /* partitions that move away from such nodes at the same time */
 #define CONTROL_BALANCE_MS 5000     /* how often leaderships are checked, with jitter */
 #define CONTROL_BALANCE_BATCH 16    /* leaderships handed back at the same time */
 #define CONTROL_BALANCE_UP_MS 10000 /* how long a node must be up before it gets leaderships back */

@@ -12,7 +12,7 @@ static int refuse(struct control_move *m, int error, const char *text)
     return error;
 }
 
-static int check_nodes(const struct control *c, struct control_move *m)
+static int check_nodes(const struct control *c, const struct metadata_partition *p, struct control_move *m)
 {
     uint32_t alive = 0;
 
@@ -23,6 +23,10 @@ static int check_nodes(const struct control *c, struct control_move *m)
     for (uint32_t i = 0; i < m->n_nodes; i++) {
         if (metadata_fsm_node(c->metadata, m->nodes[i]) == NULL) {
             snprintf(m->text, sizeof m->text, "node %u is not part of the cluster", m->nodes[i]);
+            return ERR_INVALID_REPLICAS;
+        }
+        if (metadata_fsm_node(c->metadata, m->nodes[i])->leaving && metadata_replica_on(p, m->nodes[i]) == NULL) {
+            snprintf(m->text, sizeof m->text, "node %u is being decommissioned, and takes no replicas", m->nodes[i]);
             return ERR_INVALID_REPLICAS;
         }
         for (uint32_t k = 0; k < i; k++) {
@@ -77,7 +81,7 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
                  m->replicas, nodes->n);
         return ERR_INVALID_REPLICAS;
     }
-    return check_nodes(c, m);
+    return check_nodes(c, p, m);
 }
 
 static int check_move(const struct control *c, struct nodes *nodes, struct control_move *m)
@@ -94,7 +98,7 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
         return ERR_UNKNOWN_TOPIC;
     }
     if (m->n_nodes > 0) {
-        return check_nodes(c, m);
+        return check_nodes(c, p, m);
     }
     if (m->replicas > 0) {
         return choose(c, p, nodes, m);

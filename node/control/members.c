@@ -1,91 +1,96 @@
-/* Grows the metadata group: every registered node gets a replica, and learners become voters while there are fewer than
- * METADATA_VOTERS_MAX. The leader makes one change at a time. Each step follows only from the state machine and the
- * group's configuration, so a new leader can continue after any step. */
-#include <stdio.h>
-
+/* The members of the metadata group, on its leader. Every registered node has a replica. voters.c chooses which of them
+ * should vote, and move_plan.c finds the way there, as for a partition. Each step follows only from the state machine
+ * and the group's configuration, so a new leader can continue after any step.
+ *
+ * A voter becomes a learner in two steps: it is removed, and added again when that is committed. It keeps its id,
+ * because it keeps its log and its vote. */
 #include "node/control/control_internal.h"
+#include "node/control/voters.h"
 
-static void say(struct control *c, const char *what, uint64_t replica, uint32_t node)
+bool members_is_listed(const struct control *c, const struct core_member *m)
 {
-    log_event(c->env->logger, LOG_INFO, what, "replica=%llu node=%u", (unsigned long long)replica, node);
+    const struct metadata_node *n = metadata_fsm_node(c->metadata, group_address_node(m->address));
+    return n != NULL && n->metadata_replica == m->id;
 }
 
-/* True if a change was begun or is still under way. */
-static bool add_missing(struct control *c, const struct core_config *config)
+/* Learners of removed nodes and replaced disks go, and those of new ones come. */
+static struct move_step plan_learners(const struct control *c, const struct core_config *config)
 {
-    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata); i++) {
-        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
-        int rv;
-        if (n->metadata_replica == 0 || core_config_find(config, n->metadata_replica) != NULL ||
-            config->n == CORE_MEMBERS_MAX) {
-            continue;
-        }
-        rv = group_change(cluster_metadata_group(c->cluster), CORE_ADD_LEARNER, n->metadata_replica, n->node);
-        if (rv == 0) {
-            say(c, "metadata_learner_added", n->metadata_replica, n->node);
-        }
-        return true; /* if it was refused, the next tick tries again */
-    }
-    return false;
-}
-
-/* Learners on living nodes that have nearly everything. */
-static uint32_t learners_ready(struct control *c, const struct core_config *config)
-{
-    const struct core *core = group_core(cluster_metadata_group(c->cluster));
-    uint32_t n = 0;
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
-        uint64_t match = 0;
-        n += m->role == CORE_LEARNER && cluster_node_alive(c->cluster, group_address_node(m->address)) &&
-             core_match(core, m->id, &match) == 0 && match + CONTROL_NEARLY_LEVEL >= core_commit(core);
+        if (m->role == CORE_LEARNER && !members_is_listed(c, m)) {
+            return (struct move_step){.kind = MOVE_REMOVE, .replica = m->id, .node = group_address_node(m->address)};
+        }
     }
-    return n;
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && config->n < CORE_MEMBERS_MAX; i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
+        if (n->metadata_replica != 0 && core_config_find(config, n->metadata_replica) == NULL) {
+            return (struct move_step){.kind = MOVE_ADD, .replica = n->metadata_replica, .node = n->node};
+        }
+    }
+    return (struct move_step){.kind = MOVE_DONE};
 }
 
-static void promote_one(struct control *c, const struct core_config *config)
+static struct move_step plan_voters(const struct control *c, struct group *g, bool may_remove)
 {
-    const struct core *core = group_core(cluster_metadata_group(c->cluster));
+    const struct core_config *config = group_config(g);
+    struct move_view view = {.self = core_replica(group_core(g)), .issued = metadata_fsm_issued(c->metadata)};
+    struct voter_node nodes[CORE_MEMBERS_MAX] = {0};
 
     for (uint32_t i = 0; i < config->n; i++) {
-        const struct core_member *member = &config->members[i];
-        uint32_t node = group_address_node(member->address);
-        enum core_catch_up_status status;
-        if (member->role == CORE_VOTER || !cluster_node_alive(c->cluster, node)) {
-            continue;
+        const struct core_member *m = &config->members[i];
+        const struct metadata_node *n =
+            members_is_listed(c, m) ? metadata_fsm_node(c->metadata, group_address_node(m->address)) : NULL;
+        nodes[i] = (struct voter_node){
+            .rack = n != NULL && may_remove ? n->rack : "",
+            .votes = m->role == CORE_VOTER,
+            .leads = m->id == view.self,
+            .level = n != NULL && cluster_node_alive(c->cluster, n->node) && group_is_level(g, m->id),
+            .gone = n == NULL || missing_loses_vote(c, n),
+            .leaving = n == NULL || n->leaving,
+        };
+    }
+    voters_choose(nodes, config->n);
+    for (uint32_t i = 0; i < config->n; i++) {
+        const struct core_member *m = &config->members[i];
+        uint32_t node = group_address_node(m->address);
+        if (!nodes[i].votes && !nodes[i].chosen) {
+            continue; /* it stays a learner */
         }
-        status = core_catch_up_status(core, member->id);
-        if (status == CORE_CATCH_UP_DONE) {
-            uint64_t replica = member->id;
-            if (group_change(cluster_metadata_group(c->cluster), CORE_PROMOTE, replica, node) == 0) {
-                say(c, "metadata_voter_promoted", replica, node);
-            }
-            return;
-        }
-        if (status == CORE_CATCH_UP_RUNNING) {
-            return; /* one catch-up at a time */
-        }
-        if (group_catch_up(cluster_metadata_group(c->cluster), member->id) == 0) {
-            return;
+        view.members[view.n_members++] = (struct move_member){.replica = m->id,
+                                                              .node = node,
+                                                              .voter = nodes[i].votes,
+                                                              .alive = cluster_node_alive(c->cluster, node),
+                                                              .level = nodes[i].level};
+        if (members_is_listed(c, m) && view.n_listed < METADATA_LISTED_MAX) {
+            view.listed[view.n_listed++] =
+                (struct metadata_replica){.replica = m->id, .node = node, .removing = !nodes[i].chosen && may_remove};
         }
     }
+    return move_plan(&view);
 }
 
 void members_tick(struct control *c)
 {
-    const struct core_config *config;
-    uint32_t voters;
+    static const char *const events[] = {
+        [MOVE_ADD] = "metadata_learner_added",
+        [MOVE_PROMOTE] = "metadata_voter_promoted",
+        [MOVE_REMOVE] = "metadata_member_removed",
+        [MOVE_HAND_OVER] = "metadata_handed_over",
+    };
+    struct group *g = cluster_metadata_group(c->cluster);
+    struct move_step step;
 
-    if (!cluster_leads_metadata(c->cluster) || uuid_is_nil(metadata_fsm_cluster_id(c->metadata))) {
+    if (!cluster_leads_metadata(c->cluster) || uuid_is_nil(metadata_fsm_cluster_id(c->metadata)) ||
+        !core_config_committed(group_core(g))) {
         return;
     }
-    config = group_config(cluster_metadata_group(c->cluster));
-    voters = core_config_voters(config);
-    if (add_missing(c, config) || voters >= METADATA_VOTERS_MAX) {
-        return;
+    step = plan_learners(c, group_config(g));
+    if (step.kind == MOVE_DONE) {
+        step = plan_voters(c, g, metadata_fsm_version(c->metadata) >= METADATA_NODES_VERSION);
     }
-    /* An even number of voters tolerates no more failures than one voter less, so they grow in pairs. */
-    if (voters % 2 == 0 || learners_ready(c, config) >= 2) {
-        promote_one(c, config);
+    if (moves_change(g, &step)) { /* if it was refused, the next tick tries again */
+        log_event(c->env->logger, LOG_INFO, events[step.kind], "replica=%llu node=%u", (unsigned long long)step.replica,
+                  step.node);
     }
 }

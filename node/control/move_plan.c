@@ -55,7 +55,7 @@ static bool majority_level(const struct move_view *v, const struct move_member *
         const struct move_member *m = &v->members[i];
         if (m->voter == (m != changed)) {
             voters++;
-            level += m->level;
+            level += m->level && !dead(v, m);
         }
     }
     return level > voters / 2 || MUTANT(MOVE_UNCHECKED);
@@ -118,7 +118,11 @@ static struct move_step exchange(const struct move_view *v)
 {
     struct survey s = survey(v);
 
-    if (s.dead != NULL && (s.ready > 0 || may_rest(&s, s.voters - 1)) && majority_level(v, s.dead)) {
+    if (s.living != NULL && ((s.ready == 0 && s.voters < v->n_members && MUTANT(MOVE_REMOVES_EARLY)) ||
+                             (s.dead != NULL && MUTANT(MOVE_REMOVES_LIVING)))) {
+        return step(MOVE_REMOVE, s.living->replica, s.living->node);
+    }
+    if (s.dead != NULL && (s.ready > 0 || may_rest(&s, s.voters - 1) || may_remove(&s)) && majority_level(v, s.dead)) {
         return step(MOVE_REMOVE, s.dead->replica, s.dead->node);
     }
     if (s.learner != NULL && (may_rest(&s, s.voters + 1) || s.leaving > 0 || s.ready > 1) &&
@@ -138,8 +142,23 @@ static struct move_step exchange(const struct move_view *v)
                                                    : "the new replicas are not level yet");
 }
 
+/* Whether the voters are still those with which the move began. */
+static bool untouched(const struct move_view *v)
+{
+    for (uint32_t i = 0; i < v->n_listed; i++) {
+        const struct move_member *m = member(v, v->listed[i].replica);
+        if ((m != NULL && m->voter) == v->listed[i].adding) {
+            return false;
+        }
+    }
+    return true;
+}
+
 struct move_step move_plan(const struct move_view *v)
 {
+    if (v->needless && untouched(v)) {
+        return step(MOVE_CANCEL, 0, 0);
+    }
     for (uint32_t i = 0; i < v->n_members; i++) {
         const struct move_member *m = &v->members[i];
         if (listed(v, m->replica) == NULL && m->replica >= v->issued) {

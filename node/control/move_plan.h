@@ -27,6 +27,7 @@ struct move_view {
     struct move_member members[CORE_MEMBERS_MAX]; /* of the group's configuration, which is committed */
     uint32_t n_members;
     uint64_t self; /* the leader's replica */
+    bool needless; /* the reason for the move is gone: it ends only if it has already changed the voters */
 };
 
 enum move_kind {
@@ -36,6 +37,7 @@ enum move_kind {
     MOVE_PROMOTE,   /* learner @replica */
     MOVE_REMOVE,    /* member @replica */
     MOVE_HAND_OVER, /* leadership, to @node */
+    MOVE_CANCEL,    /* the metadata should return to the old replicas */
     MOVE_RENEW      /* the group has removed @replica on @node, and now it is wanted again: it needs a new id */
 };
 

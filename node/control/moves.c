@@ -90,23 +90,27 @@ static bool promote(struct group *g, const struct move_step *step)
     return rv == 0;
 }
 
+bool moves_change(struct group *g, const struct move_step *step)
+{
+    switch (step->kind) {
+    case MOVE_ADD:
+        return group_change(g, CORE_ADD_LEARNER, step->replica, step->node) == 0;
+    case MOVE_PROMOTE:
+        return promote(g, step);
+    case MOVE_REMOVE:
+        return group_change(g, CORE_REMOVE, step->replica, step->node) == 0;
+    case MOVE_HAND_OVER:
+        return group_transfer(g, step->node) == 0;
+    default:
+        return false;
+    }
+}
+
 /* False: the operation goes on, and ends in confirmed(). */
 static bool take(struct members_op *op, struct group *g)
 {
-    const struct move_step *step = &op->step;
-    switch (step->kind) {
-    case MOVE_ADD:
-        op->taken = group_change(g, CORE_ADD_LEARNER, step->replica, step->node) == 0;
-        return true;
-    case MOVE_PROMOTE:
-        op->taken = promote(g, step);
-        return true;
-    case MOVE_REMOVE:
-        op->taken = group_change(g, CORE_REMOVE, step->replica, step->node) == 0;
-        return true;
-    case MOVE_HAND_OVER:
-        op->taken = group_transfer(g, step->node) == 0;
-        return true;
+    switch (op->step.kind) {
+    case MOVE_CANCEL:
     case MOVE_DONE:
     case MOVE_RENEW:
         /* The metadata will forget replicas, and their data will be deleted. So a majority must confirm that this is
@@ -114,6 +118,7 @@ static bool take(struct members_op *op, struct group *g)
         op->barrier.done = confirmed;
         return group_barrier(g, &op->barrier) != 0;
     default:
+        op->taken = moves_change(g, &op->step);
         return true;
     }
 }
@@ -161,6 +166,26 @@ static void propose_end(struct members_op *op)
     cluster_propose(op->control->cluster, &command, &op->proposal);
 }
 
+/* False: the partition has another goal by now. */
+static bool propose_cancel(struct members_op *op)
+{
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(op->control->metadata, op->group);
+    Cairn__Command__MetadataCommand *command;
+    struct control_move move;
+
+    if (p == NULL || p->revision != op->revision) {
+        return false;
+    }
+    move = (struct control_move){.topic = p->topic->name, .partition = p->partition};
+    if (control_move(op->control, &move, 1, &command) != 0) {
+        return false;
+    }
+    op->proposal.timeout_ms = CONTROL_PROPOSAL_TIMEOUT_MS;
+    cluster_propose(op->control->cluster, command, &op->proposal);
+    cairn__command__metadata_command__free_unpacked(command, NULL);
+    return true;
+}
+
 static const char *const step_names[] = {
     [MOVE_DONE] = "done",
     [MOVE_WAIT] = "wait",
@@ -168,6 +193,7 @@ static const char *const step_names[] = {
     [MOVE_PROMOTE] = "learner_promoted",
     [MOVE_REMOVE] = "member_removed",
     [MOVE_HAND_OVER] = "handed_over",
+    [MOVE_CANCEL] = "cancelled",
     [MOVE_RENEW] = "renewed",
 };
 
@@ -186,7 +212,7 @@ static bool report(struct members_op *op)
         propose_end(op);
         return true;
     }
-    return false;
+    return op->step.kind == MOVE_CANCEL && propose_cancel(op);
 }
 
 static void members_done(struct shard_op *shard_op)
@@ -237,6 +263,7 @@ static bool aim(struct control *c, struct members_op *op)
     op->newest = newest_replica(p);
     op->view.n_listed = p->n_replicas;
     memcpy(op->view.listed, p->replicas, p->n_replicas * sizeof p->replicas[0]);
+    op->view.needless = evacuate_needless(c, p);
     op->view.issued = metadata_fsm_issued(c->metadata);
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && op->n_alive < METADATA_MEMBERS_MAX; i++) {
         uint32_t node = metadata_fsm_node_at(c->metadata, i)->node;

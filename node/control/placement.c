@@ -44,13 +44,18 @@ static bool better(const struct rank *a, const struct rank *b)
     return false;
 }
 
+static uint32_t unfit(const struct placement_node *p)
+{
+    return p->leaving ? 2 : !p->alive;
+}
+
 static struct rank rank_of(const struct placement_node *nodes, uint32_t node, const uint32_t *chosen, uint32_t n_chosen)
 {
     const struct placement_node *p = &nodes[node];
     if (n_chosen == 0) {
-        return (struct rank){{!p->alive, p->drained, p->leaders, p->replicas}};
+        return (struct rank){{unfit(p), p->drained, p->leaders, p->replicas}};
     }
-    return (struct rank){{!p->alive, rack_uses(nodes, node, chosen, n_chosen), p->replicas, p->leaders}};
+    return (struct rank){{unfit(p), rack_uses(nodes, node, chosen, n_chosen), p->replicas, p->leaders}};
 }
 
 bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt,
@@ -115,7 +120,7 @@ uint32_t placement_shrink(const struct placement_node *nodes, uint32_t n, uint32
         struct rank worst_rank = {{0}};
         for (uint32_t i = 0; i < n_replicas; i++) {
             const struct placement_node *p = &nodes[index_of(nodes, n, replicas[i])];
-            struct rank rank = {{!p->alive, i > 0, p->replicas, p->leaders}};
+            struct rank rank = {{unfit(p), i > 0, p->replicas, p->leaders}};
             if (i == 0 || better(&worst_rank, &rank)) {
                 worst = i;
                 worst_rank = rank;
@@ -151,8 +156,11 @@ uint32_t placement_gather(const struct control *c, struct placement_node nodes[M
 
     for (uint32_t i = 0; i < n; i++) {
         const struct metadata_node *node = metadata_fsm_node_at(m, i);
-        nodes[i] =
-            (struct placement_node){.node = node->node, .rack = node->rack, .alive = cluster_node_alive(c->cluster, node->node), .drained = node->drained};
+        nodes[i] = (struct placement_node){.node = node->node,
+                                           .rack = node->rack,
+                                           .alive = cluster_node_alive(c->cluster, node->node),
+                                           .drained = node->drained,
+                                           .leaving = node->leaving};
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
         count_replicas(list_entry(pos, struct metadata_topic, link), nodes, n);
@@ -234,6 +242,7 @@ static int check(const struct control *c, const char *name, uint32_t partitions,
     for (uint32_t i = 0; i < n; i++) {
         alive += cluster_node_alive(c->cluster, metadata_fsm_node_at(c->metadata, i)->node);
     }
+    n = metadata_fsm_nodes_staying(c->metadata);
     if (replication > METADATA_REPLICAS_MAX || replication > n) {
         snprintf(text, ERRMSG_SIZE, "%u replicas on %u nodes; allowed: 1 to %u", replication, n,
                  n < METADATA_REPLICAS_MAX ? n : METADATA_REPLICAS_MAX);
@@ -261,7 +270,7 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
     }
     if (replication == 0) {
         /* The default is meant for a full cluster. A smaller one uses as many replicas as it has nodes. */
-        n = metadata_fsm_nodes(c->metadata);
+        n = metadata_fsm_nodes_staying(c->metadata);
         replication = c->default_replication > 0 ? c->default_replication : 3;
         replication = replication > n && n > 0 ? n : replication;
     }

@@ -14,6 +14,7 @@ struct placement_node {
     bool drained; /* it should lead nothing */
     uint32_t replicas; /* replicas on the node; raised by each placement */
     uint32_t leaders;  /* partitions that prefer the node as leader */
+    bool leaving;      /* it is chosen last, even after dead nodes */
 };
 
 /* Choose @replication of @nodes for one partition, the preferred leader first. The preferred leader is the node alive

@@ -150,13 +150,19 @@ static void opened(struct shard_op *shard_op)
     op_end(op);
 }
 
+/* The id under which entry 1 names this replica, or the one on its node's earlier disk. 0: none. */
+static uint64_t founder_id(const struct metadata_replica *r)
+{
+    return r->founder ? r->replica : r->founded_as;
+}
+
 /* The founder with the lowest replica id above @after. NULL: there is none. */
 static const struct metadata_replica *next_founder(const struct metadata_partition *p, uint64_t after)
 {
     const struct metadata_replica *next = NULL;
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[i];
-        if (r->founder && r->replica > after && (next == NULL || r->replica < next->replica)) {
+        if (founder_id(r) > after && (next == NULL || founder_id(r) < founder_id(next))) {
             next = r;
         }
     }
@@ -167,11 +173,11 @@ static const struct metadata_replica *next_founder(const struct metadata_partiti
 static int founders_of(const struct metadata_partition *p, struct core_config *config)
 {
     memset(config, 0, sizeof *config);
-    for (const struct metadata_replica *r = next_founder(p, 0); r != NULL; r = next_founder(p, r->replica)) {
+    for (const struct metadata_replica *r = next_founder(p, 0); r != NULL; r = next_founder(p, founder_id(r))) {
         char address[CORE_ADDRESS_SIZE];
         int rv;
-        snprintf(address, sizeof address, "%u.%llu", r->node, (unsigned long long)r->replica);
-        rv = core_config_add(config, r->replica, CORE_VOTER, address);
+        snprintf(address, sizeof address, "%u.%llu", r->node, (unsigned long long)founder_id(r));
+        rv = core_config_add(config, founder_id(r), CORE_VOTER, address);
         if (rv != 0) {
             return rv;
         }
@@ -184,7 +190,7 @@ static int founders_of(const struct metadata_partition *p, struct core_config *c
 static bool founds(const struct metadata_partition *p, const struct metadata_replica *r)
 {
     for (uint32_t i = 0; i < p->n_replicas; i++) {
-        if (!p->replicas[i].founder && !p->replicas[i].adding) {
+        if (founder_id(&p->replicas[i]) == 0 && !p->replicas[i].adding) {
             return false;
         }
     }

@@ -30,6 +30,7 @@ static void drained(struct service_drain *d)
     response.behind = d->behind;
     response.stopping = d->stopping;
     response.single = d->single;
+    response.single_names = d->single_names;
     response.names = names;
     response.n_names = d->n_names;
     native_answer(&r->request, 0, &response.base, NULL);

@@ -121,6 +121,21 @@ int native_alter_topic(struct native_session *session, struct native_call *call)
     return 0;
 }
 
+int native_create_partitions(struct native_session *session, struct native_call *call)
+{
+    const Cairn__Native__CreatePartitionsRequest *m = native_message(call);
+    struct topic_request *r = topic_request_new(session, call);
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    r->topic.name = m->name;
+    r->topic.partitions = m->partitions;
+    native_limit(&r->request, m->timeout_ms);
+    r->topic.done = altered;
+    service_create_partitions(session->service, &r->request.ctx, &r->topic);
+    return 0;
+}
+
 /* ---- delete
  * --------------------------------------------------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/service/service_internal.h"
 
@@ -15,37 +16,19 @@ static void finish(struct service_drain *d, int error, const char *text)
 
 /* ---- what would happen if it stopped --------------------------------------------------------------------------- */
 
-static bool lists(const struct metadata_partition *p, uint32_t node)
+int service_ends_on(const struct metadata_fsm *m, uint32_t node, struct cluster_log_ends *out)
 {
-    for (uint32_t i = 0; i < p->n_replicas; i++) {
-        if (p->replicas[i].node == node) {
-            return true;
+    out->n = 0;
+    out->ends = calloc(metadata_fsm_partition_count(m) + METADATA_COORDINATORS_MAX, sizeof out->ends[0]);
+    if (out->ends == NULL) {
+        return ERR_NOMEM;
+    }
+    metadata_for_each_partition (p, m) {
+        if (metadata_replica_on(p, node) != NULL) {
+            out->ends[out->n++] = (struct cluster_log_end){.group = p->group, .offset = INT64_MAX};
         }
     }
-    return false;
-}
-
-/* The end to ask for is written to ends[*n], if @ends is not NULL. */
-static void collect_topic(const struct metadata_topic *t, uint32_t node, struct cluster_log_end *ends, uint32_t *n)
-{
-    for (uint32_t i = 0; t != NULL && i < t->n_partitions; i++) {
-        if (lists(&t->partitions[i], node)) {
-            if (ends != NULL) {
-                ends[*n] = (struct cluster_log_end){.group = t->partitions[i].group, .offset = INT64_MAX};
-            }
-            (*n)++;
-        }
-    }
-}
-
-static uint32_t collect(const struct metadata_fsm *m, uint32_t node, struct cluster_log_end *ends)
-{
-    uint32_t n = 0;
-    list_for_each (pos, metadata_fsm_topics(m)) {
-        collect_topic(list_entry(pos, struct metadata_topic, link), node, ends, &n);
-    }
-    collect_topic(metadata_fsm_coordinators(m), node, ends, &n);
-    return n;
+    return 0;
 }
 
 static void would_stop(struct service_drain *d, const char *topic, uint32_t partition)
@@ -55,6 +38,17 @@ static void would_stop(struct service_drain *d, const char *topic, uint32_t part
         snprintf(d->names[d->n_names], sizeof d->names[0], "%s/%u", topic, partition);
         d->n_names++;
     }
+}
+
+static void is_single(struct service_drain *d, const struct metadata_partition *p)
+{
+    size_t at = strlen(d->single_names);
+    if (d->single < SERVICE_DRAIN_NAMES_MAX) {
+        snprintf(d->single_names + at, sizeof d->single_names - at, " %s/%u", p->topic->name, p->partition);
+    } else if (d->single == SERVICE_DRAIN_NAMES_MAX) {
+        snprintf(d->single_names + at, sizeof d->single_names - at, " ...");
+    }
+    d->single++;
 }
 
 static void judge(struct service_drain *d, const struct metadata_partition *p, const struct cluster_log_end *end)
@@ -67,10 +61,10 @@ static void judge(struct service_drain *d, const struct metadata_partition *p, c
         level |= end->level[i] == d->node;
         others += end->level[i] != d->node && cluster_node_alive(c, end->level[i]);
     }
-    d->leading += cluster_leader_of(c, p->group, NULL) == d->node;
-    d->behind += !level;
+    d->leading += p->n_replicas > 1 && cluster_leader_of(c, p->group, NULL) == d->node;
+    d->behind += !level || !cluster_node_alive(c, d->node);
     if (p->n_replicas == 1) {
-        d->single++;
+        is_single(d, p);
     } else if (others < p->n_replicas / 2 + 1) {
         would_stop(d, p->topic->name, p->partition);
     }
@@ -78,16 +72,22 @@ static void judge(struct service_drain *d, const struct metadata_partition *p, c
 
 static void judge_metadata(struct service_drain *d)
 {
-    uint32_t voters[CORE_MEMBERS_MAX];
-    uint32_t n = service_metadata_voters(d->service, voters);
+    const struct group *g = cluster_metadata_group(d->service->cluster);
+    const struct core_config *config = g != NULL ? group_config(g) : NULL;
+    uint32_t n = config != NULL ? core_config_voters(config) : 0;
     uint32_t others = 0;
     bool votes = false;
 
-    for (uint32_t i = 0; i < n; i++) {
-        votes |= voters[i] == d->node;
-        others += voters[i] != d->node && cluster_node_alive(d->service->cluster, voters[i]);
+    for (uint32_t i = 0; config != NULL && i < config->n; i++) {
+        const struct core_member *m = &config->members[i];
+        const struct metadata_node *node =
+            metadata_fsm_node(service_metadata(d->service), group_address_node(m->address));
+        if (m->role == CORE_VOTER && node != NULL && node->metadata_replica == m->id) { /* else its disk is gone */
+            votes |= node->node == d->node;
+            others += node->node != d->node && cluster_node_alive(d->service->cluster, node->node);
+        }
     }
-    d->leading += cluster_leader_of(d->service->cluster, METADATA_GROUP, NULL) == d->node;
+    d->leading += n > 1 && cluster_leader_of(d->service->cluster, METADATA_GROUP, NULL) == d->node;
     if (votes && n > 1 && others < n / 2 + 1) {
         would_stop(d, "__cluster_metadata", 0);
     }
@@ -111,15 +111,14 @@ static void told(struct cluster_log_ends *ends)
 static void ask(struct service_drain *d)
 {
     const struct metadata_fsm *m = service_metadata(d->service);
+    const struct metadata_node *n = metadata_fsm_node(m, d->node); /* NULL: it has just been removed */
 
-    d->drained = metadata_fsm_node(m, d->node)->drained;
-    d->replicas = collect(m, d->node, NULL);
-    d->ends.ends = calloc(d->replicas + 1, sizeof d->ends.ends[0]);
-    if (d->ends.ends == NULL) {
+    d->drained = n != NULL && n->drained;
+    if (service_ends_on(m, d->node, &d->ends) != 0) {
         finish(d, ERR_NOMEM, NULL);
         return;
     }
-    d->ends.n = collect(m, d->node, d->ends.ends);
+    d->replicas = d->ends.n;
     d->ends.done = told;
     cluster_log_ends(d->service->cluster, &d->ends);
 }

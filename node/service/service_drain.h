@@ -19,12 +19,13 @@ struct service_drain {
     char text[ERRMSG_SIZE];
     bool drained;
     uint32_t replicas; /* that the node should have */
-    uint32_t leading;  /* groups that it leads, the metadata group included */
+    uint32_t leading;  /* groups that it leads and others could, the metadata group included */
     uint32_t behind;   /* its replicas that are not level, or whose leader has not answered */
     uint32_t stopping; /* partitions with several replicas that would stop without it */
     uint32_t single;   /* partitions whose only replica it has */
     uint32_t n_names;  /* of some that would stop, as TOPIC/PARTITION */
     char names[SERVICE_DRAIN_NAMES_MAX][METADATA_NAME_MAX + 16];
+    char single_names[SERVICE_DRAIN_NAMES_MAX * (METADATA_NAME_MAX + 16)]; /* some, each after a blank */
     /* used by the service */
     struct service *service;
     struct cluster_barrier barrier;
@@ -35,5 +36,8 @@ struct service_drain {
 /* @done runs exactly once, never inside the call. Errors: those of cluster_barrier() and cluster_propose(),
  * ERR_NOT_FOUND no such node, ERR_VERSION an upgrade is not finalized, ERR_NOMEM. */
 void service_drain(struct service *s, const struct service_context *ctx, struct service_drain *d);
+
+/* Prepare @out to ask for all partitions with a replica on @node. The caller frees out->ends. Errors: ERR_NOMEM. */
+int service_ends_on(const struct metadata_fsm *m, uint32_t node, struct cluster_log_ends *out) MUST_USE;
 
 #endif

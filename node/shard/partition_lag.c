@@ -44,6 +44,7 @@ static void find_level(struct shard *shard, struct partition_lag *lag)
     config = group_config(g);
     for (uint32_t i = 0; i < config->n; i++) {
         if (config->members[i].role == CORE_VOTER && group_is_level(g, config->members[i].id)) {
+            lag->level_replicas[lag->n_level] = config->members[i].id;
             lag->level[lag->n_level++] = group_address_node(config->members[i].address);
         }
     }

@@ -18,6 +18,7 @@ struct partition_lag {
     int64_t time_ms; /* when the batch with the first record at or after @offset was appended; -1: there is none */
     /* Nodes whose replica is a voter and level. Also for the coordinators' groups, which have no offsets and so an error. */
     uint32_t level[CORE_MEMBERS_MAX];
+    uint64_t level_replicas[CORE_MEMBERS_MAX]; /* their ids */
     uint32_t n_level;
     struct wal_read read;
 };

@@ -392,7 +392,12 @@ void replica_transfer_run(struct shard *shard, struct shard_op *op)
 {
     struct replica_transfer *transfer = container_of(op, struct replica_transfer, op);
     struct group *g = group_host_find(shard->host, transfer->group);
-    transfer->error = g == NULL ? ERR_NOT_FOUND : group_transfer(g, transfer->node);
+    const struct core_config *config = g != NULL ? group_config(g) : NULL;
+    const struct core_member *heir = config != NULL ? core_config_find(config, transfer->replica) : NULL;
+    bool found = transfer->replica == 0 ? g != NULL : heir != NULL && heir->role == CORE_VOTER;
+
+    /* A hand-over to a replica that is gone would stop the group until its time limit. */
+    transfer->error = found ? group_transfer(g, transfer->node) : ERR_NOT_FOUND;
     shard_op_complete(op);
 }
 

@@ -128,6 +128,7 @@ struct replica_transfer {
     struct shard_op op;
     uint64_t group;
     uint32_t node;
+    uint64_t replica; /* not 0: only if this one is a voter, and not just its predecessor on @node */
     int error;
 };
 void replica_transfer_run(struct shard *shard, struct shard_op *op);

@@ -78,6 +78,7 @@
     X(ERR_TRANSACTION_TIMEOUT, 61, false, "the transaction timeout is outside the allowed range")                      \
     X(ERR_UNSTABLE_OFFSET, 62, true, "a transaction that has not ended yet changes this committed offset")             \
     X(ERR_UNKNOWN_PRODUCER, 63, false, "ask for a new epoch of the producer id")                                       \
+    X(ERR_NODE_REMOVED, 64, false, "the node, or its disk, was removed from the cluster")                              \
     X(ERR_TLS, 70, true, "TLS is required, or has failed")
 
 enum {

@@ -124,6 +124,14 @@
     X(MOVE_TAKES_BACK, "a replica that was removed from its group comes back with its old id")                         \
     X(MOVE_DELETES_EARLY, "a replica's data is deleted as soon as another node is to have it")                         \
     X(MOVE_OLD_GOAL_WINS, "a move ends although its goal was replaced by a newer one")                                 \
+    X(MOVE_REMOVES_EARLY, "an old replica is removed before the new one is level")                                     \
+    X(MOVE_REMOVES_LIVING, "a living replica is removed while a dead one stays")                                       \
+    X(LEARNER_COUNTS, "the copy on a learner counts for the majority")                                                 \
+    X(TWO_CHANGES_AT_ONCE, "one entry promotes a learner and removes a voter")                                         \
+    /* nodes that leave or die */                                                                                      \
+    X(REMOVED_NODE_RETURNS, "a node that was removed is admitted again")                                               \
+    X(HEAL_FORGETS_REPLICA, "healing takes a missing node for dead, and forgets its replicas at once")                 \
+    X(MISSING_BY_WALL_CLOCK, "the time for which a node is missing is read from the wall clock")                       \
     /* TLS */                                                                                                          \
     X(REQUIRED_WITHOUT_CERTIFICATE, "TLS between nodes is required although a node has no certificate")                \
     X(CLIENT_CERTIFICATE_AS_PEER, "a client's certificate is accepted from a peer")                                    \

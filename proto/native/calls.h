@@ -45,6 +45,8 @@
     X(MOVE_PARTITIONS, move_partitions, 27, 1, 1)                                                                      \
     X(RECOVER_PARTITION, recover_partition, 60, 1, 1)                                                                  \
     X(DRAIN_NODE, drain_node, 28, 1, 1)                                                                                \
+    X(CHANGE_NODE, change_node, 62, 1, 1)                                                                              \
+    X(CREATE_PARTITIONS, create_partitions, 61, 1, 1)                                                                  \
     X(INIT_TRANSACTIONS, init_transactions, 29, 1, 1)                                                                  \
     X(ADD_TO_TRANSACTION, add_to_transaction, 30, 1, 1)                                                                \
     X(COMMIT_TRANSACTION, commit_transaction, 31, 1, 1)                                                                \

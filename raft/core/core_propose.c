@@ -195,6 +195,9 @@ static int changed_config(const struct core *core, enum core_change_kind kind, u
             return ERR_EXISTS;
         }
         out->members[at].role = CORE_VOTER;
+        if (at > 0 && out->members[0].id != core->raft.id && MUTANT(TWO_CHANGES_AT_ONCE)) {
+            out->members[0].role = CORE_LEARNER;
+        }
         return caught_up(core, replica) ? 0 : ERR_BUSY;
     }
     if (kind != CORE_REMOVE) {

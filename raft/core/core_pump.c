@@ -212,7 +212,7 @@ static uint64_t majority_match(const struct core *core)
         }
         for (uint32_t k = 0; k < core->config.n; k++) {
             raft_index other;
-            n += core->config.members[k].role == CORE_VOTER &&
+            n += (core->config.members[k].role == CORE_VOTER || MUTANT(LEARNER_COUNTS)) &&
                  raft_match_index(&core->raft, core->config.members[k].id, &other) == 0 && other >= at;
         }
         best = n >= quorum && at > best ? at : best;
@@ -227,7 +227,7 @@ static void advance_commit(struct core *core)
     if (core->install != NULL && RULE(core, 7)) {
         return;
     }
-    if (core_is_leader(core) && MUTANT(COMMIT_EARLIER_TERM)) {
+    if (core_is_leader(core) && (MUTANT(COMMIT_EARLIER_TERM) || (MUTANT(LEARNER_COUNTS) && core_leader_ready(core)))) {
         uint64_t match = majority_match(core);
         commit = match > commit ? match : commit;
     }

@@ -32,6 +32,7 @@ int hello_encode(const struct hello *hello, uint8_t *out, size_t size, size_t *l
     put_uuid(&m.start, &id.start);
     m.node = id.node;
     m.boot = id.boot;
+    m.metadata_replica = id.metadata_replica;
     m.to_node = hello->to_node;
     m.peer_address = id.peer_address;
     m.node_version = version;
@@ -85,6 +86,7 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out)
     out->wall_ms = m->wall_ms;
     out->id.node = m->node;
     out->id.boot = m->boot;
+    out->id.metadata_replica = m->metadata_replica;
     get_text(out->id.peer_address, sizeof(out->id.peer_address), m->peer_address);
     if (get_uuid(&m->cluster_id, &out->id.cluster_id) != 0 || get_uuid(&m->disk_id, &out->id.disk_id) != 0 ||
         get_uuid(&m->start, &out->id.start) != 0) {

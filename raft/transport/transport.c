@@ -193,6 +193,11 @@ void transport_know_start(struct transport *t, const struct transport_identity *
     hello_boots_note(&t->boots, peer);
 }
 
+void transport_set_replica(struct transport *t, uint64_t metadata_replica)
+{
+    t->self.metadata_replica = metadata_replica;
+}
+
 void transport_set_cluster(struct transport *t, const struct uuid *cluster_id)
 {
     t->self.cluster_id = *cluster_id;

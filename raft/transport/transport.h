@@ -35,6 +35,7 @@ struct transport_identity {
     struct uuid disk_id;
     struct uuid cluster_id; /* nil: not part of a cluster yet */
     uint64_t boot;          /* counts the starts on this disk */
+    uint64_t metadata_replica; /* its replica id in the metadata group; 0: none yet */
     struct uuid start; /* tells starts with the same counter apart (hello.h); nil: an older program. Not for @self */
     bool dialled;      /* it answered where this node dialled it; else anybody may have said all this */
     char peer_address[ENV_ADDRESS_MAX];
@@ -92,6 +93,8 @@ void transport_know_start(struct transport *t, const struct transport_identity *
 /* This node has become part of a cluster. Links that were opened without this cluster id are reconnected. */
 void transport_set_cluster(struct transport *t, const struct uuid *cluster_id);
 
+/* What later hellos say as metadata_replica. */
+void transport_set_replica(struct transport *t, uint64_t metadata_replica);
 /* With TLS_PREFERRED this node calls with TLS, and in plaintext if that fails. With TLS_REQUIRED it speaks nothing else.
  * Links that do not fit @mode are made again within a second. @context (may be NULL) is borrowed until the next call. */
 void transport_set_tls(struct transport *t, enum tls_mode mode, const struct tls_context *context);

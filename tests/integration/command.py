@@ -44,6 +44,8 @@ class Example:
         self.name = command["name"]
         self.command = command
         self.arguments = [ONE_NODE.get(w, w) for w in words[1:]]
+        if self.name in ("node decommission", "node replace"):  # the only node must stay; members.py does the rest
+            self.arguments.append("--cancel")
         self.input = INPUTS.get(self.name)  # None: the command does not read its standard input
         if any(o["name"] == "seconds" for o in command["options"]):
             self.arguments += ["--seconds", "200ms"]

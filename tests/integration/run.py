@@ -18,6 +18,7 @@ import faults  # noqa: E402
 import formation  # noqa: E402
 import groups  # noqa: E402
 import limits  # noqa: E402
+import members  # noqa: E402
 import moves  # noqa: E402
 import operating  # noqa: E402
 import retention  # noqa: E402
@@ -28,7 +29,7 @@ import users  # noqa: E402
 from cluster import SCALE, TestFailure, say  # noqa: E402
 
 TESTS = dict(disks.TESTS)
-for module in (faults, formation, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
+for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                operating, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)

@@ -13,7 +13,9 @@
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--trace] [--mutant NAME]\n"
+    fprintf(stderr,
+            "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--members] "
+            "[--trace] [--mutant NAME]\n"
             "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
             "       cairn-sim --mutants\n"
             "S: at least %d\n"
@@ -21,7 +23,7 @@ static int usage(void)
 #define X(name, many) #name ","
             SIM_SWARM_KINDS(X)
 #undef X
-            CLUSTER_FAULTS "\n",
+                CLUSTER_FAULTS "\n",
             ORACLE_NODES_MAX, FLEET_SECONDS_MIN);
     return 2;
 }
@@ -42,6 +44,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--moves") == 0) {
             params.moves = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--members") == 0) {
+            params.members = true;
             continue;
         }
         if (strcmp(argv[i], "--mutants") == 0) {

@@ -23,6 +23,7 @@ struct workload {
     bool churn;
     unsigned partitions;    /* a topic */
     unsigned replication;
+    bool members;           /* nodes are removed */
     bool moves;             /* partitions move, and their numbers of replicas change */
     bool clocks_lie;        /* all clocks are wrong by days at some time, so the age of records decides nothing */
     uint32_t batch_gap_ms;  /* mean time between two batches that a producer sends to a partition */

@@ -89,6 +89,10 @@ static void move(struct mover *m, const char *topic, unsigned partition, unsigne
     goal.partition = partition;
     goal.nodes = nodes;
     goal.n_nodes = n;
+    if (m->w->members && m->w->healed_ns != 0) { /* the cluster knows which nodes are left */
+        goal.n_nodes = 0;
+        goal.replicas = n;
+    }
     request.goals = goals;
     request.n_goals = 1;
     request.timeout_ms = m->w->request_timeout_ms;

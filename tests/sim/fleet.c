@@ -213,10 +213,10 @@ static bool all_clients(struct fleet *c, bool fresh)
     return true;
 }
 
-/* The node is gone for good: its disk is empty, or corrupt in a place that cannot be repaired. */
+/* The node is gone for good: it was removed, or its disk is empty, or corrupt in a place that cannot be repaired. */
 static bool is_lost(const struct fleet_node *n)
 {
-    return n->wiped || n->refused;
+    return n->wiped || n->refused || n->removed;
 }
 
 static bool is_fresh(struct fleet *c)
@@ -484,7 +484,7 @@ static void verify(struct fleet *c, const char *host)
     client_verifier_conclude(m->clients[0]);
     oracle_real_final(c->oracle);
     sim_world_run_for(c->world, CHECKED_NS);
-    while (is_lost(&c->nodes[i])) { /* one at most */
+    while (is_lost(&c->nodes[i])) {
         i++;
     }
     oracle_final_topics(c->oracle, cluster_metadata(node_cluster(c->nodes[i].node)));
@@ -677,7 +677,13 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     }
     fleet_draw_moves(c);
     make_machines(c);
+    if (c->workload.members) {
+        fleet_members_start(c);
+    }
     safety(c);
+    if (c->workload.members) {
+        fleet_members_settle(c);
+    }
     liveness(c);
     verify(c, "v0");
     if (is_whole(c)) {
@@ -687,7 +693,10 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     if (is_whole(c) && fleet_scrubs(c)) {
         fleet_repairs(c);
     }
-    if (c->config.copy && is_whole(c)) {
+    if (c->workload.members && c->config.seeds == 1) {
+        fleet_members_shrink(c);
+        verify(c, "v1");
+    } else if (c->config.copy && is_whole(c)) {
         put_back_copy(c);
     } else {
         rot(c);

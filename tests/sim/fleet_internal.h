@@ -30,7 +30,28 @@ struct fleet_node {
     unsigned refusals;
     bool copied; /* its disk is an old copy: the others must refuse it */
     bool wiped; /* its disk was emptied: it must refuse to be who it was */
+    /* fleet_members.c */
+    bool joined;
+    bool older;    /* it runs as the program of the previous cluster version */
+    bool away;     /* nobody starts it */
+    bool dead;     /* ... ever again */
+    bool replaced; /* it has a new disk */
+    bool doomed;   /* it is to be decommissioned */
+    bool removed;  /* ... and it was */
+    bool expelled; /* ... and it has noticed */
     struct fleet_hook hooks[SHARDS_MAX];
+};
+
+struct fleet_members {
+    struct sim_rng rng;
+    unsigned heal_ms;
+    unsigned left;            /* nodes in the end */
+    struct fleet_node *loser; /* is still to lose its disk; NULL: none */
+    struct uuid lost_disk;
+    bool upgrades;
+    bool prepared;
+    bool may_lose;
+    bool settled;
 };
 
 /* One machine of clients. */
@@ -77,6 +98,7 @@ struct fleet {
     struct sim_swarm *swarm;
     struct fleet_config config;
     struct workload workload;
+    struct fleet_members members;
     unsigned n;
     struct fleet_node nodes[ORACLE_NODES_MAX];
     unsigned n_machines;
@@ -101,6 +123,12 @@ void fleet_draw_moves(struct fleet *c);
 void fleet_draw_lies(struct fleet *c, struct sim_swarm_knobs *k);
 void fleet_choose_faults(struct fleet *c, struct sim_swarm_knobs *k); /* keep only the faults that --faults names */
 bool cluster_may(const struct fleet *c, const char *kind);
+
+/* fleet_members.c: nodes come and go. */
+bool fleet_members_drawn(struct fleet *c); /* true: in this run they do, and the number of nodes is set for it */
+void fleet_members_start(struct fleet *c);
+void fleet_members_settle(struct fleet *c); /* after the faults */
+void fleet_members_shrink(struct fleet *c); /* to one node */
 
 void fleet_write_log(void *data, struct sim_node *node, const char *line, size_t length);
 void fleet_node_init(struct fleet *c, unsigned i);

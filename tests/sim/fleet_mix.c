@@ -36,6 +36,10 @@ void fleet_draw_config(struct fleet *c)
     f->wipe = c->n >= 3 && c->n <= f->seeds && !f->disk_errors && fleet_draw(c, 0, 5) == 0;
     f->lies = c->n >= 3 && !f->wipe && fleet_draw(c, 0, 3) == 0;
     f->read_errors = c->n >= 3 && !f->wipe && (c->params->seed >> 1) % 12 == 0;
+    if (fleet_members_drawn(c)) { /* it loses a disk itself */
+        f->disk_errors = f->wipe = f->lies = f->read_errors = false;
+        f->seeds = f->seeds < c->n ? f->seeds : c->n;
+    }
     f->transfer_mean_ns = fleet_draw(c, 0, 2) == 0 ? fleet_draw(c, 100, 5000) * SIM_MS : 0;
     f->stop_mean_ns = fleet_draw(c, 0, 3) == 0 ? fleet_draw(c, 2, 10) * SIM_S : 0;
     f->isolate_mean_ns = c->n > 1 && fleet_draw(c, 0, 1) == 0 ? fleet_draw(c, 1, 6) * SIM_S : 0;

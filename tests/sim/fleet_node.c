@@ -23,6 +23,7 @@
 static void fill_params(const struct fleet_node *n, struct env *env, char *peer, size_t peer_size, struct node_params *p)
 {
     const struct fleet *c = n->cluster;
+    unsigned seeds = n->replaced || n->removed ? c->n : c->config.seeds; /* the first ones may be gone */
 
     memset(p, 0, sizeof *p);
     p->env = env;
@@ -42,8 +43,9 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
         .cluster.node = n->i + 1,
         .cluster.rack = "",
         .cluster.peer_listen = peer,
+        .cluster.n_seeds = seeds,
+        .cluster.version_max = n->older ? METADATA_COMMAND_VERSION - 1 : 0,
         .cluster.tls = {.library = fleet_has_tls(c) ? &n->certificates.library : NULL, .dir = "/tls", .insecure = true},
-        .cluster.n_seeds = c->config.seeds,
         .cluster.shards = c->config.shards,
         .cluster.log_file_bytes = c->config.log_file_bytes,
         .cluster.log_max_bytes = 2ull << 30,
@@ -61,7 +63,7 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
         .cluster.groups = &c->config.groups,
         .cluster.retention_check_ms = 500,
     };
-    for (unsigned i = 0; i < c->config.seeds; i++) {
+    for (unsigned i = 0; i < seeds; i++) {
         p->control.cluster.seeds[i].node = i + 1;
         snprintf(p->control.cluster.seeds[i].address, sizeof p->control.cluster.seeds[i].address, "n%u:7500", i + 1);
     }
@@ -87,6 +89,11 @@ static bool disk_explains(struct fleet_node *n)
 static void on_refused(void *data, int err, const char *text)
 {
     struct fleet_node *n = data;
+    if ((n->doomed && err == ERR_NODE_REMOVED) || (n->replaced && err == ERR_DISK_WIPED)) {
+        n->expelled = err == ERR_NODE_REMOVED;
+        env_loop_stop(n->env);
+        return;
+    }
     if (n->copied && err == ERR_STALE_BOOT) {
         n->refused = true;
         oracle_counts(n->cluster->oracle)->copies_refused++;
@@ -118,7 +125,8 @@ static void check_deaths(const struct fleet_node *n)
     for (; peer != NULL; peer = peer->hh.next) {
         const struct fleet_node *other = peer->node <= c->n ? &c->nodes[peer->node - 1] : n;
         if (peer->life.died && peer->life.is_sure && !peer->life.met && other != n && other->node != NULL &&
-            !other->stopping && node_cluster(other->node)->id.boot == peer->life.boot) {
+            !other->stopping && !other->replaced /* it counts its starts anew */ &&
+            node_cluster(other->node)->id.boot == peer->life.boot) {
             oracle_violation(c->oracle, "node %u counts node %u as dead, which lives", n->i + 1, peer->node);
         }
     }
@@ -216,7 +224,7 @@ static void ended(struct sim_node *machine, enum sim_end how, void *data)
         }
         oracle_counts(o)->fatals++;
     }
-    if (n->cluster->healed && !n->cluster->over && !n->wiped) {
+    if (n->cluster->healed && !n->cluster->over && !n->wiped && !n->expelled) {
         sim_world_at(n->cluster->world, sim_world_now(n->cluster->world) + 100 * SIM_MS, start_again, n);
     }
     if (n->node == NULL) {
@@ -259,7 +267,7 @@ void fleet_disk_stalls(struct fleet_node *n, bool on)
 void fleet_node_start(struct fleet_node *n)
 {
     struct sim_program program = {start, ended, n};
-    if (!sim_node_running(n->machine) && n->refusals < REFUSALS_MAX) {
+    if (!sim_node_running(n->machine) && n->refusals < REFUSALS_MAX && !n->away) {
         oracle_trace(n->cluster->oracle, "cluster: n%u starts", n->i + 1);
         fleet_disk_stalls(n, false);
         n->begun_ns = sim_world_now(n->cluster->world);

@@ -59,6 +59,10 @@
     X(topics_deleted)                                                                                                  \
     X(moves)                                                                                                           \
     X(drains)                                                                                                          \
+    X(decommissions)                                                                                                   \
+    X(replacements)    /* of a disk */                                                                                 \
+    X(healings)        /* a dead node was emptied */                                                                   \
+    X(program_changes) /* to the newer one, or back */                                                                 \
     X(node_starts)                                                                                                     \
     X(transfers)           /* of leadership, begun */                                                                  \
     X(node_stops)          /* in order */                                                                              \
@@ -259,5 +263,11 @@ void oracle_final_states(struct oracle *o, struct node *const *nodes, unsigned n
 void oracle_final_topics(struct oracle *o, const struct metadata_fsm *m);
 /* Partitions have deleted what their topics' settings say, and nothing else. */
 void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m);
+
+/* Node @i has an empty disk, on which it may have replicas with new ids. */
+void oracle_node_replaced(struct oracle *o, unsigned i);
+/* While @some nodes may run the program of the previous cluster version, no command may need the newest one. */
+void oracle_older_programs(struct oracle *o, bool some);
+uint64_t oracle_committed(struct oracle *o, uint64_t group); /* the highest index, on any node */
 
 #endif

@@ -214,6 +214,7 @@ struct oracle {
     bool leaving[ORACLE_NODES_MAX]; /* stopping in order */
     bool wiped[ORACLE_NODES_MAX];
     bool rotten[ORACLE_NODES_MAX];
+    bool older_programs;
     bool one_clock_off; /* at most */
     struct uuid cluster_id;
     bool pledged[ORACLE_NODES_MAX]; /* it pledged to found the cluster with these seeds */
@@ -269,6 +270,7 @@ void oracle_follow_promises(struct oracle *o, struct seen_replica *r, const stru
 /* Checks what @fsm of node @i says about the beginning of each epoch. It has applied everything that is committed. */
 void oracle_check_epochs(struct oracle *o, const struct seen_group *g, unsigned i, const struct partition_fsm *fsm);
 void oracle_answers_free(struct oracle *o);
+void oracle_check_version(struct oracle *o, uint64_t group, const struct entry *entry);
 void oracle_follow_founding(struct oracle *o, unsigned i, const struct cluster *c);
 
 /* oracle_records.c: offset @offset of @p has record @seq of the stream with number @stream. Returns true if this was

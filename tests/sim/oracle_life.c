@@ -137,18 +137,34 @@ void oracle_node_rots(struct oracle *o, unsigned i)
     o->counts.rots++;
 }
 
-void oracle_node_wiped(struct oracle *o, unsigned i)
+static void forget_node(struct oracle *o, unsigned i)
 {
     struct seen_replica *r, *next;
 
-    o->wiped[i] = true;
-    o->counts.wipes++;
     HASH_ITER(hh, o->replicas, r, next)
     {
         if (r->key.node == i) {
             oracle_forget_replica(r);
         }
     }
+}
+
+void oracle_node_wiped(struct oracle *o, unsigned i)
+{
+    o->wiped[i] = true;
+    o->counts.wipes++;
+    forget_node(o, i);
+}
+
+void oracle_node_replaced(struct oracle *o, unsigned i)
+{
+    o->counts.replacements++;
+    forget_node(o, i);
+}
+
+uint64_t oracle_committed(struct oracle *o, uint64_t group)
+{
+    return oracle_group(o, group)->n_committed;
 }
 
 void oracle_node_leaves(struct oracle *o, unsigned i)

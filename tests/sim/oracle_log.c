@@ -106,6 +106,7 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
         oracle_note_content(g, e, entry);
         check_time(o, r, e);
         check_stamps(o, r, entry);
+        oracle_check_version(o, g->id, entry);
     }
     return e;
 }

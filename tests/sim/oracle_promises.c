@@ -50,6 +50,27 @@ static void check_change(struct oracle *o, const struct seen_replica *r, const s
     }
 }
 
+static uint32_t voters_not_in(const struct core_config *config, const struct core_config *other)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < config->n; i++) {
+        const struct core_member *there = core_config_find(other, config->members[i].id);
+        n += config->members[i].role == CORE_VOTER && (there == NULL || there->role != CORE_VOTER);
+    }
+    return n;
+}
+
+/* The majorities before and after a change overlap only if it concerns one voter. */
+static void check_one_voter(struct oracle *o, const struct group *g)
+{
+    if (g->core->raft.configuration_uncommitted_index != 0 && g->core->changes_n >= 2) {
+        const struct core_change_record *last = &g->core->changes[g->core->changes_n - 1];
+        if (voters_not_in(&last[0].config, &last[-1].config) + voters_not_in(&last[-1].config, &last[0].config) > 1) {
+            oracle_violation(o, "group %" PRIu64 ": entry %" PRIu64 " changes two voters at once", g->id, last->index);
+        }
+    }
+}
+
 /* When a replica stops leading, nothing is in flight any more. Whether an entry is committed shows when it is
  * applied. */
 static void check_in_flight(struct oracle *o, const struct seen_replica *r, const struct partition *p)
@@ -66,6 +87,26 @@ void oracle_follow_promises(struct oracle *o, struct seen_replica *r, const stru
     check_in_flight(o, r, r->key.group == METADATA_GROUP ? NULL : partition_find(shard, r->key.group));
     check_stored(o, r, g);
     check_change(o, r, g);
+    check_one_voter(o, g);
+}
+
+void oracle_older_programs(struct oracle *o, bool some)
+{
+    o->older_programs = some;
+}
+
+void oracle_check_version(struct oracle *o, uint64_t group, const struct entry *entry)
+{
+    Cairn__Command__MetadataCommand *command;
+
+    if (!o->older_programs || group != METADATA_GROUP || entry->kind != ENTRY_COMMAND) {
+        return;
+    }
+    command = cairn__command__metadata_command__unpack(NULL, entry->length, entry->data);
+    if (command == NULL || command->version >= METADATA_COMMAND_VERSION) {
+        oracle_violation(o, "entry %" PRIu64 " of the metadata would stop an older program", entry->index);
+    }
+    cairn__command__metadata_command__free_unpacked(command, NULL);
 }
 
 void oracle_follow_founding(struct oracle *o, unsigned i, const struct cluster *c)

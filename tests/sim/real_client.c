@@ -50,7 +50,7 @@ static void *start(struct env *env, struct workload *w, bool produces, bool cons
     config.client_id = "sim";
     config.bootstrap = addresses;
     /* At least two: one of them may have lost its disk for ever. */
-    config.bootstrap_count = (unsigned)real_draw(env, w->n_nodes > 1 ? 2 : 1, w->n_nodes);
+    config.bootstrap_count = (unsigned)real_draw(env, w->members ? w->n_nodes : w->n_nodes > 1 ? 2 : 1, w->n_nodes);
     first = (unsigned)real_draw(env, 0, w->n_nodes - 1);
     for (unsigned i = 0; i < config.bootstrap_count; i++) {
         snprintf(addresses[i], sizeof addresses[i], "n%u:9092", 1 + (first + i) % w->n_nodes);

@@ -146,12 +146,50 @@ struct cairn_drain_info {
     uint32_t single;   /* partitions whose only replica it has */
     const char *const *names; /* some of those that would stop, as TOPIC/PARTITION */
     size_t name_count;
+    const char *single_names; /* for people: some of those with one replica, each after a blank */
 };
 
 enum cairn_drain {
     CAIRN_DRAIN_TELL,  /* change nothing */
     CAIRN_DRAIN_BEGIN, /* the node gives all leaderships away, and gets none */
     CAIRN_DRAIN_END    /* it may lead again */
+};
+
+struct cairn_node_state {
+    uint32_t node;
+    const char *address;
+    const char *rack;
+    bool alive;
+    bool voter; /* of the metadata group */
+    bool drained;
+    bool leaving;        /* it is being decommissioned */
+    bool replacing;      /* it may come back with an empty disk */
+    uint64_t missing_ms; /* counted in steps of up to a minute */
+    uint32_t replicas;   /* with those that clients never see */
+    uint32_t leaders;
+    uint32_t version;  /* the newest cluster version that its program knows */
+    const char *waits; /* why it cannot be emptied now; "": nothing is in the way */
+};
+
+struct cairn_node_list {
+    const struct cairn_node_state *nodes;
+    size_t count;
+    bool stale; /* the metadata group did not answer, so the list may be old */
+    /* The rest is set by cairn_admin_change_node(). */
+    const char *const *obstacles; /* if there are any, nothing was changed; each names what helps */
+    size_t obstacle_count;
+    uint32_t lost;                 /* partitions that cannot go on without the node's old disk */
+    const char *const *lost_names; /* of some of them, as TOPIC/PARTITION */
+    size_t lost_name_count;
+    uint64_t bytes; /* of records that a decommission copies; the caller checks that the other nodes have room */
+    const char *largest_topic; /* among these */
+};
+
+enum cairn_node_change {
+    CAIRN_NODE_DECOMMISSION = 1, /* its replicas move away, and then it is removed */
+    CAIRN_NODE_DECOMMISSION_CANCEL,
+    CAIRN_NODE_REPLACE, /* it may come back with an empty disk, once */
+    CAIRN_NODE_REPLACE_CANCEL
 };
 
 struct cairn_offsets {
@@ -192,6 +230,7 @@ CAIRN_API void cairn_topic_info_free(struct cairn_topic_info *info);
 CAIRN_API void cairn_topic_list_free(struct cairn_topic_list *list);
 CAIRN_API void cairn_cluster_status_free(struct cairn_cluster_status *status);
 CAIRN_API void cairn_registry_answer_free(struct cairn_registry_answer *answer);
+CAIRN_API void cairn_node_list_free(struct cairn_node_list *list);
 CAIRN_API void cairn_drain_info_free(struct cairn_drain_info *info);
 CAIRN_API void cairn_transaction_list_free(struct cairn_transaction_list *list);
 
@@ -235,6 +274,18 @@ CAIRN_API int cairn_admin_cluster_status(struct cairn_client *client, uint32_t t
 /* The same, but @node answers. @node is one of cairn_cluster_status.nodes. */
 CAIRN_API int cairn_admin_node_status(struct cairn_client *client, const struct cairn_node_info *node,
                                       uint32_t timeout_ms, struct cairn_cluster_status **status,
+                                      struct cairn_error *error);
+/* Gives a topic more partitions, so that it has @total. Errors: CAIRN_ERR_UNKNOWN_TOPIC, CAIRN_ERR_INVALID_PARTITIONS.
+ */
+CAIRN_API int cairn_admin_create_partitions(struct cairn_client *client, const char *name, uint32_t total,
+                                            uint32_t timeout_ms, struct cairn_error *error);
+/* Also works while the metadata group has no leader. */
+CAIRN_API int cairn_admin_list_nodes(struct cairn_client *client, uint32_t timeout_ms, struct cairn_node_list **list,
+                                     struct cairn_error *error);
+/* Begins the change, unless @dry_run is set or @list has obstacles. Errors: CAIRN_ERR_NOT_FOUND (no such node),
+ * CAIRN_ERR_VERSION (an upgrade is not finalized). */
+CAIRN_API int cairn_admin_change_node(struct cairn_client *client, uint32_t node, enum cairn_node_change change,
+                                      bool dry_run, uint32_t timeout_ms, struct cairn_node_list **list,
                                       struct cairn_error *error);
 /* Drains a node before it is stopped, or ends this. @info tells whether it can be stopped already: when leading and stopping
  * are 0. */

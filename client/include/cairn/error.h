@@ -100,6 +100,8 @@ enum cairn_code {
     CAIRN_ERR_TRANSACTION_TIMEOUT = 61,
     CAIRN_ERR_UNSTABLE_OFFSET = 62,
     CAIRN_ERR_UNKNOWN_PRODUCER = 63,
+    /* Between nodes only: the node, or its disk, was removed from the cluster. */
+    CAIRN_ERR_NODE_REMOVED = 64,
     CAIRN_ERR_TLS = 70
 };
 

@@ -23,7 +23,7 @@ struct metadata_fsm *metadata_fsm_new(void)
     return m;
 }
 
-static void node_free(struct metadata_node *n)
+void metadata_node_free(struct metadata_node *n)
 {
     for (uint32_t i = 0; i < n->n_listeners; i++) {
         free(n->listeners[i].key);
@@ -66,8 +66,9 @@ void metadata_fsm_free(struct metadata_fsm *m)
         metadata_topic_free(m->restoring.topic);
     }
     for (uint32_t i = 0; i < m->n_nodes; i++) {
-        node_free(m->nodes[i]);
+        metadata_node_free(m->nodes[i]);
     }
+    free(m->tombstones);
     registry_free(&m->registry);
     access_close(&m->access);
     free(m);
@@ -127,9 +128,11 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
         return 0;
     }
     old = metadata_find_node(m, c->node);
-    if (old != NULL && !uuid_equal(&old->disk_id, &disk_id)) {
+    if (old != NULL && !old->replacing && !uuid_equal(&old->disk_id, &disk_id)) {
         metadata_refuse(reply, ERR_DISK_WIPED,
-                        "node %u is known with another disk: its data directory was emptied or replaced", c->node);
+                        "node %u is known with another disk: its data directory was emptied or replaced; bring the old "
+                        "one back, or run \"cairn node replace %u\"",
+                        c->node, c->node);
         return 0;
     }
     if (old == NULL && m->n_nodes == METADATA_NODES_MAX) {
@@ -159,7 +162,7 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
         s->key = strdup(c->listeners[i]->key);
         s->value = strdup(c->listeners[i]->value);
         if (s->key == NULL || s->value == NULL) {
-            node_free(n);
+            metadata_node_free(n);
             return ERR_NOMEM;
         }
     }
@@ -170,7 +173,9 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
         n->metadata_replica = old->metadata_replica;
         n->founder = old->founder;
         n->drained = old->drained;
-        node_free(old);
+        n->leaving = old->leaving;
+        n->new_logs = old->new_logs;
+        metadata_node_free(old);
     } else {
         memmove(&m->nodes[at + 1], &m->nodes[at], (m->n_nodes - at) * sizeof m->nodes[0]);
         m->n_nodes++;
@@ -211,15 +216,39 @@ int metadata_apply_register_node(struct metadata_fsm *m, const Cairn__Command__M
                                  struct metadata_reply *reply)
 {
     const Cairn__Command__RegisterNode *c = command->register_node;
+    struct metadata_node *n = metadata_find_node(m, c->node);
+    bool new_logs = n != NULL && c->new_logs != 0 && command->version >= METADATA_NODES_VERSION;
+    struct uuid disk_before = n != NULL ? n->disk_id : (struct uuid){0};
+    struct uuid disk_id;
     int rv;
 
-    if (command->version >= METADATA_MOVES_VERSION && m->n_nodes >= METADATA_MEMBERS_MAX &&
-        metadata_find_node(m, c->node) == NULL) {
+    reply->error =
+        metadata_check_tombstones(m, c->node, metadata_uuid(&c->disk_id, &disk_id) ? &disk_id : NULL, reply->text);
+    if (reply->error != 0) {
+        return 0;
+    }
+    if (command->version >= METADATA_MOVES_VERSION && m->n_nodes >= METADATA_MEMBERS_MAX && n == NULL) {
         metadata_refuse(reply, ERR_REFUSED, "node %u cannot join: the cluster has %u nodes, its limit is %d", c->node,
                         m->n_nodes, METADATA_MEMBERS_MAX);
         return 0;
     }
+    if (new_logs && c->new_logs != n->new_logs && !n->replacing) {
+        metadata_refuse(reply, ERR_DISK_WIPED,
+                        "a shard log in the data directory is not the one this node had: bring it back, or run \"cairn "
+                        "node replace %u\"",
+                        c->node);
+        return 0;
+    }
     rv = metadata_add_node(m, c, false, reply);
+    n = metadata_find_node(m, c->node);
+    if (new_logs && reply->error == 0) {
+        n->new_logs = c->new_logs; /* the node itself asks for successors of what was in the old ones */
+    }
+    if (rv == 0 && !uuid_is_nil(&disk_before) && !uuid_equal(&disk_before, &n->disk_id)) {
+        n->metadata_replica = m->replica_next++;
+        metadata_renew_replicas(m, n, index);
+        rv = metadata_add_tombstone(m, n->node, &disk_before);
+    }
     metadata_version_follow(m);
     return rv;
 }
@@ -402,11 +431,12 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
     crc = digest_text(crc, t->name);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct metadata_partition *p = &t->partitions[i];
-        uint64_t partition[5] = {p->group, p->preferred_node, p->n_replicas, p->revision, p->moves};
+        uint64_t partition[] = {p->group, p->preferred_node, p->n_replicas, p->revision,
+                                p->moves, p->automatic,      p->lost};
         crc = crc32c(crc, partition, sizeof partition);
         for (uint32_t k = 0; k < p->n_replicas; k++) {
             const struct metadata_replica *r = &p->replicas[k];
-            uint64_t replica[6] = {r->replica, r->node, r->founder, r->adding, r->removing, r->returning};
+            uint64_t replica[] = {r->replica, r->node, r->founder, r->adding, r->removing, r->returning, r->founded_as};
             crc = crc32c(crc, replica, sizeof replica);
             crc = crc32c(crc, &r->disk_id, sizeof r->disk_id);
         }
@@ -416,7 +446,8 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
 
 static uint32_t digest_node(uint32_t crc, const struct metadata_node *n)
 {
-    uint64_t words[7] = {n->node, n->metadata_replica, n->version_max, n->told, n->founder, n->n_listeners, n->drained};
+    uint64_t words[] = {n->node,    n->metadata_replica, n->version_max, n->told,       n->founder, n->n_listeners,
+                        n->drained, n->leaving,          n->replacing,   n->missing_ms, n->new_logs};
     crc = crc32c(crc, words, sizeof words);
     crc = crc32c(crc, &n->disk_id, sizeof n->disk_id);
     crc = digest_text(digest_text(crc, n->peer_address), n->rack);
@@ -432,6 +463,9 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     crc = digest_settings(crc, m->configs.set, m->configs.n);
     for (uint32_t i = 0; i < m->n_nodes; i++) {
         crc = digest_node(crc, m->nodes[i]);
+    }
+    for (uint32_t i = 0; i < m->n_tombstones; i++) {
+        crc = crc32c(crc, &m->tombstones[i], sizeof m->tombstones[i]);
     }
     list_for_each (pos, &m->topics) {
         crc = digest_topic(crc, list_entry(pos, struct metadata_topic, link));

@@ -32,6 +32,9 @@
 /* From this cluster version on, partitions move between nodes, groups of one voter get more, and a node is refused if the
  * metadata group has no room for it. */
 #define METADATA_MOVES_VERSION 5
+/* From this cluster version on, nodes are removed, get new disks and are healed, and the metadata group loses voters.
+ */
+#define METADATA_NODES_VERSION 6
 /* The cluster's version rises up to this one by itself, as soon as all nodes know it. Older programs do this, so it
  * must stay. Newer versions need an operator. */
 #define METADATA_AUTOMATIC_VERSION 2
@@ -41,6 +44,7 @@
 #define METADATA_COORDINATORS_MAX 64 /* this many group ids are reserved */
 #define METADATA_NODES_MAX 256
 #define METADATA_MEMBERS_MAX 16 /* of the metadata group; since METADATA_MOVES_VERSION a cluster has no more nodes */
+#define METADATA_TOMBSTONES_MAX 10000u /* removed nodes and replaced disks in the life of a cluster */
 #define METADATA_TOPICS_MAX 100000u
 #define METADATA_PARTITIONS_MAX 10000u /* per topic */
 #define METADATA_REPLICAS_MAX 7        /* per partition */
@@ -74,7 +78,27 @@ struct metadata_node {
     /* the node reported @version_max itself; founders are first registered by another founder, which has to guess */
     bool told;
     bool founder;
-    bool drained; /* it must lead nothing */
+    bool drained;        /* it must lead nothing */
+    bool leaving;        /* it is emptied, and then removed */
+    bool replacing;      /* an operator allows it to come with an empty disk, once */
+    uint64_t new_logs;   /* RegisterNode.new_logs, when it was allowed last */
+    uint64_t missing_ms; /* for how long most living nodes have missed it, as the metadata's leaders have counted */
+};
+
+/* The field `change` of the command ChangeNode. Operators ask for the first four. */
+enum metadata_node_change {
+    METADATA_NODE_LEAVE = 1,
+    METADATA_NODE_STAY = 2,
+    METADATA_NODE_NEW_DISK = 3,
+    METADATA_NODE_OLD_DISK = 4,
+    METADATA_NODE_REMOVE = 5,
+    METADATA_NODE_MISSING = 6
+};
+
+/* A disk that was part of the cluster. If its node is not part of it any more, the node's id is never used again. */
+struct metadata_tombstone {
+    uint32_t node;
+    struct uuid disk_id;
 };
 
 struct metadata_replica {
@@ -86,6 +110,7 @@ struct metadata_replica {
     bool adding;    /* not part of the set of replicas that the move began with */
     bool removing;
     bool returning; /* was being removed and is wanted again, so its group may already have removed it */
+    uint64_t founded_as; /* the founder that it succeeds on a new disk, which entry 1 still names; 0: none */
 };
 
 struct metadata_topic;
@@ -96,6 +121,8 @@ struct metadata_partition {
     uint32_t preferred_node;
     uint64_t revision; /* index of the command that last changed the replicas; 0: none has */
     bool moves; /* its group may not have exactly the wanted replicas yet */
+    bool automatic; /* the cluster began this move, to empty a node */
+    bool lost;      /* a disk was replaced without which it has no majority */
     uint32_t n_replicas;
     /* Wanted ones first, and of these first the one whose node is to be preferred. */
     struct metadata_replica replicas[METADATA_LISTED_MAX];
@@ -154,6 +181,10 @@ const struct access *metadata_fsm_access(const struct metadata_fsm *m);     /* u
 const struct metadata_node *metadata_fsm_node(const struct metadata_fsm *m, uint32_t node); /* NULL: not known */
 uint32_t metadata_fsm_nodes(const struct metadata_fsm *m);
 const struct metadata_node *metadata_fsm_node_at(const struct metadata_fsm *m, uint32_t i); /* sorted by node id */
+uint32_t metadata_fsm_nodes_staying(const struct metadata_fsm *m); /* how many are not leaving */
+/* Whether @node may come with @disk_id; NULL: with any disk. Errors, with @text: ERR_NODE_REMOVED. */
+int metadata_check_tombstones(const struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id,
+                              char *text) MUST_USE;
 /* Advertised address of @listener on @n; NULL: it has none. */
 const char *metadata_node_listener(const struct metadata_node *n, const char *listener);
 
@@ -168,6 +199,15 @@ const struct list *metadata_fsm_topics(const struct metadata_fsm *m); /* list of
 uint32_t metadata_fsm_topic_count(const struct metadata_fsm *m);
 uint32_t metadata_fsm_partition_count(const struct metadata_fsm *m); /* over all topics */
 const struct metadata_partition *metadata_fsm_partition_of_group(const struct metadata_fsm *m, uint64_t group);
+/* All partitions, topic by topic, and last those of the coordinators. @p NULL: the first one. NULL: the end. */
+const struct metadata_partition *metadata_fsm_partition_after(const struct metadata_fsm *m,
+                                                              const struct metadata_partition *p);
+#define metadata_for_each_partition(p, m)                                                                              \
+    for (const struct metadata_partition *p = NULL; (p = metadata_fsm_partition_after(m, p)) != NULL;)
+const struct metadata_replica *metadata_replica_on(const struct metadata_partition *p, uint32_t node); /* NULL: none */
+uint32_t metadata_partition_wanted(const struct metadata_partition *p); /* how many replicas it has after its move */
+/* Whether the other replicas of @p are no majority, so that it cannot go on without the disk of @node. */
+bool metadata_partition_needs(const struct metadata_partition *p, uint32_t node);
 /* The nodes with which the present move began, the preferred one first: the goal that cancels it. Returns how many. */
 uint32_t metadata_partition_origin(const struct metadata_partition *p, uint32_t nodes[METADATA_REPLICAS_MAX]);
 uint64_t metadata_fsm_issued(const struct metadata_fsm *m); /* all replica ids below this one were issued */

@@ -93,7 +93,8 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
         r->replica = 0; /* taken over */
     }
     for (uint32_t i = 0; i < p->n_replicas; i++) {
-        if (p->replicas[i].replica != 0 && !MUTANT(MOVE_DELETES_EARLY)) {
+        if (p->replicas[i].replica != 0 && !MUTANT(MOVE_DELETES_EARLY) &&
+            !(move->automatic && MUTANT(HEAL_FORGETS_REPLICA))) {
             next[n] = p->replicas[i];
             next[n].returning = false;
             next[n++].removing = true;
@@ -105,6 +106,7 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     for (uint32_t i = 0; i < n; i++) {
         p->moves |= next[i].adding || next[i].removing;
     }
+    p->automatic = p->moves && move->automatic;
     if (!p->moves) {
         p->preferred_node = p->replicas[0].node; /* only the order was changed */
     }
@@ -144,10 +146,11 @@ int metadata_apply_finish_move(struct metadata_fsm *m, const Cairn__Command__Met
     while (n < p->n_replicas && !p->replicas[n].removing) { /* they are listed first */
         p->replicas[n].adding = p->replicas[n].returning = false;
         p->replicas[n].founder = false; /* the group exists: whoever is still empty gets its log from the others */
+        p->replicas[n].founded_as = 0;
         n++;
     }
     p->n_replicas = n;
-    p->moves = false;
+    p->moves = p->automatic = p->lost = false;
     p->preferred_node = p->replicas[0].node;
     p->revision = index;
     if (p->partition == 0) {

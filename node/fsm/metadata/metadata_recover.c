@@ -36,7 +36,7 @@ int metadata_apply_recover_partition(struct metadata_fsm *m, const Cairn__Comman
     p->replicas[0] = (struct metadata_replica){
         .replica = c->replica != 0 ? c->replica : m->replica_next++, .node = n->node, .disk_id = n->disk_id};
     p->n_replicas = 1;
-    p->moves = false;
+    p->moves = p->automatic = p->lost = false;
     p->preferred_node = n->node;
     p->revision = index;
     reply->value = (int64_t)p->replicas[0].replica;

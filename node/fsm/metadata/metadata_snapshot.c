@@ -36,10 +36,22 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s)
     Cairn__State__MetadataHead head = CAIRN__STATE__METADATA_HEAD__INIT;
     Cairn__Command__Setting configs[CLUSTER_CONFIG_SET_MAX];
     Cairn__Command__Setting *pointers[CLUSTER_CONFIG_SET_MAX];
+    Cairn__State__MetadataTombstone *tombstones = calloc(m->n_tombstones + 1, sizeof *tombstones);
+    int rv = ERR_NOMEM;
 
     point_at_settings(m->configs.set, m->configs.n, configs, pointers);
     head.configs = pointers;
     head.n_configs = m->configs.n;
+    head.tombstones = calloc(m->n_tombstones + 1, sizeof head.tombstones[0]);
+    if (tombstones == NULL || head.tombstones == NULL) {
+        goto out;
+    }
+    for (uint32_t i = 0; i < m->n_tombstones; i++) {
+        cairn__state__metadata_tombstone__init(&tombstones[i]);
+        tombstones[i].node = m->tombstones[i].node;
+        tombstones[i].disk_id = uuid_bytes(&m->tombstones[i].disk_id);
+        head.tombstones[head.n_tombstones++] = &tombstones[i];
+    }
     head.version = STATE_VERSION;
     head.cluster_id = uuid_bytes(&m->cluster_id);
     head.index = m->index;
@@ -51,7 +63,11 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s)
     head.founding = m->founding;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_HEAD;
     item.head = &head;
-    return snapshot_put(s, &item.base);
+    rv = snapshot_put(s, &item.base);
+out:
+    free(head.tombstones);
+    free(tombstones);
+    return rv;
 }
 
 static int put_node(const struct metadata_node *n, struct snapshot *s)
@@ -75,6 +91,10 @@ static int put_node(const struct metadata_node *n, struct snapshot *s)
     node.founder = n->founder;
     node.told = n->told;
     node.drained = n->drained;
+    registration.new_logs = n->new_logs;
+    node.leaving = n->leaving;
+    node.replacing = n->replacing;
+    node.missing_ms = n->missing_ms;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_NODE;
     item.node = &node;
     return snapshot_put(s, &item.base);
@@ -117,12 +137,15 @@ static int put_partition(const struct metadata_partition *p, struct snapshot *s)
         replicas[i].adding = p->replicas[i].adding;
         replicas[i].removing = p->replicas[i].removing;
         replicas[i].returning = p->replicas[i].returning;
+        replicas[i].founded_as = p->replicas[i].founded_as;
         pointers[i] = &replicas[i];
     }
     partition.group = p->group;
     partition.preferred_node = p->preferred_node;
     partition.revision = p->revision;
     partition.moves = p->moves;
+    partition.automatic = p->automatic;
+    partition.lost = p->lost;
     partition.replicas = pointers;
     partition.n_replicas = p->n_replicas;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_PARTITION;
@@ -253,6 +276,15 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
     m->producer_id_next = head->producer_id_next;
     m->cluster_version = head->cluster_version;
     m->founding = head->founding;
+    for (size_t i = 0; i < head->n_tombstones; i++) {
+        struct uuid disk_id;
+        int rv = get_uuid(&head->tombstones[i]->disk_id, &disk_id)
+                     ? metadata_add_tombstone(m, head->tombstones[i]->node, &disk_id)
+                     : ERR_MALFORMED;
+        if (rv != 0) {
+            return rv;
+        }
+    }
     return cluster_configs_change(&m->configs, head->configs, head->n_configs);
 }
 
@@ -273,6 +305,10 @@ static int take_node(struct metadata_fsm *m, const Cairn__State__MetadataNode *f
     n->metadata_replica = from->metadata_replica;
     n->told = from->told;
     n->drained = from->drained;
+    n->new_logs = from->node->new_logs;
+    n->leaving = from->leaving;
+    n->replacing = from->replacing;
+    n->missing_ms = from->missing_ms;
     return 0;
 }
 
@@ -328,6 +364,8 @@ static int take_partition(struct metadata_fsm *m, const Cairn__State__MetadataPa
     p->preferred_node = from->preferred_node;
     p->revision = from->revision;
     p->moves = from->moves;
+    p->automatic = from->automatic;
+    p->lost = from->lost;
     for (size_t i = 0; i < from->n_replicas; i++) {
         struct metadata_replica *r = &p->replicas[p->n_replicas++];
         r->replica = from->replicas[i]->replica;
@@ -336,6 +374,7 @@ static int take_partition(struct metadata_fsm *m, const Cairn__State__MetadataPa
         r->adding = from->replicas[i]->adding;
         r->removing = from->replicas[i]->removing;
         r->returning = from->replicas[i]->returning;
+        r->founded_as = from->replicas[i]->founded_as;
         if (!get_uuid(&from->replicas[i]->disk_id, &r->disk_id)) {
             return ERR_MALFORMED;
         }

@@ -54,6 +54,8 @@ struct metadata_fsm {
     bool founding; /* not all founders have registered themselves yet */
     uint32_t n_nodes;
     struct metadata_node *nodes[METADATA_NODES_MAX]; /* sorted by node id */
+    struct metadata_tombstone *tombstones;
+    uint32_t n_tombstones;
     struct topic_item *topics_by_id;
     struct topic_item *topics_by_name;
     /* may hold several topics with the same key, because older versions allowed them */
@@ -81,6 +83,11 @@ struct metadata_node *metadata_find_node(const struct metadata_fsm *m, uint32_t 
 int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode *c, bool founder,
                       struct metadata_reply *reply) MUST_USE;
 
+void metadata_node_free(struct metadata_node *n);
+int metadata_add_tombstone(struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id) MUST_USE; /* ERR_NOMEM */
+/* @n has a new disk. Its replicas get empty successors. */
+void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node *n, uint64_t index);
+
 /* Every command of the metadata, one row each: X(NAME, name, since).
  *
  * The name is that of the command's field in command.proto, and metadata_apply_<name>() applies the command. @since is
@@ -103,6 +110,7 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \
     X(SET_SCHEMA_RULES, set_schema_rules, REGISTRY_VERSION)                                                            \
     X(SET_CONFIGS, set_configs, CLUSTER_CONFIG_VERSION)                                                                \
+    X(CHANGE_NODE, change_node, METADATA_NODES_VERSION)                                                                \
     X(MOVE_PARTITIONS, move_partitions, METADATA_MOVES_VERSION)                                                        \
     X(FINISH_MOVE, finish_move, METADATA_MOVES_VERSION)                                                                \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)

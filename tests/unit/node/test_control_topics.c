@@ -662,8 +662,8 @@ static void a_node_that_lost_its_log_does_not_start(void **state)
     fleet_run(&cl, 1000);
     assert_false(sim_node_running(fleet_node(&cl, 2)->machine));
     fleet_start(&cl, 2);
-    fleet_run(&cl, 1000);
-    assert_int_equal(fleet_node(&cl, 2)->open_error, ERR_DISK_WIPED);
+    fleet_run(&cl, 5000); /* it asks the others whether an operator has allowed it */
+    assert_int_equal(fleet_node(&cl, 2)->refusal, ERR_DISK_WIPED);
     assert_non_null(strstr(fleet_node(&cl, 2)->text, "shard-0"));
     fleet_close(&cl);
 }

@@ -250,6 +250,24 @@ static void strike(struct model *m)
     }
 }
 
+/* A living voter goes only when its successor votes, and after the dead voters that could go. */
+static void check_removal(struct model *m, const struct move_member *goes)
+{
+    const struct metadata_partition *p = partition(m);
+    uint32_t origin[METADATA_REPLICAS_MAX];
+    uint32_t voters = 0;
+
+    if (!goes->voter || !goes->alive) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->n; i++) {
+        const struct move_member *other = &m->members[i];
+        voters += other->voter;
+        assert_false(other->voter && !other->alive && metadata_replica_on(p, other->node)->removing);
+    }
+    assert_true(voters > metadata_partition_wanted(p) || voters > metadata_partition_origin(p, origin));
+}
+
 static void one_step(struct model *m)
 {
     struct move_view v;
@@ -258,6 +276,9 @@ static void one_step(struct model *m)
 
     observe(m, &v);
     step = move_plan(&v);
+    if (step.kind == MOVE_REMOVE) {
+        check_removal(m, member(m, step.replica));
+    }
     obey(m, &step);
     assert_true(!was_healthy || healthy(m));
     if (step.kind == MOVE_RENEW) {

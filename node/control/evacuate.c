@@ -1,0 +1,315 @@
+/* Empties nodes that are being decommissioned or are dead. The leader of the metadata group gives their partitions new
+ * goals, a few at a time, and they move like any others. It removes a decommissioned node when nothing is left there.
+ * Nothing is remembered: each round looks at the metadata anew. */
+#include <stdio.h>
+#include <string.h>
+
+#include "node/control/control_internal.h"
+#include "node/control/placement.h"
+#include "node/fsm/metadata/cluster_config.h"
+
+/* The nodes as one round sees them. A node counts as alive only if it can take replicas. */
+struct round {
+    const struct control *control;
+    struct placement_node nodes[METADATA_NODES_MAX];
+    uint32_t n;
+    const char *held; /* why dead nodes are not healed; NULL: they are */
+};
+
+static bool rack_is_missing(const struct round *r, const char *rack)
+{
+    uint32_t nodes = 0;
+    for (uint32_t i = 0; i < r->n && rack[0] != '\0'; i++) {
+        if (strcmp(r->nodes[i].rack, rack) == 0) {
+            if (r->nodes[i].alive) {
+                return false;
+            }
+            nodes += !r->nodes[i].leaving;
+        }
+    }
+    return nodes > 1;
+}
+
+/* When many nodes are missing, the network is the likely cause. Copying all that they have would harm the others. */
+static const char *healing_held(const struct round *r)
+{
+    uint32_t holders = 0;
+    uint32_t missing = 0;
+
+    if (cluster_config_number(r->control->metadata, CLUSTER_CONFIG_HEAL_ENABLE) == 0) {
+        return "heal.enable is false";
+    }
+    for (const struct placement_node *p = r->nodes; p < r->nodes + r->n; p++) {
+        holders += p->replicas > 0;
+        if (p->replicas > 0 && !p->alive && !p->leaving) {
+            missing++;
+            if (rack_is_missing(r, p->rack)) {
+                return "a whole rack is missing, so healing waits for an operator";
+            }
+        }
+    }
+    return 3 * missing > holders ? "more than a third of the nodes are missing, so healing waits for an operator"
+                                 : NULL;
+}
+
+static void round_begin(const struct control *c, struct round *r)
+{
+    r->control = c;
+    r->n = placement_gather(c, r->nodes);
+    r->held = healing_held(r);
+    for (struct placement_node *p = r->nodes; p < r->nodes + r->n; p++) {
+        p->alive = p->alive && !p->leaving && !cluster_node_full(c->cluster, p->node);
+    }
+}
+
+static struct placement_node *find(struct round *r, uint32_t node)
+{
+    struct placement_node *p = r->nodes;
+    while (p->node != node) { /* a node with replicas is never removed */
+        p++;
+    }
+    return p;
+}
+
+static bool must_go(const struct round *r, uint32_t node)
+{
+    const struct metadata_node *n = metadata_fsm_node(r->control->metadata, node);
+    return n->leaving || (r->held == NULL && control_node_dead(r->control, n));
+}
+
+static bool is_led(const struct control *c, const struct metadata_partition *p)
+{
+    return cluster_node_alive(c->cluster, cluster_leader_of(c->cluster, p->group, NULL));
+}
+
+/* A new replica of @p that cannot be copied now. NULL: there is none. */
+static const struct metadata_replica *stuck_target(struct round *r, const struct metadata_partition *p)
+{
+    for (const struct metadata_replica *k = p->replicas; k < p->replicas + p->n_replicas; k++) {
+        if (k->adding && !k->removing && !find(r, k->node)->alive) {
+            return k;
+        }
+    }
+    return NULL;
+}
+
+/* Add a node to the goal. One that still has the data is the best. False: no node can take a replica. */
+static bool extend(struct round *r, const struct metadata_partition *p, struct control_move *m)
+{
+    for (const struct metadata_replica *k = p->replicas; k < p->replicas + p->n_replicas; k++) {
+        if (k->removing && !k->adding && find(r, k->node)->alive) {
+            m->nodes[m->n_nodes++] = k->node;
+            return true;
+        }
+    }
+    return p->n_replicas < METADATA_LISTED_MAX &&
+           placement_extend(r->nodes, r->n, m->n_nodes, m->n_nodes + 1, p->group, m->nodes) &&
+           find(r, m->nodes[m->n_nodes++])->alive;
+}
+
+/* The preferred leader goes: the node with the fewest leaderships follows it. */
+static void prefer(struct round *r, struct control_move *m)
+{
+    for (uint32_t i = 1; i < m->n_nodes; i++) {
+        const struct placement_node *first = find(r, m->nodes[0]);
+        const struct placement_node *other = find(r, m->nodes[i]);
+        if (other->alive && (!first->alive || other->leaders < first->leaders)) {
+            m->nodes[0] = other->node;
+            m->nodes[i] = first->node;
+        }
+    }
+    find(r, m->nodes[0])->leaders++;
+}
+
+/* The goal of @p with another node in place of @node. False: there is none. */
+static bool goal_without(struct round *r, const struct metadata_partition *p, uint32_t node, struct control_move *m)
+{
+    *m = (struct control_move){.topic = p->topic->name, .partition = p->partition};
+    for (uint32_t i = 0; i < metadata_partition_wanted(p); i++) {
+        if (p->replicas[i].node != node) {
+            m->nodes[m->n_nodes++] = p->replicas[i].node;
+        }
+    }
+    if (!extend(r, p, m)) {
+        return false;
+    }
+    if (p->replicas[0].node == node) {
+        prefer(r, m);
+    }
+    return true;
+}
+
+/* The node that should be the next to leave the goal of @p: dead ones before living ones. 0: none. */
+static uint32_t next_to_go(struct round *r, const struct metadata_partition *p)
+{
+    const struct cluster *cluster = r->control->cluster;
+    uint32_t node = 0;
+
+    for (const struct metadata_replica *k = p->replicas; k < p->replicas + metadata_partition_wanted(p); k++) {
+        bool no_room = p->automatic && k->adding && cluster_node_full(cluster, k->node);
+        if ((must_go(r, k->node) || no_room) && (node == 0 || !cluster_node_alive(cluster, k->node))) {
+            node = k->node;
+        }
+    }
+    return node;
+}
+
+/* ---- rounds ----------------------------------------------------------------------------------------------------- */
+
+static void proposed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    container_of(proposal, struct evacuate, proposal)->proposing =
+        false; /* the next round sees what has become of it */
+}
+
+static struct cluster_proposal *proposal(struct control *c)
+{
+    c->evacuate.proposing = true;
+    c->evacuate.proposal.done = proposed;
+    c->evacuate.proposal.timeout_ms = CONTROL_PROPOSAL_TIMEOUT_MS;
+    return &c->evacuate.proposal;
+}
+
+static void propose_moves(struct control *c, struct control_move *moves, uint32_t n)
+{
+    Cairn__Command__MetadataCommand *command;
+    Cairn__Command__MovePartitions *body;
+
+    if (control_move(c, moves, n, &command) != 0) {
+        return;
+    }
+    body = command->move_partitions;
+    command->version = METADATA_NODES_VERSION;
+    for (size_t i = 0; i < body->n_moves; i++) {
+        const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, body->moves[i]->group);
+        body->moves[i]->automatic = p->automatic || !p->moves; /* an operator's move is never cancelled */
+    }
+    if (body->n_moves > 0) {
+        log_event(c->env->logger, LOG_INFO, "replicas_evacuated", "partitions=%zu", body->n_moves);
+        cluster_propose(c->cluster, command, proposal(c));
+    }
+    cairn__command__metadata_command__free_unpacked(command, NULL);
+}
+
+static void move_some(struct control *c, struct round *r)
+{
+    struct control_move moves[CONTROL_EVACUATE_BATCH];
+    uint32_t running = 0;
+    uint32_t n = 0;
+
+    metadata_for_each_partition (p, c->metadata) {
+        running += p->automatic && is_led(c, p) && stuck_target(r, p) == NULL;
+        if (p->replicas[0].node != p->preferred_node) {
+            find(r, p->replicas[0].node)->leaders++; /* it will be preferred after the move */
+        }
+    }
+    metadata_for_each_partition (p, c->metadata) {
+        uint32_t node = n + (p->moves ? 0 : running) < CONTROL_EVACUATE_BATCH ? next_to_go(r, p) : 0;
+        if (node != 0 && is_led(c, p) && goal_without(r, p, node, &moves[n])) {
+            n++;
+        }
+    }
+    propose_moves(c, moves, n);
+}
+
+/* True: the removal of a node is proposed. */
+static bool remove_empty(struct control *c, const struct round *r)
+{
+    struct group *g = cluster_metadata_group(c->cluster);
+
+    for (uint32_t i = 0; i < r->n && core_config_committed(group_core(g)); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
+        const struct core_member *member = core_config_find(group_config(g), n->metadata_replica);
+        if (n->leaving && r->nodes[i].replicas == 0 && (member == NULL || member->role != CORE_VOTER)) {
+            log_event(c->env->logger, LOG_INFO, "node_emptied", "node=%u", n->node);
+            control_change_node(c, n->node, METADATA_NODE_REMOVE, 0, proposal(c));
+            return true;
+        }
+    }
+    return false;
+}
+
+void evacuate_tick(struct control *c, uint64_t now_ms)
+{
+    struct round r;
+    bool work = false;
+
+    if (now_ms < c->evacuate.next_ms || c->evacuate.proposing || !cluster_leads_metadata(c->cluster)) {
+        return;
+    }
+    c->evacuate.next_ms = now_ms + CONTROL_EVACUATE_MS;
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
+        work |= n->leaving || control_node_dead(c, n);
+    }
+    if (work) {
+        round_begin(c, &r);
+        if (!remove_empty(c, &r)) {
+            move_some(c, &r);
+        }
+    }
+}
+
+/* ---- questions, on any node ------------------------------------------------------------------------------------- */
+
+bool evacuate_needless(const struct control *c, const struct metadata_partition *p)
+{
+    bool needless = false;
+
+    for (const struct metadata_replica *k = p->replicas; p->automatic && k < p->replicas + p->n_replicas; k++) {
+        const struct metadata_node *n = metadata_fsm_node(c->metadata, k->node);
+        if (k->removing && !k->adding) {
+            if (n->leaving || n->missing_ms > 0) {
+                return false;
+            }
+            needless = true;
+        }
+    }
+    return needless;
+}
+
+static bool partition_waits(struct round *r, const struct metadata_partition *p, const struct metadata_replica *own,
+                            char *why, char *help)
+{
+    const struct metadata_replica *target = stuck_target(r, p);
+    struct control_move move;
+
+    if (!is_led(r->control, p)) {
+        snprintf(why, ERRMSG_SIZE, "%.150s/%u has no leader: start the nodes of its replicas", p->topic->name,
+                 p->partition);
+        snprintf(help, ERRMSG_SIZE, "cairn partition list --leaderless");
+    } else if (!own->removing && !goal_without(r, p, own->node, &move)) {
+        snprintf(why, ERRMSG_SIZE, "no living node with room is left for %.150s/%u: start or add a node",
+                 p->topic->name, p->partition);
+        snprintf(help, ERRMSG_SIZE, "cairn node list");
+    } else if (own->removing && target != NULL && !must_go(r, target->node)) {
+        snprintf(why, ERRMSG_SIZE, "%.150s/%u moves to node %u, which is down or full: mend it, or give it up",
+                 p->topic->name, p->partition, target->node);
+        snprintf(help, ERRMSG_SIZE, "cairn node decommission %u", target->node);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help)
+{
+    struct round r;
+
+    if (!n->leaving && !control_node_dead(c, n)) {
+        return false;
+    }
+    round_begin(c, &r);
+    if (!must_go(&r, n->node) && find(&r, n->node)->replicas > 0) {
+        snprintf(why, ERRMSG_SIZE, "%s", r.held);
+        snprintf(help, ERRMSG_SIZE, "cairn node decommission %u", n->node);
+        return true;
+    }
+    metadata_for_each_partition (p, c->metadata) {
+        const struct metadata_replica *own = metadata_replica_on(p, n->node);
+        if (own != NULL && partition_waits(&r, p, own, why, help)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,201 @@
+/* Nodes leave, and get new disks. A tombstone stays of each disk that was part of the cluster, so that it cannot
+ * return. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "proto/base/mutant.h"
+
+/* ---- what nodes have -------------------------------------------------------------------------------------------- */
+
+const struct metadata_partition *metadata_fsm_partition_after(const struct metadata_fsm *m,
+                                                              const struct metadata_partition *p)
+{
+    const struct metadata_topic *coordinators = metadata_fsm_coordinators(m);
+    struct list *link;
+
+    if (p != NULL && p->partition + 1 < p->topic->n_partitions) {
+        return p + 1;
+    }
+    if (p != NULL && p->topic == coordinators) {
+        return NULL;
+    }
+    link = p == NULL ? m->topics.next : p->topic->link.next;
+    return metadata_topic_partition(link == &m->topics ? coordinators : list_entry(link, struct metadata_topic, link),
+                                    0);
+}
+
+const struct metadata_replica *metadata_replica_on(const struct metadata_partition *p, uint32_t node)
+{
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        if (p->replicas[i].node == node) {
+            return &p->replicas[i];
+        }
+    }
+    return NULL;
+}
+
+uint32_t metadata_partition_wanted(const struct metadata_partition *p)
+{
+    uint32_t n = 0;
+    while (n < p->n_replicas && !p->replicas[n].removing) {
+        n++;
+    }
+    return n;
+}
+
+bool metadata_partition_needs(const struct metadata_partition *p, uint32_t node)
+{
+    const struct metadata_replica *r = metadata_replica_on(p, node);
+    uint32_t origin[METADATA_REPLICAS_MAX];
+    return r != NULL && !r->adding && metadata_partition_origin(p, origin) < 3;
+}
+
+uint32_t metadata_fsm_nodes_staying(const struct metadata_fsm *m)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        n += !m->nodes[i]->leaving;
+    }
+    return n;
+}
+
+/* ---- tombstones ------------------------------------------------------------------------------------------------- */
+
+int metadata_add_tombstone(struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id)
+{
+    struct metadata_tombstone *all = realloc(m->tombstones, (m->n_tombstones + 1) * sizeof *all);
+    if (all == NULL) {
+        return ERR_NOMEM;
+    }
+    m->tombstones = all;
+    all[m->n_tombstones++] = (struct metadata_tombstone){node, *disk_id};
+    return 0;
+}
+
+int metadata_check_tombstones(const struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id, char *text)
+{
+    for (uint32_t i = 0; i < m->n_tombstones; i++) {
+        if (m->tombstones[i].node != node || MUTANT(REMOVED_NODE_RETURNS)) {
+            continue;
+        }
+        if (metadata_find_node(m, node) == NULL) {
+            snprintf(text, ERRMSG_SIZE,
+                     "node %u was removed from the cluster: to use this machine again, start it with an empty data "
+                     "directory and a new node.id",
+                     node);
+            return ERR_NODE_REMOVED;
+        }
+        if (disk_id != NULL && uuid_equal(&m->tombstones[i].disk_id, disk_id)) {
+            snprintf(text, ERRMSG_SIZE,
+                     "this data directory of node %u was replaced by another one: start the node with that one", node);
+            return ERR_NODE_REMOVED;
+        }
+    }
+    return 0;
+}
+
+/* ---- changes ---------------------------------------------------------------------------------------------------- */
+
+void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node *n, uint64_t index)
+{
+    metadata_for_each_partition (found, m) {
+        const struct metadata_replica *old = metadata_replica_on(found, n->node);
+        struct metadata_partition *p = &found->topic->partitions[found->partition];
+        struct metadata_replica *r;
+        if (old == NULL) {
+            continue;
+        }
+        p->lost |= metadata_partition_needs(p, n->node);
+        p->revision = index;
+        r = &p->replicas[old - p->replicas];
+        r->founded_as = r->founder ? r->replica : r->founded_as;
+        r->replica = m->replica_next++;
+        r->disk_id = n->disk_id;
+        r->founder = r->returning = false;
+    }
+}
+
+/* The proposer has looked more closely. This stops two operators whose commands each leave just enough nodes. */
+static bool may_leave(const struct metadata_fsm *m, const struct metadata_node *n, struct metadata_reply *reply)
+{
+    uint32_t left = metadata_fsm_nodes_staying(m) - 1;
+
+    if (left == 0) {
+        metadata_refuse(reply, ERR_REFUSED, "node %u is the last node of the cluster", n->node);
+        return false;
+    }
+    metadata_for_each_partition (p, m) {
+        if (metadata_partition_wanted(p) > left) {
+            metadata_refuse(reply, ERR_REFUSED, "%u nodes would be left for the %u replicas of %s/%u", left,
+                            metadata_partition_wanted(p), p->topic->name, p->partition);
+            return false;
+        }
+    }
+    return true;
+}
+
+static int remove_node(struct metadata_fsm *m, struct metadata_node *n, struct metadata_reply *reply)
+{
+    uint32_t at = 0;
+
+    if (!n->leaving) {
+        metadata_refuse(reply, ERR_REFUSED, "node %u is not being decommissioned", n->node);
+        return 0;
+    }
+    metadata_for_each_partition (p, m) {
+        if (metadata_replica_on(p, n->node) != NULL) {
+            metadata_refuse(reply, ERR_BUSY, "node %u still has a replica of %s/%u", n->node, p->topic->name,
+                            p->partition);
+            return 0;
+        }
+    }
+    if (metadata_add_tombstone(m, n->node, &n->disk_id) != 0) {
+        return ERR_NOMEM;
+    }
+    while (m->nodes[at] != n) {
+        at++;
+    }
+    m->n_nodes--;
+    memmove(&m->nodes[at], &m->nodes[at + 1], (m->n_nodes - at) * sizeof m->nodes[0]);
+    metadata_node_free(n);
+    return 0;
+}
+
+int metadata_apply_change_node(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                               struct metadata_reply *reply)
+{
+    const Cairn__Command__ChangeNode *c = command->change_node;
+    struct metadata_node *n = metadata_find_node(m, c->node);
+
+    if (n == NULL) {
+        metadata_refuse(reply, ERR_NOT_FOUND, "node %u is not part of the cluster", c->node);
+        return 0;
+    }
+    if ((c->change == METADATA_NODE_LEAVE || c->change == METADATA_NODE_NEW_DISK) &&
+        m->n_tombstones >= METADATA_TOMBSTONES_MAX) {
+        metadata_refuse(reply, ERR_REFUSED, "the cluster has removed %u disks, its limit", m->n_tombstones);
+        return 0;
+    }
+    switch (c->change) {
+    case METADATA_NODE_LEAVE:
+        n->leaving = n->leaving || may_leave(m, n, reply);
+        return 0;
+    case METADATA_NODE_STAY:
+        n->leaving = false;
+        return 0;
+    case METADATA_NODE_NEW_DISK:
+    case METADATA_NODE_OLD_DISK:
+        n->replacing = c->change == METADATA_NODE_NEW_DISK;
+        return 0;
+    case METADATA_NODE_REMOVE:
+        return remove_node(m, n, reply);
+    case METADATA_NODE_MISSING:
+        n->missing_ms = c->missing_ms;
+        return 0;
+    default:
+        metadata_refuse(reply, ERR_INVALID, "node %u: there is no change %u", c->node, c->change);
+        return 0;
+    }
+}
