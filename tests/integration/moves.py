@@ -3,9 +3,10 @@ import json
 import os
 import subprocess
 
-from cluster import SCALE, Checker, Cluster, check, say, wait_until
+from cluster import SCALE, Checker, Cluster, check, say, tell, wait_until
 
 PARTITIONS = 6
+DEPLOY = os.path.dirname(os.path.abspath(__file__)) + "/../../deploy/"
 
 
 def cairn(env, cluster, *words):
@@ -61,24 +62,36 @@ def grow_from_one(env):
 
 
 def rolling_restart(env):
-    """Each node is drained, restarted and used again, under load."""
+    """Each node is drained, restarted and used again under load: two by the script of deploy, and one by its hooks."""
     with Cluster(env.cairnd) as cluster:
         cluster.start()
         cluster.wait_formed(3)
         cluster.create_topic("t", PARTITIONS)
         load = Checker(env.checker, cluster, "t", rate=4000)
         load.wait_acknowledged(2000)
-        for number, node in cluster.nodes.items():
-            cairn(env, cluster, "node", "drain", str(number), "--wait")
+        environment = dict(os.environ, CAIRN_BOOTSTRAP=cluster.bootstrap(),
+                           PATH="{0}/client:{0}/node:{1}".format(os.path.abspath(env.build_dir), os.environ["PATH"]))
+
+        def restart(number):
             check(all(p["leader"] != number for p in partitions(env, cluster)), "node %d leads nothing" % number)
-            node.term()
-            node.start()
-            cairn(env, cluster, "node", "undrain", str(number), "--wait")
+            cluster.nodes[number].term()
+            cluster.nodes[number].start()
             say("node %d is back" % number)
+        steps = ["%d=echo restart %d; read" % (number, number) for number in (1, 2)]
+        with subprocess.Popen([DEPLOY + "rolling-restart", *steps], env=environment, text=True, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as script:
+            for line in script.stdout:
+                if line.startswith("restart"):
+                    restart(int(line.split()[1]))
+                    print(file=script.stdin, flush=True)
+        check(script.returncode == 0, "deploy/rolling-restart ends with %d" % script.returncode)
+        environment["CAIRND_NODE_ID"] = "3"
+        subprocess.run([DEPLOY + "node-hook", "stopping"], env=environment, check=True)
+        restart(3)
+        subprocess.run([DEPLOY + "node-hook", "started"], env=environment, check=True, timeout=120 * SCALE)
         load.wait_more(2000)
         load.end()
-        summary = load.finish()
-        say("the longest time without an acknowledgement: %s" % summary.get("gap_ms", summary))
+        tell(load.finish())
 
 
 TESTS = {"rolling_restart": rolling_restart, "grow_from_one": grow_from_one}

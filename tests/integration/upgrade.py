@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
 """Upgrades a running cluster from an older build, node by node, and back: upgrade.py --old BUILD [--new BUILD]
 
-BUILD is a build directory, such as build/release in a checkout of an older commit. A load that checks itself runs all the
+BUILD is a build directory, such as build/release of the previous cluster version. A load that checks itself runs all the
 time. Nothing that was acknowledged may be lost, whichever programs run beside each other."""
 import argparse
+import json
 import os
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import Checker, Cluster, TestFailure, check, say, tell  # noqa: E402
+from cluster import Cluster, TestFailure, check, say  # noqa: E402
+from members import Keeper, ends  # noqa: E402
 
-RECORDS = 10000  # acknowledged between two restarts
+RECORDS = 2000  # acknowledged between two restarts
 
 
 def program(build, *path):
@@ -22,41 +24,61 @@ def program(build, *path):
     return found
 
 
-def restart_each(cluster, cairnd, load):
-    """The cluster serves while one node after the other starts again as @cairnd."""
-    cluster.cairnd = cairnd
-    for node in cluster.nodes.values():
-        status = node.term()
-        check(status == 0, "node %d: exit %d after SIGTERM" % (node.id, status))
-        load.wait_more(RECORDS // 2)
-        node.start()
-        cluster.wait_formed(3)
-        load.wait_more(RECORDS // 2)
+def restart(o, node, cairnd):
+    o.cluster.cairnd = cairnd
+    status = node.term()
+    check(status == 0, "node %d: exit %d after SIGTERM" % (node.id, status))
+    o.load.wait_more(RECORDS // 2)
+    node.start()
+    o.cluster.wait_formed()
+    o.load.wait_more(RECORDS // 2)
 
 
-def upgrade(cairn, cluster, *flags):
-    done = subprocess.run([cairn, "cluster", "upgrade", "--bootstrap", cluster.bootstrap(), *flags], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
-    say("cairn cluster upgrade %s: %s" % (" ".join(flags), done.stdout.strip().replace("\n", " | ")))
-    return done.returncode
+def all_judge_alike(o, name):
+    """Each node is given commands, good and bad ones. Then all must have the same topics and configs."""
+    def through(node, line, status=0):
+        done = subprocess.run([o.program, "--bootstrap", node.address, "--json", *line.split()], capture_output=True, text=True)
+        check(done.returncode == status, "%s through node %d: %s" % (line, node.id, done.stdout + done.stderr))
+        return done.stdout
+
+    def view(node, topic):
+        t = json.loads(through(node, "topic describe " + topic))
+        return t["id"], t["configs"], [p["replicas"] for p in t["partitions"]]
+    nodes = o.cluster.running()
+    for node in nodes:
+        topic = "%s-%d" % (name, node.id)
+        through(node, "topic create %s --partitions 1 --config cleanup.policy=compact" % topic)
+        through(node, "topic alter %s --config retention.ms=5000000" % topic)
+        through(node, "topic alter %s --config retention.ms=soon" % topic, 1)
+        through(node, "config set heal.enable=false", 1)  # new commands wait
+        through(node, "node decommission 1 --cancel", 1)
+        check(all(view(other, topic) == view(node, topic) for other in nodes), "nodes disagree about " + topic)
 
 
-def run(old, new, cairn, checker):
+def run(old, new, env):
     with Cluster(old) as cluster:
-        cluster.start()
-        cluster.wait_formed()
-        cluster.create_topic("events")
-        load = Checker(checker, cluster, "events", rate=5000)
-        load.wait_acknowledged(RECORDS)
-        for name, cairnd in (("new", new), ("old", old), ("new", new)):
+        o = Keeper(env, cluster)
+        for turn, (name, cairnd) in enumerate((("new", new), ("old", old), ("new", new))):
             say("every node becomes the %s program" % name)
-            restart_each(cluster, cairnd, load)
-        check(upgrade(cairn, cluster) == 0, "the cluster does not tell its version")
-        check(upgrade(cairn, cluster, "--finalize") == 0, "the upgrade cannot be finalized")
-        load.wait_more(RECORDS)
-        restart_each(cluster, new, load)
-        load.end()
-        tell(load.finish())
+            for node in cluster.nodes.values():
+                restart(o, node, cairnd)
+                if node.id < 3:
+                    o.run("cluster upgrade --finalize", None)  # it must change nothing while an older node runs
+                all_judge_alike(o, "turn%d-step%d" % (turn, node.id))
+        say(o.run("cluster upgrade --finalize").strip())
+        o.run("config set heal.enable=false")
+        for node in cluster.nodes.values():
+            restart(o, node, new)
+        o.add_nodes(1)
+        o.run("node decommission 1 --yes --wait")
+        ends(cluster.nodes[1], "was removed")
+        o.finish()
+        cluster.check_logs()
+        cluster.nodes[2].term()
+        cluster.cairnd = old
+        cluster.nodes[2].start()
+        check(cluster.nodes[2].wait_exit(60) > 0, "the older program must refuse a finalized cluster")
+        say(cluster.nodes[2].log().splitlines()[-1])
 
 
 def main():
@@ -65,8 +87,8 @@ def main():
     parser.add_argument("--new", default="build/release", metavar="BUILD")
     args = parser.parse_args()
     try:
-        run(program(args.old, "node", "cairnd"), program(args.new, "node", "cairnd"), program(args.new, "client", "cairn"),
-            program(args.new, "tests", "integration", "checker"))
+        env = argparse.Namespace(build_dir=os.path.abspath(args.new), checker=program(args.new, "tests", "integration", "checker"))
+        run(program(args.old, "node", "cairnd"), program(args.new, "node", "cairnd"), env)
     except TestFailure as e:
         print("FAILED: %s" % e, flush=True)
         return 1
