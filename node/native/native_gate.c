@@ -13,12 +13,15 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     const Cairn__Native__ClusterConfigRequest *config = message;
     const Cairn__Native__UpgradeClusterRequest *upgrade = message;
     const Cairn__Native__DrainNodeRequest *drain = message;
+    const Cairn__Native__ChangeNodeRequest *node = message;
 
     switch (handler->call) {
     case CALL_CLUSTER_CONFIG:
         return config->n_changes == 0 ? &service_call_describe_cluster_config : handler->row;
     case CALL_UPGRADE_CLUSTER:
         return !upgrade->finalize ? &service_call_inspect_cluster : handler->row;
+    case CALL_CHANGE_NODE:
+        return node->change == 0 ? &service_call_list_nodes : handler->row;
     case CALL_DRAIN_NODE:
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
     default:

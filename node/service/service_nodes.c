@@ -170,6 +170,7 @@ void service_nodes(struct service *s, const struct service_context *ctx, struct 
 {
     service_enter(ctx);
     n->service = s;
+    n->proposal.user = ctx->who->principal;
     n->barrier.done = current;
     n->barrier.timeout_ms = n->change == 0 && n->timeout_ms > LIST_WAIT_MS ? LIST_WAIT_MS : n->timeout_ms;
     cluster_barrier(s->cluster, &n->barrier);
