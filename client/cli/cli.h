@@ -118,6 +118,7 @@ struct progress {
     uint64_t drawn_ns;
     uint64_t total; /* how many units there are in total; 0: not known */
     bool bytes;     /* the units */
+    bool partitions; /* @records of progress_draw() are partitions that still move */
 };
 void progress_begin(struct progress *p, const struct cli *cli, uint64_t total, bool bytes);
 void progress_draw(struct progress *p, uint64_t done, uint64_t records, uint64_t acknowledged);

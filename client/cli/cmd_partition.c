@@ -1,15 +1,10 @@
 /* Moves partitions between nodes, and lists them. */
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands.h"
-#include "client/cli/json.h"
-
-#define NODES_MAX 16
-#define LOOK_MS 500
-#define STOP_MS 2000 /* after Ctrl-C */
+#include "client/cli/moves.h"
 
 /* ---- move -------------------------------------------------------------------------------------------------------- */
 
@@ -18,6 +13,7 @@ struct move_args {
     uint32_t replicas;
     bool cancel;
     bool wait;
+    bool dry_run;
 };
 
 static const struct arg move_table[] = {
@@ -28,6 +24,7 @@ static const struct arg move_table[] = {
     {"cancel", 0, ARG_FLAG, offsetof(struct move_args, cancel), NULL,
      "go back to the nodes that had the partition before"},
     {"wait", 'w', ARG_FLAG, offsetof(struct move_args, wait), NULL, "wait until the partition has arrived"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct move_args, dry_run), NULL, "only tell where it would go"},
     {0},
 };
 
@@ -46,9 +43,9 @@ int cli_partition(const struct command *command, char *text, uint32_t *partition
     return rv;
 }
 
-static int parse_nodes(const struct command *command, const char *text, uint32_t nodes[NODES_MAX], size_t *n)
+static int parse_nodes(const struct command *command, const char *text, uint32_t nodes[CAIRN_REPLICAS_MAX], size_t *n)
 {
-    while (text != NULL && *n < NODES_MAX) {
+    while (text != NULL && *n < CAIRN_REPLICAS_MAX) {
         const char *comma = strchr(text, ',');
         char one[16];
         int64_t number;
@@ -61,40 +58,17 @@ static int parse_nodes(const struct command *command, const char *text, uint32_t
         nodes[(*n)++] = (uint32_t)number;
         text = comma == NULL ? NULL : comma + 1;
     }
-    return EXIT_OK;
+    return text == NULL ? EXIT_OK : cli_usage(command, "--to: a partition has at most %d replicas", CAIRN_REPLICAS_MAX);
 }
 
-static void nodes_text(const uint32_t *nodes, size_t n, char *out, size_t size)
+static int tell_dry_run(const struct cli *cli, const char *name, struct cairn_nodes nodes)
 {
-    size_t at = 0;
-    snprintf(out, size, "-");
-    for (size_t i = 0; i < n && at < size; i++) {
-        at += (size_t)snprintf(out + at, size - at, "%s%u", i > 0 ? "," : "", nodes[i]);
-    }
-}
+    char text[NODES_TEXT_SIZE];
 
-/* Ctrl-C ends only the waiting. */
-static int wait_arrival(struct cli *cli, const char *topic, uint32_t partition)
-{
-    struct cairn_topic_info *info;
-    struct cairn_error error;
-    bool moves = true;
-
-    cli_on_stop(STOP_MS, NULL, NULL);
-    while (moves && !cli_interrupted(cli)) {
-        if (cairn_admin_describe_topic(cli->client, topic, cli_left_ms(cli), &info, &error) != 0) {
-            return cli_fail(&error);
-        }
-        moves = partition < info->partition_count && info->partitions[partition].moves;
-        cairn_topic_info_free(info);
-        cli_answered(cli);
-        if (moves) {
-            (void)poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, LOOK_MS);
-        }
-    }
-    if (moves) {
-        fprintf(stderr, "cairn: the partition goes on moving. To see how far it is: cairn partition list --moving\n");
-        return EXIT_FAILED;
+    if (cli->json) {
+        json_print(json_pack("{s:s, s:o}", "partition", name, "to", nodes_json(nodes)));
+    } else {
+        printf("Partition %s would move to %s.\n", name, nodes_text(nodes, text));
     }
     return EXIT_OK;
 }
@@ -110,9 +84,8 @@ void cli_warn_replicas(size_t replicas)
 static int run_move(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct move_args a = {0};
-    struct cairn_partition_goal goal = {0};
+    struct cairn_move goal = {0};
     struct cairn_error error;
-    uint32_t nodes[NODES_MAX];
     const char *operand = NULL;
     char topic[300];
     int rv = cli_begin(cli, command, argc, argv, &a, "partition", &operand);
@@ -126,20 +99,28 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     snprintf(topic, sizeof topic, "%s", operand);
     rv = cli_partition(command, topic, &goal.partition);
     if (rv == EXIT_OK) {
-        rv = parse_nodes(command, a.to, nodes, &goal.node_count);
+        rv = parse_nodes(command, a.to, goal.nodes, &goal.node_count);
     }
     if (rv != EXIT_OK) {
         return rv;
     }
-    goal.nodes = nodes;
+    goal.topic = topic;
     goal.replicas = a.replicas;
-    if (cairn_admin_move_partitions(cli->client, topic, &goal, 1, cli_left_ms(cli), &error) != 0) {
+    if (cairn_admin_start_moves(cli->client, &goal, 1, a.dry_run, cli_left_ms(cli), &error) != 0) {
         return cli_fail(&error);
     }
-    cli_warn_replicas(goal.node_count + goal.replicas);
-    cli_answered(cli);
+    if (goal.result.code != 0) {
+        return cli_fail(&goal.result);
+    }
+    cli_warn_replicas(goal.node_count);
+    if (goal.was_moving && !a.cancel) {
+        fprintf(stderr, "cairn: warning: %s was moving already, and this move replaces that one\n", operand);
+    }
+    if (a.dry_run) {
+        return tell_dry_run(cli, operand, (struct cairn_nodes){goal.nodes, goal.node_count});
+    }
     if (a.wait) {
-        rv = wait_arrival(cli, topic, goal.partition);
+        rv = moves_follow(cli, &goal, 1);
         return rv != EXIT_OK ? rv : cli_done(cli, "partition", operand, "moved");
     }
     return cli_done(cli, "partition", operand, a.cancel ? "returning" : "moving");
@@ -164,40 +145,76 @@ const struct command command_partition_move = {
 struct list_args {
     bool moving;
     bool leaderless;
+    bool under_replicated;
 };
 
 static const struct arg list_table[] = {
     {"moving", 0, ARG_FLAG, offsetof(struct list_args, moving), NULL, "only those whose replicas are being changed"},
     {"leaderless", 0, ARG_FLAG, offsetof(struct list_args, leaderless), NULL, "only those without a leader"},
+    {"under-replicated", 0, ARG_FLAG, offsetof(struct list_args, under_replicated), NULL,
+     "only those with a replica that is down or behind, also coordinators"},
     {0},
 };
 
-static json_t *nodes_json(const uint32_t *nodes, size_t n)
+/* Only leaders know which replicas are level, so this asks every node. */
+static int list_under_replicated(struct cli *cli, const struct list_args *a)
 {
-    json_t *out = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_array_append_new(out, json_integer(nodes[i]));
+    static const char *const titles[] = {"TOPIC", "PARTITION", "LEADER", "REPLICAS", "LEVEL"};
+    struct cairn_survey *s;
+    struct table *t;
+    json_t *out;
+    int rv = survey_ask(cli, a->moving ? CAIRN_SURVEY_MOVING : CAIRN_SURVEY_PARTITIONS, &s);
+
+    if (rv != EXIT_OK) {
+        return rv;
     }
-    return out;
+    t = table_new(titles, "lrrll");
+    out = json_array();
+    for (const struct cairn_survey_partition *p = s->partitions; p < s->partitions + s->partition_count; p++) {
+        char cells[4][NODES_TEXT_SIZE];
+        if (p->leader_node == 0 || (p->under_replicated && !a->leaderless)) {
+            snprintf(cells[0], sizeof cells[0], "%u", p->partition);
+            snprintf(cells[1], sizeof cells[1], p->leader_node != 0 ? "%u" : "none", p->leader_node);
+            table_add(t, p->topic, cells[0], cells[1], nodes_text(p->replicas, cells[2]),
+                      nodes_text(p->level, cells[3]));
+            json_array_append_new(out, survey_partition_json(p));
+        }
+    }
+    for (size_t i = 0; i < s->finding_count; i++) {
+        fprintf(stderr, "cairn: the list may lack partitions. %s\n", s->findings[i].text);
+    }
+    if (cli->json) {
+        json_print(json_incref(out));
+    } else if (json_array_size(out) > 0) {
+        table_print(t, cli);
+    } else {
+        printf("No partitions.\n");
+    }
+    json_decref(out);
+    table_free(t);
+    cairn_survey_free(s);
+    return EXIT_OK;
 }
 
 static void add_partition(struct table *t, json_t *out, const char *topic, const struct cairn_partition_info *p)
 {
-    char cells[5][128];
+    struct cairn_nodes replicas = {p->replicas, p->replica_count};
+    struct cairn_nodes adding = {p->adding, p->adding_count};
+    struct cairn_nodes removing = {p->removing, p->removing_count};
+    char cells[5][NODES_TEXT_SIZE];
 
     if (out != NULL) {
         json_array_append_new(out, json_pack("{s:s, s:I, s:I, s:o, s:b, s:o, s:o}", "topic", topic, "partition",
                                              (json_int_t)p->partition, "leader", (json_int_t)p->leader_node, "replicas",
-                                             nodes_json(p->replicas, p->replica_count), "moving", p->moves, "adding",
-                                             nodes_json(p->adding, p->adding_count), "removing",
-                                             nodes_json(p->removing, p->removing_count)));
+                                             nodes_json(replicas), "moving", p->moves, "adding", nodes_json(adding),
+                                             "removing", nodes_json(removing)));
         return;
     }
     snprintf(cells[0], sizeof cells[0], "%u", p->partition);
     snprintf(cells[1], sizeof cells[1], p->leader_node != 0 ? "%u" : "none", p->leader_node);
-    nodes_text(p->replicas, p->replica_count, cells[2], sizeof cells[2]);
-    nodes_text(p->adding, p->adding_count, cells[3], sizeof cells[3]);
-    nodes_text(p->removing, p->removing_count, cells[4], sizeof cells[4]);
+    nodes_text(replicas, cells[2]);
+    nodes_text(adding, cells[3]);
+    nodes_text(removing, cells[4]);
     table_add(t, topic, cells[0], cells[1], cells[2], cells[3], cells[4]);
 }
 
@@ -239,6 +256,9 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 
     if (rv >= 0) {
         return rv;
+    }
+    if (a.under_replicated) {
+        return list_under_replicated(cli, &a);
     }
     if (cairn_admin_list_topics(cli->client, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);

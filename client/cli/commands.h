@@ -5,6 +5,7 @@
 #include "client/cli/args.h"
 
 extern const struct command command_cluster_status;
+extern const struct command command_cluster_check;
 extern const struct command command_cluster_upgrade;
 extern const struct command command_cluster_cert;
 extern const struct command command_client_list;
@@ -20,6 +21,12 @@ extern const struct command command_node_undrain;
 extern const struct command command_node_list;
 extern const struct command command_node_decommission;
 extern const struct command command_node_replace;
+extern const struct command command_rebalance_plan;
+extern const struct command command_rebalance_apply;
+extern const struct command command_rebalance_status;
+extern const struct command command_rebalance_pause;
+extern const struct command command_rebalance_resume;
+extern const struct command command_rebalance_cancel;
 extern const struct command command_partition_list;
 extern const struct command command_partition_move;
 extern const struct command command_partition_recover;

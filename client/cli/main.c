@@ -27,6 +27,7 @@ const struct arg cli_args[] = {
 
 const struct command *const cli_commands[] = {
     &command_cluster_status,
+    &command_cluster_check,
     &command_cluster_upgrade,
     &command_cluster_cert,
     &command_client_list,
@@ -45,6 +46,12 @@ const struct command *const cli_commands[] = {
     &command_node_undrain,
     &command_node_decommission,
     &command_node_replace,
+    &command_rebalance_plan,
+    &command_rebalance_apply,
+    &command_rebalance_status,
+    &command_rebalance_pause,
+    &command_rebalance_resume,
+    &command_rebalance_cancel,
     &command_produce,
     &command_consume,
     &command_group_list,

@@ -268,10 +268,16 @@ static void progress_line(const struct progress *p, double seconds, uint64_t don
         }
         snprintf(part, sizeof part, "%3.0f %%", share * 100);
         part_add(line, columns, part);
-        snprintf(part, sizeof part, "%s left", human_time(((double)p->total - (double)done) / (rate + 1e-9), number));
+        snprintf(part, sizeof part, "%s left",
+                 done == 0 ? "--:--:--" : human_time(((double)p->total - (double)done) / rate, number));
         part_add(line, columns, part);
     } else {
         part_add(line, columns, human_time(seconds, number));
+    }
+    if (p->partitions) {
+        snprintf(part, sizeof part, "%s/s  %u moving", human_bytes(rate, number), (unsigned)records);
+        part_add(line, columns, part);
+        return;
     }
     snprintf(part, sizeof part, "%s records/s", human_count((double)records / seconds, number));
     part_add(line, columns, part);

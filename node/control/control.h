@@ -64,6 +64,9 @@ struct control_move {
     /* Without nodes: how many replicas the partition should have. The cluster chooses, and keeps those that are there. 0:
      * cancel the present move. In both cases @nodes becomes the goal. */
     uint32_t replicas;
+    uint64_t if_group; /* not 0: ERR_REFUSED unless the partition has this group and @if_revision */
+    uint64_t if_revision;
+    bool was_moving; /* a result */
     int error; /* set before the call: the move is left out */
     char text[ERRMSG_SIZE];
 };

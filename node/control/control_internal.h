@@ -59,6 +59,8 @@ struct local {
     bool hopeless_told;         /* it was logged that it cannot have a successor */
     struct partition_settings settings; /* those that were sent to the replica; zeroed: none yet */
     uint64_t members_settled;   /* newest replica id for which the group's members were seen to match the metadata */
+    bool changing;              /* its members are being changed; otherwise new ones wait for their turn */
+    bool blocked;               /* ... but that gets no further, so it keeps no other group waiting */
     UT_hash_handle hh;
 };
 
@@ -111,6 +113,7 @@ struct moves {
     struct cluster_barrier barrier; /* before a round of steps */
     struct list operations;         /* struct members_op of the round */
     uint32_t under_way;             /* how many */
+    uint32_t rotor;                 /* the next round begins with this one of the groups that wait */
     bool stepped;                   /* a group has changed: look again soon */
 };
 
@@ -119,6 +122,12 @@ bool moves_change(struct group *g, const struct move_step *step);
 void moves_init(struct control *c);
 void moves_tick(struct control *c, uint64_t now_ms);
 void moves_free(struct control *c);
+
+/* ---- throttle.c: the rate of this node's bulk copies --------------------------------------------------------- */
+
+/* @rate, or less if a node that @p moves to asks for less. */
+uint64_t throttle_of_targets(const struct control *c, const struct metadata_partition *p, uint64_t rate);
+void throttle_set(struct control *c, uint64_t targets_rate); /* UINT64_MAX: no target asks for a rate */
 
 /* ---- balance.c: moves leadership to preferred nodes, and away before a stop ---------------------------------- */
 

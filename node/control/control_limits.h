@@ -7,6 +7,8 @@
 #define CONTROL_PROPOSAL_TIMEOUT_MS 10000
 #define CONTROL_REPLACE_MS 1000     /* how often corrupt replicas are looked for */
 #define CONTROL_MOVES_MS 1000       /* how often groups are compared with the replicas that they should have */
+#define CONTROL_MOVES_LOOKS 64      /* groups that wait for their turn and are looked at in a round */
+#define CONTROL_MOVES_VAIN_MS 10000 /* a copy that comes no closer for so long keeps no other group waiting */
 #define CONTROL_MOVES_SOON_MS 100   /* ... while their members change */
 #define CONTROL_VOTER_GONE_MS 60000 /* a node loses its vote in the metadata group after it has been missing so long */
 #define CONTROL_MISSING_TICK_MAX_MS 500 /* of a longer time between two ticks, this node itself stood still */

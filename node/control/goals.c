@@ -97,6 +97,12 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
         snprintf(m->text, sizeof m->text, "there is no partition %u of topic \"%.150s\"", m->partition, m->topic);
         return ERR_UNKNOWN_TOPIC;
     }
+    if (m->if_group != 0 && (m->if_group != p->group || m->if_revision != p->revision)) {
+        return refuse(m, ERR_REFUSED,
+                      m->if_group != p->group ? "its topic was created again meanwhile"
+                                              : "its replicas have changed meanwhile");
+    }
+    m->was_moving = p->moves;
     if (m->n_nodes > 0) {
         return check_nodes(c, p, m);
     }

@@ -16,6 +16,8 @@ struct members_op {
     uint64_t term; /* in which this node led the group before the barrier */
     uint64_t revision;
     bool moves; /* else only replicas were replaced */
+    bool may_add; /* it is this group's turn to get new members */
+    enum group_copy_kind copy_kind;
     uint64_t newest;
     uint32_t alive[METADATA_MEMBERS_MAX]; /* nodes */
     uint32_t n_alive;
@@ -24,6 +26,9 @@ struct members_op {
     struct cluster_proposal proposal;
     /* the outcome */
     struct move_step step;
+    bool looked;  /* so the next two count */
+    bool held;    /* the next step adds a member, and has to wait */
+    bool blocked; /* it waits for something that may take for ever */
     bool taken; /* the step was taken, or is confirmed by a majority */
 };
 
@@ -123,6 +128,33 @@ static bool take(struct members_op *op, struct group *g)
     }
 }
 
+/* Whether a replica that the partition had before its move has a successor that is no voter yet. */
+static bool needs_repair(const struct move_view *v)
+{
+    for (const struct metadata_replica *r = v->listed; r < v->listed + v->n_listed; r++) {
+        bool fine = r->adding || r->removing;
+        for (uint32_t i = 0; i < v->n_members; i++) {
+            fine |= v->members[i].replica == r->replica && v->members[i].voter;
+        }
+        if (!fine) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void pace(struct members_op *op, struct group *g)
+{
+    bool repair = op->copy_kind != GROUP_COPY_REPAIR && needs_repair(&op->view); /* a pause must not hold it up */
+    struct group_health health;
+
+    group_copy_as(g, repair ? GROUP_COPY_REPAIR : op->copy_kind);
+    group_health(g, &health);
+    op->looked = true;
+    op->held = op->step.kind == MOVE_ADD && !op->may_add && !repair;
+    op->blocked = op->step.kind == MOVE_WAIT && (health.left_bytes == 0 || health.vain_ms >= CONTROL_MOVES_VAIN_MS);
+}
+
 static void members_run(struct shard *shard, struct shard_op *shard_op)
 {
     struct members_op *op = container_of(shard_op, struct members_op, op);
@@ -131,7 +163,8 @@ static void members_run(struct shard *shard, struct shard_op *shard_op)
     if (may_step(op, g)) {
         view_members(op, g);
         op->step = move_plan(&op->view);
-        if (!take(op, g)) {
+        pace(op, g);
+        if (!op->held && !take(op, g)) {
             return;
         }
     }
@@ -221,6 +254,10 @@ static void members_done(struct shard_op *shard_op)
     struct control *c = op->control;
     struct local *l = reconcile_find(c, op->group);
 
+    if (l != NULL && op->looked) {
+        l->changing = !op->held && op->step.kind != MOVE_DONE;
+        l->blocked = op->blocked;
+    }
     if (!op->taken) {
         op_end(op);
         return;
@@ -295,31 +332,87 @@ static void metadata_is_new(struct cluster_barrier *barrier, int error)
     }
 }
 
-/* Whether the members of @p's group may differ from what the metadata wants. */
-static bool unsettled(const struct control *c, const struct metadata_partition *p)
+/* The next partition that this node leads, and whose members may differ from what the metadata wants. NULL: the end. */
+static const struct metadata_partition *next_unsettled(const struct control *c, const struct leader **at,
+                                                       struct local **l)
 {
-    const struct local *l = reconcile_find(c, p->group);
-    return l != NULL && (p->moves || l->members_settled < newest_replica(p));
+    uint64_t group;
+
+    while (cluster_led_next(c->cluster, at, &group)) {
+        const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, group);
+        *l = reconcile_find(c, group);
+        if (p != NULL && *l != NULL && (p->moves || (*l)->members_settled < newest_replica(p))) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+static enum group_copy_kind copy_kind(const struct control *c, const struct metadata_partition *p)
+{
+    if (!p->moves || p->automatic) {
+        return GROUP_COPY_REPAIR;
+    }
+    return cluster_config_number(c->metadata, CLUSTER_CONFIG_MOVES_PAUSED) ? GROUP_COPY_PAUSED : GROUP_COPY_MOVE;
+}
+
+/* Whether the nodes of all new replicas can take records. */
+static bool targets_work(const struct control *c, const struct metadata_partition *p)
+{
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        bool is_new = p->moves ? r->adding && !r->removing : r->replica == newest_replica(p);
+        if (is_new && (!cluster_node_alive(c->cluster, r->node) || cluster_node_full(c->cluster, r->node))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void look_at(struct control *c, const struct metadata_partition *p, bool may_add)
+{
+    struct members_op *op = calloc(1, sizeof *op);
+
+    if (op != NULL) {
+        op->control = c;
+        op->group = p->group;
+        op->copy_kind = copy_kind(c, p);
+        op->may_add = may_add && op->copy_kind != GROUP_COPY_PAUSED;
+        cluster_leader_of(c->cluster, p->group, &op->term);
+        list_push_back(&c->moves.operations, &op->link);
+        c->moves.under_way++;
+    }
+}
+
+/* A round has the groups whose members are being changed, and new ones up to moves.concurrency. Repairs and moves are
+ * counted apart, so that no repair waits for a move. Some of the other groups are looked at, too: they may be
+ * cancelled, or an earlier leader may have begun. */
+static void choose_round(struct control *c)
+{
+    int64_t most = cluster_config_number(c->metadata, CLUSTER_CONFIG_MOVES_CONCURRENCY);
+    int64_t places[] = {[GROUP_COPY_REPAIR] = most, [GROUP_COPY_MOVE] = most, [GROUP_COPY_PAUSED] = 0};
+    const struct metadata_partition *p;
+    uint64_t rate = UINT64_MAX;
+    uint32_t waiting = 0;
+    struct local *l;
+
+    for (const struct leader *at = NULL; (p = next_unsettled(c, &at, &l)) != NULL;) {
+        places[copy_kind(c, p)] -= l->changing && !l->blocked && targets_work(c, p);
+    }
+    for (const struct leader *at = NULL; (p = next_unsettled(c, &at, &l)) != NULL;) {
+        if (l->changing || places[copy_kind(c, p)]-- > 0) {
+            rate = throttle_of_targets(c, p, rate);
+            look_at(c, p, true);
+        } else if (waiting++ / CONTROL_MOVES_LOOKS == c->moves.rotor / CONTROL_MOVES_LOOKS) {
+            look_at(c, p, false);
+        }
+    }
+    c->moves.rotor = c->moves.rotor + CONTROL_MOVES_LOOKS < waiting ? c->moves.rotor + CONTROL_MOVES_LOOKS : 0;
+    throttle_set(c, rate);
 }
 
 static void begin_round(struct control *c)
 {
-    const struct leader *at = NULL;
-    int64_t most = cluster_config_number(c->metadata, CLUSTER_CONFIG_MOVES_CONCURRENCY);
-    uint64_t group;
-
-    while (c->moves.under_way < most && cluster_led_next(c->cluster, &at, &group)) {
-        const struct metadata_partition *p =
-            group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
-        struct members_op *op = p != NULL && unsettled(c, p) ? calloc(1, sizeof *op) : NULL;
-        if (op != NULL) {
-            op->control = c;
-            op->group = group;
-            cluster_leader_of(c->cluster, group, &op->term);
-            list_push_back(&c->moves.operations, &op->link);
-            c->moves.under_way++;
-        }
-    }
+    choose_round(c);
     if (c->moves.under_way > 0) {
         c->moves.barrier.done = metadata_is_new;
         c->moves.barrier.timeout_ms = CONTROL_PROPOSAL_TIMEOUT_MS;

@@ -62,7 +62,7 @@ static void sample(struct metrics *m, const struct size_family *f, const struct 
     int64_t value;
 
     memcpy(&value, (const char *)size + f->offset, sizeof value);
-    if (p != NULL && value >= 0) {
+    if (p != NULL && !metadata_is_coordinator(p->group) && value >= 0) {
         snprintf(number, sizeof number, "%u", p->partition);
         metrics_sample(&m->text, f->name, labels, 2, value / f->per_unit);
     }

@@ -22,6 +22,7 @@ struct service {
     const char *version;
     struct service_guard *guard; /* service_guard.h */
     uint64_t started_ms;
+    struct check_hook *check_hooks;
     struct list producing; /* struct service_produce, not answered yet */
     struct list late;      /* struct service_produce, answered as unknown while the shards have not finished */
     struct list electing;  /* struct service_parts */

@@ -33,7 +33,7 @@ static void current(struct cluster_barrier *barrier, int error)
     if (error == 0) {
         error = control_move(m->service->control, m->moves, m->n, &command);
     }
-    if (error != 0 || command->move_partitions->n_moves == 0) {
+    if (error != 0 || m->validate_only || command->move_partitions->n_moves == 0) {
         finish(m, error, NULL);
     } else {
         m->proposal.done = stored;

@@ -11,6 +11,7 @@
 struct service_move {
     struct control_move *moves; /* the caller's; each gets its own result */
     uint32_t n;
+    bool validate_only;
     uint32_t timeout_ms;
     void (*done)(struct service_move *m);
     /* used by the service */

@@ -101,13 +101,18 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
     *n = 0;
     HASH_ITER (hh, shard->replicas, r, next) {
         const struct partition *p = container_of(r, struct partition, replica);
-        if (sizes != NULL && r->kind == &partition_kind && r->leading) {
-            sizes[(*n)++] = (struct partition_size){
-                .group = r->id,
-                .bytes = batch_index_bytes(&p->index),
-                .log_start = partition_fsm_log_start(p->fsm),
-                .oldest_ms = batch_index_oldest_ms(&p->index),
-            };
+        struct partition_size *size;
+        if (sizes == NULL || !r->leading) {
+            continue;
+        }
+        size = &sizes[(*n)++];
+        size->group = r->id;
+        group_health(r->group, &size->health);
+        if (r->kind == &partition_kind) {
+            size->bytes = batch_index_bytes(&p->index);
+            size->log_start = partition_fsm_log_start(p->fsm);
+            size->high_watermark = partition_fsm_high_watermark(p->fsm);
+            size->oldest_ms = batch_index_oldest_ms(&p->index);
         }
     }
     return sizes;

@@ -24,12 +24,14 @@ struct partition_lag {
 };
 void partition_lag_run(struct shard *shard, struct shard_op *op);
 
-/* What a partition keeps that this shard leads. */
+/* What a partition keeps that this shard leads, and how its replicas are doing. Coordinators have only @health. */
 struct partition_size {
     uint64_t group;
     int64_t bytes; /* of the record batches */
     int64_t log_start;
     int64_t oldest_ms; /* when the oldest batch was appended; -1: there is none */
+    int64_t high_watermark;
+    struct group_health health;
 };
 /* All partitions that the shard leads. The caller frees the array. NULL: there are none, or no memory. */
 struct partition_size *partition_sizes(struct shard *shard, uint32_t *n);

@@ -100,6 +100,7 @@ struct shards {
     struct coordinator_config groups;
     const struct group_clock *clock; /* NULL: the wall clock */
     uint32_t retention_check_ms;
+    struct group_throttle throttle;
     _Atomic uint64_t age; /* the last one that shards_next_age() gave out */
     uint32_t count;
     uint32_t node;

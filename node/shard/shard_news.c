@@ -113,3 +113,8 @@ bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t
     }
     return move;
 }
+
+struct group_throttle *shards_throttle(struct shards *set)
+{
+    return &set->throttle;
+}

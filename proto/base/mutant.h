@@ -119,6 +119,8 @@
     X(REMOVED_USER_STAYS, "the connections of a user who was removed live on")                                         \
     X(SNAPSHOT_LOSES_DENY, "a snapshot of the metadata leaves out the rules that deny")                                \
     /* moves */                                                                                                        \
+    X(THROTTLE_IGNORED, "bulk copies never wait for the throttle")                                                     \
+    X(THROTTLE_STOPS_MAJORITY, "a voter is throttled although nothing is committed without it")                        \
     X(MOVE_UNCHECKED, "members change although no majority of the new ones is level")                                  \
     X(MOVE_PROMOTES_EMPTY, "a new replica gets a vote before it is level")                                             \
     X(MOVE_TAKES_BACK, "a replica that was removed from its group comes back with its old id")                         \

@@ -53,6 +53,7 @@
     X(COMMIT_TRANSACTION_OFFSETS, commit_transaction_offsets, 32, 1, 1)                                                \
     X(LIST_TRANSACTIONS, list_transactions, 33, 1, 1)                                                                  \
     X(CLUSTER_CONFIG, cluster_config, 34, 1, 1)                                                                        \
+    X(SURVEY, survey, 35, 1, 1)                                                                                        \
     X(LIST_CLIENTS, list_clients, 50, 1, 1)
 
 /* The calls between nodes. */

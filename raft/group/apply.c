@@ -111,6 +111,7 @@ bool group_apply(struct group *g, uint32_t *budget)
         if (g->fail_err == 0) {
             g->applied++;
             g->snapshots.log_bytes += entry_log_bytes(entry->length);
+            g->applied_bytes += entry_log_bytes(entry->length);
             g->host->applied_bytes += entry_log_bytes(entry->length);
             g->host->stats.entries_applied++;
             proposals_applied(g, entry);

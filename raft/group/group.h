@@ -64,6 +64,7 @@ struct group_host_params {
     uint32_t election_timeout_ms; /* 0: CORE_ELECTION_TIMEOUT_MS */
     uint32_t heartbeat_ms;        /* 0: CORE_HEARTBEAT_MS */
     const struct group_clock *clock; /* NULL: the wall clock */
+    struct group_throttle *throttle; /* of bulk copies (copy.h); NULL: none */
     struct group_snapshot_limits snapshots;
     /* Whether snapshots may be taken and logs cut: older programs cannot read such a log. NULL: they may. */
     const _Atomic bool *snapshots_allowed;
@@ -114,6 +115,7 @@ struct group_host_stats {
     uint64_t sends_dropped;     /* no link, a full queue, or an entry that was replaced in the meantime */
     uint64_t entry_bytes_in;    /* entries from leaders, with their headers */
     uint64_t entry_bytes_vain;  /* ... that were already there, or refused because others before them were missing */
+    uint64_t copied_bytes;      /* sent in bulk copies */
     uint64_t entries_applied;
     uint64_t entries_repaired;
     uint64_t submits;

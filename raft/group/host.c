@@ -163,6 +163,7 @@ int group_host_open(const struct group_host_params *params, struct group_host **
     list_init(&host->refused);
     list_init(&host->groups);
     wheel_init(host);
+    copies_init(host);
     host->now_stale = true;
     host_now(host);
     host->hook.run = on_turn;
@@ -179,6 +180,7 @@ void group_host_close(struct group_host *host)
         group_close(list_entry(host->groups.next, struct group, link));
     }
     wheel_stop(host);
+    env_timer_stop(host->env, &host->copies.timer);
     wal_check_stop(host->wal);
     env_hook_remove(&host->hook);
     refused_end(host, ERR_SHUTDOWN);

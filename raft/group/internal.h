@@ -3,6 +3,7 @@
 #ifndef CAIRN_GROUP_INTERNAL_H
 #define CAIRN_GROUP_INTERNAL_H
 
+#include "raft/group/copy.h"
 #include "raft/group/group.h"
 #include "raft/group/limits.h"
 #include "raft/group/table.h"
@@ -26,8 +27,33 @@ struct group_window {
     uint64_t mark_left;     /* of @mark_bytes, which were on the way at @mark_ms: not acknowledged yet */
     uint64_t mark_bytes;
     uint64_t mark_ms;
+    uint64_t trip_ms;        /* how long the last mark took */
     struct list waiting;     /* peers with entries that did not fit */
     struct group_peer *turn; /* the one that may send now, before those that wait */
+};
+
+/* The bulk copy to a peer (copy.c). */
+struct group_copy {
+    bool on;
+    struct list link;   /* of group_copies.all */
+    uint64_t due_ns;    /* when it may send again */
+    uint64_t free_from; /* a repair sends what group.applied_bytes has beyond this without the throttle */
+    uint64_t sampled_ms;
+    uint64_t sampled_bytes; /* group.applied_bytes at that time */
+    uint64_t sent_bytes;    /* since then */
+    uint64_t bytes_per_s;
+    uint64_t incoming_bytes_per_s;
+    uint64_t least_bytes; /* that the peer has ever lacked */
+    uint64_t vain_ms;     /* for how long it has had a turn since then */
+    uint64_t stuck_ms;    /* for how long the group has had entries and committed none */
+};
+
+/* The bulk copies of a host. */
+struct group_copies {
+    struct list all; /* peers, in the order in which they get a turn */
+    struct group_peer *turns[COPIES_AT_ONCE];
+    struct timer timer;
+    uint64_t review_ms;
 };
 
 /* Another replica of the group. If this replica leads, it feeds the other one with entries (send.c). A leader's log
@@ -54,6 +80,11 @@ struct group_peer {
     uint64_t progress_ms; /* when an entry was last acknowledged, or the first of these was sent, or it was probed */
     uint64_t way_bytes;   /* its part of @window */
     uint64_t reading_bytes;
+    uint64_t answered_ms;
+    uint64_t goal; /* the commit index at @goal_ms, when it had reached the goal before */
+    uint64_t goal_ms;
+    bool copied; /* a bulk copy to it has ended */
+    struct group_copy copy;
     struct group_window *window; /* NULL: none yet */
     struct list wait_link;       /* of window.waiting */
     struct group *group;
@@ -191,6 +222,8 @@ struct group {
     uint32_t hint_node;
 
     uint64_t applied;
+    uint64_t applied_bytes; /* since the group was opened */
+    enum group_copy_kind copy_kind;
     uint64_t restored; /* @applied when the core was opened, which may not know yet that so much is committed */
     uint64_t needed; /* the owner needs no entries below this one */
     struct group_snapshots snapshots;
@@ -263,6 +296,7 @@ struct group_host {
     struct list io_answered; /* from memory: delivered in the hook */
     uint32_t reads;
     struct group_window *windows;
+    struct group_copies copies;
     const struct group *encoding; /* the one that encodes its state; NULL: none */
     uint64_t applied_bytes;       /* since snapshots_sweep() looked at all groups */
     struct {
@@ -418,6 +452,15 @@ bool feed_next(struct group_peer *peer); /* sends one message. False: nothing to
 void feed_stop(struct group_peer *peer);
 void feed_check(struct group *g); /* peers that do not answer, or are not fed any more, must not keep windows shut */
 void message_strip(struct core_message *m); /* removes the entries, so that a heartbeat is left */
+
+/* copy.c */
+void copies_init(struct group_host *host);
+uint64_t copy_room(struct group_peer *peer);             /* bytes that the throttle lets @peer have now */
+void copy_sent(struct group_peer *peer, uint64_t bytes); /* only while peer->copy.on */
+void copy_end(struct group_peer *peer);
+bool copy_has_turn(const struct group_peer *peer);
+/* Size of the applied entries after @index, as if those between two snapshots were all alike. */
+uint64_t copy_bytes_after(const struct group *g, uint64_t index);
 
 /* window.c */
 uint64_t window_room(struct group_peer *peer); /* bytes that may be sent now. 0: @peer waits until windows_turn() */

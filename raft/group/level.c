@@ -32,3 +32,57 @@ bool group_is_level(struct group *g, uint64_t replica)
     return replica == g->replica || (core_match(g->core, replica, &match) == 0 &&
                                      (match == core_last(g->core) || (level != 0 && match >= level)));
 }
+
+/* ---- for people, who ask at any time ----------------------------------------------------------------------------- */
+
+static bool keeps_up(const struct group_peer *peer, uint64_t match)
+{
+    uint64_t now_ms = env_now_ms(peer->group->host->env);
+
+    if (match >= core_commit(peer->group->core)) {
+        return true;
+    }
+    if (match == 0 || peer->copy.on || (peer->asked_ms != 0 && now_ms - peer->asked_ms >= GROUP_BEHIND_MS)) {
+        return false;
+    }
+    return match >= peer->goal || now_ms - peer->goal_ms < GROUP_BEHIND_MS;
+}
+
+static void add_learner(struct group_health *h, const struct group_peer *peer, uint64_t match)
+{
+    const struct group_copy *c = &peer->copy;
+
+    h->left_bytes += copy_bytes_after(peer->group, match);
+    if (c->on) {
+        h->bytes_per_s += c->bytes_per_s;
+        h->incoming_bytes_per_s += c->incoming_bytes_per_s;
+        h->vain_ms = c->vain_ms > h->vain_ms ? c->vain_ms : h->vain_ms;
+        h->waits |= !copy_has_turn(peer);
+    }
+}
+
+void group_health(struct group *g, struct group_health *out)
+{
+    const struct core_config *config;
+
+    *out = (struct group_health){0};
+    if (g->state != GROUP_OPEN || !group_still_leads(g)) {
+        return;
+    }
+    config = core_config(g->core);
+    out->members = config->n;
+    out->log_bytes = g->snapshots.log_bytes;
+    for (uint32_t i = 0; i < config->n; i++) {
+        const struct core_member *m = &config->members[i];
+        const struct group_peer *peer = m->id != g->replica ? group_peer(g, m->id) : NULL;
+        uint64_t match = 0;
+        bool known = peer != NULL && core_match(g->core, m->id, &match) == 0;
+
+        out->voters += m->role == CORE_VOTER;
+        if (m->role != CORE_VOTER && known) {
+            add_learner(out, peer, match);
+        } else if (m->id == g->replica || (known && keeps_up(peer, match))) {
+            out->level[out->n_level++] = group_address_node(m->address);
+        }
+    }
+}

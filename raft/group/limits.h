@@ -51,6 +51,16 @@
 #define REPAIR_ROUNDS 12                /* at least, before a replica is given up */
 #define REPAIR_SEARCH_BYTES (32u << 20) /* read one by one after a failed read: more than any read has */
 
+#define COPIES_AT_ONCE 2              /* bulk copies of a host */
+#define COPY_LEAST_BYTES (1u << 20)   /* a new learner that lacks less is fed at once */
+#define COPY_PIECE_BYTES (128u << 10) /* of a copy's tail, in one message */
+#define COPY_PACE_MS 4                /* between two messages of a throttled copy */
+#define COPY_BURST_MS 20              /* a copy that is late makes up for so much time */
+#define COPY_REVIEW_MS 200            /* how often copies are measured, and turns are given */
+#define COPY_STUCK_MS 400             /* a group that commits nothing for so long needs the voters that are behind */
+#define COPY_YIELD_MS 10000           /* a copy that comes no closer for so long lets the others pass */
+
+#define GROUP_BEHIND_MS 3000      /* people are told of a replica that is so far behind, or silent for so long */
 #define GROUP_LEVEL_MS 1000       /* a replica is level if it has synced what was committed this long ago */
 #define GROUP_LEVEL_KEPT_MS 10000 /* after so long without a question it is not known */
 

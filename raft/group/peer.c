@@ -35,6 +35,7 @@ static struct group_peer *peer_reuse(struct group *g)
         if (!member && !peer->reading && !peer->reading_state && peer->repair_reads == 0) {
             struct group_peer *next = peer->next;
             feed_stop(peer);
+            copy_end(peer);
             memset(peer, 0, sizeof(*peer));
             peer->next = next;
             return peer;
@@ -94,6 +95,7 @@ void peers_free(struct group *g)
     while (g->peers != NULL) {
         struct group_peer *peer = g->peers;
         feed_stop(peer);
+        copy_end(peer);
         if (peer->reading) {
             window_reading(peer, 0);
         }

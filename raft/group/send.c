@@ -149,6 +149,9 @@ static bool send_entries(struct group_peer *peer, struct entry *const *entries, 
     }
     peer->sent += m.append.n;
     window_take(peer, bytes);
+    if (peer->copy.on) {
+        copy_sent(peer, bytes);
+    }
     return true;
 }
 
@@ -200,6 +203,7 @@ bool feed_next(struct group_peer *peer)
     struct entry **entries = g->host->scratch;
     uint64_t bytes = 0;
     uint64_t room;
+    uint64_t allowed;
     uint32_t n = 0;
 
     if (peer->reading || peer->sent >= peer->wanted || !is_fed(peer) || is_silent(peer)) {
@@ -208,7 +212,9 @@ bool feed_next(struct group_peer *peer)
     if (peer->way_bytes == 0 && peer->sent > peer->acked) {
         return false; /* it was silent. Find out first whether it has what was sent before that */
     }
-    room = window_room(peer);
+    allowed = copy_room(peer);
+    room = allowed > 0 ? window_room(peer) : 0;
+    room = room < allowed ? room : allowed;
     if (room == 0) {
         return false;
     }
@@ -331,6 +337,11 @@ void feed_answered(struct group *g, const struct core_message *m)
     if (core_match(g->core, peer->replica, &match) != 0) {
         feed_stop(peer); /* it is no member any more */
         return;
+    }
+    peer->answered_ms = g->host->now_ms;
+    if (match >= peer->goal) {
+        peer->goal = core_commit(g->core);
+        peer->goal_ms = g->host->now_ms;
     }
     if (match >= peer->sent) {
         window_acked(peer, peer->way_bytes);

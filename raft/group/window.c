@@ -93,6 +93,7 @@ static void resize(struct group_window *w, uint64_t took_ms)
 {
     uint64_t limit = w->limit_bytes;
 
+    w->trip_ms = took_ms;
     if (took_ms > WINDOW_LATE_MS) {
         limit = limit * WINDOW_LATE_MS / took_ms;
     } else if (took_ms <= WINDOW_LATE_MS / 2 && limit < 2 * w->mark_bytes) {

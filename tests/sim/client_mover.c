@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/native/operate.pb-c.h"
 #include "tests/sim/client.h"
 
 #define TICK_MS 20
@@ -26,6 +27,7 @@ struct mover {
     bool arrived;
     unsigned drain; /* 0: the node is ready to be stopped */
     bool undrained;
+    bool paced; /* the throttle may be low, or moves may be paused */
 };
 
 static void later(struct mover *m, uint64_t low_ms, uint64_t high_ms)
@@ -113,6 +115,37 @@ static void move_some(struct mover *m)
     }
     client_topic_name(m->w, topic, name);
     move(m, name, (unsigned)client_random(m->net, m->w->partitions), n);
+}
+
+static void on_paced(void *data, int status, const struct frame *frame)
+{
+    struct mover *m = data;
+
+    m->asking--;
+}
+
+/* While there are faults, the throttle is so low that small logs meet it, and moves are paused now and then. */
+static void pace(struct mover *m)
+{
+    static char keys[][32] = {"copy.max.bytes.per.second", "copy.unthrottled.bytes", "moves.paused", "moves.concurrency"};
+    static char values[][4][8] = {{"1000000", "1024", "", ""}, {"2000", "1024", "", "1"}, {"50000", "8000", "", "2"}, {"20000", "1024", "true", ""}};
+    Cairn__Native__ClusterConfigRequest request = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
+    Cairn__Native__KeyValue changes[4];
+    Cairn__Native__KeyValue *pointers[4];
+    uint64_t row = m->w->healed_ns == 0 ? 1 + client_random(m->net, 3) : 0;
+    unsigned at = client_any_node(m->net);
+
+    for (unsigned i = 0; i < 4; i++) {
+        cairn__native__key_value__init(&changes[i]);
+        changes[i].key = keys[i];
+        changes[i].value = values[row][i];
+        pointers[i] = &changes[i];
+    }
+    request.changes = pointers;
+    request.n_changes = 4;
+    request.timeout_ms = m->w->request_timeout_ms;
+    m->paced = true;
+    m->asking += at != 0 && client_request(m->net, at, CALL_CLUSTER_CONFIG, &request.base, NULL, 0, m->w->request_timeout_ms + 500, on_paced, m) == 0;
 }
 
 static void look_after(struct mover *m, unsigned topic, const Cairn__Native__TopicInfo *info)
@@ -217,6 +250,10 @@ static void mover_tick(void *data)
 
     if (m->asking > 0 || env_now_ns(m->env) < m->next_ns) {
         return;
+    }
+    /* After the faults it is repeated, because an earlier request may arrive late. */
+    if (m->w->healed_ns == 0 ? client_random(m->net, 6) == 0 : m->paced && !m->undrained) {
+        pace(m);
     }
     if (m->w->healed_ns == 0) {
         move_some(m);

@@ -129,6 +129,109 @@ CAIRN_API void cairn_config_list_free(struct cairn_config_list *list); /* NULL i
 CAIRN_API int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count,
                                       unsigned flags, uint32_t timeout_ms, struct cairn_error *error);
 
+/* ---- how the cluster is doing ---- */
+
+struct cairn_nodes {
+    const uint32_t *ids;
+    size_t count;
+};
+
+/* Changes whenever a partition gets other replicas, or its topic is created again. */
+struct cairn_partition_stamp {
+    uint64_t id;
+    uint64_t revision;
+};
+
+struct cairn_survey_node {
+    struct cairn_node_info info;
+    bool leaving;  /* it is being decommissioned */
+    bool answered; /* only then the rest is known */
+    uint64_t log_bytes;
+    uint64_t log_bytes_max;
+    uint64_t throttle_bytes_per_s; /* 0: it has no throttle */
+};
+
+struct cairn_survey_partition {
+    const char *topic;
+    uint32_t partition;
+    struct cairn_partition_stamp stamp;
+    uint32_t leader_node;        /* 0: it has none */
+    struct cairn_nodes replicas; /* after its move; the preferred leader first */
+    struct cairn_nodes origin;   /* before its move */
+    /* "": it does not move; "queued", "copying", "paused"; stalled: "target_dead", "no_room", "no_quorum", "throttled",
+     * "slow" */
+    const char *move;
+    const char *why; /* the move is stalled; "": it is not */
+    const char *fix; /* the command that helps then */
+    bool automatic;  /* the cluster began the move, to empty a node */
+    bool measured;   /* its leader has answered; only then the rest is known */
+    bool under_replicated;
+    struct cairn_nodes level; /* whose replicas live and keep up */
+    uint64_t bytes;           /* of one replica */
+    uint64_t move_bytes;      /* that its move copies */
+    uint64_t left_bytes;
+    uint64_t bytes_per_s;
+};
+
+enum cairn_severity {
+    CAIRN_SEVERITY_NOTE = 1,
+    CAIRN_SEVERITY_WARNING, /* somebody has to act soon */
+    CAIRN_SEVERITY_ERROR    /* clients are harmed now */
+};
+
+struct cairn_finding {
+    enum cairn_severity severity;
+    const char *code; /* for programs, such as "node_down" */
+    const char *text;
+    const char *fix;          /* the command that mends it */
+    uint32_t partition_count; /* how many it concerns */
+    const char *partitions;   /* some of them, as TOPIC/PARTITION with blanks between them */
+};
+
+struct cairn_survey {
+    uint8_t cluster_id[CAIRN_ID_SIZE];
+    bool stale; /* the metadata group did not answer */
+    const struct cairn_survey_node *nodes;
+    size_t node_count;
+    const struct cairn_survey_partition *partitions; /* sorted by topic and number */
+    size_t partition_count;
+    const struct cairn_finding *findings; /* the worst first */
+    size_t finding_count;
+};
+
+enum cairn_survey_part {
+    CAIRN_SURVEY_FINDINGS = 1,
+    CAIRN_SURVEY_MOVING = 2,    /* the partitions that move */
+    CAIRN_SURVEY_PARTITIONS = 4 /* all, also those of the coordinators */
+};
+
+/* Asks every node that is alive for @what, a sum of enum cairn_survey_part. The first node has @timeout_ms, and each
+ * other one up to 3 s more. If one of these does not answer, that is a finding and no error. */
+CAIRN_API int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t timeout_ms,
+                                 struct cairn_survey **survey, struct cairn_error *error);
+CAIRN_API void cairn_survey_free(struct cairn_survey *survey); /* NULL is allowed */
+
+/* ---- moving partitions ---- */
+
+#define CAIRN_REPLICAS_MAX 7
+
+struct cairn_move {
+    const char *topic;
+    uint32_t partition;
+    uint32_t nodes[CAIRN_REPLICAS_MAX]; /* the preferred leader first. If the cluster chooses, it fills them in */
+    size_t node_count;
+    uint32_t replicas;                    /* without nodes: the cluster chooses so many; 0: cancel the present move */
+    struct cairn_partition_stamp only_if; /* refuse it if the partition has another stamp by now; zeroed: never */
+    /* results */
+    struct cairn_error result; /* code 0: it was accepted */
+    bool was_moving;           /* it replaces an earlier move */
+};
+
+/* Like cairn_admin_move_partitions(), for any topics, and with a result for each move: a refused one is no error of the
+ * call. Many moves take several requests, each with @timeout_ms; after an error the first ones may have begun. */
+CAIRN_API int cairn_admin_start_moves(struct cairn_client *client, struct cairn_move *moves, size_t count, bool dry_run,
+                                      uint32_t timeout_ms, struct cairn_error *error);
+
 #ifdef __cplusplus
 }
 #endif

@@ -4,11 +4,12 @@ target_link_libraries(cairn_test_member PUBLIC cairn_flags cairn_group cairn_tra
 foreach(test group table)
     cairn_test(test_group_${test} SOURCES test_${test}.c LIBS cairn_test_member)
 endforeach()
-foreach(test scenarios feeding sleep snapshots)
+foreach(test scenarios copy feeding sleep snapshots)
     cairn_test(test_group_${test} SOURCES test_${test}.c scene.c LIBS cairn_test_member cairn_sim_env)
 endforeach()
 
 if(CAIRN_MUTANTS) # tests/sim/mutants/run
+    target_sources(test_group_copy PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_group_sleep PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
 endif()
 

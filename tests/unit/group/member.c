@@ -264,6 +264,7 @@ int member_open(struct member *m, const struct member_params *params)
                                    .election_timeout_ms = params->election_timeout_ms,
                                    .heartbeat_ms = params->heartbeat_ms,
                                    .snapshots = params->snapshots,
+                                   .throttle = &m->throttle,
                                    .send = host_send,
                                    .leader = params->bare ? NULL : host_leader,
                                    .data = m};

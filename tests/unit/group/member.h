@@ -3,7 +3,7 @@
 #ifndef CAIRN_TESTS_GROUP_MEMBER_H
 #define CAIRN_TESTS_GROUP_MEMBER_H
 
-#include "raft/group/group.h"
+#include "raft/group/copy.h"
 #include "raft/transport/transport.h"
 
 #define MEMBER_GROUPS_MAX 128
@@ -66,6 +66,7 @@ struct member {
     struct wal_recovery recovery;
     struct transport *transport;
     struct group_host *host;
+    struct group_throttle throttle;
     struct env_hook check; /* after each turn */
     struct timer nodes;    /* tells the host which nodes live */
     struct mgroup groups[MEMBER_GROUPS_MAX];

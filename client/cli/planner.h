@@ -1,0 +1,55 @@
+/* Chooses where replicas and preferred leaders should be. Pure: the same cluster gives the same plan.
+ *
+ * The goals have ranks: room on the disks, racks, numbers of replicas, bytes, leaders. No step makes a higher goal
+ * worse, and bytes count only beyond a margin. So a cluster that has followed a plan needs no second one. */
+#ifndef CAIRN_CLI_PLANNER_H
+#define CAIRN_CLI_PLANNER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PLAN_NODES_MAX 32
+#define PLAN_ROOM_PERCENT 75          /* no log is filled beyond this, and fuller ones are relieved */
+#define PLAN_MARGIN_PERCENT 20        /* of the mean: nodes whose bytes differ by less are even, ... */
+#define PLAN_MARGIN_BYTES (256 << 20) /* ... and so are those that differ by less than this */
+
+enum plan_goal { PLAN_RACKS = 1, PLAN_REPLICAS = 2, PLAN_BYTES = 4, PLAN_LEADERS = 8, PLAN_ALL = 15 };
+
+/* Nodes are named by their place in plan.nodes, and a set of nodes has one bit for each. */
+struct plan_node {
+    uint32_t rack; /* the set of the nodes in its rack, with itself */
+    bool usable;   /* it may give and take */
+    int64_t log_bytes;
+    int64_t log_bytes_max;
+    /* plan_count() sets the rest. Coordinators are spread by themselves: [1] counts them, and [0] all others. */
+    int32_t replicas[2];
+    int32_t leaders[2];
+    int64_t bytes;
+};
+
+struct plan_partition {
+    uint32_t topic; /* below plan.n_topics */
+    bool coordinator;
+    bool fixed; /* it counts, but stays as it is */
+    int64_t bytes;
+    uint32_t had;    /* the set of its nodes */
+    uint32_t nodes;  /* the same at first; then the result */
+    uint32_t leader; /* the preferred one; then the result */
+};
+
+struct plan {
+    struct plan_node nodes[PLAN_NODES_MAX];
+    uint32_t n_nodes;
+    struct plan_partition *partitions;
+    uint32_t n_partitions;
+    uint32_t n_topics;
+    /* used by the planner */
+    int32_t (*of_topic)[PLAN_NODES_MAX]; /* replicas */
+    uint32_t cursor;
+};
+
+void plan_count(struct plan *plan);
+/* @goals: a sum of enum plan_goal. False: out of memory. */
+bool plan_make(struct plan *plan, unsigned goals);
+
+#endif

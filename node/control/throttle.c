@@ -1,0 +1,40 @@
+/* Gives this node's throttle of bulk copies the rate that the configs ask for. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/control/control_internal.h"
+#include "node/fsm/metadata/cluster_config.h"
+
+/* What Kafka's tools have set for @node. UINT64_MAX: nothing. */
+static uint64_t rate_of(const struct control *c, enum cluster_config id, uint32_t node)
+{
+    char name[16];
+    const char *value;
+
+    snprintf(name, sizeof name, "%u", node);
+    value = cluster_config_named(c->metadata, id, name);
+    return value != NULL ? strtoull(value, NULL, 10) : UINT64_MAX;
+}
+
+uint64_t throttle_of_targets(const struct control *c, const struct metadata_partition *p, uint64_t rate)
+{
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        uint64_t asked = p->replicas[i].adding ? rate_of(c, CLUSTER_CONFIG_FOLLOWER_RATE, p->replicas[i].node) : rate;
+        rate = asked < rate ? asked : rate;
+    }
+    return rate;
+}
+
+void throttle_set(struct control *c, uint64_t targets_rate)
+{
+    uint64_t most = (uint64_t)cluster_config_rows[CLUSTER_CONFIG_COPY_RATE].rule.max;
+    uint64_t rate = rate_of(c, CLUSTER_CONFIG_LEADER_RATE, c->node);
+
+    if (metadata_fsm_version(c->metadata) < CLUSTER_CONFIG_VERSION) {
+        return; /* nobody could change the rate */
+    }
+    rate = rate != UINT64_MAX ? rate : (uint64_t)cluster_config_number(c->metadata, CLUSTER_CONFIG_COPY_RATE);
+    rate = rate < targets_rate ? rate : targets_rate;
+    group_throttle_set(shards_throttle(c->shards), rate < most ? rate : most,
+                       (uint64_t)cluster_config_number(c->metadata, CLUSTER_CONFIG_COPY_TAIL));
+}

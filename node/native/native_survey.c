@@ -1,0 +1,190 @@
+/* How this node and its partitions are doing. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/native/native_internal.h"
+#include "node/service/service_check.h"
+#include "proto/base/arena.h"
+#include "proto/native/operate.pb-c.h"
+
+#define ANSWER_MEMORY_BYTES (128u << 20)
+
+struct survey_request {
+    struct native_request request;
+    struct service_survey survey;
+    struct arena arena; /* for the answer */
+};
+
+struct listed_partition {
+    Cairn__Native__SurveyPartition message;
+    struct survey_partition part;
+    uint32_t replicas[METADATA_LISTED_MAX];
+    uint32_t origin[METADATA_REPLICAS_MAX];
+};
+
+static void free_request(struct native_request *request)
+{
+    struct survey_request *r = container_of(request, struct survey_request, request);
+    service_survey_close(&r->survey);
+    arena_close(&r->arena);
+    free(r);
+}
+
+/* NULL: out of memory. */
+static void *take(struct survey_request *r, size_t count, size_t size)
+{
+    void *memory;
+    return arena_alloc(&r->arena, count > 0 ? count : 1, size, &memory) == 0 ? memory : NULL;
+}
+
+static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *out)
+{
+    struct service *s = r->survey.service;
+    uint32_t n = metadata_fsm_nodes(service_metadata(s));
+    Cairn__Native__SurveyNode *nodes = take(r, n, sizeof *nodes);
+
+    out->nodes = take(r, n, sizeof *out->nodes);
+    for (uint32_t i = 0; nodes != NULL && out->nodes != NULL && i < n; i++) {
+        const struct metadata_node *from = metadata_fsm_node_at(service_metadata(s), i);
+        cairn__native__survey_node__init(&nodes[i]);
+        nodes[i].node = from->node;
+        nodes[i].address = (char *)(uintptr_t)service_address(s, &r->request.ctx, from->node);
+        nodes[i].rack = (char *)(uintptr_t)from->rack;
+        nodes[i].alive = service_node_presumed_alive(s, from->node);
+        nodes[i].leaving = from->leaving;
+        out->nodes[out->n_nodes++] = &nodes[i];
+    }
+    return out->n_nodes == n;
+}
+
+static void describe(const struct service *s, struct listed_partition *l)
+{
+    const struct metadata_partition *p = l->part.p;
+    Cairn__Native__SurveyPartition *m = &l->message;
+
+    cairn__native__survey_partition__init(m);
+    m->group = p->group;
+    m->revision = p->revision;
+    m->topic = p->topic->name;
+    m->partition = p->partition;
+    m->leader_node = service_leader_of(s, p->group, NULL);
+    m->replicas = l->replicas;
+    m->n_replicas = metadata_partition_wanted(p);
+    for (size_t i = 0; i < m->n_replicas; i++) {
+        l->replicas[i] = p->replicas[i].node;
+    }
+    m->origin = l->origin;
+    m->n_origin = metadata_partition_origin(p, l->origin);
+    m->move = (char *)(uintptr_t)survey_move_words[l->part.move];
+    m->automatic = p->automatic;
+    if (l->part.size != NULL) {
+        m->led = true;
+        m->level = l->part.level;
+        m->n_level = l->part.n_level;
+        m->under_replicated = l->part.under_replicated;
+        m->bytes = l->part.size->health.log_bytes;
+        m->move_bytes = l->part.move_bytes;
+        m->left_bytes = l->part.left_bytes;
+        m->bytes_per_s = l->part.size->health.bytes_per_s;
+    }
+}
+
+static bool list_partitions(struct survey_request *r, const Cairn__Native__SurveyRequest *m,
+                            Cairn__Native__SurveyResponse *out)
+{
+    const struct metadata_fsm *metadata = service_metadata(r->survey.service);
+    struct survey_partition part;
+
+    out->partitions =
+        take(r, metadata_fsm_partition_count(metadata) + METADATA_COORDINATORS_MAX, sizeof *out->partitions);
+    metadata_for_each_partition (p, metadata) {
+        struct listed_partition *l;
+        survey_partition(&r->survey, p, &part);
+        if ((!m->partitions && !p->moves) || (!m->whole && part.size == NULL)) {
+            continue;
+        }
+        l = take(r, 1, sizeof *l + (part.move >= SURVEY_MOVE_STALLED ? 2 * ERRMSG_SIZE : 0));
+        if (l == NULL || out->partitions == NULL) {
+            return false;
+        }
+        l->part = part;
+        describe(r->survey.service, l);
+        if (part.move >= SURVEY_MOVE_STALLED) {
+            l->message.why = (char *)(l + 1);
+            l->message.fix = l->message.why + ERRMSG_SIZE;
+            survey_explain(&r->survey, &part, l->message.why, l->message.fix);
+        }
+        out->partitions[out->n_partitions++] = &l->message;
+    }
+    return true;
+}
+
+static bool list_findings(struct survey_request *r, bool whole, Cairn__Native__SurveyResponse *out)
+{
+    struct check *c = take(r, 1, sizeof *c);
+    Cairn__Native__Finding *findings = take(r, CHECK_FINDINGS_MAX, sizeof *findings);
+
+    out->findings = take(r, CHECK_FINDINGS_MAX, sizeof *out->findings);
+    if (c == NULL || findings == NULL || out->findings == NULL) {
+        return false;
+    }
+    service_check(&r->survey, whole, c);
+    for (uint32_t i = 0; i < c->n; i++) {
+        cairn__native__finding__init(&findings[i]);
+        findings[i].severity = c->findings[i].severity;
+        findings[i].code = (char *)(uintptr_t)c->findings[i].code;
+        findings[i].text = c->findings[i].text;
+        findings[i].fix = c->findings[i].fix;
+        findings[i].partitions = c->findings[i].partitions;
+        findings[i].names = c->findings[i].names;
+        out->findings[out->n_findings++] = &findings[i];
+    }
+    return true;
+}
+
+static void surveyed(struct service_survey *v)
+{
+    struct survey_request *r = container_of(v, struct survey_request, survey);
+    const Cairn__Native__SurveyRequest *m = (const void *)r->request.message;
+    Cairn__Native__SurveyResponse response = CAIRN__NATIVE__SURVEY_RESPONSE__INIT;
+    struct uuid id;
+
+    if (r->request.session->closed) { /* perhaps with the whole node */
+        native_request_end(&r->request);
+        return;
+    }
+    id = service_cluster_id(v->service);
+    response.cluster_id = native_uuid_bytes(&id);
+    response.node = service_self(v->service);
+    response.stale = v->stale;
+    response.throttle_bytes_per_s = v->throttle_bytes_per_s;
+    for (uint32_t i = 0; i < v->n_shards; i++) {
+        response.log_bytes += v->shards[i].stats.stats.log_bytes;
+        response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;
+    }
+    if ((m->whole && !list_nodes(r, &response)) ||
+        ((m->partitions || m->moving) && !list_partitions(r, m, &response)) ||
+        (m->findings && !list_findings(r, m->whole, &response))) {
+        native_fail(&r->request, ERR_NOMEM, NULL);
+        return;
+    }
+    native_answer(&r->request, 0, &response.base, NULL);
+}
+
+int native_survey(struct native_session *session, struct native_call *call)
+{
+    const Cairn__Native__SurveyRequest *m = native_message(call);
+    struct survey_request *r = native_request_new(session, call, sizeof *r);
+
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    native_request_keep(&r->request, call);
+    arena_init(&r->arena, ANSWER_MEMORY_BYTES);
+    r->request.free = free_request;
+    r->request.long_answer = true;
+    r->survey.fresh = m->whole;
+    r->survey.done = surveyed;
+    service_survey(session->service, &r->request.ctx, &r->survey);
+    return 0;
+}

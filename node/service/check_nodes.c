@@ -1,0 +1,116 @@
+/* Findings about nodes, their logs, and the metadata group. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/service/service_check.h"
+#include "node/service/service_internal.h"
+#include "node/shard/log_space.h"
+
+#define FULL_SOON_S (7 * 86400)
+
+void check_logs(struct check *c)
+{
+    static const char fix[] =
+        "cairn topic alter TOPIC --config retention.ms=MS, or add a node and: cairn rebalance apply";
+    uint32_t self = service_self(c->service);
+    uint64_t full_in_s = UINT64_MAX;
+    uint64_t percent = 0;
+    bool full = false;
+
+    for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        const struct shard_stats *s = &c->survey->shards[i].stats.stats;
+        uint64_t used = s->log_bytes * 100 / (s->log_bytes_max + 1);
+        full |= s->log_full != 0;
+        percent = used > percent ? used : percent;
+        full_in_s = s->log_full_in_s < full_in_s ? s->log_full_in_s : full_in_s;
+    }
+    if (full) {
+        check_add(c, CHECK_ERROR, "log_full", fix, "The log of node %u is full, and refuses records", self);
+    } else if (percent >= LOG_SPACE_WARN_PERCENT) {
+        check_add(c, CHECK_WARNING, "log_filling", fix, "The log of node %u is %" PRIu64 "%% full", self, percent);
+    } else if (full_in_s < FULL_SOON_S) {
+        check_add(c, CHECK_WARNING, "log_filling", fix,
+                  "The log of node %u is full in %" PRIu64 " hours, at today's rate", self, full_in_s / 3600);
+    }
+}
+
+static void check_node(struct check *c, const struct metadata_node *n)
+{
+    int64_t off_ms = service_clock_off_ms(c->service, n->node);
+    char why[ERRMSG_SIZE];
+    char fix[ERRMSG_SIZE];
+
+    if (!service_node_presumed_alive(c->service, n->node)) {
+        snprintf(fix, sizeof fix, "start it; if it is gone for good: cairn node decommission %u", n->node);
+        check_add(c, CHECK_WARNING, "node_down", fix, "Node %u is down, or node %u cannot reach it", n->node,
+                  service_self(c->service));
+    }
+    if (control_node_waits(c->service->control, n, why, fix)) {
+        check_add(c, CHECK_WARNING, "node_not_emptied", fix, "Node %u cannot be emptied: %s", n->node, why);
+    }
+    if (n->drained && !n->leaving) {
+        snprintf(fix, sizeof fix, "cairn node undrain %u", n->node);
+        check_add(c, CHECK_WARNING, "node_drained", fix, "Node %u is drained, so the others lead its partitions",
+                  n->node);
+    }
+    if (off_ms != 0) {
+        check_add(c, CHECK_WARNING, "clock_off", "on that node: timedatectl set-ntp true",
+                  "The clock of node %u is %lld s %s the others", n->node, llabs(off_ms) / 1000,
+                  off_ms > 0 ? "ahead of" : "behind");
+    }
+}
+
+void check_nodes(struct check *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        check_node(c, metadata_fsm_node_at(m, i));
+    }
+}
+
+static void check_settings(struct check *c, const struct metadata_fsm *m)
+{
+    uint32_t n;
+    const struct metadata_setting *set = cluster_config_settings(m, &n);
+
+    for (uint32_t i = 0; i < n; i++) {
+        enum cluster_config id = cluster_config_find(set[i].key, NULL);
+        if (id == CLUSTER_CONFIG_LEADER_RATE || id == CLUSTER_CONFIG_FOLLOWER_RATE) {
+            check_add(c, CHECK_NOTE, "node_throttle", "after the moves: kafka-reassign-partitions --verify",
+                      "Some nodes have a throttle of their own");
+        }
+    }
+    if (cluster_config_number(m, CLUSTER_CONFIG_MOVES_PAUSED)) {
+        check_add(c, CHECK_WARNING, "moves_paused", "cairn rebalance resume", "Moves of partitions are paused");
+    }
+    if (metadata_fsm_version(m) < metadata_fsm_version_possible(m)) {
+        check_add(c, CHECK_WARNING, "upgrade_not_finalized", "cairn cluster upgrade --finalize",
+                  "All nodes know cluster version %u, but the cluster still uses %u", metadata_fsm_version_possible(m),
+                  metadata_fsm_version(m));
+    }
+}
+
+void check_metadata(struct check *c)
+{
+    static const char fix[] = "start the nodes that are down: cairn cluster status";
+    uint32_t voters[CORE_MEMBERS_MAX];
+    uint32_t n = service_metadata_voters(c->service, voters);
+    uint32_t alive = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        alive += service_node_presumed_alive(c->service, voters[i]);
+    }
+    if (c->survey->stale) {
+        check_add(
+            c, CHECK_ERROR, "metadata_no_quorum", fix,
+            "The metadata group does not answer, so topics and nodes cannot change: %u of its %u voters are alive",
+            alive, n);
+    } else if (alive < n && alive <= n / 2 + 1) {
+        check_add(c, CHECK_WARNING, "metadata_at_risk", fix,
+                  "The next failure stops the metadata group: %u of its %u voters are alive", alive, n);
+    }
+    check_settings(c, service_metadata(c->service));
+}

@@ -1,0 +1,168 @@
+/* The planner of "cairn rebalance", on made-up clusters. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include "client/cli/planner.h"
+
+#include <cmocka.h>
+
+#define GB (INT64_C(1) << 30)
+#define PARTITIONS_MAX 10000
+
+static struct plan_partition partitions[PARTITIONS_MAX];
+static struct plan plan;
+static unsigned seed;
+
+static uint32_t draw(uint32_t low, uint32_t high)
+{
+    return low + (uint32_t)rand_r(&seed) % (high - low + 1);
+}
+
+/* Node i is in rack i % @racks. */
+static void begin(uint32_t nodes, uint32_t racks)
+{
+    plan = (struct plan){.n_nodes = nodes, .partitions = partitions};
+    for (uint32_t i = 0; i < nodes; i++) {
+        plan.nodes[i] = (struct plan_node){.usable = true, .log_bytes_max = 100000 * GB};
+        for (uint32_t k = i % racks; k < nodes; k += racks) {
+            plan.nodes[i].rack |= 1u << k;
+        }
+    }
+}
+
+/* On random ones of the first @nodes. */
+static void add_topic(uint32_t n, uint32_t replicas, uint32_t nodes, int64_t bytes)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        struct plan_partition *p = &partitions[plan.n_partitions++];
+        *p = (struct plan_partition){.topic = plan.n_topics, .bytes = bytes};
+        while (__builtin_popcount(p->had) < (int)replicas) {
+            p->leader = draw(0, nodes - 1);
+            plan.nodes[p->leader].log_bytes += p->had >> p->leader & 1 ? 0 : bytes;
+            p->nodes = p->had |= 1u << p->leader;
+        }
+    }
+    plan.n_topics++;
+}
+
+/* Makes a plan and carries it out. Returns the number of copies. */
+static int follow(unsigned goals)
+{
+    int copies = 0;
+
+    assert_true(plan_make(&plan, goals));
+    for (struct plan_partition *p = partitions; p < partitions + plan.n_partitions; p++) {
+        assert_int_equal(__builtin_popcount(p->nodes), __builtin_popcount(p->had));
+        assert_true(p->nodes >> p->leader & 1);
+        copies += __builtin_popcount(p->nodes & ~p->had);
+        p->had = p->nodes;
+    }
+    plan_count(&plan);
+    return copies;
+}
+
+/* No plan makes the numbers even with fewer copies. */
+static int copies_needed(void)
+{
+    int total = 0;
+    int lack = 0;
+    int excess = 0;
+
+    plan_count(&plan);
+    for (uint32_t i = 0; i < plan.n_nodes; i++) {
+        total += plan.nodes[i].replicas[0];
+    }
+    for (uint32_t i = 0; i < plan.n_nodes; i++) {
+        int above = plan.nodes[i].replicas[0] - total / (int)plan.n_nodes;
+        lack += above < 0 ? -above : 0;
+        excess += above > 1 ? above - 1 : 0;
+    }
+    return lack > excess ? lack : excess;
+}
+
+static void assert_even(void)
+{
+    for (uint32_t i = 0; i < plan.n_nodes; i++) {
+        for (uint32_t k = 0; k < plan.n_nodes; k++) {
+            assert_true(plan.nodes[i].replicas[0] <= plan.nodes[k].replicas[0] + 1);
+            assert_true(plan.nodes[i].leaders[0] <= plan.nodes[k].leaders[0] + 1);
+        }
+    }
+}
+
+static void replicas_and_leaders_become_even_with_the_fewest_copies(void **state)
+{
+    for (unsigned run = 0; run < 500; run++) {
+        uint32_t nodes = draw(3, 16);
+        uint32_t replicas = draw(1, 3);
+        int needed;
+
+        begin(nodes, nodes);
+        for (uint32_t n = draw(1, 4); n > 0; n--) {
+            add_topic(run == 0 ? PARTITIONS_MAX / 4 : draw(1, 40), replicas, draw(3, nodes), GB);
+        }
+        needed = copies_needed();
+        assert_int_equal(follow(PLAN_ALL), needed);
+        assert_even();
+    }
+}
+
+static void racks_are_filled_evenly_and_a_second_plan_is_empty(void **state)
+{
+    for (unsigned run = 0; run < 300; run++) {
+        uint32_t racks = draw(2, 4);
+        uint32_t nodes = draw(3 * racks, 16);
+
+        begin(nodes, racks);
+        for (uint32_t n = draw(1, 5); n > 0; n--) {
+            add_topic(draw(1, 30), draw(1, 5), draw(5, nodes), GB / 64 << draw(0, 10));
+        }
+        follow(PLAN_ALL);
+        for (const struct plan_partition *p = partitions; p < partitions + plan.n_partitions; p++) {
+            uint32_t least = (uint32_t)__builtin_popcount(p->nodes) / racks;
+            for (uint32_t rack = 0; rack < racks; rack++) {
+                assert_in_range(__builtin_popcount(p->nodes & plan.nodes[rack].rack), least, least + 1);
+            }
+        }
+        assert_int_equal(follow(PLAN_ALL), 0);
+    }
+}
+
+static void new_nodes_get_their_share_of_bytes_only_if_that_is_a_goal(void **state)
+{
+    for (int by_bytes = 0; by_bytes <= 1; by_bytes++) {
+        begin(5, 5);
+        add_topic(20, 3, 3, 10 * GB);
+        add_topic(80, 3, 3, 0);
+        assert_int_equal(follow(by_bytes ? PLAN_ALL : PLAN_REPLICAS | PLAN_LEADERS), 120);
+        assert_in_range(plan.nodes[4].bytes, by_bytes * 100 * GB, by_bytes * 120 * GB);
+        assert_even();
+    }
+}
+
+static void room_goes_before_evenness(void **state)
+{
+    begin(4, 4);
+    add_topic(40, 1, 1, GB);
+    plan.nodes[0].log_bytes_max = plan.nodes[1].log_bytes_max = 9 * GB;
+    plan.nodes[3].usable = false;
+    partitions[0].fixed = true;
+    follow(PLAN_ALL);
+    assert_int_equal(plan.nodes[0].replicas[0], 6);
+    assert_int_equal(plan.nodes[1].replicas[0], 6);
+    assert_int_equal(plan.nodes[3].replicas[0], 0);
+    assert_int_equal(partitions[0].nodes, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(replicas_and_leaders_become_even_with_the_fewest_copies),
+        cmocka_unit_test(racks_are_filled_evenly_and_a_second_plan_is_empty),
+        cmocka_unit_test(new_nodes_get_their_share_of_bytes_only_if_that_is_a_goal),
+        cmocka_unit_test(room_goes_before_evenness),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
