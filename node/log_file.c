@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #define LOG_FILE_MODE 0640
@@ -58,6 +60,50 @@ static void *wait_for_hangup(void *data)
     return NULL;
 }
 
+static void write_and_keep(struct logger *logger, enum log_level level, const char *line, size_t length)
+{
+    struct log_file *f = logger->data;
+    struct timespec now;
+    struct tm parts;
+    char stamp[32];
+
+    f->sink.write(&f->sink, level, line, length);
+    clock_gettime(CLOCK_REALTIME, &now);
+    strftime(stamp, sizeof stamp, "%FT%T", gmtime_r(&now.tv_sec, &parts));
+    pthread_mutex_lock(&f->mutex);
+    if (f->kept_size + 2 * sizeof stamp + length > sizeof f->kept) {
+        f->kept_size -= sizeof f->kept / 2;
+        memmove(f->kept, f->kept + sizeof f->kept / 2, f->kept_size);
+    }
+    f->kept_size += (size_t)snprintf(f->kept + f->kept_size, sizeof f->kept - f->kept_size, "%s.%03ldZ %.*s\n", stamp,
+                                     now.tv_nsec / 1000000, (int)length, line);
+    pthread_mutex_unlock(&f->mutex);
+}
+
+/* The last lines of the run before may say why it ended. */
+static void keep_earlier_lines(struct log_file *f)
+{
+    int fd = open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd >= 0) {
+        off_t end = lseek(fd, 0, SEEK_END);
+        off_t size = end < LOG_FILE_KEPT_BYTES / 2 ? end : LOG_FILE_KEPT_BYTES / 2;
+        ssize_t n = size > 0 ? pread(fd, f->kept, (size_t)size, end - size) : 0;
+        f->kept_size = n > 0 ? strnlen(f->kept, (size_t)n) : 0; /* a power cut may leave zeros */
+        close(fd);
+    }
+}
+
+char *log_file_newest(struct log_file *f)
+{
+    char *lines;
+
+    pthread_mutex_lock(&f->mutex);
+    lines = strndup(f->kept, f->kept_size);
+    pthread_mutex_unlock(&f->mutex);
+    return lines;
+}
+
 int log_file_open(struct log_file *f, const char *path, enum log_level level, struct logger *logger)
 {
     f->path = path;
@@ -67,7 +113,10 @@ int log_file_open(struct log_file *f, const char *path, enum log_level level, st
     if (f->fd < 0) {
         return errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_CONFIG;
     }
-    logger_init_fd(logger, level, f->fd);
+    pthread_mutex_init(&f->mutex, NULL);
+    keep_earlier_lines(f);
+    logger_init_fd(&f->sink, level, f->fd);
+    *logger = (struct logger){.level = level, .write = write_and_keep, .data = f};
     int rv = pthread_create(&f->thread, NULL, wait_for_hangup, f);
     if (rv != 0) {
         errno = rv;

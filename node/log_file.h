@@ -11,12 +11,19 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 
+#define LOG_FILE_KEPT_BYTES (1u << 20)
+
 struct log_file {
     const char *path; /* borrowed; empty: standard error */
     int fd;           /* the same descriptor number always, even after the file was reopened */
     struct logger *logger;
     pthread_t thread; /* waits for SIGHUP */
     atomic_bool ending;
+    struct logger sink; /* writes to @fd */
+    /* The newest lines, for "cairn cluster report". Standard error cannot be read back. */
+    pthread_mutex_t mutex;
+    size_t kept_size;
+    char kept[LOG_FILE_KEPT_BYTES];
 };
 
 /* Call this first in main(), before any other thread exists. From then on SIGHUP has no effect until
@@ -25,6 +32,8 @@ void log_file_block_signal(void);
 /* Make @logger write to the file at @path. Errors: ERR_NO_SPACE the disk is full, ERR_CONFIG the file cannot be opened for
  * another reason, ERR_IO the thread cannot be started; errno says why. */
 int log_file_open(struct log_file *f, const char *path, enum log_level level, struct logger *logger) MUST_USE;
+/* The newest lines; with a file, also those from before this start. The caller frees them. NULL: out of memory. */
+char *log_file_newest(struct log_file *f);
 /* The logger keeps working, but SIGHUP has no effect any more. */
 void log_file_close(struct log_file *f);
 

@@ -19,6 +19,7 @@
 #include "node/fsck.h"
 #include "node/log_file.h"
 #include "node/node.h"
+#include "node/report.h"
 #include "node/safety.h"
 #include "proto/base/address.h"
 #include "raft/core/core.h"
@@ -50,6 +51,7 @@ struct program {
     struct log_file log;
     struct env *env;
     struct node *node;
+    struct report report;
     struct timer stuck;
     char errmsg[CONFIG_ERRMSG_SIZE];
     bool stopping;
@@ -320,6 +322,7 @@ static int run_node(struct program *p)
         end_at_once(complain(text, correct_first(rv) ? EXIT_CORRECT_FIRST : EXIT_FAILURE));
     }
     node_on_refused(p->node, on_refused, p);
+    report_serve(&p->report, p->node, &p->log, &p->config);
     /* From here on, SIGTERM and SIGINT stop the node in order. Before this, they end the process at once, however long
      * recovery takes. */
     rv = env_uv_on_terminate(p->env, on_terminate, p);

@@ -23,7 +23,7 @@ struct node {
     void *closed_data;
 };
 
-static void write_metrics(void *data, struct metrics_text *text)
+void node_more_metrics(void *data, struct metrics_text *text)
 {
     struct node *n = data;
     node_metrics(n->conns, text);
@@ -50,7 +50,7 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
     cluster->n_listeners = params->n_listeners;
     if (params->http_listen != NULL && params->http_listen[0] != '\0') {
         struct http_params http = {
-            .env = n->env, .address = params->http_listen, .more = write_metrics, .more_data = n};
+            .env = n->env, .address = params->http_listen, .more = node_more_metrics, .more_data = n};
         int rv = http_open(&http, &n->http, errmsg);
         cluster->tls.addresses[PORT_HTTP] = rv == 0 ? http_address(n->http) : NULL;
         return rv;

@@ -37,6 +37,9 @@ void node_on_refused(struct node *n, void (*cb)(void *data, int err, const char 
 void node_stop(struct node *n, uint32_t limit_ms, void (*closed)(void *data), void *data);
 void node_abandon(struct node *n); /* the machine has died (simulation): free everything, use nothing */
 
+struct metrics_text;
+void node_more_metrics(void *node, struct metrics_text *text); /* for metrics.more */
+
 struct cluster *node_cluster(struct node *n);
 struct service *node_service(struct node *n);
 const char *node_listener_address(const struct node *n, uint32_t i); /* as bound */

@@ -1,13 +1,38 @@
 #include "node/node_metrics.h"
 
+#include <stdio.h>
 #include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "node/conn/conn.h"
+
+/* These two have the names that all programs use for Prometheus. The simulator never comes here. */
+static void process_metrics(struct metrics_text *text)
+{
+    FILE *statm = fopen("/proc/self/statm", "re");
+    long pages;
+
+    if (statm != NULL) {
+        if (fscanf(statm, "%*s %ld", &pages) == 1) {
+            metrics_value(text, "process_resident_memory_bytes", METRICS_GAUGE, "Memory of the whole process.",
+                          pages * sysconf(_SC_PAGESIZE));
+        }
+        fclose(statm);
+    }
+    metrics_family(text, "process_cpu_seconds_total", METRICS_COUNTER, "CPU time of all threads.");
+    metrics_sample_seconds(text, "process_cpu_seconds_total", NULL, 0, (uint64_t)clock(), CLOCKS_PER_SEC);
+}
 
 void node_metrics(void *conns, struct metrics_text *text)
 {
     struct conns_stats s;
     conns_stats(conns, &s);
+    process_metrics(text);
+    metrics_value(text, "cairn_memory_buffers_bytes", METRICS_GAUGE, "Buffers in use for clients, peers and caches.",
+                  (int64_t)s.memory_bytes);
+    metrics_value(text, "cairn_memory_buffers_limit_bytes", METRICS_GAUGE,
+                  "Clients wait while the buffers in use are above this.", (int64_t)s.memory_max_bytes);
     metrics_value(text, "cairn_connections", METRICS_GAUGE, "Open client connections.", s.open);
     metrics_value(text, "cairn_connections_accepted_total", METRICS_COUNTER, "Client connections that were accepted.",
                   (int64_t)s.accepted);

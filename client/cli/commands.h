@@ -6,6 +6,7 @@
 
 extern const struct command command_cluster_status;
 extern const struct command command_cluster_check;
+extern const struct command command_cluster_report;
 extern const struct command command_cluster_upgrade;
 extern const struct command command_cluster_cert;
 extern const struct command command_client_list;

@@ -28,6 +28,7 @@ const struct arg cli_args[] = {
 const struct command *const cli_commands[] = {
     &command_cluster_status,
     &command_cluster_check,
+    &command_cluster_report,
     &command_cluster_upgrade,
     &command_cluster_cert,
     &command_client_list,

@@ -112,6 +112,8 @@ const char *config_listener_advertised(const struct config *c, const char *name)
 
 /* Print a configuration file with every key, its documentation and its value in @c. It can be read again. */
 void config_print(const struct config *c, FILE *out);
+/* The values that are set, each with its source, and without secrets. */
+void config_print_sources(const struct config *c, FILE *out);
 void config_help(FILE *out);
 
 #endif

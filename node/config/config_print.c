@@ -45,6 +45,29 @@ void config_print(const struct config *c, FILE *out)
     }
 }
 
+static bool is_secret(const char *name)
+{
+    return strstr(name, "password") != NULL || strstr(name, "verifier") != NULL || strstr(name, "secret") != NULL;
+}
+
+void config_print_sources(const struct config *c, FILE *out)
+{
+    static const char *const sources[] = {[CONFIG_DEFAULT] = "default",
+                                          [CONFIG_FILE] = "file",
+                                          [CONFIG_ENVIRONMENT] = "environment",
+                                          [CONFIG_FLAG] = "flag"};
+    char value[CONFIG_VALUE_MAX_BYTES];
+
+    for (uint32_t i = 0; i < config_n_keys; i++) {
+        const struct config_key *key = &config_keys[i];
+        config_value_format(key, c, value);
+        if (value[0] != '\0') {
+            fprintf(out, "%s = %s # %s\n", key->name, is_secret(key->name) ? "(hidden)" : value,
+                    sources[c->origin[i].source]);
+        }
+    }
+}
+
 void config_help(FILE *out)
 {
     char allowed[CONFIG_WHY_SIZE];

@@ -162,5 +162,7 @@ void conns_abandon(struct conns *c)
 void conns_stats(const struct conns *c, struct conns_stats *stats)
 {
     *stats = c->stats;
+    stats->memory_bytes = buf_pool_bytes_out(c->params.pool);
+    stats->memory_max_bytes = c->params.memory_max_bytes;
     stats->tls = c->streams.stats;
 }

@@ -106,6 +106,8 @@ struct conns_stats {
     uint64_t timed_out;
     uint64_t evicted; /* closed because other clients needed their memory or place */
     uint64_t bytes_in, bytes_out;
+    uint64_t memory_bytes; /* of all buffers of the node that are in use */
+    uint64_t memory_max_bytes;
     uint64_t paused; /* how often reading stopped because of a limit */
 };
 void conns_stats(const struct conns *c, struct conns_stats *stats);

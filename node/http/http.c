@@ -206,6 +206,17 @@ static bool identify(struct http_request *r)
     return true;
 }
 
+/* The value of the parameter "partitions". Names of topics need no escapes, but Prometheus escapes a '*'. */
+static void find_partitions_of(const char *target, struct metrics *m)
+{
+    const char *value = strstr(target, "partitions=");
+    if (value != NULL) {
+        value += strlen("partitions=");
+        snprintf(m->partitions_of, sizeof m->partitions_of, "%.*s", (int)strcspn(value, "&"), value);
+        MHD_http_unescape(m->partitions_of);
+    }
+}
+
 static void serve(struct http_request *r)
 {
     struct http *h = r->http;
@@ -235,6 +246,7 @@ static void serve(struct http_request *r)
     c->metrics.more = h->params.more;
     c->metrics.more_data = h->params.more_data;
     c->metrics.done = on_collected;
+    find_partitions_of(r->target, &c->metrics);
     metrics_collect(&c->metrics);
 }
 

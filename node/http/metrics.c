@@ -1,4 +1,5 @@
 #include "node/http/metrics.h"
+#include "node/service/service_schema.h"
 #include "node/service/service_view.h"
 
 #include <stdio.h>
@@ -6,26 +7,17 @@
 
 /* ---- shards ----------------------------------------------------------------------------------------------------- */
 
-static void run_on_shard(struct shard *shard, struct shard_op *op)
-{
-    struct metrics_shard *part = container_of(op, struct metrics_shard, stats.op);
-    wal_stats(shard_wal(shard), &part->wal);
-    group_host_stats(shard_host(shard), &part->host);
-    part->sizes = partition_sizes(shard, &part->n_sizes);
-    shard_stats_run(shard, op); /* completes the op */
-}
-
 /* Write the same table for every shard: one family per row, one sample per shard. @base is the counters' offset in
- * struct metrics_shard. */
+ * struct survey_shard. */
 static void shard_families(struct metrics *m, const struct metrics_row *rows, size_t n_rows, size_t base)
 {
     char number[16];
     const struct metrics_label label = {.name = "shard", .value = number};
     for (size_t r = 0; r < n_rows; r++) {
         metrics_family(&m->text, rows[r].name, rows[r].type, rows[r].help);
-        for (uint32_t i = 0; i < m->n; i++) {
+        for (uint32_t i = 0; i < m->survey.n_shards; i++) {
             snprintf(number, sizeof number, "%u", i);
-            metrics_row_sample(&m->text, &rows[r], (const char *)&m->shards[i] + base, &label, 1);
+            metrics_row_sample(&m->text, &rows[r], (const char *)&m->survey.shards[i] + base, &label, 1);
         }
     }
 }
@@ -64,100 +56,31 @@ static void node_families(struct metrics *m)
     }
 }
 
-/* ---- consumer groups -------------------------------------------------------------------------------------------- */
-
-struct lag_family {
-    const char *name;
-    const char *help;
-    void (*sample)(struct metrics_text *t, const char *name, const struct metrics_label *labels, unsigned n_labels,
-                   const struct service_lag_part *part);
-};
-
-static void sample_offset(struct metrics_text *t, const char *name, const struct metrics_label *labels,
-                          unsigned n_labels, const struct service_lag_part *part)
-{
-    if (part->offset >= 0) {
-        metrics_sample(t, name, labels, n_labels, part->offset);
-    }
-}
-
-static void sample_records(struct metrics_text *t, const char *name, const struct metrics_label *labels,
-                           unsigned n_labels, const struct service_lag_part *part)
-{
-    if (part->error == 0 && part->lag >= 0) {
-        metrics_sample(t, name, labels, n_labels, part->lag);
-    }
-}
-
-static void sample_seconds(struct metrics_text *t, const char *name, const struct metrics_label *labels,
-                           unsigned n_labels, const struct service_lag_part *part)
-{
-    if (part->error == 0 && part->lag_ms >= 0) {
-        metrics_sample_seconds(t, name, labels, n_labels, (uint64_t)part->lag_ms, 1000);
-    }
-}
-
-static const struct lag_family lag_families[] = {
-    {"cairn_group_committed_offset", "Offset that the consumer group has committed.", sample_offset},
-    {"cairn_group_lag_records",
-     "Records that the consumer group has not processed. Without a committed offset, all records count. Absent while "
-     "it is not known.",
-     sample_records},
-    {"cairn_group_lag_seconds",
-     "Age of the first record that the consumer group has not processed. Absent while it is not known.",
-     sample_seconds},
-};
-
-/* Only for groups that this node coordinates, so each group is reported once in the cluster. */
-static void lag_samples(struct metrics *m)
-{
-    char number[16];
-    struct metrics_label labels[] = {{"group", NULL}, {"topic", NULL}, {"partition", number}};
-    metrics_value(&m->text, "cairn_consumer_groups", METRICS_GAUGE, "Consumer groups that this node coordinates.",
-                  m->lag.n_groups);
-    for (size_t f = 0; f < sizeof lag_families / sizeof lag_families[0]; f++) {
-        metrics_family(&m->text, lag_families[f].name, METRICS_GAUGE, lag_families[f].help);
-        for (uint32_t i = 0; i < m->lag.n_groups; i++) {
-            const struct service_lag_group *g = &m->lag.groups[i];
-            labels[0].value = g->group;
-            for (uint32_t k = 0; g->error == 0 && k < g->n_parts; k++) {
-                labels[1].value = g->parts[k].topic_name;
-                snprintf(number, sizeof number, "%d", g->parts[k].partition);
-                lag_families[f].sample(&m->text, lag_families[f].name, labels, 3, &g->parts[k]);
-            }
-        }
-    }
-    metrics_family(&m->text, "cairn_group_lag_unknown", METRICS_GAUGE,
-                   "1 for a consumer group that has committed nothing and has no members that read a topic.");
-    for (uint32_t i = 0; i < m->lag.n_groups; i++) {
-        const struct service_lag_group *g = &m->lag.groups[i];
-        if (g->error == 0 && g->n_parts == 0) {
-            labels[0].value = g->group;
-            metrics_sample(&m->text, "cairn_group_lag_unknown", labels, 1, 1);
-        }
-    }
-}
-
 static void render(struct metrics *m)
 {
     metrics_text_init(&m->text, METRICS_TEXT_MAX_BYTES);
     node_families(m);
-    shard_families(m, metrics_shard_rows, metrics_shard_rows_count, offsetof(struct metrics_shard, stats.stats));
-    shard_families(m, metrics_wal_rows, metrics_wal_rows_count, offsetof(struct metrics_shard, wal));
-    shard_families(m, metrics_host_rows, metrics_host_rows_count, offsetof(struct metrics_shard, host));
+    metrics_health(m);
+    metrics_requests(m);
+    shard_families(m, metrics_shard_rows, metrics_shard_rows_count, offsetof(struct survey_shard, stats.stats));
+    shard_families(m, metrics_wal_rows, metrics_wal_rows_count, offsetof(struct survey_shard, wal));
+    shard_families(m, metrics_host_rows, metrics_host_rows_count, offsetof(struct survey_shard, host));
     if (m->more != NULL) {
         m->more(m->more_data, &m->text);
     }
     metrics_partitions(m);
-    lag_samples(m);
+    metrics_lag(m);
     m->complete = metrics_text_end(&m->text);
+}
+
+static bool is_cancelled(const struct metrics *m)
+{
+    return m->cancelled || service_is_ending(m->service);
 }
 
 static void finish(struct metrics *m)
 {
-    for (uint32_t i = 0; i < m->n; i++) {
-        free(m->shards[i].sizes);
-    }
+    service_survey_close(&m->survey);
     m->done(m);
 }
 
@@ -165,44 +88,30 @@ static void finish(struct metrics *m)
 static void on_lag(struct service_lag *lag)
 {
     struct metrics *m = container_of(lag, struct metrics, lag);
-    if (!m->cancelled) {
+    if (!is_cancelled(m)) {
         render(m);
     }
     service_lag_close(lag);
     finish(m);
 }
 
-static void part_done(struct metrics *m)
+static void surveyed(struct service_survey *survey)
 {
-    m->pending--;
-    if (m->pending > 0) {
-        return;
-    }
-    if (m->cancelled) {
+    struct metrics *m = container_of(survey, struct metrics, survey);
+    if (is_cancelled(m)) {
         finish(m);
         return;
     }
-    m->ctx = (struct service_context){.who = &service_identity_node, .listener = "", .client = "metrics", .address = ""};
     m->lag = (struct service_lag){.all = true, .done = on_lag};
     service_lag(m->service, &m->ctx, &m->lag);
 }
 
-static void shard_done(struct shard_op *op)
-{
-    part_done(container_of(op, struct metrics_shard, stats.op)->metrics);
-}
-
 void metrics_collect(struct metrics *m)
 {
-    m->n = service_shards(m->service);
-    m->pending = m->n + 1; /* one for this loop: answers may come inside the calls */
-    for (uint32_t i = 0; i < m->n; i++) {
-        m->shards[i].metrics = m;
-        m->shards[i].stats.op.run = run_on_shard;
-        m->shards[i].stats.op.done = shard_done;
-        service_ask_shard(m->service, i, &m->shards[i].stats.op);
-    }
-    part_done(m);
+    m->ctx =
+        (struct service_context){.who = &service_identity_node, .listener = "", .client = "metrics", .address = ""};
+    m->survey.done = surveyed;
+    service_survey(m->service, &m->ctx, &m->survey);
 }
 
 void metrics_cancel(struct metrics *m)

@@ -8,27 +8,14 @@
 
 #include "node/http/metrics_text.h"
 #include "node/service/service_group.h"
-#include "node/shard/partition_lag.h"
-
-#define METRICS_PARTITIONS_MAX 1000u /* partitions of a node that have metrics of their own: the largest */
-
-struct metrics;
-
-/* One shard's numbers, filled in on the shard's thread. */
-struct metrics_shard {
-    struct shard_stats_op stats;
-    struct wal_stats wal;
-    struct group_host_stats host;
-    struct partition_size *sizes; /* of the partitions that the shard leads; NULL: none */
-    uint32_t n_sizes;
-    struct metrics *metrics;
-};
+#include "node/service/service_survey.h"
 
 struct metrics {
     struct service *service;
     /* Writes the metric families of rooms that this one must not use. May be NULL. */
     void (*more)(void *data, struct metrics_text *text);
     void *more_data;
+    char partitions_of[METADATA_NAME_MAX + 1]; /* the topic whose partitions get samples; "*": all; "": none */
     void (*done)(struct metrics *m); /* may run inside metrics_collect() */
     struct metrics_text text;        /* the result; the caller closes it */
     bool complete;                   /* false: there was no memory for the text */
@@ -36,9 +23,7 @@ struct metrics {
     bool cancelled;
     struct service_context ctx;
     struct service_lag lag;
-    uint32_t n;
-    uint32_t pending;
-    struct metrics_shard shards[SHARDS_MAX];
+    struct service_survey survey;
 };
 
 /* The caller sets @service, @more, @more_data and @done. */
@@ -47,12 +32,16 @@ void metrics_collect(struct metrics *m);
  * still run. */
 void metrics_cancel(struct metrics *m);
 
-/* Write the metrics of single partitions. */
+/* The parts of the text, a file each. */
+bool metrics_by_partition(const struct metrics *m, const char *topic);
+void metrics_health(struct metrics *m);
+void metrics_requests(struct metrics *m);
+void metrics_lag(struct metrics *m);
 void metrics_partitions(struct metrics *m);
 
 /* ---- the tables: one row per counter ----------------------------------------------------------------------------- */
 
-enum metrics_unit { METRICS_NUMBER_U32, METRICS_NUMBER_U64, METRICS_NANOSECONDS_U64 };
+enum metrics_unit { METRICS_NUMBER_U32, METRICS_NUMBER_U64, METRICS_NANOSECONDS_U64, METRICS_LATENCY };
 
 struct metrics_row {
     const char *name; /* includes the unit, as in Prometheus: ..._bytes, ..._seconds_total */

@@ -1,7 +1,5 @@
-/* What the partitions that this node leads keep. With very many partitions only the largest have metrics of their own.
- */
+/* What the partitions that this node leads keep: by topic, and on request by partition. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/http/metrics.h"
@@ -9,78 +7,77 @@
 struct size_family {
     const char *name;
     const char *help;
-    size_t offset; /* of the int64_t in struct partition_size; below 0: no sample */
+    size_t offset; /* of the int64_t in struct partition_size; a value below 0 has no sample */
     int64_t per_unit;
 };
 
-static const struct size_family families[] = {
+static const struct size_family topic_families[] = {
+    {"cairn_topic_bytes", "Size of the records in the topic's partitions that this node leads.",
+     offsetof(struct partition_size, bytes), 1},
+    {"cairn_topic_end_offsets",
+     "Sum of the end offsets of these partitions. Its sum over all nodes grows with each record.",
+     offsetof(struct partition_size, high_watermark), 1},
+};
+
+static const struct size_family partition_families[] = {
     {"cairn_partition_bytes", "Size of the partition's records, as each replica stores them.",
      offsetof(struct partition_size, bytes), 1},
     {"cairn_partition_log_start_offset", "First offset of the partition that can still be read.",
      offsetof(struct partition_size, log_start), 1},
+    {"cairn_partition_end_offset", "Offset that the partition's next record gets.",
+     offsetof(struct partition_size, high_watermark), 1},
     {"cairn_partition_oldest_record_timestamp_seconds",
      "When the partition's oldest record was stored, in seconds since 1970. Absent if it has none.",
      offsetof(struct partition_size, oldest_ms), 1000},
 };
 
-static int largest_first(const void *a, const void *b)
+bool metrics_by_partition(const struct metrics *m, const char *topic)
 {
-    const struct partition_size *x = a;
-    const struct partition_size *y = b;
-    return x->bytes != y->bytes ? (x->bytes < y->bytes) - (x->bytes > y->bytes)
-                                : (x->group > y->group) - (x->group < y->group);
+    return strcmp(m->partitions_of, "*") == 0 || strcmp(m->partitions_of, topic) == 0;
 }
 
-/* All shards' partitions in one array, the largest first. NULL: there are none, or no memory. */
-static struct partition_size *merge(const struct metrics *m, uint32_t *n)
+/* One sample with the sum over partitions [@begin, @end) of @t, unless this node leads none of them. */
+static void sample(struct metrics *m, const struct size_family *f, const struct metadata_topic *t, uint32_t begin,
+                   uint32_t end, unsigned n_labels)
 {
-    struct partition_size *all;
-    uint32_t at = 0;
+    char number[16];
+    const struct metrics_label labels[] = {{"topic", t->name}, {"partition", number}};
+    bool any = false;
+    int64_t sum = 0;
 
-    *n = 0;
-    for (uint32_t i = 0; i < m->n; i++) {
-        *n += m->shards[i].n_sizes;
-    }
-    all = *n == 0 ? NULL : malloc(*n * sizeof *all);
-    for (uint32_t i = 0; all != NULL && i < m->n; i++) {
-        if (m->shards[i].n_sizes > 0) {
-            memcpy(all + at, m->shards[i].sizes, m->shards[i].n_sizes * sizeof *all);
-            at += m->shards[i].n_sizes;
+    for (uint32_t i = begin; i < end; i++) {
+        const struct partition_size *size = survey_led(&m->survey, t->partitions[i].group);
+        int64_t value;
+        if (size != NULL) {
+            memcpy(&value, (const char *)size + f->offset, sizeof value);
+            sum += value;
+            any = true;
         }
     }
-    if (all != NULL) {
-        qsort(all, *n, sizeof *all, largest_first);
-    }
-    return all;
-}
-
-static void sample(struct metrics *m, const struct size_family *f, const struct partition_size *size)
-{
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(m->service), size->group);
-    char number[16];
-    struct metrics_label labels[] = {{"topic", p == NULL ? NULL : p->topic->name}, {"partition", number}};
-    int64_t value;
-
-    memcpy(&value, (const char *)size + f->offset, sizeof value);
-    if (p != NULL && !metadata_is_coordinator(p->group) && value >= 0) {
-        snprintf(number, sizeof number, "%u", p->partition);
-        metrics_sample(&m->text, f->name, labels, 2, value / f->per_unit);
+    if (any && sum >= 0) {
+        snprintf(number, sizeof number, "%u", begin);
+        metrics_sample(&m->text, f->name, labels, n_labels, sum / f->per_unit);
     }
 }
 
 void metrics_partitions(struct metrics *m)
 {
-    uint32_t n;
-    struct partition_size *sizes = merge(m, &n);
-    uint32_t n_shown = sizes == NULL ? 0 : n < METRICS_PARTITIONS_MAX ? n : METRICS_PARTITIONS_MAX;
+    const struct list *topics = metadata_fsm_topics(service_metadata(m->service));
 
-    for (size_t f = 0; f < sizeof families / sizeof families[0]; f++) {
-        metrics_family(&m->text, families[f].name, METRICS_GAUGE, families[f].help);
-        for (uint32_t i = 0; i < n_shown; i++) {
-            sample(m, &families[f], &sizes[i]);
+    for (size_t f = 0; f < sizeof topic_families / sizeof topic_families[0]; f++) {
+        metrics_family(&m->text, topic_families[f].name, METRICS_GAUGE, topic_families[f].help);
+        list_for_each (pos, topics) {
+            const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+            sample(m, &topic_families[f], t, 0, t->n_partitions, 1);
         }
     }
-    metrics_value(&m->text, "cairn_metrics_partitions_left_out", METRICS_GAUGE,
-                  "Partitions that this node leads, but that are too many to have metrics of their own.", n - n_shown);
-    free(sizes);
+    for (size_t f = 0; f < sizeof partition_families / sizeof partition_families[0]; f++) {
+        metrics_family(&m->text, partition_families[f].name, METRICS_GAUGE, partition_families[f].help);
+        list_for_each (pos, topics) {
+            const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+            for (uint32_t i = 0; i < t->n_partitions && metrics_by_partition(m, t->name); i++) {
+                sample(m, &partition_families[f], t, i, i + 1, 2);
+            }
+        }
+    }
 }

@@ -13,6 +13,8 @@
     ROW(structure, field, "cairn_" name, METRICS_GAUGE, METRICS_NUMBER_U64, help)
 #define GAUGE32(structure, field, name, help)                                                                          \
     ROW(structure, field, "cairn_" name, METRICS_GAUGE, METRICS_NUMBER_U32, help)
+#define HISTOGRAM(structure, field, name, help)                                                                        \
+    ROW(structure, field, "cairn_" name, METRICS_HISTOGRAM, METRICS_LATENCY, help)
 #define ROWS(room)                                                                                                     \
     const size_t metrics_##room##_rows_count = sizeof metrics_##room##_rows / sizeof metrics_##room##_rows[0]
 
@@ -23,6 +25,8 @@ const struct metrics_row metrics_shard_rows[] = {
     GAUGE32(shard_stats, asleep, "raft_groups_asleep", "Raft groups without work, which send no messages."),
     GAUGE32(shard_stats, failed, "raft_groups_failed", "Replicas that were stopped because their data is damaged."),
     GAUGE32(shard_stats, rotten, "raft_entries_rotten", "Damaged log entries of which no copy was found yet."),
+    GAUGE(shard_stats, uncommitted_bytes, "raft_uncommitted_bytes",
+          "Entries that were proposed here and wait for a majority."),
     GAUGE(shard_stats, log_bytes, "log_bytes",
           "Size of the shard log's files in bytes, without files that are kept for reuse."),
     GAUGE(shard_stats, log_bytes_max, "log_limit_bytes",
@@ -55,6 +59,9 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, flush_bytes, "log_flushed_bytes_total", "Bytes written to the shard log."),
     ROW(wal_stats, flush_ns, "cairn_log_flush_seconds_total", METRICS_COUNTER, METRICS_NANOSECONDS_U64,
         "Time spent on writing and syncing the shard log."),
+    HISTOGRAM(wal_stats, flush_latency, "log_sync_duration_seconds",
+              "Time of one write of the shard log, with its sync."),
+    GAUGE(wal_stats, queue_bytes, "log_queue_bytes", "Bytes that wait for the next write of the shard log."),
     COUNTER(wal_stats, inline_flushes, "log_inline_flushes_total",
             "Writes of the shard log that were done on the event loop, because it was idle."),
     COUNTER(wal_stats, records, "log_records_total", "Records of the shard log: entries and hard state."),
@@ -92,6 +99,8 @@ const struct metrics_row metrics_host_rows[] = {
             "Raft messages that were dropped because the group is not open or has failed."),
     COUNTER(group_host_stats, sends_dropped, "raft_sends_dropped_total",
             "Raft messages that were not sent: there was no link, or the queue was full."),
+    COUNTER(group_host_stats, copied_bytes, "copy_sent_bytes_total",
+            "Bytes sent in bulk copies, for moves and repairs."),
     COUNTER(group_host_stats, entries_applied, "raft_entries_applied_total", "Committed entries applied."),
     COUNTER(group_host_stats, submits, "raft_submits_total", "Steps in which a group proposed entries."),
     COUNTER(group_host_stats, proposals, "raft_proposals_total", "Entries proposed."),
@@ -110,6 +119,8 @@ const struct metrics_row metrics_transport_rows[] = {
     COUNTER(transport_stats, frames_in, "peer_frames_received_total", "Frames received from other nodes."),
     COUNTER(transport_stats, bytes_out, "peer_sent_bytes_total", "Bytes sent to other nodes."),
     COUNTER(transport_stats, bytes_in, "peer_received_bytes_total", "Bytes received from other nodes."),
+    HISTOGRAM(transport_stats, round_trip, "peer_round_trip_seconds", "Time until another node answered a ping."),
+    GAUGE(transport_stats, queue_bytes, "peer_queue_bytes", "Bytes that wait to be sent to other nodes."),
     COUNTER(transport_stats, dropped, "peer_messages_dropped_total",
             "Messages to other nodes that were not sent: there was no link, or the queue was full."),
     COUNTER(transport_stats, refused, "peer_hellos_refused_total",
@@ -134,6 +145,9 @@ void metrics_row_sample(struct metrics_text *t, const struct metrics_row *row, c
     case METRICS_NUMBER_U64:
         memcpy(&u64, place, sizeof u64);
         metrics_sample(t, row->name, labels, n_labels, (int64_t)u64);
+        return;
+    case METRICS_LATENCY:
+        metrics_latency(t, row->name, labels, n_labels, (const void *)place);
         return;
     case METRICS_NANOSECONDS_U64:
         memcpy(&u64, place, sizeof u64);

@@ -116,7 +116,10 @@ void metrics_family(struct metrics_text *t, const char *name, enum metrics_type 
     put_text(t, help);
     put_text(t, "\n# TYPE ");
     put_text(t, name);
-    put_line(t, begin, "%s", type == METRICS_COUNTER ? " counter\n" : " gauge\n");
+    put_line(t, begin, "%s",
+             type == METRICS_COUNTER ? " counter\n"
+             : type == METRICS_GAUGE ? " gauge\n"
+                                     : " histogram\n");
 }
 
 void metrics_sample(struct metrics_text *t, const char *name, const struct metrics_label *labels, unsigned n_labels,
@@ -135,6 +138,33 @@ void metrics_sample_seconds(struct metrics_text *t, const char *name, const stru
     uint64_t micros = value % per_second * 1000000 / per_second;
     put_series(t, name, labels, n_labels);
     put_line(t, begin, "%" PRIu64 ".%06" PRIu64 "\n", whole, micros);
+}
+
+void metrics_latency(struct metrics_text *t, const char *name, const struct metrics_label *labels, unsigned n_labels,
+                     const struct latency *latency)
+{
+    struct metrics_label all[4];
+    char series[128];
+    char bound[16];
+    int64_t count = 0;
+
+    assert(n_labels < sizeof all / sizeof all[0]);
+    for (unsigned i = 0; i < n_labels; i++) {
+        all[i] = labels[i];
+    }
+    snprintf(series, sizeof series, "%s_bucket", name);
+    for (unsigned i = 0; i <= LATENCY_BOUNDS; i++) {
+        if (i < LATENCY_BOUNDS) {
+            snprintf(bound, sizeof bound, "%g", (double)latency_bound_us(i) / 1e6);
+        }
+        all[n_labels] = (struct metrics_label){"le", i < LATENCY_BOUNDS ? bound : "+Inf"};
+        count += (int64_t)latency->counts[i];
+        metrics_sample(t, series, all, n_labels + 1, count);
+    }
+    snprintf(series, sizeof series, "%s_sum", name);
+    metrics_sample_seconds(t, series, labels, n_labels, latency->sum_ns, 1000000000);
+    snprintf(series, sizeof series, "%s_count", name);
+    metrics_sample(t, series, labels, n_labels, count);
 }
 
 void metrics_value(struct metrics_text *t, const char *name, enum metrics_type type, const char *help, int64_t value)

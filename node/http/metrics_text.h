@@ -9,10 +9,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/base/latency.h"
+
 #define METRICS_TEXT_MAX_BYTES (16u << 20)
 #define METRICS_LABEL_MAX_BYTES 1024 /* of a label's value after escaping; the rest is cut */
 
-enum metrics_type { METRICS_COUNTER, METRICS_GAUGE };
+enum metrics_type { METRICS_COUNTER, METRICS_GAUGE, METRICS_HISTOGRAM };
 
 struct metrics_text {
     char *data; /* malloc; NULL while empty */
@@ -37,6 +39,9 @@ void metrics_sample(struct metrics_text *t, const char *name, const struct metri
 /* Write @value / @per_second, in seconds. */
 void metrics_sample_seconds(struct metrics_text *t, const char *name, const struct metrics_label *labels,
                             unsigned n_labels, uint64_t value, uint64_t per_second);
+/* Write the buckets, the sum and the count of a histogram, with up to 3 labels. */
+void metrics_latency(struct metrics_text *t, const char *name, const struct metrics_label *labels, unsigned n_labels,
+                     const struct latency *latency);
 /* Write a family with one sample without labels. */
 void metrics_value(struct metrics_text *t, const char *name, enum metrics_type type, const char *help, int64_t value);
 /* End the text with a line that says whether something was left out. Room is reserved for this line. False: no memory,

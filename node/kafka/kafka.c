@@ -114,6 +114,7 @@ static struct kafka_request *request_new(struct kafka_session *session, const st
     r->handler = find_handler(header->key);
     r->ctx.call = r->handler->row;
     r->whole = *message;
+    meter_begin(r->service, &r->meter, METER_KAFKA, (unsigned)header->key, header->api->name);
     arena_init(&r->arena, KAFKA_ARENA_SIZE_MAX);
     arena_init(&r->answer_arena, KAFKA_ANSWER_MAX_BYTES);
     list_push_back(&session->under_way, &r->link);
@@ -174,6 +175,7 @@ static void request_answered(struct kafka_request *r)
         r->handler->effect == KAFKA_APPENDS; /* later requests waited while this one waited for room in a partition */
 
     assert(!r->answered);
+    meter_end(r->service, &r->meter);
     r->answered = true;
     count_request(session, r->handler->effect, -1);
     request_release(r);
@@ -511,10 +513,14 @@ static void end_session(struct kafka_session *session)
 static void answer(struct kafka_request *r, int16_t version, const void *response, struct service_fetch *fetch)
 {
     struct kafka_session *session = r->session;
+    int16_t error = kafka_first_error(r->header.api->response->body, version, response);
     int rv = 0;
 
     if ((r->handler->row->flags & SERVICE_AUDITED) != 0) {
         kafka_audit(r, response);
+    }
+    if (error != 0) {
+        meter_error(&r->meter, kafka_error_name(error));
     }
     if (!session->closed) {
         kafka_throttle(r, response);

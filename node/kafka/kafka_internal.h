@@ -5,6 +5,7 @@
 #include "node/kafka/kafka.h"
 #include "node/kafka/kafka_handlers.h"
 #include "node/service/service_rights.h"
+#include "node/service/service_meter.h"
 #include "node/service/service_view.h"
 #include "proto/base/arena.h"
 #include "proto/kafka/kafka_api.h"
@@ -19,6 +20,7 @@ struct kafka_request {
     struct service *service;
     struct service_context ctx; /* handlers set the deadline and the byte limit that the client asks for */
     struct list link; /* in the session's list */
+    struct meter_request meter;
     struct kafka_header header;
     int16_t version;                 /* header.version */
     struct cursor message;           /* positioned at the message; the bytes stay until the request ends */

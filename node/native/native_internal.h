@@ -4,6 +4,7 @@
 
 #include "node/native/native.h"
 #include "node/service/service_rights.h"
+#include "node/service/service_meter.h"
 #include "node/service/service_view.h"
 #include "proto/native/calls.h"
 #include "proto/native/native.pb-c.h"
@@ -13,6 +14,7 @@ struct native_request {
     struct native_session *session;
     struct service_context ctx; /* handlers set the deadline and the byte limit that the client asks for */
     char *audit;                /* what it asks for, for the audit log; NULL: it is no administrative call */
+    struct meter_request meter;
     uint32_t correlation;
     uint16_t call;
     uint16_t call_version;

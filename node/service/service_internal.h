@@ -7,6 +7,7 @@
 #include "node/control/control.h"
 #include "node/service/service.h"
 #include "node/service/service_group.h"
+#include "node/service/service_meter.h"
 #include "node/service/service_parts.h"
 #include "node/service/service_quota.h"
 #include "node/service/service_txn.h"
@@ -23,6 +24,8 @@ struct service {
     struct service_guard *guard; /* service_guard.h */
     uint64_t started_ms;
     struct check_hook *check_hooks;
+    struct service_reporter *reporter; /* NULL: none */
+    struct service_meter meter;
     struct list producing; /* struct service_produce, not answered yet */
     struct list late;      /* struct service_produce, answered as unknown while the shards have not finished */
     struct list electing;  /* struct service_parts */

@@ -90,7 +90,7 @@ void service_survey_close(struct service_survey *v)
 
 /* ---- judging a partition ----------------------------------------------------------------------------------------- */
 
-static const struct partition_size *find_led(const struct service_survey *v, uint64_t group)
+const struct partition_size *survey_led(const struct service_survey *v, uint64_t group)
 {
     const struct partition_size key = {.group = group};
     const struct partition_size *found = NULL;
@@ -186,7 +186,7 @@ static void judge_replicas(const struct service *s, const struct group_health *h
 
 void survey_partition(const struct service_survey *v, const struct metadata_partition *p, struct survey_partition *out)
 {
-    *out = (struct survey_partition){.p = p, .size = find_led(v, p->group)};
+    *out = (struct survey_partition){.p = p, .size = survey_led(v, p->group)};
     if (out->size != NULL) {
         judge_replicas(v->service, &out->size->health, out);
     }

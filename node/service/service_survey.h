@@ -67,6 +67,7 @@ struct service_survey {
 /* @done runs exactly once, perhaps inside the call. */
 void service_survey(struct service *s, const struct service_context *ctx, struct service_survey *v);
 void service_survey_close(struct service_survey *v);
+const struct partition_size *survey_led(const struct service_survey *v, uint64_t group); /* NULL: not led here */
 void survey_partition(const struct service_survey *v, const struct metadata_partition *p, struct survey_partition *out);
 /* Why a move is stalled, and the command that helps. Both texts have ERRMSG_SIZE. */
 void survey_explain(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix);

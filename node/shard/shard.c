@@ -581,6 +581,7 @@ static void count_group(void *data, struct group *g)
     stats->asleep += info.asleep;
     stats->failed += info.failed;
     stats->rotten += group_rotten(g);
+    stats->uncommitted_bytes += info.uncommitted_bytes;
 }
 
 void shard_stats_run(struct shard *shard, struct shard_op *op)

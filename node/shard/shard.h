@@ -119,6 +119,7 @@ struct shard_stats {
     uint32_t asleep; /* without work, so that they send nothing */
     uint32_t failed;
     uint32_t rotten; /* entries that wait for their repair */
+    uint64_t uncommitted_bytes;
     uint64_t log_bytes;
     uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused */
     uint32_t log_full;      /* 1: it is full now */

@@ -52,6 +52,9 @@ size_t kafka_size(const struct kafka_message *message, int16_t version, const vo
 /* The same without the bytes of records: the size for kafka_encode_spliced() if there are enough splices. */
 size_t kafka_size_spliced(const struct kafka_message *message, int16_t version, const void *in);
 
+/* The first error_code in a response, or in one of its parts, that is not 0. 0: there is none. */
+int16_t kafka_first_error(const struct kafka_struct *s, int16_t version, const void *in);
+
 /* Set every field to its default. Use the generated, typed kafka_..._init() instead. */
 void kafka_struct_init(const struct kafka_struct *s, void *out);
 

@@ -54,6 +54,7 @@
     X(LIST_TRANSACTIONS, list_transactions, 33, 1, 1)                                                                  \
     X(CLUSTER_CONFIG, cluster_config, 34, 1, 1)                                                                        \
     X(SURVEY, survey, 35, 1, 1)                                                                                        \
+    X(REPORT, report, 36, 1, 1)                                                                                        \
     X(LIST_CLIENTS, list_clients, 50, 1, 1)
 
 /* The calls between nodes. */

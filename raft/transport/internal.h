@@ -67,7 +67,7 @@ struct link {
     uint64_t opened_ms;
     uint64_t heard_ms;
     uint64_t ping_ms;   /* when the last ping was sent */
-    uint64_t pings_ms[PINGS_KEPT]; /* when ping i was sent, at i % PINGS_KEPT */
+    uint64_t pings_ns[PINGS_KEPT]; /* when ping i was sent, at i % PINGS_KEPT */
     uint32_t pings;     /* number of the last ping sent */
     uint32_t pongs;     /* number of the last ping answered */
     uint64_t heard_bytes; /* since the last tick */

@@ -281,7 +281,9 @@ static void hear_pong(struct link *link, const struct frame *frame)
     }
     link->pongs = h->correlation;
     if (link->pings - link->pongs < PINGS_KEPT && link->peer != NULL) {
-        uint64_t asked_ms = link->pings_ms[link->pongs % PINGS_KEPT];
+        uint64_t asked_ns = link->pings_ns[link->pongs % PINGS_KEPT];
+        uint64_t asked_ms = asked_ns / 1000000;
+        latency_add(&link->t->stats.round_trip, env_now_ns(link->t->env) - asked_ns);
         peer_clock(link->peer, wall_ms, asked_ms);
         life_answered(link->peer, asked_ms);
     }
@@ -463,7 +465,7 @@ static void link_ping(struct link *link, uint64_t now_ms)
         return; /* full: other data proves that the link is alive, or the last ping has no answer yet */
     }
     link->pings++;
-    link->pings_ms[link->pings % PINGS_KEPT] = now_ms;
+    link->pings_ns[link->pings % PINGS_KEPT] = env_now_ns(link->t->env);
     if (list_empty(&link->flush_link)) {
         list_push_back(&link->t->flush, &link->flush_link);
         env_wake(link->t->env);

@@ -545,4 +545,8 @@ const char *transport_address(const struct transport *t)
 void transport_stats(const struct transport *t, struct transport_stats *stats)
 {
     *stats = t->stats;
+    list_for_each (pos, &t->links) {
+        const struct outbox *o = &list_entry(pos, struct link, link)->outbox;
+        stats->queue_bytes += o->batches[0].bytes + o->batches[1].bytes;
+    }
 }

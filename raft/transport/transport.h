@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "proto/base/entry.h"
+#include "proto/base/latency.h"
 #include "proto/base/uuid.h"
 #include "proto/tls/tls.h"
 #include "raft/env/env.h"
@@ -149,6 +150,8 @@ struct transport_stats {
     uint64_t refused; /* hellos */
     uint64_t malformed;
     uint64_t connects;
+    uint64_t queue_bytes; /* of all links */
+    struct latency round_trip;
 };
 void transport_stats(const struct transport *t, struct transport_stats *stats);
 

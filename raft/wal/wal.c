@@ -346,6 +346,7 @@ void wal_stats(const struct wal *wal, struct wal_stats *stats)
 {
     *stats = wal->stats;
     wal_check_stats(wal, stats);
+    stats->queue_bytes = wal->queue_bytes;
     stats->files = 0;
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         stats->files += wal->slots[s] != NULL;

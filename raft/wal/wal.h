@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "proto/base/entry.h"
+#include "proto/base/latency.h"
 #include "proto/base/uuid.h"
 #include "raft/env/env.h"
 
@@ -231,6 +232,8 @@ struct wal_stats {
     uint64_t flushes;
     uint64_t flush_bytes;
     uint64_t flush_ns;        /* spent in write + sync */
+    struct latency flush_latency;
+    uint64_t queue_bytes;     /* wait for the next flush */
     uint64_t inline_flushes;  /* done on the loop itself, because the log was idle */
     uint64_t records;
     uint64_t files;

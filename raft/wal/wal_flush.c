@@ -48,6 +48,7 @@ static void flush_account(struct wal *wal)
     wal->stats.flushes++;
     wal->stats.flush_bytes += flush->size;
     wal->stats.flush_ns += took;
+    latency_add(&wal->stats.flush_latency, took);
     wal->stats.records += flush->n_records;
 }
 

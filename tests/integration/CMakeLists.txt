@@ -41,7 +41,7 @@ if(TARGET cairnd)
     if(CAIRN_SANITIZE)
         set(scale 5)
     endif()
-    foreach(name cluster_configs rebalance stalled_moves
+    foreach(name cluster_configs monitoring rebalance stalled_moves
                  kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
                  start_orders start_deaths grow grow_from_one rolling_restart wiped_disk recreate group_failover bad_input config_errors examples exactly_once command
                  command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)

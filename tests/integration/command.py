@@ -32,6 +32,7 @@ BEFORE = {"user create": "user delete billing", "user alter": "user create billi
           "acl revoke": "acl allow billing --read payments-*", "acl check": "acl allow billing --read payments-*"}
 OFFLINE = ("user verifier",)  # they ask no cluster
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
+ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
 
 
 class Example:

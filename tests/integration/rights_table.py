@@ -112,6 +112,8 @@ NATIVE = [
     Case("list_transactions", "describe transactional-id"),
     Case("list_transactions", "describe transactional-id, describe topic", TOPIC, transactional_id=None),
     Case("list_transactions", "describe transactional-id, describe group", GROUP),
+    Case("survey", "describe cluster"),
+    Case("report", "alter cluster"),
     Case("cluster_status", ""),
     Case("cluster_status", "describe cluster", "log_bytes_max"),
     Case("upgrade_cluster drain_node change_node list_clients", "describe cluster", node=1),

@@ -20,6 +20,7 @@ import formation  # noqa: E402
 import groups  # noqa: E402
 import limits  # noqa: E402
 import members  # noqa: E402
+import monitoring  # noqa: E402
 import moves  # noqa: E402
 import operating  # noqa: E402
 import retention  # noqa: E402
@@ -31,7 +32,7 @@ from cluster import SCALE, TestFailure, say  # noqa: E402
 
 TESTS = dict(disks.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
-               balance, operating, transactions):
+               balance, monitoring, operating, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
 

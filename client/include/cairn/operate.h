@@ -211,6 +211,20 @@ CAIRN_API int cairn_admin_survey(struct cairn_client *client, unsigned what, uin
                                  struct cairn_survey **survey, struct cairn_error *error);
 CAIRN_API void cairn_survey_free(struct cairn_survey *survey); /* NULL is allowed */
 
+/* What one node can tell somebody who helps. The texts have no secrets, and do not end with a NUL. */
+struct cairn_node_report {
+    const void *metrics;
+    size_t metrics_size;
+    const void *log; /* its newest lines, up to 1 MiB */
+    size_t log_size;
+    const void *config;
+    size_t config_size;
+};
+CAIRN_API int cairn_admin_node_report(struct cairn_client *client, const struct cairn_node_info *node,
+                                      uint32_t timeout_ms, struct cairn_node_report **report,
+                                      struct cairn_error *error);
+CAIRN_API void cairn_node_report_free(struct cairn_node_report *report); /* NULL is allowed */
+
 /* ---- moving partitions ---- */
 
 #define CAIRN_REPLICAS_MAX 7

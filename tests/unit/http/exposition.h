@@ -45,6 +45,7 @@ static inline const char *exposition_check(const char *page, char bad[256])
     char *copy = strdup(page);
     char *rest = copy;
     char family[128] = "";
+    bool histogram = false;
     size_t n_seen = 0;
     const char *wrong = copy == NULL || *page == '\0' || page[strlen(page) - 1] != '\n' ? "no whole lines" : NULL;
     int step = 2; /* 0: HELP was read; 1: TYPE was read; 2: samples were read */
@@ -62,11 +63,12 @@ static inline const char *exposition_check(const char *page, char bad[256])
         } else if (strncmp(line, "# TYPE ", 7) == 0) {
             key = 7 + exposition_name(line + 7);
             bool counter = strcmp(line + key, " counter") == 0;
+            histogram = strcmp(line + key, " histogram") == 0;
             bool total = key > 13 && strncmp(line + key - 6, "_total", 6) == 0;
             snprintf(name, sizeof name, "%.*s", (int)(key - 7), line + 7);
             if (step != 0 || strcmp(name, family) != 0) {
                 wrong = "TYPE without its HELP";
-            } else if (!counter && strcmp(line + key, " gauge") != 0) {
+            } else if (!counter && strcmp(line + key, " gauge") != 0 && !histogram) {
                 wrong = "no such type";
             } else if (counter != total) {
                 wrong = "a counter's name ends with _total, no other does";
@@ -76,6 +78,11 @@ static inline const char *exposition_check(const char *page, char bad[256])
             const char *end = exposition_labels(line + exposition_name(line));
             char *number_end;
             snprintf(name, sizeof name, "%.*s", (int)exposition_name(line), line);
+            char *suffix = strrchr(name, '_');
+            if (histogram && suffix != NULL &&
+                (strcmp(suffix, "_bucket") == 0 || strcmp(suffix, "_sum") == 0 || strcmp(suffix, "_count") == 0)) {
+                *suffix = '\0';
+            }
             key = end == NULL ? 0 : (size_t)(end - line);
             if (end == NULL || *end != ' ') {
                 wrong = "labels";

@@ -16,6 +16,7 @@
 static struct door d;
 static struct uuid topic;
 static struct door_conn *c;
+static const char *partitions_of = "*";
 
 struct scrape {
     struct metrics m;
@@ -43,6 +44,7 @@ static void start(struct env *env, void *data)
     s->m.more = on_more;
     s->m.more_data = s;
     s->m.done = on_done;
+    snprintf(s->m.partitions_of, sizeof s->m.partitions_of, "%s", partitions_of);
     metrics_collect(&s->m);
     if (s->cancel) {
         metrics_cancel(&s->m);
@@ -179,7 +181,7 @@ static void a_node_tells_what_it_counts(void **state)
     assert_true(value_of(text, "cairn_partition_log_start_offset{topic=\"t\",partition=\"1\"}") == 0);
     assert_true(value_of(text, "cairn_partition_oldest_record_timestamp_seconds{topic=\"t\",partition=\"1\"}") >=
                 1.7e9);
-    assert_true(value_of(text, "cairn_metrics_partitions_left_out") == 0);
+    assert_true(value_of(text, "cairn_topic_end_offsets{topic=\"t\"}") == 2);
     assert_null(strstr(before, "cairn_partition_oldest_record_timestamp_seconds{"));
     for (int shard = 0; shard < 2; shard++) {
         static const char *const flushes[] = {"cairn_log_flushes_total{shard=\"0\"}",
@@ -220,6 +222,24 @@ static void lag_is_told_by_the_coordinator_alone(void **state)
         free(text);
     }
     assert_true(groups == 1);
+}
+
+static void without_a_request_labels_end_at_the_topic(void **state)
+{
+    char *text;
+    for (uint32_t i = 0; i < 6; i++) {
+        assert_int_equal(door_produce(c, &topic, i % 2, 100), 0);
+    }
+    commit(coordinator_of("g"), "g", 0, 1);
+    commit(1, "g", 1, 1);
+    partitions_of = "";
+    text = scrape(1);
+    partitions_of = "*";
+    assert_null(strstr(text, "partition=\""));
+    assert_true(value_of(text, "cairn_group_lag_records{group=\"g\",topic=\"t\"}") == 4);
+    assert_true(value_of(text, "cairn_request_duration_seconds_count{protocol=\"native\",api=\"PRODUCE\"}") == 6);
+    assert_true(value_of(text, "cairn_requests_under_way") == 0);
+    free(text);
 }
 
 /* A client has asked to join, and nothing else is known of the group. */
@@ -268,6 +288,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_node_tells_what_it_counts, open_one, close_all),
         cmocka_unit_test_setup_teardown(lag_is_told_by_the_coordinator_alone, open_three, close_all),
+        cmocka_unit_test_setup_teardown(without_a_request_labels_end_at_the_topic, open_one, close_all),
         cmocka_unit_test_setup_teardown(a_group_without_members_and_commits_is_told, open_three, close_all),
         cmocka_unit_test_setup_teardown(what_is_cancelled_looks_at_nothing_any_more, open_one, close_all),
     };

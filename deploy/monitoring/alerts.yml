@@ -1,0 +1,88 @@
+# Alert rules for Prometheus. Scrape all nodes of a cluster in one job. CairnNotScraped expects the name "cairn".
+groups:
+  - name: cairn
+    rules:
+      - alert: CairnPartitionsWithoutLeader
+        expr: max by (job) (cairn_partitions_without_leader) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader"
+          description: "Nobody can write or read them. Start their nodes: cairn partition list --leaderless"
+      - alert: CairnMetadataWithoutLeader
+        expr: sum by (job) (cairn_metadata_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The metadata group has no leader"
+          description: "Topics and nodes cannot change. Start the nodes that are down: cairn cluster check"
+      - alert: CairnPartitionsAtRisk
+        expr: sum by (job) (cairn_partitions_at_risk) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The next failure stops {{ $value }} partitions"
+          description: "Stop no other node. To see what is missing: cairn partition list --under-replicated"
+      - alert: CairnLogFull
+        expr: cairn_log_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses records, because its log is full"
+          description: "Shorten the retention, delete topics, or raise log.max.bytes."
+      - alert: CairnNotScraped
+        expr: up{job="cairn"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "Read its last log lines, and start it."
+      - alert: CairnNodesMissing
+        expr: max by (job) (cairn_nodes_missing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes are missing"
+          description: "Start or decommission them: cairn node list"
+      - alert: CairnMovesStalled
+        expr: sum by (job) (cairn_moves_stalled) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} moves get no further"
+          description: "To see why: cairn rebalance status"
+      - alert: CairnLogFilling
+        expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log of {{ $labels.instance }} will soon be full"
+          description: "cairn_topic_bytes shows which topics take the space."
+      - alert: CairnUpgradeNotFinalized
+        expr: max by (job) (cairn_upgrade_not_finalized) == 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "An upgrade is not finalized"
+          description: "If all nodes work well: cairn cluster upgrade --finalize"
+      - alert: CairnSlowDisk
+        expr: histogram_quantile(0.99, rate(cairn_log_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow"
+          description: "Producers wait for it. Check the disk, or move partitions away."
+      - alert: CairnLoopStalls
+        expr: increase(cairn_loop_stalls_total[15m]) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} stands still again and again"
+          description: "It has too little CPU, or its machine is paused."
+      - alert: CairnOtherFinding
+        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|log_full|log_filling|node_down|move_stalled|upgrade_not_finalized"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has a problem: {{ $labels.code }}"
+          description: "To see what to do: cairn cluster check"

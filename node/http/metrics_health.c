@@ -1,0 +1,97 @@
+/* The metrics that wake somebody, and those of moves. A node counts the partitions that it leads, so the sum over all
+ * nodes is the cluster's number. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/http/metrics.h"
+#include "node/service/service_check.h"
+#include "node/service/service_view.h"
+
+struct totals {
+    int64_t under_replicated;
+    int64_t at_risk;
+    int64_t moves[SURVEY_MOVES];
+    int64_t stalled;
+    int64_t left_bytes;
+};
+
+static void partition_families(struct metrics *m, bool leads_metadata)
+{
+    struct metrics_text *t = &m->text;
+    struct survey_partition part;
+    struct totals sum = {0};
+
+    metadata_for_each_partition (p, service_metadata(m->service)) {
+        survey_partition(&m->survey, p, &part);
+        if (part.size != NULL || (leads_metadata && service_leader_of(m->service, p->group, NULL) == 0)) {
+            sum.under_replicated += part.under_replicated;
+            sum.at_risk += part.at_risk;
+            sum.moves[part.move]++;
+            sum.stalled += part.move >= SURVEY_MOVE_STALLED;
+            sum.left_bytes += (int64_t)part.left_bytes;
+        }
+    }
+    metrics_value(t, "cairn_partitions_at_risk", METRICS_GAUGE,
+                  "Partitions led here that lack replicas, so that the next failure stops them.", sum.at_risk);
+    metrics_value(t, "cairn_partitions_under_replicated", METRICS_GAUGE,
+                  "Partitions led here with a replica that is down or behind.", sum.under_replicated);
+    metrics_value(t, "cairn_moves_stalled", METRICS_GAUGE, "Moves of partitions led here that get no further.",
+                  sum.stalled);
+    metrics_family(t, "cairn_moves", METRICS_GAUGE, "Moves of partitions led here, by their state.");
+    for (enum survey_move state = SURVEY_MOVE_QUEUED; state < SURVEY_MOVES; state++) {
+        metrics_sample(t, "cairn_moves", &(struct metrics_label){"state", survey_move_words[state]}, 1,
+                       sum.moves[state]);
+    }
+    metrics_value(t, "cairn_moves_left_bytes", METRICS_GAUGE, "What this node still has to send to new replicas.",
+                  sum.left_bytes);
+    metrics_value(t, "cairn_copy_throttle_bytes_per_second", METRICS_GAUGE,
+                  "Limit of this node's bulk copies; 0: none.", (int64_t)m->survey.throttle_bytes_per_s);
+}
+
+static void finding_family(struct metrics *m, bool whole)
+{
+    static const char *const severities[] = {
+        [CHECK_NOTE] = "note", [CHECK_WARNING] = "warning", [CHECK_ERROR] = "error"};
+    struct check *c = malloc(sizeof *c);
+
+    if (c == NULL) {
+        return;
+    }
+    service_check(&m->survey, whole, c);
+    metrics_family(
+        &m->text, "cairn_check_finding", METRICS_GAUGE,
+        "1 for each kind of finding of cairn cluster check. The metadata leader has those about the whole cluster.");
+    for (const struct check_finding *f = c->findings; f < c->findings + c->n; f++) {
+        const struct metrics_label labels[] = {{"severity", severities[f->severity]}, {"code", f->code}};
+        const struct check_finding *first = c->findings;
+        while (first->severity != f->severity || strcmp(first->code, f->code) != 0) {
+            first++;
+        }
+        if (first == f) {
+            metrics_sample(&m->text, "cairn_check_finding", labels, 2, 1);
+        }
+    }
+    free(c);
+}
+
+void metrics_health(struct metrics *m)
+{
+    const struct metadata_fsm *metadata = service_metadata(m->service);
+    bool leads_metadata = service_controller(m->service, NULL) == service_self(m->service);
+    struct metrics_text *t = &m->text;
+    uint32_t missing = 0;
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(metadata); i++) {
+        missing += !service_node_presumed_alive(m->service, metadata_fsm_node_at(metadata, i)->node);
+    }
+    metrics_value(t, "cairn_nodes", METRICS_GAUGE, "Nodes of the cluster.", metadata_fsm_nodes(metadata));
+    metrics_value(t, "cairn_nodes_missing", METRICS_GAUGE, "Nodes of the cluster that this node does not hear.",
+                  missing);
+    metrics_value(t, "cairn_cluster_version", METRICS_GAUGE, "The version of the commands and formats in use.",
+                  metadata_fsm_version(metadata));
+    metrics_value(t, "cairn_upgrade_not_finalized", METRICS_GAUGE,
+                  "1 if all nodes know a newer cluster version than the one in use.",
+                  metadata_fsm_version(metadata) < metadata_fsm_version_possible(metadata));
+    partition_families(m, leads_metadata);
+    finding_family(m, leads_metadata);
+}

@@ -1,0 +1,108 @@
+"""The metrics of real nodes, the alert rules and the board that use them, and cairn cluster report."""
+import json
+import os
+import re
+import shutil
+import socket
+import struct
+import subprocess
+import tarfile
+import urllib.request
+
+from cluster import Cluster, check, say, wait_until
+from operating import Operator
+
+DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy")
+USERS = ("monitoring/alerts.yml", "monitoring/grafana.json", "site/monitoring.md")
+
+
+def read(*path):
+    with open(os.path.join(*path)) as f:
+        return f.read()
+
+
+def scrape(node, query=""):
+    address = dict(line.split() for line in read(node.data_dir, "addresses").splitlines())["http"]
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open("http://%s/metrics%s" % (address, query), timeout=30) as answer:
+        return answer.read().decode()
+
+
+def total(cluster, series):
+    """The sum of all samples that begin with @series."""
+    return sum(float(line.split()[-1]) for node in cluster.running() for line in scrape(node).splitlines()
+               if line.startswith(series))
+
+
+def kafka_asks_for_unknown_topic(node):
+    request = struct.pack(">hhihih4s?", 3, 4, 1, -1, 1, 4, b"none", False)  # Metadata 4
+    with socket.create_connection(("127.0.0.1", node.kafka_port), 30) as s:
+        s.sendall(struct.pack(">i", len(request)) + request)
+        s.recv(4)
+
+
+def names_exist(page):
+    known = set()
+    for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", page, re.M):
+        check(name not in known, "%s appears twice" % name)
+        known |= {name, name + "_bucket"} if kind == "histogram" else {name}
+    for user in USERS:
+        named = set(re.findall(r"\b(?:cairn|process)_\w+", read(DEPLOY, user)))
+        check(named and named <= known, "%s names metrics that do not exist: %s" % (user, named - known))
+
+
+def promtool_agrees(page, folder):
+    if shutil.which("promtool") is None:
+        say("LEFT OUT: promtool is not installed")
+        return
+    queries = [t["expr"] for panel in json.loads(read(DEPLOY, USERS[1]))["panels"] for t in panel["targets"]]
+    rules = [{"record": "q%d" % i, "expr": q.replace("$__rate_interval", "1m")} for i, q in enumerate(queries)]
+    with open(os.path.join(folder, "board.yml"), "w") as f:
+        json.dump({"groups": [{"name": "board", "rules": rules}]}, f)
+    for words in (["metrics"], ["rules", os.path.join(DEPLOY, USERS[0]), f.name]):
+        done = subprocess.run(["promtool", "check", *words], input=page, capture_output=True, text=True)
+        check(done.returncode == 0, "promtool check %s: %s%s" % (words[0], done.stdout, done.stderr))
+
+
+def report_is_whole(operator):
+    """Node 3 is dead."""
+    operator.run("cluster report --output /nowhere/r.tar.gz", 1, "cannot be written")
+    operator.run("cluster report --output r.tar.gz", 0, "lacks node-3")
+    with tarfile.open(os.path.join(operator.cluster.dir, "r.tar.gz")) as archive:
+        files = {m.name.split("/", 1)[1]: archive.extractfile(m).read().decode() for m in archive}
+    for name, text in (("node-1/cairnd.log", "node_started"), ("node-2/metrics.txt", "cairn_node_id 2"),
+                       ("node-2/cairnd.conf", "node.id = 2 # flag"), ("findings.json", "node_down"),
+                       ("partitions.json", '"t"'), ("configs.json", "moves.paused"), ("cluster.json", "node-3")):
+        check(text in files.get(name, ""), "%s of the report lacks %s" % (name, text))
+
+
+def monitoring(env):
+    with Cluster(env.cairnd, shards=2, config={"http.listen": "127.0.0.1:0"}) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        cluster.create_topic("t", 6)
+        operator = Operator(env, cluster)
+        subprocess.run(operator.words("produce --topic t"), input=b"one\ntwo\n", check=True, capture_output=True)
+        operator.run("partition move none/0 --to 1", 1)
+        kafka_asks_for_unknown_topic(cluster.nodes[1])
+        for series in ('cairn_request_duration_seconds_count{protocol="native",api="PRODUCE"}',
+                       'cairn_request_errors_total{protocol="native",api="MOVE_PARTITIONS",code="UNKNOWN_TOPIC"}',
+                       'cairn_request_errors_total{protocol="kafka",api="Metadata",code="UNKNOWN_TOPIC_OR_PARTITION"}',
+                       "cairn_log_sync_duration_seconds_sum", "cairn_peer_round_trip_seconds_sum",
+                       'cairn_topic_bytes{topic="t"}', "process_resident_memory_bytes"):
+            wait_until("%s is above 0" % series, lambda: total(cluster, series) > 0, 60, 0.2)
+        for query, wanted in (("", False), ("?partitions=other", False), ("?partitions=t", True), ("?partitions=%2A", True)):
+            check(any('partition="' in scrape(n, query) for n in cluster.running()) == wanted, "partitions with " + query)
+        wait_until("nothing is at risk", lambda: total(cluster, "cairn_partitions_at_risk") == 0, 60, 0.2)
+
+        cluster.nodes[3].kill()
+        for series, value in (("cairn_nodes_missing", 2), ("cairn_partitions_at_risk", 6),
+                              ('cairn_check_finding{severity="warning",code="node_down"}', 1)):
+            wait_until("%s is %d" % (series, value), lambda: total(cluster, series) == value, 60, 0.2)
+        page = scrape(cluster.nodes[1], "?partitions=*")
+        names_exist(page)
+        promtool_agrees(page, cluster.dir)
+        report_is_whole(operator)
+
+
+TESTS = {"monitoring": monitoring}
