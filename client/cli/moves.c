@@ -134,9 +134,7 @@ static size_t draw(struct follower *f, const struct cairn_survey *s)
         }
     }
     explain(f, held);
-    if (f->progress.total < f->done_bytes + left_bytes) {
-        f->progress.total = f->done_bytes + left_bytes; /* producers add to it */
-    }
+    f->progress.total = left_bytes > f->progress.total ? left_bytes : f->progress.total;
     f->done_bytes = measured ? f->progress.total - left_bytes : f->done_bytes;
     progress_draw(&f->progress, f->done_bytes, moving, 0);
     return moving;

@@ -261,7 +261,7 @@ static void progress_line(const struct progress *p, double seconds, uint64_t don
     if (p->total > 0) {
         double share = done >= p->total ? 1 : (double)done / (double)p->total;
 
-        if (columns >= BAR_COLUMNS) {
+        if (columns >= BAR_COLUMNS || p->partitions) {
             bar(share, drawn);
             snprintf(part, sizeof part, "[%.20s]", drawn);
             part_add(line, columns, part);

@@ -65,7 +65,7 @@ int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_sett
     }
     m.changes = pointers;
     m.n_changes = count;
-    m.timeout_ms = timeout_ms;
+    m.timeout_ms = timeout_ms / 10 * 9; /* so that the node can still say why it fails */
     m.validate_only = (flags & CAIRN_CONFIG_DRY_RUN) != 0;
     m.force = (flags & CAIRN_CONFIG_FORCE) != 0;
     rv = admin_run_packed(&a, &m.base, "set configs", error);

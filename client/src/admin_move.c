@@ -55,7 +55,7 @@ static int send_batch(struct admin_call *a, struct cairn_move *moves, size_t n, 
     }
     m.goals = m.trials = pointers;
     *(dry_run ? &m.n_trials : &m.n_goals) = n;
-    m.timeout_ms = a->timeout_ms;
+    m.timeout_ms = a->timeout_ms / 10 * 9; /* so that the node can still say why it fails */
     rv = admin_ask(a, &m.base, &cairn__native__move_partitions_response__descriptor, "move partitions", &answer, error);
     if (rv != 0) {
         return rv;

@@ -83,6 +83,7 @@ static void current(struct cluster_barrier *barrier, int error)
         finish(c, 0);
         return;
     }
+    snprintf(c->text, sizeof c->text, "%s", error != 0 ? SERVICE_NO_QUORUM : "");
     for (uint32_t i = 0; i < c->n_changes && error == 0; i++) {
         error = cluster_config_check(service_metadata(c->service), c->changes[i].key, c->changes[i].value, c->text);
         error = error != 0 ? error : veto(c, &c->changes[i]);

@@ -13,6 +13,7 @@
 #include "node/service/service_txn.h"
 #include "node/service/service_view.h"
 
+#define SERVICE_NO_QUORUM "the metadata group has no quorum, and nothing was changed: run \"cairn cluster check\""
 #define SERVICE_SWEEP_MS 250 /* how often produce requests are checked for their time limit */
 
 struct service {

@@ -27,7 +27,11 @@ static void current(struct cluster_barrier *barrier, int error)
     struct service_move *m = container_of(barrier, struct service_move, barrier);
     Cairn__Command__MetadataCommand *command = NULL;
 
-    if (error == 0 && m->n > SERVICE_MOVES_MAX) {
+    if (error != 0) {
+        finish(m, error, SERVICE_NO_QUORUM);
+        return;
+    }
+    if (m->n > SERVICE_MOVES_MAX) {
         error = ERR_TOO_BIG;
     }
     if (error == 0) {

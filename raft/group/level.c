@@ -42,8 +42,11 @@ static bool keeps_up(const struct group_peer *peer, uint64_t match)
     if (match >= core_commit(peer->group->core)) {
         return true;
     }
-    if (match == 0 || peer->copy.on || (peer->asked_ms != 0 && now_ms - peer->asked_ms >= GROUP_BEHIND_MS)) {
+    if (peer->copy.on || (peer->asked_ms != 0 && now_ms - peer->asked_ms >= GROUP_BEHIND_MS)) {
         return false;
+    }
+    if (match == 0) {
+        return peer->asked_ms != 0; /* a new leader waits for its first answer */
     }
     return match >= peer->goal || now_ms - peer->goal_ms < GROUP_BEHIND_MS;
 }
