@@ -1,6 +1,6 @@
 cairn_room(cairn_fsm
     SOURCES snapshot.c partition/partition_fsm.c partition/partition_snapshot.c partition/batch_index.c partition/retention.c partition/epochs.c partition/producers.c
-            partition/refusals.c partition/transactions.c
+            partition/refusals.c partition/transactions.c partition/compaction.c partition/compaction_pass.c
             metadata/metadata_fsm.c metadata/metadata_snapshot.c metadata/metadata_version.c metadata/metadata_topics.c metadata/metadata_moves.c metadata/metadata_recover.c metadata/topic_config.c
             metadata/cluster_config.c metadata/metadata_nodes.c
             schema/registry.c schema/registry_apply.c schema/registry_snapshot.c
@@ -8,6 +8,6 @@ cairn_room(cairn_fsm
             consumer/coordinator.c consumer/coordinator_group.c consumer/coordinator_save.c consumer/coordinator_rebalance.c
             consumer/coordinator_join.c consumer/coordinator_session.c consumer/coordinator_offsets.c consumer/coordinator_admin.c
             txn/txns.c txn/txn_judge.c
-    LIBS cairn_native_proto cairn_record cairn_base PkgConfig::PROTOBUF_C)
+    LIBS cairn_native_proto cairn_record cairn_base PkgConfig::PROTOBUF_C PkgConfig::XXHASH)
 target_sources(cairn_fsm PRIVATE access/access_decide.c access/access_state.c)
 target_link_libraries(cairn_fsm PUBLIC cairn_access)

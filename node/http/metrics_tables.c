@@ -36,6 +36,8 @@ const struct metrics_row metrics_shard_rows[] = {
           "Time until the log is full, if it goes on growing as in the last 24 hours. Ten years if it does not grow."),
     COUNTER(shard_stats, refused_full, "log_full_refusals_total",
             "Record batches that were refused because the log was full."),
+    COUNTER(shard_stats, compactions, "compactions_total", "Passes of compaction over a partition."),
+    COUNTER(shard_stats, compactions_failed, "compactions_failed_total", "Such passes that have failed."),
     COUNTER(shard_stats, produced_batches, "produced_batches_total", "Record batches accepted from producers."),
     COUNTER(shard_stats, produced_bytes, "produced_bytes_total", "Bytes of record batches accepted from producers."),
     COUNTER(shard_stats, fetched_bytes, "fetched_bytes_total", "Bytes of record batches sent to consumers."),

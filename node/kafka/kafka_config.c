@@ -123,7 +123,7 @@ static void add_defaults(struct builder *l)
         {"auto.leader.rebalance.enable", "true", TOPIC_CONFIG_BOOLEAN},
         {"controlled.shutdown.enable", "true", TOPIC_CONFIG_BOOLEAN},
         {"delete.topic.enable", "true", TOPIC_CONFIG_BOOLEAN},
-        {"log.cleaner.enable", "false", TOPIC_CONFIG_BOOLEAN},
+        {"log.cleaner.enable", "true", TOPIC_CONFIG_BOOLEAN},
         {"log.retention.hours", "168", TOPIC_CONFIG_INT},
         {"sasl.enabled.mechanisms", "", TOPIC_CONFIG_LIST},
     };

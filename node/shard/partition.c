@@ -57,70 +57,40 @@ int partition_check_leading(const struct partition *p)
     return p->replica.ready ? 0 : ERR_LEADER_NOT_READY;
 }
 
-/* The shard log's memory has the newest entries. Find the batch that holds @offset among those of [first, last]. False:
- * it is older. */
-static bool find_cached(const struct wal_group *log, int64_t offset, uint64_t first, uint64_t last, uint64_t *index)
-{
-    uint64_t begin = wal_cached_first(log);
-    uint64_t end = last + 1; /* the answer lies in [begin, end) */
-    const struct entry *entry = NULL;
-
-    begin = begin > first ? begin : first;
-    while (begin < end && (entry = wal_cached(log, begin)) != NULL && entry->kind != ENTRY_BATCH) {
-        begin++;
-    }
-    if (begin >= end || entry == NULL || entry->base_offset > offset) {
-        return false;
-    }
-    while (end - begin > 1) {
-        uint64_t middle = begin + (end - begin) / 2;
-        uint64_t at = middle;
-        while (at < end && (entry = wal_cached(log, at)) != NULL && entry->kind != ENTRY_BATCH) {
-            at++;
-        }
-        if (at < end && entry != NULL && entry->base_offset <= offset) {
-            begin = at;
-        } else {
-            end = middle;
-        }
-    }
-    *index = begin;
-    return true;
-}
-
-int partition_find_batch(const struct partition *p, int64_t offset, uint64_t *index)
-{
-    const struct wal_group *log = wal_group_find(p->replica.shard->wal, p->replica.id);
-    struct group_info info;
-    int rv = batch_index_find_offset(&p->index, p->fsm, offset, index);
-
-    if (rv != 0) {
-        return rv;
-    }
-    for (uint32_t i = 0; i < PARTITION_READERS; i++) {
-        if (p->readers_next[i].offset == offset && p->readers_next[i].index > *index) {
-            *index = p->readers_next[i].index;
-            return 0;
-        }
-    }
-    group_info(p->replica.group, &info);
-    if (log != NULL) {
-        (void)find_cached(log, offset, *index, info.applied, index);
-    }
-    return 0;
-}
-
 /* ---- the partition as a kind of replica ----------------------------------------------------------- */
+
+/* Whether all records that the log has are deleted, or in the extract. */
+static bool needs_no_entries(const struct partition *p)
+{
+    int64_t end = partition_fsm_high_watermark(p->fsm);
+    return partition_fsm_log_start(p->fsm) == end || p->index.extract.end >= end;
+}
 
 /* Tell the group which entries readers can still ask for. @next follows the last applied one. */
 static void trim_log(struct partition *p, uint64_t next)
 {
-    int64_t log_start = partition_fsm_log_start(p->fsm);
+    size_t first = batch_index_log_begin(&p->index);
 
-    if (log_start == partition_fsm_high_watermark(p->fsm) ||
-        batch_index_find_offset(&p->index, p->fsm, log_start, &next) == 0) {
+    if (needs_no_entries(p)) {
         group_trim(p->replica.group, next);
+    } else if (first < p->index.n) {
+        group_trim(p->replica.group, p->index.parts[first].index);
     }
+}
+
+static int on_extracted(struct replica *r)
+{
+    const struct group_extract *x = group_extract(r->group);
+    struct partition *p = partition_of(r);
+    struct group_info info;
+    int rv = batch_index_extracted(&p->index, p->fsm, x->note, x->note_size, x->first, x->index + 1);
+
+    if (rv == 0) {
+        group_info(r->group, &info);
+        trim_log(p, info.applied + 1);
+        partition_retention_due(p);
+    }
+    return rv;
 }
 
 static int on_apply(struct replica *r, const struct entry *entry, struct group_proposal *own)
@@ -132,8 +102,9 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
     }
     if (rv == 0) {
         /* only commands move the log start */
-        if (entry->kind == ENTRY_COMMAND || partition_fsm_log_start(p->fsm) == partition_fsm_high_watermark(p->fsm)) {
+        if (entry->kind == ENTRY_COMMAND || needs_no_entries(p)) {
             trim_log(p, entry->index + 1);
+            compactor_consider(p);
         }
         partition_retention_applied(p);
     }
@@ -243,6 +214,7 @@ static struct replica *partition_new(struct shard *shard)
         return NULL;
     }
     batch_index_init(&p->index);
+    list_init(&p->compaction_link);
     list_init(&p->duplicates);
     list_init(&p->waiting);
     list_init(&p->verifying);
@@ -255,6 +227,7 @@ static struct replica *partition_new(struct shard *shard)
 static void partition_free(struct replica *r)
 {
     struct partition *p = partition_of(r);
+    compactor_forget(p);
     batch_index_close(&p->index);
     partition_fsm_free(p->fsm);
     free(p);
@@ -270,6 +243,7 @@ const struct replica_kind partition_kind = {
     .restored = on_restored,
     .outline = on_outline,
     .outlined = on_outlined,
+    .extracted = on_extracted,
     .leadership = on_leadership,
     .wake = on_wake,
     .end_waiting = on_end_waiting,

@@ -12,6 +12,7 @@
 #include "node/fsm/partition/transactions.h"
 #include "node/shard/inspect.h"
 #include "node/shard/replica.h"
+#include "node/shard/partition_seek.h"
 #include "node/shard/shard.h"
 #include "node/shard/verify.h"
 #include "proto/record/record_marker.h"
@@ -113,6 +114,7 @@ struct partition_fetch {
     uint32_t room_bytes;    /* of its batches, so many may be kept */
     uint64_t index_next;    /* the entry after the last batch that was kept */
     uint64_t turn_ms;       /* since when it waits for its turn to read */
+    struct partition_seek seek;
     struct wal_read read;
     struct group_barrier barrier;
     struct list link;
@@ -200,6 +202,7 @@ void partition_describe_run(struct shard *shard, struct shard_op *op);
 struct partition_settings {
     uint32_t message_max_bytes; /* never 0 */
     struct retention_limits retention;
+    struct compaction_rules compaction;
 };
 struct partition_configure {
     struct shard_op op;

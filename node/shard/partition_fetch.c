@@ -8,7 +8,7 @@
 
 static void fetch_try(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read(struct partition *p, struct partition_fetch *fetch);
-static void fetch_read_at(struct partition *p, struct partition_fetch *fetch, uint64_t index);
+static void fetch_read_at(struct partition *p, struct partition_fetch *fetch);
 
 /* Readers of committed records also need to know which transactions among them were aborted. Everything before the last
  * stable offset is decided, so the answer stays right. */
@@ -177,9 +177,14 @@ static bool fetch_add(struct partition_fetch *fetch, struct entry **entries, uin
 /* Whoever reads from this position next begins with the entry at @index: mostly the next fetch of the same consumer. */
 static void remember_reader(struct partition *p, const struct partition_fetch *fetch, uint64_t index)
 {
-    p->readers_next[p->readers_at].offset = fetch->position;
-    p->readers_next[p->readers_at].index = index;
-    p->readers_at = (p->readers_at + 1) % PARTITION_READERS;
+    uint32_t at = 0;
+
+    while (at < PARTITION_READERS && p->readers_next[at].offset != fetch->seek.offset) {
+        at++; /* a reader keeps its place, so that a fast one does not push the others out */
+    }
+    at = at < PARTITION_READERS ? at : p->readers_at++ % PARTITION_READERS;
+    p->readers_next[at].offset = fetch->position;
+    p->readers_next[at].index = index;
 }
 
 /* Keep the batches, as many as were asked for. Drop Raft's own entries, records before the requested offset, and
@@ -295,6 +300,10 @@ static void fetch_read_done(struct wal_read *read, int status)
 {
     struct partition_fetch *fetch = container_of(read, struct partition_fetch, read);
     struct partition *p = partition_find(fetch->op.shard, fetch->group);
+    if (status == 0 && p != NULL && partition_seek_narrow(&fetch->seek, read)) {
+        fetch_read_at(p, fetch);
+        return;
+    }
     if (status == 0) {
         int64_t position = fetch->position;
         uint64_t next = read->first + read->n;
@@ -305,7 +314,8 @@ static void fetch_read_done(struct wal_read *read, int status)
             remember_reader(p, fetch, fetch->index_next);
         } else if (status == 0 && position < end_for(p, fetch)) {
             remember_reader(p, fetch, next); /* all of them come before the requested offset */
-            fetch_read_at(p, fetch, next);
+            fetch->seek = (struct partition_seek){.offset = position, .begin = next, .bytes = SEEK_READ_BYTES};
+            fetch_read_at(p, fetch);
             return;
         }
     } else {
@@ -324,19 +334,19 @@ static void fetch_read_later(struct wal_read *read, int status)
 
 static void fetch_read(struct partition *p, struct partition_fetch *fetch)
 {
-    uint64_t index = 0;
-    int rv = partition_find_batch(p, fetch->position, &index);
+    int rv = partition_seek_begin(p, fetch->position, &fetch->seek);
     if (rv != 0) {
         fetch_finish(fetch, rv);
         return;
     }
-    fetch_read_at(p, fetch, index);
+    fetch_read_at(p, fetch);
 }
 
-static void fetch_read_at(struct partition *p, struct partition_fetch *fetch, uint64_t index)
+static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
 {
+    uint64_t index = fetch->seek.begin;
     struct shard *shard = p->replica.shard;
-    struct wal_group *log = wal_group_find(shard->wal, p->replica.id);
+    struct wal_group *log = wal_group_find(shard->wal, group_log_of(p->replica.id, index));
     uint32_t max_bytes = fetch->max_bytes;
     size_t room = reading_room(shard);
 
@@ -352,14 +362,8 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch, ui
     }
     max_bytes = max_bytes < room ? max_bytes : (uint32_t)room;
     fetch->room_bytes = max_bytes > fetch->bytes ? max_bytes - fetch->bytes : 0;
-    fetch->read = (struct wal_read){
-        .group = p->replica.id,
-        .first = index,
-        .n_max = WAL_READ_ENTRIES_MAX,
-        /* batches before the requested one may come first */
-        .bytes_max = fetch->room_bytes > BATCH_PART_BYTES ? fetch->room_bytes : BATCH_PART_BYTES,
-        .done = fetch_read_later,
-    };
+    fetch->read = (struct wal_read){.done = fetch_read_later};
+    partition_seek_aim(&fetch->seek, fetch->room_bytes, &fetch->read);
     /* A read returns at least one batch, however little was requested. */
     fetch->reading_bytes = max_bytes > SHARD_READING_MIN_BYTES ? max_bytes : SHARD_READING_MIN_BYTES;
     shard->reading_bytes += fetch->reading_bytes;

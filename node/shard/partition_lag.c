@@ -10,9 +10,26 @@ static void finish(struct partition_lag *lag, int error)
     shard_op_complete(&lag->op);
 }
 
+static void read_done(struct wal_read *read, int status);
+
+static void read_on(struct partition *p, struct partition_lag *lag)
+{
+    lag->read = (struct wal_read){.done = read_done};
+    partition_seek_aim(&lag->seek, SEEK_READ_BYTES, &lag->read);
+    if (group_read(p->replica.group, &lag->read)) {
+        read_done(&lag->read, 0);
+    }
+}
+
 static void read_done(struct wal_read *read, int status)
 {
     struct partition_lag *lag = container_of(read, struct partition_lag, read);
+    struct partition *p = partition_find(lag->op.shard, lag->group);
+
+    if (status == 0 && p != NULL && partition_seek_narrow(&lag->seek, read)) {
+        read_on(p, lag);
+        return;
+    }
     if (status == 0) {
         lag->time_ms = read->entries[0]->time_ms;
         for (uint32_t i = 0; i < read->n; i++) {
@@ -55,7 +72,6 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     struct partition_lag *lag = container_of(op, struct partition_lag, op);
     struct partition *p = partition_find(shard, lag->group);
     int64_t from;
-    uint64_t index = 0;
     int rv = p == NULL ? ERR_UNKNOWN_TOPIC : partition_check_leading(p);
 
     lag->time_ms = -1;
@@ -77,19 +93,12 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
         finish(lag, 0);
         return;
     }
-    rv = partition_find_batch(p, from, &index);
+    rv = partition_seek_begin(p, from, &lag->seek);
     if (rv != 0) {
         finish(lag, rv);
         return;
     }
-    lag->read = (struct wal_read){.group = p->replica.id,
-                                  .first = index,
-                                  .n_max = WAL_READ_ENTRIES_MAX,
-                                  .bytes_max = BATCH_PART_BYTES,
-                                  .done = read_done};
-    if (group_read(p->replica.group, &lag->read)) {
-        read_done(&lag->read, 0);
-    }
+    read_on(p, lag);
 }
 
 struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)

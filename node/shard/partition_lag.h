@@ -3,6 +3,7 @@
 #ifndef CAIRN_SHARD_PARTITION_LAG_H
 #define CAIRN_SHARD_PARTITION_LAG_H
 
+#include "node/shard/partition_seek.h"
 #include "node/shard/shard.h"
 
 /* Errors: ERR_UNKNOWN_TOPIC no such replica here, ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_IO, ERR_CORRUPT. */
@@ -20,6 +21,7 @@ struct partition_lag {
     uint32_t level[CORE_MEMBERS_MAX];
     uint64_t level_replicas[CORE_MEMBERS_MAX]; /* their ids */
     uint32_t n_level;
+    struct partition_seek seek;
     struct wal_read read;
 };
 void partition_lag_run(struct shard *shard, struct shard_op *op);

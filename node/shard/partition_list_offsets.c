@@ -162,7 +162,8 @@ static void look_on(struct partition *p, struct partition_list_offsets *list)
     struct group_info info;
 
     group_info(p->replica.group, &info);
-    if (list->next == 0 || list->next > info.applied) {
+    if (list->next == 0 ||
+        list->next >= (list->next >= ENTRY_EXTRACT_INDEX ? group_extract(p->replica.group)->end : info.applied + 1)) {
         /* A lookup by time never returns to a part that is finished. */
         if (list->time_ms != TIME_NEWEST && list->place.end_offset > list->position) {
             list->position = list->place.end_offset;
@@ -176,7 +177,7 @@ static void look_on(struct partition *p, struct partition_list_offsets *list)
     list->read = (struct wal_read){.group = p->replica.id,
                                    .first = list->next,
                                    .n_max = WAL_READ_ENTRIES_MAX,
-                                   .bytes_max = BATCH_PART_BYTES,
+                                   .bytes_max = SEEK_READ_BYTES,
                                    .done = read_done};
     if (group_read(p->replica.group, &list->read)) {
         read_done(&list->read, 0);

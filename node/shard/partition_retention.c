@@ -2,6 +2,8 @@
  * partition is checked once in retention.check.interval.ms, and at once when it has grown by an eighth or when its
  * settings change. If nothing is to be deleted, nothing is written.
  *
+ * In the same way the leader says how far a partition is compacted. Such partitions are checked 16 times as often.
+ *
  * While the shard log is nearly full, the same timer makes all groups free what they can. */
 #include <inttypes.h>
 
@@ -55,13 +57,12 @@ static int64_t now_by_clock(struct shard *shard)
 static void moved(struct group_proposal *proposal, int status)
 {
     struct partition *p = container_of(proposal, struct partition, retention_proposal);
-    (void)status; /* if the log start was not moved, the next check tries again */
+    (void)status; /* after an error, the next check tries again */
     p->retention_moving = false;
 }
 
-static void move_log_start(struct partition *p, int64_t offset)
+static void propose(struct partition *p, struct entry *entry)
 {
-    struct entry *entry = partition_fsm_trim_entry(offset);
     if (entry == NULL) {
         return;
     }
@@ -73,11 +74,30 @@ static void move_log_start(struct partition *p, int64_t offset)
     p->retention_moving = true;
 }
 
+/* The next command of compaction, or NULL. */
+static struct entry *compaction_entry(struct partition *p, int64_t now_ms)
+{
+    struct compaction_facts facts = {.now_ms = now_ms,
+                                     .cleaned_here = group_cleaned(p->replica.group),
+                                     .hurry = p->replica.shard->log_space != LOG_SPACE_ENOUGH};
+    struct compaction_marks next;
+
+    if (p->settings.compaction.segment_bytes == 0 || now_ms == 0) {
+        return NULL;
+    }
+    facts.cleaned_by_all = compaction_awaits_replicas(&p->index, p->fsm) ? group_cleaned_by_all(p->replica.group) : 0;
+    return compaction_plan(&p->index, p->fsm, &p->settings.compaction, &facts, &next)
+               ? partition_fsm_compact_entry(&next)
+               : NULL;
+}
+
 static void check(struct partition *p)
 {
     struct retention_limits limits = p->settings.retention;
     int64_t now_ms;
     int64_t start;
+    struct entry *entry;
+    bool trims;
 
     if (p->settings.message_max_bytes == 0 || p->retention_moving || partition_check_leading(p) != 0) {
         return; /* the settings are not known yet, or another replica decides */
@@ -88,9 +108,11 @@ static void check(struct partition *p)
     if (start > partition_fsm_last_stable(p->fsm)) {
         start = partition_fsm_last_stable(p->fsm); /* what may still be committed stays */
     }
-    if (start > partition_fsm_log_start(p->fsm)) {
-        move_log_start(p, start);
-    }
+    /* If both are due, they take turns. */
+    trims = start > partition_fsm_log_start(p->fsm);
+    entry = trims && p->compacted_last ? NULL : compaction_entry(p, now_ms);
+    p->compacted_last = entry != NULL;
+    propose(p, entry == NULL && trims ? partition_fsm_trim_entry(start) : entry);
 }
 
 void partition_retention_due(struct partition *p)
@@ -111,6 +133,7 @@ void partition_retention_wake(struct partition *p)
     if (p->retention_due) {
         p->retention_due = false;
         check(p);
+        compactor_consider(p);
     }
 }
 
@@ -135,6 +158,14 @@ static void check_replica(struct replica *r)
     }
 }
 
+static void check_compacted(struct partition *p)
+{
+    p->compaction_pause -= p->compaction_pause > 0;
+    if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0) {
+        partition_retention_due(p);
+    }
+}
+
 /* Check one part of the replicas, so that they do not all write at the same moment. */
 static void on_timer(struct timer *timer)
 {
@@ -147,6 +178,9 @@ static void on_timer(struct timer *timer)
     HASH_ITER (hh, shard->replicas, r, next) {
         if (r->id / shard->set->count % RETENTION_STEPS == shard->retention.step) {
             check_replica(r);
+        }
+        if (r->kind == &partition_kind) {
+            check_compacted(container_of(r, struct partition, replica));
         }
     }
     start_timer(shard);

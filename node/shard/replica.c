@@ -90,6 +90,12 @@ static int on_outlined(void *data, uint64_t index, const uint8_t *bytes, size_t 
     return r->kind->outlined(r, index, bytes, size);
 }
 
+static int on_extracted(void *data)
+{
+    struct replica *r = data;
+    return r->kind->extracted(r);
+}
+
 static void set_leadership(struct replica *r, bool leading, bool ready, uint64_t term)
 {
     struct replica_leadership before = {r->leading, r->ready, r->term};
@@ -143,7 +149,8 @@ static void on_failed(void *data, int err, const char *text)
     .restored = on_restored
 
 static const struct group_ops group_ops = {GROUP_OPS};
-static const struct group_ops reader_ops = {GROUP_OPS, .outline = on_outline, .outlined = on_outlined};
+static const struct group_ops reader_ops = {GROUP_OPS, .outline = on_outline, .outlined = on_outlined,
+                                            .extracted = on_extracted};
 
 /* ---- life ------------------------------------------------------------------------------------------------------- */
 

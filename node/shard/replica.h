@@ -58,6 +58,7 @@ struct replica_kind {
     /* For kinds that read the log: what a start needs to know of the entries before a snapshot (group.h). */
     int (*outline)(struct replica *r, uint64_t after);
     int (*outlined)(struct replica *r, uint64_t index, const uint8_t *bytes, size_t size);
+    int (*extracted)(struct replica *r);
     /* The leadership changed from @before to what is in @r now. Also called when the replica fails, is closed or is
      * deleted. */
     void (*leadership)(struct replica *r, const struct replica_leadership *before);

@@ -228,6 +228,7 @@ static void shard_turn(struct env_hook *hook)
     inspect_turn_ended(&shard->inspect);
     relieve(shard);
     partition_read_on(shard);
+    compactor_turn(shard);
     log_space_turn(shard);
 }
 
@@ -352,6 +353,7 @@ static int make_shard(struct shards *set, uint32_t id)
             return rv;
         }
     }
+    compactor_init(&shard->compactor);
     inspect_init(&shard->inspect, shard->env, set->pool);
     set->shards[id] = shard;
     return 0;
@@ -360,6 +362,7 @@ static int make_shard(struct shards *set, uint32_t id)
 static void shard_free(struct shard *shard)
 {
     codec_scratch_close(&shard->scratch);
+    compactor_close(&shard->compactor);
     inspect_close(&shard->inspect);
     partition_drop_inspected(shard);
     free(shard);
@@ -498,10 +501,16 @@ static void shard_idle(void *data)
 }
 
 /* Batches that are with a worker belong to requests, which live until the shards are closed. */
-static void wal_closed(void *data)
+static void compactor_idle(void *data)
 {
     struct stop_note *note = data;
     inspect_when_idle(&note->shard->inspect, shard_idle, note);
+}
+
+static void wal_closed(void *data)
+{
+    struct stop_note *note = data;
+    compactor_when_idle(&note->shard->compactor, compactor_idle, note);
 }
 
 static void shard_stop(struct env_message *message)

@@ -126,6 +126,8 @@ struct shard_stats {
     uint64_t log_full_in_s; /* at the rate of the last day; ten years: it does not grow */
     struct wal_stats wal;
     uint64_t refused_full;  /* record batches */
+    uint64_t compactions;   /* passes */
+    uint64_t compactions_failed;
     uint64_t produced_batches;
     uint64_t produced_bytes;
     uint64_t fetched_bytes;

@@ -4,6 +4,7 @@
 
 #include "node/fsm/partition/partition_fsm.h"
 #include "node/fsm/partition/retention.h"
+#include "node/shard/compactor.h"
 #include "node/shard/coordinator_replica.h"
 #include "node/shard/inspect.h"
 #include "node/shard/log_space.h"
@@ -43,6 +44,9 @@ struct partition {
     uint32_t readers_at;
     struct partition_settings settings; /* zeroed: not known yet */
     struct group_proposal retention_proposal;
+    struct list compaction_link; /* in compactor.waiting */
+    uint8_t compaction_pause;    /* checks until it gets another pass */
+    bool compacted_last;         /* the last check has proposed a command of compaction */
     bool retention_moving;   /* the proposal is under way */
     bool retention_due;      /* to be checked at the end of the turn */
     uint64_t unreadable;     /* index of the entry for which the disk last failed a client's read, ... */
@@ -82,6 +86,7 @@ struct shard {
     struct wal_recovery recovery;
     struct codec_scratch scratch; /* to read the times in batches */
     struct inspect inspect;
+    struct compactor compactor;
     struct inspected_batches *inspected; /* by group and client */
     enum log_space_state log_space; /* as the last log line said */
     bool log_still;                 /* a write does not end */
@@ -121,9 +126,6 @@ void partition_fill_where(const struct partition *p, struct partition_where *whe
 void partition_fill_end(const struct partition *p, struct partition_where *where, int error, uint64_t term);
 /* 0, or why this replica cannot serve as the leader now. */
 int partition_check_leading(const struct partition *p) MUST_USE;
-/* Find the entry from which to read the batch that holds @offset. Batches before it may come first: up to
- * BATCH_PART_BYTES. Errors: ERR_OFFSET_OUT_OF_RANGE. */
-int partition_find_batch(const struct partition *p, int64_t offset, uint64_t *index) MUST_USE;
 /* A client's read has failed with @status. Returns the error for the client. Lasting damage stops the replica @p (may
  * be NULL). */
 int partition_read_failed(struct partition *p, const struct wal_read *read, int status) MUST_USE;

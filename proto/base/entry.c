@@ -162,3 +162,12 @@ bool entry_intact(const struct entry *entry)
 {
     return crc32c(0, entry->data, entry->length) == entry->crc;
 }
+
+struct entry *entry_copy(const struct entry *entry)
+{
+    uint8_t header[ENTRY_HEADER_SIZE];
+    struct entry *copy = NULL;
+
+    entry_encode_header(entry, header);
+    return entry_decode(header, entry->buf, entry->data, &copy) == 0 ? copy : NULL;
+}

@@ -15,6 +15,8 @@
 #define ENTRY_VERSION 1
 #define ENTRY_HEADER_SIZE 64 /* bytes on wire and disk, little-endian */
 #define ENTRY_PAYLOAD_MAX (16u << 20)
+/* No Raft log gets this far. Indexes from here on are those of compacted entries (raft/group/extract.h). */
+#define ENTRY_EXTRACT_INDEX (UINT64_C(1) << 61)
 
 /* The numbers never change. New kinds may be proposed only after the cluster version was raised to one that knows
  * them. */
@@ -46,6 +48,8 @@ struct entry {
 /* A new entry with one reference that takes its own reference on @buf. Computes the payload's checksum. NULL: out of
  * memory. @data must lie inside @buf (NULL with length 0). */
 struct entry *entry_new(uint8_t kind, struct buf *buf, const uint8_t *data, uint32_t length) MUST_USE;
+/* A new entry with the same header, which shares the payload. NULL: out of memory. */
+struct entry *entry_copy(const struct entry *entry) MUST_USE;
 struct entry *entry_acquire(struct entry *entry);
 void entry_release(struct entry *entry); /* NULL is allowed */
 

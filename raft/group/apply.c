@@ -105,6 +105,11 @@ bool group_apply(struct group *g, uint32_t *budget)
             group_fail(g, ERR_CORRUPT, "the log has another entry at the index of a committed one");
             break;
         }
+        if (entry->index <= g->extracts.now.index && entry->term > g->extracts.now.term) {
+            entry_release(entry); /* a majority was lost, and an operator has let the rest go on */
+            group_damaged(g, "the compacted records are of entries that the log has lost");
+            break;
+        }
         if (!(read_before && g->ahead_n == 0 && entry->kind != ENTRY_BARRIER && MUTANT(APPLY_SKIPS_AFTER_READ))) {
             g->ops->apply(g->data, entry, proposal_of(g, entry));
         }

@@ -208,12 +208,13 @@ void group_delete(struct group *g, void (*done)(void *data), void *data)
     w->deleted_data = data;
     group_close(g);
     wal_group_delete(host->wal, wal, &w->write);
-    state_log_delete(host, id);
+    group_delete_snapshots(host, id);
 }
 
 void group_delete_snapshots(struct group_host *host, uint64_t group)
 {
-    state_log_delete(host, group);
+    side_log_delete(host, group | GROUP_STATE_LOG);
+    side_log_delete(host, group | GROUP_EXTRACT_LOG);
 }
 
 /* ---- state ---- */
@@ -231,7 +232,10 @@ bool group_read(struct group *g, struct wal_read *read)
                                                            : core_commit(g->core);
     struct list *node;
 
-    read->group = g->id;
+    read->group = group_log_of(g->id, read->first);
+    if (read->group != g->id) {
+        commit = g->extracts.now.end - 1;
+    }
     if (g->state != GROUP_OPEN || read->first > commit || read->first == 0) {
         node = (struct list *)(void *)read->impl;
         list_push_back(&g->host->refused, node);

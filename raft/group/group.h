@@ -36,6 +36,14 @@ static inline uint64_t group_of_log(uint64_t log)
 
 /* Whether all nodes know the messages that repair entries. If not, a replica with a rotten entry is stopped. */
 enum group_repairs { GROUP_REPAIRS_UNKNOWN, GROUP_REPAIRS_NO, GROUP_REPAIRS_YES };
+/* The log with its extract (extract.h) has that bit, and one more. */
+#define GROUP_EXTRACT_LOG (UINT64_C(3) << 62)
+
+/* The id of the log in which @group has the entry @index. */
+static inline uint64_t group_log_of(uint64_t group, uint64_t index)
+{
+    return index >= ENTRY_EXTRACT_INDEX ? group | GROUP_EXTRACT_LOG : group;
+}
 
 /* The time that entries are stamped with: ahead_ms + the monotonic clock. A node's loops share it. Its owner sets it, and does
  * not follow a wall clock that other nodes contradict. */
@@ -111,6 +119,7 @@ struct group_host_stats {
     uint64_t snapshots;         /* taken */
     uint64_t cuts;              /* logs that begin after a newer snapshot */
     uint64_t installs;          /* snapshots received from leaders that replaced the log */
+    uint64_t extracts_copied;   /* from leaders */
     uint64_t installs_dropped;  /* offers of a snapshot that this replica could not take */
     uint64_t sends_dropped;     /* no link, a full queue, or an entry that was replaced in the meantime */
     uint64_t entry_bytes_in;    /* entries from leaders, with their headers */
@@ -168,6 +177,9 @@ struct group_ops {
     /* At a start, after restored(): take back what outline() gave, oldest first. Later parts may repeat earlier ones.
      * @index is that of restored(). Errors: ERR_MALFORMED, ERR_NOMEM. */
     int (*outlined)(void *data, uint64_t index, const uint8_t *bytes, size_t size);
+    /* group_extract() has changed; also after restored() and the outlines. It may stand for entries that are not applied
+     * yet. An error stops the replica. */
+    int (*extracted)(void *data);
 };
 
 /* The next part of the state. Only inside encode(). Errors: return them from encode(). */
@@ -261,7 +273,7 @@ int64_t group_newest_ms(const struct group *g); /* time of the newest entry in t
  * while nobody has asked, only a replica that has everything counts. */
 bool group_is_level(struct group *g, uint64_t replica);
 
-/* Like wal_read, but only for committed entries: the status is ERR_NOT_FOUND beyond the commit index. */
+/* Like wal_read, but only for committed entries and those of the extract: else the status is ERR_NOT_FOUND. */
 bool group_read(struct group *g, struct wal_read *read);
 
 /* The owner itself does not need the entries below @index any more. Other replicas may still need them, so the group

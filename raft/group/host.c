@@ -119,17 +119,19 @@ static void delete_stray(void *data, struct wal_group *log)
     struct group_host *host = data;
     struct wal_group_info info;
     struct wal_group *g;
+    uint64_t id;
 
     wal_group_info(log, &info);
+    id = info.group;
     if ((info.group & GROUP_STATE_LOG) == 0) {
         return;
     }
-    g = wal_group_find(host->wal, info.group & ~GROUP_STATE_LOG);
+    g = wal_group_find(host->wal, group_of_log(id));
     if (g != NULL) {
         wal_group_info(g, &info);
     }
     if (g == NULL || info.tombstone) {
-        state_log_delete(host, info.group & ~GROUP_STATE_LOG);
+        side_log_delete(host, id);
     }
 }
 

@@ -4,7 +4,7 @@
  * for the parts of the state. It builds a new state machine from them, and stores them in its own state log. When the
  * whole state is durable, it gives the newest offer to its core, and replaces its log in one write. So after a crash it
  * has either the old state or the new one. */
-#include "raft/group/internal.h"
+#include "raft/group/install.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,6 +19,7 @@ struct group_install {
     struct core_message offer; /* the leader's newest one for this snapshot */
     uint32_t node;             /* the leader's */
     uint64_t asked_ms;         /* when parts were last asked for, or came */
+    uint32_t patience_ms;      /* after so long it asks again */
     uint32_t asked_end;        /* the parts before this one are on their way */
     struct state_head head;    /* where the state is in the own state log */
 };
@@ -28,20 +29,7 @@ struct group_install {
 #define FORMAT 2 /* the first byte; Raft's messages have another one */
 #define MESSAGE_SIZE 52
 
-enum { ASK = 1, GIVE };
-
-struct state_message {
-    uint8_t type;
-    uint64_t from; /* replica ids */
-    uint64_t to;
-    uint64_t index; /* of the snapshot */
-    uint64_t term;
-    uint32_t part;  /* ASK: the first one that is missing */
-    uint32_t parts; /* GIVE: of the whole state */
-    int64_t time_ms;
-};
-
-static int send(struct group *g, uint32_t node, const struct state_message *m, struct entry *const *entries, size_t n)
+int install_send(struct group *g, uint32_t node, const struct state_message *m, struct entry *const *entries, size_t n)
 {
     uint8_t out[MESSAGE_SIZE];
     struct writer w;
@@ -106,7 +94,7 @@ static void on_parts(struct group_io *io, int status)
     m.parts = base->parts;
     for (uint32_t i = 0; i < io->read.n; i++) {
         m.part = (uint32_t)(io->read.first - base->first) + i;
-        if (send(g, io->peer->node, &m, &io->read.entries[i], 1) != 0) {
+        if (install_send(g, io->peer->node, &m, &io->read.entries[i], 1) != 0) {
             return; /* the follower asks again */
         }
     }
@@ -148,11 +136,39 @@ static void ask(struct group *g)
                               .to = in->offer.from,
                               .index = in->head.at.index,
                               .term = in->head.at.term,
-                              .part = in->head.at.parts};
+                              .part = in->head.at.parts,
+                              .extracted = g->extracts.now.index};
 
+    if (g->extracts.writes > 0) {
+        return; /* install_ask_on() follows */
+    }
+    if (g->extracts.source.replica == m.to) {
+        m.type = ASK_EXTRACT;
+        m.index = g->extracts.source.head;
+        m.part = (uint32_t)extract_added(g);
+    }
     in->asked_ms = g->host->now_ms;
     in->asked_end = in->head.at.parts + INSTALL_PARTS;
-    (void)send(g, in->node, &m, NULL, 0);
+    (void)install_send(g, in->node, &m, NULL, 0);
+}
+
+void install_ask_on(struct group *g)
+{
+    if (g->install != NULL && g->install->step == RECEIVING && g->state == GROUP_OPEN) {
+        host_now(g->host);
+        ask(g);
+    }
+}
+
+/* A piece of an extract may take long on a slow link, and asking again would only fill the link. */
+static void take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n)
+{
+    struct group_install *in = g->install;
+
+    if (in != NULL && in->step == RECEIVING && m->from == in->offer.from && install_take_extract(g, m, entries, n)) {
+        uint64_t ms = INSTALL_RETRY_MS + 2 * (g->host->now_ms - in->asked_ms);
+        in->patience_ms = (uint32_t)(ms < INSTALL_HOLD_MS / 2 ? ms : INSTALL_HOLD_MS / 2);
+    }
 }
 
 /* The core takes the offer, unless it is outdated. Then the state waits for the next one. */
@@ -221,7 +237,7 @@ void install_receive(struct group *g, uint32_t node, const uint8_t *header, size
     struct state_message m;
     int rv;
 
-    if (!decode(header, size, &m) || n != (m.type == GIVE)) {
+    if (!decode(header, size, &m) || (m.type != GIVE_EXTRACT && n != (m.type == GIVE))) {
         g->host->stats.malformed++;
         return;
     }
@@ -231,11 +247,12 @@ void install_receive(struct group *g, uint32_t node, const uint8_t *header, size
     }
     host_now(g->host);
     group_wake(g);
-    if (m.type == ASK) {
+    if (m.type == GIVE_EXTRACT) {
+        take_extract(g, &m, entries, n);
+    } else if ((m.type == ASK || m.type == ASK_EXTRACT) && !install_give_extract(g, &m)) {
         give(g, &m);
-        return;
     }
-    if (in == NULL || in->step != RECEIVING || m.index != in->head.at.index || m.term != in->head.at.term ||
+    if (m.type != GIVE || in == NULL || in->step != RECEIVING || m.index != in->head.at.index || m.term != in->head.at.term ||
         m.part != in->head.at.parts || m.from != in->offer.from) {
         return; /* late or repeated */
     }
@@ -269,6 +286,7 @@ static void begin(struct group *g, const struct core_message *offer)
         return;
     }
     in->step = RECEIVING;
+    in->patience_ms = INSTALL_RETRY_MS;
     in->head.at.index = in->head.meta.index = offer->install.last_index;
     in->head.at.term = in->head.meta.term = offer->install.last_term;
     in->head.meta.config_index = offer->install.config_index;
@@ -303,7 +321,7 @@ void install_offered(struct group *g, uint32_t node, const struct core_message *
     in->node = node;
     if (in->step == STORED) {
         pass_on(g, offer);
-    } else if (in->asked_ms == 0 || g->host->now_ms - in->asked_ms >= INSTALL_RETRY_MS) {
+    } else if (in->asked_ms == 0 || g->host->now_ms - in->asked_ms >= in->patience_ms) {
         ask(g);
     }
 }
@@ -341,6 +359,10 @@ static void replace_state(struct group *g)
               (unsigned long long)g->id, (unsigned long long)g->replica, (unsigned long long)g->applied,
               (unsigned long long)in->head.at.bytes);
     g->ops->restored(g->data, g->applied);
+    if (extract_tell(g) != 0) {
+        group_fail(g, ERR_NOMEM, "out of memory after the install of a snapshot");
+    }
+    extract_log_was_cut(g);
     install_stop(g);
     group_dirty(g);
 }

@@ -4,6 +4,7 @@
 #define CAIRN_GROUP_INTERNAL_H
 
 #include "raft/group/copy.h"
+#include "raft/group/extract.h"
 #include "raft/group/group.h"
 #include "raft/group/limits.h"
 #include "raft/group/table.h"
@@ -78,6 +79,7 @@ struct group_peer {
     uint64_t asked_ms;    /* when entries were first sent since its last message; 0: none were */
     uint64_t beat_ms;     /* when it last got a heartbeat */
     uint64_t progress_ms; /* when an entry was last acknowledged, or the first of these was sent, or it was probed */
+    int64_t cleaned;      /* its group_cleaned(), at least */
     uint64_t way_bytes;   /* its part of @window */
     uint64_t reading_bytes;
     uint64_t answered_ms;
@@ -122,6 +124,7 @@ struct group_snapshot {
     uint64_t index; /* the last entry that it covers */
     uint64_t term;
     uint64_t first;
+    uint64_t head;
     uint32_t parts;
     uint64_t bytes;     /* of the state */
     uint64_t log_bytes; /* the value of group_snapshots.log_bytes at @index */
@@ -145,10 +148,33 @@ struct group_snapshots {
     struct state_head *taking;     /* NULL: no snapshot is being taken */
     bool changed;                  /* the ladder or group.needed: the log may begin later */
     bool gap;                      /* snapshots were not allowed for long: the next start applies the whole log, to fill it */
+    uint64_t summary;              /* the newest one's index in the state log; 0: none */
+    uint64_t summary_debt;         /* bytes to apply before the next one */
+    uint32_t unsummed;             /* snapshots since then */
+    bool asked;                    /* take a snapshot if the log still has entries that the extract stands for */
     bool behind;                   /* take a snapshot soon: a start would have to apply much */
     bool hurry;                    /* the shard log is nearly full: take a snapshot soon, ... */
     bool tight;                    /* ... and begin the log after the newest one */
     uint64_t held_ms;              /* until then a follower needs the base and the log after it */
+};
+
+/* Whose extract is being copied. Zeroed: nobody's. */
+struct extract_source {
+    uint64_t replica;
+    uint64_t head; /* in that replica's extract log */
+};
+
+struct group_extracts {
+    struct wal_group *log; /* NULL: none yet */
+    struct group_extract now;
+    uint64_t ticket; /* of the extract that is being written */
+    struct extract_source source;
+    uint32_t writes;
+    bool ending;          /* a head is being written */
+    uint64_t cut_first;   /* the group's log begins here, also after a crash */
+    uint64_t uncut_index; /* an extract that waits for the log to be cut after it, ... */
+    int64_t uncut_mark;   /* ... and its mark */
+    int64_t cleaned;
 };
 
 /* Reads what a start needs: first the heads and outlines in the state log, then a state, then entries. */
@@ -227,6 +253,7 @@ struct group {
     uint64_t restored; /* @applied when the core was opened, which may not know yet that so much is committed */
     uint64_t needed; /* the owner needs no entries below this one */
     struct group_snapshots snapshots;
+    struct group_extracts extracts;
     struct group_install *install; /* a snapshot that the leader offers; NULL: none */
     struct group_repair *repair;   /* NULL: nothing has rotted */
     int64_t time_ms; /* newest entry time known */
@@ -255,7 +282,9 @@ enum word_type {
     WORD_ASK = 1,     /* do you lead in @term? */
     WORD_NOT_LEADING, /* the sender does not lead in @term, or not any more */
     WORD_SLEEP,       /* the leader has no work, and its log ends with @last */
-    WORD_ASLEEP       /* the sender has the same log, and sleeps */
+    WORD_ASLEEP,      /* the sender has the same log, and sleeps */
+    WORD_ASK_CLEANED,
+    WORD_CLEANED /* @last is the sender's group_cleaned() */
 };
 struct word {
     uint8_t type;
@@ -373,14 +402,17 @@ void load_state(struct group *g);
 uint64_t state_log_last(const struct group *g); /* index of its last entry; 0: none */
 int state_log_append(struct group *g, uint8_t kind, const uint8_t *data, size_t size,
                      void (*done)(struct wal_write *write)) MUST_USE; /* Errors: ERR_NOMEM */
-int state_log_put_head(struct group *g, const struct state_head *head, void (*done)(struct wal_write *write)) MUST_USE;
+int state_log_put_head(struct group *g, struct state_head *head, void (*done)(struct wal_write *write)) MUST_USE;
 /* Errors: ERR_MALFORMED, ERR_VERSION. */
 int state_log_take_head(const struct entry *entry, struct state_head *head) MUST_USE;
 /* The outline of the entries after the one at @after. */
 int state_log_put_outline(struct group *g, uint64_t after, const uint8_t *bytes, size_t size) MUST_USE;
 /* Errors: ERR_MALFORMED. */
 int state_log_take_outline(const struct entry *entry, uint64_t *after, const uint8_t **bytes, size_t *size) MUST_USE;
-void state_log_delete(struct group_host *host, uint64_t group);
+/* A summary has the ladder. It is a STATE_PART outside of any state, so programs that do not know it pass over it. */
+int state_log_put_summary(struct group *g) MUST_USE;
+int state_log_take_summary(struct group *g, const struct entry *entry) MUST_USE; /* Errors: ERR_NOMEM */
+void side_log_delete(struct group_host *host, uint64_t log); /* a state log or an extract log */
 /* A part has been written. Nobody waits for it. */
 void state_log_written(struct wal_write *write);
 
@@ -398,8 +430,21 @@ void snapshots_sweep(struct group_host *host); /* at the end of a turn */
 bool snapshots_hold_state(const struct group *g); /* it is being encoded: nothing may be applied */
 void snapshots_stop(struct group *g); /* give up the snapshot that is being taken */
 void snapshots_free(struct group *g);
+uint32_t snapshots_part_bytes(const struct group *g);
+
+/* extract.c: kinds of the extract log's own entries */
+#define EXTRACT_LABEL ENTRY_CHANGE
+#define EXTRACT_HEAD ENTRY_COMMAND
+void load_extract(struct group *g); /* after the state; load_entries() follows */
+int extract_begin_from(struct group *g, struct extract_source source) MUST_USE; /* Errors: ERR_BUSY, ERR_NOMEM */
+uint64_t extract_added(const struct group *g);                                  /* entries since then */
+/* All but the note of the head at @index. Errors: ERR_MALFORMED, ERR_VERSION. */
+int extract_read_head(const struct entry *head, uint64_t index, struct group_extract *out) MUST_USE;
+int extract_tell(struct group *g) MUST_USE; /* the owner, if there is an extract */
+void extract_log_was_cut(struct group *g);
 
 /* install.c */
+void install_ask_on(struct group *g); /* what has come of an extract is durable */
 bool install_is_message(const uint8_t *header, size_t size); /* about the state of a snapshot, not Raft's own */
 void install_receive(struct group *g, uint32_t node, const uint8_t *header, size_t size, struct entry *const *entries,
                      size_t n);

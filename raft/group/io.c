@@ -144,7 +144,7 @@ struct group_io *io_start_log(struct group *g, uint64_t log, uint64_t first, uin
 struct group_io *io_start(struct group *g, uint64_t first, uint32_t n_max, void (*done)(struct group_io *io, int status),
                           struct group_peer *peer)
 {
-    return io_start_log(g, g->id, first, n_max, done, peer);
+    return io_start_log(g, group_log_of(g->id, first), first, n_max, done, peer);
 }
 
 struct group_io *io_start_state(struct group *g, uint64_t first, uint32_t n_max,

@@ -35,6 +35,10 @@
 #define SNAPSHOT_TAIL 64
 /* Between two snapshots, at least 1/16 of the log is applied. So their number grows only with the logarithm of the log. */
 #define SNAPSHOT_LOG_SHARE 16
+#define LADDER_MAX 64        /* snapshots that a group remembers, as places where its log can be cut */
+#define SUMMARY_SNAPSHOTS 8  /* a summary of the state log is written after so many snapshots, ... */
+#define SUMMARY_SHARE 100    /* ... if so many times its size was applied */
+#define EXTRACT_RESERVE_PERCENT 60 /* of the log's reserve: an extract needs space before it frees any */
 #define INSTALL_PARTS 4      /* parts of a state on their way to a follower at a time */
 #define INSTALL_RETRY_MS 400 /* a follower asks again when nothing came for this long */
 /* While a follower fetches a leader's snapshot, the leader keeps the log after it: for this long after each request, but

@@ -21,8 +21,9 @@ static void unreadable(struct group *g, int status)
     g->snapshots.n = 0;
     g->snapshots.outlined = 0;
     g->snapshots.log = NULL;
-    state_log_delete(g->host, g->id);
-    load_entries(g);
+    g->snapshots.summary = 0;
+    side_log_delete(g->host, g->id | GROUP_STATE_LOG);
+    load_extract(g);
 }
 
 /* ---- the state -------------------------------------------------------------------------------------------------- */
@@ -83,7 +84,7 @@ static void on_parts(struct group_io *io, int status)
         load_ended(g, status);
         return;
     }
-    load_entries(g);
+    load_extract(g);
 }
 
 static void read_parts(struct group *g)
@@ -107,7 +108,7 @@ static void log_read(struct group *g)
     if (info.first_index > 1 && (g->load->base == NULL || g->ops->restore == NULL)) {
         unreadable(g, ERR_CORRUPT);
     } else if (g->applied >= g->load->newest.at.index) {
-        load_entries(g); /* there is no snapshot; or only the core was closed, and the state machine has its state */
+        load_extract(g); /* there is no snapshot; or only the core was closed, and the state machine has its state */
     } else {
         g->load->next = g->load->newest.at.first;
         read_parts(g);
@@ -198,6 +199,7 @@ static int take_entry(struct group *g, struct entry *entry)
     if (entry->kind != STATE_HEAD) {
         return 0;
     }
+    g->snapshots.unsummed++;
     rv = state_log_take_head(entry, &head);
     return rv != 0 ? rv : take(g, &head);
 }
@@ -247,12 +249,90 @@ static void read_log(struct group *g)
     }
 }
 
+/* ---- the newest summary ------------------------------------------------------------------------------------------ */
+
+/* The one entry that @io has read. NULL: the start does not go on here. */
+static const struct entry *entry_read(struct group_io *io, int status)
+{
+    if (io->group->load == NULL || io->group->state != GROUP_LOADING) {
+        return NULL;
+    }
+    if (status != 0) {
+        unreadable(io->group, status);
+        return NULL;
+    }
+    return io->read.entries[0];
+}
+
+static void read_one(struct group *g, uint64_t index, void (*done)(struct group_io *io, int status))
+{
+    if (io_start_state(g, index, 1, done, NULL) == NULL) {
+        load_ended(g, ERR_NOMEM);
+    }
+}
+
+static void on_base(struct group_io *io, int status)
+{
+    const struct entry *entry = entry_read(io, status);
+    struct group_load *load = io->group->load;
+
+    if (entry == NULL) {
+        return;
+    }
+    load->base = malloc(sizeof(*load->base));
+    status = load->base == NULL ? ERR_NOMEM : state_log_take_head(entry, load->base);
+    if (status != 0) {
+        unreadable(io->group, status);
+        return;
+    }
+    load->newest = *load->base;
+    read_log(io->group);
+}
+
+static void on_summary(struct group_io *io, int status)
+{
+    const struct entry *entry = entry_read(io, status);
+    struct group *g = io->group;
+    struct group_snapshots *s = &g->snapshots;
+    struct wal_group_info info;
+
+    if (entry == NULL) {
+        return;
+    }
+    wal_group_info(g->wal, &info);
+    if (state_log_take_summary(g, entry) != 0 ||
+        (info.first_index > 1 && (s->n == 0 || s->ladder[0].index + 1 != info.first_index))) {
+        s->n = 0; /* it does not have the base: read everything */
+        read_log(g);
+        return;
+    }
+    s->summary = entry->index;
+    g->load->next = entry->index + 1;
+    if (info.first_index > 1) {
+        read_one(g, s->ladder[0].head, on_base);
+    } else {
+        read_log(g);
+    }
+}
+
+static void on_last(struct group_io *io, int status)
+{
+    const struct entry *entry = entry_read(io, status);
+
+    if (entry != NULL && entry->base_offset >= (int64_t)io->group->load->next) {
+        read_one(io->group, (uint64_t)entry->base_offset, on_summary);
+    } else if (entry != NULL) {
+        read_log(io->group);
+    }
+}
+
 void load_state(struct group *g)
 {
     struct wal_group_info info;
 
     g->snapshots.n = 0;
     g->snapshots.outlined = 0;
+    g->snapshots.summary = 0;
     g->snapshots.gap = false;
     g->snapshots.log = wal_group_find(g->host->wal, g->id | GROUP_STATE_LOG);
     if (g->snapshots.log == NULL) {
@@ -265,5 +345,9 @@ void load_state(struct group *g)
         return;
     }
     g->load->next = info.first_index;
-    read_log(g);
+    if (info.last_index >= info.first_index + SUMMARY_SNAPSHOTS) {
+        read_one(g, info.last_index, on_last);
+    } else {
+        read_log(g);
+    }
 }

@@ -9,10 +9,29 @@
 
 /* ---- the ladder ------------------------------------------------------------------------------------------------- */
 
+/* Forget the snapshot whose neighbours are closest to each other: by bytes, or by entries while a start does not know the
+ * bytes yet. */
+static void ladder_thin(struct group_snapshots *s)
+{
+    uint64_t least = UINT64_MAX;
+    uint32_t best = 1;
+
+    for (uint32_t i = 1; i + 1 < s->n; i++) {
+        const struct group_snapshot *at = &s->ladder[i];
+        uint64_t gap = at[1].log_bytes - at[-1].log_bytes + at[1].index - at[-1].index;
+        best = gap < least ? i : best;
+        least = gap < least ? gap : least;
+    }
+    memmove(&s->ladder[best], &s->ladder[best + 1], (--s->n - best) * sizeof(*s->ladder));
+}
+
 int ladder_add(struct group_snapshots *s, const struct group_snapshot *snapshot)
 {
     while (s->n > 0 && s->ladder[s->n - 1].index >= snapshot->index) {
         s->n--; /* it was received from a leader, and not needed */
+    }
+    if (s->n == LADDER_MAX) {
+        ladder_thin(s);
     }
     if (s->n == s->capacity) {
         uint32_t capacity = s->capacity == 0 ? 4 : 2 * s->capacity;
@@ -56,6 +75,7 @@ void snapshots_stop(struct group *g)
 void snapshots_free(struct group *g)
 {
     snapshots_stop(g);
+    free(g->extracts.now.note);
     free(g->snapshots.ladder);
     g->snapshots.ladder = NULL;
     g->snapshots.n = g->snapshots.capacity = 0;
@@ -74,7 +94,7 @@ static uint32_t least_bytes(const struct group *g)
     return host_least_bytes(g->host);
 }
 
-static uint32_t part_bytes(const struct group *g)
+uint32_t snapshots_part_bytes(const struct group *g)
 {
     return least_bytes(g) / SNAPSHOT_PARTS < SNAPSHOT_PART_BYTES ? least_bytes(g) / SNAPSHOT_PARTS + 1
                                                                  : SNAPSHOT_PART_BYTES;
@@ -167,6 +187,15 @@ static bool helps(const struct group *g)
            (g->needed > first && g->needed - first >= (g->applied - first) / 2 && bytes_since(s) >= newest(s).bytes);
 }
 
+/* Whether the log has entries that the extract stands for. They are gone only when it is cut after a newer snapshot. */
+static bool follows_extract(const struct group *g)
+{
+    const struct group_snapshots *s = &g->snapshots;
+
+    return s->asked && g->applied >= g->extracts.now.index && core_first(g->core) <= g->extracts.now.index &&
+           newest(s).index < g->applied;
+}
+
 static bool may_take(const struct group *g)
 {
     const _Atomic bool *allowed = g->host->params.snapshots_allowed;
@@ -193,22 +222,44 @@ static void head_written(struct wal_write *write)
 
 int group_outline_part(struct group *g, const uint8_t *bytes, size_t size)
 {
+    if (g->snapshots.outlined == 0) {
+        g->snapshots.summary_debt += size * SUMMARY_SHARE;
+    }
     return state_log_put_outline(g, g->snapshots.outlined, bytes, size);
+}
+
+/* The outline of what was applied since the last snapshot; now and then a summary, with the outline of everything. */
+static int put_outline(struct group *g, uint64_t *summary)
+{
+    struct group_snapshots *s = &g->snapshots;
+    int rv = 0;
+
+    s->summary_debt -= bytes_since(s) < s->summary_debt ? bytes_since(s) : s->summary_debt;
+    if (++s->unsummed >= SUMMARY_SNAPSHOTS && s->summary_debt == 0 && s->n >= SUMMARY_SNAPSHOTS) {
+        s->unsummed = 0;
+        s->outlined = 0;
+        *summary = state_log_last(g) + 1;
+        rv = state_log_put_summary(g);
+    }
+    rv = rv != 0 ? rv : group_outline_part(g, NULL, 0); /* there may be nothing else to say */
+    return rv != 0 ? rv : g->ops->outline(g->data, s->outlined);
 }
 
 static int finish(struct group *g)
 {
     struct state_head *head = g->snapshots.taking;
+    uint64_t summary = g->snapshots.summary;
     int rv = 0;
 
     head->encoded = true;
     encoding_ends(g);
     if (g->ops->outline != NULL && !g->snapshots.gap) {
-        rv = group_outline_part(g, NULL, 0); /* there may be nothing else to say */
-        rv = rv != 0 ? rv : g->ops->outline(g->data, g->snapshots.outlined);
+        rv = put_outline(g, &summary);
     }
     if (rv == 0) {
+        g->snapshots.summary = summary;
         rv = state_log_put_head(g, head, head_written);
+        g->snapshots.summary = rv == 0 ? summary : 0;
     }
     if (rv == 0 && !g->snapshots.gap) {
         g->snapshots.outlined = head->at.index;
@@ -219,7 +270,7 @@ static int finish(struct group *g)
 int group_state_part(struct group *g, const uint8_t *data, size_t size, bool last)
 {
     struct state_head *head = g->snapshots.taking;
-    size_t most = part_bytes(g);
+    size_t most = snapshots_part_bytes(g);
 
     assert(head != NULL && !head->encoded);
     while (size > 0) {
@@ -253,6 +304,7 @@ static void begin(struct group *g)
         bytes_since(&g->snapshots) > g->snapshots.log_bytes / 4) {
         g->snapshots.gap = true;
     }
+    g->snapshots.asked = g->snapshots.asked && g->applied < g->extracts.now.index;
     g->snapshots.taking = head;
     g->host->encoding = g;
 }
@@ -308,12 +360,13 @@ static void cut(struct group *g)
     s->log_bytes -= bytes;
     wal_group_trim(g->host->wal, g->wal, s->ladder[0].index + 1);
     wal_group_trim(g->host->wal, s->log, s->ladder[0].first);
+    extract_log_was_cut(g);
 }
 
 static bool is_wanted(const struct group *g)
 {
-    return g->snapshots.taking == NULL && g->install == NULL && (due(g) || frees(g) || helps(g)) && may_take(g) &&
-           g->applied <= core_stored(g->core);
+    return g->snapshots.taking == NULL && g->install == NULL && (due(g) || frees(g) || helps(g) || follows_extract(g)) &&
+           may_take(g) && g->applied <= core_stored(g->core);
 }
 
 /* Groups encode their states one after the other: large ones would keep the loop from other work. */
@@ -340,7 +393,7 @@ void snapshots_turn(struct group *g)
     s->hurry = false;
     s->tight = s->tight && s->taking != NULL;
     if (s->taking != NULL && !s->taking->encoded) {
-        int rv = g->ops->encode(g->data, s->taking->at.parts == 0, part_bytes(g));
+        int rv = g->ops->encode(g->data, s->taking->at.parts == 0, snapshots_part_bytes(g));
         if (rv != 0) {
             snapshots_stop(g); /* out of memory: its parts are never used */
         }

@@ -1,7 +1,10 @@
 /* The state log: a second log in the shard log, beside the group's own, with its snapshots. An encoded state is cut
  * into parts. Each part is an entry, and a head follows them. Directly before the head may be the outline of the
  * group's entries; programs that do not know it pass over it. Writes become durable in order, so a head that can be
- * read proves that the whole state is there. What has no head was left by a crash. */
+ * read proves that the whole state is there. What has no head was left by a crash.
+ *
+ * Now and then a snapshot has a summary, and the outline of the whole log. A start need not read what is before it. The
+ * base offset of each entry is the index of the newest summary. */
 #include "raft/group/internal.h"
 
 #include <assert.h>
@@ -39,7 +42,7 @@ static struct entry *entry_of(struct group *g, uint8_t kind, const uint8_t *data
         entry->index = state_log_last(g) + 1;
         entry->term = 1;
         entry->time_ms = g->time_ms;
-        entry->base_offset = -1;
+        entry->base_offset = g->snapshots.summary > 0 ? (int64_t)g->snapshots.summary : -1;
     }
     return entry;
 }
@@ -72,9 +75,9 @@ int state_log_append(struct group *g, uint8_t kind, const uint8_t *data, size_t 
     return rv;
 }
 
-void state_log_delete(struct group_host *host, uint64_t group)
+void side_log_delete(struct group_host *host, uint64_t id)
 {
-    struct wal_group *log = wal_group_find(host->wal, group | GROUP_STATE_LOG);
+    struct wal_group *log = wal_group_find(host->wal, id);
     struct wal_group_info info;
     struct group_write *w;
 
@@ -89,12 +92,12 @@ void state_log_delete(struct group_host *host, uint64_t group)
         }
         wal_group_delete(host->wal, log, &w->write);
     }
-    wal_tombstone_forget(host->wal, group | GROUP_STATE_LOG);
+    wal_tombstone_forget(host->wal, id);
 }
 
 /* ---- heads ------------------------------------------------------------------------------------------------------ */
 
-int state_log_put_head(struct group *g, const struct state_head *head, void (*done)(struct wal_write *write))
+int state_log_put_head(struct group *g, struct state_head *head, void (*done)(struct wal_write *write))
 {
     uint8_t out[HEAD_SIZE_MAX];
     size_t size = core_config_encoded_size(&head->meta.config);
@@ -115,6 +118,7 @@ int state_log_put_head(struct group *g, const struct state_head *head, void (*do
     if (config == NULL || core_config_encode(&head->meta.config, config, size) != 0) {
         return ERR_INVALID;
     }
+    head->at.head = state_log_last(g) + 1;
     return state_log_append(g, STATE_HEAD, out, w.position, done);
 }
 
@@ -135,6 +139,7 @@ int state_log_take_head(const struct entry *entry, struct state_head *head)
     head->at.parts = cursor_u32(&c);
     size = cursor_u32(&c);
     head->at.bytes = cursor_u64(&c);
+    head->at.head = entry->index;
     head->at.log_bytes = 0;
     config = cursor_bytes(&c, size);
     if (config == NULL || cursor_left(&c) > 0 || head->at.parts == 0) {
@@ -166,4 +171,50 @@ int state_log_take_outline(const struct entry *entry, uint64_t *after, const uin
     *size = cursor_left(&c);
     *bytes = cursor_bytes(&c, *size);
     return cursor_failed(&c) ? ERR_MALFORMED : 0;
+}
+
+/* ---- summaries -------------------------------------------------------------------------------------------------- */
+
+#define RUNG_SIZE 44
+
+int state_log_put_summary(struct group *g)
+{
+    uint8_t out[LADDER_MAX * RUNG_SIZE];
+    struct writer w;
+
+    writer_init(&w, out, sizeof(out));
+    for (uint32_t i = 0; i < g->snapshots.n; i++) {
+        const struct group_snapshot *at = &g->snapshots.ladder[i];
+        writer_u64(&w, at->index);
+        writer_u64(&w, at->term);
+        writer_u64(&w, at->first);
+        writer_u64(&w, at->head);
+        writer_u32(&w, at->parts);
+        writer_u64(&w, at->bytes);
+    }
+    assert(!writer_failed(&w));
+    g->snapshots.summary_debt = w.position * SUMMARY_SHARE;
+    return state_log_append(g, STATE_PART, out, w.position, state_log_written);
+}
+
+int state_log_take_summary(struct group *g, const struct entry *entry)
+{
+    struct wal_group_info info;
+    struct cursor c;
+    int rv = 0;
+
+    wal_group_info(g->wal, &info);
+    cursor_init(&c, entry->data, entry->length);
+    while (cursor_left(&c) >= RUNG_SIZE && rv == 0) {
+        struct group_snapshot at = {.index = cursor_u64(&c)};
+        at.term = cursor_u64(&c);
+        at.first = cursor_u64(&c);
+        at.head = cursor_u64(&c);
+        at.parts = cursor_u32(&c);
+        at.bytes = cursor_u64(&c);
+        if (at.index + 1 == info.first_index || at.term == wal_group_term(g->wal, at.index)) {
+            rv = ladder_add(&g->snapshots, &at);
+        }
+    }
+    return rv;
 }

@@ -56,7 +56,7 @@ void word_say(struct group *g, enum word_type type, const struct core_member *to
                         .from = g->replica,
                         .to = to->id,
                         .term = type == WORD_NOT_LEADING ? g->lead_term : core_term(g->core),
-                        .last = core_last(g->core)};
+                        .last = type == WORD_CLEANED ? (uint64_t)g->extracts.cleaned : core_last(g->core)};
 
     if (say(g->host, group_address_node(to->address), g->id, &word) != 0) {
         g->host->stats.sends_dropped++;
@@ -119,6 +119,10 @@ void word_receive(struct group_host *host, uint32_t node, uint64_t group, const 
         sleep_asked(g, &word);
     } else if (word.type == WORD_ASLEEP) {
         sleep_answered(g, &word);
+    } else if (word.type == WORD_ASK_CLEANED && core_config_find(core_config(g->core), word.from) != NULL) {
+        word_say(g, WORD_CLEANED, core_config_find(core_config(g->core), word.from));
+    } else if (word.type == WORD_CLEANED && group_peer(g, word.from) != NULL) {
+        group_peer(g, word.from)->cleaned = (int64_t)word.last;
     }
 }
 

@@ -18,6 +18,7 @@ if(TARGET cairn_node)
                 real_client.c real_client_consumer.c real_client_driver.c real_client_group.c real_client_member.c
                 real_client_oracle.c real_client_producer.c real_client_saver.c transfers.c
                 client_locksmith.c fleet_bank.c teller_channel.c teller_reader.c
+                real_client_keeper.c oracle_keys.c
         LIBS cairn_sim_env cairn_sim_tls cairn_node cairn_client_engine)
     add_executable(cairn-sim cairn_sim.c)
     target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)

@@ -25,6 +25,7 @@ struct workload {
     unsigned replication;
     bool members;           /* nodes are removed */
     bool moves;             /* partitions move, and their numbers of replicas change */
+    bool keys_in_transactions; /* the keeper has a transactional producer too */
     bool clocks_lie;        /* all clocks are wrong by days at some time, so the age of records decides nothing */
     uint32_t batch_gap_ms;  /* mean time between two batches that a producer sends to a partition */
     uint32_t records_max;   /* a batch */
@@ -68,6 +69,7 @@ extern const struct client_kind client_committer;    /* commits offsets without 
 extern const struct client_kind client_schemas;      /* registers schemas */
 extern const struct client_kind client_teller;       /* transactions, through Kafka's protocol */
 extern const struct client_kind client_real_saver;   /* transactions, with libcairn */
+extern const struct client_kind client_real_keeper;  /* a compacted topic */
 extern const struct client_kind client_prober;   /* asks leaders that were deposed */
 extern const struct client_kind client_verifier; /* reads everything once with strict checks; true when it has
                                                     finished */
@@ -88,6 +90,9 @@ void client_net_abandon(struct client_net *net);
 /* @node 1..n. Errors: ERR_BUSY (not connected now; a connection is being made). */
 int client_request(struct client_net *net, unsigned node, uint16_t call, const ProtobufCMessage *message,
                    const uint8_t *payload, size_t payload_size, uint32_t timeout_ms, client_answer_cb done, void *data) MUST_USE;
+/* Ask any node for a topic with these @n settings: pairs of key and value. Errors: as above. */
+int client_create_topic(struct client_net *net, const char *name, unsigned partitions, const char *const settings[][2],
+                        size_t n, client_answer_cb done, void *data) MUST_USE;
 bool client_connected(struct client_net *net, unsigned node); /* dials when not */
 unsigned client_any_node(struct client_net *net);             /* a connected node, each time another one; 0: none */
 /* An answer of this partition's leader was wrong: fetch new metadata soon. */

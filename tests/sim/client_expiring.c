@@ -67,7 +67,7 @@ static void on_created(void *data, int status, const struct frame *frame)
     c->exists = true;
 }
 
-static void create(struct expiring *c, unsigned node)
+static void create(struct expiring *c)
 {
     bool by_age = !c->w->clocks_lie && client_random(c->net, 2) == 0;
     const char *const settings[3][2] = {
@@ -75,23 +75,8 @@ static void create(struct expiring *c, unsigned node)
         {"retention.ms", by_age ? "3000" : "-1"},
         {"message.timestamp.after.max.ms", c->w->clocks_lie ? "9223372036854775807" : "3600000"},
     };
-    Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
-    Cairn__Native__KeyValue configs[3];
-    Cairn__Native__KeyValue *pointers[3] = {&configs[0], &configs[1], &configs[2]};
 
-    for (int i = 0; i < 3; i++) {
-        cairn__native__key_value__init(&configs[i]);
-        configs[i].key = (char *)(uintptr_t)settings[i][0];
-        configs[i].value = (char *)(uintptr_t)settings[i][1];
-    }
-    m.name = (char *)(uintptr_t)NAME;
-    m.partitions = PARTITIONS;
-    m.replication = c->w->replication;
-    m.configs = pointers;
-    m.n_configs = 3;
-    m.timeout_ms = c->w->request_timeout_ms;
-    c->asking = client_request(c->net, node, CALL_CREATE_TOPIC, &m.base, NULL, 0, c->w->request_timeout_ms + 500,
-                               on_created, c) == 0;
+    c->asking = client_create_topic(c->net, NAME, PARTITIONS, settings, 3, on_created, c) == 0;
 }
 
 static void on_metadata(void *data, int status, const struct frame *frame)
@@ -277,7 +262,7 @@ static void tick(void *data)
         if (node != 0 && c->exists) {
             find(c, node);
         } else if (node != 0 && !c->w->stop) {
-            create(c, node);
+            create(c);
         }
     }
 }

@@ -470,3 +470,28 @@ void client_net_abandon(struct client_net *net)
     }
     free(net);
 }
+
+int client_create_topic(struct client_net *net, const char *name, unsigned partitions, const char *const settings[][2],
+                        size_t n, client_answer_cb done, void *data)
+{
+    Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
+    Cairn__Native__KeyValue configs[16];
+    Cairn__Native__KeyValue *pointers[16];
+    unsigned node = client_any_node(net);
+
+    assert(n <= 16);
+    for (size_t i = 0; i < n; i++) {
+        cairn__native__key_value__init(&configs[i]);
+        configs[i].key = (char *)(uintptr_t)settings[i][0];
+        configs[i].value = (char *)(uintptr_t)settings[i][1];
+        pointers[i] = &configs[i];
+    }
+    m.name = (char *)(uintptr_t)name;
+    m.partitions = partitions;
+    m.replication = net->w->replication;
+    m.configs = pointers;
+    m.n_configs = n;
+    m.timeout_ms = net->w->request_timeout_ms;
+    return node == 0 ? ERR_BUSY
+                     : client_request(net, node, CALL_CREATE_TOPIC, &m.base, NULL, 0, m.timeout_ms + 500, done, data);
+}

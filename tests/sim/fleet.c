@@ -323,6 +323,11 @@ static void make_machines(struct fleet *c)
         m = fleet_machine_add(c, i == 0 ? "g0" : "g1");
         m->kinds[m->n++] = &client_real_members;
     }
+    if (c->params->seed % 7 < 4) {
+        m = fleet_machine_add(c, "k0");
+        m->kinds[m->n++] = &client_real_keeper;
+        c->workload.keys_in_transactions = c->params->seed % 7 == 0;
+    }
     if (c->workload.moves) {
         m = fleet_machine_add(c, "m0");
         m->kinds[m->n++] = &client_mover;

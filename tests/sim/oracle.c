@@ -66,6 +66,7 @@ void oracle_free(struct oracle *o)
 {
     oracle_log_free(o);
     oracle_copies_free(o);
+    oracle_keys_free(o);
     oracle_records_free(o);
     oracle_answers_free(o);
     free(o);
@@ -188,6 +189,7 @@ void oracle_log_free(struct oracle *o)
         HASH_ITER(hh, g->entries, e, next_e)
         {
             HASH_DEL(g->entries, e);
+            free(e->payload);
             free(e);
         }
         HASH_ITER(hh, g->states, s, next_s)

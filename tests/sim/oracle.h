@@ -88,6 +88,12 @@
     X(stale_records)                                                                                                   \
     X(recovered) /* entries that recovery brought back */                                                              \
     X(files_recycled)                                                                                                  \
+    X(extracts)                                                                                                        \
+    X(extracts_copied)                                                                                                 \
+    X(tombstones_gone)                                                                                                 \
+    X(index_reads)                                                                                                     \
+    X(starts_by_index)                                                                                                 \
+    X(files_sorted)                                                                                                    \
     X(carried_bytes)                                                                                                   \
     X(disk_reads)       /* reads of the shard log that memory could not answer */                                      \
     X(duplicates)       /* batches that a leader already had */                                                        \
@@ -269,5 +275,13 @@ void oracle_node_replaced(struct oracle *o, unsigned i);
 /* While @some nodes may run the program of the previous cluster version, no command may need the newest one. */
 void oracle_older_programs(struct oracle *o, bool some);
 uint64_t oracle_committed(struct oracle *o, uint64_t group); /* the highest index, on any node */
+
+/* ---- compaction (oracle_keys.c) ---------------------------------------------------------------------------------- */
+
+#define ORACLE_KEYS 40 /* a key is one byte below this */
+
+/* A reader of committed records has got these batches for the offsets [begin, end). */
+void oracle_keys_read(struct oracle *o, const uint8_t *bytes, size_t size, int64_t begin, int64_t end);
+int64_t oracle_keys_end(struct oracle *o); /* the high watermark of the compacted partition */
 
 #endif

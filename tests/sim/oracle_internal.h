@@ -21,6 +21,7 @@ struct seen_entry {
     int64_t base_offset;
     int64_t time_ms;
     uint32_t length;
+    uint8_t *payload;  /* of a partition's entry */
     int64_t newest_ms; /* of a batch: the time that retention counts from */
     int64_t trim;      /* the log start that a partition's command asks for; -1: another entry */
     UT_hash_handle hh;
@@ -98,6 +99,7 @@ struct seen_replica {
     uint64_t last;
     uint64_t stored;
     uint64_t base; /* its log begins after this entry */
+    uint64_t extract; /* names the one that was checked last */
     struct seen_gone gone;
     bool leads;
     uint64_t vote;         /* the replica id that it voted for in @term, as it is in memory; 0: none */
@@ -199,6 +201,7 @@ struct last_look {
 };
 
 struct oracle {
+    struct oracle_keys *keys; /* NULL: no partition is compacted */
     struct sim_world *world;
     uint64_t seed;
     unsigned nodes;
@@ -263,6 +266,9 @@ void oracle_copies_free(struct oracle *o);
 
 /* oracle_retention.c: keep what retention goes by. */
 struct entry;
+struct partition;
+void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct group *g, const struct partition *p);
+void oracle_keys_free(struct oracle *o);
 void oracle_note_content(const struct seen_group *g, struct seen_entry *e, const struct entry *entry);
 
 /* oracle_promises.c: at the end of a turn. */

@@ -29,6 +29,7 @@ static void forget_lost(struct seen_group *g, uint64_t term)
     {
         if (e->key.term > term) {
             HASH_DEL(g->entries, e);
+            free(e->payload);
             free(e);
         }
     }
@@ -113,6 +114,7 @@ void oracle_node_started(struct oracle *o, unsigned i, struct node *node)
     for (uint32_t s = 0; s < shards_count(shards); s++) {
         const struct wal_recovery *recovery = shard_recovery(shards_at(shards, s));
         o->counts.torn_tails += recovery->torn_bytes > 0;
+        o->counts.starts_by_index += recovery->by_index;
         o->counts.stale_records += recovery->stale_records;
         o->counts.recovered += recovery->entries;
         if ((recovery->all_damaged || recovery->groups_damaged > 0) && !o->rotten[i]) {
@@ -195,6 +197,9 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct node *node)
         o->counts.reopened += host.reopened;
         o->counts.states_saved += host.snapshots;
         o->counts.logs_cut += host.cuts;
+        o->counts.extracts_copied += host.extracts_copied;
+        o->counts.index_reads += wal.pages_read;
+        o->counts.files_sorted += wal.files_sorted;
         o->counts.states_installed += host.installs;
         o->counts.entry_bytes_in += host.entry_bytes_in;
         o->counts.entry_bytes_vain += host.entry_bytes_vain;

@@ -84,7 +84,10 @@ static void check_in_flight(struct oracle *o, const struct seen_replica *r, cons
 
 void oracle_follow_promises(struct oracle *o, struct seen_replica *r, const struct group *g, struct shard *shard)
 {
-    check_in_flight(o, r, r->key.group == METADATA_GROUP ? NULL : partition_find(shard, r->key.group));
+    const struct partition *p = r->key.group == METADATA_GROUP ? NULL : partition_find(shard, r->key.group);
+
+    check_in_flight(o, r, p);
+    oracle_follow_keys(o, r, g, p);
     check_stored(o, r, g);
     check_change(o, r, g);
     check_one_voter(o, g);

@@ -29,6 +29,11 @@ void oracle_note_content(const struct seen_group *g, struct seen_entry *e, const
     if (g->id == METADATA_GROUP || metadata_is_coordinator(g->id)) {
         return;
     }
+    if (e->payload == NULL && entry->length > 0) {
+        e->payload = malloc(entry->length);
+        assert(e->payload != NULL);
+        memcpy(e->payload, entry->data, entry->length);
+    }
     if (entry->kind == ENTRY_BATCH && record_batch_peek(entry->data, entry->length, &h) == 0) {
         e->newest_ms = h.max_timestamp >= 0 && h.max_timestamp < entry->time_ms ? h.max_timestamp : entry->time_ms;
     } else if (entry->kind == ENTRY_COMMAND) {
@@ -83,7 +88,7 @@ static void check_group(struct oracle *o, const struct seen_group *g, const stru
             check_trim(o, g, rules, &k, e);
         }
     }
-    if (rules->retention_bytes >= 0 &&
+    if (rules->retention_bytes >= 0 && !rules->compacts && /* there the limit is for what compaction has left */
         k.bytes > rules->retention_bytes + rules->retention_bytes / 50 + 2 * k.batch_max) {
         oracle_violation(o, "retention: group %" PRIu64 " keeps %" PRId64 " bytes, allowed are %" PRId64, g->id,
                          k.bytes, rules->retention_bytes);

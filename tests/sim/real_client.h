@@ -30,6 +30,9 @@ struct real_driver {
 /* The engine takes a turn at the end of each of the loop's turns. @config is copied. */
 void real_driver_start(struct real_driver *d, struct env *env, const struct engine_config *config,
                        void (*after_turn)(struct real_driver *d));
+/* The same with the default settings. */
+void real_driver_start_plain(struct real_driver *d, struct env *env, const char *client_id, unsigned n_nodes,
+                             void (*after_turn)(struct real_driver *d));
 /* The machine died. Producers and consumers are closed already. Frees the rest. */
 void real_driver_abandon(struct real_driver *d);
 void real_driver_describe(const struct real_driver *d, char *out, size_t size);

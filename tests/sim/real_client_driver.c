@@ -305,3 +305,19 @@ void real_driver_describe(const struct real_driver *d, char *out, size_t size)
                       : 0;
     }
 }
+
+void real_driver_start_plain(struct real_driver *d, struct env *env, const char *client_id, unsigned n_nodes,
+                             void (*after_turn)(struct real_driver *d))
+{
+    char addresses[ORACLE_NODES_MAX][CLIENT_ADDRESS_SIZE];
+    struct engine_config config;
+
+    engine_config_init(&config);
+    config.client_id = client_id;
+    config.bootstrap = addresses;
+    config.bootstrap_count = n_nodes;
+    for (unsigned i = 0; i < n_nodes; i++) {
+        snprintf(addresses[i], sizeof addresses[i], "n%u:9092", 1 + i);
+    }
+    real_driver_start(d, env, &config, after_turn);
+}

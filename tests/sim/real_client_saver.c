@@ -228,9 +228,7 @@ static void after_turn(struct real_driver *d)
 
 static void *start(struct env *env, struct workload *w)
 {
-    char addresses[ORACLE_NODES_MAX][CLIENT_ADDRESS_SIZE];
     struct saver *s = calloc(1, sizeof *s);
-    struct engine_config config;
     struct consumer_config reading;
     bool wake;
     int rv;
@@ -240,15 +238,8 @@ static void *start(struct env *env, struct workload *w)
     s->w = w;
     s->host.now_ns = host_now_ns;
     s->transfers.self = env_random(env);
-    engine_config_init(&config);
-    config.client_id = "saver";
-    config.bootstrap = addresses;
-    config.bootstrap_count = w->n_nodes;
-    for (unsigned i = 0; i < w->n_nodes; i++) {
-        snprintf(addresses[i], sizeof addresses[i], "n%u:9092", 1 + i);
-    }
     s->is_replaced = real_draw(env, 0, 1) == 0;
-    real_driver_start(&s->driver, env, &config, after_turn);
+    real_driver_start_plain(&s->driver, env, "saver", w->n_nodes, after_turn);
     open_producer(s);
     consumer_config_init(&reading);
     reading.on_out_of_range = POLICY_EARLIEST;

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/fsm/partition/compaction.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
 #include "proto/base/list.h"
@@ -131,6 +132,7 @@ struct metadata_partition {
 /* The effect of a topic's configs on writing and deleting its records. Derived from the configs. */
 struct metadata_topic_rules {
     bool compacts; /* each record needs a key */
+    struct compaction_rules compaction;
     bool deletes;  /* old records may be deleted */
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */

@@ -316,6 +316,19 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
+static struct compaction_rules compaction_rules(const struct metadata_topic *t)
+{
+    return (struct compaction_rules){
+        .segment_bytes = metadata_topic_config_set(t, "segment.bytes") != NULL ? config_number(t, "segment.bytes")
+                                                                               : COMPACTION_SEGMENT_BYTES,
+        .segment_ms = config_number(t, "segment.ms"),
+        .lag_min_ms = config_number(t, "min.compaction.lag.ms"),
+        .lag_max_ms = config_number(t, "max.compaction.lag.ms"),
+        .dirty_ppm = (int64_t)(strtod(metadata_topic_config(t, "min.cleanable.dirty.ratio"), NULL) * 1e6),
+        .tombstone_ms = config_number(t, "delete.retention.ms"),
+    };
+}
+
 void topic_rules_derive(struct metadata_topic *t)
 {
     int64_t difference = config_number(t, "message.timestamp.difference.max.ms"); /* Kafka's older key for both */
@@ -323,6 +336,7 @@ void topic_rules_derive(struct metadata_topic *t)
     bool deletes = topic_config_list_has(policy, "delete");
     t->rules = (struct metadata_topic_rules){
         .compacts = topic_config_list_has(policy, "compact"),
+        .compaction = compaction_rules(t),
         .deletes = deletes,
         .retention_ms = deletes ? config_number(t, "retention.ms") : -1,
         .retention_bytes = deletes ? config_number(t, "retention.bytes") : -1,
@@ -337,6 +351,9 @@ void topic_rules_derive(struct metadata_topic *t)
 struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, const struct metadata_topic *t)
 {
     struct metadata_topic_rules rules = t->rules;
+    if (!rules.compacts || metadata_fsm_version(m) < COMPACTION_METADATA_VERSION) {
+        rules.compaction = (struct compaction_rules){0};
+    }
     if (metadata_fsm_version(m) < METADATA_RULES_VERSION) {
         rules.retention_ms = -1;
         rules.retention_bytes = -1;

@@ -36,6 +36,22 @@ static int64_t newest_time(const struct record_batch_header *h, const struct ent
     return is_set && h->max_timestamp < entry->time_ms ? h->max_timestamp : entry->time_ms;
 }
 
+size_t batch_index_log_begin(const struct batch_index *b)
+{
+    size_t begin = 0;
+    size_t end = b->n > 0 && b->parts[0].index >= ENTRY_EXTRACT_INDEX ? b->n : 0;
+
+    while (begin < end) {
+        size_t middle = begin + (end - begin) / 2;
+        if (b->parts[middle].index >= ENTRY_EXTRACT_INDEX) {
+            begin = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    return begin;
+}
+
 /* ---- adding ------------------------------------------------------------------------------------------------------ */
 
 /* Whether the batches from @first on are few enough for one part, with at most 1/@fraction of the log. @bytes_end,
@@ -43,13 +59,16 @@ static int64_t newest_time(const struct record_batch_header *h, const struct ent
 static bool fit_together(const struct batch_index *b, const struct batch_part *first, int64_t bytes_end,
                          uint64_t index_end, int64_t appended_ms, int64_t fraction)
 {
-    const struct batch_part *oldest = b->parts;
+    const struct batch_part *oldest = &b->parts[first->index < ENTRY_EXTRACT_INDEX ? batch_index_log_begin(b) : 0];
     const struct batch_part *newest = &b->parts[b->n - 1];
     int64_t newest_ms = appended_ms > newest->appended_ms ? appended_ms : newest->appended_ms;
+    int64_t log_bytes = b->bytes - oldest->bytes_before;
+    int64_t growth = 1 + log_bytes / BATCH_PARTS_ENOUGH / BATCH_PART_BYTES;
     int64_t bytes = bytes_end - first->bytes_before;
 
-    return bytes <= (b->bytes - oldest->bytes_before) / fraction && bytes <= BATCH_PART_BYTES &&
-           index_end - first->index <= BATCH_PART_ENTRIES &&
+    growth = growth < BATCH_PART_GROWTH_MAX ? growth : BATCH_PART_GROWTH_MAX;
+    return first->index < ENTRY_EXTRACT_INDEX && bytes <= log_bytes / fraction && bytes <= BATCH_PART_BYTES * growth &&
+           index_end - first->index <= BATCH_PART_ENTRIES * (uint64_t)growth &&
            appended_ms - first->appended_ms <= (newest_ms - oldest->appended_ms) / fraction;
 }
 
@@ -105,7 +124,7 @@ static int push(struct batch_index *b, const struct batch_part *part)
     return 0;
 }
 
-static int add(struct batch_index *b, const struct entry *entry)
+int batch_index_add(struct batch_index *b, const struct entry *entry)
 {
     struct record_batch_header h;
     struct batch_part part;
@@ -135,6 +154,9 @@ static int add(struct batch_index *b, const struct entry *entry)
 /* One past the last offset of a part. */
 static int64_t end_of(const struct batch_index *b, size_t i, const struct partition_fsm *p)
 {
+    if (b->parts[i].index >= ENTRY_EXTRACT_INDEX && (i + 1 == b->n || b->parts[i + 1].index < ENTRY_EXTRACT_INDEX)) {
+        return b->extract.end;
+    }
     return i + 1 < b->n ? b->parts[i + 1].base_offset : partition_fsm_high_watermark(p);
 }
 
@@ -152,7 +174,13 @@ static void forget_deleted(struct batch_index *b, const struct partition_fsm *p)
 
 int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, const struct entry *entry)
 {
-    int rv = entry->kind == ENTRY_BATCH ? add(b, entry) : 0;
+    int rv = 0;
+
+    if (entry->kind == ENTRY_BATCH && entry->base_offset < b->extract.end) {
+        b->bytes += entry->length; /* the extract may be ahead of the state: at a start, or if it is a copy */
+    } else if (entry->kind == ENTRY_BATCH) {
+        rv = batch_index_add(b, entry);
+    }
     if (rv == 0) {
         forget_deleted(b, p);
     }
@@ -165,6 +193,7 @@ size_t batch_index_save(const struct batch_index *b, uint64_t after, size_t *nex
 {
     struct writer w;
 
+    *next = *next > 0 ? *next : batch_index_log_begin(b);
     /* The part with the entry at @after may have grown since. */
     while (*next + 1 < b->n && b->parts[*next + 1].index <= after) {
         (*next)++;
@@ -183,6 +212,19 @@ size_t batch_index_save(const struct batch_index *b, uint64_t after, size_t *nex
     return w.position;
 }
 
+static struct batch_part read_part(struct cursor *c)
+{
+    struct batch_part part = {.base_offset = cursor_i64(c)};
+
+    part.index = cursor_u64(c);
+    part.bytes_before = cursor_i64(c);
+    part.appended_ms = cursor_i64(c);
+    part.last_ms = cursor_i64(c);
+    part.newest_ms = cursor_i64(c);
+    part.time_max = cursor_i64(c);
+    return part;
+}
+
 int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const uint8_t *bytes, size_t size)
 {
     struct cursor c;
@@ -190,14 +232,8 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
     b->bytes = partition_fsm_bytes(p);
     cursor_init(&c, bytes, size);
     while (cursor_left(&c) > 0) {
-        struct batch_part part = {.base_offset = cursor_i64(&c)};
+        struct batch_part part = read_part(&c);
         int rv;
-        part.index = cursor_u64(&c);
-        part.bytes_before = cursor_i64(&c);
-        part.appended_ms = cursor_i64(&c);
-        part.last_ms = cursor_i64(&c);
-        part.newest_ms = cursor_i64(&c);
-        part.time_max = cursor_i64(&c);
         if (cursor_failed(&c)) {
             return ERR_MALFORMED;
         }
@@ -209,6 +245,74 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
             return rv;
         }
     }
+    forget_deleted(b, p);
+    return 0;
+}
+
+/* ---- the extract ------------------------------------------------------------------------------------------------- */
+
+uint8_t *batch_index_describe(const struct batch_index *b, size_t *size)
+{
+    size_t room = sizeof b->extract + b->n * BATCH_PART_SAVED_SIZE;
+    uint8_t *note = malloc(room);
+    struct writer w;
+    size_t next = 0;
+
+    if (note != NULL) {
+        writer_init(&w, note, room);
+        writer_i64(&w, b->extract.end);
+        writer_i64(&w, b->extract.bytes_end);
+        writer_i64(&w, b->bytes);
+        writer_i64(&w, b->extract.passing_begin);
+        writer_i64(&w, b->extract.passing_end);
+        *size = w.position + batch_index_save(b, 0, &next, note + w.position, room - w.position);
+    }
+    return note;
+}
+
+int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, const uint8_t *note, size_t size,
+                          uint64_t first, uint64_t next)
+{
+    size_t capacity = size / BATCH_PART_SAVED_SIZE + b->n - batch_index_log_begin(b) + 1;
+    struct batch_extract x;
+    struct batch_part *parts;
+    struct cursor c;
+    size_t n = 0;
+
+    cursor_init(&c, note, size);
+    x.end = cursor_i64(&c);
+    x.bytes_end = cursor_i64(&c);
+    x.bytes = cursor_i64(&c);
+    x.passing_begin = cursor_i64(&c);
+    x.passing_end = cursor_i64(&c);
+    if (cursor_failed(&c) || cursor_left(&c) % BATCH_PART_SAVED_SIZE != 0) {
+        return ERR_MALFORMED;
+    }
+    parts = malloc(capacity * sizeof *parts);
+    if (parts == NULL) {
+        return ERR_NOMEM;
+    }
+    for (; cursor_left(&c) > 0; n++) {
+        parts[n] = read_part(&c);
+        parts[n].base_offset = n == 0 ? 0 : parts[n].base_offset; /* it also stands for the gap before it */
+        parts[n].index += first;
+        parts[n].bytes_before += x.bytes_end - x.bytes;
+    }
+    for (size_t i = batch_index_log_begin(b); i < b->n; i++) {
+        parts[n] = b->parts[i];
+        if (parts[n].base_offset < x.end) {
+            parts[n].base_offset = x.end;
+            parts[n].index = next;
+            parts[n].bytes_before = x.bytes_end;
+            parts[n].appended_ms = n > 0 ? parts[n - 1].last_ms : parts[n].appended_ms;
+        }
+        n += end_of(b, i, p) > x.end;
+    }
+    free(b->parts);
+    b->parts = parts;
+    b->n = n;
+    b->capacity = capacity;
+    b->extract = x;
     forget_deleted(b, p);
     return 0;
 }
@@ -237,13 +341,23 @@ static void found(const struct batch_index *b, const struct partition_fsm *p, si
     *out = (struct batch_place){part->base_offset, end_of(b, i, p), part->index, part->time_max};
 }
 
-int batch_index_find_offset(const struct batch_index *b, const struct partition_fsm *p, int64_t offset, uint64_t *index)
+const struct batch_part *batch_index_part(const struct batch_index *b, const struct partition_fsm *p, int64_t offset)
 {
     if (offset < partition_fsm_log_start(p) || offset >= partition_fsm_high_watermark(p) || b->n == 0 ||
         b->parts[0].base_offset > offset) {
+        return NULL;
+    }
+    return &b->parts[position_of(b, offset)];
+}
+
+int batch_index_find_offset(const struct batch_index *b, const struct partition_fsm *p, int64_t offset, uint64_t *index)
+{
+    const struct batch_part *part = batch_index_part(b, p, offset);
+
+    if (part == NULL) {
         return ERR_OFFSET_OUT_OF_RANGE;
     }
-    *index = b->parts[position_of(b, offset)].index;
+    *index = part->index;
     return 0;
 }
 
@@ -294,7 +408,7 @@ int batch_index_next_newest(const struct batch_index *b, const struct partition_
 
 int64_t batch_index_bytes(const struct batch_index *b)
 {
-    return b->n == 0 ? 0 : b->bytes - b->parts[0].bytes_before;
+    return b->n == 0 ? 0 : (b->bytes > b->extract.bytes_end ? b->bytes : b->extract.bytes_end) - b->parts[0].bytes_before;
 }
 
 int64_t batch_index_oldest_ms(const struct batch_index *b)

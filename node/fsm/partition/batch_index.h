@@ -1,8 +1,10 @@
 /* Knows where the committed batches of a partition are, by offset and by time, and how old and how large they are.
  *
  * The log is seen as a row of parts: a few batches that follow each other. A part has at most 1/64 of the log's bytes
- * and of the time that the log covers, and is small enough to be read at once; or it is a single batch. So the memory
+ * and of the time that the log covers, and 4 MiB at most; or it is a single batch. So the memory
  * hardly depends on the number of batches. Whoever looks for a batch or a record reads the part, which has it.
+ *
+ * The first parts of a compacted partition are those of its extract (raft/group/extract.h).
  *
  * The index is not part of the replicated state, because it follows from the log. Beside a snapshot, a replica stores
  * what was added (batch_index_save), so that a start need not read the log again. Lookups see only what the partition
@@ -15,9 +17,11 @@
 
 #include "node/fsm/partition/partition_fsm.h"
 
-#define BATCH_PART_FRACTION 128      /* a new part has at most 1/128 of the log */
-#define BATCH_PART_BYTES (256 << 10) /* ... and at most this many bytes, */
-#define BATCH_PART_ENTRIES 1024      /* ... in this many entries of the log */
+#define BATCH_PART_FRACTION 128        /* a new part has at most 1/128 of the log */
+#define BATCH_PART_BYTES (256 << 10)   /* ... and at most this many bytes, */
+#define BATCH_PART_ENTRIES 1024        /* ... in this many entries of the log. */
+#define BATCH_PARTS_ENOUGH 256         /* If there would be more parts than this, ... */
+#define BATCH_PART_GROWTH_MAX 16       /* ... they may be up to so many times as large */
 #define BATCH_PART_SAVED_SIZE 56     /* bytes of a part in batch_index_save() */
 
 struct batch_part {
@@ -30,7 +34,17 @@ struct batch_part {
     int64_t time_max;     /* no record says that it is newer */
 };
 
+/* What compaction has left. Zeroed: there was none. */
+struct batch_extract {
+    int64_t end;           /* it stands for the offsets before this one */
+    int64_t bytes_end;     /* of all batches that were ever before @end */
+    int64_t bytes;         /* of its own batches */
+    int64_t passing_begin; /* its tombstones and markers have offsets from here ... */
+    int64_t passing_end;   /* ... to before here; 0: it has none */
+};
+
 struct batch_index {
+    struct batch_extract extract;
     struct batch_part *parts; /* oldest first */
     size_t n;
     size_t capacity;
@@ -50,6 +64,7 @@ void batch_index_init(struct batch_index *b);
 void batch_index_close(struct batch_index *b);
 /* Add a committed entry that @p has applied, and forget what lies before its log start. Errors: ERR_NOMEM. */
 int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, const struct entry *entry) MUST_USE;
+int batch_index_add(struct batch_index *b, const struct entry *batch) MUST_USE; /* just that. Errors: ERR_NOMEM */
 /* An upper bound of the times of a batch's records, ms. */
 int64_t batch_time_max(const struct record_batch_header *h, const struct entry *entry);
 
@@ -60,6 +75,16 @@ size_t batch_index_save(const struct batch_index *b, uint64_t after, size_t *nex
  * replace earlier ones. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const uint8_t *bytes, size_t size) MUST_USE;
 
+/* The note of an extract whose entries, numbered from 0, were added to @b. The caller frees it. NULL: out of memory. */
+uint8_t *batch_index_describe(const struct batch_index *b, size_t *size);
+/* The extract with this @note replaces the parts that it stands for. Its entries begin at @first, and the log goes on
+ * with entry @next. Errors: ERR_MALFORMED, ERR_NOMEM. */
+int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, const uint8_t *note, size_t size,
+                          uint64_t first, uint64_t next) MUST_USE;
+size_t batch_index_log_begin(const struct batch_index *b); /* how many parts are the extract's */
+
+/* The part that holds @offset. NULL: it is out of range. */
+const struct batch_part *batch_index_part(const struct batch_index *b, const struct partition_fsm *p, int64_t offset);
 /* Find the part that holds @offset. *index is the entry to read from. Errors: ERR_OFFSET_OUT_OF_RANGE. */
 int batch_index_find_offset(const struct batch_index *b, const struct partition_fsm *p, int64_t offset,
                             uint64_t *index) MUST_USE;

@@ -113,6 +113,18 @@ static int apply_begin(struct partition_fsm *p, const Cairn__Command__PartitionB
     return transactions_begin(p->transactions, &begun);
 }
 
+int partition_take_marks(struct partition_fsm *p, const Cairn__Command__PartitionCompact *m)
+{
+    if (m->expired < 0 || m->expired > m->cleaned || m->cleaned > m->end || m->end > p->high_watermark) {
+        return ERR_MALFORMED;
+    }
+    if (m->end >= p->marks.end && m->cleaned >= p->marks.cleaned && m->expired >= p->marks.expired) {
+        p->marks = (struct compaction_marks){m->end, m->cleaned, m->cleaned_ms, m->expired};
+        transactions_trim(p->transactions, m->expired); /* no replica has their records any more */
+    }
+    return 0;
+}
+
 static int apply_command(struct partition_fsm *p, const struct entry *entry)
 {
     Cairn__Command__PartitionCommand *c =
@@ -127,6 +139,9 @@ static int apply_command(struct partition_fsm *p, const struct entry *entry)
     } else if (c->version <= PARTITION_COMMAND_VERSION &&
                c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN) {
         rv = apply_begin(p, c->begin);
+    } else if (c->version <= PARTITION_COMMAND_VERSION &&
+               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT) {
+        rv = partition_take_marks(p, c->compact);
     } else {
         rv = ERR_VERSION; /* written by a newer node: this replica cannot continue */
     }
@@ -177,6 +192,33 @@ struct entry *partition_fsm_begin_entry(const struct transaction *begun)
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN;
     c.begin = &begin;
     return command_entry(&c);
+}
+
+Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks)
+{
+    Cairn__Command__PartitionCompact m = CAIRN__COMMAND__PARTITION_COMPACT__INIT;
+
+    m.end = marks->end;
+    m.cleaned = marks->cleaned;
+    m.cleaned_ms = marks->cleaned_ms;
+    m.expired = marks->expired;
+    return m;
+}
+
+struct entry *partition_fsm_compact_entry(const struct compaction_marks *marks)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionCompact compact = partition_marks_message(marks);
+
+    c.version = 3;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT;
+    c.compact = &compact;
+    return command_entry(&c);
+}
+
+const struct compaction_marks *partition_fsm_marks(const struct partition_fsm *p)
+{
+    return &p->marks;
 }
 
 int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry)
@@ -263,6 +305,7 @@ uint32_t partition_fsm_digest(const struct partition_fsm *p)
 {
     int64_t words[4] = {p->log_start, p->high_watermark, p->bytes, p->time_ms};
     uint32_t crc = epochs_digest(&p->epochs, crc32c(0, words, sizeof words));
+    crc = p->marks.end == 0 ? crc : crc32c(crc, &p->marks, sizeof p->marks);
     return transactions_digest(p->transactions, producers_digest(p->applied, crc));
 }
 

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/partition/compaction.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
 #include "proto/record/record_batch.h"
@@ -20,7 +21,7 @@ struct aborted_transaction;
 
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
 #define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* by entry time; longer than any delivery timeout */
-#define PARTITION_COMMAND_VERSION 2                       /* newest command version that this program knows */
+#define PARTITION_COMMAND_VERSION 3                       /* newest command version that this program knows */
 /* commands on partitions are proposed only when every node knows at least this version */
 #define PARTITION_COMMAND_METADATA_VERSION 2
 #define PARTITION_TRANSACTIONS_METADATA_VERSION 5 /* likewise, for everything that belongs to transactions */
@@ -128,5 +129,9 @@ int partition_fsm_aborted(const struct partition_fsm *p, int64_t begin, int64_t 
  * @offset below the log start changes nothing, and one above the high watermark counts as the high watermark. NULL: out
  * of memory. */
 struct entry *partition_fsm_trim_entry(int64_t offset);
+
+/* How far the partition may be compacted, and the command that changes it. NULL: out of memory. */
+const struct compaction_marks *partition_fsm_marks(const struct partition_fsm *p);
+struct entry *partition_fsm_compact_entry(const struct compaction_marks *marks);
 
 #endif

@@ -13,6 +13,7 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
 {
     Cairn__State__PartitionItem item = CAIRN__STATE__PARTITION_ITEM__INIT;
     Cairn__State__PartitionHead head = CAIRN__STATE__PARTITION_HEAD__INIT;
+    Cairn__Command__PartitionCompact compact = partition_marks_message(&p->marks);
     Cairn__State__Epoch *epochs = calloc(p->epochs.n + 1, sizeof *epochs);
     Cairn__State__Epoch **pointers = calloc(p->epochs.n + 1, sizeof *pointers);
     int rv = ERR_NOMEM;
@@ -30,6 +31,7 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
         head.bytes = p->bytes;
         head.time_ms = p->time_ms;
         head.age_ms = producers_age(p->applied)->ms;
+        head.compact = p->marks.end > 0 ? &compact : NULL;
         head.epochs = pointers;
         head.n_epochs = p->epochs.n;
         item.kind_case = CAIRN__STATE__PARTITION_ITEM__KIND_HEAD;
@@ -182,7 +184,7 @@ static int take_head(struct partition_fsm *p, const Cairn__State__PartitionHead 
     p->bytes = head->bytes;
     p->time_ms = head->time_ms;
     *producers_age(p->applied) = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
-    return 0;
+    return head->compact == NULL ? 0 : partition_take_marks(p, head->compact);
 }
 
 static int take_producer(struct partition_fsm *p, const Cairn__State__Producer *from)

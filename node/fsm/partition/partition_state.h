@@ -7,6 +7,7 @@
 #include "node/fsm/partition/producers.h"
 #include "node/fsm/partition/refusals.h"
 #include "node/fsm/partition/transactions.h"
+#include "proto/native/command.pb-c.h"
 
 struct partition_fsm {
     int64_t log_start;
@@ -14,6 +15,7 @@ struct partition_fsm {
     int64_t bytes;
     int64_t offset_next; /* includes batches in flight */
     int64_t time_ms;     /* of the newest applied entry */
+    struct compaction_marks marks;
     struct epochs epochs;
     struct producers *applied;
     /* producers with batches in flight: a copy of their applied state, plus those batches */
@@ -24,5 +26,9 @@ struct partition_fsm {
      * since */
     int64_t trusted_from;
 };
+
+/* The marks as a message, and back. Errors: ERR_MALFORMED. */
+Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks);
+int partition_take_marks(struct partition_fsm *p, const Cairn__Command__PartitionCompact *m) MUST_USE;
 
 #endif

@@ -1,0 +1,103 @@
+#include "node/fsm/partition/compaction.h"
+
+#include <string.h>
+
+#include "node/fsm/partition/batch_index.h"
+#include "proto/base/mutant.h"
+
+#define HURRY_DIRTY_PPM 100000
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- on each replica --------------------------------------------------------------------------------------------- */
+
+bool compaction_has_dirty(const struct batch_index *b, const struct partition_fsm *p)
+{
+    size_t i = batch_index_log_begin(b);
+    int64_t begin = partition_fsm_log_start(p) > b->extract.end ? partition_fsm_log_start(p) : b->extract.end;
+
+    /* A replica that catches up may lack records whose deletion it has not applied yet. A hole is never compaction. */
+    return begin < partition_fsm_marks(p)->end && i < b->n &&
+           (b->parts[i].base_offset <= begin || MUTANT(HOLE_IS_COMPACTION));
+}
+
+/* Of the extract, what retention has not deleted. */
+static int64_t clean_bytes(const struct batch_index *b)
+{
+    return batch_index_log_begin(b) == 0 ? 0 : b->extract.bytes_end - b->parts[0].bytes_before;
+}
+
+bool compaction_is_due(const struct batch_index *b, const struct partition_fsm *p)
+{
+    return compaction_has_dirty(b, p) || clean_bytes(b) < b->extract.bytes / 2 ||
+           (b->extract.passing_end > 0 && b->extract.passing_begin < partition_fsm_marks(p)->expired);
+}
+
+/* ---- on the leader ----------------------------------------------------------------------------------------------- */
+
+bool compaction_awaits_replicas(const struct batch_index *b, const struct partition_fsm *p)
+{
+    const struct compaction_marks *marks = partition_fsm_marks(p);
+
+    return marks->expired == marks->cleaned && b->extract.passing_end > marks->cleaned;
+}
+
+/* One past the last part from @i on that is old enough, or has enough records after it. */
+static size_t cleanable_end(const struct batch_index *b, size_t i, const struct compaction_rules *rules, int64_t now_ms)
+{
+    for (; i < b->n; i++) {
+        const struct batch_part *part = &b->parts[i];
+        int64_t bytes_after = i + 1 == b->n ? 0 : b->bytes - part[1].bytes_before;
+        bool is_newest = bytes_after < rules->segment_bytes &&
+                         now_ms - part->appended_ms < least(rules->segment_ms, rules->lag_max_ms);
+        if (is_newest || (rules->lag_min_ms > 0 && now_ms - part->last_ms < rules->lag_min_ms)) {
+            break;
+        }
+    }
+    return i;
+}
+
+static int64_t next_end(const struct batch_index *b, const struct partition_fsm *p,
+                        const struct compaction_rules *rules, const struct compaction_facts *facts)
+{
+    size_t begin = batch_index_log_begin(b);
+    size_t end = cleanable_end(b, begin, rules, facts->now_ms);
+    int64_t ppm = facts->hurry ? least(rules->dirty_ppm, HURRY_DIRTY_PPM) : rules->dirty_ppm;
+    int64_t offset = end == b->n ? partition_fsm_high_watermark(p) : b->parts[end].base_offset;
+    int64_t dirty;
+    bool is_late;
+
+    if (end == begin || compaction_has_dirty(b, p)) {
+        return 0;
+    }
+    dirty = (end == b->n ? b->bytes : b->parts[end].bytes_before) - b->parts[begin].bytes_before;
+    /* The last few records of a quiet partition would keep its log from being cut, and so its tombstones for ever. */
+    is_late = facts->now_ms - b->parts[begin].appended_ms >= rules->lag_max_ms ||
+              (end == b->n && b->extract.passing_end > facts->cleaned_here &&
+               facts->now_ms - b->parts[end - 1].last_ms >= rules->tombstone_ms);
+    if (!is_late && (double)dirty * 1e6 < (double)(dirty + clean_bytes(b)) * (double)ppm) {
+        return 0;
+    }
+    return offset > partition_fsm_last_stable(p) && !MUTANT(COMPACT_ABOVE_STABLE) ? partition_fsm_last_stable(p)
+                                                                                  : offset;
+}
+
+bool compaction_plan(const struct batch_index *b, const struct partition_fsm *p, const struct compaction_rules *rules,
+                     const struct compaction_facts *facts, struct compaction_marks *next)
+{
+    const struct compaction_marks *marks = partition_fsm_marks(p);
+    int64_t end = next_end(b, p, rules, facts);
+
+    *next = *marks;
+    next->end = end > marks->end && end > partition_fsm_log_start(p) ? end : marks->end;
+    if (compaction_awaits_replicas(b, p) && facts->cleaned_by_all > marks->cleaned) {
+        next->cleaned = facts->cleaned_by_all;
+        next->cleaned_ms = facts->now_ms;
+    } else if (facts->now_ms - marks->cleaned_ms >= rules->tombstone_ms) {
+        next->expired = marks->cleaned;
+    }
+    return memcmp(next, marks, sizeof *next) != 0;
+}

@@ -1,0 +1,32 @@
+/* One pass of compaction over a partition. It makes the next extract (raft/group/extract.h) from the present one and
+ * the batches after it. First it learns the newest offset of each key in these batches, then it filters everything.
+ * The caller reads and writes. After compaction_pass_new() the pass shares nothing, so a worker may run it. */
+#ifndef CAIRN_FSM_COMPACTION_PASS_H
+#define CAIRN_FSM_COMPACTION_PASS_H
+
+#include "node/fsm/partition/batch_index.h"
+
+/* With so many keys a pass ends early, and the next one goes on. They take 48 MiB. */
+#define COMPACTION_KEYS_MAX (3u << 19)
+
+struct compaction_pass;
+
+/* @seed: random, for the hash of keys. NULL: out of memory. */
+struct compaction_pass *compaction_pass_new(const struct batch_index *b, const struct partition_fsm *p,
+                                            uint32_t keys_max, uint64_t seed);
+void compaction_pass_free(struct compaction_pass *pass);
+
+/* Give it the entries of the log after the present extract, in order, while this is true. */
+bool compaction_pass_learns(const struct compaction_pass *pass);
+/* Errors: ERR_NOMEM; ERR_CORRUPT offsets are missing; ERR_MALFORMED and others for a batch that cannot be read. */
+int compaction_pass_learn(struct compaction_pass *pass, const struct entry *entry) MUST_USE;
+/* The last entry that it has learnt from. *index 0: none. */
+void compaction_pass_learnt(const struct compaction_pass *pass, uint64_t *index, uint64_t *term);
+
+/* Then give it the entries of the present extract, and those that it has learnt from. *out becomes a new entry for the
+ * next extract, or NULL. Errors: as above. */
+int compaction_pass_filter(struct compaction_pass *pass, const struct entry *entry, struct entry **out) MUST_USE;
+/* At the end: the index of the new entries, for batch_index_describe(). */
+const struct batch_index *compaction_pass_result(const struct compaction_pass *pass);
+
+#endif

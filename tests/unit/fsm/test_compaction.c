@@ -1,0 +1,302 @@
+/* Compaction: how far the leader lets it go, and what a pass leaves. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/fsm/partition/compaction_pass.h"
+#include "node/fsm/partition/transactions.h"
+#include "proto/record/record_builder.h"
+#include "proto/record/record_marker.h"
+
+#define ENTRIES_MAX 200
+#define PRODUCER 7
+
+struct log {
+    struct partition_fsm *fsm;
+    struct batch_index index;
+    struct entry *entries[ENTRIES_MAX]; /* by index */
+    uint64_t last;
+    struct entry *extract[ENTRIES_MAX];
+    size_t n_extract;
+    uint64_t extracted;
+    struct compaction_rules rules;
+    struct compaction_facts facts;
+    struct record_batch_stamp stamp;
+    struct codec_scratch scratch;
+};
+
+static int setup(void **state)
+{
+    struct log *log = calloc(1, sizeof *log);
+
+    log->fsm = partition_fsm_new();
+    log->rules = (struct compaction_rules){1 << 20, 0, 0, INT64_MAX, 0, 1000};
+    log->facts.now_ms = 1700000000000;
+    log->stamp = RECORD_BATCH_PLAIN;
+    codec_scratch_init(&log->scratch, 0);
+    *state = log;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct log *log = *state;
+
+    for (size_t i = 0; i < ENTRIES_MAX; i++) {
+        entry_release(log->entries[i]);
+        entry_release(i < log->n_extract ? log->extract[i] : NULL);
+    }
+    codec_scratch_close(&log->scratch);
+    batch_index_close(&log->index);
+    partition_fsm_free(log->fsm);
+    free(log);
+    return 0;
+}
+
+static void apply(struct log *log, struct entry *entry)
+{
+    entry->index = ++log->last;
+    entry->term = 1;
+    entry->time_ms = log->facts.now_ms;
+    log->entries[entry->index] = entry;
+    assert_int_equal(partition_fsm_apply(log->fsm, entry), 0);
+    assert_int_equal(batch_index_apply(&log->index, log->fsm, entry), 0);
+}
+
+static void apply_batch(struct log *log, struct buf *buf, size_t size)
+{
+    int64_t offset = partition_fsm_high_watermark(log->fsm);
+    struct entry *entry;
+
+    record_batch_set_base_offset(buf->data, offset);
+    entry = entry_new(ENTRY_BATCH, buf, buf->data, (uint32_t)size);
+    entry->base_offset = offset;
+    buf_release(buf);
+    apply(log, entry);
+}
+
+/* One batch. A small letter is a key with a value, a capital one its tombstone, and '_' a record without a key. */
+static void append(struct log *log, const char *keys)
+{
+    static const uint8_t value[100];
+    struct buf *buf = buf_new(NULL, 4096);
+    struct record_builder b;
+    uint8_t *bytes;
+    size_t size;
+
+    record_builder_init(&b, buf->data, 4096);
+    for (; *keys != '\0'; keys++) {
+        char key = (char)(*keys | 0x20);
+        assert_int_equal(record_builder_append(&b, &key, *keys == '_' ? -1 : 1, value, *keys <= 'Z' ? -1 : 100, NULL, 0,
+                                               log->facts.now_ms),
+                         0);
+    }
+    assert_int_equal(record_builder_finish(&b, &log->stamp, &log->scratch, &bytes, &size), 0);
+    apply_batch(log, buf, size);
+}
+
+static void append_in_transaction(struct log *log, const char *keys)
+{
+    apply(log, partition_fsm_begin_entry(&(struct transaction){.producer_id = PRODUCER}));
+    log->stamp = (struct record_batch_stamp){.producer_id = PRODUCER, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL};
+    append(log, keys);
+    log->stamp = RECORD_BATCH_PLAIN;
+}
+
+static void end_transaction(struct log *log, bool commit)
+{
+    struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
+
+    apply_batch(log, buf, record_marker_build(&(struct record_marker){.producer_id = PRODUCER, .commit = commit}, buf->data));
+}
+
+static void one_pass(struct log *log, uint32_t keys_max)
+{
+    struct compaction_pass *pass = compaction_pass_new(&log->index, log->fsm, keys_max, 1);
+    uint64_t index;
+    uint64_t term;
+    uint8_t *note;
+    size_t size;
+    size_t n = 0;
+
+    for (index = log->extracted + 1; compaction_pass_learns(pass); index++) {
+        assert_int_equal(compaction_pass_learn(pass, log->entries[index]), 0);
+    }
+    compaction_pass_learnt(pass, &index, &term);
+    for (size_t i = 0; i < log->n_extract || log->extracted < index; i++) {
+        struct entry *entry = i < log->n_extract ? log->extract[i] : entry_acquire(log->entries[++log->extracted]);
+        assert_int_equal(compaction_pass_filter(pass, entry, &log->extract[n]), 0);
+        n += log->extract[n] != NULL;
+        entry_release(entry);
+    }
+    log->n_extract = n;
+    note = batch_index_describe(compaction_pass_result(pass), &size);
+    assert_int_equal(batch_index_extracted(&log->index, log->fsm, note, size, ENTRY_EXTRACT_INDEX, log->extracted + 1), 0);
+    free(note);
+    compaction_pass_free(pass);
+}
+
+static void plan(struct log *log)
+{
+    struct compaction_marks next;
+
+    if (compaction_plan(&log->index, log->fsm, &log->rules, &log->facts, &next)) {
+        apply(log, partition_fsm_compact_entry(&next));
+    }
+}
+
+/* The extract, @ms later: each record as its letter and offset, '*' for a marker, '.' for an empty batch. */
+static const char *after(struct log *log, int64_t ms)
+{
+    static char text[500];
+    char *at = text;
+
+    log->facts.now_ms += ms;
+    plan(log);
+    if (compaction_is_due(&log->index, log->fsm)) {
+        one_pass(log, COMPACTION_KEYS_MAX);
+    }
+    assert_false(compaction_is_due(&log->index, log->fsm));
+    *at = '\0';
+    for (size_t i = 0; i < log->n_extract; i++) {
+        struct record_iter it;
+        struct record r;
+        assert_true(record_batch_intact(log->extract[i]->data, log->extract[i]->length));
+        assert_int_equal(record_iter_init(&it, log->extract[i]->data, log->extract[i]->length, &log->scratch), 0);
+        at += sprintf(at, "%s", it.batch.count == 0 ? "." : "");
+        while (record_iter_next(&it, &r)) {
+            int letter = r.key_length < 0 ? '_' : r.key_length > 1 ? '*' : r.key[0] ^ (r.value_length < 0 ? 0x20 : 0);
+            at += sprintf(at, "%c%d", letter, (int)r.offset);
+        }
+        assert_int_equal(record_iter_error(&it), 0);
+    }
+    return text;
+}
+
+static void the_newest_record_of_each_key_keeps_its_offset_with_every_codec(void **state)
+{
+    static const char *const batches[] = {"xa_", "xbb", "xcx", "dxd", "eex"};
+    struct log *log = *state;
+
+    for (log->stamp.codec = CODEC_NONE; log->stamp.codec <= CODEC_ZSTD; log->stamp.codec++) {
+        append(log, batches[log->stamp.codec]);
+    }
+    assert_string_equal(after(log, 0), "a1_2b5c7d11e13x14");
+    assert_int_equal(log->extract[4]->data[22] & RECORD_ATTRIBUTE_CODEC, CODEC_ZSTD);
+}
+
+static void the_newest_records_stay_until_a_segment_of_bytes_or_time_has_passed(void **state)
+{
+    struct log *log = *state;
+
+    log->rules.segment_bytes = 500;
+    log->rules.segment_ms = 60000;
+    append(log, "aa");
+    append(log, "bb");
+    assert_string_equal(after(log, 0), "");
+    append(log, "aa");
+    assert_string_equal(after(log, 59999), "a1");
+    assert_string_equal(after(log, 1), "b3a5");
+}
+
+static void the_lags_outrank_the_ratio(void **state)
+{
+    struct log *log = *state;
+
+    log->rules.lag_min_ms = 100;
+    log->rules.lag_max_ms = 5000;
+    log->rules.dirty_ppm = 500000;
+    append(log, "abc");
+    assert_string_equal(after(log, 99), "");
+    assert_string_equal(after(log, 1), "a0b1c2");
+    append(log, "a");
+    assert_string_equal(after(log, 4999), "a0b1c2");
+    assert_string_equal(after(log, 1), "b1c2a3");
+    append(log, "bbbbb");
+    assert_string_equal(after(log, 100), "c2a3b8");
+}
+
+static void a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "ab");
+    append(log, "A");
+    assert_string_equal(after(log, 0), "b1A2");
+    assert_string_equal(after(log, 1000000), "b1A2");
+    log->facts.cleaned_by_all = 3;
+    assert_string_equal(after(log, 0), "b1A2");
+    assert_string_equal(after(log, 999), "b1A2");
+    assert_string_equal(after(log, 1), "b1."); /* readers still get to offset 3 */
+    append(log, "c");
+    assert_string_equal(after(log, 0), "b1c3");
+}
+
+static void open_and_aborted_transactions_replace_nothing(void **state)
+{
+    struct aborted_transaction *aborted;
+    struct log *log = *state;
+    uint32_t n;
+
+    append(log, "ab");
+    append_in_transaction(log, "a");
+    assert_string_equal(after(log, 0), "a0b1");
+    end_transaction(log, false);
+    append_in_transaction(log, "b");
+    end_transaction(log, true);
+    assert_string_equal(after(log, 0), "a0*3b4*5");
+    log->facts.cleaned_by_all = 6;
+    plan(log);
+    assert_string_equal(after(log, 1000), "a0b4.");
+    assert_int_equal(partition_fsm_aborted(log->fsm, 0, 6, &aborted, &n), 0);
+    assert_int_equal(n, 0); /* without its marker, it would hide the committed one */
+}
+
+static void a_pass_with_too_many_keys_cleans_only_what_it_has_read(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "abcd");
+    append(log, "ef");
+    append(log, "ae");
+    plan(log);
+    one_pass(log, 3);
+    assert_int_equal(log->index.extract.end, 4);
+    assert_string_equal(after(log, 0), "b1c2d3f5a6e7");
+}
+
+static void deleted_records_leave_the_extract(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "abcd");
+    append(log, "e");
+    assert_string_equal(after(log, 0), "a0b1c2d3e4");
+    apply(log, partition_fsm_trim_entry(4));
+    assert_string_equal(after(log, 0), "e4");
+    apply(log, partition_fsm_trim_entry(5));
+    assert_string_equal(after(log, 0), "");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(the_newest_record_of_each_key_keeps_its_offset_with_every_codec),
+        TEST(the_newest_records_stay_until_a_segment_of_bytes_or_time_has_passed),
+        TEST(the_lags_outrank_the_ratio),
+        TEST(a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over),
+        TEST(open_and_aborted_transactions_replace_nothing),
+        TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
+        TEST(deleted_records_leave_the_extract),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
