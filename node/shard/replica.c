@@ -226,6 +226,9 @@ static void resume_one(void *data, struct wal_group *g)
     struct wal_group_info info;
 
     wal_group_info(g, &info);
+    if (info.tombstone && info.group != METADATA_GROUP) {
+        wal_tombstone_forget(scan->shard->wal, info.group); /* see deleted() */
+    }
     if (!is_replica(&info) || scan->err != 0) {
         return;
     }
@@ -308,19 +311,18 @@ void replica_open_run(struct shard *shard, struct shard_op *op)
         .preferred = open->preferred,
     };
 
-    if (!open->founder) {
-        /* It replaces a replica whose records were deleted here. Their tombstone is not needed any more. */
-        wal_tombstone_forget(shard->wal, open->group);
-    }
     open->error = replica_find(shard, open->group, NULL) != NULL
                       ? ERR_EXISTS
                       : replica_start(shard, &params, open->founder ? FOUND : JOIN);
     shard_op_complete(op);
 }
 
+/* No tombstone is needed afterwards: replicas are founded only from metadata that its leader has confirmed since this
+ * start, and that never names a deleted one again. */
 static void deleted(void *data)
 {
     struct replica_delete *del = data;
+    wal_tombstone_forget(del->op.shard->wal, del->group);
     shard_op_complete(&del->op);
 }
 

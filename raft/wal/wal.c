@@ -230,7 +230,7 @@ void wal_tombstone_forget(struct wal *wal, uint64_t group)
     struct wal_group *g = wal_group_find(wal, group);
     struct wal_write *write;
 
-    if (g == NULL || !(g->now.flags & WAL_STATE_TOMBSTONE)) {
+    if (g == NULL || !(g->now.flags & WAL_STATE_TOMBSTONE) || wal->closing) {
         return;
     }
     write = own_write_new(g);
