@@ -33,9 +33,9 @@ def metrics(node):
         lines = answer.read().decode().splitlines()
     sums = collections.Counter()
     for line in lines:
-        if line.startswith("cairn_raft_"):
+        if line.startswith("cairn_"):
             sums[re.split("[{ ]", line)[0]] += float(line.split()[-1])
-    return sums
+    return dict(sums)
 
 
 def total(cluster, name):

@@ -4,12 +4,14 @@
     tests/bench/start.py                      2 GiB in 1,000 partitions
     tests/bench/start.py --gib 10 --batch 1100
                                               10 GiB, one record of 1 KiB in each batch: the most that a start has to know
+    tests/bench/start.py --gib 1024 --sparse  1 TiB, in files that are mostly holes (sparse_log.c): needs 9 GiB of disk
     tests/bench/start.py --cairnd PATH        another build of the node
 
 It also says how much memory the node has when it is idle again.
 """
 import argparse
 import os
+import resource
 import subprocess
 import sys
 import time
@@ -30,7 +32,8 @@ def produce(cairn, cluster, records, partitions, *options):
 
 
 def restart(cairn, cluster, node, partitions):
-    node.kill()
+    if node.alive():
+        node.kill()
     begin = time.monotonic()
     node.start()
     while produce(cairn, cluster, 4 * partitions, partitions, "--timeout", "1s").returncode != 0:
@@ -44,19 +47,29 @@ def main():
     parser.add_argument("--gib", type=float, default=2)
     parser.add_argument("--partitions", type=int, default=1000)
     parser.add_argument("--batch", type=int, default=262144, help="bytes of a batch, at most")
+    parser.add_argument("--sparse", action="store_true")
     parser.add_argument("--starts", type=int, default=3)
     parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
     parser.add_argument("--cairnd")
     args = parser.parse_args()
     cairn = os.path.join(args.build, "client", "cairn")
-    records = int(args.gib * (1 << 30) / RECORD)
+    records = 1 if args.sparse else int(args.gib * (1 << 30) / RECORD)
     config = {"log.max.bytes": "%dM" % (args.gib * 2048 + 4096), "log.file.bytes": "64M", "topic.default.replication": "1"}
+    if args.sparse:
+        config["log.scrub.interval.ms"] = "0"  # it would find the holes
     with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd"), nodes=1, config=config) as cluster:
         node = cluster.nodes[1]
         cluster.start()
         cluster.wait_formed()
         done = produce(cairn, cluster, records, args.partitions, "--batch-size", str(args.batch))
         print(done.stdout.strip(), flush=True)
+        if args.sparse:
+            cluster.wait_leaders(TOPIC)
+            node.term()
+            resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+            subprocess.run([os.path.join(args.build, "tests", "bench", "sparse_log"), node.data_dir, "%d" % args.gib,
+                            str(args.batch)], check=True)
+            os.sync()
         for _ in range(args.starts):
             took = restart(cairn, cluster, node, args.partitions)
             time.sleep(3)

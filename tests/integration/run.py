@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import bad_input  # noqa: E402
 import balance  # noqa: E402
 import command  # noqa: E402
+import compaction  # noqa: E402
 import configuration  # noqa: E402
 import disks  # noqa: E402
 import examples  # noqa: E402
@@ -32,7 +33,7 @@ from cluster import SCALE, TestFailure, say  # noqa: E402
 
 TESTS = dict(disks.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
-               balance, monitoring, operating, transactions):
+               balance, compaction, monitoring, operating, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
 

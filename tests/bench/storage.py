@@ -1,0 +1,231 @@
+#!/usr/bin/env python3
+"""Measures the life of the log. Each work starts its own nodes.
+
+    storage.py through --gib 100     so much goes through a log of 2 GiB: refusals, and bytes written per byte produced
+    storage.py scattered             an old topic of 1,000 partitions is read from disk, before and after it is sorted
+    storage.py replay                produce p99 with and without four readers of old records, by turns
+    storage.py table                 1,000,000 keys are written 100 times: the size of the compacted topic
+    storage.py copy --gib 5          a node loses its replicas, which are copied again under load (--partitions 1000)
+    storage.py steady --minutes 10   the produce rate of each minute, beside retention, compaction, scrub and a cold reader
+"""
+import argparse
+import contextlib
+import glob
+import json
+import os
+import random
+import subprocess
+import sys
+import threading
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "integration"))
+
+from cluster import Cluster, free_ports, wait_until  # noqa: E402
+from many import metrics  # noqa: E402
+
+MIB = 1 << 20
+
+
+class Bench:
+    def __init__(self, args, cluster):
+        self.program = os.path.join(args.build, "client", "cairn")
+        self.cluster = cluster
+
+    def start(self, line, **options):
+        return subprocess.Popen([self.program, *line.split(), "--bootstrap", self.cluster.bootstrap(), "--timeout", "120s",
+                                 "--json"], stdout=subprocess.PIPE, **options)
+
+    def run(self, line):
+        return result(self.start(line))
+
+    def topic(self, name, partitions, *configs):
+        self.run("topic create %s --partitions %d --replication %d %s" % (
+            name, partitions, len(self.cluster.nodes), " ".join("--config " + c for c in configs)))
+
+    def bytes_of(self, topic):
+        return sum(p["bytes"] for p in self.run("topic describe " + topic)["partitions"])
+
+    def metric(self, name, nodes=None):
+        return sum(metrics(node)["cairn_" + name] for node in nodes or self.cluster.running())
+
+    def drop_caches(self):
+        for path in glob.glob(self.cluster.dir + "/*/shard-*/*.log"):
+            with contextlib.suppress(FileNotFoundError), open(path) as f:
+                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def read_cold(self, topic):
+        self.drop_caches()
+        return self.run("bench consume --topic %s --seconds 600s" % topic)
+
+    def p99_ms(self, rate, seconds=5):
+        return self.run("bench produce --topic load --rate %d --seconds %ds" % (rate, seconds))["latency_us"]["p99"] / 1000
+
+    def write_table(self, lines):
+        result(self.start("produce --topic table --key-delimiter :", stdin=subprocess.PIPE), lines)
+
+
+def result(process, stdin=None):
+    out = process.communicate(stdin)[0]
+    if process.returncode != 0:
+        sys.exit("storage.py: %s has failed: %s" % (" ".join(process.args), out[-500:]))
+    return json.loads(out or "null")
+
+
+@contextlib.contextmanager
+def nodes(args, n, config=None):
+    config = {"log.file.bytes": "64M", "log.max.bytes": "16G", "log.reserve.bytes": "128M", "cache.bytes": "64M", **(config or {})}
+    with Cluster(os.path.join(args.build, "node", "cairnd"), nodes=n, config=config) as cluster:
+        for node, port in zip(cluster.nodes.values(), free_ports(n)):
+            node.config["http.listen"] = "127.0.0.1:%d" % port
+        cluster.start()
+        cluster.wait_formed()
+        yield Bench(args, cluster)
+
+
+@contextlib.contextmanager
+def beside(*works, pause_s=0):
+    """Each work runs again and again."""
+    stop = threading.Event()
+
+    def repeat(work):
+        while not stop.wait(pause_s):
+            work()
+    threads = [threading.Thread(target=repeat, args=(work,)) for work in works]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+
+
+def table_lines(keys):
+    return b"".join(b"key-%07d:the value of it\n" % k for k in random.Random(1).sample(range(keys), keys))
+
+
+def through(args):
+    by_time = "retention.ms=%d" % (600 * 1024 * 1000 // args.rate)
+    by_bytes = "retention.bytes=%d" % (40 * MIB)
+    with nodes(args, 1, {"log.max.bytes": "2G", "retention.check.interval.ms": "1000"}) as b:
+        for what, config, shares in (("by time", by_time, [1]), ("by bytes, unequal rates", by_bytes, [0.7, 0.2, 0.08, 0.02])):
+            before = b.metric("log_flushed_bytes_total")
+            loads = []
+            for i, share in enumerate(shares):
+                b.topic("t%d" % i, 6, config)
+                loads.append(b.start("bench produce --topic t%d --rate %d --records %d" % (
+                    i, args.rate * share, args.gib / 2 * MIB * share)))
+            done = [result(load) for load in loads]
+            produced = sum(d["bytes"] for d in done)
+            print("%s: %.1f GiB at %.0f MB/s, %d batches refused, %.2f bytes written per byte" % (
+                what, produced / 1024 / MIB, produced / 1e6 / max(d["seconds"] for d in done),
+                b.metric("log_full_refusals_total"), (b.metric("log_flushed_bytes_total") - before) / produced))
+            b.cluster.delete_topic("t0")
+
+
+def scattered(args):
+    with nodes(args, 1) as b:
+        def read(what):
+            before = b.metric("log_reads_total")
+            done = b.read_cold("old")
+            print("%s: %.0f MB/s, %.1f reads per MB" % (what, done["mb_per_second"],
+                                                      (b.metric("log_reads_total") - before) * 1e6 / done["bytes"]))
+        b.topic("old", 1000)
+        produced = b.run("bench produce --topic old --batch-size 16384 --records %d" % (args.gib * MIB))["bytes"]
+        written = b.metric("log_flushed_bytes_total")
+        read("as written")
+        b.cluster.nodes[1].term()
+        b.cluster.nodes[1].start(["--log.sort.after.ms=1000"])
+        b.cluster.wait_formed()
+        wait_until("it is sorted", lambda: b.metric("log_files_sorted_total") >= produced // (64 * MIB), 900, 1)
+        read("sorted")
+        print("%.2f bytes written per byte" % ((written + b.metric("log_flushed_bytes_total")) / produced))
+
+
+def replay(args):
+    with nodes(args, 3) as b:
+        b.topic("old", 6)
+        b.topic("load", 6, "retention.bytes=%d" % (16 * MIB))
+        b.run("bench produce --topic old --records %d" % (args.gib * MIB))
+        for _ in range(3):
+            alone = b.p99_ms(args.rate)
+            with beside(*[lambda: b.read_cold("old")] * 4):
+                shared = b.p99_ms(args.rate)
+            print("produce p99 %.1f ms alone, %.1f ms beside four readers: %.2f times" % (alone, shared, shared / alone))
+
+
+def table(args):
+    lines = table_lines(1000000)
+    with nodes(args, 1) as b:
+        b.topic("table", 4, "cleanup.policy=compact")
+        sizes = []
+        for _ in range(100):
+            begin = time.monotonic()
+            b.write_table(lines)
+            sizes.append(b.bytes_of("table"))
+            time.sleep(max(0, begin + 1e6 / args.rate - time.monotonic()))
+        print("live: %.1f MB; the topic had at most %.2f times that; a restore reads %.2f records per key; %d passes" % (
+            sizes[0] / 1e6, max(sizes) / sizes[0], b.read_cold("table")["records"] / 1e6, b.metric("compactions_total")))
+
+
+def copy(args):
+    with nodes(args, 3) as b:
+        b.topic("old", args.partitions)
+        b.topic("load", 6, "retention.bytes=%d" % (4 * MIB))
+        b.run("bench produce --topic old --records %d" % (args.gib * MIB))
+        size = b.bytes_of("old")
+        alone = [b.p99_ms(args.rate) for _ in range(2)]
+        *sources, victim = b.cluster.nodes.values()
+        victim.kill()
+        os.unlink(sorted(glob.glob(victim.data_dir + "/shard-0/wal-*.log"))[1])  # that damages all its replicas
+        before = b.metric("log_read_bytes_total")
+        b.drop_caches()
+        victim.start()
+        b.cluster.wait_formed(3, 120)
+        begin = time.monotonic()
+        during = []
+        with beside(lambda: during.append(b.p99_ms(args.rate))):
+            wait_until("all is copied", lambda: b.metric("log_read_bytes_total", sources) - before > size / 2 and
+                       b.metric("log_live_bytes", [victim]) >= size, 1800, 0.5)
+            took = time.monotonic() - begin
+        print("copied at %.0f MB/s; the sources read %.2f bytes per byte; produce p99 in ms: %s before, %s meanwhile" % (
+            size / 1e6 / took, (b.metric("log_read_bytes_total", sources) - before) / size,
+            [round(ms) for ms in alone], [round(ms) for ms in during]))
+        victim.kill()
+        os.unlink(victim.log_path)  # the damage is no failure
+
+
+def steady(args):
+    lines = table_lines(200000)
+    with nodes(args, 3, {"log.max.bytes": "4G", "log.scrub.interval.ms": "300000"}) as b:
+        b.topic("old", 6)
+        b.topic("load", 6, "retention.bytes=%d" % (128 * MIB))
+        b.topic("table", 1, "cleanup.policy=compact")
+        b.run("bench produce --topic old --records %d" % (256 * 1024))
+        with beside(lambda: b.read_cold("old"), lambda: b.write_table(lines), pause_s=3):
+            for minute in range(args.minutes):
+                rate = b.run("bench produce --topic load --seconds 60s")["mb_per_second"]
+                print("minute %d: %.0f MB/s; so far %d passes, %d MB carried, %d batches refused" % (
+                    minute + 1, rate, b.metric("compactions_total"), b.metric("log_carried_bytes_total") / 1e6,
+                    b.metric("log_full_refusals_total")), flush=True)
+
+
+def main():
+    works = {work.__name__: work for work in (through, scattered, replay, table, copy, steady)}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("work", choices=works)
+    parser.add_argument("--gib", type=float, default=1)
+    parser.add_argument("--rate", type=int, help="records a second (through: 200,000; table: 1,000,000; else 20,000)")
+    parser.add_argument("--partitions", type=int, default=1)
+    parser.add_argument("--minutes", type=int, default=10)
+    parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
+    args = parser.parse_args()
+    args.rate = args.rate or {"through": 200000, "table": 1000000}.get(args.work, 20000)
+    works[args.work](args)
+
+
+if __name__ == "__main__":
+    main()
