@@ -3,7 +3,7 @@ set(client_engine
     src/engine/login.c
     src/engine/accum.c src/engine/assignor.c src/engine/batch.c src/engine/call.c src/engine/conn.c src/engine/conn_io.c src/engine/consumer.c
     src/engine/consumer_fetch.c src/engine/engine.c src/engine/events.c src/engine/marks.c src/engine/membership.c
-    src/engine/membership_join.c src/engine/membership_offsets.c src/engine/membership_plan.c src/engine/membership_wire.c
+    src/engine/membership_beat.c src/engine/membership_join.c src/engine/membership_offsets.c src/engine/membership_plan.c src/engine/membership_wire.c
     src/engine/meta.c src/engine/producer.c src/engine/producer_answer.c src/engine/producer_send.c
     src/engine/transaction.c)
 set(client_api

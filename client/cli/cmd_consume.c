@@ -492,6 +492,7 @@ const struct command command_consume = {
     .examples = "  cairn consume --topic orders\n"
                 "  cairn consume --topic orders --follow --format '%p/%o %k=%v\\n'\n"
                 "  cairn consume --topic orders --group billing --follow\n"
+                "  cairn consume --topic orders --group billing --option group_protocol=consumer\n"
                 "  cairn consume --topic orders --schema\n"
                 "  cairn consume --topic orders --partition 2 --from 1000 --count 10 --json\n",
     .notes = "A batch of records that is damaged is skipped: an error names it, and the command ends with 1. "

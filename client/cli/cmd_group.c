@@ -7,6 +7,12 @@
 #include "client/cli/group_print.h"
 #include "client/cli/json.h"
 
+/* As the option group.protocol of clients calls it. */
+static const char *protocol_name(bool managed)
+{
+    return managed ? "consumer" : "classic";
+}
+
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
 static void list_json(const struct cairn_group_list *list)
@@ -21,6 +27,7 @@ static void list_json(const struct cairn_group_list *list)
         json_text_set(item, "name", g->name);
         json_text_set(item, "state", g->state);
         json_text_set(item, "protocol_type", g->protocol_type);
+        json_text_set(item, "group_protocol", protocol_name(g->managed));
         json_object_set_new(item, "coordinator", json_integer(g->coordinator_node));
         json_array_append_new(groups, item);
     }
@@ -31,20 +38,21 @@ static void list_json(const struct cairn_group_list *list)
 
 static void list_text(struct cli *cli, const struct cairn_group_list *list)
 {
-    static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR"};
+    static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL"};
     struct table *t;
 
     if (list->count == 0) {
         printf("No consumer groups.\n");
         return;
     }
-    t = table_new(titles, "lllr");
+    t = table_new(titles, "lllrl");
     for (size_t i = 0; i < list->count; i++) {
         const struct cairn_group_info *g = &list->groups[i];
         char node[16];
 
         snprintf(node, sizeof node, "%u", g->coordinator_node);
-        table_add(t, g->name, g->state, g->protocol_type[0] != '\0' ? g->protocol_type : "-", node);
+        table_add(t, g->name, g->state, g->protocol_type[0] != '\0' ? g->protocol_type : "-", node,
+                  protocol_name(g->managed));
     }
     table_print(t, cli);
     table_free(t);
@@ -109,6 +117,8 @@ static void describe_json(const struct cairn_group_description *d, const struct 
     json_text_set(out, "name", d->name);
     json_text_set(out, "state", d->state);
     json_text_set(out, "protocol_type", d->protocol_type);
+    json_text_set(out, "group_protocol", protocol_name(d->managed));
+    json_object_set_new(out, "classic_members", json_integer((json_int_t)d->classic_count));
     json_text_set(out, "assignor", d->protocol);
     json_text_set(out, "leader", d->leader);
     json_object_set_new(out, "generation", json_integer(d->generation));
@@ -151,6 +161,10 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
     printf("Group %s: %s, %zu member%s%s%s, generation %d, coordinator node %u\n", d->name, d->state, d->member_count,
            d->member_count == 1 ? "" : "s", d->protocol[0] != '\0' ? ", " : "", d->protocol, d->generation,
            d->coordinator_node);
+    if (d->managed) {
+        printf("The coordinator assigns (group.protocol=consumer). Members with the classic protocol: %zu\n",
+               d->classic_count);
+    }
     for (size_t i = 0; i < lag->count; i++) {
         const struct cairn_partition_lag *p = &lag->partitions[i];
         const struct cairn_group_member *m = owner_find(d, p->topic, p->partition);

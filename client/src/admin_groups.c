@@ -65,7 +65,8 @@ static struct cairn_group_list *list_build(const struct admin_part *parts, size_
             groups[n++] = (struct cairn_group_info){.name = admin_memory_text(&m, in->group),
                                                     .state = admin_memory_text(&m, in->state),
                                                     .protocol_type = admin_memory_text(&m, in->protocol_type),
-                                                    .coordinator_node = parts[i].node};
+                                                    .coordinator_node = parts[i].node,
+                                                    .managed = in->managed};
         }
     }
     qsort(groups, n, sizeof *groups, info_compare);
@@ -176,10 +177,12 @@ static struct cairn_group_description *description_build(const Cairn__Native__Gr
         d->protocol = admin_memory_text(&m, in->protocol);
         d->leader = admin_memory_text(&m, in->leader);
         d->generation = in->generation;
+        d->managed = in->managed;
         d->coordinator_node = in->coordinator_node;
         members = admin_memory_take(&m, in->n_members * sizeof *members);
         for (size_t i = 0; i < in->n_members; i++) {
             member_build(&m, in->members[i], &assignments[i], &members[i]);
+            d->classic_count += !in->members[i]->managed;
         }
         d->members = members;
         d->member_count = in->n_members;

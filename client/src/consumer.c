@@ -50,6 +50,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
     int auto_commit = 1;
     int done_by = 0;
     int isolation = 0;
+    int protocol = 0;
     uint32_t finish_ms = UINT32_MAX; /* not set */
     const struct option_field fields[] = {
         {.name = "done_by", .kind = OPTION_CHOICE, .target = &done_by, .choices = "poll|record"},
@@ -57,6 +58,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
         {.name = "finish_timeout_ms", .kind = OPTION_U32, .target = &finish_ms, .max = 86400000},
         {.name = "group_id", .kind = OPTION_TEXT, .target = &id},
         {.name = "group_instance_id", .kind = OPTION_TEXT, .target = &instance},
+        {.name = "group_protocol", .kind = OPTION_CHOICE, .target = &protocol, .choices = "classic|consumer"},
         {.name = "assignors", .kind = OPTION_TEXT, .target = &assignors},
         {.name = "from_offset", .kind = OPTION_CHOICE, .target = &from, .choices = "earliest|latest"},
         {.name = "auto_commit", .kind = OPTION_CHOICE, .target = &auto_commit, .choices = "false|true"},
@@ -107,6 +109,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
     }
     c->config.on_out_of_range = (enum consumer_policy)policy;
     c->records.skip_damaged = damaged == 1;
+    g->managed = protocol == 1;
     g->from_latest = from == 1;
     g->auto_commit = auto_commit == 1;
     c->config.done_by_record = done_by == 1;

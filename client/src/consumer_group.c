@@ -29,6 +29,12 @@ int consumer_group_options(struct cairn_consumer *c, const char *id, const char 
     if (rv != 0 || assignors[0] == '\0') {
         return rv;
     }
+    if (g->managed) {
+        snprintf(g->remote_assignor, sizeof g->remote_assignor, "%s", assignors);
+        return strcmp(assignors, "uniform") == 0 || strcmp(assignors, "range") == 0
+                   ? 0
+                   : error_set(error, ERR_CONFIG, "option assignors: with group_protocol=consumer it is uniform or range");
+    }
     g->assignor_count = 0;
     while (*assignors != '\0') {
         size_t length = strcspn(assignors, ",");
@@ -109,6 +115,11 @@ int cairn_consumer_subscribe(struct cairn_consumer *c, const char *const *topics
     }
     if (c->in_callback) {
         return error_set(error, ERR_INVALID, "subscribe: not allowed in a callback");
+    }
+    for (size_t i = 0; i < count && i < MEMBERSHIP_TOPICS_MAX && !c->config.group.managed; i++) {
+        if (topics[i] != NULL && topics[i][0] == '^') {
+            return error_set(error, ERR_INVALID, "subscribe: a regular expression needs group_protocol=consumer");
+        }
     }
     driver_run(&c->client->driver, task_subscribe, &t);
     if (t.rv == ERR_EXISTS) {

@@ -7,7 +7,9 @@ cairn_room(cairn_fsm
             consumer/consumer_types.c consumer/consumer_groups.c consumer/consumer_snapshot.c consumer/consumer_offsets.c consumer/consumer_pending.c consumer/deadlines.c
             consumer/coordinator.c consumer/coordinator_group.c consumer/coordinator_save.c consumer/coordinator_rebalance.c
             consumer/coordinator_join.c consumer/coordinator_session.c consumer/coordinator_offsets.c consumer/coordinator_admin.c
+            consumer/part_set.c consumer/topic_table.c consumer/targets.c
+            consumer/managed_topics.c consumer/managed_group.c consumer/managed_classic.c consumer/managed_beat.c
             txn/txns.c txn/txn_judge.c
-    LIBS cairn_native_proto cairn_record cairn_base PkgConfig::PROTOBUF_C PkgConfig::XXHASH)
+    LIBS cairn_native_proto cairn_kafka_proto cairn_record cairn_base PkgConfig::PROTOBUF_C PkgConfig::XXHASH)
 target_sources(cairn_fsm PRIVATE access/access_decide.c access/access_state.c)
 target_link_libraries(cairn_fsm PUBLIC cairn_access)

@@ -1,5 +1,5 @@
-/* AlterConfigs (resets every config that is not named) and IncrementalAlterConfigs, for topics. A broker's
- * configuration comes only from its configuration file, and groups, loggers and client metrics have no configuration.
+/* AlterConfigs (resets every config that is not named) and IncrementalAlterConfigs, for topics and groups. A broker's
+ * configuration comes only from its configuration file, and loggers and client metrics have no configuration.
  * Nothing is ever set there, so deleting always succeeds. */
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +23,7 @@ struct change {
 struct alteration {
     struct state *state;
     struct service_topic topic;
+    struct service_config group;
     int8_t type;
     struct kafka_string name;
     struct change *changes;
@@ -256,6 +257,71 @@ static bool build_settings(struct alteration *a, const struct metadata_topic *t)
     return true;
 }
 
+/* ---- groups ------------------------------------------------------------------------------------------------------ */
+
+static void group_altered(struct service_config *group)
+{
+    struct alteration *a = container_of(group, struct alteration, group);
+    if (group->error != 0) {
+        refuse(a, kafka_error_from_err(group->error, KAFKA_CONTROLLER), group->text);
+    }
+    release_one(a->state);
+}
+
+/* The new value of a group's config; "" resets it. Null: it stays. Counts the changes that set it in *@known. */
+static struct kafka_string group_value(const struct alteration *a, const struct kafka_config *config, uint32_t *known)
+{
+    const char *reset = config->source == KAFKA_SOURCE_GROUP ? "" : NULL;
+    struct kafka_string value = kafka_string(a->state->whole ? reset : NULL);
+
+    for (const struct change *c = a->changes; c < a->changes + a->n_changes; c++) {
+        if (kafka_string_equal(c->name, kafka_string(config->name))) {
+            value = c->operation == DELETE ? kafka_string(reset) : c->value;
+            *known += c->operation == SET && c->value.length > 0;
+        }
+    }
+    return value;
+}
+
+/* False: out of memory. */
+static bool prepare_group(struct alteration *a)
+{
+    struct kafka_request *r = a->state->r;
+    uint32_t n = 0;
+    uint32_t known = 0;
+    const struct kafka_config *configs = kafka_group_configs(r, a->name, &n);
+    struct metadata_setting *settings = kafka_alloc(r, n, sizeof *settings);
+    const char *name = kafka_text(r, a->name);
+
+    if (configs == NULL || settings == NULL || name == NULL) {
+        return false;
+    }
+    a->group = (struct service_config){.changes = settings,
+                                       .validate_only = a->state->validate_only,
+                                       .timeout_ms = READ_TIMEOUT_MS,
+                                       .done = group_altered};
+    for (uint32_t i = 0; i < n; i++) {
+        struct kafka_string value = group_value(a, &configs[i], &known);
+        struct metadata_setting *s = &settings[a->group.n_changes];
+        *s = (struct metadata_setting){kafka_alloc(r, CLUSTER_CONFIG_KEY_SIZE, 1), kafka_text(r, value)};
+        if (s->key == NULL || s->value == NULL) {
+            return false;
+        }
+        snprintf(s->key, CLUSTER_CONFIG_KEY_SIZE, "group.%s.%s", name, configs[i].name);
+        a->group.n_changes += value.length >= 0;
+    }
+    for (uint32_t i = 0; i < a->n_changes; i++) {
+        known += a->changes[i].operation == DELETE;
+    }
+    if (a->name.length == 0 || a->name.length > METADATA_NAME_MAX) {
+        refuse(a, KAFKA_ERROR_INVALID_REQUEST, "the name of a group has 1 to 249 bytes");
+    } else if (known < a->n_changes) {
+        refuse(a, KAFKA_ERROR_INVALID_CONFIG,
+               "a group has two configs, both numbers: consumer.session.timeout.ms and consumer.heartbeat.interval.ms");
+    }
+    return true;
+}
+
 /* ---- begin ------------------------------------------------------------------------------------------------------- */
 
 static bool sets_something(const struct alteration *a)
@@ -298,9 +364,6 @@ static void check_other(struct alteration *a)
     case KAFKA_RESOURCE_CLIENT_METRICS:
         text = "this cluster collects no metrics of clients";
         break;
-    case KAFKA_RESOURCE_GROUP:
-        text = "groups have no configuration of their own";
-        break;
     default:
         refuse(a, KAFKA_ERROR_INVALID_REQUEST, "no resource type has this number");
         return;
@@ -315,6 +378,9 @@ static bool prepare(struct alteration *a)
 {
     const struct metadata_topic *t = NULL;
 
+    if (a->type == KAFKA_RESOURCE_GROUP) {
+        return prepare_group(a);
+    }
     if (a->type == KAFKA_RESOURCE_BROKER) {
         check_broker(a);
     } else if (a->type != KAFKA_RESOURCE_TOPIC) {
@@ -347,6 +413,10 @@ static void read_done(struct service_topic *read)
     s->pending = 1; /* one for the loop below: answers may come inside the calls */
     for (uint32_t i = 0; i < s->n; i++) {
         struct alteration *a = &s->alterations[i];
+        if (a->error_code == 0 && a->group.n_changes > 0) {
+            s->pending++;
+            service_config(s->r->service, &s->r->ctx, &a->group);
+        }
         if (a->error_code != 0 || a->type != KAFKA_RESOURCE_TOPIC) {
             continue;
         }

@@ -3,8 +3,14 @@
 #define CAIRN_NODE_KAFKA_CONFIG_H
 
 #include "node/kafka/kafka_internal.h"
+#include "node/service/service_config.h"
 
-enum kafka_config_source { KAFKA_SOURCE_TOPIC = 1, KAFKA_SOURCE_STATIC_BROKER = 4, KAFKA_SOURCE_DEFAULT = 5 };
+enum kafka_config_source {
+    KAFKA_SOURCE_TOPIC = 1,
+    KAFKA_SOURCE_STATIC_BROKER = 4,
+    KAFKA_SOURCE_DEFAULT = 5,
+    KAFKA_SOURCE_GROUP = 8
+};
 enum kafka_resource {
     KAFKA_RESOURCE_TOPIC = 2,
     KAFKA_RESOURCE_BROKER = 4,
@@ -26,6 +32,9 @@ struct kafka_config {
 /* Sorted by name, allocated from the request's memory. NULL: out of memory. */
 struct kafka_config *kafka_topic_configs(struct kafka_request *r, const struct metadata_topic *t, uint32_t *n) MUST_USE;
 struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n) MUST_USE;
+struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, uint32_t *n) MUST_USE;
+/* Whether @key of the cluster is the first config that is set for a consumer group, and for which. */
+bool kafka_group_of_config(const struct metadata_fsm *m, const char *key, char group[CLUSTER_CONFIG_KEY_SIZE]);
 /* Explains the key, for people. NULL: there is no text for it. */
 const char *kafka_config_documentation(const char *name);
 

@@ -12,6 +12,10 @@ struct doc {
 };
 
 static const struct doc docs[] = {
+    /* groups */
+    {"consumer.heartbeat.interval.ms", NULL, "How often members with group.protocol=consumer send heartbeats."},
+    {"consumer.session.timeout.ms", NULL,
+     "A member with group.protocol=consumer that sends nothing for this long is removed from the group."},
     /* topics */
     {"cleanup.policy", "log.cleanup.policy",
      "What happens to old records: \"delete\" removes them by age and size, \"compact\" keeps the newest of each "

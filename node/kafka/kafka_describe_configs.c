@@ -87,7 +87,7 @@ static bool is_self(struct kafka_request *r, struct kafka_string name)
     return kafka_string_equal(name, kafka_string(self));
 }
 
-/* Groups, client metrics and loggers have no configuration here. They are described like those in Kafka for which none
+/* Client metrics and loggers have no configuration here. They are described like those in Kafka for which none
  * was set. */
 static void fill_empty(struct state *s, const struct kafka_describe_configs_request_resource *in,
                        struct kafka_describe_configs_response_result *out)
@@ -142,9 +142,12 @@ static bool fill_result(struct state *s, const struct kafka_describe_configs_req
         return fill_configs(s, in, configs, n, out);
     case KAFKA_RESOURCE_BROKER:
         return fill_broker(s, in, out);
+    case KAFKA_RESOURCE_GROUP:
+        fill_empty(s, in, out);
+        configs = kafka_group_configs(s->r, in->resource_name, &n);
+        return out->error_code != 0 || fill_configs(s, in, configs, n, out);
     case KAFKA_RESOURCE_BROKER_LOGGER:
     case KAFKA_RESOURCE_CLIENT_METRICS:
-    case KAFKA_RESOURCE_GROUP:
         fill_empty(s, in, out);
         return true;
     default:

@@ -74,6 +74,15 @@ struct coordinator_part kafka_group_offset(const char *topic, int32_t partition,
     };
 }
 
+int32_t *kafka_group_numbers(struct kafka_request *r, const struct blob *set)
+{
+    int32_t *numbers = kafka_alloc(r, part_set_count(set), sizeof *numbers);
+    for (uint32_t i = 0; numbers != NULL && i < part_set_count(set); i++) {
+        numbers[i] = part_number(part_set_at(set, i));
+    }
+    return numbers;
+}
+
 struct kafka_string kafka_group_string(const struct blob *blob)
 {
     return blob == NULL ? kafka_string("") : (struct kafka_string){blob->data, (int32_t)blob->size};

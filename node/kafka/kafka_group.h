@@ -33,6 +33,15 @@ const char *kafka_group_host(struct kafka_request *r, bool *ok);
 struct coordinator_part kafka_group_offset(const char *topic, int32_t partition, int64_t offset, int32_t leader_epoch,
                                            struct kafka_string metadata);
 
+/* Begin to describe the groups @ids. With @operations, the client asks what it may do with each of them, and
+ * kafka_group_operations() tells it in @done. */
+int kafka_group_describe(struct kafka_request *r, const struct kafka_string *ids, int32_t n, bool operations,
+                         void (*done)(struct service_groups *g)) MUST_USE;
+int32_t kafka_group_operations(struct kafka_request *r, const char *group);
+
+/* The numbers of a set of partitions, in the request's memory. NULL: out of memory. */
+int32_t *kafka_group_numbers(struct kafka_request *r, const struct blob *set);
+
 /* These borrow from the coordinator's answer. */
 struct kafka_string kafka_group_string(const struct blob *blob); /* NULL becomes "" */
 struct kafka_string kafka_group_string_or_null(const struct blob *blob);

@@ -13,6 +13,12 @@ static void free_state(struct kafka_request *r)
     service_groups_free(state->calls);
 }
 
+int32_t kafka_group_operations(struct kafka_request *r, const char *group)
+{
+    const struct describe_state *state = r->state;
+    return state->operations ? service_operations(r->service, &r->ctx, ACL_GROUP, group) : INT32_MIN;
+}
+
 static bool fill_members(struct kafka_request *r, const struct coordinator_describe *describe,
                          struct kafka_describe_groups_response_group *out)
 {
@@ -37,8 +43,8 @@ static bool fill_members(struct kafka_request *r, const struct coordinator_descr
 static bool fill(struct kafka_request *r, const struct coordinator_describe *describe,
                  struct kafka_describe_groups_response_group *out)
 {
-    const struct describe_state *state = r->state;
-    int error = describe->request.error;
+    /* Tools ask ConsumerGroupDescribe about a managed group. */
+    int error = describe->request.error == 0 && describe->managed ? ERR_GROUP_NOT_FOUND : describe->request.error;
 
     out->group_id = kafka_string(describe->group);
     out->error_message = kafka_string(NULL);
@@ -50,9 +56,7 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *des
         out->group_state = kafka_string(coordinator_state_name(describe->state));
         out->protocol_type = kafka_group_string(describe->protocol_type);
         out->protocol_data = kafka_group_string(describe->protocol);
-        out->authorized_operations = state->operations && r->version >= 3
-                                         ? service_operations(r->service, &r->ctx, ACL_GROUP, describe->group)
-                                         : INT32_MIN;
+        out->authorized_operations = kafka_group_operations(r, describe->group);
         return fill_members(r, describe, out);
     }
     out->error_code = kafka_group_error(error);
@@ -87,35 +91,38 @@ static void described(struct service_groups *g)
     kafka_answer(r, &response);
 }
 
-int kafka_describe_groups(struct kafka_request *r)
+int kafka_group_describe(struct kafka_request *r, const struct kafka_string *ids, int32_t n, bool operations,
+                         void (*done)(struct service_groups *g))
 {
     struct describe_state *state = kafka_alloc(r, 1, sizeof *state);
-    struct kafka_describe_groups_request m;
     bool ok = true;
-    int rv = kafka_describe_groups_request_decode(&r->message, r->version, &r->arena, &m);
 
-    if (rv != 0) {
-        return rv;
-    }
-    if (m.groups_count > (int32_t)SERVICE_GROUPS_MAX) {
+    if (n > (int32_t)SERVICE_GROUPS_MAX) {
         return ERR_TOO_BIG;
     }
     if (state == NULL) {
         return ERR_NOMEM;
     }
-    state->operations = m.include_authorized_operations;
-    state->calls = kafka_group_calls(r, (uint32_t)m.groups_count, COORDINATOR_DESCRIBE);
+    state->operations = operations;
+    state->calls = kafka_group_calls(r, (uint32_t)n, COORDINATOR_DESCRIBE);
     if (state->calls == NULL) {
         return ERR_NOMEM;
     }
     r->state = state;
     r->cleanup = free_state;
-    for (int32_t i = 0; i < m.groups_count; i++) {
-        state->calls->calls[i].op.u.describe.group = kafka_group_text(r, m.groups[i], &ok);
+    for (int32_t i = 0; i < n; i++) {
+        state->calls->calls[i].op.u.describe.group = kafka_group_text(r, ids[i], &ok);
     }
     if (!ok) {
         return ERR_NOMEM;
     }
-    kafka_group_ask(r, state->calls, described);
+    kafka_group_ask(r, state->calls, done);
     return 0;
+}
+
+int kafka_describe_groups(struct kafka_request *r)
+{
+    struct kafka_describe_groups_request m;
+    int rv = kafka_describe_groups_request_decode(&r->message, r->version, &r->arena, &m);
+    return rv != 0 ? rv : kafka_group_describe(r, m.groups, m.groups_count, m.include_authorized_operations, described);
 }

@@ -5,11 +5,12 @@
 #include "node/kafka/kafka_group.h"
 #include "proto/kafka/messages/list_groups.h"
 
-static const char type_classic[] = "Classic";
+static const char *const types[] = {"Classic", "Consumer"}; /* by whether the group is managed */
 
 struct list_state {
     struct service_list_groups list;
     struct kafka_request *request;
+    bool wanted[2]; /* of the types */
 };
 
 static void free_state(struct kafka_request *r)
@@ -38,17 +39,18 @@ static uint32_t states_of(const struct kafka_list_groups_request *m)
     return states;
 }
 
-static bool wants_classic(const struct kafka_list_groups_request *m)
+static bool wants(const struct kafka_list_groups_request *m, const char *type)
 {
     bool wanted = m->types_filter_count <= 0;
     for (int32_t i = 0; i < m->types_filter_count; i++) {
-        wanted = wanted || is_name(m->types_filter[i], type_classic);
+        wanted = wanted || is_name(m->types_filter[i], type);
     }
     return wanted;
 }
 
 static bool fill(struct kafka_request *r, const struct service_groups *g, struct kafka_list_groups_response *response)
 {
+    const struct list_state *state = r->state;
     size_t n = 0;
     for (uint32_t i = 0; g != NULL && i < g->n; i++) {
         n += g->calls[i].op.u.list.n_groups;
@@ -60,11 +62,12 @@ static bool fill(struct kafka_request *r, const struct service_groups *g, struct
     for (uint32_t i = 0; g != NULL && i < g->n; i++) {
         const struct coordinator_list *list = &g->calls[i].op.u.list;
         for (uint32_t k = 0; service_group_error(&g->calls[i]) == 0 && k < list->n_groups; k++) {
-            struct kafka_list_groups_response_group *out = &response->groups[response->groups_count++];
+            struct kafka_list_groups_response_group *out = &response->groups[response->groups_count];
+            response->groups_count += state->wanted[list->groups[k].managed];
             out->group_id = kafka_group_string(list->groups[k].id);
             out->protocol_type = kafka_group_string(list->groups[k].protocol_type);
             out->group_state = kafka_string(coordinator_state_name(list->groups[k].state));
-            out->group_type = kafka_string(type_classic);
+            out->group_type = kafka_string(types[list->groups[k].managed]);
         }
     }
     return true;
@@ -97,12 +100,8 @@ int kafka_list_groups(struct kafka_request *r)
     if (state == NULL) {
         return ERR_NOMEM;
     }
-    if (!wants_classic(&m)) {
-        struct kafka_list_groups_response response;
-        kafka_list_groups_response_init(&response);
-        kafka_answer(r, &response);
-        return 0;
-    }
+    state->wanted[0] = wants(&m, types[0]);
+    state->wanted[1] = wants(&m, types[1]);
     state->request = r;
     state->list.states = states_of(&m);
     state->list.done = listed;

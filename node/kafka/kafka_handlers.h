@@ -56,6 +56,8 @@
     X(DESCRIBE_PRODUCERS, describe_producers, DESCRIBES)                                                               \
     X(DESCRIBE_TRANSACTIONS, describe_transactions, READS)                                                             \
     X(LIST_TRANSACTIONS, list_transactions, READS)                                                                     \
+    X(CONSUMER_GROUP_HEARTBEAT, consumer_group_heartbeat, CHANGES)                                                     \
+    X(CONSUMER_GROUP_DESCRIBE, consumer_group_describe, DESCRIBES)                                                     \
     X(LIST_CONFIG_RESOURCES, list_config_resources, READS)
 
 #endif

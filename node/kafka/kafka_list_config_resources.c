@@ -1,5 +1,5 @@
-/* ListConfigResources: the resources that DescribeConfigs can describe. Groups and client metrics have no configuration
- * here, so none are listed. */
+/* ListConfigResources: the resources that DescribeConfigs can describe. Groups are listed if they have configs.
+ * Client metrics have none here. */
 #include "node/kafka/kafka_config.h"
 #include "proto/kafka/messages/list_config_resources.h"
 
@@ -22,10 +22,31 @@ static void add(struct kafka_list_config_resources_response *response, int8_t ty
         (struct kafka_list_config_resources_response_resource){name, type};
 }
 
+static bool add_groups(struct kafka_request *r, struct kafka_list_config_resources_response *response)
+{
+    uint32_t n;
+    const struct metadata_setting *set = cluster_config_settings(service_metadata(r->service), &n);
+    char group[CLUSTER_CONFIG_KEY_SIZE];
+
+    for (uint32_t i = 0; i < n; i++) {
+        if (kafka_group_of_config(service_metadata(r->service), set[i].key, group)) {
+            struct kafka_string name = kafka_format(r, "%s", group);
+            if (name.length < 0) {
+                return false;
+            }
+            add(response, KAFKA_RESOURCE_GROUP, name);
+        }
+    }
+    return true;
+}
+
 static bool add_all(struct kafka_request *r, struct kafka_list_config_resources_response *response, int8_t type)
 {
     const struct metadata_fsm *m = service_metadata(r->service);
 
+    if (type == KAFKA_RESOURCE_GROUP) {
+        return add_groups(r, response);
+    }
     if (type == KAFKA_RESOURCE_TOPIC) {
         list_for_each (pos, metadata_fsm_topics(m)) {
             add(response, type, kafka_string(list_entry(pos, struct metadata_topic, link)->name));
@@ -65,7 +86,7 @@ int kafka_list_config_resources(struct kafka_request *r)
         n = m.resource_types_count;
     }
     response.config_resources =
-        kafka_alloc(r, metadata_fsm_topic_count(metadata) + 2 * (size_t)metadata_fsm_nodes(metadata),
+        kafka_alloc(r, metadata_fsm_topic_count(metadata) + 2 * (size_t)metadata_fsm_nodes(metadata) + CLUSTER_CONFIG_SET_MAX,
                     sizeof *response.config_resources);
     if (response.config_resources == NULL) {
         return ERR_NOMEM;

@@ -240,6 +240,10 @@ int kafka_offset_fetch(struct kafka_request *r)
         } else {
             COPY_TOPICS(r, asked, m.topics, m.topics_count);
         }
+        if (r->version >= 9 && m.groups[i].member_epoch >= 0 && m.groups[i].member_id.length > 0) {
+            state->calls->calls[i].op.u.fetch.member = kafka_group_text(r, m.groups[i].member_id, &ok);
+            state->calls->calls[i].op.u.fetch.epoch = m.groups[i].member_epoch;
+        }
         state->calls->calls[i].op.u.fetch.stable = m.require_stable;
         ok = ok && asked->topics != NULL && set_call(r, asked, &state->calls->calls[i].op.u.fetch);
     }

@@ -21,6 +21,9 @@ static void free_state(struct kafka_request *r)
 /* Kafka's group coordinator has a code of its own for a fenced producer. */
 static int16_t code_of(int error)
 {
+    if (error == ERR_STALE_MEMBER_EPOCH) {
+        return KAFKA_ERROR_ILLEGAL_GENERATION; /* producers know only this one */
+    }
     return error == ERR_PRODUCER_FENCED ? KAFKA_ERROR_INVALID_PRODUCER_EPOCH : kafka_group_error(error);
 }
 

@@ -45,6 +45,7 @@ static void listed(struct service_list_groups *l)
             cairn__native__group_summary__init(summary);
             summary->group = group_text(list->groups[k].id);
             summary->protocol_type = group_text(list->groups[k].protocol_type);
+            summary->managed = list->groups[k].managed;
             summary->state = (char *)(uintptr_t)coordinator_state_name(list->groups[k].state);
         }
     }
@@ -96,6 +97,7 @@ static void fill_members(const struct coordinator_describe *describe, void **mem
         member->instance = group_text(from->info.instance);
         member->client_id = group_text(from->info.client_id);
         member->client_host = group_text(from->info.client_host);
+        member->managed = !from->classic;
         member->metadata = group_bytes(from->metadata);
         member->assignment = group_bytes(from->info.assignment);
     }
@@ -135,6 +137,7 @@ static void described(struct service_groups *g)
         group->protocol_type = group_text(describe->protocol_type);
         group->protocol = group_text(describe->protocol);
         group->leader = group_text(describe->leader);
+        group->managed = describe->managed;
         group->generation = describe->generation;
         group->n_members = describe->n_members;
         group->members = (Cairn__Native__DescribedMember **)members;

@@ -161,6 +161,60 @@ int native_group_heartbeat(struct native_session *session, struct native_call *c
     return 0;
 }
 
+/* ---- the new protocol (KIP-848) --------------------------------------------------------------------------------- */
+
+static void consumer_beaten(struct service_groups *g)
+{
+    struct group_request *r = group_request_of(g);
+    const struct coordinator_beat *beat = &g->calls[0].op.u.beat;
+    Cairn__Native__ConsumerHeartbeatResponse response = CAIRN__NATIVE__CONSUMER_HEARTBEAT_RESPONSE__INIT;
+
+    if (beat->text != NULL) {
+        native_fail(&r->request, beat->request.error, beat->text);
+    } else if (beat->request.error != 0) {
+        group_request_fail(r, beat->request.error, beat->group, NULL);
+    } else {
+        response.epoch = beat->epoch_out;
+        response.interval_ms = beat->interval_ms;
+        response.assignment = group_bytes(beat->assignment);
+        native_answer(&r->request, 0, &response.base, NULL);
+    }
+}
+
+int native_consumer_heartbeat(struct native_session *session, struct native_call *call)
+{
+    static const char *const no_topics[1];
+    const Cairn__Native__ConsumerHeartbeatRequest *m = native_message(call);
+    struct group_request *r = group_request_new(session, call, 1, COORDINATOR_BEAT);
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    r->groups->calls[0].op.u.beat = (struct coordinator_beat){
+        .group = m->group,
+        .member = m->member,
+        .epoch = m->epoch,
+        .client_id = r->client,
+        .client_host = r->host,
+        .session_timeout_ms = m->session_timeout_ms,
+        .interval_ms = m->interval_ms,
+        .instance = group_instance(m->instance),
+        .assignor = group_instance(m->assignor),
+        .regex = m->regex,
+        .names = m->n_topics > 0 ? (const char *const *)m->topics : no_topics,
+        .n_names = (uint32_t)m->n_topics,
+        .rebalance_timeout_ms = m->rebalance_timeout_ms,
+        .owned_given = true,
+        .owned = blob_new(m->owned.data, m->owned.len),
+        .by_name = true,
+    };
+    if (r->groups->calls[0].op.u.beat.owned == NULL) {
+        native_fail(&r->request, ERR_NOMEM, NULL);
+        return 0;
+    }
+    group_request_ask(r, consumer_beaten);
+    return 0;
+}
+
 /* ---- leave ------------------------------------------------------------------------------------------------------ */
 
 static void left(struct service_groups *g)

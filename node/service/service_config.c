@@ -14,6 +14,20 @@ static void finish(struct service_config *c, int error)
     c->done(c);
 }
 
+static int veto_group(struct service_config *c, const struct metadata_setting *change, const char *group)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    uint32_t n;
+
+    (void)cluster_config_settings(m, &n);
+    if (change->value[0] == '\0' || n < CLUSTER_CONFIG_SET_MAX - CLUSTER_CONFIG_RESERVE ||
+        cluster_config_named(m, cluster_config_find(change->key, NULL), group) != NULL) {
+        return 0;
+    }
+    snprintf(c->text, sizeof c->text, "%u configs are set already: reset those of groups that are gone", n);
+    return ERR_INVALID_CONFIG;
+}
+
 /* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
  * c->text. */
 static int veto(struct service_config *c, const struct metadata_setting *change)
@@ -23,6 +37,9 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     switch (cluster_config_find(change->key, name)) {
     case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
         return change->value[0] != '\0' ? tls_rules_check(change->value, c->text) : 0;
+    case CLUSTER_CONFIG_GROUP_SESSION_MS:
+    case CLUSTER_CONFIG_GROUP_HEARTBEAT_MS:
+        return veto_group(c, change, name);
     default:
         return 0;
     }

@@ -5,6 +5,8 @@
 
 #include "node/service/service_internal.h"
 
+#define LOOKUPS_MAX 3 /* for one call; its group may change between question and answer */
+
 struct service_groups *service_groups_new(uint32_t calls)
 {
     struct service_groups *g = calloc(1, sizeof *g + calls * sizeof g->calls[0]);
@@ -22,7 +24,11 @@ void service_groups_free(struct service_groups *g)
         return;
     }
     for (uint32_t i = 0; i < g->n; i++) {
+        if (g->calls[i].op.verb == COORDINATOR_BEAT) { /* it owns memory even if no coordinator has seen it */
+            g->calls[i].op.u.request.verb = COORDINATOR_BEAT;
+        }
         coordinator_request_release(&g->calls[i].op.u.request);
+        free(g->calls[i].matching);
     }
     free(g);
 }
@@ -37,6 +43,8 @@ static const char *group_named(const struct coordinator_op *op)
         return op->u.sync.group;
     case COORDINATOR_HEARTBEAT:
         return op->u.heartbeat.group;
+    case COORDINATOR_BEAT:
+        return op->u.beat.group;
     case COORDINATOR_LEAVE:
         return op->u.leave.group;
     case COORDINATOR_COMMIT:
@@ -236,8 +244,27 @@ static void release_one(struct service_groups *g)
 static void call_done(struct shard_op *op)
 {
     struct service_group_call *call = container_of(op, struct service_group_call, op.op);
+    struct service *s = call->request->service;
+    const struct coordinator_lookup *lookup = call->op.u.request.lookup;
+
+    if (lookup != NULL && !lookup->answered && !s->ending && call->lookups++ < LOOKUPS_MAX) {
+        service_managed_look_up(s, call);
+        return;
+    }
     after(call->request, &call->op);
     release_one(call->request);
+}
+
+void service_group_resume(struct service_group_call *call, int error)
+{
+    struct service *s = call->request->service;
+    if (error != 0) {
+        call->op.u.request.error = error;
+        release_one(call->request);
+        return;
+    }
+    call->op.u.request.revision = metadata_fsm_revision(service_metadata(s));
+    shards_submit(cluster_shards(s->cluster), call->op.group, &call->op.op);
 }
 
 static void submit(struct service *s, struct service_group_call *call, uint64_t internal)
@@ -246,7 +273,7 @@ static void submit(struct service *s, struct service_group_call *call, uint64_t 
     call->op.op.run = coordinator_op_run;
     call->op.op.done = call_done;
     before(call->request, &call->op);
-    shards_submit(cluster_shards(s->cluster), internal, &call->op.op);
+    service_group_resume(call, service_managed_prepare(s, call));
 }
 
 static void begin(struct service *s, const struct service_context *ctx, struct service_groups *g)

@@ -19,6 +19,7 @@
 #include "node/shard/coordinator_replica.h"
 
 #define SERVICE_GROUPS_MAX 1000u            /* consumer groups in one request */
+#define SERVICE_MATCHINGS_MAX 16u /* requests that wait for their regular expressions; more must try again */
 /* longest wait while the coordinators are created and elected for the first time */
 #define SERVICE_FIND_TIMEOUT_MS 5000u
 
@@ -54,6 +55,8 @@ uint32_t service_coordinator_of(const struct service *s, const char *group);
  *
  * - COORDINATOR_JOIN: the service fills in @uuid. Set @rebalance_timeout_ms < 0 to use the session timeout (version 0),
  *   @id_required from version 4, and @skip_assignment_known from version 9.
+ * - COORDINATOR_BEAT: the service chooses @member if it is NULL. @session_timeout_ms and @interval_ms are the client's
+ *   wishes, or 0. ERR_VERSION: the cluster's version is too old.
  * - COORDINATOR_LEAVE: besides the request's error, each member has its own in u.leave.members[i].error (versions 0 to
  *   2 return that one as the request's error).
  * - Parts (commit, fetch, forget) name their topic by @topic, or by @topic_name if @topic is nil. If the topic does not
@@ -68,6 +71,10 @@ struct service_groups;
 struct service_group_call {
     struct coordinator_op op;
     struct service_groups *request;
+    /* used by the service */
+    uint32_t lookups;
+    struct service_matching *matching;
+    char member[UUID_TEXT_SIZE];
 };
 struct service_groups {
     struct service *service;

@@ -56,6 +56,7 @@ struct service {
     struct cluster_proposal coordinators_proposal;
     struct list schema_works; /* struct service_schema: wait for the worker */
     bool schema_working;
+    uint32_t matchings; /* requests whose regular expressions wait for the same worker */
     uint32_t schemas_judged;
     struct service_txns txns;
 };
@@ -104,6 +105,11 @@ void service_abandon_elections(struct service *s);
 void service_free_produce(struct service *s);
 /* The internal group that @group belongs to. 0: the internal groups do not exist yet. */
 uint64_t service_internal_group(const struct service *s, const char *group);
+/* Give the call the configs of its group. Errors: ERR_VERSION, those of service_authorize() for its topics. */
+int service_managed_prepare(struct service *s, struct service_group_call *call) MUST_USE;
+/* Answer the coordinator's question for topics. service_group_resume() follows, perhaps inside the call. */
+void service_managed_look_up(struct service *s, struct service_group_call *call);
+void service_group_resume(struct service_group_call *call, int error);
 /* Asks the coordinators of transactions, for partitions. */
 struct verifier service_verifier(struct service *s);
 void service_init_txns(struct service *s);

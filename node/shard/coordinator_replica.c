@@ -254,6 +254,9 @@ static void feed(struct coordinator_replica *r, struct coordinator_op *op)
     case COORDINATOR_HEARTBEAT:
         coordinator_heartbeat(c, now, &op->u.heartbeat);
         break;
+    case COORDINATOR_BEAT:
+        coordinator_beat(c, now, &op->u.beat);
+        break;
     case COORDINATOR_LEAVE:
         coordinator_leave(c, now, &op->u.leave);
         break;

@@ -64,6 +64,11 @@
     X(ERR_INVALID_SESSION_TIMEOUT, 53, false, "the session timeout is outside the allowed range")                      \
     X(ERR_SUBSCRIBED, 54, false, "the consumer group is subscribed to the topic")                                      \
     X(ERR_OFFSET_METADATA_TOO_BIG, 55, false, "the metadata of a committed offset is larger than the limit")           \
+    X(ERR_FENCED_MEMBER_EPOCH, 80, false, "the consumer group went on without this member: join again")                \
+    X(ERR_STALE_MEMBER_EPOCH, 81, false, "not the member's current epoch")                                             \
+    X(ERR_UNRELEASED_INSTANCE, 82, false, "another member still uses this group.instance.id")                          \
+    X(ERR_UNSUPPORTED_ASSIGNOR, 83, false, "the coordinator has only the assignors uniform and range")                 \
+    X(ERR_INVALID_REGEX, 84, false, "not a regular expression in the syntax of RE2, or too complex")                   \
     X(ERR_INVALID_TIMESTAMP, 56, false, "record timestamp out of range")                                               \
     X(ERR_AUTHENTICATION, 90, false, "authentication failed, or is required")                                          \
     X(ERR_FORBIDDEN, 91, false, "the user lacks the right to do this")                                                 \

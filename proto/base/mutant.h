@@ -103,6 +103,9 @@
     X(COMMIT_TOLD_EARLY, "a commit of offsets is acknowledged when it is proposed")                                    \
     X(COORDINATE_BEFORE_BARRIER, "a new coordinator answers before an entry of its own term is applied")               \
     X(GENERATION_NOT_RAISED, "a rebalance does not raise the generation")                                              \
+    X(GIVEN_BEFORE_RELEASED, "a member of a managed group gets a partition that another one still holds")              \
+    X(TARGET_WITHOUT_EPOCH, "a managed group gets new targets, and keeps its epoch")                                   \
+    X(COMMIT_OF_OLDER_EPOCH, "a member of a managed group can commit offsets with an earlier epoch")                   \
     X(DEAD_SESSION_KEPT, "a member whose session has timed out stays in the group")                                    \
     X(COMMIT_WITHOUT_A_RECORD, "a client commits a transaction though one of its records was not written")             \
     X(COMMIT_UNFINISHED, "a client commits past a record that its program has not finished")                           \

@@ -37,6 +37,7 @@
     X(DELETE_GROUPS, delete_groups, 21, 1, 1)                                                                          \
     X(DELETE_OFFSETS, delete_offsets, 22, 1, 1)                                                                        \
     X(GROUP_LAG, group_lag, 23, 1, 1)                                                                                  \
+    X(CONSUMER_HEARTBEAT, consumer_heartbeat, 45, 1, 1)                                                                \
     X(UPGRADE_CLUSTER, upgrade_cluster, 24, 1, 1)                                                                      \
     X(ALTER_TOPIC, alter_topic, 25, 1, 1)                                                                              \
     X(REGISTRY, registry, 26, 1, 1)                                                                                    \

@@ -1,4 +1,4 @@
-/* The one file in C++: libprotobuf parses .proto texts and links descriptors, and nothing in C does.
+/* In C++, because libprotobuf parses .proto texts and links descriptors, and nothing in C does.
  *
  * Clients send a schema either as text or as a file descriptor in base64. Both become a linked descriptor, and its text
  * is the schema's one form. */

@@ -2,9 +2,11 @@
 # cannot be had here.
 if(TARGET cairnd AND NOT CAIRN_SANITIZE)
     find_package(Python3 COMPONENTS Interpreter REQUIRED)
-    foreach(name confluent-kafka-python kafka-python kcat kafkajs java-3 java-4)
+    set(only_confluent-kafka-2 --scenario new_groups) # Debian's version of it runs the others
+    foreach(name confluent-kafka-python kafka-python kcat kafkajs java-3 java-4 confluent-kafka-2)
         add_test(NAME interop_${name}
-                 COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --client ${name})
+                 COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --client ${name}
+                         ${only_${name}})
         set_tests_properties(interop_${name} PROPERTIES LABELS interop TIMEOUT 1500 SKIP_RETURN_CODE 77
                              ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
     endforeach()

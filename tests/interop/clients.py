@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import threading
 import time
 
@@ -47,6 +48,7 @@ class Client:
     static_members = True
     swallows = 0  # how many records a member may commit at its end without printing them
     transactions = False
+    new_groups = False  # group.protocol=consumer
     same_headers = False  # one set of headers for all records of a run
 
     def prepare(self):
@@ -84,6 +86,25 @@ class Python(Client):
 
 class Confluent(Python):
     transactions = True
+
+
+class Confluent2(Client):
+    name = "confluent-kafka-2"
+    transactions = new_groups = True
+    home = os.path.join(CACHE, "confluent-2")
+
+    def prepare(self):
+        if not os.path.isdir(os.path.join(self.home, "confluent_kafka")):
+            problem = _run([sys.executable, "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target", self.home,
+                            "confluent-kafka[avro,json,protobuf]==2.16.*"])
+            if problem:
+                raise LeftOut("pip cannot install it: " + problem)
+
+    def command(self):
+        return [sys.executable, os.path.join(HERE, "programs/confluent.py")]
+
+    def environment(self):
+        return {"PYTHONPATH": self.home}
 
 
 class KafkaPython(Python):
@@ -135,6 +156,7 @@ class Java(Client):
     def __init__(self, version):
         self.name = "java-" + version.split(".")[0]
         self.version = version
+        self.new_groups = self.name != "java-3"
         self.home = os.path.join(CACHE, "java-" + version)
 
     def prepare(self):
@@ -158,7 +180,7 @@ class Java(Client):
                 "%s/classes:%s/lib/*" % (self.home, self.home), "Client"]
 
 
-ALL = [Confluent("confluent-kafka-python", "confluent.py", "confluent_kafka"),
+ALL = [Confluent("confluent-kafka-python", "confluent.py", "confluent_kafka"), Confluent2(),
        KafkaPython("kafka-python", "kafka_python.py", "kafka"),
        Kcat("kcat", "kcat.py", ""), KafkaJs(), Java("3.9.1"), Java("4.1.0")]
 

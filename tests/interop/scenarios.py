@@ -1,13 +1,16 @@
 """What each client must be able to do. Each scenario gets the cluster, the client and its own topic name."""
+import json
 import os
 import subprocess
 import sys
 import time
+import types
 
 from clients import HERE, WAIT_LIMIT_S, Program
 from cluster import TestFailure, check, say, wait_until
 from groups import FETCH_OFFSETS, FIND_COORDINATOR, one, signed
 from native import Client, decode, encode
+from operating import Operator
 
 sys.path.insert(0, os.path.join(HERE, "programs"))
 import records  # noqa: E402
@@ -28,9 +31,9 @@ def check_record(client, line):
         check(line["h"] == wanted, "%s: record %d's headers came back as %s" % (client.name, i, line["h"]))
 
 
-def start_member(client, cluster, topic, instance=""):
+def start_member(client, cluster, topic, instance="", **more):
     return client.start("consume", bootstrap=cluster.kafka_bootstrap(), topic=topic, group=group_of(topic), count=0,
-                        instance=instance)
+                        instance=instance, **more)
 
 
 def group_of(topic):
@@ -349,6 +352,56 @@ def static_members(cluster, client, topic):
     returned.end()
 
 
+def check_group_admin(cluster, client, group):
+    said = {}
+    for line in client.call("group_admin", bootstrap=cluster.kafka_bootstrap(), group=group):
+        said.update(line)
+    wanted = {"type": "CONSUMER", "assignor": "uniform", "listed": True, "targets": list(range(PARTITIONS)),
+              "altered": [None, "INVALID_CONFIG", "INVALID_CONFIG"], "session": "50000"}
+    check({key: said[key] for key in wanted} == wanted, "%s: about the group: %s" % (client.name, said))
+
+
+def new_groups(cluster, client, topic):
+    """A group changes to the new protocol and back while records are written. In between its coordinator is killed."""
+    if not client.new_groups:
+        say("  %s has only the classic group protocol" % client.name)
+        return
+    operator = Operator(types.SimpleNamespace(build_dir=os.path.dirname(os.path.dirname(cluster.cairnd))), cluster)
+    group = group_of(topic)
+    cluster.create_topic(topic, PARTITIONS, 3)
+    operator.run("config set group.%s.consumer.heartbeat.interval.ms=300" % group)
+    producer = start_producer(client, cluster, topic, 100)
+
+    def settled(protocol, *members):
+        def look():
+            g = json.loads(operator.run("group describe %s --json" % group, None) or "{}")
+            shares = [len(m["partitions"]) for m in g.get("members", [])]
+            even = shares == [PARTITIONS // len(members)] * len(members)
+            return even and (g["state"], g["group_protocol"]) == ("Stable", protocol) and g
+        found = wait_until("%s: a %s group of %d is stable" % (client.name, protocol, len(members)), look, WAIT_LIMIT_S, 0.3)
+        for member, mark in [(m, len(m.of("committed"))) for m in members]:
+            member.wait("a member commits", lambda m, mark=mark: len(m.of("committed")) > mark)
+        return found
+
+    old = start_member(client, cluster, topic)
+    settled("classic", old)
+    new = start_member(client, cluster, topic, protocol="consumer")
+    coordinator = cluster.nodes[settled("consumer", old, new)["coordinator"]]
+    if client.name == "confluent-kafka-2":
+        check_group_admin(cluster, client, group)
+    coordinator.kill()
+    settled("consumer", old, new)
+    coordinator.start()
+    new.end()
+    settled("classic", old)
+    acked = acknowledged(producer.end())
+    cluster.wait_formed(3)
+    wait_processed(client, cluster, topic, [old, new], acked)
+    old.end()
+    check_consumed(client, old.of("o") + new.of("o"), acked, acked, doubles=False)
+    check_commits_kept(client, [old, new])
+
+
 def box(cluster, client, topic):
     """A typical user's program, unchanged except for the address: it produces records, consumes them and commits."""
     if client.name != "confluent-kafka-python":
@@ -426,4 +479,4 @@ def transactions(cluster, client, topic):
 
 
 SCENARIOS = {f.__name__: f for f in (codecs, offsets, admin, leader_loss, rolling_restart, groups, static_members,
-                                     transactions, box)}
+                                     new_groups, transactions, box)}

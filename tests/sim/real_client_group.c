@@ -37,6 +37,7 @@ struct group_part {
 struct group_ledger {
     struct list link;
     char name[32];
+    bool managed;
     int32_t generation;
     struct list parts;
     bool *alive; /* by member */
@@ -134,6 +135,11 @@ bool group_covered(struct oracle *o, struct group_ledger *l, char *why, size_t s
     return c.lacks == NULL;
 }
 
+void group_set_managed(struct group_ledger *l)
+{
+    l->managed = true;
+}
+
 void group_generation(struct group_ledger *l, int32_t generation)
 {
     l->generation = generation > l->generation ? generation : l->generation;
@@ -173,12 +179,15 @@ void group_processed(struct group_part *p, int64_t begin, int64_t end)
 
 /* ---- commits ------------------------------------------------------------------------------------------------------------ */
 
-size_t group_commit_begun(struct group_part *p, int32_t generation, int64_t offset)
+size_t group_commit_begun(struct group_part *p, uint64_t member, int32_t generation, int64_t offset)
 {
+    bool fenced = p->ledger->managed ? p->owned_generation > generation && p->owner != member
+                                     : p->ledger->generation > generation;
+
     p->commits = realloc(p->commits, (p->n_commits + 1) * sizeof *p->commits);
     assert(p->commits != NULL);
     p->commits[p->n_commits] = (struct group_commit){.offset = offset, .whole = p->whole, .generation = generation,
-                                                     .fenced = p->ledger->generation > generation};
+                                                     .fenced = fenced};
     return p->n_commits++;
 }
 

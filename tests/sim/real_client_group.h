@@ -19,6 +19,9 @@ void group_alive(struct group_ledger *l, uint64_t member, bool alive);
  * one (@why may be NULL). */
 bool group_covered(struct oracle *o, struct group_ledger *l, char *why, size_t size);
 
+/* Members of the new protocol take part. Each has an epoch of its own, so a commit is late only if its partition has had
+ * another owner since. */
+void group_set_managed(struct group_ledger *l);
 /* A member has joined @generation. */
 void group_generation(struct group_ledger *l, int32_t generation);
 int32_t group_generation_newest(const struct group_ledger *l);
@@ -28,7 +31,7 @@ void group_owned(struct oracle *o, struct group_part *p, int32_t generation, uin
 void group_processed(struct group_part *p, int64_t begin, int64_t end);
 
 /* A commit of @offset has begun. @generation: that of the member. Returns the number of the commit. */
-size_t group_commit_begun(struct group_part *p, int32_t generation, int64_t offset);
+size_t group_commit_begun(struct group_part *p, uint64_t member, int32_t generation, int64_t offset);
 /* The commit was acknowledged. @once: it was sent only once, so no other copy of it can be under way. */
 void group_commit_acked(struct oracle *o, struct group_part *p, size_t number, bool once);
 

@@ -268,7 +268,7 @@ static void commit(struct member *m)
                          .drops = m->driver.drops};
     for (unsigned i = 0; i < c->n; i++) {
         c->parts[i] = part_of(m, &o->parts.items[i]);
-        c->numbers[i] = group_commit_begun(c->parts[i], g->generation, o->parts.items[i].offset);
+        c->numbers[i] = group_commit_begun(c->parts[i], m->number, g->generation, o->parts.items[i].offset);
     }
     o->done = on_committed;
     o->owner = c;
@@ -399,12 +399,14 @@ static void poll(struct member *m)
 static void subscribe(struct member *m)
 {
     char names[CLIENT_TOPICS_MAX][16];
+    char regexes[CLIENT_TOPICS_MAX][17];
     const char *topics[CLIENT_TOPICS_MAX];
     int rv;
 
     for (unsigned t = 0; t < m->all->w->n_topics; t++) {
         client_topic_name(m->all->w, t, names[t]);
-        topics[t] = names[t];
+        snprintf(regexes[t], sizeof regexes[t], "^%.15s", names[t]);
+        topics[t] = m->lib->config.group.managed && m->number % 4 == 2 ? regexes[t] : names[t];
     }
     m->driver.engine.now_ns = env_now_ns(m->driver.env);
     rv = membership_subscribe(m->lib->group, topics, m->all->w->n_topics);
@@ -551,6 +553,13 @@ static void member_open(struct members *all, struct member *m, const char *group
     if (oracle_seed(all->w->oracle) % 3 == 0) {
         config.group.assignors[0] = ASSIGNOR_COOPERATIVE_STICKY;
         config.group.assignor_count = 1;
+    }
+    /* In a fifth of the seeds all members speak the new protocol. In another fifth every second one does, and the group
+     * changes its type as they come and go. */
+    if (oracle_seed(all->w->oracle) % 5 >= 3) {
+        group_set_managed(all->ledger);
+        config.group.managed = oracle_seed(all->w->oracle) % 5 == 4 || m->number % 2 == 0;
+        snprintf(config.group.remote_assignor, sizeof config.group.remote_assignor, m->number % 3 == 0 ? "range" : "uniform");
     }
     rv = consumer_new(&m->driver.engine, NULL, &config, &m->lib);
     assert(rv == 0);

@@ -38,9 +38,11 @@ extern "C" {
 
 struct cairn_group_info {
     const char *name;
-    const char *state;         /* "Empty", "PreparingRebalance", "CompletingRebalance", "Stable" */
+    const char *state;         /* "Empty", "PreparingRebalance", "CompletingRebalance", "Stable"; if it is managed,
+                                  "Assigning" and "Reconciling" take the place of the two in the middle */
     const char *protocol_type; /* "consumer"; "": the group has offsets but never had members */
     uint32_t coordinator_node;
+    bool managed; /* it uses the new protocol (group_protocol=consumer): the coordinator assigns the partitions */
 };
 
 struct cairn_group_list {
@@ -62,12 +64,14 @@ struct cairn_group_description {
     const char *name;
     const char *state;
     const char *protocol_type;
-    const char *protocol; /* the assignor; "" unless the state is "Stable" */
+    const char *protocol; /* the assignor; "" while a classic group is not "Stable" */
     const char *leader;   /* id of the member that assigns the partitions */
     int32_t generation;
     uint32_t coordinator_node;
     const struct cairn_group_member *members;
     size_t member_count;
+    bool managed;         /* as in cairn_group_info. Then it has no leader, and its generation is its epoch */
+    size_t classic_count; /* members that speak the classic protocol */
 };
 
 struct cairn_partition_lag {

@@ -81,9 +81,13 @@
  *   group_id                 the name of the consumer group; empty: the consumer is in no group. Default: empty
  *   group_instance_id        makes this a static member: after a restart within the session timeout it has the same
  *                            partitions again. Default: empty
+ *   group_protocol           classic: a member assigns the partitions, and all wait for each rebalance. consumer: the
+ *                            cluster assigns them (KIP-848), and only the partitions that move pause. A group can have
+ *                            members of both kinds. Default: classic
  *   assignors                how the group may distribute partitions, the preferred way first: range, roundrobin,
  *                            cooperative-sticky. With only cooperative-sticky, members go on reading the
- *                            partitions that they keep while the others are moved. Default: range,roundrobin
+ *                            partitions that they keep while the others are moved. With group_protocol=consumer it is
+ *                            uniform (if not set) or range. Default: range,roundrobin
  *   from_offset              where to begin if the group has not committed an offset: earliest or latest.
  *                            Default: earliest
  *   session_timeout_ms       a member that sends nothing for this long is removed from the group. Default: 45000

@@ -62,6 +62,7 @@ static void event_clear(struct membership *g)
 /* Stops joining, whatever step it is at. */
 static void membership_stop(struct membership *g)
 {
+    g->tenure++;
     call_stop(&g->call);
     call_stop(&g->heartbeat);
     if (g->begin != NULL) {
@@ -88,12 +89,15 @@ void membership_free(struct membership *g)
     free(g->assigned.items);
     free(g->added.items);
     free(g->event.parts.items);
+    free(g->regex);
+    free(g->claim.bytes);
+    free(g->claim_before.bytes);
     free(g);
 }
 
 static bool cooperative(const struct membership *g)
 {
-    return g->config.assignor_count == 1 && g->config.assignors[0] == ASSIGNOR_COOPERATIVE_STICKY;
+    return g->config.managed || (g->config.assignor_count == 1 && g->config.assignors[0] == ASSIGNOR_COOPERATIVE_STICKY);
 }
 
 void membership_event_post(struct membership *g, enum membership_event_kind kind, struct membership_parts *parts)
@@ -168,6 +172,12 @@ void membership_fenced(struct membership *g, bool keep_id)
         g->state = MEMBERSHIP_STABLE;
     }
     engine_wake_at(g->engine, 0);
+}
+
+void membership_left_behind(struct membership *g, int err)
+{
+    membership_trouble(g, err, "the group continued without this member: other members have its partitions now");
+    membership_fenced(g, err == ERR_ILLEGAL_GENERATION);
 }
 
 /* To join a new generation, the member first gives up the partitions that it cannot keep meanwhile. */
@@ -373,6 +383,7 @@ static void membership_step(struct membership *g)
     case MEMBERSHIP_FLUSHING:
         if (list_empty(&g->commits) || g->engine->now_ns >= g->flush_deadline_ns) {
             g->state = g->after_flush;
+            g->tenure++;
         } else {
             engine_wake_at(g->engine, g->flush_deadline_ns);
         }
@@ -383,7 +394,7 @@ static void membership_step(struct membership *g)
                 engine_wake_at(g->engine, g->retry_ns);
             } else {
                 call_stop(&g->heartbeat);
-                membership_ask_join(g);
+                (g->config.managed ? membership_beat_join : membership_ask_join)(g);
             }
         }
         break;
@@ -424,8 +435,7 @@ static void heartbeat_done(struct engine_call *call, int status, const struct fr
     } else if (status == ERR_REBALANCE) {
         g->rejoin = true;
     } else if (status == ERR_UNKNOWN_MEMBER || status == ERR_ILLEGAL_GENERATION) {
-        membership_trouble(g, status, "the group continued without this member: other members have its partitions now");
-        membership_fenced(g, status == ERR_ILLEGAL_GENERATION);
+        membership_left_behind(g, status);
     } else if (status == ERR_FENCED_INSTANCE) {
         membership_end(g, status, err_text(status));
     }
@@ -441,7 +451,9 @@ static void membership_heartbeat(struct membership *g)
     if (g->generation < 0 || g->state == MEMBERSHIP_JOINING || g->heartbeat != NULL) {
         return;
     }
-    if (g->engine->now_ns >= g->heartbeat_ns) {
+    if (g->config.managed) {
+        membership_beat(g);
+    } else if (g->engine->now_ns >= g->heartbeat_ns) {
         m.group = g->config.id;
         m.member = g->member;
         m.instance = g->config.instance;
@@ -474,12 +486,17 @@ static void leave_send(struct membership *g)
     Cairn__Native__LeaveGroupRequest m = CAIRN__NATIVE__LEAVE_GROUP_REQUEST__INIT;
     Cairn__Native__GroupLeaver leaver = CAIRN__NATIVE__GROUP_LEAVER__INIT;
     Cairn__Native__GroupLeaver *leavers = &leaver;
+    bool is_static = g->config.instance[0] != '\0';
     uint8_t message[MEMBERSHIP_ID_MAX + MEMBERSHIP_MEMBER_ID_SIZE + 32];
 
-    if (g->member[0] == '\0' || g->config.instance[0] != '\0') {
+    if (g->member[0] == '\0' || (is_static && !g->config.managed)) {
         return;
     }
     call_stop(&g->leave);
+    if (g->config.managed) {
+        g->leave = membership_beat_send(g, is_static ? -2 : -1, LEAVE_TIMEOUT_MS * NS_PER_MS, leave_done);
+        return;
+    }
     m.group = g->config.id;
     leaver.member = g->member;
     m.members = &leavers;
@@ -574,21 +591,29 @@ void membership_follow(struct membership *g)
 int membership_subscribe(struct membership *g, const char *const *topics, size_t count)
 {
     struct membership_parts parts = {0};
+    char *regex = NULL;
     int rv = count == 0 || count > MEMBERSHIP_TOPICS_MAX ? ERR_INVALID : 0;
 
     for (size_t i = 0; i < count && rv == 0; i++) {
         size_t length = topics[i] != NULL ? strlen(topics[i]) : 0;
+        if (g->config.managed && length > 0 && topics[i][0] == '^') {
+            rv = membership_regex_add(&regex, topics[i]);
+            continue;
+        }
         rv = length == 0 || length > CLIENT_TOPIC_NAME_MAX ? ERR_INVALID
                                                            : membership_parts_add(g->engine, &parts, topics[i], 0, 0);
     }
     if (rv != 0) {
         membership_parts_clear(g->engine, &parts);
         free(parts.items);
+        free(regex);
         return rv;
     }
     membership_parts_clear(g->engine, &g->topics);
     free(g->topics.items);
     g->topics = parts;
+    free(g->regex);
+    g->regex = regex;
     g->rejoin = true;
     g->failure = 0;
     g->away = false;

@@ -1,5 +1,5 @@
-/* A consumer's membership in a consumer group, with Kafka's classic protocol. It joins the group, assigns partitions
- * if it is the leader, sends heartbeats, and commits offsets.
+/* A consumer's membership in a consumer group, with Kafka's classic protocol or the new one (membership_beat.c). It
+ * joins the group, assigns partitions if it is the leader, sends heartbeats, and commits offsets.
  * When partitions come or go, the program must act. So it gets an event, which it takes when it polls. No partition
  * is taken away while the program works on its records, and it can commit first. A consumer without a subscription
  * only commits and fetches offsets.
@@ -38,6 +38,8 @@ struct membership_config {
     char instance[MEMBERSHIP_ID_MAX + 1];    /* "": a dynamic member */
     enum assignor assignors[ASSIGNOR_COUNT]; /* the preferred one first */
     size_t assignor_count;
+    bool managed;            /* the new protocol: the coordinator assigns */
+    char remote_assignor[8]; /* managed; "": any */
     uint32_t session_timeout_ms;
     uint32_t heartbeat_interval_ms;
     uint32_t max_poll_interval_ms; /* also how long the other members wait for this one in a rebalance */
@@ -84,6 +86,8 @@ struct membership_offsets {
     size_t end;                    /* the call is about the parts from @begin to here */
     size_t portion_max;            /* parts in one call */
     int32_t generation;            /* when it was begun */
+    uint64_t tenure;               /* likewise */
+    bool stale;                    /* it was refused for its epoch, and waits for the next one */
     uint64_t begun_ns;
     uint64_t deadline_ns;
     int status; /* commits: 0, or the error of the whole request or of the first partition that has one */
@@ -120,6 +124,11 @@ struct membership_watch { /* a topic that the leader has assigned */
     uint8_t id[16];
 };
 
+struct membership_claim { /* an assignment, as the coordinator sent it */
+    uint8_t *bytes;
+    size_t size;
+};
+
 struct membership {
     struct engine *engine;
     struct consumer *consumer;
@@ -144,6 +153,14 @@ struct membership {
     uint64_t heartbeat_ns;       /* the next one */
     uint64_t retry_ns;
     unsigned attempts;
+    /* With the new protocol. @generation is the member's epoch. */
+    uint64_t identity; /* its member id is made of it, and never changes */
+    char *regex;       /* part of the subscription; NULL: none */
+    struct membership_claim claim;
+    struct membership_claim claim_before; /* it counts until the member has let go */
+    bool claim_taken;                     /* the program has all of @claim, or gets it now */
+    bool beat_again;                      /* send a heartbeat as soon as the member is at rest */
+    uint64_t tenure; /* rises when the member loses partitions. Until then a commit may move on to a newer epoch */
     /* For the leader, from its join to its sync, and as long as the generation lasts. */
     struct membership_peer *members;
     size_t member_count;
@@ -233,6 +250,14 @@ void membership_end(struct membership *g, int err, const char *text);
 void membership_trouble(struct membership *g, int err, const char *text);
 /* The coordinator has removed this member. @keep_id: only the generation is over, and the member keeps its id. */
 void membership_fenced(struct membership *g, bool keep_id);
+void membership_left_behind(struct membership *g, int err); /* the same after a heartbeat; tells the program */
+/* Finds what an assignment changes. Partitions are first given up, then added. Errors: ERR_MALFORMED, ERR_NOMEM. */
+int membership_assignment_apply(struct membership *g, const uint8_t *bytes, size_t size) MUST_USE;
+void membership_beat_join(struct membership *g);
+void membership_beat(struct membership *g); /* sends a heartbeat if one is due */
+struct engine_call *membership_beat_send(struct membership *g, int32_t epoch, uint64_t timeout_ns,
+                                         void (*done)(struct engine_call *, int, const struct frame *));
+int membership_regex_add(char **regex, const char *part) MUST_USE; /* as an alternative. Errors: ERR_NOMEM */
 void membership_offsets_turn(struct membership *g);
 void membership_offsets_stop(struct membership *g);           /* all end with ERR_SHUTDOWN */
 void membership_offsets_cancel(struct membership_offsets *o); /* and freed, without @done */

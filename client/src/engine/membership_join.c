@@ -216,8 +216,7 @@ void membership_ask_join(struct membership *g)
     g->rejoin = false;
 }
 
-/* Finds the changes. Partitions are first given up, then added. */
-static int assignment_apply(struct membership *g, const uint8_t *bytes, size_t size)
+int membership_assignment_apply(struct membership *g, const uint8_t *bytes, size_t size)
 {
     struct membership_parts mine = {0};
     struct membership_parts kept = {0};
@@ -270,7 +269,7 @@ static void sync_done(struct engine_call *call, int status, const struct frame *
         m = cairn__native__sync_group_response__unpack(NULL, frame->header.message_length, frame->message);
         status = ERR_MALFORMED;
         if (m != NULL) {
-            status = assignment_apply(g, m->assignment.data, m->assignment.len);
+            status = membership_assignment_apply(g, m->assignment.data, m->assignment.len);
             cairn__native__sync_group_response__free_unpacked(m, NULL);
         }
     }

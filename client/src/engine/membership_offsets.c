@@ -111,6 +111,7 @@ static void offsets_begin(struct membership *g, struct membership_offsets *o, bo
 {
     o->asks = asks;
     o->generation = g->generation;
+    o->tenure = g->tenure;
     o->begun_ns = g->engine->now_ns;
     o->deadline_ns = g->engine->now_ns + timeout_ms * NS_PER_MS;
     g->commit_count += !asks;
@@ -300,7 +301,11 @@ static void offsets_answer(struct engine_call *call, int status, const struct fr
         commit_remember(o);
     }
     engine_wake_at(g->engine, 0);
-    if (offsets_continue(o, status)) {
+    if (status == ERR_STALE_MEMBER_EPOCH) { /* the answer to a heartbeat is on its way, or was lost */
+        o->stale = true;
+        g->heartbeat_ns = 0;
+    }
+    if (o->stale || offsets_continue(o, status)) {
         o->text[0] = '\0';
         return;
     }
@@ -431,11 +436,16 @@ static bool offsets_turn(struct membership_offsets *o)
         return true;
     }
     engine_wake_at(engine, o->deadline_ns);
+    if (o->group->config.managed && o->tenure == o->group->tenure && o->generation > 0 &&
+        o->generation < o->group->generation) {
+        o->generation = o->group->generation;
+        o->stale = false;
+    }
     if (!o->asks && o->generation != o->group->generation) { /* it may belong to another member by now */
         offsets_detach(o, ERR_ILLEGAL_GENERATION);
         return true;
     }
-    if (!offsets_known(o)) {
+    if (o->stale || !offsets_known(o)) {
         return false;
     }
     for (size_t i = o->begin; i < o->parts.count; i++) {

@@ -113,6 +113,35 @@ int groups_add_item(struct consumer_groups *f, const char *id, struct consumer_g
     return 0;
 }
 
+void consumer_groups_pack_managed(const struct managed_member *m, Cairn__Command__ConsumerMember *to)
+{
+    to->epoch = m->epoch;
+    to->previous_epoch = m->previous_epoch;
+#define X(name)                                                                                                        \
+    if (m->name != NULL) {                                                                                             \
+        to->name = (ProtobufCBinaryData){m->name->size, (uint8_t *)m->name->data};                                     \
+    }
+    MANAGED_BLOBS(X)
+#undef X
+}
+
+static bool decode_blob(const ProtobufCBinaryData *bytes, struct blob **out)
+{
+    *out = bytes->len > 0 ? blob_new(bytes->data, bytes->len) : NULL;
+    return *out != NULL || bytes->len == 0;
+}
+
+static int decode_managed(const Cairn__Command__ConsumerMember *c, struct managed_member *m)
+{
+    bool ok = true;
+    m->epoch = c->epoch;
+    m->previous_epoch = c->previous_epoch;
+#define X(name) ok = ok && decode_blob(&c->name, &m->name);
+    MANAGED_BLOBS(X)
+#undef X
+    return ok ? 0 : ERR_NOMEM;
+}
+
 int groups_decode_member(const Cairn__Command__ConsumerMember *c, struct consumer_member *m)
 {
     memset(m, 0, sizeof *m);
@@ -140,7 +169,7 @@ int groups_decode_member(const Cairn__Command__ConsumerMember *c, struct consume
             return ERR_NOMEM;
         }
     }
-    return 0;
+    return decode_managed(c, &m->managed);
 }
 
 int groups_replace_text(struct blob **blob, const char *text)
@@ -183,6 +212,48 @@ static int save_members(struct saved_group *g, const Cairn__Command__ConsumerGro
     return 0;
 }
 
+/* Commands usually name members in their order, so the search begins after the last match. */
+static struct consumer_member *find_member(const struct saved_group *g, const char *id, uint32_t *hint)
+{
+    for (uint32_t i = 0; i < g->n_members; i++) {
+        uint32_t at = (*hint + i) % g->n_members;
+        if (blob_is(g->members[at].id, id)) {
+            *hint = at + 1;
+            return &g->members[at];
+        }
+    }
+    return NULL;
+}
+
+/* Remove c->removed, then replace or add the members of @c. */
+static int change_members(struct saved_group *g, const Cairn__Command__ConsumerGroupSave *c)
+{
+    uint32_t hint = 0;
+    struct consumer_member *m = c->removed[0] == '\0' ? NULL : find_member(g, c->removed, &hint);
+    if (m != NULL) {
+        consumer_member_clear(m);
+        memmove(m, m + 1, (g->n_members - hint) * sizeof *m);
+        g->n_members--;
+    }
+    for (size_t i = 0; i < c->n_members; i++) {
+        m = find_member(g, c->members[i]->member, &hint);
+        if (m != NULL) {
+            consumer_member_clear(m);
+        } else {
+            m = realloc(g->members, (g->n_members + 1) * sizeof *m);
+            if (m == NULL) {
+                return ERR_NOMEM;
+            }
+            g->members = m;
+            m += g->n_members++;
+        }
+        if (groups_decode_member(c->members[i], m) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    return 0;
+}
+
 static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerGroupSave *c,
                       struct consumer_groups_reply *reply)
 {
@@ -192,6 +263,10 @@ static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerG
     int rv;
     if (c->generation < 0 || c->n_members > CONSUMER_MEMBERS_MAX) {
         reply->error = ERR_INVALID;
+        return 0;
+    }
+    if (c->partial && (item == NULL || !item->group.managed || c->sequence != item->group.sequence + 1)) {
+        reply->error = ERR_ILLEGAL_GENERATION; /* a save before it was lost */
         return 0;
     }
     if (item == NULL) {
@@ -207,28 +282,18 @@ static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerG
     was_empty = g->n_members == 0;
     if (groups_replace_text(&g->protocol_type, c->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, c->protocol) != 0 || groups_replace_text(&g->leader, c->leader) != 0 ||
-        save_members(g, c) != 0) {
+        (c->partial ? change_members(g, c) : save_members(g, c)) != 0) {
         return ERR_NOMEM;
     }
     g->generation = c->generation;
     g->assigned = c->assigned;
+    g->managed = c->managed;
+    g->sequence = c->sequence;
+    g->revision = c->revision;
     if (g->n_members == 0 && !was_empty) {
         g->empty_since_ms = f->age.ms;
     }
     return 0;
-}
-
-/* Assignments usually come in the order of the members, so the search begins after the last match. */
-static struct consumer_member *find_member(const struct saved_group *g, const char *id, uint32_t *hint)
-{
-    for (uint32_t i = 0; i < g->n_members; i++) {
-        uint32_t at = (*hint + i) % g->n_members;
-        if (blob_is(g->members[at].id, id)) {
-            *hint = at + 1;
-            return &g->members[at];
-        }
-    }
-    return NULL;
 }
 
 static int apply_assign(struct consumer_groups *f, const Cairn__Command__ConsumerGroupAssign *c,
@@ -344,6 +409,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     size_t size;
     /* Older programs must understand what they know. */
     command->version = command->kind_case >= CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND ? 2 : 1;
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE && command->save->managed) {
+        command->version = 3;
+    }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
         return NULL;
@@ -396,6 +464,20 @@ static uint32_t digest_blob(uint32_t crc, const struct blob *blob)
     return blob == NULL ? crc : crc32c(crc, blob->data, blob->size);
 }
 
+static uint32_t digest_managed(uint32_t crc, const struct saved_group *g)
+{
+    uint64_t words[2] = {g->sequence, g->revision};
+    for (uint32_t i = 0; i < g->n_members; i++) {
+        const struct managed_member *m = &g->members[i].managed;
+        int32_t epochs[2] = {m->epoch, m->previous_epoch};
+        crc = crc32c(crc, epochs, sizeof epochs);
+#define X(name) crc = digest_blob(crc, m->name);
+        MANAGED_BLOBS(X)
+#undef X
+    }
+    return crc32c(crc, words, sizeof words);
+}
+
 static uint32_t digest_group(const struct saved_group *g)
 {
     int64_t words[5] = {g->generation, g->assigned, g->empty_since_ms, g->n_members, g->n_offsets};
@@ -418,7 +500,7 @@ static uint32_t digest_group(const struct saved_group *g)
             crc = digest_blob(crc, m->protocols[p].metadata);
         }
     }
-    return crc + groups_digest_offsets(saved_item_of(g));
+    return (g->managed ? digest_managed(crc, g) : crc) + groups_digest_offsets(saved_item_of(g));
 }
 
 uint32_t consumer_groups_digest(const struct consumer_groups *f)

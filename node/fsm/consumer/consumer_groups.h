@@ -37,6 +37,9 @@ struct saved_group {
     struct blob *leader;
     int32_t generation;
     bool assigned; /* false: the members have joined and wait for their assignments */
+    bool managed;      /* KIP-848: the coordinator assigns, and @generation is the group's epoch */
+    uint64_t sequence; /* managed: counts the saves */
+    uint64_t revision; /* managed: of the metadata from which the targets were computed */
     int64_t empty_since_ms;
     uint32_t n_members;
     struct consumer_member *members;
@@ -76,6 +79,9 @@ const struct consumer_offset *consumer_groups_offset_next(const struct saved_gro
 bool consumer_groups_is_pending(const struct consumer_groups *f, const char *group, const struct uuid *topic,
                                 int32_t partition);
 const struct txns *consumer_groups_txns(const struct consumer_groups *f);
+
+/* Set the fields of @to that only members of managed groups have. They borrow from @m. */
+void consumer_groups_pack_managed(const struct managed_member *m, Cairn__Command__ConsumerMember *to);
 
 /* Pack a command as an entry's payload (kind COMMAND). NULL: out of memory, or the command is larger than an entry may
  * be. */

@@ -3,7 +3,7 @@
 #ifndef CAIRN_FSM_CONSUMER_LIMITS_H
 #define CAIRN_FSM_CONSUMER_LIMITS_H
 
-#define CONSUMER_COMMAND_VERSION 2 /* newest command version that this program knows */
+#define CONSUMER_COMMAND_VERSION 3 /* newest command version that this program knows */
 /* the transactions' commands are proposed only from this cluster version on */
 #define CONSUMER_TRANSACTIONS_METADATA_VERSION 5
 #define CONSUMER_NAME_MAX 249      /* bytes: group ids, protocol types and names, instance and client ids, hosts */
@@ -25,6 +25,13 @@
 #define CONSUMER_COMMIT_BYTES_MAX (4u << 20) /* bytes of metadata per request */
 /* groups that one expiry command may exempt; if there are more, the expiry waits */
 #define CONSUMER_EXPIRE_SPARED_MAX 10000u
+
+/* Managed groups (KIP-848). */
+#define CONSUMER_MANAGED_METADATA_VERSION 6 /* they exist from this cluster version on */
+#define CONSUMER_PARTITIONS_MAX 100000u     /* that one group reads; targets and assignments fit in one entry */
+#define CONSUMER_SUBSCRIBED_MAX 500000u     /* topics of each member, added up over the group */
+#define CONSUMER_REGEX_MAX 8192u            /* bytes */
+#define CONSUMER_WAITING_INTERVAL_MS 500    /* between the heartbeats of a member that waits for partitions */
 
 #define CONSUMER_SESSION_TIMEOUT_MIN_MS 6000       /* group.min.session.timeout.ms */
 #define CONSUMER_SESSION_TIMEOUT_MAX_MS 1800000    /* group.max.session.timeout.ms */

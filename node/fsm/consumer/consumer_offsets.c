@@ -51,6 +51,9 @@ int groups_fence(const struct saved_item *item, const Cairn__Command__ConsumerGr
     }
     for (uint32_t i = 0; i < g->n_members; i++) {
         if (blob_is(g->members[i].id, c->member)) {
+            if (g->managed) {
+                return consumer_member_check_epoch(&g->members[i], c->generation);
+            }
             return c->generation == g->generation || MUTANT(COMMIT_OF_OLDER_GENERATION) ? 0 : ERR_ILLEGAL_GENERATION;
         }
     }

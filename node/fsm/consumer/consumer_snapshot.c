@@ -48,6 +48,9 @@ static int put_group(const struct saved_group *g, struct snapshot *s)
     group.assigned = g->assigned;
     group.empty_since_ms = g->empty_since_ms;
     group.members = g->n_members;
+    group.managed = g->managed;
+    group.sequence = g->sequence;
+    group.revision = g->revision;
     item.kind_case = CAIRN__STATE__CONSUMER_GROUPS_ITEM__KIND_GROUP;
     item.group = &group;
     return snapshot_put(s, &item.base);
@@ -77,6 +80,7 @@ static int put_member(const struct consumer_member *m, struct snapshot *s)
         member.protocols = pointers;
         member.n_protocols = m->n_protocols;
         member.assignment = bytes_of(m->assignment);
+        consumer_groups_pack_managed(&m->managed, &member);
         item.kind_case = CAIRN__STATE__CONSUMER_GROUPS_ITEM__KIND_MEMBER;
         item.member = &member;
         rv = snapshot_put(s, &item.base);
@@ -266,6 +270,9 @@ static int take_group(struct consumer_groups *f, struct restore *r, const Cairn_
     r->i = from->members;
     g->generation = from->generation;
     g->assigned = from->assigned;
+    g->managed = from->managed;
+    g->sequence = from->sequence;
+    g->revision = from->revision;
     g->empty_since_ms = from->empty_since_ms;
     if (groups_replace_text(&g->protocol_type, from->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, from->protocol) != 0 || groups_replace_text(&g->leader, from->leader) != 0) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/cursor.h"
+#include "proto/base/mutant.h"
 
 struct blob *blob_new(const void *data, size_t size)
 {
@@ -65,6 +66,35 @@ void consumer_protocols_free(struct consumer_protocol *protocols, uint32_t n)
     free(protocols);
 }
 
+void managed_member_clear(struct managed_member *m)
+{
+#define X(name) blob_release(m->name);
+    MANAGED_BLOBS(X)
+#undef X
+    memset(m, 0, sizeof *m);
+}
+
+void managed_member_inherit(struct managed_member *to, const struct managed_member *from)
+{
+    bool away = from->epoch == CONSUMER_EPOCH_AWAY;
+    blob_release(to->target);
+    blob_release(to->assigned);
+    blob_release(to->revoking);
+    to->epoch = away ? 0 : from->epoch;
+    to->previous_epoch = away ? 0 : from->previous_epoch;
+    to->target = blob_acquire(from->target);
+    to->assigned = away ? NULL : blob_acquire(from->assigned);
+    to->revoking = blob_acquire(from->revoking);
+}
+
+int consumer_member_check_epoch(const struct consumer_member *m, int32_t epoch)
+{
+    if (epoch > 0 && (epoch == m->managed.epoch || MUTANT(COMMIT_OF_OLDER_EPOCH))) {
+        return 0;
+    }
+    return consumer_member_is_classic(m) ? ERR_ILLEGAL_GENERATION : ERR_STALE_MEMBER_EPOCH;
+}
+
 int consumer_member_copy(struct consumer_member *to, const struct consumer_member *from)
 {
     memset(to, 0, sizeof *to);
@@ -86,6 +116,10 @@ int consumer_member_copy(struct consumer_member *to, const struct consumer_membe
     to->assignment = blob_acquire(from->assignment);
     to->session_timeout_ms = from->session_timeout_ms;
     to->rebalance_timeout_ms = from->rebalance_timeout_ms;
+    to->managed = from->managed;
+#define X(name) blob_acquire(to->managed.name);
+    MANAGED_BLOBS(X)
+#undef X
     return 0;
 }
 
@@ -97,6 +131,7 @@ void consumer_member_clear(struct consumer_member *m)
     blob_release(m->client_id);
     blob_release(m->client_host);
     blob_release(m->assignment);
+    managed_member_clear(&m->managed);
     memset(m, 0, sizeof *m);
 }
 
@@ -136,7 +171,7 @@ size_t consumer_member_bytes(const struct consumer_member *m)
     for (uint32_t i = 0; i < m->n_protocols; i++) {
         bytes += 16 + blob_size(m->protocols[i].name) + blob_size(m->protocols[i].metadata);
     }
-    return bytes;
+    return bytes + blob_size(m->managed.names) + blob_size(m->managed.regex) + blob_size(m->managed.rack);
 }
 
 /* ConsumerProtocolSubscription: every version begins with the version number and the topics. Returns the number of

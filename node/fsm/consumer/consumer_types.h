@@ -29,6 +29,29 @@ struct consumer_protocol {
     struct blob *metadata;
 };
 
+#define CONSUMER_EPOCH_AWAY (-2) /* a static member has left, and will be back */
+
+/* X(name): the blobs of struct managed_member. ConsumerMember in command.proto has fields of the same names. */
+#define MANAGED_BLOBS(X) X(names) X(regex) X(assignor) X(rack) X(target) X(assigned) X(revoking)
+
+/* What a member has in a managed group (KIP-848); all 0 in a classic group. Empty blobs are NULL. */
+struct managed_member {
+    int32_t epoch;
+    int32_t previous_epoch;
+    /* Members of the classic protocol do not have these four. */
+    struct blob *names; /* in the form of a classic subscription */
+    struct blob *regex;
+    struct blob *assignor;
+    struct blob *rack;
+    /* Sets of partitions (part_set.h). */
+    struct blob *target;   /* what it should have in the group's epoch */
+    struct blob *assigned; /* what it may read now */
+    struct blob *revoking; /* what it must give up, and may still hold */
+};
+void managed_member_clear(struct managed_member *m);
+/* @to gets the epochs and the partitions of @from. If @from is away, it gets only the target. */
+void managed_member_inherit(struct managed_member *to, const struct managed_member *from);
+
 /* A member as it is saved. Owns the array and one reference to each blob. */
 struct consumer_member {
     struct blob *id;
@@ -40,7 +63,19 @@ struct consumer_member {
     uint32_t n_protocols;
     struct consumer_protocol *protocols; /* the member's preferred protocol first */
     struct blob *assignment;    /* NULL: none */
+    struct managed_member managed;
 };
+static inline bool consumer_member_is_classic(const struct consumer_member *m)
+{
+    return m->n_protocols > 0;
+}
+/* The subscription that names its topics. A consumer names the same ones with each protocol. */
+static inline struct blob *consumer_member_names(const struct consumer_member *m)
+{
+    return consumer_member_is_classic(m) ? m->protocols[0].metadata : m->managed.names;
+}
+/* In a managed group. Errors: ERR_STALE_MEMBER_EPOCH; for a classic member ERR_ILLEGAL_GENERATION. */
+int consumer_member_check_epoch(const struct consumer_member *m, int32_t epoch) MUST_USE;
 /* Copy a member; the blobs are shared. Errors: ERR_NOMEM, @to is empty. */
 int consumer_member_copy(struct consumer_member *to, const struct consumer_member *from) MUST_USE;
 void consumer_member_clear(struct consumer_member *m); /* to empty */

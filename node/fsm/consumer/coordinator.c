@@ -77,6 +77,9 @@ bool coordinator_begin(struct coordinator *c, uint64_t now_ms, struct coordinato
         return false;
     }
     c->now_ms = now_ms;
+    if (request->revision != 0) { /* its sender knows the metadata */
+        c->migration = request->migration;
+    }
     return true;
 }
 
@@ -99,6 +102,7 @@ static void check_group(const struct live_group *g)
     assert(g->n_joins == 0 || g->state == COORDINATOR_PREPARING);
     assert((g->state == COORDINATOR_EMPTY) <= (g->n_members == 0));
     assert(g->n_members > 0 || g->state == COORDINATOR_EMPTY || g->state == COORDINATOR_PREPARING);
+    assert(!g->unsaved);
     assert(g->saved <= g->change);
     assert(!waits || deadline_is_set(&g->rebalance));
     assert(!g->dirty || deadline_is_set(&g->retry));
@@ -153,7 +157,7 @@ int coordinator_propose(struct coordinator *c, Cairn__Command__ConsumerGroupComm
     }
     t->request = request;
     t->group = g;
-    t->full = command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE;
+    t->full = command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE && !command->save->partial;
     if (g != NULL) {
         t->change = g->change;
         g->tickets++;

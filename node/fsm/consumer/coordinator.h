@@ -1,6 +1,6 @@
 /* The coordinator of the consumer groups in one internal Raft group. It runs on that Raft group's leader and handles
- * Kafka's classic protocol (join, sync, heartbeat, leave), offsets, and administrators' requests. Pure: the caller
- * passes in the time and a small vtable for everything else.
+ * Kafka's classic protocol (join, sync, heartbeat, leave), the new one (KIP-848), offsets, and administrators'
+ * requests. Pure: the caller passes in the time and a small vtable for everything else.
  *
  * A request changes the volatile state at once. If its answer reveals a change, the answer waits until the command that
  * saves the change is committed. So when a coordinator dies, no client has seen a generation, a permanent member id or
@@ -18,6 +18,7 @@
 #define CAIRN_FSM_CONSUMER_COORDINATOR_H
 
 #include "node/fsm/consumer/consumer_groups.h"
+#include "node/fsm/consumer/part_set.h"
 
 struct coordinator;
 
@@ -32,7 +33,8 @@ enum coordinator_verb {
     COORDINATOR_DELETE,
     COORDINATOR_DESCRIBE,
     COORDINATOR_LIST,
-    COORDINATOR_SETTLE
+    COORDINATOR_SETTLE,
+    COORDINATOR_BEAT
 };
 
 enum coordinator_state {
@@ -40,9 +42,27 @@ enum coordinator_state {
     COORDINATOR_PREPARING,  /* PreparingRebalance: waits for joins */
     COORDINATOR_COMPLETING, /* CompletingRebalance: waits for the leader's assignments */
     COORDINATOR_STABLE,
+    COORDINATOR_ASSIGNING,   /* a managed group needs new targets */
+    COORDINATOR_RECONCILING, /* members of a managed group are on their way to their targets */
     COORDINATOR_DEAD /* in answers only: the group does not exist */
 };
 const char *coordinator_state_name(enum coordinator_state state); /* as Kafka spells it */
+
+/* The coordinator does not know the topics. If a request of a managed group's member needs them, it changes nothing and
+ * is answered with ERR_LEADER_NOT_READY and this question. The caller fills in each @topics, sets @answered, and passes
+ * the request in again. */
+struct coordinator_lookup {
+    bool answered;
+    uint32_t n;
+    struct coordinator_subscription {
+        struct blob *names; /* see consumer_subscription_each() */
+        struct blob *regex; /* NULL: none */
+        struct topic_table topics;
+    } items[]; /* the first one is the sender's */
+};
+
+/* group.consumer.migration.policy: whether a group with members may change its type. */
+enum { COORDINATOR_NO_UPGRADE = 1, COORDINATOR_NO_DOWNGRADE = 2 };
 
 /* Every request begins with this struct. */
 struct coordinator_request {
@@ -50,6 +70,9 @@ struct coordinator_request {
     uint8_t verb;     /* enum coordinator_verb, set by the call that submits */
     uint32_t host;    /* a hash of the client's host; 0: no limit for new groups */
     int error;        /* answer: err.h */
+    uint8_t migration; /* COORDINATOR_NO_UPGRADE and COORDINATOR_NO_DOWNGRADE */
+    uint64_t revision; /* of the caller's metadata */
+    struct coordinator_lookup *lookup; /* answer; NULL in a new request */
     uint64_t save;    /* used by the coordinator: the answer waits until this change of the group is saved */
 };
 
@@ -92,6 +115,9 @@ struct coordinator_join {
     bool skip_assignment;
     uint32_t n_members; /* only the leader gets the members */
     struct coordinator_join_member *members;
+    /* used by the coordinator, in a managed group */
+    struct topic_table topics;
+    struct blob *owned;
 };
 
 /* SyncGroup. Errors: ERR_UNKNOWN_MEMBER, ERR_FENCED_INSTANCE, ERR_ILLEGAL_GENERATION, ERR_INCONSISTENT_PROTOCOL,
@@ -127,6 +153,38 @@ struct coordinator_heartbeat {
     int32_t generation;
 };
 
+/* ConsumerGroupHeartbeat (KIP-848). It makes the group a managed one. Errors: ERR_UNKNOWN_MEMBER and
+ * ERR_FENCED_MEMBER_EPOCH (drop all partitions and join again), ERR_FENCED_INSTANCE, ERR_UNRELEASED_INSTANCE,
+ * ERR_UNSUPPORTED_ASSIGNOR, ERR_INVALID_REGEX, ERR_INVALID_SESSION_TIMEOUT, ERR_GROUP_NOT_FOUND (a classic group that
+ * cannot be converted), ERR_GROUP_FULL, ERR_INVALID, ERR_TOO_BIG, ERR_BUSY, ERR_NOMEM, ERR_NOT_COORDINATOR. */
+struct coordinator_beat {
+    struct coordinator_request request;
+    const char *group;
+    const char *member; /* the client chooses it */
+    int32_t epoch;      /* 0: join; -1: leave; CONSUMER_EPOCH_AWAY */
+    const char *client_id;
+    const char *client_host;
+    int32_t session_timeout_ms;
+    bool own_session;    /* the client chose this timeout, so it must be within the limits */
+    int32_t interval_ms; /* between heartbeats; the answer may make it shorter */
+    /* NULL, or -1: as before */
+    const char *instance;
+    const char *rack;
+    const char *assignor;
+    const char *regex;
+    const char *const *names;
+    uint32_t n_names;
+    int32_t rebalance_timeout_ms;
+    bool owned_given;
+    struct blob *owned; /* a set of partitions; coordinator_request_release() releases it */
+    bool by_name;       /* @owned and @assignment are assignments of the classic protocol instead */
+    /* answer; all 0 in a new request */
+    int32_t epoch_out;
+    bool assignment_given; /* false: the member knows it already */
+    struct blob *assignment;
+    const char *text; /* explains the error; NULL: err_text() does */
+};
+
 /* LeaveGroup. Each member has its own result: ERR_UNKNOWN_MEMBER, ERR_FENCED_INSTANCE. */
 struct coordinator_leaver {
     const char *member;   /* "": found by its instance id */
@@ -153,8 +211,8 @@ struct coordinator_part {
 };
 
 /* OffsetCommit. Errors: ERR_UNKNOWN_MEMBER, ERR_ILLEGAL_GENERATION, ERR_FENCED_INSTANCE, ERR_REBALANCE,
- * ERR_INVALID_GROUP, ERR_BUSY, ERR_TOO_BIG, ERR_NOT_COORDINATOR (the offsets may have been committed nevertheless).
- * Errors of one part: ERR_OFFSET_METADATA_TOO_BIG. */
+ * ERR_STALE_MEMBER_EPOCH, ERR_INVALID_GROUP, ERR_BUSY, ERR_TOO_BIG, ERR_NOT_COORDINATOR (the offsets may have been
+ * committed nevertheless). Errors of one part: ERR_OFFSET_METADATA_TOO_BIG. */
 struct coordinator_commit {
     struct coordinator_request request;
     const char *group;
@@ -186,6 +244,8 @@ struct coordinator_settle {
 struct coordinator_fetch {
     struct coordinator_request request;
     const char *group;
+    const char *member; /* of a managed group, checked with @epoch as for a commit; NULL: no member asks */
+    int32_t epoch;
     bool all;       /* return every offset; the answer allocates @parts */
     bool stable;    /* offsets that an open transaction changes get ERR_UNSTABLE_OFFSET */
     bool unchecked; /* skip the linearizable check, which costs a log entry. For people and dashboards */
@@ -216,26 +276,29 @@ struct coordinator_delete {
 /* DescribeGroups, one group. Errors: ERR_GROUP_NOT_FOUND (state DEAD), ERR_NOMEM, ERR_NOT_COORDINATOR. */
 struct coordinator_described {
     struct consumer_member info; /* without its protocols */
-    struct blob *metadata;       /* subscription; this and the assignment are set only while the group is stable */
+    struct blob *metadata;       /* subscription; this and the assignment are set while a classic group is stable */
+    bool classic;                /* it speaks the classic protocol */
 };
 struct coordinator_describe {
     struct coordinator_request request;
     const char *group;
     /* answer */
     enum coordinator_state state;
+    bool managed;
     int32_t generation;
     struct blob *protocol_type;
-    struct blob *protocol; /* "" unless the group is stable */
+    struct blob *protocol; /* the assignor; "" while a classic group is not stable */
     struct blob *leader;
     struct coordinator_described *members;
     uint32_t n_members;
 };
 
-/* ListGroups. All groups here are of the classic type. Errors: ERR_NOMEM, ERR_NOT_COORDINATOR. */
+/* ListGroups. Errors: ERR_NOMEM, ERR_NOT_COORDINATOR. */
 struct coordinator_listed {
     struct blob *id;
     struct blob *protocol_type;
     enum coordinator_state state;
+    bool managed;
 };
 struct coordinator_list {
     struct coordinator_request request;
@@ -299,6 +362,7 @@ uint64_t coordinator_deadline(const struct coordinator *c);
 void coordinator_join(struct coordinator *c, uint64_t now_ms, struct coordinator_join *join);
 void coordinator_sync(struct coordinator *c, uint64_t now_ms, struct coordinator_sync *sync);
 void coordinator_heartbeat(struct coordinator *c, uint64_t now_ms, struct coordinator_heartbeat *heartbeat);
+void coordinator_beat(struct coordinator *c, uint64_t now_ms, struct coordinator_beat *beat);
 void coordinator_leave(struct coordinator *c, uint64_t now_ms, struct coordinator_leave *leave);
 void coordinator_commit(struct coordinator *c, uint64_t now_ms, struct coordinator_commit *commit);
 void coordinator_settle(struct coordinator *c, uint64_t now_ms, struct coordinator_settle *settle);

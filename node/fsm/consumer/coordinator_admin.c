@@ -2,24 +2,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/consumer/coordinator_internal.h"
+#include "node/fsm/consumer/managed.h"
+#include "node/fsm/consumer/targets.h"
 
 const char *coordinator_state_name(enum coordinator_state state)
 {
-    static const char *const names[] = {"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"};
+    static const char *const names[] = {
+        "Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Assigning", "Reconciling", "Dead"};
     return names[state];
+}
+
+static int describe_managed(const struct live_member *m, struct coordinator_described *d)
+{
+    d->info.managed = m->info.managed;
+#define X(name) blob_acquire(d->info.managed.name);
+    MANAGED_BLOBS(X)
+#undef X
+    d->metadata = blob_acquire(consumer_member_names(&m->info));
+    return part_set_to_assignment(&m->topics, m->info.managed.assigned, &d->info.assignment);
 }
 
 static int describe_live(struct coordinator *c, const struct live_group *g, struct coordinator_describe *d)
 {
     bool stable = g->state == COORDINATOR_STABLE;
-    d->state = g->state;
+    d->state = managed_state(g);
+    d->managed = g->managed;
     d->generation = g->generation;
     d->protocol_type = blob_acquire(g->protocol_type);
-    d->protocol = blob_acquire(stable ? g->protocol : c->none);
+    d->protocol = g->managed ? blob_text(managed_assignor(g)) : blob_acquire(stable ? g->protocol : c->none);
     d->leader = blob_acquire(g->leader);
     d->members = calloc(g->n_members + 1, sizeof d->members[0]);
-    if (d->members == NULL) {
+    if (d->members == NULL || d->protocol == NULL) {
         return ERR_NOMEM;
     }
     list_for_each (pos, &g->members) {
@@ -33,7 +46,11 @@ static int describe_live(struct coordinator *c, const struct live_group *g, stru
             .info.rebalance_timeout_ms = m->info.rebalance_timeout_ms,
             .info.assignment = stable ? blob_acquire(m->info.assignment) : NULL,
             .metadata = stable ? blob_acquire(consumer_member_metadata(&m->info, g->protocol->data)) : NULL,
+            .classic = consumer_member_is_classic(&m->info),
         };
+        if (g->managed && describe_managed(m, &d->members[d->n_members - 1]) != 0) {
+            return ERR_NOMEM;
+        }
     }
     return 0;
 }
@@ -45,6 +62,7 @@ void coordinator_describe(struct coordinator *c, uint64_t now_ms, struct coordin
     int rv;
     d->state = COORDINATOR_DEAD;
     d->generation = -1;
+    d->managed = false;
     d->protocol_type = NULL;
     d->protocol = NULL;
     d->leader = NULL;
@@ -63,19 +81,20 @@ void coordinator_describe(struct coordinator *c, uint64_t now_ms, struct coordin
         d->state = COORDINATOR_EMPTY;
         d->generation = saved->generation;
         d->protocol_type = blob_acquire(saved->protocol_type);
-        d->protocol = blob_acquire(c->none);
+        d->managed = saved->managed;
+        d->protocol = saved->managed ? blob_text(TARGETS_UNIFORM) : blob_acquire(c->none);
         d->leader = blob_acquire(c->none);
     }
     coordinator_answer(c, g, &d->request, rv);
     coordinator_end(c, g);
 }
 
-static void list_one(struct coordinator_list *l, struct blob *id, struct blob *type,
+static void list_one(struct coordinator_list *l, struct blob *id, struct blob *type, bool managed,
                      enum coordinator_state state)
 {
     if (l->states == 0 || (l->states & (1u << state)) != 0) {
         l->groups[l->n_groups++] = (struct coordinator_listed){
-            .id = blob_acquire(id), .protocol_type = blob_acquire(type), .state = state};
+            .id = blob_acquire(id), .protocol_type = blob_acquire(type), .state = state, .managed = managed};
     }
 }
 
@@ -94,14 +113,14 @@ void coordinator_list(struct coordinator *c, uint64_t now_ms, struct coordinator
         return;
     }
     for (const struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
-        list_one(l, g->id, g->protocol_type, g->state);
+        list_one(l, g->id, g->protocol_type, g->managed, managed_state(g));
     }
     list_for_each (pos, consumer_groups_groups(c->fsm)) {
         const struct saved_group *saved = list_entry(pos, struct saved_group, link);
         struct live_group *g;
         HASH_FIND(hh, c->groups, saved->id->data, saved->id->size, g);
         if (g == NULL) {
-            list_one(l, saved->id, saved->protocol_type,
+            list_one(l, saved->id, saved->protocol_type, saved->managed,
                      saved->n_members == 0 ? COORDINATOR_EMPTY : COORDINATOR_STABLE);
         }
     }
@@ -221,7 +240,12 @@ static void release_list(struct coordinator_list *l)
 
 void coordinator_request_release(struct coordinator_request *request)
 {
+    managed_free_lookup(request);
     switch (request->verb) {
+    case COORDINATOR_BEAT:
+        release_blob(&container_of(request, struct coordinator_beat, request)->owned);
+        release_blob(&container_of(request, struct coordinator_beat, request)->assignment);
+        break;
     case COORDINATOR_JOIN:
         release_join(container_of(request, struct coordinator_join, request));
         break;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/consumer/coordinator_internal.h"
+#include "node/fsm/consumer/managed.h"
 
 int coordinator_reserve(struct coordinator *c, size_t n)
 {
@@ -60,6 +60,7 @@ static void free_member(struct coordinator *c, struct live_group *g, struct live
     g->n_members--;
     g->bytes -= consumer_member_bytes(&m->info);
     consumer_member_clear(&m->info);
+    topic_table_clear(&m->topics);
     free(m);
 }
 
@@ -83,7 +84,7 @@ void coordinator_free_group(struct coordinator *c, struct live_group *g)
     free(g);
 }
 
-static void unpark(struct coordinator *c, struct live_group *held_by, struct live_member *m, int error)
+void group_unpark(struct coordinator *c, struct live_group *held_by, struct live_member *m, int error)
 {
     if (m->join != NULL) {
         coordinator_answer(c, held_by, &m->join->request, error);
@@ -118,7 +119,7 @@ void coordinator_drop_group(struct coordinator *c, struct live_group *g, int err
         coordinator_answer(c, NULL, request, error);
     }
     list_for_each (m, &g->members) {
-        unpark(c, NULL, list_entry(m, struct live_member, link), error);
+        group_unpark(c, NULL, list_entry(m, struct live_member, link), error);
     }
     coordinator_free_group(c, g);
 }
@@ -136,6 +137,9 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
     group_set_blob(&g->protocol, saved->protocol);
     group_set_blob(&g->leader, saved->leader);
     g->generation = saved->generation;
+    g->managed = saved->managed;
+    g->sequence = saved->sequence;
+    g->revision = saved->revision;
     g->assigned = saved->assigned && saved->n_members > 0;
     for (uint32_t i = 0; i < saved->n_members; i++) {
         struct consumer_member info;
@@ -155,7 +159,10 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
         timeout_ms = m->info.rebalance_timeout_ms > timeout_ms ? m->info.rebalance_timeout_ms : timeout_ms;
     }
     if (g->n_members > 0) {
-        g->state = g->assigned ? COORDINATOR_STABLE : COORDINATOR_COMPLETING;
+        g->state = g->managed ? COORDINATOR_RECONCILING : g->assigned ? COORDINATOR_STABLE : COORDINATOR_COMPLETING;
+    }
+    if (g->state == COORDINATOR_STABLE && g->leader->size == 0) {
+        group_rebalance(c, g); /* it has just become classic again */
     }
     if (g->state == COORDINATOR_COMPLETING) {
         deadline_set(&c->deadlines, &g->rebalance, c->now_ms + (uint64_t)timeout_ms);
@@ -297,9 +304,28 @@ int group_add_member(struct coordinator *c, struct live_group *g, struct consume
     return 0;
 }
 
+void group_update_member(struct live_member *m, struct consumer_member *info)
+{
+    struct consumer_member old = m->info;
+    if (!m->group->managed) {
+        topic_table_clear(&m->topics); /* from an upgrade that did not take place */
+    }
+    group_set_blob(&info->id, old.id); /* the table's key points into it */
+    group_set_blob(&info->assignment, old.assignment);
+    managed_member_inherit(&info->managed, &old.managed);
+    m->info = *info;
+    memset(info, 0, sizeof *info);
+    m->group->bytes -= consumer_member_bytes(&old);
+    m->group->bytes += consumer_member_bytes(&m->info);
+    consumer_member_clear(&old);
+}
+
 void group_remove_member(struct coordinator *c, struct live_group *g, struct live_member *m, int error)
 {
-    unpark(c, g, m, error);
+    group_unpark(c, g, m, error);
+    if (g->managed) {
+        managed_note_removal(m);
+    }
     free_member(c, g, m);
 }
 
@@ -334,5 +360,6 @@ void group_remove_pending(struct coordinator *c, struct pending_member *p)
 
 void group_touch(struct coordinator *c, struct live_member *m)
 {
-    deadline_set(&c->deadlines, &m->session, c->now_ms + (uint64_t)m->info.session_timeout_ms);
+    uint64_t end_ms = c->now_ms + (uint64_t)m->info.session_timeout_ms;
+    deadline_set(&c->deadlines, &m->session, m->due_ms != 0 && m->due_ms < end_ms ? m->due_ms : end_ms);
 }

@@ -26,6 +26,9 @@ struct live_member {
     struct deadline session;
     bool fresh;        /* not part of a completed generation yet, so not saved */
     bool sync_awaited; /* has not asked for its assignment in this generation yet */
+    struct topic_table topics; /* managed: what its subscription stands for */
+    uint64_t due_ms;           /* managed: it is removed unless it has made its step by then; 0: it owes none */
+    bool unsaved;              /* managed: changed since the last save */
     struct list link;  /* in order of joining */
     UT_hash_handle hh;
 };
@@ -45,7 +48,7 @@ struct live_group {
     struct blob *protocol;
     struct blob *leader; /* member id */
     int32_t generation;
-    enum coordinator_state state; /* never DEAD */
+    enum coordinator_state state; /* never DEAD. A managed group is EMPTY or RECONCILING: see managed_state() */
     bool assigned;                /* the leader has sent the assignments of this generation */
     struct list members;
     struct live_member *table;
@@ -66,6 +69,16 @@ struct live_group {
     bool dirty;       /* a save could not be proposed; the retry saves the whole group */
     uint32_t tickets; /* saves under way */
     struct list held; /* answers that wait for a save */
+    /* A managed group (managed.h). @generation is the epoch of its targets. */
+    bool managed;
+    bool replan;          /* the targets may be out of date */
+    bool members_changed; /* the epoch rises even if they are not */
+    uint64_t plan_ms;     /* no targets are computed before this time */
+    uint64_t revision;    /* of the metadata from which they were computed */
+    uint64_t sequence;    /* of the last save */
+    bool unsaved;         /* the call in progress has changed something, */
+    bool save_whole;      /* more than some members, */
+    struct blob *removed; /* or it has removed this one */
     UT_hash_handle hh;
 };
 
@@ -75,7 +88,7 @@ struct ticket {
     struct list link;
     struct live_group *group; /* for a save: the group, and the count of changes that the save covers; otherwise NULL */
     uint64_t change;
-    bool full;                           /* the command is GroupSave, not GroupAssign */
+    bool full;                           /* the command saves the whole group */
     struct coordinator_request *request; /* the request to answer; NULL: none */
 };
 
@@ -85,6 +98,7 @@ struct coordinator {
     struct coordinator_ops ops;
     void *data;
     bool leading;
+    uint8_t migration; /* as the last request had it */
     uint64_t now_ms;   /* time of the call in progress */
     struct blob *none; /* "" */
     struct live_group *groups;
@@ -139,7 +153,10 @@ int group_check_member(const struct live_group *g, const char *id, const char *i
 /* Takes over @info. Errors: ERR_NOMEM, @info still belongs to the caller. */
 int group_add_member(struct coordinator *c, struct live_group *g, struct consumer_member *info,
                      struct live_member **out) MUST_USE;
-/* Answers the member's waiting requests with @error. */
+/* Replace what the member has told about itself. Takes over @info. Its id and its partitions stay. */
+void group_update_member(struct live_member *m, struct consumer_member *info);
+/* Both answer the member's waiting requests with @error. */
+void group_unpark(struct coordinator *c, struct live_group *held_by, struct live_member *m, int error);
 void group_remove_member(struct coordinator *c, struct live_group *g, struct live_member *m, int error);
 int group_add_pending(struct coordinator *c, struct live_group *g, struct blob *id, int32_t timeout_ms) MUST_USE;
 void group_remove_pending(struct coordinator *c, struct pending_member *p);
@@ -149,6 +166,7 @@ void group_set_blob(struct blob **place, struct blob *value);   /* takes its own
 /* Something that must survive this coordinator has changed: save the whole generation, or only its new assignments. */
 void group_save(struct coordinator *c, struct live_group *g);
 void group_save_assignments(struct coordinator *c, struct live_group *g);
+void group_save_changes(struct coordinator *c, struct live_group *g); /* of a managed group */
 void group_retry_save(struct coordinator *c, struct live_group *g);
 void group_save_failed(struct coordinator *c, struct live_group *g);
 

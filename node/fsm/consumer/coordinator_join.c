@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/consumer/coordinator_internal.h"
+#include "node/fsm/consumer/managed.h"
 
 static bool too_long(const char *text)
 {
@@ -52,7 +52,8 @@ static bool supported(const struct live_group *g, const struct coordinator_join 
         uint32_t n = 0;
         list_for_each (pos, &g->members) {
             const struct live_member *m = list_entry(pos, struct live_member, link);
-            n += m != except && consumer_member_metadata(&m->info, j->protocols[i].name) != NULL;
+            n += m != except && (!consumer_member_is_classic(&m->info) ||
+                                 consumer_member_metadata(&m->info, j->protocols[i].name) != NULL);
         }
         if (n == others) {
             return true;
@@ -141,6 +142,10 @@ void group_answer_join(struct coordinator *c, struct live_group *g, struct live_
 
 static void park(struct coordinator *c, struct live_group *g, struct live_member *m, struct coordinator_join *join)
 {
+    if (g->managed) { /* nobody waits for the others */
+        managed_join(c, m, join);
+        return;
+    }
     if (m->join != NULL) {
         coordinator_answer(c, g, &m->join->request, ERR_REBALANCE);
         g->n_joins--;
@@ -153,17 +158,6 @@ static void park(struct coordinator *c, struct live_group *g, struct live_member
         group_touch(c, m);
     }
     group_rebalance(c, g);
-}
-
-/* Replace what the member has told about itself. Its id and assignment stay. */
-static void update_info(struct live_group *g, struct live_member *m, struct consumer_member *info)
-{
-    struct consumer_member old = m->info;
-    g->bytes -= consumer_member_bytes(&old);
-    info->assignment = blob_acquire(old.assignment);
-    m->info = *info;
-    g->bytes += consumer_member_bytes(&m->info);
-    consumer_member_clear(&old);
 }
 
 static int admit(struct coordinator *c, struct live_group *g, struct coordinator_join *j, struct blob *id)
@@ -196,6 +190,7 @@ static int admit(struct coordinator *c, struct live_group *g, struct coordinator
         group_set_blob(&g->protocol_type, type);
         blob_release(type);
     }
+    g->managed = g->managed && g->n_members > 1; /* an empty group takes the type of its first member */
     g->joined_meanwhile = g->state == COORDINATOR_PREPARING;
     park(c, g, m, j);
     return 0;
@@ -221,6 +216,7 @@ static int replace_static(struct coordinator *c, struct live_group *g, struct li
         return ERR_GROUP_FULL;
     }
     info.assignment = blob_acquire(old->info.assignment);
+    managed_member_inherit(&info.managed, &old->info.managed);
     rv = group_add_member(c, g, &info, &m);
     if (rv != 0) {
         consumer_member_clear(&info);
@@ -301,7 +297,7 @@ static int rejoin(struct coordinator *c, struct live_group *g, struct coordinato
         return ERR_GROUP_FULL;
     }
     same = consumer_member_same_protocols(&m->info, &info);
-    update_info(g, m, &info);
+    group_update_member(m, &info);
     if (same && (g->state == COORDINATOR_COMPLETING ||
                  (g->state == COORDINATOR_STABLE && !blob_equal(g->leader, m->info.id)))) {
         /* The answer to its first join was lost, or the client only asks again. */
@@ -334,8 +330,8 @@ static int join_known(struct coordinator *c, struct live_group *g, struct coordi
         return rv;
     }
     rv = group_check_member(g, j->member, j->instance, &m);
-    if (rv != 0) {
-        return rv;
+    if (rv != 0 || !consumer_member_is_classic(&m->info)) {
+        return rv != 0 ? rv : ERR_UNKNOWN_MEMBER;
     }
     return supported(g, j, m) ? rejoin(c, g, j, m) : ERR_INCONSISTENT_PROTOCOL;
 }
@@ -352,6 +348,8 @@ void coordinator_join(struct coordinator *c, uint64_t now_ms, struct coordinator
     j->skip_assignment = false;
     j->n_members = 0;
     j->members = NULL;
+    j->topics = (struct topic_table){0};
+    j->owned = NULL;
     if (!coordinator_begin(c, now_ms, &j->request, COORDINATOR_JOIN)) {
         return;
     }
@@ -363,9 +361,14 @@ void coordinator_join(struct coordinator *c, uint64_t now_ms, struct coordinator
     if (rv == 0 && g == NULL) {
         rv = ERR_UNKNOWN_MEMBER;
     }
+    if (rv == 0 && g->managed && g->n_members > 0) {
+        rv = managed_prepare_join(g, j);
+    }
     if (rv == 0) {
         rv = j->member[0] == '\0' ? join_new(c, g, j) : join_known(c, g, j);
     }
+    topic_table_clear(&j->topics);
+    group_set_blob(&j->owned, NULL);
     if (rv != 0) {
         coordinator_answer(c, g, &j->request, rv);
     }

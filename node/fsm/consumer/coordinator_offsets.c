@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/consumer/coordinator_internal.h"
+#include "node/fsm/consumer/managed.h"
 #include "proto/base/mutant.h"
 
 static char *unconst(const char *text)
@@ -38,6 +38,9 @@ static int check_commit(struct coordinator *c, struct live_group *g, const struc
     rv = group_check_member(g, r->member, r->instance, &m);
     if (rv != 0) {
         return MUTANT(COMMIT_FROM_STRANGER) ? 0 : rv;
+    }
+    if (g->managed) {
+        return consumer_member_check_epoch(&m->info, r->generation);
     }
     if ((r->generation != g->generation || m->fresh) && !MUTANT(COMMIT_OF_OLDER_GENERATION)) {
         return ERR_ILLEGAL_GENERATION;
@@ -180,6 +183,18 @@ void coordinator_settle(struct coordinator *c, uint64_t now_ms, struct coordinat
     coordinator_end(c, NULL);
 }
 
+static int check_fetcher(struct coordinator *c, const struct coordinator_fetch *f)
+{
+    struct live_group *g = NULL;
+    struct live_member *m;
+    int rv = f->member == NULL ? 0 : coordinator_find(c, f->group, &g);
+    if (rv != 0 || g == NULL || !g->managed) {
+        return rv;
+    }
+    rv = group_check_member(g, f->member, NULL, &m);
+    return rv != 0 ? rv : consumer_member_check_epoch(&m->info, f->epoch);
+}
+
 void coordinator_fetch(struct coordinator *c, uint64_t now_ms, struct coordinator_fetch *f)
 {
     int rv;
@@ -196,6 +211,12 @@ void coordinator_fetch(struct coordinator *c, uint64_t now_ms, struct coordinato
         f->parts[i].error = 0;
     }
     if (!coordinator_begin(c, now_ms, &f->request, COORDINATOR_FETCH)) {
+        return;
+    }
+    rv = check_fetcher(c, f);
+    if (rv != 0) {
+        coordinator_answer(c, NULL, &f->request, rv);
+        coordinator_end(c, NULL);
         return;
     }
     if (f->unchecked || MUTANT(COORDINATE_BEFORE_BARRIER)) {
@@ -228,9 +249,10 @@ static int fill_subscriptions(const struct live_group *g, struct coordinator_fet
         return ERR_NOMEM;
     }
     list_for_each (pos, &g->members) {
-        const struct consumer_member *m = &list_entry(pos, struct live_member, link)->info;
-        if (m->n_protocols > 0) { /* a consumer subscribes to the same topics with each protocol */
-            f->subscriptions[f->n_subscriptions++] = blob_acquire(m->protocols[0].metadata);
+        const struct live_member *m = list_entry(pos, struct live_member, link);
+        struct blob *names = g->managed && m->topics.names != NULL ? m->topics.names : consumer_member_names(&m->info);
+        if (names != NULL) {
+            f->subscriptions[f->n_subscriptions++] = blob_acquire(names);
         }
     }
     return 0;
@@ -277,6 +299,11 @@ static bool subscribed(const struct live_group *g, const char *topic)
 {
     list_for_each (pos, &g->members) {
         const struct consumer_member *m = &list_entry(pos, struct live_member, link)->info;
+        const struct blob *matched = list_entry(pos, struct live_member, link)->topics.names;
+        if ((m->managed.names != NULL && consumer_subscribes(m->managed.names, topic)) ||
+            (m->managed.regex != NULL && (matched == NULL || consumer_subscribes(matched, topic)))) {
+            return true;
+        }
         for (uint32_t i = 0; i < m->n_protocols; i++) {
             if (consumer_subscribes(m->protocols[i].metadata, topic)) {
                 return true;
@@ -459,7 +486,7 @@ void coordinator_expire_unread(struct coordinator *c, const struct coordinator_t
         return;
     }
     for (const struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
-        if (g->state == COORDINATOR_STABLE && blob_is(g->protocol_type, "consumer")) {
+        if (managed_state(g) == COORDINATOR_STABLE && blob_is(g->protocol_type, "consumer")) {
             expire_unread_of(c, g, topics, n);
         }
     }

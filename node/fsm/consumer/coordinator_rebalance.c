@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "node/fsm/consumer/coordinator_internal.h"
+#include "node/fsm/consumer/managed.h"
 #include "proto/base/mutant.h"
 
 static uint64_t rebalance_timeout(const struct live_group *g)
@@ -185,6 +185,10 @@ static void prepare(struct coordinator *c, struct live_group *g)
 
 void group_rebalance(struct coordinator *c, struct live_group *g)
 {
+    if (g->managed) {
+        managed_members_left(c, g);
+        return;
+    }
     if (g->state != COORDINATOR_PREPARING && (g->state != COORDINATOR_EMPTY || g->n_members > 0)) {
         prepare(c, g);
     }

@@ -31,12 +31,14 @@ static void packing_close(struct packing *p)
     free(p->protocol_pointers);
 }
 
-static int packing_open(struct packing *p, const struct live_group *g)
+static int packing_open(struct packing *p, const struct live_group *g, bool partial)
 {
-    size_t n = g->n_members;
+    size_t n = 0;
     size_t protocols = 0;
     list_for_each (pos, &g->members) {
-        protocols += list_entry(pos, struct live_member, link)->info.n_protocols;
+        const struct live_member *m = list_entry(pos, struct live_member, link);
+        n += !partial || m->unsaved;
+        protocols += m->info.n_protocols;
     }
     /* One more than needed, so that no allocation has size 0. */
     p->members = calloc(n + 1, sizeof p->members[0]);
@@ -51,14 +53,14 @@ static int packing_open(struct packing *p, const struct live_group *g)
 }
 
 /* Pack the members of this generation. New members are saved with the next one. */
-static size_t pack_members(struct packing *p, const struct live_group *g)
+static size_t pack_members(struct packing *p, const struct live_group *g, bool partial)
 {
     size_t n = 0;
     size_t n_protocols = 0;
     list_for_each (pos, &g->members) {
         const struct live_member *m = list_entry(pos, struct live_member, link);
         Cairn__Command__ConsumerMember *out = &p->members[n];
-        if (m->fresh) {
+        if (m->fresh || (partial && !m->unsaved)) {
             continue;
         }
         cairn__command__consumer_member__init(out);
@@ -69,6 +71,7 @@ static size_t pack_members(struct packing *p, const struct live_group *g)
         out->session_timeout_ms = m->info.session_timeout_ms;
         out->rebalance_timeout_ms = m->info.rebalance_timeout_ms;
         out->assignment = bytes_of(m->info.assignment);
+        consumer_groups_pack_managed(&m->info.managed, out);
         out->protocols = &p->protocol_pointers[n_protocols];
         out->n_protocols = m->info.n_protocols;
         for (uint32_t i = 0; i < m->info.n_protocols; i++, n_protocols++) {
@@ -83,12 +86,12 @@ static size_t pack_members(struct packing *p, const struct live_group *g)
     return n;
 }
 
-static int propose_save(struct coordinator *c, struct live_group *g)
+static int propose_save(struct coordinator *c, struct live_group *g, bool partial)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
     Cairn__Command__ConsumerGroupSave save = CAIRN__COMMAND__CONSUMER_GROUP_SAVE__INIT;
     struct packing p;
-    int rv = packing_open(&p, g);
+    int rv = packing_open(&p, g, partial);
     if (rv != 0) {
         return rv;
     }
@@ -99,7 +102,14 @@ static int propose_save(struct coordinator *c, struct live_group *g)
     save.leader = text_of(g->leader);
     save.assigned = g->assigned;
     save.members = p.member_pointers;
-    save.n_members = pack_members(&p, g);
+    save.n_members = pack_members(&p, g, partial);
+    if (g->managed) {
+        save.managed = true;
+        save.sequence = ++g->sequence;
+        save.revision = g->revision;
+        save.partial = partial;
+        save.removed = text_of(partial ? g->removed : NULL);
+    }
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE;
     command.save = &save;
     rv = coordinator_propose(c, &command, g, NULL);
@@ -146,7 +156,15 @@ void group_save_failed(struct coordinator *c, struct live_group *g)
 void group_save(struct coordinator *c, struct live_group *g)
 {
     g->change++;
-    if (!g->dirty && propose_save(c, g) != 0) {
+    if (!g->dirty && propose_save(c, g, false) != 0) {
+        group_save_failed(c, g);
+    }
+}
+
+void group_save_changes(struct coordinator *c, struct live_group *g)
+{
+    g->change++;
+    if (!g->dirty && propose_save(c, g, true) != 0) {
         group_save_failed(c, g);
     }
 }
@@ -162,7 +180,7 @@ void group_save_assignments(struct coordinator *c, struct live_group *g)
 void group_retry_save(struct coordinator *c, struct live_group *g)
 {
     g->dirty = false;
-    if (propose_save(c, g) != 0) {
+    if (propose_save(c, g, false) != 0) {
         group_save_failed(c, g);
     }
 }

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/consumer/coordinator_internal.h"
+#include "node/fsm/consumer/managed.h"
 
 static void answer_sync(struct coordinator *c, struct live_group *g, struct live_member *m, struct coordinator_sync *s)
 {
@@ -79,6 +79,10 @@ static int sync_member(struct coordinator *c, struct live_group *g, struct coord
     if (rv != 0) {
         return rv;
     }
+    if (g->managed) {
+        coordinator_answer(c, g, &s->request, managed_sync(c, m, s));
+        return 0;
+    }
     if (s->generation != g->generation || m->fresh) {
         return ERR_ILLEGAL_GENERATION;
     }
@@ -132,10 +136,11 @@ void coordinator_heartbeat(struct coordinator *c, uint64_t now_ms, struct coordi
     if (rv == 0) {
         rv = g == NULL ? ERR_UNKNOWN_MEMBER : group_check_member(g, h->member, h->instance, &m);
     }
-    if (rv == 0 && (h->generation != g->generation || m->fresh)) {
+    if (rv == 0 && g->managed) {
+        rv = managed_heartbeat(c, m, h);
+    } else if (rv == 0 && (h->generation != g->generation || m->fresh)) {
         rv = ERR_ILLEGAL_GENERATION;
-    }
-    if (rv == 0) {
+    } else if (rv == 0) {
         group_touch(c, m);
         rv = g->state == COORDINATOR_PREPARING ? ERR_REBALANCE : 0;
     }

@@ -7,8 +7,9 @@
 #include "node/fsm/metadata/topic_config.h"
 
 #define CLUSTER_CONFIG_VERSION 6    /* from this cluster version on, configs can be set */
-#define CLUSTER_CONFIG_SET_MAX 128  /* configs that are set at the same time */
-#define CLUSTER_CONFIG_KEY_SIZE 128 /* with its NUL */
+#define CLUSTER_CONFIG_SET_MAX 512  /* configs that are set at the same time */
+#define CLUSTER_CONFIG_RESERVE 64   /* of these, consumer groups cannot take the last ones */
+#define CLUSTER_CONFIG_KEY_SIZE 320 /* with its NUL */
 
 enum cluster_config {
 #define X(ID, key, type, value, min, max, words, since, help) CLUSTER_CONFIG_##ID,

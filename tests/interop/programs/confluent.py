@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the commands of README.md with confluent-kafka-python (librdkafka) from Debian."""
+"""Runs the commands of README.md with confluent-kafka-python (librdkafka), from Debian or from pip."""
 import sys
 import time
 
@@ -44,12 +44,17 @@ def produce(bootstrap, topic, codec, first, count, rate):
     say(unsent=producer.flush(100))
 
 
-def consume(bootstrap, topic, group, count, instance):
+def consume(bootstrap, topic, group, count, instance, protocol="classic"):
     config = {"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
               "enable.auto.commit": False, "session.timeout.ms": 15000, "heartbeat.interval.ms": 500}
     if instance:  # the session must last until its successor has started
         config["group.instance.id"] = instance
         config["session.timeout.ms"] = 120000
+    subscription = topic
+    if protocol == "consumer":  # the cluster sets the times, and matches regular expressions
+        del config["session.timeout.ms"], config["heartbeat.interval.ms"]
+        config["group.protocol"] = protocol
+        subscription = "^%s." % topic[:-1]
     consumer = Consumer(config)
     stop = Stop()
     seen = 0
@@ -68,7 +73,7 @@ def consume(bootstrap, topic, group, count, instance):
         uncommitted.forget()
         say(revoked=sorted(p.partition for p in partitions))
 
-    consumer.subscribe([topic], on_assign=lambda c, ps: say(assigned=sorted(p.partition for p in ps), t=now()),
+    consumer.subscribe([subscription], on_assign=lambda c, ps: say(assigned=sorted(p.partition for p in ps), t=now()),
                        on_revoke=revoked)
     while not stop.asked and (count == 0 or seen < count):
         message = consumer.poll(0.2)
@@ -122,6 +127,26 @@ def admin(bootstrap, topic):
     say(partitions=until(5, lambda: len(client.list_topics(topic, timeout=LIMIT_S).topics[topic].partitions)))
     wait(client.delete_topics([topic]))
     say(there=until(False, lambda: topic in client.list_topics(timeout=LIMIT_S).topics))
+
+
+def group_admin(bootstrap, group):
+    """Needs version 2."""
+    from confluent_kafka.admin import AlterConfigOpType, ConfigEntry
+    client = AdminClient({"bootstrap.servers": bootstrap})
+
+    def alter(name, value):
+        entry = ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET)
+        resource = ConfigResource(ConfigResource.Type.GROUP, group, incremental_configs=[entry])
+        error = client.incremental_alter_configs([resource])[resource].exception(LIMIT_S)
+        return error and error.args[0].name()
+
+    found = client.describe_consumer_groups([group], request_timeout=LIMIT_S)[group].result()
+    listed = client.list_consumer_groups(types={found.type}, request_timeout=LIMIT_S).result()
+    say(type=found.type.name, assignor=found.partition_assignor, listed=group in [g.group_id for g in listed.valid],
+        targets=sorted(p.partition for m in found.members for p in m.target_assignment.topic_partitions),
+        altered=[alter("consumer.session.timeout.ms", "50000"), alter("consumer.session.timeout.ms", "1"), alter("no", "1")])
+    resource = ConfigResource(ConfigResource.Type.GROUP, group)
+    say(session=client.describe_configs([resource])[resource].result(LIMIT_S)["consumer.session.timeout.ms"].value)
 
 
 def transfer(bootstrap, topic, id, first, count, rate):

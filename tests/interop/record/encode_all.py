@@ -64,6 +64,8 @@ def main():
     with open(path, "w", encoding="ascii") as f:
         f.write("# Made by tests/interop/record/encode_all.py.\n")
         for key, (schema, low, high) in sorted(broker.apis.items()):
+            if (key, True) not in broker.classes:  # see encode_groups.go
+                continue
             camel = "".join(word.capitalize() for word in schema.name.split("_"))
             for version in range(low, high + 1):
                 for direction in ("request", "response"):

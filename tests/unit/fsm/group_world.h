@@ -20,6 +20,7 @@ struct call {
         struct coordinator_join join;
         struct coordinator_sync sync;
         struct coordinator_heartbeat heartbeat;
+        struct coordinator_beat beat;
         struct coordinator_leave leave;
         struct coordinator_commit commit;
         struct coordinator_fetch fetch;

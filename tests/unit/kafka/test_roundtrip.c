@@ -127,6 +127,7 @@ static void stands_damage(const struct kafka_message *m, int16_t version, struct
             free(again);
         }
         bytes[at] = before;
+        arena_reset(s->arena);
     }
     free(bytes);
     free(in);

@@ -61,6 +61,12 @@ static void config_resources_are_listed(void **state)
     assert_int_equal(resources(1, 0, 0), 3); /* a topic; a node, and its loggers */
     assert_int_equal(resources(1, KAFKA_RESOURCE_TOPIC, 0), 1);
     assert_int_equal(resources(1, KAFKA_RESOURCE_GROUP, 0), 0);
+    for (int8_t operation = SET; operation <= DELETE; operation++) {
+        assert_int_equal(set_config_of(KAFKA_RESOURCE_GROUP, "g", "consumer.session.timeout.ms", "9000", operation), 0);
+        assert_int_equal(resources(1, KAFKA_RESOURCE_GROUP, 0), 1);
+        assert_int_equal(set_config_of(KAFKA_RESOURCE_GROUP, "g", "consumer.heartbeat.interval.ms", "900", operation), 0);
+        assert_int_equal(resources(1, KAFKA_RESOURCE_GROUP, 0), operation == SET);
+    }
     assert_int_equal(resources(1, 3, KAFKA_ERROR_UNSUPPORTED_VERSION), 0);
 }
 
@@ -92,7 +98,6 @@ static int16_t alter(int8_t type, const char *name, int8_t operation)
 
 static void what_has_no_configs_describes_as_empty(void **state)
 {
-    assert_int_equal(describe(KAFKA_RESOURCE_GROUP, "g"), 0);
     assert_int_equal(describe(KAFKA_RESOURCE_CLIENT_METRICS, "all"), 0);
     assert_int_equal(describe(KAFKA_RESOURCE_BROKER_LOGGER, "1"), 0);
     assert_int_equal(describe(KAFKA_RESOURCE_GROUP, ""), KAFKA_ERROR_INVALID_REQUEST);

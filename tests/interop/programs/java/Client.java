@@ -140,6 +140,11 @@ public final class Client {
             p.put("group.instance.id", a.get("instance"));
             p.put("session.timeout.ms", "120000"); // it must outlive the start of its successor
         }
+        if ("consumer".equals(a.get("protocol"))) { // the cluster sets the times
+            p.put("group.protocol", "consumer");
+            p.remove("session.timeout.ms");
+            p.remove("heartbeat.interval.ms");
+        }
         long count = Long.parseLong(a.get("count"));
         long seen = 0;
         Map<TopicPartition, OffsetAndMetadata> uncommitted = new HashMap<>();
