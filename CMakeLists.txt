@@ -4,7 +4,7 @@ project(cairn VERSION 0.1.0 LANGUAGES C CXX)
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17) # for two files: proto/schema/protobuf.cc, node/service/topic_regex.cc
+set(CMAKE_CXX_STANDARD 17) # for the files that use libprotobuf and RE2
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)

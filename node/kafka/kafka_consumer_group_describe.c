@@ -16,8 +16,9 @@ static bool fill_set(struct kafka_request *r, const struct blob *set,
         const struct metadata_topic *t = metadata_fsm_topic(service_metadata(r->service), &part_set_at(set, i)->topic);
         end = part_set_topic_end(set, i);
         if (t != NULL) {
-            out->topic_partitions[out->topic_partitions_count++] = (struct kafka_consumer_group_describe_response_topic){
-                t->id, kafka_string(t->name), numbers + i, (int32_t)(end - i)};
+            out->topic_partitions[out->topic_partitions_count++] =
+                (struct kafka_consumer_group_describe_response_topic){t->id, kafka_string(t->name), numbers + i,
+                                                                      (int32_t)(end - i)};
         }
     }
     return true;
@@ -108,5 +109,7 @@ int kafka_consumer_group_describe(struct kafka_request *r)
 {
     struct kafka_consumer_group_describe_request m;
     int rv = kafka_consumer_group_describe_request_decode(&r->message, r->version, &r->arena, &m);
-    return rv != 0 ? rv : kafka_group_describe(r, m.group_ids, m.group_ids_count, m.include_authorized_operations, described);
+    return rv != 0
+               ? rv
+               : kafka_group_describe(r, m.group_ids, m.group_ids_count, m.include_authorized_operations, described);
 }

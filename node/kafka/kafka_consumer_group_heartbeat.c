@@ -43,7 +43,8 @@ static void beaten(struct service_groups *g)
     kafka_answer(r, &response);
 }
 
-static int read_owned(struct kafka_request *r, const struct kafka_consumer_group_heartbeat_request *m, struct blob **out)
+static int read_owned(struct kafka_request *r, const struct kafka_consumer_group_heartbeat_request *m,
+                      struct blob **out)
 {
     struct part *parts;
     size_t n = 0;

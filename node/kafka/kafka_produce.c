@@ -85,6 +85,20 @@ static bool name_record(struct kafka_request *r, const struct service_produce_pa
     return true;
 }
 
+static bool name_faults(struct kafka_request *r, const struct service_produce_part *part,
+                        struct kafka_produce_response_partition *out)
+{
+    uint32_t n;
+    const struct service_fault *faults = service_produce_faults(part, &n);
+
+    out->record_errors = kafka_alloc(r, n, sizeof *out->record_errors);
+    for (uint32_t i = 0; out->record_errors != NULL && i < n; i++) {
+        out->record_errors[out->record_errors_count++] =
+            (struct kafka_produce_response_record_error){faults[i].record, kafka_format(r, "%s", faults[i].text)};
+    }
+    return out->record_errors != NULL;
+}
+
 static bool fill_part(struct kafka_request *r, struct state *s, const struct service_produce_part *part,
                       struct kafka_produce_response_partition *out)
 {
@@ -99,7 +113,7 @@ static bool fill_part(struct kafka_request *r, struct state *s, const struct ser
     fail(s, out,
          error == ERR_TRANSACTION_STATE && r->version >= ABORTABLE_VERSION_MIN ? KAFKA_ERROR_TRANSACTION_ABORTABLE
                                                                                : error_of(error));
-    if (part->completed && part->op.bad_record >= 0 && !name_record(r, part, out)) {
+    if (part->completed && !(part->op.bad_record >= 0 ? name_record(r, part, out) : name_faults(r, part, out))) {
         return false;
     }
     if (part->completed && part->op.text[0] != '\0') {

@@ -4,6 +4,7 @@
 
 #include "node/registry/rest.h"
 #include "node/service/service_audit.h"
+#include "node/service/schema_sources.h"
 #include "node/service/service_schema.h"
 #include "proto/record/codec.h"
 #include "proto/schema/json_printer.h"
@@ -39,6 +40,7 @@ enum rest_code {
     REST_INVALID_SUBJECT = 42208,
     REST_TOO_LARGE = 413,
     REST_INVALID_BODY = 42200,
+    REST_TOO_MANY = 42901,
     REST_STORE = 50001,
     REST_UNAVAILABLE = 50301
 };
@@ -132,8 +134,6 @@ bool rest_version_number(struct rest *r, const char *word, uint32_t *version);
 int rest_add_item(struct rest *r, const struct registry_schema *schema, const char *subject, uint32_t version) MUST_USE;
 /* Answer with r->items in @shape. */
 void rest_print_items(struct rest *r, enum rest_shape shape);
-/* The text of a schema, inside @scratch or the schema. Errors: ERR_NOMEM, ERR_MALFORMED. Any thread. */
-int rest_text(const struct registry_schema *s, struct codec_scratch *scratch, const char **text) MUST_USE;
 void rest_print_guid(FILE *f, const struct registry_schema *s);
 void rest_post_free(struct rest *r);
 

@@ -109,39 +109,6 @@ void rest_decode(struct service_schema *c)
 
 /* ---- the schema ------------------------------------------------------------------------------------------------- */
 
-/* A copy, because @scratch is used again. */
-static char *copy_text(const struct registry_schema *s, struct codec_scratch *scratch)
-{
-    const char *text;
-    char *copy = rest_text(s, scratch, &text) == 0 ? malloc(s->text_bytes) : NULL;
-    if (copy != NULL) {
-        memcpy(copy, text, s->text_bytes);
-    }
-    return copy;
-}
-
-/* Parse a text with the schemas that it refers to. Errors: as schema_parse(). */
-static int parse(uint32_t format, const struct rest_sources *from, const char *text, size_t size, bool strict,
-                 struct codec_scratch *scratch, struct schema **out, char *errmsg)
-{
-    struct schema_source sources[SCHEMA_REFERENCES_MAX + 1];
-    uint32_t n = 0;
-    int rv = 0;
-    for (; n < from->n && rv == 0; n++) {
-        const struct registry_schema *s = from->items[n].schema;
-        sources[n] = (struct schema_source){from->items[n].name, copy_text(s, scratch), s->text_bytes};
-        rv = sources[n].text == NULL ? ERR_NOMEM : 0;
-    }
-    if (rv == 0) {
-        sources[n] = (struct schema_source){"", text, size};
-        rv = schema_parse((enum schema_format)format, sources, n + 1, strict, out, errmsg);
-    }
-    while (n > 0) {
-        free((char *)(uintptr_t)sources[--n].text);
-    }
-    return rv;
-}
-
 static void hash_text(struct sha256 *h, const char *text, size_t size)
 {
     uint64_t length = size;
@@ -210,14 +177,10 @@ static bool writes_for_old_programs(uint32_t level)
     return level != REGISTRY_NONE && level != REGISTRY_BACKWARD && level != REGISTRY_BACKWARD_TRANSITIVE;
 }
 
-static int compare(struct rest_post *p, struct schema *is, const struct rest_old *old, struct codec_scratch *scratch)
+static int compare(struct rest_post *p, struct schema *is, const struct rest_old *old)
 {
     struct schema *was;
-    char *text = copy_text(old->schema, scratch);
-    int rv = text == NULL ? ERR_NOMEM
-                          : parse(old->schema->format, &old->sources, text, old->schema->text_bytes, false, scratch,
-                                  &was, p->errmsg);
-    free(text);
+    int rv = schema_sources_parse_stored(&old->sources, old->schema, &was, p->errmsg);
     if (rv != 0) {
         return rv;
     }
@@ -241,7 +204,7 @@ void rest_judge(struct service_schema *c)
     int rv;
 
     codec_scratch_init(&scratch, 0);
-    rv = parse(p->format, &p->sources, p->text, p->text_size, is_new, &scratch, &s, p->errmsg);
+    rv = schema_sources_parse(&p->sources, p->format, p->text, p->text_size, is_new, &s, p->errmsg);
     if (rv == ERR_INVALID || rv == ERR_TOO_BIG) {
         char why[ERRMSG_SIZE];
         memcpy(why, p->errmsg, sizeof why);
@@ -251,7 +214,7 @@ void rest_judge(struct service_schema *c)
         rv = pack(p, s, r->query.normalize, &scratch);
         for (uint32_t i = 0; i < p->n_olds && rv == 0 && p->problems.n == 0; i++) {
             p->problem_version = p->olds[i].version;
-            rv = compare(p, s, &p->olds[i], &scratch);
+            rv = compare(p, s, &p->olds[i]);
         }
     }
     if (rv != 0) {

@@ -10,26 +10,17 @@
 
 /* ---- memory ----------------------------------------------------------------------------------------------------- */
 
-static void free_sources(struct rest_sources *s)
-{
-    for (uint32_t i = 0; i < s->n; i++) {
-        registry_schema_release(s->items[i].schema);
-    }
-    free(s->items);
-    *s = (struct rest_sources){0};
-}
-
 /* What was gathered and judged. An earlier attempt may have left it. */
 static void free_verdict(struct rest_post *p)
 {
     for (uint32_t i = 0; i < p->n_olds; i++) {
         registry_schema_release(p->olds[i].schema);
-        free_sources(&p->olds[i].sources);
+        schema_sources_clear(&p->olds[i].sources);
     }
     free(p->olds);
     p->olds = NULL;
     p->n_olds = 0;
-    free_sources(&p->sources);
+    schema_sources_clear(&p->sources);
     free(p->packed);
     p->packed = NULL;
     schema_problems_close(&p->problems);
@@ -50,48 +41,6 @@ void rest_post_free(struct rest *r)
 }
 
 /* ---- what it is judged with ------------------------------------------------------------------------------------- */
-
-static bool has_source(const struct rest_sources *s, const struct registry_schema *schema)
-{
-    for (uint32_t i = 0; i < s->n; i++) {
-        if (s->items[i].schema == schema) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Add @schema after all that it refers to. Errors: ERR_NOMEM, ERR_TOO_BIG, ERR_NOT_FOUND. */
-static int add_source(const struct registry *all, struct rest_sources *to, const char *name,
-                      const struct registry_schema *schema, unsigned depth)
-{
-    if (has_source(to, schema)) {
-        return 0;
-    }
-    if (depth == SCHEMA_REFERENCES_MAX) {
-        return ERR_TOO_BIG;
-    }
-    for (uint32_t i = 0; i < schema->n_references; i++) {
-        const struct registry_reference *ref = &schema->references[i];
-        const struct registry_version *v = registry_version_of(registry_subject_named(all, ref->subject), ref->version);
-        int rv = v == NULL ? ERR_NOT_FOUND : add_source(all, to, ref->name, v->schema, depth + 1);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    if (to->n == SCHEMA_REFERENCES_MAX) {
-        return ERR_TOO_BIG;
-    }
-    if (to->items == NULL) {
-        to->items = calloc(SCHEMA_REFERENCES_MAX, sizeof *to->items);
-        if (to->items == NULL) {
-            return ERR_NOMEM;
-        }
-    }
-    to->items[to->n].name = name;
-    to->items[to->n++].schema = registry_schema_acquire(schema);
-    return 0;
-}
 
 static int refuse_reference(struct rest *r, const struct rest_reference *ref, int error)
 {
@@ -119,7 +68,7 @@ static int gather_references(struct rest *r)
         struct rest_reference *ref = &p->references[i];
         const struct registry_version *v = registry_version_of(registry_subject_named(all, ref->subject), ref->version);
         int rv = v == NULL || (v->deleted && p->id == 0) ? ERR_NOT_FOUND
-                                                         : add_source(all, &p->sources, ref->name, v->schema, 0);
+                                                         : schema_sources_add(&p->sources, all, ref->name, v->schema);
         if (!rest_authorize(r, ACL_READ, ref->subject)) {
             return ERR_FORBIDDEN;
         }
@@ -136,17 +85,7 @@ static int add_old(struct rest *r, const struct registry_version *v)
     struct rest_old *old = &r->post->olds[r->post->n_olds++];
     old->version = v->version;
     old->schema = registry_schema_acquire(v->schema);
-    for (uint32_t i = 0; i < v->schema->n_references; i++) {
-        const struct registry *all = service_registry(r->service);
-        const struct registry_reference *ref = &v->schema->references[i];
-        const struct registry_version *to =
-            registry_version_of(registry_subject_named(all, ref->subject), ref->version);
-        int rv = to == NULL ? ERR_NOT_FOUND : add_source(all, &old->sources, ref->name, to->schema, 0);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    return 0;
+    return schema_sources_add_references(&old->sources, service_registry(r->service), v->schema);
 }
 
 /* The versions that the schema must fit, newest first: the one that the client names, or those that the level asks
@@ -331,6 +270,8 @@ static void finish_register(struct rest *r)
     } else if (r->post->packed_size > PACKED_MAX_BYTES) {
         rest_fail(r, REST_INVALID_SCHEMA, "Invalid schema: it is larger than %u bytes even when it is compressed",
                   PACKED_MAX_BYTES);
+    } else if (r->post->id == 0 && !service_schema_may_register(r->service)) { /* an import is not held up */
+        rest_fail(r, REST_TOO_MANY, "more new schemas than schema.registrations.per.second allows, try again");
     } else {
         r->value = all->id_next;
         propose(r);

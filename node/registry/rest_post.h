@@ -4,20 +4,11 @@
 
 #include "node/registry/rest_internal.h"
 
-/* Schemas that another one refers to, each after those that it needs itself. */
-struct rest_sources {
-    struct {
-        const char *name;                     /* belongs to the request, or to a schema that is held */
-        const struct registry_schema *schema; /* acquired */
-    } * items;
-    uint32_t n;
-};
-
 /* A version that the schema must fit. */
 struct rest_old {
     const struct registry_schema *schema; /* acquired */
     uint32_t version;
-    struct rest_sources sources;
+    struct schema_sources sources;
 };
 
 struct rest_reference {
@@ -38,7 +29,7 @@ struct rest_post {
     struct rest_reference references[SCHEMA_REFERENCES_MAX];
     uint32_t n_references;
     /* gathered on the hub */
-    struct rest_sources sources;
+    struct schema_sources sources;
     struct rest_old *olds;
     uint32_t n_olds;
     uint32_t level;

@@ -5,19 +5,6 @@
 #include "node/registry/rest_internal.h"
 #include "proto/base/uuid.h"
 
-int rest_text(const struct registry_schema *s, struct codec_scratch *scratch, const char **text)
-{
-    const uint8_t *out = s->text;
-    size_t size = s->size_bytes;
-    int rv = 0;
-    if (s->size_bytes != s->text_bytes) {
-        rv = codec_decompress(scratch, CODEC_ZSTD, s->text, s->size_bytes, &out, &size);
-        rv = rv == 0 && size != s->text_bytes ? ERR_MALFORMED : rv;
-    }
-    *text = (const char *)out;
-    return rv;
-}
-
 int rest_add_item(struct rest *r, const struct registry_schema *schema, const char *subject, uint32_t version)
 {
     struct rest_item *item;
@@ -104,7 +91,7 @@ static void print_item(struct rest *r, const struct rest_item *item, struct code
     const char *text = NULL;
     size_t size = s->text_bytes;
     char *other = NULL;
-    if (!r->query.no_texts && rest_text(s, scratch, &text) != 0) {
+    if (!r->query.no_texts && schema_sources_text(s, scratch, &text) != 0) {
         r->out.failed = true;
         return;
     }

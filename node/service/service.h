@@ -90,6 +90,7 @@ struct service_produce_part {
     uint32_t partition;
     bool completed;
     struct service_produce *request;
+    struct service_validation *validation; /* NULL: its topic demands no schemas */
 };
 struct service_produce {
     struct service *service;
@@ -114,6 +115,12 @@ struct service_produce *service_produce_new(uint32_t parts) MUST_USE; /* NULL: o
 void service_produce_free(struct service_produce *p);                 /* only if it was never submitted */
 void service_produce(struct service *s, const struct service_context *ctx, struct service_produce *p);
 int service_produce_error(const struct service_produce_part *part);
+/* The records for whose schemas the batch was refused. Valid until @done returns. */
+struct service_fault {
+    int32_t record; /* counted from 0 */
+    char text[188];
+};
+const struct service_fault *service_produce_faults(const struct service_produce_part *part, uint32_t *n);
 
 /* ---- fetch -------------------------------------------------------------------------------------------------------- */
 

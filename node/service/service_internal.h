@@ -15,6 +15,7 @@
 
 #define SERVICE_NO_QUORUM "the metadata group has no quorum, and nothing was changed: run \"cairn cluster check\""
 #define SERVICE_SWEEP_MS 250 /* how often produce requests are checked for their time limit */
+#define SERVICE_VALIDATION_TURNS 1021
 
 struct service {
     struct env *env;
@@ -58,6 +59,10 @@ struct service {
     bool schema_working;
     uint32_t matchings; /* requests whose regular expressions wait for the same worker */
     uint32_t schemas_judged;
+    uint64_t schemas_paid_us;   /* the time at which earlier registrations no longer count against the rate */
+    struct contract *contracts; /* by subject: those that batches have needed lately */
+    uint64_t contracts_sweep_ms;
+    uint64_t validation_turns[SERVICE_VALIDATION_TURNS];
     struct service_txns txns;
 };
 
@@ -97,6 +102,12 @@ uint32_t service_topic_command_version(const struct service_topic *t);
 /* Write the caller's choice of nodes (t->nodes) into the partitions' @placements. */
 int service_topic_place(const struct service_topic *t, Cairn__Command__PartitionPlacement **placements, size_t n);
 void service_sweep(struct timer *timer);
+/* If the part's topic demands schemas, have the shard check them. Errors: ERR_NOMEM. */
+int service_validation_begin(struct service *s, struct service_produce_part *part) MUST_USE;
+/* True: the part was refused for a schema that may have been registered a moment ago. Its op ends once more. */
+bool service_validation_doubts(struct service *s, struct service_produce_part *part);
+void service_validation_free(struct service_validation *v); /* NULL is allowed */
+void service_forget_contracts(struct service *s, bool all); /* or only the unused ones */
 void service_end_produce(struct service *s);
 void service_end_topics(struct service *s);
 void service_elect_leaders(struct service *s, const struct service_context *ctx, struct service_parts *p);

@@ -20,6 +20,7 @@ void service_produce_free(struct service_produce *p)
     for (uint32_t i = 0; i < p->n; i++) {
         buf_release(p->parts[i].op.buf);
         buf_release(p->parts[i].op.inspection.recoded);
+        service_validation_free(p->parts[i].validation);
     }
     free(p->transaction);
     free(p);
@@ -67,13 +68,15 @@ static void release_one(struct service_produce *p)
         answer(p);
     }
     list_remove(&p->link);
-    free(p->transaction);
-    free(p);
+    service_produce_free(p);
 }
 
 static void part_done(struct shard_op *op)
 {
     struct service_produce_part *part = container_of(op, struct service_produce_part, op.op);
+    if (service_validation_doubts(part->request->service, part)) {
+        return;
+    }
     part->completed = !part->request->answered; /* a part that was answered as "unknown" stays unknown */
     if (part->op.error == ERR_NOT_LEADER || part->op.error == ERR_UNKNOWN_TOPIC) {
         service_complete_where(part->request->service, part->op.group, &part->op.where);
@@ -122,6 +125,7 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
         part->op.verifier = service_verifier(s);
         part->op.deadline_ms = p->deadline_ms;
         part->op.error = p->refusal != 0 ? p->refusal : find_partition(s, ctx, part);
+        part->op.error = part->op.error != 0 ? part->op.error : service_validation_begin(s, part);
         part->op.base_offset = -1;
         if (part->op.error != 0) {
             buf_release(part->op.buf);
@@ -148,6 +152,7 @@ void service_sweep(struct timer *timer)
             answer(p);
         }
     }
+    service_forget_contracts(s, false);
     if (!list_empty(&s->producing)) {
         env_timer_start(s->env, timer, SERVICE_SWEEP_MS);
     }
@@ -164,6 +169,7 @@ void service_end_produce(struct service *s)
 void service_free_produce(struct service *s)
 {
     struct list *pos;
+    service_forget_contracts(s, true);
     list_splice_back(&s->late, &s->producing);
     while ((pos = list_pop_front(&s->late)) != NULL) {
         service_produce_free(list_entry(pos, struct service_produce, link));

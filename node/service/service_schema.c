@@ -1,6 +1,9 @@
 #include "node/service/service_schema.h"
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_internal.h"
+
+#define BURST_US 10000000u /* the registrations of this much time may come at once */
 
 const struct registry *service_registry(const struct service *s)
 {
@@ -100,4 +103,17 @@ void service_schema_leave(struct service *s)
 {
     assert(s->schemas_judged > 0);
     s->schemas_judged--;
+}
+
+bool service_schema_may_register(struct service *s)
+{
+    uint64_t rate = (uint64_t)cluster_config_number(service_metadata(s), CLUSTER_CONFIG_SCHEMA_REGISTRATIONS);
+    uint64_t now_us = env_now_ms(s->env) * 1000;
+    uint64_t paid_us = (s->schemas_paid_us > now_us ? s->schemas_paid_us : now_us) + 1000000 / rate;
+
+    if (paid_us > now_us + BURST_US) {
+        return false;
+    }
+    s->schemas_paid_us = paid_us;
+    return true;
 }

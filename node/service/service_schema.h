@@ -40,5 +40,7 @@ void service_schema_work(struct service *s, struct service_schema *c, void (*run
 /* Whether another schema may be judged now. If so, call service_schema_leave() afterwards. */
 bool service_schema_enter(struct service *s);
 void service_schema_leave(struct service *s);
+/* Whether schema.registrations.per.second allows another new version now. If so, it is counted. */
+bool service_schema_may_register(struct service *s);
 
 #endif

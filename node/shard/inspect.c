@@ -28,6 +28,15 @@ static void look(struct inspection *inspection, struct codec_scratch *scratch)
     inspection->text[0] = '\0';
     inspection->error =
         record_inspect(inspection->bytes, &inspection->batch, scratch, &inspection->facts, inspection->text);
+    if (inspection->error == 0 && inspection->check != NULL) {
+        struct record_iter records = {.batch = inspection->batch,
+                                      .next = inspection->facts.records,
+                                      .end = inspection->facts.records + inspection->facts.size,
+                                      .left = inspection->batch.count,
+                                      .delta_last = -1};
+        records.batch.base_offset = 0; /* what the producer wrote there does not count */
+        inspection->error = inspection->check->run(inspection->check, &records, inspection->text);
+    }
 }
 
 /* Compressing takes longer than checking, so only the worker does it. */
@@ -52,7 +61,8 @@ static void worker_run(struct env_work *work)
                 record_recode(inspection->bytes, &inspection->batch, (uint8_t)inspection->codec, &i->worker_scratch,
                               &i->worker_output, i->pool, &inspection->recoded, &inspection->recoded_size);
         }
-        inspection->opened = inspection->error == 0 ? inspection->facts.size : i->worker_scratch.capacity;
+        inspection->opened = inspection->error == 0 ? inspection->facts.size
+                                                    : i->worker_scratch.capacity + inspection->batch.size;
         opened += inspection->opened;
         if (inspection->error == ERR_TOO_BIG) {
             inspection->error = ERR_BATCH_TOO_BIG;
@@ -165,7 +175,7 @@ void inspect_when_idle(struct inspect *i, void (*idle)(void *data), void *data)
 
 bool inspect_begin(struct inspect *i, struct inspection *inspection)
 {
-    bool by_worker = needs_codec(inspection);
+    bool by_worker = needs_codec(inspection) || (inspection->check != NULL && inspection->check->slow);
 
     if (record_batch_codec(&inspection->batch) == CODEC_NONE && !by_worker) {
         look(inspection, NULL);

@@ -6,6 +6,7 @@
 
 #include "proto/base/list.h"
 #include "proto/record/record_inspect.h"
+#include "proto/record/record_iter.h"
 #include "proto/record/record_recode.h"
 #include "raft/env/env.h"
 
@@ -17,6 +18,12 @@
 
 struct inspect;
 
+/* A further check of well-formed records. It returns 0, or an error with the reason in @text. */
+struct record_check {
+    int (*run)(struct record_check *check, struct record_iter *records, char *text);
+    bool slow; /* only the worker may run it */
+};
+
 /* The caller embeds it, sets @bytes, @batch, @text and @done, and keeps them until @done has run. */
 struct inspection {
     const uint8_t *bytes;
@@ -25,6 +32,7 @@ struct inspection {
     void (*done)(struct inspection *inspection);
     uint64_t client; /* a hash of its host in the upper half, and of its connection in the lower one */
     int8_t codec; /* the records are to be compressed with it; -1: they stay as they are */
+    struct record_check *check; /* NULL: none */
     /* results */
     int error; /* as record_inspect(); ERR_BATCH_TOO_BIG above CODEC_DECOMPRESSED_MAX */
     struct record_facts facts;

@@ -100,6 +100,7 @@ int record_inspect(const uint8_t *bytes, const struct record_batch_header *h, st
     }
     rv = check_timestamps(h, delta_min, delta_max, out, errmsg);
     if (rv == 0) {
+        out->records = end - size;
         out->size = size;
         out->record_size_max = (uint32_t)record_size_max;
         out->keyless = keyless;

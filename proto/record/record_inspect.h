@@ -6,6 +6,7 @@
 #include "proto/record/record_batch.h"
 
 struct record_facts {
+    const uint8_t *records;   /* decompressed: in the batch, or in the scratch until that is used again */
     size_t size;              /* bytes of the decompressed records */
     uint32_t record_size_max; /* bytes of the largest record */
     int64_t timestamp_max;    /* ms, the newest of all records; RECORD_TIMESTAMP_NONE if none has a timestamp */

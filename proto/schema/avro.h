@@ -8,7 +8,10 @@
 #include <uthash.h>
 
 #include "proto/base/arena.h"
+#include "proto/base/cursor.h"
 #include "proto/schema/schema.h"
+
+#define AVRO_RECORD_DEPTH_MAX 200u /* values inside values */
 
 enum avro_kind {
     AVRO_NULL,
@@ -91,5 +94,20 @@ int avro_compare(struct avro *reader, struct avro *writer, bool reader_is_new,
 /* Errors: ERR_MALFORMED the record or the JSON does not fit the schema; ERR_NOMEM. */
 int avro_decode(const struct avro *a, const void *bytes, size_t size, char **out, size_t *out_size) MUST_USE;
 int avro_encode(const struct avro *a, const char *text, size_t size, char **out, size_t *out_size) MUST_USE;
+bool avro_check(const struct avro *a, const uint8_t *bytes, size_t size, struct schema_fault *fault);
+
+static inline int64_t avro_read_long(struct cursor *c)
+{
+    uint64_t value = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+        uint8_t byte = cursor_u8(c);
+        value |= (uint64_t)(byte & 0x7f) << shift;
+        if ((byte & 0x80) == 0) {
+            return (int64_t)(value >> 1 ^ (0 - (value & 1)));
+        }
+    }
+    c->failed = true;
+    return 0;
+}
 
 #endif

@@ -8,7 +8,6 @@
 #include "proto/schema/json_printer.h"
 
 #define STEPS_MAX 10000000u /* items can take no bytes at all */
-#define RECORD_DEPTH_MAX 200u
 
 struct coding {
     struct cursor from;
@@ -19,20 +18,6 @@ struct coding {
 };
 
 /* ---- to JSON ----------------------------------------------------------------------------------------------------- */
-
-static int64_t read_long(struct cursor *c)
-{
-    uint64_t value = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = cursor_u8(c);
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if ((byte & 0x80) == 0) {
-            return (int64_t)(value >> 1 ^ (0 - (value & 1)));
-        }
-    }
-    c->failed = true;
-    return 0;
-}
 
 static bool read_value(struct coding *c, const struct avro_type *t);
 
@@ -98,16 +83,16 @@ static bool read_blocks(struct coding *c, const struct avro_type *t)
     bool first = true;
     int64_t n;
     putc(t->kind == AVRO_ARRAY ? '[' : '{', c->to.f);
-    while ((n = read_long(&c->from)) != 0) {
+    while ((n = avro_read_long(&c->from)) != 0) {
         if (n < 0) {
             n = n == INT64_MIN ? 0 : -n;
-            (void)read_long(&c->from);
+            (void)avro_read_long(&c->from);
         }
         for (; n > 0; n--) {
             fputs(first ? "" : ",", c->to.f);
             first = false;
             if (t->kind == AVRO_MAP) {
-                if (!read_bytes(c, read_long(&c->from), true)) {
+                if (!read_bytes(c, avro_read_long(&c->from), true)) {
                     return false;
                 }
                 putc(':', c->to.f);
@@ -141,7 +126,7 @@ static bool read_kind(struct coding *c, const struct avro_type *t)
         return true;
     case AVRO_INT:
     case AVRO_LONG:
-        fprintf(c->to.f, "%lld", (long long)read_long(&c->from));
+        fprintf(c->to.f, "%lld", (long long)avro_read_long(&c->from));
         return true;
     case AVRO_FLOAT:
         small.bits = cursor_u32(&c->from);
@@ -153,18 +138,18 @@ static bool read_kind(struct coding *c, const struct avro_type *t)
         return true;
     case AVRO_BYTES:
     case AVRO_STRING:
-        return read_bytes(c, read_long(&c->from), t->kind == AVRO_STRING);
+        return read_bytes(c, avro_read_long(&c->from), t->kind == AVRO_STRING);
     case AVRO_FIXED:
         return read_bytes(c, t->size, false);
     case AVRO_ENUM:
-        number = read_long(&c->from);
+        number = avro_read_long(&c->from);
         if (number < 0 || number >= t->n) {
             return false;
         }
         json_printer_text(&c->to, t->symbols[number].name);
         return true;
     case AVRO_UNION:
-        number = read_long(&c->from);
+        number = avro_read_long(&c->from);
         return number >= 0 && number < t->n && read_value(c, t->branches[number]);
     case AVRO_RECORD:
         return read_record(c, t);
@@ -176,7 +161,7 @@ static bool read_kind(struct coding *c, const struct avro_type *t)
 static bool read_value(struct coding *c, const struct avro_type *t)
 {
     bool ok;
-    if (++c->steps > STEPS_MAX || c->depth == RECORD_DEPTH_MAX) {
+    if (++c->steps > STEPS_MAX || c->depth == AVRO_RECORD_DEPTH_MAX) {
         return false;
     }
     c->depth++;
@@ -357,7 +342,7 @@ static bool write_kind(struct coding *c, const struct avro_type *t, const json_t
 static bool write_value(struct coding *c, const struct avro_type *t, const json_t *value)
 {
     bool ok;
-    if (++c->steps > STEPS_MAX || c->depth == RECORD_DEPTH_MAX) {
+    if (++c->steps > STEPS_MAX || c->depth == AVRO_RECORD_DEPTH_MAX) {
         return false;
     }
     c->depth++;

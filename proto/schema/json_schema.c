@@ -491,9 +491,28 @@ static bool values_fit(struct comparison *c, const json_t *r, const json_t *w)
     return fit;
 }
 
+static unsigned type_of_value(const json_t *value)
+{
+    static const unsigned types[] = {
+        [JSON_OBJECT] = T_OBJECT, [JSON_ARRAY] = T_ARRAY,  [JSON_STRING] = T_STRING, [JSON_INTEGER] = T_INTEGER,
+        [JSON_REAL] = T_FRACTION, [JSON_TRUE] = T_BOOLEAN, [JSON_FALSE] = T_BOOLEAN, [JSON_NULL] = T_NULL};
+    return value == NULL ? 0 : types[json_typeof(value)];
+}
+
+/* An enum has only the types of its values. */
+static unsigned types_written(const json_t *schema)
+{
+    const json_t *values = json_object_get(schema, "enum");
+    unsigned types = is_enum(schema) ? type_of_value(json_object_get(schema, "const")) : T_ALL;
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        types |= type_of_value(json_array_get(values, i));
+    }
+    return types & types_of(schema);
+}
+
 static bool types_fit(struct comparison *c, const json_t *r, const json_t *w)
 {
-    unsigned lost = types_of(w) & ~types_of(r);
+    unsigned lost = types_written(w) & ~types_of(r);
     const char *name = "number";
     for (size_t i = 0; i < sizeof type_names / sizeof type_names[0]; i++) {
         if ((type_names[i].types & lost) == type_names[i].types) {
@@ -501,7 +520,7 @@ static bool types_fit(struct comparison *c, const json_t *r, const json_t *w)
             break;
         }
     }
-    return lost == 0 || is_enum(w) ||
+    return lost == 0 ||
            complain(c, "TYPE_NARROWED", "%s may have the type %s here, which \"type\" does not allow. Keep it",
                     records(c), name);
 }
@@ -629,12 +648,9 @@ static bool items_fit(struct comparison *c, struct side r, struct side w)
 
 static bool keywords_fit(struct comparison *c, struct side r, struct side w)
 {
-    unsigned types = types_of(w.schema);
+    unsigned types = types_written(w.schema);
     bool fit = types_fit(c, r.schema, w.schema);
     fit = values_fit(c, r.schema, w.schema) && fit;
-    if (is_enum(w.schema) && is_enum(r.schema)) {
-        return fit;
-    }
     fit = limits_fit(c, r.schema, w.schema) && fit;
     fit = multiples_fit(c, r.schema, w.schema) && fit;
     fit = rest_fits(c, r.schema, w.schema) && fit;

@@ -23,6 +23,7 @@
 extern "C" {
 #include "proto/schema/problems.h"
 }
+#include "proto/schema/protobuf_check.h"
 #include "proto/schema/protobuf_known.h"
 
 namespace pb = google::protobuf;
@@ -387,7 +388,7 @@ const pb::Descriptor *read_path(const pb::FileDescriptor *file, pb::io::CodedInp
     for (uint32_t i = 0; i < (n == 0 ? 1 : n / 2); i++) {
         uint32_t at = 0;
         int count = message == nullptr ? file->message_type_count() : message->nested_type_count();
-        if ((n > 0 && !in->ReadVarint32(&at)) || static_cast<int>(at / 2) >= count) {
+        if ((n > 0 && !in->ReadVarint32(&at)) || (at & 1) != 0 || static_cast<int>(at / 2) >= count) {
             return nullptr;
         }
         message = message == nullptr ? file->message_type(at / 2) : message->nested_type(at / 2);
@@ -505,6 +506,21 @@ int protobuf_decode(const struct protobuf *p, const void *bytes, size_t size, ch
         std::string text;
         int rv = decode(p, bytes, size, &text);
         return rv == 0 ? copy_out(text, out, out_size) : rv;
+    } catch (const std::bad_alloc &) {
+        return ERR_NOMEM;
+    }
+}
+
+int protobuf_check(const struct protobuf *p, const struct schema_record *record, struct schema_fault *fault)
+{
+    try {
+        pb::io::CodedInputStream in(record->bytes, static_cast<int>(record->size));
+        pb::io::CodedInputStream path(record->path, static_cast<int>(record->path_size));
+        const pb::Descriptor *type = read_path(p->file, record->path != nullptr ? &path : &in);
+        if (type == nullptr) {
+            fault->what = "the schema has no message with these indexes";
+        }
+        return type != nullptr && protobuf_check_message(type, &in, fault) ? 0 : ERR_MALFORMED;
     } catch (const std::bad_alloc &) {
         return ERR_NOMEM;
     }

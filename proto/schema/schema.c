@@ -116,6 +116,15 @@ int schema_serialize(enum schema_format format, const char *text, size_t size, c
     return format == SCHEMA_PROTOBUF ? protobuf_serialize(text, size, out, out_size) : ERR_INVALID;
 }
 
+int schema_check(const struct schema *s, const struct schema_record *record, struct schema_fault *fault)
+{
+    *fault = (struct schema_fault){0};
+    if (s->format == SCHEMA_AVRO) {
+        return avro_check(s->avro, record->bytes, record->size, fault) ? 0 : ERR_MALFORMED;
+    }
+    return s->format == SCHEMA_PROTOBUF ? protobuf_check(s->protobuf, record, fault) : 0;
+}
+
 /* JSON is JSON already. */
 static int copy_json(const char *text, size_t size, char **out, size_t *out_size)
 {

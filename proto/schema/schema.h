@@ -54,6 +54,21 @@ int schema_serialize(enum schema_format format, const char *text, size_t size, c
 int schema_decode(struct schema *s, const void *bytes, size_t size, char **out, size_t *out_size) MUST_USE;
 int schema_encode(struct schema *s, const char *text, size_t size, char **out, size_t *out_size) MUST_USE;
 
+/* A record without the schema's id. Protobuf's path to the message stands before the message, or apart from it. */
+struct schema_record {
+    const uint8_t *bytes;
+    size_t size;
+    const uint8_t *path; /* NULL: not apart */
+    size_t path_size;
+};
+struct schema_fault {
+    const char *what;  /* static */
+    const char *field; /* belongs to the schema; NULL: the record as a whole */
+};
+/* Check that a record is valid under @s. It is fast, and several threads may do it with one schema. Records of JSON
+ * Schema are not checked. Errors: ERR_MALFORMED with @fault; ERR_NOMEM. */
+int schema_check(const struct schema *s, const struct schema_record *record, struct schema_fault *fault) MUST_USE;
+
 /* Why records of one schema cannot be read with another one. */
 struct schema_problem {
     const char *rule; /* Confluent's word for it, for programs; static */

@@ -1,5 +1,5 @@
 /* Schemas, as clients register them: a digit for the format, and two texts with a NUL between them. What can be parsed
- * must have a text that parses to the same text. */
+ * must have a text that parses to the same text. The second text is also tried as a record of the first. */
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -39,6 +39,28 @@ static void check_text(enum schema_format format, struct schema *s)
     schema_free(other);
 }
 
+/* An Avro record that passes the node's check can be shown. */
+static void try_record(enum schema_format format, struct schema *s, const char *bytes, size_t size)
+{
+    struct schema_fault fault;
+    int rv = schema_check(s, &(struct schema_record){.bytes = (const uint8_t *)bytes, .size = size}, &fault);
+    size_t out_size;
+    char *out;
+
+    assert(rv == 0 || fault.what != NULL);
+    if (rv != 0 && strstr(fault.what, "too many") != NULL) {
+        return; /* it would take seconds to show */
+    }
+    if (schema_decode(s, bytes, size, &out, &out_size) == 0) {
+        free(out);
+    } else {
+        assert(rv != 0 || format != SCHEMA_AVRO);
+    }
+    if (schema_encode(s, bytes, size, &out, &out_size) == 0) {
+        free(out);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const char *text = (const char *)data + 1;
@@ -61,6 +83,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (a != NULL) {
         check_text(format, a);
+    }
+    if (a != NULL && end != NULL) {
+        try_record(format, a, end + 1, size - first - 2);
     }
     if (a != NULL && b != NULL) {
         rv = schema_compare(a, b, true, &problems);

@@ -25,6 +25,7 @@ import monitoring  # noqa: E402
 import moves  # noqa: E402
 import operating  # noqa: E402
 import retention  # noqa: E402
+import schemas  # noqa: E402
 import rights  # noqa: E402
 import topics  # noqa: E402
 import transactions  # noqa: E402
@@ -33,7 +34,7 @@ from cluster import SCALE, TestFailure, say  # noqa: E402
 
 TESTS = dict(disks.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
-               balance, compaction, monitoring, operating, transactions):
+               balance, compaction, monitoring, operating, schemas, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
 

@@ -7,7 +7,7 @@
 /* A request while it is handled. It owns what it points at, except for the group and its member. */
 struct visit {
     struct live_group *group;
-    struct live_member *member; /* NULL: a new one. A static member that returns finds the one whose place it takes */
+    struct live_member *member;  /* NULL: a new one. A static member that returns finds the one whose place it takes */
     struct consumer_member info; /* the member as it will be */
     struct topic_table topics;
     struct claim claim;
@@ -37,7 +37,8 @@ static int check_fields(struct coordinator_beat *b)
     }
     if (b->epoch == 0 && (b->rebalance_timeout_ms < 0 || (b->names == NULL && b->regex == NULL) || !b->owned_given ||
                           (b->owned != NULL && !b->by_name))) {
-        return refuse(b, ERR_INVALID, "a join needs a rebalance timeout, a subscription and an empty list of partitions");
+        return refuse(b, ERR_INVALID,
+                      "a join needs a rebalance timeout, a subscription and an empty list of partitions");
     }
     if (b->assignor != NULL && strcmp(b->assignor, TARGETS_UNIFORM) != 0 && strcmp(b->assignor, TARGETS_RANGE) != 0) {
         return ERR_UNSUPPORTED_ASSIGNOR;
@@ -194,7 +195,8 @@ static int open_group(struct coordinator *c, struct coordinator_beat *b, struct 
         return rv;
     }
     if (v->group->n_members > 0 && (c->migration & COORDINATOR_NO_UPGRADE) != 0) {
-        return refuse(b, ERR_GROUP_NOT_FOUND, "this is a classic group, and group.consumer.migration.policy keeps it so");
+        return refuse(b, ERR_GROUP_NOT_FOUND,
+                      "this is a classic group, and group.consumer.migration.policy keeps it so");
     }
     rv = managed_upgrade(c, v->group);
     if (rv == ERR_GROUP_NOT_FOUND) {

@@ -1,5 +1,6 @@
-/* Which topics the members of a managed group read. Only the coordinator's caller knows the topics, so a request returns
- * to it with a question (struct coordinator_lookup) whenever a subscription is new or the metadata has changed. */
+/* Which topics the members of a managed group read. Only the coordinator's caller knows the topics, so a request
+ * returns to it with a question (struct coordinator_lookup) whenever a subscription is new or the metadata has changed.
+ */
 #include <stdlib.h>
 
 #include "node/fsm/consumer/managed.h"

@@ -6,7 +6,8 @@
 #include "node/fsm/consumer/consumer_types.h"
 #include "proto/base/uuid.h"
 
-/* A set is a blob of these, in the order of their bytes, each once. The log stores it as it is. NULL is the empty set. */
+/* A set is a blob of these, in the order of their bytes, each once. The log stores it as it is. NULL is the empty set.
+ */
 struct part {
     struct uuid topic;
     uint8_t partition[4]; /* big-endian */
@@ -72,8 +73,8 @@ const struct topic_row *topic_table_find(const struct topic_table *t, const stru
 /* A subscription of the classic protocol to @names, each at most CONSUMER_NAME_MAX bytes. NULL: out of memory. */
 struct blob *subscription_new(const char *const *names, uint32_t n) MUST_USE;
 
-/* The classic protocol and libcairn call topics by name. A name that @t lacks becomes the nil id; an id that it lacks is
- * left out. The caller releases *out. Errors: ERR_MALFORMED, ERR_TOO_BIG, ERR_NOMEM. */
+/* The classic protocol and libcairn call topics by name. A name that @t lacks becomes the nil id; an id that it lacks
+ * is left out. The caller releases *out. Errors: ERR_MALFORMED, ERR_TOO_BIG, ERR_NOMEM. */
 int part_set_of_assignment(const struct topic_table *t, const struct blob *assignment, struct blob **out) MUST_USE;
 int part_set_of_owned(const struct topic_table *t, const struct blob *subscription, struct blob **out) MUST_USE;
 int part_set_to_assignment(const struct topic_table *t, const struct blob *set, struct blob **out) MUST_USE;

@@ -129,6 +129,9 @@ struct metadata_partition {
     struct metadata_replica replicas[METADATA_LISTED_MAX];
 };
 
+/* What keys or values must do: nothing; name a schema of their topic; also be valid under it. */
+enum metadata_validation { VALIDATION_NONE, VALIDATION_ID, VALIDATION_FULL };
+
 /* The effect of a topic's configs on writing and deleting its records. Derived from the configs. */
 struct metadata_topic_rules {
     bool compacts; /* each record needs a key */
@@ -139,6 +142,8 @@ struct metadata_topic_rules {
     bool append_time;          /* records get the time of their append, and the next two do not count */
     int64_t timestamp_before_max_ms; /* a record's time may be this long before that of the node; INT64_MAX: any time */
     int64_t timestamp_after_max_ms;  /* ... after that of the node */
+    uint8_t key_validation; /* enum metadata_validation */
+    uint8_t value_validation;
     int8_t codec; /* with which records are compressed (proto/record/codec.h); -1: as their producer did it */
     uint32_t record_max_bytes; /* largest record in a compressed batch, after decompression */
 };

@@ -19,6 +19,8 @@ static const struct topic_config_key keys[] = {
     {"compression.lz4.level", "9", TOPIC_CONFIG_INT, 1, 17, NULL, 3},
     {"compression.type", "producer", TOPIC_CONFIG_STRING, 0, 0, "producer|uncompressed|gzip|snappy|lz4|zstd", 2},
     {"compression.zstd.level", "3", TOPIC_CONFIG_INT, -131072, 22, NULL, 3},
+    {"confluent.key.schema.validation", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 6},
+    {"confluent.value.schema.validation", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 6},
     {"delete.retention.ms", "86400000", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
     {"errors.deadletterqueue.group.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 3},
     {"file.delete.delay.ms", "60000", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
@@ -48,6 +50,8 @@ static const struct topic_config_key keys[] = {
     {"remote.storage.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, "false", 2},
     {"retention.bytes", "-1", TOPIC_CONFIG_LONG, -1, ANY, NULL, 2},
     {"retention.ms", "604800000", TOPIC_CONFIG_LONG, -1, ANY, NULL, 2},
+    {"schema.validation.key", "none", TOPIC_CONFIG_STRING, 0, 0, "none|id|full", 6},
+    {"schema.validation.value", "none", TOPIC_CONFIG_STRING, 0, 0, "none|id|full", 6},
     {"segment.bytes", "1073741824", TOPIC_CONFIG_INT, 14, INT32_MAX, NULL, 2},
     {"segment.index.bytes", "10485760", TOPIC_CONFIG_INT, 4, INT32_MAX, NULL, 2},
     {"segment.jitter.ms", "0", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
@@ -311,6 +315,17 @@ static int8_t config_codec(const struct metadata_topic *t)
     return strcmp(name, "uncompressed") == 0 ? CODEC_NONE : -1;
 }
 
+/* The stricter one of our key and Confluent's. */
+static uint8_t config_validation(const struct metadata_topic *t, const char *ours, const char *confluents)
+{
+    const char *level = metadata_topic_config(t, ours);
+    if (strcmp(level, "full") == 0) {
+        return VALIDATION_FULL;
+    }
+    return strcmp(level, "id") == 0 || strcmp(metadata_topic_config(t, confluents), "true") == 0 ? VALIDATION_ID
+                                                                                                 : VALIDATION_NONE;
+}
+
 static int64_t smaller(int64_t a, int64_t b)
 {
     return a < b ? a : b;
@@ -341,6 +356,8 @@ void topic_rules_derive(struct metadata_topic *t)
         .retention_ms = deletes ? config_number(t, "retention.ms") : -1,
         .retention_bytes = deletes ? config_number(t, "retention.bytes") : -1,
         .codec = config_codec(t),
+        .key_validation = config_validation(t, "schema.validation.key", "confluent.key.schema.validation"),
+        .value_validation = config_validation(t, "schema.validation.value", "confluent.value.schema.validation"),
         .append_time = strcmp(metadata_topic_config(t, "message.timestamp.type"), "LogAppendTime") == 0,
         .timestamp_before_max_ms = smaller(difference, config_number(t, "message.timestamp.before.max.ms")),
         .timestamp_after_max_ms = smaller(difference, config_number(t, "message.timestamp.after.max.ms")),

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,6 +34,11 @@ struct sample {
 };
 
 #define BYTES(text) text, sizeof text - 1
+
+static int check(const struct schema *s, const struct sample *sample, struct schema_fault *fault)
+{
+    return schema_check(s, &(struct schema_record){.bytes = (const uint8_t *)sample->bytes, .size = sample->size}, fault);
+}
 
 static void records_are_json_for_people(void **state)
 {
@@ -63,6 +69,7 @@ static void records_are_json_for_people(void **state)
         free(out);
         assert_int_equal(schema_decode(s, samples[i].bytes, samples[i].size, &out, &size), 0);
         assert_string_equal(out, samples[i].json);
+        assert_int_equal(check(s, &samples[i], &(struct schema_fault){0}), 0);
         free(out);
         schema_free(s);
     }
@@ -90,6 +97,42 @@ static void what_does_not_fit_is_refused(void **state)
         size_t size;
         assert_int_equal(schema_encode(s, samples[i].json, strlen(samples[i].json), &out, &size), ERR_MALFORMED);
         assert_int_equal(schema_decode(s, samples[i].bytes, samples[i].size, &out, &size), ERR_MALFORMED);
+        assert_true(samples[i].format == SCHEMA_JSON || check(s, &samples[i], &(struct schema_fault){0}) != 0);
+        schema_free(s);
+    }
+}
+
+#define P "syntax=\"proto2\";message M{required int32 a=1;optional string s=2;repeated fixed32 r=3;optional M m=4;}"
+
+/* In place of the JSON stands a part of "field: reason"; NULL: the record is valid. */
+static void a_check_says_what_is_wrong_and_where(void **state)
+{
+    static const struct sample samples[] = {
+        {SCHEMA_AVRO, R("{\"name\":\"a\",\"type\":\"int\"}"), "a: the number", BYTES("\x80\x80\x80\x80\x10")},
+        {SCHEMA_AVRO, "\"boolean\"", "0 or 1", BYTES("\x02")},
+        {SCHEMA_AVRO, "\"string\"", NULL, BYTES("\x12\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80")},
+        {SCHEMA_AVRO, "\"string\"", "UTF-8", BYTES("\x06\xed\xa0\x80")},
+        {SCHEMA_AVRO, "\"string\"", "UTF-8", BYTES("\x04\xe2\x82")},
+        {SCHEMA_AVRO, "{\"type\":\"array\",\"items\":\"int\"}", NULL, BYTES("\x03\x04\x02\x02\0")},
+        {SCHEMA_AVRO, "{\"type\":\"array\",\"items\":\"int\"}", "another size", BYTES("\x03\x06\x02\x02\0")},
+        {SCHEMA_AVRO, R("{\"name\":\"a\",\"type\":\"R\"}"), "too deep", BYTES("")},
+        {SCHEMA_PROTOBUF, P, NULL, BYTES("\0\x08\x01\x12\0\x1a\x04wxyz\x1dwxyz\x22\x02\x08\x01\x78\x01")},
+        {SCHEMA_PROTOBUF, P, "a: it was written as another", BYTES("\0\x0a\x01x")},
+        {SCHEMA_PROTOBUF, P, "a: it is required", BYTES("\0\x08\x01\x22\0")},
+        {SCHEMA_PROTOBUF, P, "s: the string", BYTES("\0\x08\x01\x12\x01\xff")},
+        {SCHEMA_PROTOBUF, P, "s: the bytes are cut", BYTES("\0\x08\x01\x12\x05x")},
+        {SCHEMA_PROTOBUF, P, "r: the bytes are cut", BYTES("\0\x1a\x03xyz\x08\x01")},
+        {SCHEMA_PROTOBUF, P, "not Protobuf", BYTES("\0\x08\x01\0\0")},
+    };
+    for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
+        struct schema *s = parsed(samples[i].format, samples[i].schema);
+        struct schema_fault fault;
+        char text[ERRMSG_SIZE];
+        assert_int_equal(check(s, &samples[i], &fault), samples[i].json == NULL ? 0 : ERR_MALFORMED);
+        if (samples[i].json != NULL) {
+            snprintf(text, sizeof text, "%s: %s", fault.field != NULL ? fault.field : "", fault.what);
+            assert_non_null(strstr(text, samples[i].json));
+        }
         schema_free(s);
     }
 }
@@ -113,6 +156,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_are_json_for_people),
         cmocka_unit_test(what_does_not_fit_is_refused),
+        cmocka_unit_test(a_check_says_what_is_wrong_and_where),
         cmocka_unit_test(a_union_takes_the_first_type_that_fits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,24 +1,28 @@
 /* Compares our verdicts on pairs of Avro schemas with those of Avro's Java library, and the text that both write for a
  * schema. avro_verdicts.tsv was made with tests/interop/schema: "<1: compatible, 0: not, ->: the new one is no schema>
- * <old> <new> <text of the new one>", with tabs between them. */
+ * <old> <new> <text of the new one>", with tabs between them. json_verdicts.tsv has pairs of JSON Schemas, with
+ * Karapace's verdict in the last column.
+ *
+ * With "-" for the file, it reads "<old> <new>" and prints our verdict and its first reason. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/schema/schema.h"
 
+static enum schema_format format;
+
 static struct schema *parse(const char *text, bool strict, char *errmsg)
 {
     const struct schema_source source = {"", text, strlen(text)};
     struct schema *s;
-    return schema_parse(SCHEMA_AVRO, &source, 1, strict, &s, errmsg) == 0 ? s : NULL;
+    return schema_parse(format, &source, 1, strict, &s, errmsg) == 0 ? s : NULL;
 }
 
 /* '1', '0' or '-'. */
-static char judge(const char *old_text, const char *new_text, char **printed)
+static char judge(const char *old_text, const char *new_text, char **printed, char errmsg[ERRMSG_SIZE])
 {
     struct schema_problems problems = {.n = 0};
-    char errmsg[ERRMSG_SIZE] = "";
     struct schema *was = parse(old_text, false, errmsg);
     struct schema *is = parse(new_text, true, errmsg);
     char verdict = '-';
@@ -28,13 +32,7 @@ static char judge(const char *old_text, const char *new_text, char **printed)
             abort();
         }
         verdict = problems.n == 0 ? '1' : '0';
-        if (getenv("REASONS") != NULL) {
-            for (uint32_t i = 0; i < problems.n; i++) {
-                printf("%s %s\n", problems.items[i].rule, problems.items[i].text);
-            }
-        }
-    } else if (getenv("REASONS") != NULL) {
-        printf("%s\n", errmsg);
+        snprintf(errmsg, ERRMSG_SIZE, "%s", problems.n == 0 ? "" : problems.items[0].text);
     }
     schema_problems_close(&problems);
     schema_free(was);
@@ -42,15 +40,37 @@ static char judge(const char *old_text, const char *new_text, char **printed)
     return verdict;
 }
 
+static int tell_verdicts(void)
+{
+    char *line = NULL;
+    size_t capacity = 0;
+    while (getline(&line, &capacity, stdin) > 0) {
+        char *is = line;
+        const char *was = strsep(&is, "\t");
+        char reason[ERRMSG_SIZE] = "";
+        char *printed = NULL;
+        char verdict = judge(was, is != NULL ? is : "", &printed, reason);
+        printf("%c %s\n", verdict, verdict == '0' ? reason : "");
+        free(printed);
+    }
+    free(line);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
-    FILE *f = argc == 2 ? fopen(argv[1], "r") : NULL;
+    FILE *f = argc == 3 ? fopen(argv[2], "r") : NULL;
     char *line = NULL;
     size_t capacity = 0;
     unsigned n = 0;
     unsigned wrong = 0;
+    char reason[ERRMSG_SIZE];
+    format = argc == 3 ? schema_format_named(argv[1]) : 0;
+    if (argc == 3 && strcmp(argv[2], "-") == 0) {
+        return tell_verdicts();
+    }
     if (f == NULL) {
-        fprintf(stderr, "usage: avro_verdicts <file>\n");
+        fprintf(stderr, "usage: schema_verdicts AVRO|JSON <file>|-\n");
         return 2;
     }
     while (getline(&line, &capacity, f) > 0) {
@@ -65,10 +85,10 @@ int main(int argc, char **argv)
             fprintf(stderr, "line %u cannot be read\n", n + 1);
             return 2;
         }
-        ours = judge(was, is, &printed);
+        ours = judge(was, is, &printed, reason);
         n++;
-        if (ours != verdict[0] || (printed != NULL && strcmp(printed, text) != 0)) {
-            printf("line %u: %c, and Java says %s\n%s\n%s\n%s\n%s\n", n, ours, verdict, was, is, text,
+        if (ours != verdict[0] || (format == SCHEMA_AVRO && printed != NULL && strcmp(printed, text) != 0)) {
+            printf("line %u: %c, and the file says %s\n%s\n%s\n%s\n%s\n", n, ours, verdict, was, is, text,
                    printed == NULL ? "" : printed);
             wrong++;
         }
