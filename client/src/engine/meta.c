@@ -424,6 +424,7 @@ static void meta_done(struct engine_call *call, int status, const struct frame *
     Cairn__Native__MetadataResponse *m = NULL;
 
     meta->refresh = NULL;
+    meta->last_conn = call->last;
     if (status == 0) {
         m = cairn__native__metadata_response__unpack(NULL, frame->header.message_length, frame->message);
         status = m != NULL ? 0 : ERR_CLOSED;
@@ -472,6 +473,10 @@ static void meta_ask(struct engine *engine)
         cairn__native__metadata_request__pack(&m, message);
         meta->refresh_ns = engine->now_ns;
         meta->refresh = call_start(engine, CALL_METADATA, message, size, 10 * NS_PER_S, meta_done, NULL);
+    }
+    /* Ask another node than last time. One that is cut off from its peers answers, but never learns of new leaders. */
+    if (meta->refresh != NULL && meta->asked_again) {
+        meta->refresh->last = meta->last_conn;
     }
     free(message);
     free(m.topics);

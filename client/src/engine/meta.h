@@ -68,6 +68,7 @@ struct meta {
     bool asked_again;          /* some of them were asked about before */
     unsigned portion_max;      /* topics in one request */
     bool nodes_doubted;        /* some node is */
+    uint64_t last_conn;        /* serial of the connection that was asked last */
     unsigned streak;           /* rounds in quick succession */
     uint64_t all_ns;           /* when a refresh of all topics was last wanted */
     uint64_t after_ns;         /* the next round does not begin earlier */

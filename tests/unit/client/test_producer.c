@@ -327,6 +327,33 @@ static void a_moved_leader_is_found_when_the_old_one_is_silent(void **state)
     world_close(&w);
 }
 
+/* The old leader is cut off from its peers. It answers, but it never learns who leads now. */
+static void a_moved_leader_is_found_when_the_only_connected_node_knows_nothing(void **state)
+{
+    struct producer_config config;
+
+    config_default(&config);
+    for (uint32_t old = 1; old <= WORLD_NODES; old++) { /* one of them is the node that the client asks first */
+        struct world w;
+        struct load *l;
+
+        world_init(&w, 1, 6);
+        world_renew_topic(&w);
+        world_move_leader(&w, 0, old);
+        l = load_new(&w, &config);
+        load_first(l);
+        assert_true(world_run(&w, 1000, load_done, l));
+        w.node_behind[old] = true;
+        w.faults.no_hint = 1000;
+        world_move_leader(&w, 0, old % WORLD_NODES + 1);
+        load_run(l, 1, 1);
+        assert_true(world_run(&w, 2000, load_done, l));
+        assert_int_equal(l->counts[0], 2);
+        load_free(l);
+        world_close(&w);
+    }
+}
+
 static void a_dead_leader_is_replaced_without_loss(void **state)
 {
     struct producer_config config;
@@ -732,6 +759,7 @@ int main(void)
         cmocka_unit_test(never_sent_batches_time_out_as_not_written),
         cmocka_unit_test(silent_leader_gives_unknown_then_a_new_epoch_goes_on),
         cmocka_unit_test(a_moved_leader_is_found_when_the_old_one_is_silent),
+        cmocka_unit_test(a_moved_leader_is_found_when_the_only_connected_node_knows_nothing),
         cmocka_unit_test(a_dead_leader_is_replaced_without_loss),
         cmocka_unit_test(a_leader_that_died_while_nothing_was_under_way_is_replaced),
         cmocka_unit_test(full_buffer_refuses_and_recovers),
