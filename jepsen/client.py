@@ -50,6 +50,9 @@ class Client:
         return [(types.get(code, "fail"), int(offset) if int(offset) >= 0 else None)
                 for code, offset in zip(answer[::2], answer[1::2])]
 
+    def be_patient(self):
+        self._call("patient", (ANSWER_LIMIT_S - 5) * 1000)
+
     def assign(self, positions):
         """@positions: (topic, partition, offset), offset -2 for the first record."""
         self._call("assign", *self._flat(positions))

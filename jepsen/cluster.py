@@ -1,4 +1,5 @@
 """A cluster of cairnd processes, each with its own network namespace, disk and wall clock. It knows only the programs."""
+import contextlib
 import itertools
 import json
 import mmap
@@ -14,6 +15,7 @@ from disk import Disk
 from network import CUT, Network, address
 
 PEER, CLIENT, KAFKA = 7500, 7400, 9092
+NODES_MIN, NODES_MAX = 3, 5
 CONFIG = {"log.file.bytes": "32M", "log.max.bytes": "768M", "log.reserve.bytes": "32M", "stop.timeout.ms": "5000",
           "group.initial.rebalance.delay.ms": "200", "auto.create.topics.enable": "false", "memory.max.bytes": "256M",
           "cache.bytes": "32M"}
@@ -26,8 +28,12 @@ def ready(text):
 
 
 class Node:
-    def __init__(self, cluster, number):
-        self.cluster, self.number, self.name = cluster, number, "n%d" % number
+    """@number: its place in the network, which a later node may get. @id: its node id, which none gets."""
+
+    def __init__(self, cluster, number, id, seeds):
+        self.cluster, self.number, self.id, self.name = cluster, number, id, "n%d" % id
+        self.seeds = ",".join("%d@%s:%d" % (id, address(number), PEER) for number, id in seeds)
+        self.leaving = False   # the cluster was told to remove it
         self.disk = Disk(cluster.folder.disks, self.name)
         self.log_path = os.path.join(cluster.folder.path, self.name + ".log")
         self.faults_path = os.path.join(cluster.folder.disks, self.name + ".faults")
@@ -39,7 +45,8 @@ class Node:
         self.process = None
         self.serves = False    # it runs, is not paused, and has answered since its start
         self.impaired = False  # a fault of its disk or of its links keeps it from working well
-        self.unexpected = Counter()  # what no fault explains, and how often
+        self.rotten = False    # replicas that a flipped bit has damaged may not be replaced yet
+        self.unexpected = cluster.unexpected
 
     def set_faults(self, **faults):
         self.faults.update(faults)
@@ -48,9 +55,9 @@ class Node:
     def start(self):
         c = self.cluster
         own = address(self.number)
-        command = ["nsenter", "--net=" + Network.namespace(self.number), c.cairnd, "--node.id=%d" % self.number,
+        command = ["nsenter", "--net=" + Network.namespace(self.number), c.cairnd, "--node.id=%d" % self.id,
                    "--data.dir=" + os.path.join(self.disk.path, "data"),
-                   "--cluster.seeds=" + ",".join("%d@%s:%d" % (n, address(n), PEER) for n in c.seeds),
+                   "--cluster.seeds=" + self.seeds,
                    "--insecure=true",
                    "--peer.listen=%s:%d" % (own, PEER), "--listeners=client@%s:%d" % (own, CLIENT),
                    "--kafka.listeners=kafka@%s:%d" % (own, KAFKA)] + ["--%s=%s" % kv for kv in CONFIG.items()]
@@ -64,10 +71,19 @@ class Node:
             try:
                 if ready(self.ask("cluster", "status")):
                     self._serve(process is self.process)
-                    return
+                    return self._wait_whole(process)
             except subprocess.SubprocessError:
                 pass
             time.sleep(0.1)
+
+    def _wait_whole(self, process):
+        while self.rotten and process is self.process:
+            time.sleep(1)
+            with contextlib.suppress(subprocess.SubprocessError, ValueError):
+                codes = {finding["code"] for finding in json.loads(self.ask("cluster", "check", "--errors-only"))["findings"]}
+                if not codes & {"at_risk", "under_replicated", "metadata_at_risk"} and process is self.process:
+                    self.rotten = False
+                    self.cluster.note_health()
 
     def _serve(self, serves):
         self.serves = serves
@@ -86,6 +102,8 @@ class Node:
     def check_alive(self):
         """Notes an exit that no fault caused, and starts the node again."""
         if self.process is not None and self.process.poll() is not None:
+            if self.leaving and self.cluster.has_removed(self):
+                return
             self.unexpected["%s ended by itself with %d: %s" % (self.name, self.process.returncode, self.last_line())] += 1
             self._serve(False)
             self.start()
@@ -131,13 +149,14 @@ class Cluster:
         self.cairn = os.path.join(build, "client", "cairn")
         self.preload = os.path.join(build, "jepsen", "jepsen_preload.so")
         self.environment = {"CAIRN_MUTANT": mutant} if mutant else {}
-        self.seeds = list(range(1, nodes + 1))
+        self.ids = itertools.count(nodes + 1)
+        self.removed = 0
+        self.unexpected = Counter()  # what no fault explains, and how often
         self.lock = threading.Lock()
         self.healthy = self.written = False
-        self.rotten = 0             # the only node whose disk may rot: index in @nodes
-        self.nodes_max = nodes + 2
-        self.network = Network(os.path.join(build, "jepsen", "jepsen_switch"), self.nodes_max)
-        self.nodes = [Node(self, n) for n in self.seeds]
+        self.network = Network(os.path.join(build, "jepsen", "jepsen_switch"), NODES_MAX)
+        seeds = [(n, n) for n in range(1, nodes + 1)]
+        self.nodes = [Node(self, *seed, seeds) for seed in seeds]
 
     def start(self, limit_s=30):
         for node in self.nodes:
@@ -149,12 +168,25 @@ class Cluster:
             time.sleep(0.05)
 
     def join(self):
-        """One more node joins. It becomes a member of the metadata group, and gets replicas of new topics."""
-        self.nodes.append(Node(self, len(self.nodes) + 1))
-        self.nodes[-1].start()
+        """One more node joins. It gets replicas of new topics, and of nodes that leave."""
+        number = min(set(range(1, NODES_MAX + 1)) - {node.number for node in self.nodes})
+        node = Node(self, number, next(self.ids), [(n.number, n.id) for n in self.nodes])
+        self.nodes = self.nodes + [node]
+        node.start()
+        return node
+
+    def has_removed(self, node):
+        """If the cluster does not list a leaving node any more, its machine is taken away."""
+        listed = self.ask("node", "list")
+        if "was removed from" not in node.last_line() and (listed is None or any(n["node"] == node.id for n in listed)):
+            return False
+        self.nodes = [n for n in self.nodes if n is not node]
+        self.removed += 1
+        node.close()
+        return True
 
     def bootstrap(self, port):
-        return ",".join("%s:%d" % (address(n), port) for n in self.seeds)
+        return ",".join("%s:%d" % (address(n.number), port) for n in self.nodes)
 
     def note_health(self, written=None):
         """Records whether a majority of each partition's replicas is up and connected. With three replicas on any of the
@@ -162,7 +194,7 @@ class Cluster:
         @written: whether clients write from now on; other times do not count."""
         with self.lock:
             self.written = self.written if written is None else written
-            good = [n.number for n in self.nodes if n.serves and not n.impaired]
+            good = [n.number for n in self.nodes if n.serves and not n.impaired and not n.rotten]
             cut = {pair for pair, link in self.network.links.items() if link == CUT}
             healthy = self.written and not any(0 in pair for pair in cut) and any(
                 not any((a, b) in cut for a in group for b in group)
@@ -175,12 +207,12 @@ class Cluster:
         self.network.set(links)
         self.note_health()
 
-    def ask(self, *command):
+    def ask(self, *command, **options):
         """The parsed answer of the first node that answers, or None."""
         for node in self.nodes:
             if node.serves:
                 try:
-                    return json.loads(node.ask(*command))
+                    return json.loads(node.ask(*command, **options))
                 except (subprocess.SubprocessError, ValueError):
                     pass
         return None
@@ -194,11 +226,6 @@ class Cluster:
             if not found or time.monotonic() > deadline:
                 return found
             time.sleep(1)
-
-    def damaged(self):
-        """How many replicas are damaged and not replaced yet."""
-        return sum(shard["groups_damaged"] for node in self.nodes if node.serves
-                   for shard in json.loads(node.ask("cluster", "status"))["shards"])
 
     def close(self):
         for node in self.nodes:

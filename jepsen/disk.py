@@ -10,6 +10,7 @@ EXT4_IOC_SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2  # what the journal has not written yet is lost, as when the power fails
 SIZE = 1 << 30
 PAGE = 4096
+ZEROS = bytes(PAGE)
 OLD_PAGES_MIN = 64
 
 
@@ -75,7 +76,7 @@ class Disk:
                 if name.startswith("wal-")]
         for path in rng.sample(logs, len(logs)):
             with open(path, "r+b") as f:
-                written = [at for at in range(0, os.fstat(f.fileno()).st_size, PAGE) if any(f.read(PAGE))]
+                written = [at for at in range(0, os.fstat(f.fileno()).st_size, PAGE) if f.read(PAGE) != ZEROS]
                 if len(written) < OLD_PAGES_MIN:
                     continue
                 at = rng.choice(written[:len(written) // 2]) + rng.randrange(PAGE)

@@ -2,6 +2,7 @@
 import errno
 import time
 
+from cluster import NODES_MAX, NODES_MIN
 from network import PARTITIONS, alone
 
 READY_LIMIT_S = 30
@@ -51,7 +52,7 @@ def restart(cluster, nodes, rng):
 
 def wait_serves(node):
     deadline = time.monotonic() + READY_LIMIT_S
-    while not node.serves and time.monotonic() < deadline:
+    while not node.serves and node.alive() and time.monotonic() < deadline:
         time.sleep(0.02)
 
 
@@ -60,8 +61,8 @@ def partition(cluster, nodes, rng):
     pattern = rng.choice((alone, *PARTITIONS))
     links = pattern([node.number for node in cluster.nodes], (nodes or cluster.nodes)[0].number if pattern is alone else rng)
     cluster.set_links(links)
-    text = ", ".join("%s-%s" % ("clients" if a == 0 else "n%d" % a, "clients" if b == 0 else "n%d" % b)
-                     for a, b in sorted(links))
+    names = {0: "clients", **{node.number: node.name for node in cluster.nodes}}
+    text = ", ".join("%s-%s" % (names[a], names[b]) for a, b in sorted(links))
     return "%s: cut %s" % (pattern.__name__, text), lambda: cluster.set_links({})
 
 
@@ -133,9 +134,10 @@ def eio(cluster, nodes, rng):
 
 
 def flip(cluster, nodes, rng):
-    """a bit on the disk flips; always on the same node, because the others must have the data"""
-    node = cluster.nodes[cluster.rotten]
+    """a bit on the disk flips; always on the oldest node, because the others must have the data"""
+    node = cluster.nodes[0]
     node.kill()
+    node.rotten = True
     where = node.disk.flip_bit(rng)
     return "bit flipped on %s: %s" % (node.name, where), node.start
 
@@ -160,13 +162,18 @@ def clock(cluster, nodes, rng):
     return "clock: %s%s" % (kind, "" if kind == "drift" else " by %.3f s" % (ns / 1e9)), end
 
 
-def join(cluster, nodes, rng):
-    """a new node joins, up to five; then a bit flips instead, so that replicas are replaced"""
-    if len(cluster.nodes) >= cluster.nodes_max:
-        return flip(cluster, nodes, rng)
-    cluster.join()
-    return "%s joins" % cluster.nodes[-1].name, lambda: None
+def member(cluster, nodes, rng):
+    """a node joins, or one is decommissioned, so that there are three to five; its replicas move during the next faults"""
+    leaving = [node for node in cluster.nodes if node.leaving]
+    staying = len(cluster.nodes) - len(leaving)
+    if len(cluster.nodes) < NODES_MAX and (staying <= NODES_MIN or leaving or rng.random() < 0.7):
+        node = cluster.join()
+        return "%s joins" % node.name, lambda: wait_serves(node)
+    node = (leaving or nodes or cluster.nodes)[0]
+    node.leaving = True
+    cluster.ask("node", "decommission", str(node.id), "--yes", timeout="5s")  # if it fails, the next one asks again
+    return "%s is decommissioned" % node.name, lambda: None
 
 
-FAULTS = {f.__name__: f for f in (kill, stop, pause, restart, partition, slow, power, full, eio, flip, clock, join)}
-NO_TARGETS = (restart, flip, join)  # they choose for themselves
+FAULTS = {f.__name__: f for f in (kill, stop, pause, restart, partition, slow, power, full, eio, flip, clock, member)}
+NO_TARGETS = (restart, flip)  # they choose for themselves

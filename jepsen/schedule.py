@@ -24,8 +24,8 @@ class Schedule(threading.Thread):
 
     # ---- whom it strikes ----
 
-    def _leader(self, number):
-        return [node for node in self.cluster.nodes if node.number == number]
+    def _leader(self, id):
+        return [node for node in self.cluster.nodes if node.id == id]
 
     def _some(self, count):
         return self.rng.sample(self.cluster.nodes, count)

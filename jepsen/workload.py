@@ -16,6 +16,7 @@ CRASH_S = 30        # how long a client lives on average
 WRITES_PER_KEY = 1000
 KEYS_POLLED_OLD = 2  # besides those that are written now
 KEYS_ASKED = 8       # at a time, for their end offsets or committed offsets
+START_LIMIT_S = 15
 FINAL_LIMIT_S = 60
 ABORTED_SHARE = 0.2  # of the transactions end on purpose, before any of their steps
 STEPS_MAX = 4        # of a transaction
@@ -96,8 +97,11 @@ class Load:
         self.threads = [Worker(self, i) for i in range(workers)] + [Probe(self, workers)]
 
     def start(self):
+        """Availability counts from the probe's first write on: until then, clients are still starting."""
         for thread in self.threads:
             thread.start()
+        self.threads[-1].has_written.wait(START_LIMIT_S)
+        self.cluster.note_health(written=True)
         threading.Thread(target=self._create_topics, daemon=True).start()
 
     def _create_topics(self):
@@ -369,11 +373,11 @@ class Worker(threading.Thread):
 
     def step(self, transactions):
         dice = self.rng.random()
-        if transactions and dice < 0.54:  # it asks for no end offsets, because these stop before open transactions
+        if transactions and dice < 0.54:
             self.transaction()
         elif dice < 0.5:
             self.send()
-        elif dice < 0.54:
+        elif dice < 0.54 and (self.kind == "cairn" or "transactions" not in self.load.profile):  # else: the stable offset
             self.ask("end-offsets", self.client.ends)
         elif self.group:
             if self.topics != self.load.keys.topics:
@@ -415,7 +419,13 @@ class Probe(Worker):
     """Writes to every partition all the time, and does nothing else. The other clients write now and then, and may all be
     waiting for something else, so they cannot tell for how long a partition took no writes."""
 
+    def __init__(self, load, number):
+        super().__init__(load, number)
+        self.has_written = threading.Event()
+
     def live(self):
         self.open(kind="cairn")
+        self.client.be_patient()  # Jepsen's checker would take an unknown outcome of several sends for a torn transaction
         while self.client is not None and not self.load.over.wait(PROBE_S):
-            self.send(self.load.keys.now(), probe=True)
+            if self.send(self.load.keys.now(), probe=True):
+                self.has_written.set()

@@ -6,6 +6,7 @@
  *     send TOPIC PARTITION VALUE ...
  *         sent CODE OFFSET ...            in the order of the command
  *     assign TOPIC PARTITION OFFSET ...   replaces the assignment
+ *     patient MILLISECONDS                sends give up only after this time (not in kafka_client.py)
  *     subscribe TOPIC ...
  *     commit TOPIC PARTITION OFFSET ...
  *         ok
@@ -103,12 +104,12 @@ static void send_one(char **word, struct result *result)
 }
 
 /* @id: the transactional id, or NULL. */
-static int open_producer(const char *id, struct cairn_error *error)
+static int open_producer(const char *id, const char *timeout_ms, struct cairn_error *error)
 {
     struct cairn_options *options = cairn_options_new();
 
-    cairn_options_set(options, "delivery_timeout_ms", DELIVERY_TIMEOUT_MS);
-    cairn_options_set(options, "max_block_ms", DELIVERY_TIMEOUT_MS);
+    cairn_options_set(options, "delivery_timeout_ms", timeout_ms);
+    cairn_options_set(options, "max_block_ms", timeout_ms);
     cairn_options_set(options, "linger_ms", "0"); /* so that several batches are under way */
     if (id != NULL) {
         cairn_options_set(options, "transactional_id", id);
@@ -140,6 +141,14 @@ static void run_send(void)
         printf(" %d %lld", results[i].code, (long long)results[i].offset);
     }
     putchar('\n');
+}
+
+static void run_patient(void)
+{
+    struct cairn_error error = {0};
+
+    cairn_producer_close(producer, 0);
+    answer(open_producer(NULL, words[1], &error), &error);
 }
 
 /* ---- receiving ---- */
@@ -271,7 +280,7 @@ static void run_transactional(void)
     struct cairn_error error = {0};
 
     cairn_producer_close(producer, 0);
-    answer(open_producer(words[1], &error), &error);
+    answer(open_producer(words[1], DELIVERY_TIMEOUT_MS, &error), &error);
 }
 
 static void run_begin(void)
@@ -327,7 +336,7 @@ static const struct {
                 {"poll", run_poll}, {"commit", run_commit}, {"committed", run_committed},
                 {"ends", run_ends}, {"begin", run_begin},   {"transactional", run_transactional},
                 {"end", run_end},   {"hurry", run_hurry},   {"offsets", run_offsets},
-                {"seek", run_seek}};
+                {"seek", run_seek}, {"patient", run_patient}};
 
 static void obey(char *line)
 {
@@ -352,7 +361,7 @@ static int open_all(const char *bootstrap, const char *group, struct cairn_error
     int rv = cairn_client_open(bootstrap, NULL, &client, error);
 
     if (rv == 0) {
-        rv = open_producer(NULL, error);
+        rv = open_producer(NULL, DELIVERY_TIMEOUT_MS, error);
     }
     if (group != NULL) {
         cairn_options_set(options, "group_id", group);
