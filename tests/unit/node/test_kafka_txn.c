@@ -718,6 +718,27 @@ static void parts_add_themselves_and_each_end_raises_the_epoch(void **state)
     assert_int_equal(read_committed(0, &stable), 1);
 }
 
+static void the_transaction_with_the_last_epoch_gets_its_markers(void **state)
+{
+    struct producer p = {-1, -1, {0, 0}};
+    int64_t first_id;
+    int64_t stable;
+
+    produce_version = 12;
+    assert_int_equal(init(&k, 5, &p), 0);
+    first_id = p.id;
+    while (p.epoch < TXN_EPOCH_MAX) {
+        assert_int_equal(end_2(&p, false), 0);
+    }
+    for (int epoch = 0; epoch < 2; epoch++) {
+        assert_int_equal(write_in(&k, &p, 0), 0);
+        assert_int_equal(end_2(&p, true), 0);
+        assert_true(p.id != first_id && p.epoch == epoch);
+    }
+    await_markers();
+    assert_int_equal(read_committed(0, &stable), 2);
+}
+
 /* ---- people ------------------------------------------------------------------------------------------------------ */
 
 static void open_transactions_are_listed_and_described(void **state)
@@ -800,6 +821,7 @@ int main(void)
         TEST(late_offsets_of_an_older_connection_do_not_count),
         cmocka_unit_test_teardown(a_deposed_coordinator_confirms_no_commit, teardown),
         TEST(parts_add_themselves_and_each_end_raises_the_epoch),
+        TEST(the_transaction_with_the_last_epoch_gets_its_markers),
         TEST(open_transactions_are_listed_and_described),
         TEST(unusable_requests_get_errors),
     };
