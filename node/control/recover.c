@@ -85,12 +85,13 @@ static size_t choose_nodes(const struct control_recover *r, uint32_t nodes[METAD
     nodes[n++] = r->node;
     for (unsigned rank = 0; rank < 3; rank++) {
         for (uint32_t i = 0; i < all && n < r->n_origin; i++) {
-            uint32_t node = metadata_fsm_node_at(c->metadata, (uint32_t)((r->question.group + i) % all))->node;
+            const struct metadata_node *m = metadata_fsm_node_at(c->metadata, (uint32_t)((r->question.group + i) % all));
+            uint32_t node = m->node;
             bool had = false;
             for (uint32_t k = 0; k < r->n_origin; k++) {
                 had |= r->origin[k] == node;
             }
-            if (node != r->node && rank == 2u * !cluster_node_alive(c->cluster, node) + !had) {
+            if (node != r->node && !m->leaving && rank == 2u * !cluster_node_alive(c->cluster, node) + !had) {
                 nodes[n++] = node;
             }
         }

@@ -106,7 +106,8 @@ void check_partitions(struct check *c)
     metadata_for_each_partition (p, service_metadata(c->service)) {
         if (service_leader_of(c->service, p->group, NULL) == 0) {
             check_concerns(check_add(c, CHECK_ERROR, "leaderless",
-                                     "start their nodes: cairn partition list --leaderless",
+                                     "start their nodes: cairn partition list --leaderless; if these are lost: "
+                                     "cairn partition recover --help",
                                      "Partitions have no leader, so nobody can write or read them"),
                            p);
             survey_partition(c->survey, p, &part);

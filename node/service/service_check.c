@@ -11,6 +11,7 @@
 /* These run on every node, ... */
 static void (*const local_checks[])(struct check *c) = {
     check_logs,
+    check_damage,
     check_led_partitions,
 };
 

@@ -196,7 +196,7 @@ static bool is_hopeless(const struct group *g, const struct rotten *r)
     uint32_t lacking = 0;
 
     if (allowed(g) == GROUP_REPAIRS_UNKNOWN) {
-        return g->applied < core_commit(g->core); /* the entry may be what keeps the node from knowing */
+        return g->wakeful && g->applied < core_commit(g->core); /* the metadata, which would tell it */
     }
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];

@@ -2,6 +2,8 @@
 import glob
 import json
 import os
+import shutil
+import struct
 import subprocess
 
 from cluster import SCALE, Cluster, check, wait_until
@@ -44,7 +46,7 @@ class Local(Operator):
 
 
 def places(node, text):
-    """Where @text stands in the node's shard logs, in the first block of a flush."""
+    """Where @text stands in the node's shard logs."""
     for path in sorted(glob.glob(os.path.join(node.data_dir, "shard-*", "wal-*.log"))):
         try:
             with open(path, "rb") as f:
@@ -52,9 +54,11 @@ def places(node, text):
         except FileNotFoundError:
             continue  # the node has just dropped it
         at = data.find(text.encode())
-        written_as = data[at // 4096 * 4096 + 24:][:8]  # a recycled file still has flushes of its earlier use
-        if at >= 0 and int.from_bytes(written_as, "little") == int(path[-20:-4], 16):
-            yield path, at
+        flush = data.rfind(b"CNWFSH01", 0, max(at, 0))
+        if flush >= 0:  # a recycled file still has bytes of its earlier use
+            sequence, length = struct.unpack_from("<24xQ32xQ", data, flush)
+            if sequence == int(path[-20:-4], 16) and at < flush + length:
+                yield path, at
 
 
 def flip(path, at):
@@ -70,6 +74,11 @@ def rot(node, text, shift=0):
 
 def wait_logged(node, event, times=1):
     wait_until("node %d logs %s" % (node.id, event), lambda: node.log().count(event) >= times, LIMIT_S, 0.1)
+
+
+def wait_three(cairn, node):
+    wait_until("t has three replicas", lambda: not cairn.json("--timeout 60s partition list --moving"), LIMIT_S, 0.2)
+    wait_until("three vote", lambda: len(cairn.cluster.status(node)["metadata_voters"]) == 3, LIMIT_S)
 
 
 def lost_majority(env):
@@ -103,8 +112,7 @@ def lost_majority(env):
         one.start()
         for node in (two, three):
             wait_logged(node, "metadata_replica_renewed")
-        wait_until("t has three replicas", lambda: not cairn.json("partition list --moving"), LIMIT_S, 0.2)
-        wait_until("three vote", lambda: len(cluster.status(one)["metadata_voters"]) == 3, LIMIT_S)
+        wait_three(cairn, one)
         one.term()
         cairn.write("t", "new-3")
         cairn.expect("t", "kept-0", "kept-1", "new-2", "new-3")
@@ -128,6 +136,7 @@ def only_copy_damaged(env):
         node.start()
         plans = wait_until("both have stopped", lambda: [p for p in [cairn.json("partition recover --all --dry-run")]
                                                          if len(p) == 2], LIMIT_S, 0.3)[0]
+        cairn.run("cluster check", None, "has damaged replicas")
         check([(c["state"], c["end_offset"]) for p in plans for c in p["copies"]] == [("damaged", 1)] * 2, str(plans))
         cairn.run("partition recover a/0 --from 2 --accept-data-loss --yes", 1, "node 2 has no copy")
         cairn.run("partition recover a/0 --accept-data-loss --yes", 0, "Recovered a/0")
@@ -139,6 +148,8 @@ def only_copy_damaged(env):
             node.start()
             cairn.expect("a", "value-a0", "new")
             cairn.expect("b", "new")
+        wait_until("the cleaner is done: each shard has its current file and the next",
+                   lambda: len(glob.glob(node.data_dir + "/shard-*/wal-*")) <= 4, LIMIT_S)
         cairn.write("a", "value-last")
         cairn.write("b", "value-last")
         node.term()
@@ -203,9 +214,33 @@ def rot_everywhere(env):
                 wait_logged(node, "entry_repaired", times)
                 wait_until("the damaged file is gone", lambda: not list(places(node, "falue-")), LIMIT_S, 0.1)
             cairn.expect("t", *values)
+        cairn.run("cluster check", None, "has found damaged files")
+        cairn.run("cluster status", 0, "SCRUBBED")
         cluster.power_cut()
         for node in nodes:
             check("replica_replaced" not in node.log() and fsck(env, node, 0)["verdict"] == "whole", "repair in place")
 
 
-TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere)}
+def lost_disks(env):
+    """Two nodes of three lose their disks. After the recovery they get new ones, and the partition its replicas."""
+    with Cluster(env.cairnd) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        cairn = Writer(env, cluster)
+        one, *lost = cluster.nodes.values()
+        cluster.create_topic("t", 1)
+        cairn.write("t", "kept")
+        wait_until("node 1 has the record", lambda: list(places(one, "kept")), LIMIT_S)
+        for node in lost:
+            node.kill()
+            shutil.rmtree(node.data_dir)
+        cairn.run("--timeout 60s partition recover --all --accept-data-loss --yes", 0, "Recovered t/0")
+        for node in lost:
+            cairn.run("--timeout 60s node replace %d --yes" % node.id)
+            node.start()
+        wait_three(cairn, one)
+        one.term()
+        cairn.expect("t", "kept")
+
+
+TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks)}

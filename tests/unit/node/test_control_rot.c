@@ -232,7 +232,7 @@ static bool is_whole(const struct region *r)
     for (size_t i = 0; i < 3; i++) {
         const struct group *g = replica(VICTIM, groups[i]);
         const struct core_config *config = g == NULL ? NULL : group_config(g);
-        if (config == NULL || (i > 0 && (config->n != 3 || core_config_voters(config) != 3)) ||
+        if (config == NULL || config->n != 3 || core_config_voters(config) != 3 ||
             core_config_find(config, g->replica) == NULL || g->applied != replica(1, groups[i])->applied ||
             g->host->wal->stats.scrub_passes == 0) {
             return false;
