@@ -63,6 +63,22 @@ static bool is_empty(const AccessItems *items)
     return protobuf_c_message_get_packed_size(&items->base) == 0;
 }
 
+/* protobuf-c keeps the fields that it does not know, even malformed ones. They would make a command that no node can
+ * read. */
+static bool has_unknown_fields(const AccessItems *items)
+{
+    for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
+        size_t n;
+        ProtobufCMessage **list = access_items(items, table, &n);
+        for (size_t i = 0; i < n; i++) {
+            if (list[i]->n_unknown_fields > 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void current(struct cluster_barrier *barrier, int error)
 {
     struct service_access *a = container_of(barrier, struct service_access, barrier);
@@ -78,9 +94,11 @@ static void current(struct cluster_barrier *barrier, int error)
     }
     if (error != 0 || (is_empty(&a->remove) && is_empty(&a->put))) {
         finish(a, error, NULL);
-        return;
+    } else if (has_unknown_fields(&a->remove) || has_unknown_fields(&a->put)) {
+        finish(a, ERR_INVALID, "an item has fields that this node does not know");
+    } else {
+        propose(a);
     }
-    propose(a);
 }
 
 static int authorize(struct service *s, const struct service_context *ctx, const struct service_access *a)

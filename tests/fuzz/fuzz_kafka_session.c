@@ -12,6 +12,7 @@
 #include "proto/kafka/messages/create_partitions.h"
 #include "proto/kafka/messages/create_topics.h"
 #include "proto/kafka/messages/metadata.h"
+#include "tests/unit/node/access_calls.h"
 #include "tests/unit/node/kafka_door.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -40,10 +41,12 @@ static void node_ready(void)
     }
     door_defaults(&d);
     d.shards = 2;
+    d.by_admin = true;
     door_open(&d, 1);
     rv = door_create_topic(&d, "t", 2, 1, &topic);
     assert(rv == 0);
     (void)rv;
+    access_offer_logins(&d);
 }
 
 static void put_topic(uint8_t *bytes, size_t size)
@@ -92,6 +95,7 @@ static void check_node(void)
     struct kafka_door good;
     bool there = false;
     kafka_door_open(&good, &d, 1);
+    good.session.who = service_identity_node; /* the input may have locked others out */
     kafka_metadata_request_init(&m);
     m.topics_count = -1;
     kafka_door_ask(&good, KAFKA_API_METADATA, 12, &m, &r);
@@ -116,6 +120,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     node_ready();
     kafka_door_open(&k, &d, 1);
+    k.session.who.encrypted = true; /* PLAIN is allowed then */
     while (n++ < REQUESTS_MAX && size - at >= REQUEST_FIXED && !k.ended && !gone) {
         gone = (data[at + 2] & 8) != 0;
         at += send_request(&k, data + at, size - at);

@@ -10,6 +10,7 @@
 
 #include "node/fsm/consumer/consumer_limits.h"
 #include "proto/base/crc32c.h"
+#include "tests/unit/node/access_calls.h"
 #include "tests/unit/node/door.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -38,10 +39,13 @@ static void node_ready(void)
     }
     door_defaults(&d);
     d.shards = 2;
+    d.by_admin = true;
+    d.client_host = "127.0.0.1"; /* PLAIN is allowed from there */
     door_open(&d, 1);
     rv = door_create_topic(&d, "t", 2, 1, &topic);
     assert(rv == 0);
     (void)rv;
+    access_offer_logins(&d);
 }
 
 static void put_topic(uint8_t *message, size_t size)
@@ -143,7 +147,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     door_run(&d, 5);
     check_answers(w.c, w.n);
     door_disconnect(w.c);
-    good = door_connect(&d, 1);
+    good = door_connect_admin(&d, 1); /* the input may have locked others out */
     rv = door_list_offset(good, &topic, 0, -1, &(int64_t){0});
     if (rv == ERR_UNKNOWN_TOPIC) { /* the input has deleted the topic */
         rv = door_create_topic(&d, "t", 2, 1, &topic);

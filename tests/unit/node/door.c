@@ -36,6 +36,7 @@ static void on_start(struct env *env, void *data)
     struct door *d = n->door;
     struct node_params *p = calloc(1, sizeof *p);
     char peer[ENV_ADDRESS_MAX];
+    char admin[ENV_ADDRESS_MAX];
     char errmsg[ERRMSG_SIZE];
     int rv;
 
@@ -49,6 +50,8 @@ static void on_start(struct env *env, void *data)
     p->memory_max_bytes = d->memory_max_bytes;
     p->connections_max = d->connections_max;
     p->idle_timeout_ms = d->idle_timeout_ms;
+    snprintf(admin, sizeof admin, "n%u:9090", n->id);
+    p->admin_listen = admin;
     snprintf(peer, sizeof peer, "n%u:7500", n->id);
     p->control = (struct control_params){
         .cluster.data_dir = "/var/cairn",
@@ -62,6 +65,7 @@ static void on_start(struct env *env, void *data)
         .cluster.log_reserve_bytes = 1u << 20,
         .cluster.cache_max_bytes = d->cache_bytes,
         .cluster.peer_receive_max_bytes = d->memory_max_bytes / 3 * 4,
+        .cluster.snapshots = d->snapshots,
         .default_partitions = 1,
         .default_replication = d->n,
     };
@@ -272,7 +276,7 @@ static bool is_connected(void *data)
     return ((struct door_conn *)data)->connected;
 }
 
-struct door_conn *door_connect(struct door *d, unsigned id)
+static struct door_conn *connect_to(struct door *d, unsigned id, unsigned port)
 {
     static const struct frame_limits limits = {FRAME_MESSAGE_MAX, FRAME_PAYLOAD_MAX};
     struct door_conn *c = calloc(1, sizeof *c);
@@ -283,12 +287,22 @@ struct door_conn *door_connect(struct door *d, unsigned id)
     list_init(&c->answers);
     list_push_back(&d->conns, &c->link);
     frame_reader_init(&c->reader, NULL, &limits, 0);
-    snprintf(address, sizeof address, "n%u:9092", id);
+    snprintf(address, sizeof address, "n%u:%u", id, port);
     rv = env_connect(sim_node_env(d->machine), address, on_connect, c);
     if (rv != 0 || !door_until(d, is_connected, c, 5000)) {
         abort();
     }
     return c;
+}
+
+struct door_conn *door_connect(struct door *d, unsigned id)
+{
+    return connect_to(d, id, 9092);
+}
+
+struct door_conn *door_connect_admin(struct door *d, unsigned id)
+{
+    return connect_to(d, id, 9090);
 }
 
 void door_disconnect(struct door_conn *c)
@@ -420,7 +434,7 @@ static struct door_conn *any(struct door *d)
 {
     for (unsigned i = 0; i < d->n; i++) {
         if (d->nodes[i].node != NULL) {
-            return door_connect(d, i + 1);
+            return d->by_admin ? door_connect_admin(d, i + 1) : door_connect(d, i + 1);
         }
     }
     return NULL;

@@ -41,6 +41,8 @@ struct door {
     uint64_t cache_bytes;
     uint32_t connections_max;
     uint32_t idle_timeout_ms;
+    struct group_snapshot_limits snapshots;
+    bool by_admin; /* topics are created and deleted through the administrator's socket */
 };
 
 struct door_answer {
@@ -70,6 +72,7 @@ void door_kill(struct door *d, unsigned id);
 void door_start(struct door *d, unsigned id);
 
 struct door_conn *door_connect(struct door *d, unsigned id);
+struct door_conn *door_connect_admin(struct door *d, unsigned id); /* as through admin.sock */
 void door_disconnect(struct door_conn *c);
 void door_forget(struct door *d);      /* also frees all connections, which are disconnected by then */
 void door_listen(struct door_conn *c); /* it hears the others again */
