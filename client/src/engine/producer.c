@@ -315,6 +315,21 @@ void producer_turn(struct producer *p)
     producer_send(p);
 }
 
+/* The user may write to no topic. Batches without a sequence number were certainly not written. */
+static void identity_refused(struct producer *p, int status)
+{
+    list_for_each_safe (pos, &p->active) {
+        struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
+        list_for_each (bpos, &pp->queue) {
+            struct batch *b = list_entry(bpos, struct batch, link);
+            if (b->state != BATCH_DONE && !b->stamped) {
+                producer_mark(b, status, -1);
+            }
+        }
+        producer_trim(p, pp);
+    }
+}
+
 static void identity_done(struct engine_call *call, int status, const struct frame *frame)
 {
     struct producer *p = call->owner;
@@ -329,6 +344,9 @@ static void identity_done(struct engine_call *call, int status, const struct fra
     if (m == NULL) {
         if (status != 0 && !err_retriable(status)) {
             p->producer_id = -1; /* the node no longer accepts this id */
+        }
+        if (status == ERR_FORBIDDEN || status == ERR_AUTHENTICATION) {
+            identity_refused(p, status == ERR_FORBIDDEN ? ERR_TOPIC_FORBIDDEN : status);
         }
         return;
     }
