@@ -137,7 +137,7 @@ def report_then_enforce(env):
             cluster.cairn("config set authorization=enforce", profile=ALICE)
             settle(cluster)
             for _ in range(300):
-                check(client.ask("metadata", name="cards").errors() == [29], "a forbidden topic")
+                check(client.ask("list_offsets", name="cards").errors() == [29], "a forbidden topic")
         work()
         check("cards" not in cluster.cairn("topic list", profile=BILLING), "the list has a forbidden topic")
         cluster.cairn("acl deny '*' --write 'pay*' --host 127.0.0.0/8")
@@ -153,7 +153,7 @@ def report_then_enforce(env):
             wait_until("the audit log has %s" % wanted, lambda: any(wanted.items() <= r.items() for r in audit_records(cluster)), 60, 0.3)
         check(cluster.nodes[2].term() == 0, "the node does not end well")
         counts = [int(line.split("count=")[1].split()[0]) for line in cluster.nodes[2].log().splitlines()
-                  if "listener=kafka call=metadata outcome=refused" in line]
+                  if "listener=kafka call=list_offsets outcome=refused" in line]
         check(sum(counts) >= 300 and len(counts) <= 4, "300 equal refusals are logged as %s" % counts)
 
 

@@ -31,8 +31,9 @@ NATIVE_CALLS = {name: int(number) for name, number in re.findall(r"X\(\w+, (\w+)
 ERRORS = {name: int(number) for name, number in re.findall(r"X\(ERR_(\w+), (\d+),", source("proto/base/err.h"))}
 MESSAGES = {name: re.findall(r"(repeated )?(\w+) (\w+) = (\d+);", body)
             for text in map(source, glob.glob(os.path.join(ROOT, "proto/native/*.proto"))) if "package cairn.native;" in text
-            for name, body in re.findall(r"message (\w+) \{(.*?)\}", re.sub("//.*", "", text), re.S)}
+            for name, body in re.findall(r"message (\w+)\s*\{(.*?)\}", re.sub("//.*", "", text), re.S)}
 MESSAGES["CommitTransactionOffsetsResponse"] = MESSAGES["CommitOffsetsResponse"]
+MESSAGES["CreatePartitionsResponse"] = MESSAGES["AlterTopicResponse"]
 FORMATS = {"bool": ">b", "int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "uint32": ">I",
            "float64": ">d", "uuid": "16s"}
 
