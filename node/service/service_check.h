@@ -52,6 +52,8 @@ void check_damage(struct check *c);
 void check_logs(struct check *c);
 void check_nodes(struct check *c);
 void check_metadata(struct check *c);
+/* service_guard.c */
+void check_oauth_keys(struct check *c);
 /* check_partitions.c */
 void check_led_partitions(struct check *c);
 void check_partitions(struct check *c);

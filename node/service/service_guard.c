@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/service/service_check.h"
 #include "proto/auth/jwt.h"
 
 #define KEYS_FILE_MAX_BYTES (256u << 10)
@@ -141,4 +142,15 @@ const struct jwt_keys *guard_keys(struct service *s)
     }
     memcpy(g->keys_error, errmsg, sizeof errmsg);
     return g->keys;
+}
+
+void check_oauth_keys(struct check *c)
+{
+    const char *error = c->service->guard->keys_error;
+
+    (void)guard_keys(c->service);
+    if (error[0] != '\0') {
+        check_add(c, CHECK_WARNING, "oauth_keys_refused", "put the issuer's keys (JWKS) into the file",
+                  "node %u cannot use its oauth.keys.file: %s", service_self(c->service), error);
+    }
 }

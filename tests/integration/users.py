@@ -74,6 +74,7 @@ def tokens(cluster, old, new):
     with open(old.file, "w") as f:
         f.write('{"keys": [')
     wait_until("a broken file is refused", lambda: not Native(node).bearer(good).errors() and "oauth_keys_refused" in node.log())
+    cluster.cairn("cluster check", None, "cannot use its oauth.keys.file")
     new.publish()
     wait_until("the old key is gone", lambda: Native(node).bearer(good).errors())
     with open(os.path.join(cluster.dir, "token"), "w") as f:
