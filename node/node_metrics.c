@@ -37,7 +37,7 @@ void node_metrics(void *conns, struct metrics_text *text)
     metrics_value(text, "cairn_connections_accepted_total", METRICS_COUNTER, "Client connections that were accepted.",
                   (int64_t)s.accepted);
     metrics_value(text, "cairn_connections_refused_total", METRICS_COUNTER,
-                  "Client connections that were refused because connections.max was reached.", (int64_t)s.refused);
+                  "Client connections that were refused because there were too many.", (int64_t)s.refused);
     metrics_value(text, "cairn_connections_malformed_total", METRICS_COUNTER,
                   "Client connections that were closed because they sent invalid data.", (int64_t)s.malformed);
     metrics_value(text, "cairn_connections_timed_out_total", METRICS_COUNTER,

@@ -67,21 +67,11 @@ static void read_files(struct env_work *work)
     }
 }
 
-static bool in_use(const struct cluster *c, enum tls_role role)
-{
-    for (unsigned port = 0; port < PORTS; port++) {
-        if ((port == PORT_PEERS) == (role == TLS_PEER) && c->ports.all[port].mode != TLS_OFF) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void take(struct cluster *c, struct certificates_job *job, enum tls_role role)
 {
     struct cluster_certificate *found = &job->of[role].found;
     struct cluster_certificate *own = &c->certificates.of[role];
-    bool removed = job->of[role].error == ERR_NOT_FOUND && (own->context == NULL || !in_use(c, role));
+    bool removed = job->of[role].error == ERR_NOT_FOUND && (own->context == NULL || cluster_strictest_port(c, role) == TLS_OFF);
     char quoted[2 * TLS_NAME_SIZE];
     char date[TLS_DATE_SIZE];
 
@@ -188,8 +178,8 @@ bool cluster_certificate_expires(const struct cluster *c, enum tls_role role, ch
     if (until_ms - now_ms >= CERTIFICATE_WARN_MS) {
         return false;
     }
-    snprintf(text, ERRMSG_SIZE, own ? "the certificate that node %u shows to %s %s on %s"
-                                    : "an authority that node %u trusts for %s %s on %s",
+    snprintf(text, ERRMSG_SIZE, own ? "The certificate that node %u shows to %s %s on %s"
+                                    : "An authority that node %u trusts for %s %s on %s",
              c->node, role_names[role], now_ms < until_ms ? "expires" : "expired", tls_date(until_ms, date));
     return true;
 }

@@ -19,6 +19,28 @@ const struct cluster_port *cluster_port(const struct cluster *c, unsigned port)
     return &c->ports.all[port];
 }
 
+enum tls_mode cluster_strictest_port(const struct cluster *c, enum tls_role role)
+{
+    enum tls_mode mode = TLS_OFF;
+
+    for (unsigned port = 0; port < PORTS; port++) {
+        if ((port == PORT_PEERS) == (role == TLS_PEER) && c->ports.all[port].mode > mode) {
+            mode = c->ports.all[port].mode;
+        }
+    }
+    return mode;
+}
+
+bool cluster_listener_guarded(const struct cluster *c, const char *name)
+{
+    for (unsigned port = 0; port < PORT_PEERS; port++) {
+        if (c->ports.all[port].guarded && strcmp(c->ports.all[port].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool cluster_ports_unguarded(const struct cluster *c)
 {
     return !c->ports.insecure && !c->id.guarded;

@@ -36,6 +36,8 @@ struct cluster_certificate {
 };
 
 const struct cluster_port *cluster_port(const struct cluster *c, unsigned port);
+enum tls_mode cluster_strictest_port(const struct cluster *c, enum tls_role role); /* of those with this role */
+bool cluster_listener_guarded(const struct cluster *c, const char *name);
 /* The data directory is older than guarded ports, and the configuration does not say `insecure`. */
 bool cluster_ports_unguarded(const struct cluster *c);
 const struct cluster_certificate *cluster_certificate(const struct cluster *c, enum tls_role role); /* not TLS_CLIENT */

@@ -1,36 +1,44 @@
 /* The way in. A *newcomer* is a client that has not completed its TLS handshake, or has not authenticated where it must.
  * Anybody can be one, so their number, their bytes and their time are limited. */
 #include "node/conn/conn_internal.h"
+#include "node/service/service_rights.h"
 
 static bool must_authenticate(const struct conn *conn)
 {
-    return false; /* ACL */
+    return service_must_authenticate(conn->conns->service, conn->ctx);
 }
 
 static void arrived(struct conn *conn)
 {
     conn->conns->stats.newcomers -= !list_empty(&conn->newcomer);
+    conn->host->newcomers -= !list_empty(&conn->newcomer);
     list_remove(&conn->newcomer);
 }
 
-/* Of the oldest newcomers, one from the host with the most connections. */
-static void make_room(struct conns *c)
+/* A newcomer makes room for @next if it is slow, or if its host has far more of them. Others stay: a crowd that tries
+ * again and again would push out each of its members before it is in. */
+static bool make_room(const struct conn *next)
 {
-    struct conn *found = NULL;
+    struct conns *c = next->conns;
     uint32_t seen = 0;
 
     for (struct list *pos = c->newcomers.next; pos != &c->newcomers && seen++ < CONN_PLACE_SEARCH_MAX; pos = pos->next) {
         struct conn *conn = list_entry(pos, struct conn, newcomer);
         if (conn->stream.state == STREAM_OPEN && !must_authenticate(conn)) {
             arrived(conn);
-            return;
+            return true;
         }
-        found = found == NULL || conn->host->open > found->host->open ? conn : found;
+        if (env_now_ms(c->env) - conn->knocked_ms > c->params.gate.timeout_ms / 2 ||
+            conn->host->newcomers > 2 * (next->host->newcomers + 1)) {
+            c->stats.evicted++;
+            conn_close(conn, "connections.unauthenticated.max is reached: it makes room for a new client");
+            return true;
+        }
     }
-    c->stats.evicted++;
-    conn_close(found, "connections.unauthenticated.max is reached: it makes room for a new client");
+    return false;
 }
 
+/* May close the connection. */
 static void count_newcomer(struct conn *conn)
 {
     struct conns *c = conn->conns;
@@ -38,10 +46,13 @@ static void count_newcomer(struct conn *conn)
     if (!list_empty(&conn->newcomer)) {
         return;
     }
-    if (c->stats.newcomers >= c->params.gate.newcomers_max) {
-        make_room(c);
+    if (c->stats.newcomers >= c->params.gate.newcomers_max && !make_room(conn)) {
+        c->stats.refused++;
+        conn_close(conn, "connections.unauthenticated.max is reached");
+        return;
     }
     c->stats.newcomers++;
+    conn->host->newcomers++;
     conn->knocked_ms = env_now_ms(c->env);
     list_push_back(&c->newcomers, &conn->newcomer);
 }
@@ -67,7 +78,7 @@ const struct tls_context *conn_gate_context(void *data)
     struct conn *conn = data;
 
     count_newcomer(conn);
-    return service_client_context(conn->conns->service, &conn->entry);
+    return conn->closed ? NULL : service_client_context(conn->conns->service, &conn->entry);
 }
 
 void conn_gate_opened(void *data)

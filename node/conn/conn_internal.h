@@ -42,6 +42,7 @@ struct conn_listener {
 /* The clients of one host. Hosts are told apart by a hash; if two share an entry, this does no harm. */
 struct conn_host {
     uint32_t open;       /* its open connections */
+    uint32_t newcomers;  /* of these (conn_gate.c) */
     bool turn_of_busy;   /* the next connection to serve is from @busy */
     struct list waiting; /* in conns.waiting, while one of the next two lists has a connection */
     struct list fresh;   /* connections with new requests */
@@ -169,7 +170,7 @@ void conns_ended(struct conns *c);
 bool conn_backlogged(const struct conn *conn);
 
 /* conn_gate.c */
-void conn_gate_init(struct conn *conn, unsigned port);
+void conn_gate_init(struct conn *conn, unsigned port); /* may close the connection */
 void conn_gate_leave(struct conn *conn);
 const struct tls_context *conn_gate_context(void *conn); /* these two are of struct stream_ops */
 void conn_gate_opened(void *conn);

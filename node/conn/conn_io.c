@@ -415,6 +415,6 @@ void conn_accept(struct env_listener *listener, void *data, struct env_conn *soc
     list_push_back(&c->open, &conn->link);
     c->stats.open++;
     conn->reading = true;
-    conn_gate_init(conn, l->port);
     stream_accept(&conn->stream, &c->streams, socket, &conn_ops, conn);
+    conn_gate_init(conn, l->port);
 }

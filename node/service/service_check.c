@@ -13,6 +13,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_oauth_keys,
     check_logs,
     check_damage,
+    check_ports,
     check_led_partitions,
 };
 

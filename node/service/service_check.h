@@ -54,6 +54,8 @@ void check_nodes(struct check *c);
 void check_metadata(struct check *c);
 /* service_guard.c */
 void check_oauth_keys(struct check *c);
+/* check_ports.c */
+void check_ports(struct check *c);
 /* check_partitions.c */
 void check_led_partitions(struct check *c);
 void check_partitions(struct check *c);

@@ -57,6 +57,7 @@ static const char *setting(const struct service *s, enum cluster_config own, enu
 enum guard_authentication guard_authentication(const struct service *s, const char *listener)
 {
     const char *value = setting(s, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, CLUSTER_CONFIG_AUTHENTICATION, listener);
+    value = cluster_listener_guarded(s->cluster, listener) ? "required" : value;
     return strcmp(value, "off") == 0        ? AUTHENTICATION_OFF
            : strcmp(value, "optional") == 0 ? AUTHENTICATION_OPTIONAL
                                             : AUTHENTICATION_REQUIRED;

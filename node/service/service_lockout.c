@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/service/service_internal.h"
+#include "node/service/service_rights.h"
 #include "proto/base/mutant.h"
 
 #define NAMES_SIZE 130 /* for the clients in the text of a refusal */
@@ -38,14 +39,22 @@ void lockout_init(struct lockout *future, const struct service *s, const Cairn__
 {
     bool certified = tls_usable(cluster_certificate(s->cluster, TLS_SERVER)->context, env_wall_ms(s->env));
 
-    *future = (struct lockout){.rules = value_after(s, q, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES, ""), .unserved = ""};
+    *future = (struct lockout){
+        .service = s, .rules = value_after(s, q, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES, ""), .unserved = ""};
     for (unsigned i = 0; i < PORT_PEERS; i++) {
         const struct cluster_port *port = cluster_port(s->cluster, i);
         if (port->name == NULL) {
             continue;
         }
         future->tls[i] = tls_mode_of(listener_after(s, q, CLUSTER_CONFIG_TLS, CLUSTER_CONFIG_LISTENER_TLS, port->name));
-        future->tls[i] = port->guarded ? TLS_REQUIRED : future->tls[i];
+        future->authentication[i] =
+            listener_after(s, q, CLUSTER_CONFIG_AUTHENTICATION, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, port->name);
+        future->authorization[i] =
+            listener_after(s, q, CLUSTER_CONFIG_AUTHORIZATION, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, port->name);
+        if (port->guarded) {
+            future->tls[i] = TLS_REQUIRED;
+            future->authentication[i] = "required";
+        }
         if (future->tls[i] == TLS_REQUIRED && port->mode != TLS_REQUIRED && !certified) {
             future->unserved = port->name;
         }
@@ -58,7 +67,9 @@ bool lockout_hits(const struct lockout *future, const struct service_client *cli
         return false;
     }
     return future->tls[client->port] == (client->who->encrypted ? TLS_OFF : TLS_REQUIRED) ||
-           !service_client_keeps_name(client, future->rules);
+           !service_client_keeps_name(client, future->rules) ||
+           service_authentication_locks_out(client->ctx, future->authentication[client->port]) ||
+           service_authorization_locks_out(future->service, client->ctx, future->authorization[client->port]);
 }
 
 /* ---- on the node that decides ---- */
@@ -74,16 +85,30 @@ static bool requires_peers_tls(const struct service_config *c)
     return false;
 }
 
+static bool may_hit_clients(const struct metadata_setting *change)
+{
+    switch (cluster_config_find(change->key, NULL)) {
+    case CLUSTER_CONFIG_TLS:
+    case CLUSTER_CONFIG_LISTENER_TLS:
+        return strcmp(change->value, "accepted") != 0;
+    case CLUSTER_CONFIG_AUTHENTICATION:
+    case CLUSTER_CONFIG_LISTENER_AUTHENTICATION:
+        return strcmp(change->value, "optional") != 0;
+    case CLUSTER_CONFIG_AUTHORIZATION:
+    case CLUSTER_CONFIG_LISTENER_AUTHORIZATION:
+        return strcmp(change->value, "report") != 0 && strcmp(change->value, "off") != 0;
+    case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
+        return true;
+    default:
+        return false;
+    }
+}
+
 bool lockout_possible(const struct service_config *c)
 {
     for (uint32_t i = 0; i < c->n_changes; i++) {
-        switch (cluster_config_find(c->changes[i].key, NULL)) {
-        case CLUSTER_CONFIG_TLS:
-        case CLUSTER_CONFIG_LISTENER_TLS:
-        case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
+        if (may_hit_clients(&c->changes[i])) {
             return true;
-        default:
-            break;
         }
     }
     return requires_peers_tls(c);
@@ -135,10 +160,10 @@ static int judge_peers(struct service_config *c, Cairn__Native__NodeCensus *cons
 static void name_client(char *names, const Cairn__Native__ConnectedClient *client)
 {
     char name[NAMES_SIZE];
-    char id[48];
+    char id[40];
 
-    snprintf(name, sizeof name, " %s at %s;",
-             log_quote(id, sizeof id, client->client_id[0] != '\0' ? client->client_id : client->principal), client->host);
+    snprintf(name, sizeof name, " %.32s %s at %s;", client->principal, log_quote(id, sizeof id, client->client_id),
+             client->host);
     if (strstr(names, name) == NULL && strlen(names) + strlen(name) < NAMES_SIZE) {
         strcat(names, name);
     }
@@ -148,6 +173,7 @@ int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *no
 {
     char names[NAMES_SIZE] = "";
     uint32_t connections = 0;
+    uint32_t silent = 0;
 
     if (requires_peers_tls(c) && judge_peers(c, nodes, n) != 0) {
         return ERR_INVALID_CONFIG;
@@ -159,11 +185,7 @@ int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *no
                              "`cairn cluster cert --help` and `cairn cluster check`",
                           node->node, node->unserved);
         }
-        if (!node->answered && !c->force) {
-            return REFUSE(c, "node %u does not answer, so nobody knows whether this locks out its clients. Try again, "
-                             "or use --force",
-                          node->node);
-        }
+        silent = node->answered ? silent : node->node;
         connections += node->connections;
         for (size_t k = 0; k < node->n_clients; k++) {
             name_client(names, node->clients[k]);
@@ -172,6 +194,11 @@ int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *no
     if (connections > 0 && !c->force) {
         return REFUSE(c, "this would lock out %u connection%s:%s see `cairn client list`. Change them, or use --force",
                       connections, connections == 1 ? "" : "s", names);
+    }
+    if (silent != 0 && !c->force) {
+        return REFUSE(c, "node %u does not answer, so nobody knows whether this locks out its clients. Try again, or "
+                         "use --force",
+                      silent);
     }
     return 0;
 }

@@ -9,7 +9,10 @@
 
 /* This node's settings as they would be after the changes. */
 struct lockout {
+    const struct service *service;
     enum tls_mode tls[PORT_PEERS];
+    const char *authentication[PORT_PEERS];
+    const char *authorization[PORT_PEERS];
     const char *rules;
     const char *unserved; /* a listener that would take nobody; "": none */
 };

@@ -5,9 +5,16 @@
 
 #include "proto/tls/openssl.h"
 
+/* Records without content and changes of the key cost time, but count against no limit of the session's owner. So the
+ * other side pays for them with the bytes that it transports. */
+#define CREDIT_MAX_BYTES 8192
+#define RECORD_COST_BYTES 4
+#define MESSAGE_COST_BYTES 256 /* of the handshake protocol */
+
 struct openssl_session {
     struct tls_session base; /* first */
     SSL *ssl;
+    int64_t credit_bytes; /* below 0: the session has failed */
 };
 
 static CRYPTO_ONCE method_once = CRYPTO_ONCE_STATIC_INIT;
@@ -18,11 +25,33 @@ static SSL *ssl_of(struct tls_session *session)
     return ((struct openssl_session *)session)->ssl;
 }
 
+static bool is_wasteful(const struct tls_session *session)
+{
+    return ((const struct openssl_session *)session)->credit_bytes < 0;
+}
+
+static void earn(struct tls_session *session, int64_t bytes)
+{
+    struct openssl_session *s = (struct openssl_session *)session;
+
+    s->credit_bytes = is_wasteful(session) ? -1 : MIN(s->credit_bytes + bytes, CREDIT_MAX_BYTES);
+}
+
+static void on_message(int sent, int version, int type, const void *bytes, size_t size, SSL *ssl, void *session)
+{
+    if (!sent && (type == SSL3_RT_HEADER || type == SSL3_RT_HANDSHAKE)) {
+        earn(session, type == SSL3_RT_HEADER ? -RECORD_COST_BYTES : -MESSAGE_COST_BYTES);
+    }
+}
+
 static int bio_read(BIO *bio, char *data, size_t size, size_t *n)
 {
     struct tls_session *s = BIO_get_data(bio);
 
     BIO_clear_retry_flags(bio);
+    if (is_wasteful(s)) {
+        return -1;
+    }
     *n = MIN(size, s->in_size);
     if (*n == 0) {
         BIO_set_retry_read(bio);
@@ -87,6 +116,9 @@ static struct tls_session *session_new(const struct tls_context *context, bool c
     BIO_set_data(bio, s);
     BIO_set_init(bio, 1);
     SSL_set_bio(s->ssl, bio, bio);
+    SSL_set_msg_callback(s->ssl, on_message);
+    SSL_set_msg_callback_arg(s->ssl, s);
+    s->credit_bytes = CREDIT_MAX_BYTES;
     X509_VERIFY_PARAM_set_time(SSL_get0_param(s->ssl), (time_t)(now_ms / 1000));
     if (calls) {
         SSL_set_connect_state(s->ssl);
@@ -96,14 +128,16 @@ static struct tls_session *session_new(const struct tls_context *context, bool c
     return &s->base;
 }
 
-static int failed(SSL *ssl, char *errmsg)
+static int failed(struct tls_session *session, char *errmsg)
 {
-    long verdict = SSL_get_verify_result(ssl);
+    long verdict = SSL_get_verify_result(ssl_of(session));
     bool alert = ERR_GET_REASON(ERR_peek_error()) > SSL_AD_REASON_OFFSET &&
                  ERR_GET_REASON(ERR_peek_error()) <= SSL_AD_REASON_OFFSET + UINT8_MAX;
     const char *reason = openssl_reason();
 
-    if (verdict != X509_V_OK) {
+    if (is_wasteful(session)) {
+        snprintf(errmsg, ERRMSG_SIZE, "TLS: it sends too many records with little or no content");
+    } else if (verdict != X509_V_OK) {
         snprintf(errmsg, ERRMSG_SIZE, "TLS: its certificate is not accepted: %s", X509_verify_cert_error_string(verdict));
     } else {
         snprintf(errmsg, ERRMSG_SIZE, "TLS: %s%s", alert ? "the other side refuses: " : "", reason);
@@ -120,7 +154,7 @@ static int handshake(struct tls_session *session, char *errmsg)
     ERR_clear_error();
     rv = SSL_do_handshake(ssl);
     if (rv != 1) {
-        return SSL_get_error(ssl, rv) == SSL_ERROR_WANT_READ ? ERR_BUSY : failed(ssl, errmsg);
+        return SSL_get_error(ssl, rv) == SSL_ERROR_WANT_READ ? ERR_BUSY : failed(session, errmsg);
     }
     certificate = SSL_get0_peer_certificate(ssl);
     if (certificate != NULL && !openssl_name(certificate, session->name)) {
@@ -140,8 +174,9 @@ static int session_read(struct tls_session *session, uint8_t *data, size_t size,
     for (*n = 0; *n < size && (session->in_size > 0 || SSL_pending(ssl) > 0); *n += got) {
         if (SSL_read_ex(ssl, data + *n, size - *n, &got) != 1) {
             int error = SSL_get_error(ssl, 0);
-            return error == SSL_ERROR_WANT_READ ? 0 : error == SSL_ERROR_ZERO_RETURN ? ERR_CLOSED : failed(ssl, errmsg);
+            return error == SSL_ERROR_WANT_READ ? 0 : error == SSL_ERROR_ZERO_RETURN ? ERR_CLOSED : failed(session, errmsg);
         }
+        earn(session, (int64_t)got);
     }
     return 0;
 }

@@ -39,7 +39,7 @@ struct streams {
 
 struct stream_ops {
     struct env_conn_callbacks io; /* a failure of TLS is ERR_TLS in read(), with stream.why */
-    /* The other side begins with TLS. The result is used at once. NULL: refuse it. */
+    /* The other side begins with TLS. The result is used at once. NULL: refuse it; the owner may also close it. */
     const struct tls_context *(*context)(void *data);
     /* The stream is plain, or its handshake is complete. Runs before the first read; may close the stream. Not for
      * plain outgoing streams. May be NULL. */

@@ -5,6 +5,7 @@ itself. Compare the ratios, because other programs change the absolute numbers.
     tests/bench/run.py                          three rounds of everything, a table
     tests/bench/run.py --rounds 1 --json        for programs
     tests/bench/run.py --kafka                  also librdkafka through the Kafka port, by turns with the native client
+    tests/bench/run.py --tls                    also with TLS between all, by turns with plaintext
     tests/bench/run.py --only produce-1k --perf where the time goes, by process and function
 """
 import argparse
@@ -20,6 +21,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 
 from cluster import Cluster  # noqa: E402
+from locksmith import Locksmith  # noqa: E402
 
 CONFIG = {"log.max.bytes": "32G", "log.file.bytes": "64M", "log.reserve.bytes": "256M", "log.level": "warn"}
 CASES = {
@@ -81,6 +83,33 @@ def kafka(build, cluster, seconds):
     return found
 
 
+def tls(build, cluster, seconds):
+    """MB/s in plaintext (A) and with TLS for clients and between nodes (B), in the order A B B A. Other programs
+    disturb the processor time for a GB less; it is that of the three nodes and the client."""
+    smith = Locksmith(build, cluster)
+    smith.encrypt("accepted")
+    pids = [node.process.pid for node in cluster.nodes.values()]
+    sums = {}
+
+    def cpu():
+        return cpu_seconds(pids) + os.times().children_user + os.times().children_system
+    for turn, way in enumerate(("plain", "tls", "tls", "plain")):
+        smith.set("peers.tls=" + ("required" if way == "tls" else "off"))
+        smith.wait_links(way == "tls")
+        topic = "turn-%d" % turn
+        cluster.create_topic(topic, 6)
+        for what in ["produce"] + ["consume"] * READS:
+            before = cpu()
+            r = json.loads(smith.run("bench %s --topic %s --seconds %d --json" % (what, topic, seconds), way))
+            sums.setdefault("%s-%s" % (way, what), []).append(r["mb_per_second"])
+            sums.setdefault("%s-%s-cpu_s/GB" % (way, what), []).append((cpu() - before) / (r["records"] * 1024e-9))
+        cluster.delete_topic(topic)
+    found = {key: statistics.median(values) for key, values in sums.items()}
+    for what in ("produce", "consume"):
+        found["tls/plain-" + what] = found["tls-" + what] / found["plain-" + what]
+    return found
+
+
 def limits(build, directory):
     """The median of the machine's own limits, in us."""
     program = os.path.join(build, "tests", "bench", "limits_bench")
@@ -127,7 +156,8 @@ def show_profile(path):
 
 
 def one_round(build, args, results):
-    with tempfile.TemporaryDirectory() as directory, Cluster(os.path.join(build, "node", "cairnd"), config=CONFIG) as c:
+    config = {**CONFIG, "log.level": "info"} if args.tls else CONFIG  # the log tells when links have changed
+    with tempfile.TemporaryDirectory() as directory, Cluster(os.path.join(build, "node", "cairnd"), config=config) as c:
         c.start()
         c.wait_formed()
         found = limits(build, directory)
@@ -151,6 +181,8 @@ def one_round(build, args, results):
                 found[name] = r[key]
         if args.kafka:
             found.update(kafka(build, c, args.seconds))
+        if args.tls:
+            found.update(tls(build, c, args.seconds))
         if args.idle:
             found["idle_core_percent"] = idle(c, args.idle, 10)
     results.append(found)
@@ -166,6 +198,7 @@ def main():
     parser.add_argument("--only", action="append", choices=list(CASES))
     parser.add_argument("--idle", type=int, default=0, metavar="GROUPS", help="also the CPU of a node with so many idle groups")
     parser.add_argument("--kafka", action="store_true", help="also librdkafka through the Kafka port (needs librdkafka-dev)")
+    parser.add_argument("--tls", action="store_true", help="also with TLS for clients and between nodes")
     parser.add_argument("--perf", action="store_true", help="profile the whole machine meanwhile (needs perf)")
     parser.add_argument("--json", action="store_true")
     args = parser.parse_args()

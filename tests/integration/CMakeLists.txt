@@ -42,6 +42,7 @@ if(TARGET cairnd)
         set(scale 5)
     endif()
     foreach(name cluster_configs monitoring rebalance stalled_moves
+                 locks certificates safe_defaults
                  kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
                  start_orders start_deaths grow grow_from_one rolling_restart wiped_disk recreate group_failover bad_input schema_limits config_errors examples exactly_once command
                  command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)
@@ -59,6 +60,8 @@ if(TARGET cairnd)
     add_test(NAME integration_full_disks
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
     set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)
+    set_tests_properties(integration_locks integration_safe_defaults PROPERTIES LABELS "integration;slow")
+    set_tests_properties(integration_safe_defaults PROPERTIES SKIP_REGULAR_EXPRESSION "SKIPPED")
     # These write much, and do nothing that others do not do: without sanitizers only.
     foreach(name rebalance stalled_moves
                  small_log keep_less many_commits full_log deaf_readers)

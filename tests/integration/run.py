@@ -27,12 +27,13 @@ import operating  # noqa: E402
 import retention  # noqa: E402
 import schemas  # noqa: E402
 import rights  # noqa: E402
+import tls  # noqa: E402
 import topics  # noqa: E402
 import transactions  # noqa: E402
 import users  # noqa: E402
 from cluster import SCALE, TestFailure, say  # noqa: E402
 
-TESTS = dict(disks.TESTS)
+TESTS = dict(disks.TESTS, **tls.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                balance, compaction, monitoring, operating, schemas, transactions):
     TESTS.update(module.TESTS)

@@ -12,6 +12,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import Cluster, TestFailure, check, say  # noqa: E402
+from locksmith import Locksmith, expose, own_network  # noqa: E402
 from members import Keeper, ends  # noqa: E402
 
 RECORDS = 2000  # acknowledged between two restarts
@@ -55,8 +56,11 @@ def all_judge_alike(o, name):
         check(all(view(other, topic) == view(node, topic) for other in nodes), "nodes disagree about " + topic)
 
 
-def run(old, new, env):
+def run(old, new, env, open_ports):
+    check(not open_ports or own_network(), "--open-ports needs a network namespace")
     with Cluster(old) as cluster:
+        for node in cluster.nodes.values() if open_ports else ():
+            expose(node)
         o = Keeper(env, cluster)
         for turn, (name, cairnd) in enumerate((("new", new), ("old", old), ("new", new))):
             say("every node becomes the %s program" % name)
@@ -69,7 +73,14 @@ def run(old, new, env):
         o.run("config set heal.enable=false")
         for node in cluster.nodes.values():
             restart(o, node, new)
+        if open_ports:
+            smith = Locksmith(env.build_dir, cluster)
+            smith.until("cluster check", "do not require both TLS and authentication", "plain")
+            smith.encrypt("accepted")
+            smith.run("cluster cert --dir certs --node 4=127.0.0.1")
+            cluster.config["tls.dir"] = "certs/node-4"
         o.add_nodes(1)
+        cluster.config.pop("tls.dir", None)
         o.run("node decommission 1 --yes --wait")
         ends(cluster.nodes[1], "was removed")
         o.finish()
@@ -85,10 +96,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--old", required=True, metavar="BUILD")
     parser.add_argument("--new", default="build/release", metavar="BUILD")
+    parser.add_argument("--open-ports", action="store_true",
+                        help="for a build from before TLS: its ports are on the network, and get TLS after the upgrade")
     args = parser.parse_args()
     try:
         env = argparse.Namespace(build_dir=os.path.abspath(args.new), checker=program(args.new, "tests", "integration", "checker"))
-        run(program(args.old, "node", "cairnd"), program(args.new, "node", "cairnd"), env)
+        run(program(args.old, "node", "cairnd"), program(args.new, "node", "cairnd"), env, args.open_ports)
     except TestFailure as e:
         print("FAILED: %s" % e, flush=True)
         return 1

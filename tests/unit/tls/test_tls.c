@@ -149,6 +149,32 @@ static void tickets_outlive_a_restart_but_name_nobody(void **state)
     tls_ticket_free(named);
 }
 
+static void a_flood_of_tiny_records_ends_the_session(void **state)
+{
+    struct tls_context *node = pki_context(TLS_PEER, pairs[NODE], both, NULL, errmsg);
+    struct tls_session *server = tls_openssl.session_new(node, false, NULL, PKI_NOW_MS);
+    struct tls_session *client = tls_openssl.session_new(node, true, NULL, PKI_NOW_MS);
+    static uint8_t plain[30000];
+    struct iovec bytes;
+    struct buf *buf;
+    size_t n;
+
+    assert_int_equal(pki_shake(client, server, errmsg), 0);
+    for (int i = 0; i < 8000; i++) { /* some of Kafka's clients send the size of a request by itself */
+        assert_int_equal(tls_openssl.write(client, plain, i < 4000 ? 4 : 1), 0);
+    }
+    buf = tls_take(client, &bytes);
+    server->in = bytes.iov_base;
+    server->in_size = bytes.iov_len;
+    assert_int_equal(tls_openssl.read(server, plain, sizeof plain, &n, errmsg), ERR_TLS);
+    assert_in_range(n, 16000, 19000);
+    says("too many records");
+    buf_release(buf);
+    tls_session_free(client);
+    tls_session_free(server);
+    tls_context_free(node);
+}
+
 static void rules_compare_whole_parts(void **state)
 {
     static const char rules[] = "OU=admins, O=Acme Ltd => admin-{CN}; o = Acme Ltd=>{cn:lower}@{OU}; C=DE => {DN}";
@@ -189,6 +215,7 @@ int main(void)
         cmocka_unit_test(only_nodes_open_the_port_of_peers),
         cmocka_unit_test(clients_and_nodes_check_each_other),
         cmocka_unit_test(tickets_outlive_a_restart_but_name_nobody),
+        cmocka_unit_test(a_flood_of_tiny_records_ends_the_session),
         cmocka_unit_test(rules_compare_whole_parts),
     };
 

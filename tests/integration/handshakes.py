@@ -1,0 +1,196 @@
+#!/usr/bin/env python3
+"""Floods of TLS handshakes against real nodes.
+
+    handshakes.py hostile [--seconds 600]   hostile handshakes on all ports, beside a load whose latency is measured
+    handshakes.py crowd [--clients 10000]   a node restarts, and all its clients return at once
+
+`hostile` measures in pairs: a quiet time, and then one with the flood. It fails if a node ends or grows, or if the
+median of the pairs' ratios of p99 is above 2."""
+import argparse
+import collections
+import json
+import os
+import random
+import resource
+import selectors
+import socket
+import ssl
+import statistics
+import struct
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+
+import native  # noqa: E402
+from cluster import TestFailure, check, fail, say, wait_until  # noqa: E402
+from locksmith import Locksmith  # noqa: E402
+
+HELD_MAX = 3000  # connections that the attacker keeps open
+GROWTH_MAX = 24 << 20
+PAIR_S = 20  # of flood
+PATIENT = {"authentication.timeout.ms": 600000}  # one process plays all clients of a crowd, so each answers late
+
+
+def client_hello(version):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.maximum_version = version
+    out = ssl.MemoryBIO()
+    try:
+        context.wrap_bio(ssl.MemoryBIO(), out, server_hostname="node").do_handshake()
+    except ssl.SSLWantReadError:
+        return out.read()
+
+
+def hostile_bytes(rng, hellos):
+    """Half of them are good, and cost the node a key exchange and a signature."""
+    hello = rng.choice(hellos)
+    at = rng.randrange(1, len(hello))
+    return rng.choice([hello] * 6 + [
+        b"", hello[:at], hello[:at] + rng.randbytes(1) + hello[at + 1:], hello + b"\x17\x03\x03\x00\x40" + rng.randbytes(64),
+        b"\x16" + rng.randbytes(at), b"\x16\x03\x01\x40\x00\x01\x01\xff\xff" + bytes(16380)])
+
+
+def attack(ports, per_second, seconds, seed):
+    """Returns the number of connections. They come from other addresses than those of the real clients."""
+    rng = random.Random(seed)
+    hellos = [client_hello(v) for v in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)]
+    held = collections.deque()
+    begin = time.monotonic()
+    n = 0
+    while time.monotonic() - begin < seconds:
+        time.sleep(max(0.0, begin + n / per_second - time.monotonic()))
+        n += 1
+        s = socket.socket()
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        s.settimeout(1)
+        held.append(s)
+        try:
+            s.bind(("127.0.0.%d" % rng.randint(2, 5), 0))
+            s.connect(("127.0.0.1", rng.choice(ports)))
+            s.send(hostile_bytes(rng, hellos))
+        except OSError:
+            pass  # the node may close it at any time
+        if len(held) > HELD_MAX:
+            held.popleft().close()
+    for s in held:
+        s.close()
+    return n
+
+
+def allow_many_files():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def hostile(smith, args):
+    node = smith.cluster.nodes[1]
+    ports = [node.client_port, node.kafka_port] * 4 + [node.peer_port, smith.http_port(node)]
+    ratios, sizes = [], []
+
+    def load(seconds):
+        return smith.start("bench produce --size 100 --rate 300 --json --seconds %d" % seconds, "tls", stdout=subprocess.PIPE)
+
+    def p99(process):
+        result = json.loads(process.communicate(timeout=120)[0])
+        check(not result["failed"] and not result["unknown"], "the load has lost records: %s" % result)
+        return result["latency_us"]["p99"] / 1000
+    p99(load(1))
+    for pair in range(max(1, args.seconds // PAIR_S)):
+        quiet = p99(load(PAIR_S // 2))
+        beside = load(PAIR_S)
+        n = attack(ports, args.rate, PAIR_S, pair)
+        sizes.append(node.rss())
+        ratios.append(p99(beside) / quiet)
+        smith.cluster.check_running()
+        say("%d hostile connections: p99 %.1f ms without, %.1f ms with; %d MiB" % (n, quiet, quiet * ratios[-1], sizes[-1] >> 20))
+    half = (len(sizes) + 1) // 2
+    say("median ratio of p99: %.2f" % statistics.median(ratios))
+    check(max(sizes) - max(sizes[:half]) < GROWTH_MAX, "the node still grows in the second half")
+    check(statistics.median(ratios) <= 2, "p99 has more than doubled")
+
+
+def storm(context, port, sessions):
+    """One client for each session (None: no ticket) connects, all at once. Those whose greeting is not answered
+    try again together. Returns their sockets, and the number of attempts that failed."""
+    selector = selectors.DefaultSelector()
+    inside = []
+    failures = 0
+
+    def begin(session):
+        s = socket.socket()
+        s.setblocking(False)
+        s.connect_ex(("127.0.0.1", port))
+        selector.register(s, selectors.EVENT_WRITE, (session, False))
+    waiting = list(sessions)
+    deadline = time.monotonic() + 600
+    while len(inside) < len(sessions):
+        check(time.monotonic() < deadline, "only %d of %d clients got in" % (len(inside), len(sessions)))
+        if not selector.get_map():
+            for session in waiting:
+                begin(session)
+            waiting = []
+        for key, _ in selector.select(1):
+            s, (session, greeted) = selector.unregister(key.fileobj).fileobj, key.data
+            try:
+                if not isinstance(s, ssl.SSLSocket):
+                    s = context.wrap_socket(s, server_hostname="127.0.0.1", session=session, do_handshake_on_connect=False)
+                if not greeted:
+                    s.do_handshake()
+                    greeted = s.send(native.frame(native.HELLO, b"", b"", correlation=1)) > 0
+                if not s.recv(4096):
+                    raise ConnectionError("closed")
+                inside.append(s)
+            except ssl.SSLWantReadError:
+                selector.register(s, selectors.EVENT_READ, (session, greeted))
+            except OSError:
+                failures += 1
+                s.close()
+                waiting.append(session)
+    selector.close()
+    return inside, failures
+
+
+def crowd(smith, clients):
+    node = smith.cluster.nodes[1]
+    context = smith.context()
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # this process has enough to do
+    sessions = [None] * clients
+    for when in ("first", "after a restart"):
+        begin, before = time.monotonic(), node.rss()
+        inside, failures = storm(context, node.client_port, sessions)
+        resumed = sum(s.session_reused for s in inside)
+        say("%s: %d clients are in after %.1f s, %d with a ticket, %d attempts failed; %d KB each" %
+            (when, clients, time.monotonic() - begin, resumed, failures, (node.rss() - before) // clients // 1000))
+        sessions = [s.session for s in inside]
+        node.kill()
+        for s in inside:
+            s.close()
+        node.start()
+        wait_until("the node is back", lambda: smith.greets(node, context))
+    check(resumed >= clients - failures, "tickets do not outlive a restart")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", choices=["hostile", "crowd"])
+    parser.add_argument("--build-dir", default="build/release")
+    parser.add_argument("--seconds", type=int, default=600)
+    parser.add_argument("--rate", type=int, default=1500, help="hostile connections a second")
+    parser.add_argument("--clients", type=int, default=10000)
+    args = parser.parse_args()
+    allow_many_files()
+    nodes, config = (3, {}) if args.what == "hostile" else (1, PATIENT)
+    try:
+        with Locksmith.of_new_cluster(os.path.abspath(args.build_dir), nodes, config) as smith:
+            smith.encrypt()
+            if args.what == "hostile":
+                hostile(smith, args)
+            else:
+                crowd(smith, args.clients)
+    except TestFailure as e:
+        fail(str(e))
+
+
+if __name__ == "__main__":
+    main()
