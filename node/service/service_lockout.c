@@ -61,13 +61,21 @@ void lockout_init(struct lockout *future, const struct service *s, const Cairn__
     }
 }
 
+/* Where nobody can log in, a user of libcairn goes on as ANONYMOUS. */
+static bool loses_rights(const struct lockout *future, const struct service_client *client)
+{
+    return client->who->proof >= SERVICE_PROOF_SCRAM_SHA_256 &&
+           strcmp(future->authentication[client->port], "off") == 0 &&
+           strcmp(future->authorization[client->port], "enforce") == 0;
+}
+
 bool lockout_hits(const struct lockout *future, const struct service_client *client)
 {
     if (client->port == SERVICE_PORT_ADMIN) {
         return false;
     }
     return future->tls[client->port] == (client->who->encrypted ? TLS_OFF : TLS_REQUIRED) ||
-           !service_client_keeps_name(client, future->rules) ||
+           !service_client_keeps_name(client, future->rules) || loses_rights(future, client) ||
            service_authentication_locks_out(client->ctx, future->authentication[client->port]) ||
            service_authorization_locks_out(future->service, client->ctx, future->authorization[client->port]);
 }

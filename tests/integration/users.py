@@ -139,6 +139,9 @@ def report_then_enforce(env):
             settle(cluster)
             for _ in range(300):
                 check(client.ask("list_offsets", name="cards").errors() == [29], "a forbidden topic")
+        with Native(cluster.nodes[2]) as client:
+            check(not client.scram("billing", PASSWORD).errors() and works(client), "log in")
+            cluster.cairn("config set authentication=off", 1, "billing")
         work()
         check("cards" not in cluster.cairn("topic list", profile=BILLING), "the list has a forbidden topic")
         cluster.cairn("acl deny '*' --write 'pay*' --host 127.0.0.0/8")
