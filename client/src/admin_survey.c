@@ -107,6 +107,11 @@ static void merge(struct survey *s, const Cairn__Native__SurveyResponse *answer)
         struct cairn_survey_partition p = partition_of(answer->partitions[i]);
         struct cairn_survey_partition *known = bsearch(&p, s->partitions, s->public.partition_count, sizeof p, by_name);
         if (known != NULL && known->stamp.id == p.stamp.id && known->stamp.revision <= p.stamp.revision) {
+            if (s->whole->stale) { /* only the first node has found out that no move can go on */
+                p.move = known->move;
+                p.why = known->why;
+                p.fix = known->fix;
+            }
             *known = p;
         }
     }

@@ -45,11 +45,6 @@ void config_print(const struct config *c, FILE *out)
     }
 }
 
-static bool is_secret(const char *name)
-{
-    return strstr(name, "password") != NULL || strstr(name, "verifier") != NULL || strstr(name, "secret") != NULL;
-}
-
 void config_print_sources(const struct config *c, FILE *out)
 {
     static const char *const sources[] = {[CONFIG_DEFAULT] = "default",
@@ -62,8 +57,7 @@ void config_print_sources(const struct config *c, FILE *out)
         const struct config_key *key = &config_keys[i];
         config_value_format(key, c, value);
         if (value[0] != '\0') {
-            fprintf(out, "%s = %s # %s\n", key->name, is_secret(key->name) ? "(hidden)" : value,
-                    sources[c->origin[i].source]);
+            fprintf(out, "%s = %s # %s\n", key->name, key->secret ? "(hidden)" : value, sources[c->origin[i].source]);
         }
     }
 }

@@ -1,6 +1,5 @@
-/* AlterConfigs (resets every config that is not named) and IncrementalAlterConfigs, for topics and groups. A broker's
- * configuration comes only from its configuration file, and loggers and client metrics have no configuration.
- * Nothing is ever set there, so deleting always succeeds. */
+/* AlterConfigs (resets every config that is not named) and IncrementalAlterConfigs, for topics, groups and the
+ * throttles of brokers. Loggers and client metrics have no configuration. Deleting what is not set always succeeds. */
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +22,7 @@ struct change {
 struct alteration {
     struct state *state;
     struct service_topic topic;
-    struct service_config group;
+    struct service_config cluster; /* for groups and brokers */
     int8_t type;
     struct kafka_string name;
     struct change *changes;
@@ -168,6 +167,9 @@ static const char *new_value(struct alteration *a, const struct metadata_topic *
             refuse(a, KAFKA_ERROR_INVALID_REQUEST, "a config without a value");
             return NULL;
         }
+        if (c->value.length > TOPIC_CONFIG_VALUE_MAX_BYTES && strstr(key, ".throttled.replicas") != NULL) {
+            return "*"; /* Kafka's tool lists each replica that moves. The throttle covers all of them anyway */
+        }
         value = kafka_text(r, c->value);
         if (value != NULL) {
             metadata_tidy_config(key, value);
@@ -257,21 +259,21 @@ static bool build_settings(struct alteration *a, const struct metadata_topic *t)
     return true;
 }
 
-/* ---- groups ------------------------------------------------------------------------------------------------------ */
+/* ---- groups and brokers: they are configs of the cluster --------------------------------------------------------- */
 
-static void group_altered(struct service_config *group)
+static void cluster_altered(struct service_config *cluster)
 {
-    struct alteration *a = container_of(group, struct alteration, group);
-    if (group->error != 0) {
-        refuse(a, kafka_error_from_err(group->error, KAFKA_CONTROLLER), group->text);
+    struct alteration *a = container_of(cluster, struct alteration, cluster);
+    if (cluster->error != 0) {
+        refuse(a, kafka_error_from_err(cluster->error, KAFKA_CONTROLLER), cluster->text);
     }
     release_one(a->state);
 }
 
-/* The new value of a group's config; "" resets it. Null: it stays. Counts the changes that set it in *@known. */
-static struct kafka_string group_value(const struct alteration *a, const struct kafka_config *config, uint32_t *known)
+/* The new value of a config; "" resets it. Null: it stays. Counts the changes that set it in *@known. */
+static struct kafka_string cluster_value(const struct alteration *a, const struct kafka_config *config, uint32_t *known)
 {
-    const char *reset = config->source == KAFKA_SOURCE_GROUP ? "" : NULL;
+    const char *reset = config->source != KAFKA_SOURCE_DEFAULT ? "" : NULL;
     struct kafka_string value = kafka_string(a->state->whole ? reset : NULL);
 
     for (const struct change *c = a->changes; c < a->changes + a->n_changes; c++) {
@@ -283,39 +285,52 @@ static struct kafka_string group_value(const struct alteration *a, const struct 
     return value;
 }
 
-/* False: out of memory. */
-static bool prepare_group(struct alteration *a)
+/* Config KEY of the resource is the cluster's config @kind.NAME.KEY. *@unknown: the request sets another one than
+ * @configs. False: out of memory. */
+static bool prepare_cluster(struct alteration *a, const char *kind, const struct kafka_config *configs, uint32_t n,
+                            bool *unknown)
 {
     struct kafka_request *r = a->state->r;
-    uint32_t n = 0;
     uint32_t known = 0;
-    const struct kafka_config *configs = kafka_group_configs(r, a->name, &n);
     struct metadata_setting *settings = kafka_alloc(r, n, sizeof *settings);
     const char *name = kafka_text(r, a->name);
 
     if (configs == NULL || settings == NULL || name == NULL) {
         return false;
     }
-    a->group = (struct service_config){.changes = settings,
-                                       .validate_only = a->state->validate_only,
-                                       .timeout_ms = READ_TIMEOUT_MS,
-                                       .done = group_altered};
+    a->cluster = (struct service_config){.changes = settings,
+                                         .validate_only = a->state->validate_only,
+                                         .timeout_ms = READ_TIMEOUT_MS,
+                                         .done = cluster_altered};
     for (uint32_t i = 0; i < n; i++) {
-        struct kafka_string value = group_value(a, &configs[i], &known);
-        struct metadata_setting *s = &settings[a->group.n_changes];
+        struct kafka_string value = cluster_value(a, &configs[i], &known);
+        struct metadata_setting *s = &settings[a->cluster.n_changes];
         *s = (struct metadata_setting){kafka_alloc(r, CLUSTER_CONFIG_KEY_SIZE, 1), kafka_text(r, value)};
         if (s->key == NULL || s->value == NULL) {
             return false;
         }
-        snprintf(s->key, CLUSTER_CONFIG_KEY_SIZE, "group.%s.%s", name, configs[i].name);
-        a->group.n_changes += value.length >= 0;
+        snprintf(s->key, CLUSTER_CONFIG_KEY_SIZE, "%s.%s.%s", kind, name, configs[i].name);
+        a->cluster.n_changes += value.length >= 0;
     }
     for (uint32_t i = 0; i < a->n_changes; i++) {
         known += a->changes[i].operation == DELETE;
     }
+    *unknown = known < a->n_changes;
+    return true;
+}
+
+static bool prepare_group(struct alteration *a)
+{
+    uint32_t n = 0;
+    const struct kafka_config *configs = kafka_group_configs(a->state->r, a->name, &n);
+    bool unknown;
+
+    if (!prepare_cluster(a, "group", configs, n, &unknown)) {
+        return false;
+    }
     if (a->name.length == 0 || a->name.length > METADATA_NAME_MAX) {
         refuse(a, KAFKA_ERROR_INVALID_REQUEST, "the name of a group has 1 to 249 bytes");
-    } else if (known < a->n_changes) {
+    } else if (unknown) {
         refuse(a, KAFKA_ERROR_INVALID_CONFIG,
                "a group has two configs, both numbers: consumer.session.timeout.ms and consumer.heartbeat.interval.ms");
     }
@@ -334,10 +349,12 @@ static bool sets_something(const struct alteration *a)
     return false;
 }
 
-static void check_broker(struct alteration *a)
+static bool prepare_broker(struct alteration *a)
 {
     const struct metadata_fsm *m = service_metadata(a->state->r->service);
-    char name[16];
+    struct kafka_config throttles[KAFKA_THROTTLES];
+    bool unknown;
+    char name[16] = "";
     bool known = a->name.length == 0; /* an empty name means all brokers */
 
     for (uint32_t i = 0; !known && i < metadata_fsm_nodes(m); i++) {
@@ -347,10 +364,15 @@ static void check_broker(struct alteration *a)
     if (!known) {
         refuse(a, KAFKA_ERROR_INVALID_REQUEST, "no broker has this id");
     }
-    if (sets_something(a)) {
-        refuse(a, KAFKA_ERROR_INVALID_REQUEST,
-               "the configuration of a broker cannot be changed at run time: see its cairnd.conf");
+    kafka_broker_throttles(m, name, throttles);
+    if (!prepare_cluster(a, "node", throttles, a->name.length > 0 ? KAFKA_THROTTLES : 0, &unknown)) {
+        return false;
     }
+    if (unknown) {
+        refuse(a, KAFKA_ERROR_INVALID_REQUEST,
+               "only the throttles of a single broker can be changed here: see cairnd.conf and \"cairn config\"");
+    }
+    return true;
 }
 
 static void check_other(struct alteration *a)
@@ -382,8 +404,9 @@ static bool prepare(struct alteration *a)
         return prepare_group(a);
     }
     if (a->type == KAFKA_RESOURCE_BROKER) {
-        check_broker(a);
-    } else if (a->type != KAFKA_RESOURCE_TOPIC) {
+        return prepare_broker(a);
+    }
+    if (a->type != KAFKA_RESOURCE_TOPIC) {
         check_other(a);
     } else {
         t = kafka_find_topic(a->state->r, a->name);
@@ -413,9 +436,9 @@ static void read_done(struct service_topic *read)
     s->pending = 1; /* one for the loop below: answers may come inside the calls */
     for (uint32_t i = 0; i < s->n; i++) {
         struct alteration *a = &s->alterations[i];
-        if (a->error_code == 0 && a->group.n_changes > 0) {
+        if (a->error_code == 0 && a->cluster.n_changes > 0) {
             s->pending++;
-            service_config(s->r->service, &s->r->ctx, &a->group);
+            service_config(s->r->service, &s->r->ctx, &a->cluster);
         }
         if (a->error_code != 0 || a->type != KAFKA_RESOURCE_TOPIC) {
             continue;

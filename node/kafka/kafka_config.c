@@ -158,6 +158,34 @@ static void add_endpoints(struct builder *l, uint32_t node)
     add(l, "listener.security.protocol.map", TOPIC_CONFIG_STRING, KAFKA_SOURCE_STATIC_BROKER, map);
 }
 
+void kafka_broker_throttles(const struct metadata_fsm *m, const char *node, struct kafka_config out[KAFKA_THROTTLES])
+{
+    static const enum cluster_config ids[KAFKA_THROTTLES] = {CLUSTER_CONFIG_FOLLOWER_RATE, CLUSTER_CONFIG_LEADER_RATE};
+
+    for (unsigned i = 0; i < KAFKA_THROTTLES; i++) {
+        const char *value = cluster_config_named(m, ids[i], node);
+        out[i] = (struct kafka_config){.name = cluster_config_rows[ids[i]].rule.key + strlen("node.*."),
+                                       .value = value,
+                                       .source = value != NULL ? KAFKA_SOURCE_BROKER : KAFKA_SOURCE_DEFAULT,
+                                       .type = TOPIC_CONFIG_LONG};
+    }
+}
+
+/* Like Kafka, only while they are set. */
+static void add_throttles(struct builder *l, uint32_t node)
+{
+    struct kafka_config throttles[KAFKA_THROTTLES];
+    char name[16];
+
+    snprintf(name, sizeof name, "%u", node);
+    kafka_broker_throttles(service_metadata(l->r->service), name, throttles);
+    for (unsigned i = 0; i < KAFKA_THROTTLES && l->n < l->n_max; i++) {
+        if (throttles[i].value != NULL) {
+            l->items[l->n++] = throttles[i];
+        }
+    }
+}
+
 static int by_name(const void *a, const void *b)
 {
     return strcmp(((const struct kafka_config *)a)->name, ((const struct kafka_config *)b)->name);
@@ -199,6 +227,7 @@ struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n)
     add_endpoints(&l, node);
     add_defaults(&l);
     add_topic_defaults(&l);
+    add_throttles(&l, node);
     if (l.failed) {
         return NULL;
     }

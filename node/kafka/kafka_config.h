@@ -7,6 +7,7 @@
 
 enum kafka_config_source {
     KAFKA_SOURCE_TOPIC = 1,
+    KAFKA_SOURCE_BROKER = 2,
     KAFKA_SOURCE_STATIC_BROKER = 4,
     KAFKA_SOURCE_DEFAULT = 5,
     KAFKA_SOURCE_GROUP = 8
@@ -35,6 +36,9 @@ struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n) 
 struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, uint32_t *n) MUST_USE;
 /* Whether @key of the cluster is the first config that is set for a consumer group, and for which. */
 bool kafka_group_of_config(const struct metadata_fsm *m, const char *key, char group[CLUSTER_CONFIG_KEY_SIZE]);
+/* The configs of the broker with the id @node that can be changed. They are valid until the next apply. */
+#define KAFKA_THROTTLES 2
+void kafka_broker_throttles(const struct metadata_fsm *m, const char *node, struct kafka_config out[KAFKA_THROTTLES]);
 /* Explains the key, for people. NULL: there is no text for it. */
 const char *kafka_config_documentation(const char *name);
 

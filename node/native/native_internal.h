@@ -3,8 +3,8 @@
 #define CAIRN_NATIVE_INTERNAL_H
 
 #include "node/native/native.h"
-#include "node/service/service_rights.h"
 #include "node/service/service_meter.h"
+#include "node/service/service_rights.h"
 #include "node/service/service_view.h"
 #include "proto/native/calls.h"
 #include "proto/native/native.pb-c.h"

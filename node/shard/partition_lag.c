@@ -119,6 +119,9 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
         group_health(r->group, &size->health);
         if (r->kind == &partition_kind) {
             size->bytes = batch_index_bytes(&p->index);
+            if ((uint64_t)size->bytes > size->health.log_bytes) {
+                size->health.log_bytes = (uint64_t)size->bytes; /* compacted records are not in the log */
+            }
             size->log_start = partition_fsm_log_start(p->fsm);
             size->high_watermark = partition_fsm_high_watermark(p->fsm);
             size->oldest_ms = batch_index_oldest_ms(&p->index);

@@ -4,7 +4,7 @@
  * The tail of a copy never waits for the throttle. But it is counted, and the next copy begins only when the rate has
  * covered it. So the throttle also holds for many small partitions. */
 #include "proto/base/mutant.h"
-#include "raft/group/internal.h"
+#include "raft/group/install.h"
 
 #define NS_PER_MS UINT64_C(1000000)
 
@@ -26,15 +26,16 @@ void group_copy_as(struct group *g, enum group_copy_kind kind)
     g->copy_kind = kind;
 }
 
-uint64_t copy_bytes_after(const struct group *g, uint64_t index)
+/* Size of the applied entries after @index, as if those between two snapshots were all alike. */
+static uint64_t bytes_after(const struct group *g, uint64_t index)
 {
     const struct group_snapshots *s = &g->snapshots;
     struct group_snapshot low = {.index = core_snapshot_index(g->core)};
     struct group_snapshot high = {.index = g->applied, .log_bytes = s->log_bytes};
     double share;
 
-    if (index >= high.index || index <= low.index) {
-        return index >= high.index ? 0 : s->log_bytes;
+    if (index <= low.index) {
+        return s->log_bytes;
     }
     for (uint32_t i = s->n; i-- > 0;) {
         if (s->ladder[i].index <= index) {
@@ -45,6 +46,16 @@ uint64_t copy_bytes_after(const struct group *g, uint64_t index)
     }
     share = (double)(high.index - index) / (double)(high.index - low.index);
     return s->log_bytes - high.log_bytes + (uint64_t)(share * (double)(high.log_bytes - low.log_bytes));
+}
+
+uint64_t copy_left_bytes(const struct group_peer *peer, uint64_t index)
+{
+    const struct group *g = peer->group;
+
+    if (index >= g->applied) {
+        return 0;
+    }
+    return bytes_after(g, index) + (index < core_snapshot_index(g->core) ? peer->extract_bytes : 0);
 }
 
 static bool votes(const struct group_peer *peer)
@@ -130,7 +141,7 @@ static bool sample(struct group_peer *peer)
     struct group_copy *c = &peer->copy;
     struct group *g = peer->group;
     uint64_t ms = g->host->now_ms - c->sampled_ms;
-    uint64_t left_bytes = copy_bytes_after(g, peer->acked);
+    uint64_t left_bytes = copy_left_bytes(peer, peer->acked);
     uint64_t vain_ms = c->vain_ms;
 
     if (ms < COPY_REVIEW_MS) {
@@ -182,7 +193,7 @@ static bool goes_on(const struct group_peer *peer)
 
     return g->state == GROUP_OPEN && group_still_leads(g) &&
            core_config_find(core_config(g->core), peer->replica) != NULL &&
-           lacks_much(peer, copy_bytes_after(g, peer->acked));
+           lacks_much(peer, copy_left_bytes(peer, peer->acked));
 }
 
 static void review(struct group_host *host)
@@ -217,6 +228,9 @@ static void on_timer(struct timer *timer)
     for (uint32_t i = 0; i < COPIES_AT_ONCE; i++) {
         struct group_peer *peer = host->copies.turns[i];
         next_ms = peer != NULL ? COPY_PACE_MS : next_ms;
+        if (peer != NULL && goes_on(peer)) {
+            install_feed_extract(peer);
+        }
         while (peer != NULL && feed_next(peer)) {
         }
     }
@@ -257,7 +271,7 @@ uint64_t copy_room(struct group_peer *peer)
     struct group *g = peer->group;
     const struct group_throttle *t = g->host->params.throttle;
     uint64_t rate = t != NULL && g->reserve_percent < 100 ? t->bytes_per_s : 0; /* the metadata never waits */
-    uint64_t left_bytes = copy_bytes_after(g, peer->sent);
+    uint64_t left_bytes = copy_left_bytes(peer, peer->sent);
 
     if (rate == 0 || !lacks_much(peer, left_bytes)) {
         peer->copied |= peer->copy.on;

@@ -300,6 +300,11 @@ int group_transfer(struct group *g, uint32_t node)
     if (node != 0 && replica == 0) {
         return ERR_NOT_FOUND;
     }
+    for (const struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
+        if (peer->replica == replica && peer->copy.on) {
+            return ERR_BUSY; /* it is far behind, and the group would take no entries while it waits */
+        }
+    }
     host_now(g->host);
     return moved(g, core_transfer(g->core, replica));
 }

@@ -25,6 +25,7 @@ int install_send(struct group *g, uint32_t node, const struct state_message *m, 
 
 /* On the leader: answer @ask with a piece of the extract. False: the follower does not need it. */
 bool install_give_extract(struct group *g, const struct state_message *ask);
+void install_feed_extract(struct group_peer *peer); /* the piece that it waits for, if the throttle allows it */
 /* On the follower. False: these entries are not the next ones, or cannot be stored now. */
 bool install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n);
 

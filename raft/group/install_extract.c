@@ -4,6 +4,9 @@
 
 #include "proto/base/mutant.h"
 
+#define SIZE_SAMPLES 8 /* entries from which the size of an extract is estimated */
+#define PIECE_PACES 8  /* a piece takes a round trip, so it has the bytes of several messages of a copy */
+
 static void on_read(struct group_io *io, int status)
 {
     struct group *g = io->group;
@@ -30,25 +33,55 @@ static bool is_needed(const struct group *g, const struct state_message *ask)
                                           !MUTANT(HOLE_IS_COMPACTION);
 }
 
+static uint64_t mean_entry_bytes(const struct group *g)
+{
+    const struct group_extract *x = &g->extracts.now;
+    uint64_t bytes = 0;
+
+    for (uint64_t i = 0; i < SIZE_SAMPLES; i++) {
+        bytes += entry_log_bytes(wal_group_length(g->extracts.log, x->first + (x->end - x->first) * i / SIZE_SAMPLES));
+    }
+    return bytes / SIZE_SAMPLES;
+}
+
+void install_feed_extract(struct group_peer *peer)
+{
+    struct group *g = peer->group;
+    const struct group_extract *x = &g->extracts.now;
+    uint64_t first = peer->extract_next;
+    uint64_t room = first != 0 && first >= x->first && !peer->reading_state ? copy_room(peer) : 0;
+    uint64_t bytes = 0;
+    uint32_t n = 0;
+
+    while (first + n <= x->end && n < WAL_READ_ENTRIES_MAX && bytes < INSTALL_PARTS * snapshots_part_bytes(g) &&
+           bytes / PIECE_PACES < room) {
+        bytes += wal_group_length(g->extracts.log, first + n++);
+    }
+    if (n == 0) {
+        return;
+    }
+    peer->extract_next = 0;
+    peer->reading_state = io_start(g, first, n, on_read, peer) != NULL;
+    if (peer->copy.on) {
+        copy_sent(peer, bytes);
+    }
+}
+
 bool install_give_extract(struct group *g, const struct state_message *ask)
 {
     const struct group_extract *x = &g->extracts.now;
     struct group_peer *peer = group_peer(g, ask->from);
     uint64_t first = x->first + (ask->type == ASK_EXTRACT && ask->index == x->end ? ask->part : 0);
-    uint64_t bytes = 0;
-    uint32_t n = 0;
 
     if (!is_needed(g, ask)) {
         return false;
     }
     g->snapshots.held_ms = g->host->now_ms + INSTALL_HOLD_MS;
-    if (peer == NULL || peer->reading_state || first > x->end) {
-        return true;
+    if (peer != NULL && !peer->reading_state && first <= x->end && !core_failed(g->core)) {
+        peer->extract_next = first;
+        peer->extract_bytes = (x->end - first) * mean_entry_bytes(g);
+        install_feed_extract(peer);
     }
-    while (first + n <= x->end && n < WAL_READ_ENTRIES_MAX && bytes < INSTALL_PARTS * snapshots_part_bytes(g)) {
-        bytes += wal_group_length(g->extracts.log, first + n++);
-    }
-    peer->reading_state = io_start(g, first, n, on_read, peer) != NULL;
     return true;
 }
 

@@ -87,6 +87,8 @@ struct group_peer {
     uint64_t goal_ms;
     bool copied; /* a bulk copy to it has ended */
     struct group_copy copy;
+    uint64_t extract_next;  /* it has asked for the extract from this index on, and waits for the throttle; 0: no */
+    uint64_t extract_bytes; /* about so much of the extract is still to be sent to it */
     struct group_window *window; /* NULL: none yet */
     struct list wait_link;       /* of window.waiting */
     struct group *group;
@@ -504,8 +506,7 @@ uint64_t copy_room(struct group_peer *peer);             /* bytes that the throt
 void copy_sent(struct group_peer *peer, uint64_t bytes); /* only while peer->copy.on */
 void copy_end(struct group_peer *peer);
 bool copy_has_turn(const struct group_peer *peer);
-/* Size of the applied entries after @index, as if those between two snapshots were all alike. */
-uint64_t copy_bytes_after(const struct group *g, uint64_t index);
+uint64_t copy_left_bytes(const struct group_peer *peer, uint64_t index); /* if it has the entries up to @index */
 
 /* window.c */
 uint64_t window_room(struct group_peer *peer); /* bytes that may be sent now. 0: @peer waits until windows_turn() */

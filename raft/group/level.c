@@ -55,7 +55,7 @@ static void add_learner(struct group_health *h, const struct group_peer *peer, u
 {
     const struct group_copy *c = &peer->copy;
 
-    h->left_bytes += copy_bytes_after(peer->group, match);
+    h->left_bytes += copy_left_bytes(peer, match);
     if (c->on) {
         h->bytes_per_s += c->bytes_per_s;
         h->incoming_bytes_per_s += c->incoming_bytes_per_s;

@@ -338,7 +338,6 @@ void feed_answered(struct group *g, const struct core_message *m)
         feed_stop(peer); /* it is no member any more */
         return;
     }
-    peer->answered_ms = g->host->now_ms;
     if (match >= peer->goal) {
         peer->goal = core_commit(g->core);
         peer->goal_ms = g->host->now_ms;

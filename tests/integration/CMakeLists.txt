@@ -41,7 +41,7 @@ if(TARGET cairnd)
     if(CAIRN_SANITIZE)
         set(scale 5)
     endif()
-    foreach(name cluster_configs monitoring rebalance stalled_moves
+    foreach(name cluster_configs monitoring rebalance stalled_moves throttled_table
                  locks certificates safe_defaults
                  kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
                  start_orders start_deaths grow grow_from_one rolling_restart wiped_disk recreate group_failover bad_input schema_limits config_errors examples exactly_once command
@@ -63,7 +63,7 @@ if(TARGET cairnd)
     set_tests_properties(integration_locks integration_safe_defaults PROPERTIES LABELS "integration;slow")
     set_tests_properties(integration_safe_defaults PROPERTIES SKIP_REGULAR_EXPRESSION "SKIPPED")
     # These write much, and do nothing that others do not do: without sanitizers only.
-    foreach(name rebalance stalled_moves
+    foreach(name rebalance stalled_moves throttled_table
                  small_log keep_less many_commits full_log deaf_readers)
         set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow")
     endforeach()

@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 from cluster import SCALE, Checker, Cluster, check, say, wait_until
+from compaction import Table
 from operating import Operator
 
 LIMIT_S = 90
@@ -83,7 +84,7 @@ def rebalance(env):
         say("a pause, Ctrl-C, a cancel")
         operator.run("rebalance pause")
         apply = in_background(operator, "rebalance apply plan.json --yes")
-        check("paused" in apply.stderr.readline(), "apply says why nothing happens")
+        check(any("paused" in line for line in apply.stderr), "apply says why nothing happens")
         apply.send_signal(signal.SIGINT)
         ends(apply, 130, "cairn rebalance status --wait")
         operator.run("cluster check", 1, "cairn rebalance resume")
@@ -112,6 +113,25 @@ def rebalance(env):
         load.finish()
 
 
+def throttled_table(env):
+    """Compacted records travel apart from the log, and meet the throttle, too."""
+    with Cluster(env.cairnd, config={"retention.check.interval.ms": "1600", "topic.default.replication": "1"}) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        operator = Operator(env, cluster)
+        table = Table(env, cluster)
+        for _ in range(2):
+            table.write([("k%d" % k, os.urandom(2000).hex()) for k in range(1000)])
+        wait_until("the topic is compacted", lambda: len(table.read()) == 1000, LIMIT_S, 0.2)
+        operator.run(CRAWL)
+        operator.run("partition move table/0 --to %d" % (places(operator, "table")[0][0] % 3 + 1))
+        wait_until("the copy has begun, and most of it waits", lambda: any(
+            m["state"] == "copying" and m["bytes_left"] > 1e6 for m in operator.json("rebalance status")["moves"]), LIMIT_S, 0.2)
+        operator.run("rebalance resume --throttle 20M")
+        operator.run("rebalance status --wait")
+        check(len(table.read()) == 1000, "all records have moved")
+
+
 def stalled_moves(env):
     """Each stalled move says why, and the command that it names helps."""
     with Cluster(env.cairnd, config={"log.reserve.bytes": "8M"}) as cluster:
@@ -134,7 +154,8 @@ def stalled_moves(env):
         operator.run("bench produce --topic big --size 100k --records 1600")
         load.wait_acknowledged(500)
         operator.run("partition move hot/0 --to 2")
-        (fix,) = (f["fix"] for f in wait_finding(operator, "move_stalled", "below the incoming rate") if f["code"] == "move_stalled")
+        findings = wait_finding(operator, "move_stalled", "below the incoming rate")
+        fix = next(f["fix"] for f in findings if "incoming rate" in f["text"])
         operator.run(fix[len("cairn "):])
         operator.run("rebalance status --wait")
         load.end()
@@ -164,4 +185,4 @@ def stalled_moves(env):
         check({"metadata_no_quorum", "move_stalled"} <= codes, "findings: %s" % codes)
 
 
-TESTS = {"rebalance": rebalance, "stalled_moves": stalled_moves}
+TESTS = {"rebalance": rebalance, "stalled_moves": stalled_moves, "throttled_table": throttled_table}

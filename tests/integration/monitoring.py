@@ -14,6 +14,9 @@ from operating import Operator
 
 DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy")
 USERS = ("monitoring/alerts.yml", "monitoring/grafana.json", "site/monitoring.md")
+SECRET = "c2VjcmV0" * 5 + "AAA="
+CONFIG = {"http.listen": "127.0.0.1:0", "admin.user": "root",
+          "admin.verifier": "SCRAM-SHA-256$4096:c2FsdA==$%s:%s" % (SECRET, SECRET)}
 
 
 def read(*path):
@@ -74,10 +77,11 @@ def report_is_whole(operator):
                        ("node-2/cairnd.conf", "node.id = 2 # flag"), ("findings.json", "node_down"),
                        ("partitions.json", '"t"'), ("configs.json", "moves.paused"), ("cluster.json", "node-3")):
         check(text in files.get(name, ""), "%s of the report lacks %s" % (name, text))
+    check(not any(SECRET in text for text in files.values()), "the report has a secret")
 
 
 def monitoring(env):
-    with Cluster(env.cairnd, shards=2, config={"http.listen": "127.0.0.1:0"}) as cluster:
+    with Cluster(env.cairnd, shards=2, config=CONFIG) as cluster:
         cluster.start()
         cluster.wait_formed(3)
         cluster.create_topic("t", 6)

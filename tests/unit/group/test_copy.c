@@ -80,6 +80,24 @@ static void a_voter_that_the_majority_needs_is_not_throttled(void **state)
     scene_free(s);
 }
 
+static void hand_over(struct env *env, void *data)
+{
+    struct scene_act *a = data;
+    a->rv = group_transfer(a->mg->g, 3);
+}
+
+static void a_voter_that_is_far_behind_gets_no_leadership(void **state)
+{
+    struct scene *s = far_behind(6, 1);
+    struct scene_act a = {.mg = &s->members[1].groups[0]};
+
+    sim_world_run_for(s->world, 2 * SIM_S);
+    assert_true(sim_node_call(s->machines[1], hand_over, &a));
+    assert_int_equal(a.rv, ERR_BUSY);
+    scene_put(s, a.mg, 1, 100);
+    scene_free(s);
+}
+
 static void a_higher_rate_counts_at_once(void **state)
 {
     struct scene *s = far_behind(5, 1);
@@ -100,6 +118,7 @@ int main(void)
         cmocka_unit_test(copies_share_the_rate_and_few_run_at_a_time),
         cmocka_unit_test(a_voter_catches_up_although_more_arrives_than_the_rate),
         cmocka_unit_test(a_voter_that_the_majority_needs_is_not_throttled),
+        cmocka_unit_test(a_voter_that_is_far_behind_gets_no_leadership),
         cmocka_unit_test(a_higher_rate_counts_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -396,7 +396,9 @@ static void deleting_what_is_not_set_succeeds(void **state)
     assert_int_equal(set_config("of.a.later.version", NULL, DELETE), 0);
     assert_int_equal(set_config_of(4, "1", "leader.replication.throttled.rate", NULL, DELETE), 0);
     assert_int_equal(set_config_of(4, "", "follower.replication.throttled.rate", NULL, DELETE), 0);
-    assert_int_equal(set_config_of(4, "1", "leader.replication.throttled.rate", "5", SET), KAFKA_ERROR_INVALID_REQUEST);
+    assert_int_equal(set_config_of(4, "1", "num.partitions", "5", SET), KAFKA_ERROR_INVALID_REQUEST);
+    assert_int_equal(set_config_of(4, "1", "leader.replication.throttled.rate", "5", SET), 0);
+    assert_int_equal(set_config_of(4, "1", "leader.replication.throttled.rate", "x", SET), KAFKA_ERROR_INVALID_CONFIG);
     assert_int_equal(set_config_of(4, "99", "leader.replication.throttled.rate", NULL, DELETE),
                      KAFKA_ERROR_INVALID_REQUEST);
 }
