@@ -27,7 +27,8 @@ struct mover {
     bool arrived;
     unsigned drain; /* 0: the node is ready to be stopped */
     bool undrained;
-    bool paced; /* the throttle may be low, or moves may be paused */
+    bool raising; /* the last request sets a high throttle, and ends a pause */
+    bool raised;
 };
 
 static void later(struct mover *m, uint64_t low_ms, uint64_t high_ms)
@@ -122,6 +123,7 @@ static void on_paced(void *data, int status, const struct frame *frame)
     struct mover *m = data;
 
     m->asking--;
+    m->raised = m->raising && status == 0 && (frame->header.status == 0 || frame->header.status == ERR_VERSION);
 }
 
 /* While there are faults, the throttle is so low that small logs meet it, and moves are paused now and then. */
@@ -144,7 +146,7 @@ static void pace(struct mover *m)
     request.changes = pointers;
     request.n_changes = 4;
     request.timeout_ms = m->w->request_timeout_ms;
-    m->paced = true;
+    m->raising = row == 0;
     m->asking += at != 0 && client_request(m->net, at, CALL_CLUSTER_CONFIG, &request.base, NULL, 0, m->w->request_timeout_ms + 500, on_paced, m) == 0;
 }
 
@@ -252,8 +254,9 @@ static void mover_tick(void *data)
         return;
     }
     /* After the faults it is repeated, because an earlier request may arrive late. */
-    if (m->w->healed_ns == 0 ? client_random(m->net, 6) == 0 : m->paced && !m->undrained) {
+    if (m->w->healed_ns == 0 ? client_random(m->net, 6) == 0 : !m->raised || !m->undrained) {
         pace(m);
+        later(m, LOOK_MS, 2 * LOOK_MS);
     }
     if (m->w->healed_ns == 0) {
         move_some(m);
@@ -289,7 +292,8 @@ static void mover_abandon(void *client)
 
 static bool mover_fresh(const void *client)
 {
-    return ((const struct mover *)client)->undrained;
+    const struct mover *m = client;
+    return m->undrained && m->raised;
 }
 
 static bool mover_idle(const void *client)
