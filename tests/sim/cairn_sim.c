@@ -14,7 +14,7 @@
 static int usage(void)
 {
     fprintf(stderr,
-            "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--members] "
+            "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
             "[--trace] [--mutant NAME]\n"
             "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
             "       cairn-sim --mutants\n"
@@ -40,6 +40,10 @@ int main(int argc, char **argv)
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
         if (strcmp(argv[i], "--trace") == 0) {
             params.trace = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--light") == 0) {
+            params.light = true;
             continue;
         }
         if (strcmp(argv[i], "--moves") == 0) {

@@ -17,6 +17,7 @@
 #define START_NS SIM_S       /* a node that has run for this long has started */
 #define READ_ERRORS_MAX_PPM 1000
 #define READ_ERRORS_NAMED_PPM 20000 /* there are few reads if no node dies */
+#define LIGHT_BATCH_GAP_MS 150
 #define ACKS_LEAST 500
 #define ACKS_LIMIT_NS (120 * SIM_S)    /* from healing and the run's end until so many batches are acknowledged */
 #define FRESH_LIMIT_NS (30 * SIM_S)    /* from healing until every partition has acknowledged something new */
@@ -238,7 +239,7 @@ static bool is_idle(struct fleet *c)
 /* A run with few acknowledged records proves little. */
 static bool has_said_enough(struct fleet *c)
 {
-    return oracle_counts(c->oracle)->acks >= ACKS_LEAST;
+    return oracle_counts(c->oracle)->acks >= ACKS_LEAST || c->params->light;
 }
 
 static void live_nodes(struct fleet *c, struct node **nodes)
@@ -332,6 +333,24 @@ static void make_machines(struct fleet *c)
         m = fleet_machine_add(c, "m0");
         m->kinds[m->n++] = &client_mover;
     }
+}
+
+static void make_light_machines(struct fleet *c)
+{
+    struct fleet_machine *m = fleet_machine_add(c, "c0");
+
+    m->kinds[m->n++] = &client_admin;
+    m->kinds[m->n++] = &client_producer_idempotent;
+    m->kinds[m->n++] = c->params->seed % 3 == 0 ? &client_expiring : &client_real_keeper;
+    if (c->workload.moves) {
+        m = fleet_machine_add(c, "m0");
+        m->kinds[m->n++] = &client_mover;
+    }
+    c->workload.keys_in_transactions = c->params->seed % 11 == 0;
+    c->workload.partitions = 1;
+    c->workload.batch_gap_ms = LIGHT_BATCH_GAP_MS;
+    c->config.quiet_day = c->config.copy = false;
+    c->config.log_file_bytes = c->config.log_file_bytes > (1u << 20) ? 128u << 10 : 64u << 10;
 }
 
 static void safety(struct fleet *c)
@@ -681,7 +700,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
         fleet_node_init(c, i);
     }
     fleet_draw_moves(c);
-    make_machines(c);
+    (params->light ? make_light_machines : make_machines)(c);
     if (c->workload.members) {
         fleet_members_start(c);
     }
@@ -691,7 +710,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     }
     liveness(c);
     verify(c, "v0");
-    if (is_whole(c)) {
+    if (is_whole(c) && !params->light) {
         fleet_sleeps(c);
     }
     c->over = true;

@@ -35,6 +35,7 @@ struct fleet_params {
     const char *faults; /* names of SIM_SWARM_KINDS and CLUSTER_FAULTS, separated by commas; "none"; NULL: drawn from
                            the seed */
     bool trace;
+    bool light; /* the same faults, but only the clients for storage and moves, and a short end: for large campaigns */
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
     bool moves; /* partitions move; otherwise drawn from the seed */
 };
