@@ -274,7 +274,7 @@ int extract_begin_from(struct group *g, struct extract_source source)
 
 int group_extract_begin(struct group *g, uint64_t *ticket)
 {
-    int rv = g->state != GROUP_OPEN || g->install != NULL || g->applied < g->extracts.now.index
+    int rv = g->state != GROUP_OPEN || g->install != NULL || install_mends(g) || g->applied < g->extracts.now.index
                  ? ERR_BUSY
                  : extract_begin_from(g, (struct extract_source){0});
 

@@ -157,6 +157,8 @@ void install_ask_on(struct group *g)
     if (g->install != NULL && g->install->step == RECEIVING && g->state == GROUP_OPEN) {
         host_now(g->host);
         ask(g);
+    } else if (g->state == GROUP_OPEN && install_mends(g)) {
+        install_mend(g, g->extracts.source.replica, g->extracts.now.index + 1);
     }
 }
 
@@ -168,6 +170,8 @@ static void take_extract(struct group *g, const struct state_message *m, struct 
     if (in != NULL && in->step == RECEIVING && m->from == in->offer.from && install_take_extract(g, m, entries, n)) {
         uint64_t ms = INSTALL_RETRY_MS + 2 * (g->host->now_ms - in->asked_ms);
         in->patience_ms = (uint32_t)(ms < INSTALL_HOLD_MS / 2 ? ms : INSTALL_HOLD_MS / 2);
+    } else if (in == NULL && install_mends(g) && m->from == g->extracts.mender && install_take_extract(g, m, entries, n)) {
+        g->extracts.mender_until_ms = g->extracts.ending ? 0 : g->host->now_ms + INSTALL_HOLD_MS;
     }
 }
 
@@ -249,7 +253,7 @@ void install_receive(struct group *g, uint32_t node, const uint8_t *header, size
     group_wake(g);
     if (m.type == GIVE_EXTRACT) {
         take_extract(g, &m, entries, n);
-    } else if ((m.type == ASK || m.type == ASK_EXTRACT) && !install_give_extract(g, &m)) {
+    } else if ((m.type == ASK || m.type == ASK_EXTRACT) && !install_give_extract(g, &m) && m.type == ASK) {
         give(g, &m);
     }
     if (m.type != GIVE || in == NULL || in->step != RECEIVING || m.index != in->head.at.index || m.term != in->head.at.term ||

@@ -1,5 +1,6 @@
 /* Copies the leader's extract to a follower, before the snapshot that needs it: data first, state last. An extract has
- * only committed data, so it is right beside the follower's old state as well as beside the new one. */
+ * only committed data, so it is right beside the follower's old state as well as beside the new one. So it also
+ * replaces a rotten entry that the other members have compacted already. */
 #include "raft/group/install.h"
 
 #include "proto/base/mutant.h"
@@ -28,7 +29,7 @@ static bool is_needed(const struct group *g, const struct state_message *ask)
 {
     uint64_t index = g->extracts.now.index;
 
-    return ask->type == ASK_EXTRACT ? index > 0
+    return ask->type == ASK_EXTRACT ? ask->extracted < index
                                     : ask->extracted < index && ask->extracted < ask->index &&
                                           !MUTANT(HOLE_IS_COMPACTION);
 }
@@ -128,4 +129,30 @@ bool install_take_extract(struct group *g, const struct state_message *m, struct
         entry_release(own[--made]);
     }
     return taken;
+}
+
+bool install_mends(const struct group *g)
+{
+    return env_now_ms(g->host->env) < g->extracts.mender_until_ms;
+}
+
+void install_mend(struct group *g, uint64_t from, uint64_t index)
+{
+    const struct core_member *member = core_config_find(core_config(g->core), from);
+    struct group_extracts *x = &g->extracts;
+    struct state_message m = {.type = ASK_EXTRACT, .from = g->replica, .to = from, .extracted = index - 1};
+
+    if (member == NULL || g->ops->extracted == NULL || g->install != NULL || x->writes > 0 || index <= x->now.index ||
+        (install_mends(g) && x->mender != from)) {
+        return;
+    }
+    if (!install_mends(g)) {
+        x->mender = from;
+        x->mender_until_ms = g->host->now_ms + INSTALL_HOLD_MS;
+    }
+    if (x->source.replica == from) {
+        m.index = x->source.head;
+        m.part = (uint32_t)extract_added(g);
+    }
+    (void)install_send(g, group_address_node(member->address), &m, NULL, 0); /* else the next round of repair asks */
 }

@@ -171,6 +171,8 @@ struct group_extracts {
     struct group_extract now;
     uint64_t ticket; /* of the extract that is being written */
     struct extract_source source;
+    uint64_t mender;         /* the member whose extract shall replace a rotten entry, ... */
+    uint64_t mender_until_ms; /* ... unless nothing comes until then */
     uint32_t writes;
     bool ending;          /* a head is being written */
     uint64_t cut_first;   /* the group's log begins here, also after a crash */
@@ -444,6 +446,11 @@ uint64_t extract_added(const struct group *g);                                  
 int extract_read_head(const struct entry *head, uint64_t index, struct group_extract *out) MUST_USE;
 int extract_tell(struct group *g) MUST_USE; /* the owner, if there is an extract */
 void extract_log_was_cut(struct group *g);
+
+/* install_extract.c */
+/* The entry @index has rotted, and member @from lacks it. Fetch its extract, if that stands for the entry. */
+void install_mend(struct group *g, uint64_t from, uint64_t index);
+bool install_mends(const struct group *g);
 
 /* install.c */
 void install_ask_on(struct group *g); /* what has come of an extract is durable */

@@ -143,6 +143,9 @@ static void answered(struct group *g, uint64_t from, uint8_t type, uint64_t inde
         store(g, r, entry);
         return;
     }
+    if (type == LACKS && index <= g->applied) {
+        install_mend(g, from, index);
+    }
     r->answered |= 1u << (member - config->members);
     r->lacking |= (uint32_t)(type != ROTTEN_TOO) << (member - config->members);
 }

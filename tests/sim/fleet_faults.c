@@ -99,12 +99,15 @@ static void clock_jumps(struct sim_world *world, void *data)
 void fleet_clocks_start(struct fleet *c, uint64_t begin_ns)
 {
     fleet_draw_clocks(c);
-    c->workload.clocks_lie = c->config.quiet_day || c->config.clock_off > c->n;
+    /* While the only founder is alone, its clock is all clocks. */
+    bool all_off = c->config.clock_off > c->n || (c->config.seeds == 1 && c->config.clock_off == 1);
+
+    c->workload.clocks_lie = c->config.quiet_day || all_off;
     sim_rng_init(&c->clocks, c->params->seed ^ 0xdab5);
     if (c->config.clock_off != 0) {
         sim_world_at(c->world, begin_ns, clock_jumps, c);
     }
-    oracle_one_clock_is_off(c->oracle, c->config.clock_off <= c->n);
+    oracle_one_clock_is_off(c->oracle, !all_off);
 }
 
 /* ---- a day without records ---- */
