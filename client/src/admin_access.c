@@ -63,15 +63,14 @@ struct side {
     AccessItems items;
     struct arena arena;
     size_t capacity; /* of each list */
+    void *taken;     /* from the arena, last */
     int error;
 };
 
 static void *take(struct side *s, size_t n, size_t size)
 {
-    void *memory = NULL;
-
-    s->error = s->error != 0 ? s->error : arena_alloc(&s->arena, n, size, &memory);
-    return memory;
+    s->error = s->error != 0 ? s->error : arena_alloc(&s->arena, n, size, &s->taken);
+    return s->error == 0 ? s->taken : NULL;
 }
 
 static void add(struct side *s, enum access_table table, const ProtobufCMessage *item)
