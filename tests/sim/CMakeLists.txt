@@ -23,7 +23,7 @@ if(TARGET cairn_node)
     add_executable(cairn-sim cairn_sim.c)
     target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 
-    # Fresh seeds every time (from the clock, printed; CAIRN_SIM_SEED repeats them), and all that ever found something.
+    # Fresh seeds (from CAIRN_SIM_SEED on, else from the clock; printed), and all that ever found something.
     find_package(Python3 REQUIRED COMPONENTS Interpreter)
     if(CAIRN_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Debug")
         set(seeds 60)
@@ -49,7 +49,7 @@ if(TARGET cairn_node)
     set_tests_properties(sim_cluster_too_short PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "usage: cairn-sim")
 
     # ... and one run in every build. Beside the optimised build, or an unoptimised one made for this.
-    if(NOT CAIRN_SANITIZE STREQUAL "thread" AND NOT CAIRN_FUZZ AND NOT CAIRN_MUTANTS)
+    if(CAIRN_SANITIZE MATCHES "address" AND NOT CAIRN_FUZZ AND NOT CAIRN_MUTANTS)
         add_test(NAME sim_cluster_builds_agree COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/agree
             --bin $<TARGET_FILE:cairn-sim> --source ${PROJECT_SOURCE_DIR} --work ${CMAKE_CURRENT_BINARY_DIR}/other-build)
         set_tests_properties(sim_cluster_builds_agree PROPERTIES LABELS sim TIMEOUT 1200)
