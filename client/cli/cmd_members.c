@@ -334,7 +334,7 @@ static void show_lost(const struct change *c)
     if (c->list->lost_name_count < c->list->lost) {
         fprintf(out, "  ...\n");
     }
-    fprintf(out, "To go on with them afterwards: cairn partition recover --all --dry-run\n");
+    fprintf(out, "To go on with them afterwards: cairn partition recover TOPIC/PARTITION --dry-run\n");
 }
 
 static int replace(struct change *c)

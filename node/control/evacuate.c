@@ -272,13 +272,14 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
                             char *why, char *help)
 {
     const struct metadata_replica *target = stuck_target(r, p);
+    const struct metadata_replica *goes = own->removing ? target : own; /* is still part of the goal */
     struct control_move move;
 
     if (!is_led(r->control, p)) {
         snprintf(why, ERRMSG_SIZE, "%.150s/%u has no leader: start the nodes of its replicas", p->topic->name,
                  p->partition);
         snprintf(help, ERRMSG_SIZE, "cairn partition list --leaderless");
-    } else if (!own->removing && !goal_without(r, p, own->node, &move)) {
+    } else if (goes != NULL && !goal_without(r, p, goes->node, &move)) {
         snprintf(why, ERRMSG_SIZE, "no living node with room is left for %.150s/%u: start or add a node",
                  p->topic->name, p->partition);
         snprintf(help, ERRMSG_SIZE, "cairn node list");

@@ -50,6 +50,13 @@ static void check_node(struct check *c, const struct metadata_node *n)
     if (control_node_waits(c->service->control, n, why, fix)) {
         check_add(c, CHECK_WARNING, "node_not_emptied", fix, "Node %u cannot be emptied: %s", n->node, why);
     }
+    if (n->leaving) {
+        check_add(c, CHECK_NOTE, "node_leaving", "cairn node list", "Node %u is being decommissioned", n->node);
+    }
+    if (n->replacing) {
+        snprintf(fix, sizeof fix, "start it, or: cairn node replace %u --cancel", n->node);
+        check_add(c, CHECK_WARNING, "node_awaits_disk", fix, "Node %u may come back with an empty disk", n->node);
+    }
     if (n->drained && !n->leaving) {
         snprintf(fix, sizeof fix, "cairn node undrain %u", n->node);
         check_add(c, CHECK_WARNING, "node_drained", fix, "Node %u is drained, so the others lead its partitions",

@@ -104,7 +104,12 @@ void check_partitions(struct check *c)
     struct survey_partition part;
 
     metadata_for_each_partition (p, service_metadata(c->service)) {
-        if (service_leader_of(c->service, p->group, NULL) == 0) {
+        if (p->lost && !p->moves) { /* a move may have made enough new copies before */
+            check_concerns(check_add(c, CHECK_ERROR, "majority_lost",
+                                     "cairn partition recover TOPIC/PARTITION --dry-run",
+                                     "Partitions have lost their majority with a disk that was replaced"),
+                           p);
+        } else if (service_leader_of(c->service, p->group, NULL) == 0) {
             check_concerns(check_add(c, CHECK_ERROR, "leaderless",
                                      "start their nodes: cairn partition list --leaderless; if these are lost: "
                                      "cairn partition recover --help",

@@ -80,7 +80,7 @@ static void check_nodes_left(struct service_nodes *n, const struct metadata_fsm 
         } else if (metadata_partition_needs(p, n->node) && !service_node_alive(n->service, n->node)) {
             obstacle(n,
                      "Topic %s cannot be copied while node %u is down. Start the node, or accept a loss: cairn "
-                     "partition recover --all --dry-run",
+                     "partition recover TOPIC/PARTITION --dry-run",
                      name, n->node);
             named = p->topic;
         }

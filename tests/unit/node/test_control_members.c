@@ -176,14 +176,26 @@ static void a_removed_node_never_returns(void **state)
     fleet_close(&cl);
 }
 
+static bool evacuates(struct fleet *cl, void *data)
+{
+    metadata_for_each_partition (p, fleet_node(cl, 1)->control->metadata) {
+        if (p->automatic) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void a_decommission_waits_for_the_only_target(void **state)
 {
     struct fleet cl;
 
     fleet_init(&cl, 3, 4);
     begin(&cl, 4);
-    fleet_kill(&cl, 3, SIM_END_KILL);
+    set(&cl, "heal.after.ms", "5000");
     assert_int_equal(change(&cl, 4, METADATA_NODE_LEAVE), 0);
+    assert_true(fleet_run_until(&cl, evacuates, NULL, MINUTE_MS));
+    fleet_kill(&cl, 3, SIM_END_KILL);
     fleet_run(&cl, 20000);
     assert_waits(&cl, 4, "start or add a node");
     fleet_start(&cl, 3);
@@ -277,16 +289,6 @@ static void healing_begins_after_15_minutes_whatever_leaders_and_clocks_do(void 
     fleet_close(&cl);
 }
 
-static bool heals(struct fleet *cl, void *data)
-{
-    metadata_for_each_partition (p, fleet_node(cl, 1)->control->metadata) {
-        if (p->automatic) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void a_paused_node_that_goes_on_keeps_its_replicas(void **state)
 {
     struct fleet cl;
@@ -297,7 +299,7 @@ static void a_paused_node_that_goes_on_keeps_its_replicas(void **state)
     fleet_start(&cl, 4);
     set(&cl, "heal.after.ms", "20000");
     sim_node_pause(fleet_node(&cl, 3)->machine);
-    assert_true(fleet_run_until(&cl, heals, NULL, MINUTE_MS));
+    assert_true(fleet_run_until(&cl, evacuates, NULL, MINUTE_MS));
     sim_node_pause(fleet_node(&cl, 4)->machine); /* the copies take long */
     fleet_run(&cl, 2000);
     sim_node_resume(fleet_node(&cl, 3)->machine);
