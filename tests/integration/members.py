@@ -43,7 +43,8 @@ class Keeper(Operator):
 
     def even_out(self):
         self.run("rebalance apply --yes")
-        replicas = [n["replicas"] for n in self.nodes().values()]
+        partitions = self.partitions()
+        replicas = [sum(number in p["replicas"] for p in partitions) for number in self.nodes()]
         check(max(replicas) - min(replicas) <= 1, "replicas are even: %s" % replicas)
 
     def add_nodes(self, n):

@@ -48,7 +48,6 @@ struct fleet_members {
     unsigned left;            /* nodes in the end */
     struct fleet_node *loser; /* is still to lose its disk; NULL: none */
     struct uuid lost_disk;
-    bool upgrades;
     bool prepared;
     bool may_lose;
     bool settled;

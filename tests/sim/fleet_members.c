@@ -279,7 +279,7 @@ static bool prepare(struct fleet *c)
         n->joined |= n->node != NULL && !n->stopping && cluster_is_current(node_cluster(n->node));
         ready = ready && n->joined;
     }
-    if (ready && c->members.upgrades) {
+    if (ready && c->workload.upgrades) {
         change_program(c, &c->nodes[draw(c, 0, NODES - 1)]);
     }
     for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
@@ -322,12 +322,12 @@ void fleet_members_start(struct fleet *c)
     c->config.seeds = draw(c, 0, 1) == 0 ? 1 : c->config.seeds;
     f->left = 3;
     f->heal_ms = draw(c, 1000, 2500);
-    f->upgrades = draw(c, 0, 3) == 0;
+    c->workload.upgrades = draw(c, 0, 3) == 0;
     f->loser = c->workload.moves ? NULL : &c->nodes[draw(c, 0, NODES - 1)]; /* the mover leaves single replicas */
     for (unsigned i = 0; i < c->n; i++) {
-        c->nodes[i].older = f->upgrades;
+        c->nodes[i].older = c->workload.upgrades;
     }
-    oracle_older_programs(c->oracle, f->upgrades);
+    oracle_older_programs(c->oracle, c->workload.upgrades);
     sim_world_at(c->world, TICK_NS, tick, c);
 }
 

@@ -174,9 +174,9 @@ static bool dropped(const struct oracle *o, const struct seen_replica *r)
     return r->session == o->sessions[node] && r->turn != o->turns[node][r->shard] && oracle_group_doomed(o, r->key.group);
 }
 
-/* I1: committed entries are durable on a majority. Dead replicas count as well. */
+/* I1: committed entries are durable on a majority. Dead replicas count as well, and learners do not. */
 static void check_majority(struct oracle *o, const struct seen_group *g, const struct seen_replica *by, uint64_t index,
-                           uint64_t term)
+                           uint64_t term, const struct core_config *config)
 {
     uint32_t durable = 0;
 
@@ -184,6 +184,10 @@ static void check_majority(struct oracle *o, const struct seen_group *g, const s
         const struct seen_replica *r = oracle_find_replica(o, node, g->id);
         /* A stopping node flushes everything, and its last turn is not checked. */
         uint64_t end = r == NULL ? 0 : o->leaving[node] || (r->stored < index && dropped(o, r)) ? r->last : r->stored;
+        const struct core_member *member = r != NULL && by->leads ? core_config_find(config, r->replica) : NULL;
+        if (member != NULL && member->role == CORE_LEARNER) {
+            end = 0;
+        }
         if (r != NULL && end < r->gone.end) {
             end = r->gone.end;
         }
@@ -209,7 +213,7 @@ static void follow_commit(struct oracle *o, struct seen_replica *r, const struct
                          all->id, r->key.node + 1, commit, r->last);
     }
     if (commit > all->n_committed) {
-        check_majority(o, all, r, commit, r->terms[commit]);
+        check_majority(o, all, r, commit, r->terms[commit], core_config(g->core));
     }
     for (uint64_t i = r->commit + 1; i <= commit; i++) {
         struct committed *c;

@@ -555,8 +555,8 @@ static void member_open(struct members *all, struct member *m, const char *group
         config.group.assignor_count = 1;
     }
     /* In a fifth of the seeds all members speak the new protocol. In another fifth every second one does, and the group
-     * changes its type as they come and go. A run that removes nodes may begin with a version that lacks the protocol. */
-    if (oracle_seed(all->w->oracle) % 5 >= 3 && !all->w->members) {
+     * changes its type as they come and go. */
+    if (oracle_seed(all->w->oracle) % 5 >= 3 && !all->w->upgrades) {
         group_set_managed(all->ledger);
         config.group.managed = oracle_seed(all->w->oracle) % 5 == 4 || m->number % 2 == 0;
         snprintf(config.group.remote_assignor, sizeof config.group.remote_assignor, m->number % 3 == 0 ? "range" : "uniform");

@@ -19,6 +19,7 @@ cairn_test(test_control_placement SOURCES test_control_placement.c LIBS cairn_co
 cairn_test(test_move_plan SOURCES test_move_plan.c LIBS cairn_control)
 if(CAIRN_MUTANTS) # tests/sim/mutants/run
     target_sources(test_cluster_stranger PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
+    target_sources(test_control_members PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_move_plan PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
 endif()
 cairn_test(test_control_swarm SOURCES test_control_swarm.c LIBS cairn_test_control TIMEOUT 300)
