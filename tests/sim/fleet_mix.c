@@ -97,6 +97,9 @@ void fleet_draw_clocks(struct fleet *c)
     if (c->n >= 3 && (c->params->faults != NULL ? cluster_may(c, "days") : sim_rng_range(&rng, 0, 2) == 0)) {
         c->config.clock_off = (unsigned)sim_rng_range(&rng, 1, c->n + 2);
     }
+    if (c->workload.members && c->config.seeds == 1 && c->config.clock_off <= c->n) {
+        c->config.clock_off = 0; /* the run begins and ends with one node, whose clock nobody can contradict */
+    }
 }
 
 /* Partitions do not move where a disk loses data for good, because there may be one replica only. Drawn apart, too. */
