@@ -10,6 +10,8 @@
 #include "raft/stream/internal.h"
 
 #define NS_PER_MS 1000000ull
+#define SHARE_OF_TIME 4              /* on a slow or busy machine, new handshakes get a quarter of the time */
+#define COST_MAX_NS (20 * NS_PER_MS) /* a step that seems to cost more was interrupted */
 
 void stream_schedule(struct stream *s, struct list *list)
 {
@@ -90,6 +92,7 @@ static bool work(struct streams *all, uint64_t now_ns)
 {
     uint64_t credit_ns = now_ns + STREAM_HANDSHAKES_BURST_MS * NS_PER_MS;
     struct list *pos = list_pop_front(&all->shaking);
+    uint64_t cost_ns;
 
     if (pos != NULL) {
         step(list_entry(pos, struct stream, link));
@@ -105,10 +108,11 @@ static bool work(struct streams *all, uint64_t now_ns)
         }
         return false;
     }
-    all->paid_until_ns = MAX(all->paid_until_ns, now_ns) + all->gap_ns;
     all->rotor++;
     list_remove(pos);
     begin(list_entry(pos, struct stream, link));
+    cost_ns = MIN(SHARE_OF_TIME * (env_now_ns(all->env) - now_ns), COST_MAX_NS);
+    all->paid_until_ns = MAX(all->paid_until_ns, now_ns) + MAX(all->gap_ns, cost_ns);
     return true;
 }
 

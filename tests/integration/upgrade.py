@@ -83,6 +83,8 @@ def run(old, new, env, open_ports):
         cluster.config.pop("tls.dir", None)
         o.run("node decommission 1 --yes --wait")
         ends(cluster.nodes[1], "was removed")
+        if open_ports:
+            o.run("config set peers.tls=off")  # otherwise the older program below is cut off, and never learns why
         o.finish()
         cluster.check_logs()
         cluster.nodes[2].term()
