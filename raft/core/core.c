@@ -443,6 +443,10 @@ void core_wait_again(struct core *core)
 {
     if (core->raft.state == RAFT_FOLLOWER) {
         core->raft.election_timer_start = time_now(core);
+        /* A replica that has never stood still has its short first timeout, which ends between any two heartbeats. */
+        if (core->raft.follower_state.randomized_election_timeout < core->raft.election_timeout) {
+            core->raft.follower_state.randomized_election_timeout += core->raft.election_timeout;
+        }
     }
 }
 

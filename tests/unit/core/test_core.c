@@ -278,6 +278,14 @@ static void a_shorter_first_election_timeout_holds_once(void **state)
     f.now = core_timeout_ms(f.core);
     assert_int_equal(core_tick(f.core), 0);
     assert_true(core_timeout_ms(f.core) >= f.now + CORE_ELECTION_TIMEOUT_MS);
+    /* Also if the replica asks its leader, and does not stand. */
+    close_core(state);
+    memset(&f, 0, sizeof f);
+    f.now = 1000;
+    assert_int_equal(core_open(&start, &f_ops, &f, &f.core), 0);
+    assert_int_equal(f_append(&f, 2, 1, 1, 1, NULL, 0), 0);
+    core_wait_again(f.core);
+    assert_true(core_timeout_ms(f.core) >= f.now + CORE_ELECTION_TIMEOUT_MS);
     entry_release(bootstrap);
 }
 
