@@ -306,7 +306,12 @@ int group_transfer(struct group *g, uint32_t node)
         }
     }
     host_now(g->host);
-    return moved(g, core_transfer(g->core, replica));
+    rv = core_transfer(g->core, replica);
+    if (rv == 0) { /* the successor is elected without waiting for any timeout, and this replica may not hear of it */
+        g->confirmed = false;
+        g->confirm_index = core_last(g->core) + 1;
+    }
+    return moved(g, rv);
 }
 
 int group_change(struct group *g, enum core_change_kind kind, uint64_t replica, uint32_t node)

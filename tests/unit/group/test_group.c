@@ -361,6 +361,7 @@ static void leadership_is_handed_over(void **state)
     assert_int_equal(group_transfer(mg->g, 7), ERR_NOT_FOUND);
     begin = env_now_ms(c->env);
     assert_int_equal(group_transfer(mg->g, 3), 0);
+    assert_false(group_confirmed(mg->g)); /* its successor may lead before it hears of that */
     until(c, leads_on, &w);
     assert_true(env_now_ms(c->env) - begin < 250);
     assert_false(mg->leading);
