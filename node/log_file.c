@@ -5,8 +5,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "proto/base/log_stamp.h"
 
 #define LOG_FILE_MODE 0640
 
@@ -63,20 +64,16 @@ static void *wait_for_hangup(void *data)
 static void write_and_keep(struct logger *logger, enum log_level level, const char *line, size_t length)
 {
     struct log_file *f = logger->data;
-    struct timespec now;
-    struct tm parts;
-    char stamp[32];
+    char stamp[LOG_STAMP_SIZE];
 
     f->sink.write(&f->sink, level, line, length);
-    clock_gettime(CLOCK_REALTIME, &now);
-    strftime(stamp, sizeof stamp, "%FT%T", gmtime_r(&now.tv_sec, &parts));
+    log_stamp(stamp);
     pthread_mutex_lock(&f->mutex);
-    if (f->kept_size + 2 * sizeof stamp + length > sizeof f->kept) {
+    if (f->kept_size + sizeof stamp + length > sizeof f->kept) {
         f->kept_size -= sizeof f->kept / 2;
         memmove(f->kept, f->kept + sizeof f->kept / 2, f->kept_size);
     }
-    f->kept_size += (size_t)snprintf(f->kept + f->kept_size, sizeof f->kept - f->kept_size, "%s.%03ldZ %.*s\n", stamp,
-                                     now.tv_nsec / 1000000, (int)length, line);
+    f->kept_size += (size_t)snprintf(f->kept + f->kept_size, sizeof f->kept - f->kept_size, "%s%.*s\n", stamp, (int)length, line);
     pthread_mutex_unlock(&f->mutex);
 }
 

@@ -2,7 +2,8 @@
 
 #include <stdio.h>
 #include <sys/param.h>
-#include <time.h>
+#include <sys/resource.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "node/conn/conn.h"
@@ -11,6 +12,7 @@
 static void process_metrics(struct metrics_text *text)
 {
     FILE *statm = fopen("/proc/self/statm", "re");
+    struct rusage usage;
     long pages;
 
     if (statm != NULL) {
@@ -20,8 +22,12 @@ static void process_metrics(struct metrics_text *text)
         }
         fclose(statm);
     }
-    metrics_family(text, "process_cpu_seconds_total", METRICS_COUNTER, "CPU time of all threads.");
-    metrics_sample_seconds(text, "process_cpu_seconds_total", NULL, 0, (uint64_t)clock(), CLOCKS_PER_SEC);
+    if (getrusage(RUSAGE_SELF, &usage) == 0) {
+        struct timeval cpu;
+        timeradd(&usage.ru_utime, &usage.ru_stime, &cpu);
+        metrics_family(text, "process_cpu_seconds_total", METRICS_COUNTER, "CPU time of all threads.");
+        metrics_sample_seconds(text, "process_cpu_seconds_total", NULL, 0, (uint64_t)(cpu.tv_sec * 1000000 + cpu.tv_usec), 1000000);
+    }
 }
 
 void node_metrics(void *conns, struct metrics_text *text)

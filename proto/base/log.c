@@ -7,6 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/log_stamp.h"
+
 #define LOG_LINE_SIZE 1024 /* bytes with the NUL; longer lines are cut */
 
 static const char *level_name(enum log_level level)
@@ -95,22 +97,27 @@ const char *log_quote(char *out, size_t out_size, const char *text)
 
 /* The only place in proto that reads a clock. The time is only for people, nothing depends on it, and the simulator has
  * its own sink. */
-static void write_fd(struct logger *logger, enum log_level level, const char *line, size_t length)
+size_t log_stamp(char stamp[LOG_STAMP_SIZE])
 {
-    int fd = (int)(intptr_t)logger->data;
-    char stamp[64];
     struct timespec now;
     struct tm tm;
     size_t n;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    gmtime_r(&now.tv_sec, &tm);
+    n = strftime(stamp, LOG_STAMP_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
+    return n + (size_t)snprintf(stamp + n, LOG_STAMP_SIZE - n, ".%03ldZ ", now.tv_nsec / 1000000);
+}
+
+static void write_fd(struct logger *logger, enum log_level level, const char *line, size_t length)
+{
+    int fd = (int)(intptr_t)logger->data;
+    char stamp[LOG_STAMP_SIZE];
+    size_t n = log_stamp(stamp);
     struct iovec iov[3];
     static const char newline[] = "\n";
 
     (void)level;
-    clock_gettime(CLOCK_REALTIME, &now);
-    gmtime_r(&now.tv_sec, &tm);
-    n = strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &tm);
-    n += (size_t)snprintf(stamp + n, sizeof(stamp) - n, ".%03ldZ ", now.tv_nsec / 1000000);
-
     /* One write per line, so that lines of several threads and processes do not mix. */
     iov[0] = (struct iovec){.iov_base = stamp, .iov_len = n};
     iov[1] = (struct iovec){.iov_base = (void *)(uintptr_t)line, .iov_len = length};
