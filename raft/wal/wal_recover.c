@@ -386,8 +386,27 @@ static bool dropped(const struct recover *r, uint64_t sequence)
     return false;
 }
 
+/* No checkpoint lists the newest file. But a file gets its table of contents only when the next one is durable. */
+static bool newest_file_lost(const struct recover *r)
+{
+    uint64_t newest = 0;
+
+    for (size_t i = r->base; i < r->n_found; i++) {
+        newest = r->found[i].identity.known ? r->found[i].sequence : newest;
+    }
+    for (size_t i = 0; i < r->n_sides; i++) {
+        if (r->sides[i].is_toc && r->sides[i].sequence >= newest) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_files(struct recover *r)
 {
+    if (newest_file_lost(r)) {
+        wal_replay_file_lost(&r->replay);
+    }
     for (uint32_t k = 0; k < r->replay.n_live; k++) {
         uint64_t sequence = r->replay.live[k].sequence;
         struct found *f = wal_recover_find(r, sequence);

@@ -584,6 +584,28 @@ static void a_lost_file_stops_every_replica(void **state)
     fx_free(&fx);
 }
 
+/* Without it the log looks whole, only shorter. Its replicas would vote as if they had never acknowledged the rest. */
+static void the_loss_of_the_newest_file_is_noticed(void **state)
+{
+    struct fx fx;
+    struct image image;
+    uint64_t record;
+
+    old_begin(&fx, &image, &record);
+    fx_open(&fx);
+    fx_append(&fx, 2, 21, 5, 1, 1000);
+    fx_settle(&fx);
+    assert_true(fx_file(&fx, 0, image.path));
+    assert_true(fx_call(&fx, unlink_call, image.path));
+    fx_reopen(&fx);
+    assert_true(fx.recovery.all_damaged);
+    assert_int_equal(fx.recovery.groups_damaged, 2);
+    fx_reopen(&fx);
+    assert_false(fx.recovery.all_damaged);
+    free(image.data);
+    fx_free(&fx);
+}
+
 static void the_first_files_checkpoint_is_dispensable(void **state)
 {
     struct fx fx;
@@ -703,6 +725,7 @@ int main(void)
         cmocka_unit_test(a_rotten_dead_entry_harms_nobody),
         cmocka_unit_test(reading_a_rotten_entry_says_so),
         cmocka_unit_test(a_lost_file_stops_every_replica),
+        cmocka_unit_test(the_loss_of_the_newest_file_is_noticed),
         cmocka_unit_test(the_first_files_checkpoint_is_dispensable),
         cmocka_unit_test(a_rotten_checkpoint_of_the_only_file_harms_nobody),
         cmocka_unit_test(a_file_that_ends_early_is_damage),
