@@ -18,6 +18,17 @@ static int32_t choose(const struct metadata_fsm *m, const char *of_group, int32_
     return wish > 0 ? wish : (int32_t)cluster_config_number(m, of_all);
 }
 
+/* A new cluster gets its version when the last founder has registered. Clients should try again until then. */
+static bool founder_is_awaited(const struct metadata_fsm *m)
+{
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        if (!metadata_fsm_node_at(m, i)->told) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int service_managed_prepare(struct service *s, struct service_group_call *call)
 {
     const struct metadata_fsm *m = service_metadata(s);
@@ -33,6 +44,10 @@ int service_managed_prepare(struct service *s, struct service_group_call *call)
         return 0;
     }
     if (metadata_fsm_version(m) < CONSUMER_MANAGED_METADATA_VERSION) {
+        if (founder_is_awaited(m)) {
+            b->text = "the new group protocol waits until every seed node has started once";
+            return ERR_NOT_COORDINATOR;
+        }
         b->text = "the new group protocol needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"";
         return ERR_VERSION;
     }
