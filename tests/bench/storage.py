@@ -20,7 +20,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "integration"))
+sys.path.append(os.path.join(HERE, "..", "integration"))
 
 from cluster import Cluster, free_ports, wait_until  # noqa: E402
 from many import metrics  # noqa: E402
@@ -126,13 +126,20 @@ def through(args):
             b.cluster.delete_topic("t0")
 
 
+def device_reads(path):
+    device = os.stat(path).st_dev
+    with open("/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))) as f:
+        return int(f.read().split()[0])
+
+
 def scattered(args):
     with nodes(args, 1) as b:
         def read(what):
-            before = b.metric("log_reads_total")
+            calls, reads = b.metric("log_reads_total"), device_reads(b.cluster.dir)
             done = b.read_cold("old")
-            print("%s: %.0f MB/s, %.1f reads per MB" % (what, done["mb_per_second"],
-                                                      (b.metric("log_reads_total") - before) * 1e6 / done["bytes"]))
+            print("%s: %.0f MB/s, per MB %.1f calls of pread and %.1f reads of the device" % (
+                what, done["mb_per_second"], (b.metric("log_reads_total") - calls) * 1e6 / done["bytes"],
+                (device_reads(b.cluster.dir) - reads) * 1e6 / done["bytes"]))
         b.topic("old", 1000)
         produced = b.run("bench produce --topic old --batch-size 16384 --records %d" % (args.gib * MIB))["bytes"]
         written = b.metric("log_flushed_bytes_total")

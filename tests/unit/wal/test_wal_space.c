@@ -333,7 +333,9 @@ static void a_file_is_not_recycled_under_a_reader(void **state)
         fx_create(&fx, NOISE, 1, true);
         fx_append(&fx, 1, 1, 100, 1, 2000);
         churn(&fx, 1);
+        sim_world_knobs(fx.world)->loop.work_max_ns = 20 * SIM_S; /* the read is slower than all that follows */
         assert_true(fx_call(&fx, read_then_delete, &p));
+        sim_world_knobs(fx.world)->loop.work_max_ns = 30 * SIM_MS;
         churn(&fx, 1);
         assert_true(sim_world_run_until_true(fx.world, pinned_is_done, &p, 60 * SIM_S));
         assert_int_equal(p.status, 0);
