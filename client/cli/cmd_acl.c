@@ -87,6 +87,20 @@ static int parse_resource(const struct command *command, const char *word, struc
     return EXIT_OK;
 }
 
+/* Refuses spellings with which a rule would not be about the user who is meant. */
+static int check_user(const struct command *command, const char *user)
+{
+    size_t length = strlen(user);
+
+    if (strncmp(user, "User:", strlen("User:")) == 0) {
+        return cli_usage(command, "\"%s\": give the name without \"User:\", which only Kafka's tools need", user);
+    }
+    if (length > 1 && user[length - 1] == '*') {
+        return cli_usage(command, "\"%s\": give the whole name of a user, or * alone for everybody", user);
+    }
+    return EXIT_OK;
+}
+
 static const char *resource_text(const struct cairn_acl *rule, char out[RESOURCE_SIZE])
 {
     snprintf(out, RESOURCE_SIZE, "%s:%s%s", rule->resource, rule->name, rule->prefixed ? "*" : "");
@@ -150,7 +164,7 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     size_t removed;
     int rv = cli_begin(cli, command, argc, argv, &a, "user", &a.user);
 
-    if (rv >= 0) {
+    if (rv >= 0 || (!revokes && (rv = check_user(command, a.user)) != EXIT_OK)) {
         return rv;
     }
     for (uint32_t operation = ACL_ALL; operation < ACL_OPERATION_END; operation++) {
@@ -234,7 +248,8 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
     if (strchr(argv[at + 2], '*') != NULL || strcasecmp(asked.operation, "all") == 0) {
         return cli_usage(command, "ask for one operation and one name");
     }
-    if ((rv = parse_resource(command, argv[at + 2], &asked)) != EXIT_OK || (rv = cli_open(cli)) != EXIT_OK) {
+    if ((rv = check_user(command, asked.user)) != EXIT_OK ||
+        (rv = parse_resource(command, argv[at + 2], &asked)) != EXIT_OK || (rv = cli_open(cli)) != EXIT_OK) {
         return rv;
     }
     cli_answered(cli);

@@ -1,4 +1,5 @@
 /* Users: who has a password, and who is an administrator. */
+#include <stdlib.h>
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>
@@ -156,12 +157,15 @@ static int run_put(struct cli *cli, const struct command *command, int argc, cha
     return cli_done(cli, "user", put.name, creates ? "created" : "altered");
 }
 
+/* Rules that deny stay: the name can still come in with a certificate or a token, and rules for everybody count then. */
 static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct cairn_user user = {.scram_sha_256 = true, .scram_sha_512 = true, .admin = true};
     struct cairn_access remove = {.users = &user, .user_count = 1};
     struct cairn_access *all;
+    struct cairn_acl *allows;
     struct cairn_error error;
+    bool denied = false;
     int rv = cli_begin(cli, command, argc, argv, NULL, "user", &user.name);
 
     if (rv >= 0 || (rv = expect_user(cli, user.name, true)) != EXIT_OK) {
@@ -170,13 +174,26 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_ACLS, cli_left_ms(cli), &all, &error) != 0) {
         return cli_fail(&error);
     }
-    for (size_t i = 0; i < all->acl_count; i++) { /* the rules of one user stand together */
-        if (strcmp(all->acls[i].user, user.name) == 0 && remove.acl_count++ == 0) {
-            remove.acls = &all->acls[i];
+    allows = calloc(all->acl_count + 1, sizeof *allows);
+    if (allows == NULL) {
+        cairn_access_free(all);
+        fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
+    }
+    for (size_t i = 0; i < all->acl_count; i++) {
+        bool own = strcmp(all->acls[i].user, user.name) == 0;
+        denied = denied || (own && all->acls[i].deny);
+        if (own && !all->acls[i].deny) {
+            allows[remove.acl_count++] = all->acls[i];
         }
     }
+    remove.acls = allows;
     rv = cairn_admin_change_access(cli->client, &remove, NULL, cli_left_ms(cli), NULL, &error);
+    free(allows);
     cairn_access_free(all);
+    if (rv == 0 && denied) {
+        fprintf(stderr, "cairn: the rules that deny stay: see cairn acl list --user %s\n", user.name);
+    }
     return rv != 0 ? cli_fail(&error) : cli_done(cli, "user", user.name, "deleted");
 }
 
@@ -250,9 +267,10 @@ const struct command command_user_alter = {
 
 const struct command command_user_delete = {
     .name = "user delete",
-    .summary = "Delete a user with its rules, and close its connections",
+    .summary = "Delete a user with its rights, and close its connections",
     .operands = "NAME",
     .examples = "  cairn user delete billing\n",
+    .notes = "Rules that deny stay, because a certificate or a token can have the same name.",
     .run = run_delete,
 };
 

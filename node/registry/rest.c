@@ -113,14 +113,22 @@ static void confirm(struct rest *r)
 
 /* ---- changes and work ------------------------------------------------------------------------------------------- */
 
+/* Says what the node understood. The address itself can be padded until its meaning is cut off. */
 static void audit(struct rest *r, int error)
 {
     const struct rest_call *call = r->call;
     bool sets_rule = strcmp(call->method, "PUT") == 0;
-    char detail[SERVICE_AUDIT_DETAIL_SIZE];
+    char detail[REGISTRY_SUBJECT_MAX + REST_RULE_MAX_BYTES + 128];
+    char version[32] = "";
 
-    snprintf(detail, sizeof detail, "%s %s%s%.*s", call->method, call->target, sets_rule ? " " : "",
-             sets_rule ? (int)call->body_size : 0, call->body);
+    if (r->args[1] != NULL) {
+        long number = strtol(r->args[1], NULL, 10);
+        snprintf(version, sizeof version, " version=%ld", number > 0 ? number : -1); /* -1: the latest */
+    }
+    snprintf(detail, sizeof detail, "%s /%s%s%s%s%.512s%s%.*s", call->method, r->route->path,
+             r->query.permanent ? " permanent=true" : "", version, r->args[0] != NULL ? " subject=" : "",
+             r->args[0] != NULL ? r->args[0] : "", sets_rule ? " " : "", sets_rule ? (int)call->body_size : 0,
+             sets_rule ? call->body : "");
     service_audit(r->service, &r->ctx, detail, error != 0 ? err_name(error) : NULL, true);
 }
 

@@ -13,6 +13,7 @@
 #define REST_CONFIRM_MS 5000u
 #define REST_PROPOSE_MS 10000u
 #define REST_ATTEMPTS_MAX 20u             /* of a change, if others change the same subject at the same time */
+#define REST_RULE_MAX_BYTES 4096u         /* of a body that sets a level or a mode */
 #define REST_LIST_MAX 1000u               /* schemas in one answer, if the client asks for no other number */
 #define REST_LIST_MAX_BYTES (4u << 20)    /* of their texts */
 #define REST_INLINE_MAX_BYTES (16u << 10) /* more text than this is written by a worker */

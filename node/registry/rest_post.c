@@ -257,7 +257,13 @@ static void propose(struct rest *r)
 static void finish_register(struct rest *r)
 {
     const struct registry *all = service_registry(r->service);
+    const struct registry_subject *s = registry_subject_named(all, r->args[0]);
     uint32_t mode = registry_mode_of(all, r->args[0]);
+
+    /* All subjects share the ids, and new ones count on from the highest. */
+    if (r->post->id != 0 && !rest_authorize(r, ACL_ALTER_CONFIGS, NULL)) {
+        return;
+    }
     if (r->post->id == 0 && find_same(r, false) != NULL) {
         answer_register(r);
     } else if (mode == REGISTRY_READONLY) {
@@ -265,6 +271,12 @@ static void finish_register(struct rest *r)
     } else if ((r->post->id != 0) != (mode == REGISTRY_IMPORT)) {
         rest_fail(r, REST_NOT_PERMITTED, "Subject %.512s is %sin import mode%s", r->args[0],
                   r->post->id != 0 ? "not " : "", r->post->id != 0 ? "" : ": a schema must come with its \"id\"");
+    } else if (r->post->id == 0 && all->id_next > INT32_MAX && registry_schema_like(all, r->post->identity) == NULL) {
+        rest_fail(r, REST_NOT_PERMITTED, "the schema ids have reached their limit of %d: import it with an unused id",
+                  INT32_MAX);
+    } else if (r->post->version == 0 && s != NULL && s->version_last >= INT32_MAX) {
+        rest_fail(r, REST_NOT_PERMITTED, "the subject's versions have reached their limit of %d: use another subject",
+                  INT32_MAX);
     } else if (r->post->problems.n > 0) {
         refuse_incompatible(r);
     } else if (r->post->packed_size > PACKED_MAX_BYTES) {

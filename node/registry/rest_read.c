@@ -62,9 +62,8 @@ static const struct registry_version *find_version(struct rest *r)
     return v;
 }
 
-/* A client may read a schema if it may read one of the subjects that have it. Ids count up, so they are no secret.
- * False: the request has been answered. */
-static bool authorize_schema(struct rest *r, const struct registry_schema *schema)
+/* A client may read a schema if it may read one of the subjects that have it. */
+static bool may_read_schema(struct rest *r, const struct registry_schema *schema)
 {
     const char *first = NULL;
 
@@ -82,7 +81,11 @@ static bool authorize_schema(struct rest *r, const struct registry_schema *schem
             first = first != NULL ? first : s->name;
         }
     }
-    return rest_authorize(r, ACL_READ, first != NULL ? first : ACL_EVERY);
+    first = first != NULL ? first : ACL_EVERY;
+    if (!r->confirmed && !service_may(r->service, &r->ctx, ACL_READ, ACL_SUBJECT, first)) {
+        return false; /* the request runs again, and is audited then */
+    }
+    return service_authorize_as(r->service, &r->ctx, ACL_READ, ACL_SUBJECT, first) == 0;
 }
 
 static bool may(const struct rest *r, enum acl_operation operation, const struct registry_subject *s)
@@ -97,10 +100,11 @@ static const struct registry_schema *find_schema(struct rest *r)
     unsigned long id = strtoul(r->args[0], &end, 10);
     const struct registry_schema *s =
         *end != '\0' || id > INT_MAX ? NULL : registry_schema_of(service_registry(r->service), (uint32_t)id);
-    if (s == NULL) {
+    if (s == NULL || !may_read_schema(r, s)) {
         rest_fail(r, REST_NO_SCHEMA, "Schema %.40s not found.", r->args[0]);
+        return NULL;
     }
-    return s != NULL && authorize_schema(r, s) ? s : NULL;
+    return s;
 }
 
 static void print_one(struct rest *r, const struct registry_schema *schema, const char *subject, uint32_t version,
@@ -169,18 +173,59 @@ void rest_get_version_text(struct rest *r)
     }
 }
 
+static int compare_ids(const void *left, const void *right)
+{
+    uint32_t a = *(const uint32_t *)left;
+    uint32_t b = *(const uint32_t *)right;
+    return (a > b) - (a < b);
+}
+
+/* The ids of the schemas that the client may read, sorted. The caller frees them. NULL: no memory. */
+static uint32_t *readable_ids(const struct rest *r, size_t *n)
+{
+    const struct registry_subject *first = service_registry(r->service)->subjects;
+    size_t room = 1;
+    uint32_t *ids;
+
+    for (const struct registry_subject *s = first; s != NULL; s = s->hh.next) {
+        room += s->n;
+    }
+    *n = 0;
+    ids = calloc(room, sizeof *ids);
+    if (ids == NULL) {
+        return NULL;
+    }
+    for (const struct registry_subject *s = first; s != NULL; s = s->hh.next) {
+        for (uint32_t i = may(r, ACL_READ, s) ? s->n : 0; i > 0; i--) {
+            ids[(*n)++] = s->versions[i - 1].schema->id;
+        }
+    }
+    qsort(ids, *n, sizeof *ids, compare_ids);
+    return ids;
+}
+
 void rest_get_referrers(struct rest *r)
 {
     const struct registry_version *v = find_version(r);
     const struct registry_schema *s = NULL;
+    uint32_t *readable;
+    size_t n_readable;
     unsigned n = 0;
     if (v == NULL) {
         return;
     }
+    readable = readable_ids(r, &n_readable);
+    if (readable == NULL) {
+        rest_fail(r, REST_STORE, "%s", err_text(ERR_NOMEM));
+        return;
+    }
     putc('[', rest_write(r));
     while ((s = registry_referrer(service_registry(r->service), r->args[0], v->version, s)) != NULL) {
-        fprintf(rest_write(r), "%s%u", n++ > 0 ? "," : "", s->id);
+        if (bsearch(&s->id, readable, n_readable, sizeof *readable, compare_ids) != NULL) {
+            fprintf(rest_write(r), "%s%u", n++ > 0 ? "," : "", s->id);
+        }
     }
+    free(readable);
     putc(']', rest_write(r));
     rest_finish(r);
 }
@@ -259,10 +304,8 @@ void rest_get_schema_by_guid(struct rest *r)
     struct uuid guid;
     for (; s != NULL; s = s->by_id.next) {
         memcpy(guid.bytes, s->identity, sizeof guid.bytes);
-        if (strcasecmp(uuid_format(&guid, text), r->args[0]) == 0) {
-            if (authorize_schema(r, s)) {
-                print_one(r, s, NULL, 0, REST_BY_ID);
-            }
+        if (strcasecmp(uuid_format(&guid, text), r->args[0]) == 0 && may_read_schema(r, s)) {
+            print_one(r, s, NULL, 0, REST_BY_ID);
             return;
         }
     }

@@ -79,7 +79,7 @@ static void change_value(struct rest *r, const struct rule *rule, uint32_t value
 /* The value in the request's body. 0: the request has been answered. */
 static uint32_t read_value(struct rest *r, const struct rule *rule)
 {
-    json_t *body = json_loadb(r->call->body, r->call->body_size < 4096 ? r->call->body_size : 0, 0, NULL);
+    json_t *body = json_loadb(r->call->body, r->call->body_size < REST_RULE_MAX_BYTES ? r->call->body_size : 0, 0, NULL);
     const char *word = json_string_value(json_object_get(body, rule->key_put));
     uint32_t value = rule->end;
     if (word != NULL) {

@@ -80,20 +80,25 @@ bool contract_is_current(const struct contract *c, const struct registry *r)
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
-/* Newer serializers can name the schema in a header. Of several, readers take the last. */
-static bool find_header(struct record record, bool key, struct cursor *out)
+/* Newer serializers can name the schema in a header; out->value_length stays negative if none does. False: several
+ * such headers differ. Some readers take the first and some the last. */
+static bool find_header(struct record record, bool key, struct record_header *out)
 {
     const char *name = key ? "__key_schema_id" : "__value_schema_id";
     struct record_header h;
-    bool found = false;
 
+    *out = (struct record_header){.value_length = -1};
     while (record_header_next(&record, &h)) {
-        if ((size_t)h.key_length == strlen(name) && memcmp(h.key, name, strlen(name)) == 0 && h.value_length >= 0) {
-            cursor_init(out, h.value, (size_t)h.value_length);
-            found = true;
+        if ((size_t)h.key_length != strlen(name) || memcmp(h.key, name, strlen(name)) != 0) {
+            continue;
         }
+        if (out->key != NULL && (h.value_length != out->value_length ||
+                                 (h.value_length > 0 && memcmp(h.value, out->value, (size_t)h.value_length) != 0))) {
+            return false;
+        }
+        *out = h;
     }
-    return found;
+    return true;
 }
 
 /* *@id is 0 after a GUID. @from fails if it names no schema. NULL: the schema is not in the contract. */
@@ -141,12 +146,21 @@ int contract_check(struct contract *c, const struct record *record, bool key, bo
     struct contract_term *term;
     struct cursor payload;
     struct cursor header;
-    struct cursor *name = find_header(*record, key, &header) ? &header : &payload;
+    struct cursor *name = &payload;
+    struct record_header named;
     uint32_t id;
     int rv;
 
     if (length < 0) {
         return 0;
+    }
+    if (!find_header(*record, key, &named)) {
+        snprintf(text, size, "the record has different headers __%s_schema_id: send only one", side);
+        return ERR_INVALID_RECORD;
+    }
+    if (named.value_length >= 0) {
+        cursor_init(&header, named.value, (size_t)named.value_length);
+        name = &header;
     }
     cursor_init(&payload, key ? record->key : record->value, (size_t)length);
     term = read_term(c, name, &id);

@@ -1,6 +1,7 @@
 #include "node/service/service_config.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "node/service/service_internal.h"
 #include "node/service/service_lockout.h"
@@ -28,6 +29,31 @@ static int veto_group(struct service_config *c, const struct metadata_setting *c
     return ERR_INVALID_CONFIG;
 }
 
+static bool has_listener(const struct service *s, const char *name)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+    bool found = strcmp(name, "http") == 0; /* the metadata does not say which nodes have this port */
+
+    for (unsigned i = 0; i < PORT_PEERS && !found; i++) { /* this node may not have registered its own yet */
+        const char *own = cluster_port(s->cluster, i)->name;
+        found = own != NULL && strcmp(own, name) == 0;
+    }
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && !found; i++) {
+        found = metadata_node_listener(metadata_fsm_node_at(m, i), name) != NULL;
+    }
+    return found;
+}
+
+static int veto_listener(struct service_config *c, const struct metadata_setting *change, const char *name)
+{
+    if (change->value[0] == '\0' || c->force || has_listener(c->service, name)) {
+        return 0;
+    }
+    snprintf(c->text, sizeof c->text,
+             "no node has a listener \"%.64s\". Correct the name, or use --force for one that you will add", name);
+    return ERR_INVALID_CONFIG;
+}
+
 /* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
  * c->text. */
 static int veto(struct service_config *c, const struct metadata_setting *change)
@@ -37,6 +63,10 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     switch (cluster_config_find(change->key, name)) {
     case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
         return change->value[0] != '\0' ? tls_rules_check(change->value, c->text) : 0;
+    case CLUSTER_CONFIG_LISTENER_TLS:
+    case CLUSTER_CONFIG_LISTENER_AUTHENTICATION:
+    case CLUSTER_CONFIG_LISTENER_AUTHORIZATION:
+        return veto_listener(c, change, name);
     case CLUSTER_CONFIG_GROUP_SESSION_MS:
     case CLUSTER_CONFIG_GROUP_HEARTBEAT_MS:
         return veto_group(c, change, name);

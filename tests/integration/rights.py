@@ -142,7 +142,8 @@ class Scene:
 
 
 def is_refused(door, answer):
-    return answer is None or bool(REFUSALS[door] & set(answer.errors())) or 403 in answer.all("status")
+    hidden = re.search(r"Schema \S+ not found", repr(answer))  # the cases ask only for a schema that exists
+    return answer is None or bool(hidden or REFUSALS[door] & set(answer.errors())) or 403 in answer.all("status")
 
 
 def try_forbidden(scene, user, door, case, call, version):

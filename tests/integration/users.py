@@ -83,6 +83,46 @@ def tokens(cluster, old, new):
     check(good[-30:] not in node.log(), "the log has a token")
 
 
+def tenants_of_the_registry(cluster):
+    def ask(door, method, target, status=200, **body):
+        answer = door.ask("registry", method=method, target=target, body=json.dumps(body) if body else None)
+        check(answer.all("status") == [status], "%s %.80s: %s" % (method, target, answer))
+        return json.loads(answer.all("body")[0])
+
+    node = cluster.nodes[1]
+    cluster.cairn("user create eve")
+    cluster.cairn("acl allow eve --all 'subject:pub*'")
+    alice, eve = Http(node), Http(node)
+    check(not alice.plain("alice", PASSWORD).errors() and not eve.plain("eve", PASSWORD).errors(), "log in")
+    ask(eve, "PUT", "/mode/pub9", mode="IMPORT")
+    ask(eve, "POST", "/subjects/pub9/versions", 403, schema='"int"', id=2 ** 31 - 1, version=1)
+    ask(eve, "POST", "/subjects/pub/versions", schema='{"type": "fixed", "name": "F", "size": 1}')
+    missing = ask(eve, "GET", "/schemas/ids/2", 404)
+    ask(alice, "POST", "/subjects/hidden/versions", schema='{"type": "array", "items": "F"}',
+        references=[{"name": "F", "subject": "pub", "version": 1}])
+    check(ask(eve, "GET", "/schemas/ids/2", 404) == missing, "the answer shows that a forbidden schema exists")
+    referrers = [ask(door, "GET", "/subjects/pub/versions/1/referencedby") for door in (alice, eve)]
+    check(referrers == [[2], []], "the referrers are %s" % referrers)
+    ask(alice, "DELETE", "/subjects/hidden")
+    ask(alice, "DELETE", "/subjects/hidden/versions/%0600d?x=%0600d&permanent=true" % (1, 0))
+    wait_until("padding hides nothing from the audit log", lambda: "permanent=true version=1 subject=hidden" in node.log())
+    alice.close()
+    eve.close()
+
+
+def locks_that_would_not_hold(cluster):
+    cluster.cairn("acl deny User:eve --read pub", 2, "without")
+    cluster.cairn("acl deny 'ev*' --read pub", 2, "the whole name")
+    for setting in "tls=required", "authentication=required", "authorization=enforce":
+        cluster.cairn("config set listener.kafak." + setting, 1, "no node has a listener")
+    for setting in "kafak.tls=required --force", "kafak.tls=", "kafka.authorization=report --dry-run":
+        cluster.cairn("config set listener." + setting)
+    cluster.cairn("acl deny eve --read pub")
+    cluster.cairn("user delete eve", 0, "the rules that deny stay")
+    left = json.loads(cluster.cairn("acl list --user eve --json"))["acls"]
+    check([rule["permission"] for rule in left] == ["deny"], "a deleted user has the rules %s" % left)
+
+
 def logins(env):
     with Locked(env.build_dir) as cluster:
         verifier = cluster.cairn("user verifier").strip()
@@ -94,6 +134,8 @@ def logins(env):
         first_administrator(cluster, verifier)
         passwords(cluster)
         tokens(cluster, *issuers)
+        tenants_of_the_registry(cluster)
+        locks_that_would_not_hold(cluster)
         found = subprocess.run(["grep", "-rlF", "-D", "skip", PASSWORD, "node1", "node1.log"], cwd=cluster.dir, capture_output=True)
         check(not found.stdout, "the password is in %s" % found.stdout)
         os.chmod(os.path.join(cluster.dir, "profile"), 0o644)

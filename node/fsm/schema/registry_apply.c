@@ -5,6 +5,8 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/mutant.h"
 
+#define ID_LIMIT_VERSION 6 /* before this cluster version, only the proposer checks that an id is left */
+
 static struct registry_subject *find_subject(const struct registry *r, const char *name)
 {
     return (struct registry_subject *)(uintptr_t)registry_subject_named(r, name);
@@ -107,6 +109,10 @@ int metadata_apply_register_schema(struct metadata_fsm *m, const Cairn__Command_
     }
     schema = (struct registry_schema *)(uintptr_t)registry_schema_like(r, c->content->identity.data);
     if (!import_fits(r, c, schema, reply)) {
+        return 0;
+    }
+    if (schema == NULL && id > INT32_MAX && metadata_fsm_version(m) >= ID_LIMIT_VERSION) {
+        metadata_refuse(reply, ERR_BUSY, "another request has taken the last schema id");
         return 0;
     }
     v = c->version != 0 ? registry_version_of(registry_subject_named(r, c->subject), c->version)

@@ -21,7 +21,8 @@
 static const struct kafka_bytes good = VALUE("\0\0\0\0\1\2x");
 static uint8_t memory[BATCH_ROOM];
 static struct record_batch_stamp stamp;
-static const struct record_header *header;
+static struct record_header headers[2];
+static uint16_t n_headers;
 
 static void registry(unsigned node, const char *method, const char *target, const char *body)
 {
@@ -52,7 +53,7 @@ static size_t batch_of(const struct kafka_bytes *values, int n)
     record_builder_init(&b, memory, sizeof memory);
     for (int i = 0; i < n; i++) {
         assert_int_equal(
-            record_builder_append(&b, key, sizeof key, values[i].data, values[i].length, header, header != NULL, 1), 0);
+            record_builder_append(&b, key, sizeof key, values[i].data, values[i].length, headers, n_headers, 1), 0);
     }
     assert_int_equal(record_builder_finish(&b, &stamp, &scratch, &bytes, &size), 0);
     codec_scratch_close(&scratch);
@@ -77,7 +78,7 @@ static int with_schemas(void **state)
 {
     setup(state);
     stamp = RECORD_BATCH_PLAIN;
-    header = NULL;
+    n_headers = 0;
     registry(1, "POST", "/subjects/t-value/versions", STRING);
     registry(1, "POST", "/subjects/other-value/versions", "{\"schema\":\"\\\"int\\\"\"}");
     return 0;
@@ -130,10 +131,17 @@ static void a_header_can_name_the_schema(void **state)
     static const struct record_header named = {(const uint8_t *)"__value_schema_id", guid, 17, sizeof guid};
 
     assert_int_equal(set_config("schema.validation.value", "full", SET), 0);
-    header = &named;
+    headers[n_headers++] = named;
     assert_fault(send_values(&bare, 1), 0, 0, "not registered");
     memcpy(guid + 1, registry_schema_of(service_registry(k.session.service), 1)->identity, 16);
     assert_int_equal(send_values(&bare, 1).error_code, 0);
+    headers[n_headers++] = named;
+    assert_int_equal(send_values(&bare, 1).error_code, 0);
+    headers[0].value = (const uint8_t *)"seventeen of junk";
+    assert_fault(send_values(&bare, 1), 0, 0, "different headers");
+    headers[0].value = NULL;
+    headers[0].value_length = -1;
+    assert_fault(send_values(&bare, 1), 0, 0, "different headers");
 }
 
 static void hear_late(unsigned node, uint64_t ms)
@@ -148,7 +156,7 @@ static void a_schema_of_a_moment_ago_is_no_reason_to_refuse(void **state)
 {
     unsigned unknown = 0;
     stamp = RECORD_BATCH_PLAIN;
-    header = NULL;
+    n_headers = 0;
     door_defaults(&d);
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", 3, 1, &topic), 0);

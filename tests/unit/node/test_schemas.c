@@ -248,6 +248,19 @@ static void levels_and_modes_are_obeyed(void **state)
     expect(1, "POST", "/subjects/s/versions", with_default, 200, "{\"id\":71,");
 }
 
+static void ids_and_versions_end_at_int32(void **state)
+{
+    expect(1, "PUT", "/config", "{\"compatibility\":\"NONE\"}", 200, "NONE");
+    expect(1, "PUT", "/mode/i", "{\"mode\":\"IMPORT\"}", 200, "IMPORT");
+    expect(1, "POST", "/subjects/i/versions", "{\"schema\":\"\\\"long\\\"\",\"id\":2147483646,\"version\":2147483647}",
+           200, "\"version\":2147483647,");
+    expect(1, "DELETE", "/mode/i", "", 200, "IMPORT");
+    expect(1, "POST", "/subjects/i/versions", SCHEMA("\\\"int\\\""), 422, "versions have reached their limit");
+    expect(1, "POST", "/subjects/s/versions", SCHEMA("\\\"int\\\""), 200, "\"id\":2147483647,");
+    expect(1, "POST", "/subjects/s/versions", SCHEMA("\\\"null\\\""), 422, "ids have reached their limit");
+    expect(1, "POST", "/subjects/s/versions", SCHEMA("\\\"long\\\""), 200, "\"id\":2147483646,");
+}
+
 /* A text that needs a worker, and the whole state after a restart. */
 static void large_schemas_survive_a_restart(void **state)
 {
@@ -289,6 +302,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(errors_have_the_codes_that_clients_know, open_one, close_all),
         cmocka_unit_test_setup_teardown(references_are_followed_and_protected, open_one, close_all),
         cmocka_unit_test_setup_teardown(levels_and_modes_are_obeyed, open_one, close_all),
+        cmocka_unit_test_setup_teardown(ids_and_versions_end_at_int32, open_one, close_all),
         cmocka_unit_test_setup_teardown(large_schemas_survive_a_restart, open_one, close_all),
         cmocka_unit_test_setup_teardown(without_a_majority_nothing_is_said_to_be_missing, open_three, close_all),
     };
