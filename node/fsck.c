@@ -13,7 +13,7 @@
 #include "raft/env/env_uv.h"
 
 #define PATH_BYTES (ENV_PATH_MAX + 32)
-#define REPLACE "The node cannot start. Restore the directory, or see: cairn node replace --help"
+#define REPLACE "The node cannot start. Other nodes refuse an older backup of it. See: cairn node replace --help"
 
 /* Also the exit status. */
 enum verdict { WHOLE = 0, DAMAGED = 1, NOT_CHECKED = 2, UNUSABLE = 3 };
@@ -78,7 +78,8 @@ static void on_damage(void *data, const struct wal_damage *d)
     json_t *finding = add_finding(f, DAMAGED, relative(f, d->path), json_sprintf("%s is damaged", d->what),
                                   d->derived ? "Nothing is lost: the log says the same. A start may take longer."
                                              : "The node writes the file's data again, and gets from other replicas "
-                                               "what it cannot read.");
+                                               "what it cannot read. Damage in a snapshot or in compacted records "
+                                               "costs the whole replica.");
 
     for (uint32_t i = 0; i < d->n_groups; i++) {
         json_array_append_new(groups, json_integer((json_int_t)group_of_log(d->groups[i])));

@@ -326,7 +326,7 @@ static void show_lost(const struct change *c)
         fprintf(out, "Every partition of node %u has a majority of its replicas on other nodes.\n", c->node);
         return;
     }
-    fprintf(out, "%u partitions had their only copy on node %u, or one of only two. They stop without its old disk:\n",
+    fprintf(out, "%u partitions had their only copy on node %u, or one of only two. They stop with the new disk:\n",
             c->list->lost, c->node);
     for (size_t i = 0; i < c->list->lost_name_count; i++) {
         fprintf(out, "  %s\n", c->list->lost_names[i]);
@@ -348,7 +348,7 @@ static int replace(struct change *c)
         return tell(c, "staying", "is accepted only with the disk that the cluster knows.");
     }
     show_lost(c);
-    rv = confirm(c, CAIRN_NODE_REPLACE, "Give up the old disk?");
+    rv = confirm(c, CAIRN_NODE_REPLACE, "Once the node has started empty, its old disk can never return. Give it up?");
     return rv != EXIT_OK
                ? rv
                : tell(c, "replacing",
@@ -367,7 +367,8 @@ const struct command command_node_replace = {
     .examples = "  cairn node replace 1\n  cairn node replace 1 --dry-run\n",
     .notes =
         "Run it while the node is down, then start the node. It copies its replicas from the others. The same works if "
-        "only a shard log is missing. If the node comes back with its old disk instead, nothing is given up.",
+        "only a shard log is missing. If the node comes back with its old disk instead, nothing is given up. "
+        "Once it has started empty, this is final: the old disk is never accepted again, also not after --cancel.",
     .args = change_table + 1,
     .run = run_replace,
 };

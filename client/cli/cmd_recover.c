@@ -204,7 +204,8 @@ static int recover(struct run *run, const char *topic, uint32_t partition)
         rv = look_all(run, &error) != 0 ? cli_fail(&error) : carry_out(run);
     }
     if (rv == EXIT_OK && run->left_out == 0 && json_array_size(run->plans) == 0 && !run->cli->json) {
-        printf("Nothing to recover: a majority of the replicas is alive and whole.\n");
+        printf("Nothing to recover: a majority of the replicas is running.\n"
+               "A running replica can still have damaged records: see cairn cluster check.\n");
     }
     return rv == EXIT_OK && run->left_out > 0 ? EXIT_FAILED : rv;
 }

@@ -1,5 +1,7 @@
 /* Who leads which group. This is never stored: each node announces the groups that it leads at every change and once a
  * minute, and also when it stops leading one. The newer term wins. */
+#include "node/cluster/leaders.h"
+
 #include <stdlib.h>
 
 #include "node/cluster/cluster_internal.h"
@@ -78,13 +80,24 @@ void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t nod
     }
 }
 
-/* @node does not lead @group any more, and knows no other leader. */
+void cluster_leader_deny(struct cluster *c, uint64_t group)
+{
+    struct leader *l = metadata_fsm_group_deleted(c->metadata.fsm, group) ? NULL : find_or_make(c, group);
+
+    if (l != NULL && l->node == 0) {
+        list_remove(&l->announce);
+        list_push_back(&c->leaders.announce, &l->announce);
+        cluster_wake(c);
+    }
+}
+
+/* @node does not lead @group any more, and knows no other leader. @term 0: it has known none since its start. */
 static void leader_resigned(struct cluster *c, uint64_t group, uint64_t term, uint32_t node)
 {
     struct leader *l = find(c, group);
 
-    if (l != NULL && l->node == node && node != c->node && term >= l->term) {
-        l->term = term;
+    if (l != NULL && l->node == node && node != c->node && (term == 0 || term >= l->term)) {
+        l->term = term != 0 ? term : l->term;
         l->node = 0;
     }
 }

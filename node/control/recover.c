@@ -257,7 +257,7 @@ static void decide(struct control_recover *r)
     if (r->error != 0 || (r->has_majority && !r->accept_data_loss)) {
         r->done(r);
     } else if (r->has_majority) {
-        fail(r, ERR_REFUSED, "a majority of its replicas is alive and whole, so nothing has to be given up");
+        fail(r, ERR_REFUSED, "a majority of its replicas is running, so nothing has to be given up");
     } else if (wish_fails || !cluster_node_alive(r->control->cluster, r->node)) {
         fail(r, ERR_REFUSED, "node %u has no copy with which it could go on", r->node);
     } else if (r->empty && r->question.group == METADATA_GROUP) {

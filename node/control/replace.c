@@ -1,6 +1,7 @@
 /* Replaces a replica whose records are corrupt with a successor that has a new id on the same disk. The replica's node
  * asks the metadata for a successor, deletes the old records (reconcile.c) and joins with an empty log. The leader of the
  * group exchanges the two (moves.c). */
+#include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
 
 static void replace_corrupt(struct control *c);
@@ -94,12 +95,23 @@ static bool all_traced(const struct reconcile *r)
     return !r->dirty && r->under_way == 0 && r->retry_ms == 0;
 }
 
+/* Without a majority no new leader is announced, so other nodes would name a stopped one for ever. */
+static void deny_stopped(struct control *c)
+{
+    for (const struct local *l = c->reconcile.table; l != NULL; l = l->hh.next) {
+        if (l->state == LOCAL_FAILED) {
+            cluster_leader_deny(c->cluster, l->group);
+        }
+    }
+}
+
 void replace_tick(struct control *c, uint64_t now_ms)
 {
     if (now_ms < c->replace.next_ms || !cluster_metadata_confirmed(c->cluster) || !c->reconcile.scanned) {
         return;
     }
     c->replace.next_ms = now_ms + CONTROL_REPLACE_MS;
+    deny_stopped(c);
     if (all_traced(&c->reconcile)) {
         cluster_logs_healed(c->cluster);
     }

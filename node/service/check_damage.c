@@ -22,7 +22,9 @@ void check_damage(struct check *c)
         late |= s->wal.scrub_interval_s > 0 && s->wal.scrub_age_s > 2 * s->wal.scrub_interval_s + SCRUB_LATE_S;
     }
     if (rotten > 0) {
-        check_add(c, CHECK_ERROR, "entries_rotten", "start the nodes with the other replicas: cairn cluster status",
+        check_add(c, CHECK_ERROR, "entries_rotten",
+                  "start any nodes that are down; if this lasts, copy what can be read to a new topic: see "
+                  "\"Damage that stays\" in the manual's page on bad disks",
                   "Node %u has damaged entries (%u), and no other replica has given it a copy yet", self, rotten);
     }
     if (failed > 0) {

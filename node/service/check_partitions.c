@@ -111,8 +111,8 @@ void check_partitions(struct check *c)
                            p);
         } else if (service_leader_of(c->service, p->group, NULL) == 0) {
             check_concerns(check_add(c, CHECK_ERROR, "leaderless",
-                                     "start their nodes: cairn partition list --leaderless; if these are lost: "
-                                     "cairn partition recover --help",
+                                     "start their nodes: cairn partition list --leaderless; if replicas are lost or "
+                                     "damaged: cairn partition recover TOPIC/PARTITION --dry-run",
                                      "Partitions have no leader, so nobody can write or read them"),
                            p);
             survey_partition(c->survey, p, &part);

@@ -74,8 +74,9 @@ static void check_nodes_left(struct service_nodes *n, const struct metadata_fsm 
         if (metadata_partition_wanted(p) > left) {
             obstacle(n,
                      "Topic %s has %u replicas, but only %u living nodes would be left. Start or add a node, or run: "
-                     "cairn topic alter %s --replicas %u",
-                     name, metadata_partition_wanted(p), left, name, left);
+                     "cairn topic alter %s --replicas %u%s",
+                     name, metadata_partition_wanted(p), left, name, left,
+                     left < 3 ? " (then one node that fails stops it)" : "");
             named = p->topic;
         } else if (metadata_partition_needs(p, n->node) && !service_node_alive(n->service, n->node)) {
             obstacle(n,

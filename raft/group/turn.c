@@ -193,6 +193,10 @@ static void fail(struct group *g)
     load_drop(g);
     peers_clear(g);
     apply_drop(g);
+    if (g->hint_node == g->host->params.node && g->host->params.leader != NULL) {
+        g->hint_node = 0; /* no later turn tells that it has stopped leading */
+        g->host->params.leader(g->host->params.data, g, g->hint_term, 0);
+    }
     g->ops->failed(g->data, g->fail_err, text);
 }
 

@@ -162,6 +162,38 @@ def only_copy_damaged(env):
         cairn.expect("b", "new")
 
 
+def wait_leaderless(cairn, name):
+    """Every node counts the partition, and the commands name it."""
+    def named():
+        findings = cairn.json("cluster check", None)["findings"]
+        return any(f["code"] == "leaderless" and name in str(f) and "partition recover" in str(f) for f in findings)
+    for node in cairn.cluster.running():
+        wait_until("node %d counts it" % node.id,
+                   lambda: cairn.cluster.status(node)["without_leader"] == 1, LIMIT_S, 0.2)
+    wait_until("cluster check names it", named, LIMIT_S, 0.2)
+    wait_until("it is listed", lambda: cairn.json("--timeout 60s partition list --leaderless"), LIMIT_S, 0.2)
+
+
+def leader_damaged(env):
+    """The leader's replica stops on a living node, and nobody can succeed it. No node names it as the leader."""
+    with RottingCluster(env.cairnd) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        cairn = Writer(env, cluster)
+        cluster.create_topic("t", 1, 1)
+        for i in range(3):
+            cairn.write("t", "value-%d" % i)
+        (node,) = (n for n in cluster.nodes.values() if list(places(n, "value-1")))
+        node.term()
+        rot(node, "value-1")
+        node.start()
+        wait_logged(node, "replica_not_replaceable")
+        cluster.wait_formed(3)
+        wait_leaderless(cairn, "t/0")
+        cairn.run("--timeout 60s partition recover t/0 --accept-data-loss --yes", 0, "Recovered t/0")
+        cairn.expect("t", "value-0")
+
+
 def fsck(env, node, status):
     done = subprocess.run([env.cairnd, "fsck", node.data_dir, "--json"], capture_output=True, text=True)
     check(done.returncode == status, "fsck ended with %d: %s%s" % (done.returncode, done.stdout, done.stderr))
@@ -243,4 +275,4 @@ def lost_disks(env):
         cairn.expect("t", "kept")
 
 
-TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks)}
+TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks, leader_damaged)}

@@ -308,12 +308,36 @@ static void rot_in_a_running_node_heals_in_place(void **state)
     rot_each(true);
 }
 
+static void damage(struct env *env, void *group)
+{
+    group_damaged(group, "a snapshot is corrupt");
+}
+
+static void nobody_names_a_stopped_leader_without_a_successor(void **state)
+{
+    uint32_t leader;
+
+    build();
+    leader = cluster_leader_of(cl.nodes[0].control->cluster, partition, NULL);
+    for (uint32_t id = 1; id <= 3; id++) {
+        if (id != leader % 3 + 1) {
+            assert_true(sim_node_call(fleet_node(&cl, id)->machine, damage, replica(id, partition)));
+        }
+    }
+    fleet_run(&cl, 5000);
+    for (uint32_t id = 1; id <= 3; id++) {
+        assert_int_equal(cluster_leader_of(fleet_node(&cl, id)->control->cluster, partition, NULL), 0);
+    }
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_kinds_are_there),
         cmocka_unit_test(rot_before_a_start_heals),
         cmocka_unit_test(rot_in_a_running_node_heals_in_place),
+        cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
     return cmocka_run_group_tests(tests, find_regions, NULL);
 }
