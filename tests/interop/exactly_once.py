@@ -5,7 +5,8 @@
   connect   Kafka Connect reads a file as an exactly-once source
   franz-go  the test of transactions that comes with this client
 
-While the first two work, each node is killed once, and so is the program while it has much to do."""
+While the first two work, each node is killed once, and so is the program while it has much to do.
+Their state is compacted all the time."""
 import argparse
 import collections
 import itertools
@@ -52,11 +53,12 @@ class Java:
 
 def cairn(cluster, *command, text=""):
     program = os.path.join(os.path.dirname(cluster.cairnd), "..", "client", "cairn")
-    return subprocess.run([program, *command, "-b", cluster.bootstrap()], input=text, text=True, capture_output=True)
+    return subprocess.run([program, *command, "-b", cluster.bootstrap()], input=text, errors="replace", capture_output=True)
 
 
-def under_faults(cluster, program, feed, topic, result):
-    """@feed(numbers) gives the program more input. For each number, @result(number) must be in @topic once."""
+def under_faults(cluster, program, feed, topic, result, state):
+    """@feed(numbers) gives the program more input. For each number, @result(number) must be in @topic once.
+    The program keeps at most ten keys in the compacted topic whose name ends with @state."""
     numbers = itertools.count()
 
     def read(*options):
@@ -75,12 +77,22 @@ def under_faults(cluster, program, feed, topic, result):
     def is_in_transaction():
         feed(list(itertools.islice(numbers, PIECE)))
         return "Ongoing" in cairn(cluster, "txn", "list").stdout
+
+    def is_compacted():
+        done = cairn(cluster, "consume", "--topic", table)
+        return done.returncode == 0 and 0 < done.stdout.count("\n") <= 20  # a binary value may hold a newline
+    work()
+    names = cairn(cluster, "topic", "list").stdout.split()
+    table = next(name for name in names if name.endswith(state))
+    for name in {table, *(name for name in names if name.startswith("connect-"))}:
+        cairn(cluster, "topic", "alter", name, "-c", "segment.ms=200", "-c", "max.compaction.lag.ms=500").check_returncode()
     for node in cluster.nodes.values():
         work()
         node.kill()
         work()
         node.start()
         cluster.wait_formed(3)
+        wait_until(table + " is compacted", is_compacted, LIMIT_S, 1)
     wait_until("a transaction is open", is_in_transaction, LIMIT_S)
     program.kill()
     program.start()
@@ -98,7 +110,7 @@ def streams(cluster, folder):
     cluster.create_topic("words", 3)
     cluster.create_topic("counts", 3)
     with Java(os.path.join(PROGRAMS, "Count.java"), cluster.kafka_bootstrap(), folder) as program:
-        under_faults(cluster, program, feed, "counts", lambda n: "w%d=%d" % (n % 10, n // 10 + 1))
+        under_faults(cluster, program, feed, "counts", lambda n: "w%d=%d" % (n % 10, n // 10 + 1), "-changelog")
 
 
 def connect(cluster, folder):
@@ -123,7 +135,7 @@ def connect(cluster, folder):
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with Java("org.apache.kafka.connect.cli.ConnectDistributed", settings) as program:
         wait_until("the connector is created", lambda: direct.open(request, timeout=LIMIT_S).read(), LIMIT_S, 1)
-        under_faults(cluster, program, feed, "lines", str)
+        under_faults(cluster, program, feed, "lines", str, "connect-offset")
 
 
 def franz_go(cluster, folder):
