@@ -72,9 +72,9 @@ static char *pem_of(X509 *certificate, EVP_PKEY *key)
     char *text = NULL;
 
     if (bio != NULL && (certificate != NULL ? PEM_write_bio_X509(bio, certificate)
-                                            : PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL))) {
-        long size = BIO_get_mem_data(bio, &text);
-        text = strndup(text, (size_t)size);
+                                            : PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL)) &&
+        BIO_write(bio, "", 1) == 1 && BIO_get_mem_data(bio, &text) > 0) {
+        text = strdup(text);
     }
     BIO_free(bio);
     return text;

@@ -46,7 +46,7 @@ static void scram(const uint8_t *data, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = strndup(size > 0 ? (const char *)data : "", size);
+    char *text = memcpy(calloc(size + 1, 1), data, size);
     char errmsg[ERRMSG_SIZE];
     struct scram_verifier v;
     struct sasl_claim claim;

@@ -117,7 +117,7 @@ static void name(char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = size > 0 ? strndup((const char *)data + 1, size - 1) : NULL;
+    char *text = size > 0 ? memcpy(calloc(size, 1), data + 1, size - 1) : NULL;
     char errmsg[ERRMSG_SIZE];
 
     if (size > 0 && data[0] == 'n') {
