@@ -280,13 +280,12 @@ static int command_run(struct cli *cli, int argc, char **argv)
 int main(int argc, char **argv)
 {
     const char *bootstrap = getenv("CAIRN_BOOTSTRAP");
-    struct cli cli = {.bootstrap = bootstrap != NULL && bootstrap[0] != '\0' ? bootstrap : NULL,
-                      .profile_bootstrap = CLI_BOOTSTRAP_DEFAULT,
-                      .stop_fd = -1,
-                      .result = -1};
+    /* Static, because a signal may come after main() has returned. */
+    static struct cli cli = {.profile_bootstrap = CLI_BOOTSTRAP_DEFAULT, .stop_fd = -1, .result = -1};
     int words;
     int rv;
 
+    cli.bootstrap = bootstrap != NULL && bootstrap[0] != '\0' ? bootstrap : NULL;
     output_init();
     stop_init(&cli);
     cli.colour_out = isatty(STDOUT_FILENO) && getenv("NO_COLOR") == NULL;

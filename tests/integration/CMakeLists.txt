@@ -58,7 +58,7 @@ if(TARGET cairnd)
         set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)
     endforeach()
     set_tests_properties(integration_every_right PROPERTIES TIMEOUT 900) # 14,000 calls, one after the other
-    set_tests_properties(integration_command PROPERTIES TIMEOUT 900 RUN_SERIAL FALSE) # every command; it mostly waits
+    set_tests_properties(integration_command PROPERTIES TIMEOUT 900) # every command, in many ways
     add_test(NAME integration_full_disks
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
     set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)

@@ -288,7 +288,7 @@ def command(env):
         table = parse(program.expect(0, ["help", "--json"])[0], "help")
         examples = [Example(c) for c in table["commands"]]
         check(len(examples) >= 15, "the table has %d commands" % len(examples))
-        with concurrent.futures.ThreadPoolExecutor(len(examples)) as pool:  # they only wait for records
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:  # they only wait for records
             for case in (missing_cluster, silent_cluster):
                 list(pool.map(lambda example: case(program, example), [e for e in examples if e.name not in OFFLINE]))
                 say("%s: %d commands" % (case.__name__, len(examples)))
