@@ -86,6 +86,9 @@ static int sync_member(struct coordinator *c, struct live_group *g, struct coord
     if (s->generation != g->generation || m->fresh) {
         return ERR_ILLEGAL_GENERATION;
     }
+    if (s->protocol != NULL && s->protocol[0] != '\0' && blob_is(g->protocol, "")) {
+        return ERR_REBALANCE; /* it joined while the group was managed */
+    }
     if ((s->protocol_type != NULL && !blob_is(g->protocol_type, s->protocol_type)) ||
         (s->protocol != NULL && !blob_is(g->protocol, s->protocol))) {
         return ERR_INCONSISTENT_PROTOCOL;
