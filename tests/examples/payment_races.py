@@ -36,9 +36,12 @@ def the_api(s):
     s.restart("api")
     body = {"customer": "warm0", "merchant": "shop", "amount": 1000, "currency": "EUR"}
     for change, key, status in [({"amount": 2}, "warm0", 422), ({"currency": "USD"}, "warm0", 422), ({}, "", 400),
-                                ({"amount": 9.99}, "x", 400), ({"customer": None}, "x", 400)]:
+                                ({"amount": 9.99}, "x", 400), ({"customer": None}, "x", 400),
+                                ({"merchant": ".."}, "x", 400), ({"currency": "1.:"}, "x", 400)]:
         equal(s.http("api", "/payments", {**body, **change}, {"Idempotency-Key": key})[0], status)
     equal(s.http("api", "/webhooks", body, {"Signature": f"t={time.time():.0f},v1={'0' * 64}"})[0], 401)
+    await_state(s, payment, "charged")
+    equal(s.http("api", f"/refunds/{payment}", {"amount": 100})[0], 400)
     equal(s.http("api", "/payments/none")[0], 404)
 
 

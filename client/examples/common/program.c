@@ -92,7 +92,7 @@ bool is_name(const char *text)
 {
     size_t length = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:");
 
-    return length > 0 && length < NAME_SIZE && text[length] == '\0';
+    return length > 0 && length < NAME_SIZE && text[length] == '\0' && text[0] != '.'; /* names go into URLs */
 }
 
 const char *text_of(const json_t *object, const char *field)

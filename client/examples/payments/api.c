@@ -108,7 +108,7 @@ static void post_payment(struct request *request)
     known = json_object_get(payments, id);
     earlier = known != NULL ? terms_of(id, known) : NULL;
     if (!payment_valid(payment)) {
-        http_error(request, 400, "send JSON with customer, merchant, amount (whole cents) and currency (3 letters)");
+        http_error(request, 400, "send JSON with customer, merchant, amount (whole cents) and currency (3 capitals)");
         return;
     }
     if (known != NULL && !json_equal(payment, earlier)) {
@@ -137,7 +137,9 @@ static void post_refund(struct request *request)
 {
     json_t *known = find(request);
 
-    if (known != NULL && json_object_get(known, "state") == NULL) { /* the refund must come after it in the log */
+    if (known != NULL && request->text[0] != '\0' && !(json_is_object(request->body) && json_object_size(request->body) == 0)) {
+        http_error(request, 400, "a refund always returns the whole amount: send no body");
+    } else if (known != NULL && json_object_get(known, "state") == NULL) { /* the refund must come after it in the log */
         http_error(request, 503, "the payment is not in the log yet: repeat this request");
     } else if (known != NULL) {
         json_auto_t *payment = terms_of(request->rest, known);

@@ -9,8 +9,8 @@
 bool payment_valid(const json_t *p)
 {
     return is_name(text_of(p, "payment_id")) && is_name(text_of(p, "customer")) && is_name(text_of(p, "merchant")) &&
-           is_name(text_of(p, "currency")) && strlen(text_of(p, "currency")) == 3 && number_of(p, "amount") > 0 &&
-           number_of(p, "amount") <= AMOUNT_MAX;
+           strspn(text_of(p, "currency"), "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 3 && strlen(text_of(p, "currency")) == 3 &&
+           number_of(p, "amount") > 0 && number_of(p, "amount") <= AMOUNT_MAX;
 }
 
 const char *payment_kind(const struct event *event)
