@@ -17,6 +17,7 @@
 
 #include "node/config/config.h"
 #include "node/fsck.h"
+#include "node/http/files.h"
 #include "node/log_file.h"
 #include "node/node.h"
 #include "node/report.h"
@@ -132,6 +133,7 @@ static void fill_params(struct program *p)
         }
     }
     n->http_listen = c->http_listen;
+    n->http_files = http_built_in_files;
     /* Client buffers and peer buffers count against the same memory. Peers keep the last quarter for themselves;
      * otherwise two full nodes would wait for each other. */
     n->memory_max_bytes = c->memory_max_bytes / 4 * 3;

@@ -49,8 +49,11 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
     }
     cluster->n_listeners = params->n_listeners;
     if (params->http_listen != NULL && params->http_listen[0] != '\0') {
-        struct http_params http = {
-            .env = n->env, .address = params->http_listen, .more = node_more_metrics, .more_data = n};
+        struct http_params http = {.env = n->env,
+                                   .address = params->http_listen,
+                                   .more = node_more_metrics,
+                                   .more_data = n,
+                                   .files = params->http_files};
         int rv = http_open(&http, &n->http, errmsg);
         cluster->tls.addresses[PORT_HTTP] = rv == 0 ? http_address(n->http) : NULL;
         return rv;

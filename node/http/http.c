@@ -8,6 +8,7 @@
 
 #include <microhttpd.h>
 
+#include "node/http/files.h"
 #include "node/http/gate.h"
 #include "node/http/metrics.h"
 #include "node/http/relay.h"
@@ -57,6 +58,7 @@ struct http_request {
     bool received; /* the library has told of this request */
     bool begun;    /* the hub has it, or had it */
     /* the answer */
+    const struct http_file *file; /* NULL: the hub answers */
     enum http_topic about;
     struct metrics_text text;
     bool complete; /* false: there is no answer */
@@ -432,6 +434,7 @@ static enum MHD_Result receive(struct http_request *r, const char *method)
     bool reads = strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
     r->received = true;
     r->about = topic_of(r->target);
+    r->file = reads ? http_file_find(r->http->params.files, r->connection, r->target) : NULL;
     if (r->about != HTTP_REGISTRY && !reads) {
         return respond_text(r->connection, MHD_HTTP_METHOD_NOT_ALLOWED, text_method);
     }
@@ -466,6 +469,11 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
         r->body_size += *upload_data_size;
         *upload_data_size = 0;
         return MHD_YES;
+    }
+    if (r->file != NULL) {
+        unsigned status;
+        struct MHD_Response *response = http_file_response(r->file, connection, &status);
+        return respond(connection, status, response, r->file->type);
     }
     if (!r->begun) {
         return begin(cls, r);

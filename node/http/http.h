@@ -10,6 +10,7 @@
 #include "node/service/service.h"
 
 struct http;
+struct http_file;
 
 #define HTTP_CONNECTIONS_MAX 256u
 #define HTTP_CONNECTIONS_HOST_MAX 192u           /* from one address, so that one host cannot keep all scrapers out */
@@ -23,6 +24,7 @@ struct http_params {
     const char *address;                                 /* host:port to listen on; port 0: any free port */
     void (*more)(void *data, struct metrics_text *text); /* writes the metric families of other rooms; may be NULL */
     void *more_data;
+    const struct http_file *files; /* in static storage; may be NULL */
 };
 
 /* Bind the address, so that a busy port is noticed before anything else happens. Connections are refused for now.

@@ -1,0 +1,37 @@
+#!/usr/bin/env python3
+"""Writes the table of the files that a node serves (files.h): the folder console, and the pages of deploy/site.
+
+    embed.py VERSION OUTPUT.c
+"""
+import hashlib
+import pathlib
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[1] / "deploy/site"))
+import render  # noqa: E402
+
+TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json",
+         ".svg": "image/svg+xml"}
+ESCAPED = [chr(b) if 32 <= b < 127 and chr(b) not in '"\\?' else "\\%03o" % b for b in range(256)]
+
+
+def row(path, data):
+    kind = TYPES[pathlib.PurePath(path).suffix or ".html"]
+    text = "".join('\n     "%s"' % "".join(ESCAPED[b] for b in line) for line in data.splitlines(keepends=True))
+    etag = hashlib.sha256(data).hexdigest()[:16]
+    return '    {"%s", "%s; charset=utf-8", "\\"%s\\"", ""%s,\n     %d},\n' % (path, kind, etag, text, len(data))
+
+
+def main():
+    version, output = sys.argv[1:]
+    console = HERE / "console"
+    files = {"/%s" % p.relative_to(console): p.read_bytes() for p in console.rglob("*") if p.suffix in TYPES}
+    files.update({path: text.encode() for path, text in render.site(version).items()})
+    pathlib.Path(output).write_text('/* Made by node/http/embed.py. */\n#include "node/http/files.h"\n\n'
+                                    "const struct http_file http_built_in_files[] = {\n%s    {0},\n};\n" %
+                                    "".join(row(*file) for file in sorted(files.items())))
+
+
+if __name__ == "__main__":
+    main()
