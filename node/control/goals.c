@@ -87,11 +87,10 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
 static int check_move(const struct control *c, struct nodes *nodes, struct control_move *m)
 {
     const struct metadata_partition *p = goals_partition(c, m->topic, m->partition);
+    int rv = metadata_fsm_require(c->metadata, METADATA_MOVES_VERSION, "moves of partitions", m->text);
 
-    if (metadata_fsm_version(c->metadata) < METADATA_MOVES_VERSION) {
-        return refuse(
-            m, ERR_VERSION,
-            "partitions move only when the whole cluster has been upgraded: run \"cairn cluster upgrade --finalize\"");
+    if (rv != 0) {
+        return rv;
     }
     if (p == NULL) {
         snprintf(m->text, sizeof m->text, "there is no partition %u of topic \"%.150s\"", m->partition, m->topic);

@@ -75,16 +75,18 @@ static void found(struct service_find_coordinator *f)
     part_done(f->data);
 }
 
-/* Refuse keys that have no coordinator. Before the cluster's version allows transactions, this error code makes clients
+/* Refuse keys that have no coordinator. If transactions need an upgrade, this error code makes clients
  * stop and show its text. With other codes librdkafka retries until its timeout, and reports only the timeout. */
 static int refuse(struct kafka_request *r, const struct kafka_find_coordinator_request *m)
 {
     bool transaction = m->key_type == KEY_TYPE_TRANSACTION;
     struct kafka_find_coordinator_response response;
-    int16_t code = transaction ? KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED : KAFKA_ERROR_INVALID_REQUEST;
-    struct kafka_string text = transaction
-                                   ? kafka_string("the cluster serves no transactions before its upgrade is finalized")
-                                   : kafka_format(r, "key type %d is not known here", m->key_type);
+    char why[ERRMSG_SIZE];
+    int rv = transaction ? service_require_transactions(r->service, why) : ERR_INVALID;
+    int16_t code = rv == ERR_VERSION ? KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                                     : kafka_error_from_err(rv, KAFKA_COORDINATOR);
+    struct kafka_string text =
+        transaction ? kafka_string(why) : kafka_format(r, "key type %d is not known here", m->key_type);
 
     kafka_find_coordinator_response_init(&response);
     response.error_code = code;

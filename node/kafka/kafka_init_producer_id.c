@@ -45,8 +45,8 @@ static void begin_transactional(struct kafka_request *r, struct state *s)
     struct txn_request *request = &s->txn.op.request;
     int rv = kafka_txn_id(r, s->m.transactional_id, &request->id);
 
-    if (rv == 0 && !service_has_transactions(r->service)) {
-        rv = ERR_VERSION;
+    if (rv == 0) {
+        rv = service_require_transactions(r->service, NULL);
     }
     if (rv == 0 && (s->m.transaction_timeout_ms <= 0 || s->m.transaction_timeout_ms > TXN_TIMEOUT_MAX_MS)) {
         rv = ERR_TRANSACTION_TIMEOUT;

@@ -86,10 +86,8 @@ int native_init_transactions(struct native_session *session, struct native_call 
         return ERR_NOMEM;
     }
     if (!service_has_transactions(session->service)) {
-        native_fail(
-            &r->request, ERR_VERSION,
-            "the cluster has no transactions yet: when all nodes run the new version, run: cairn cluster upgrade "
-            "--finalize");
+        char text[ERRMSG_SIZE];
+        native_fail(&r->request, service_require_transactions(session->service, text), text);
         return 0;
     }
     if (m->timeout_ms == 0 || m->timeout_ms > TXN_TIMEOUT_MAX_MS) {

@@ -87,6 +87,8 @@ static bool has_ended(struct rest *r)
 static void on_confirmed(struct service_schema *c, int error)
 {
     struct rest *r = rest_of(c);
+    char text[ERRMSG_SIZE];
+
     if (has_ended(r)) {
         return;
     }
@@ -96,10 +98,8 @@ static void on_confirmed(struct service_schema *c, int error)
         return;
     }
     r->confirmed = true;
-    if (!service_has_registry(r->service)) {
-        rest_fail(
-            r, REST_UNAVAILABLE,
-            "the cluster has no schema registry yet: upgrade all nodes, then run cairn cluster upgrade --finalize");
+    if (service_require_registry(r->service, text) != 0) {
+        rest_fail(r, REST_UNAVAILABLE, "%s", text);
         return;
     }
     run(r);

@@ -84,10 +84,10 @@ static void current(struct cluster_barrier *barrier, int error)
     struct service_access *a = container_of(barrier, struct service_access, barrier);
 
     if (error == 0 && a->change != NULL) {
-        if (metadata_fsm_version(service_metadata(a->service)) < ACCESS_VERSION) {
-            finish(a, ERR_VERSION,
-                   "the cluster has no users, rights or quotas yet: upgrade all nodes, then run cairn cluster upgrade "
-                   "--finalize");
+        char text[ERRMSG_SIZE];
+        error = metadata_fsm_require(service_metadata(a->service), ACCESS_VERSION, "users, rights or quotas", text);
+        if (error != 0) {
+            finish(a, error, text);
             return;
         }
         error = a->change(a);

@@ -162,10 +162,8 @@ static void current(struct cluster_barrier *barrier, int error)
         finish(d, ERR_NOT_FOUND, text);
     } else if (d->change == SERVICE_DRAIN_TELL || n->drained == (d->change == SERVICE_DRAIN_BEGIN)) {
         ask(d);
-    } else if (metadata_fsm_version(m) < METADATA_MOVES_VERSION) {
-        finish(d, ERR_VERSION,
-               "nodes can be drained only when the whole cluster has been upgraded: run \"cairn cluster upgrade "
-               "--finalize\"");
+    } else if ((error = metadata_fsm_require(m, METADATA_MOVES_VERSION, "draining of nodes", text)) != 0) {
+        finish(d, error, text);
     } else {
         propose(d);
     }

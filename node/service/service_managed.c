@@ -18,23 +18,13 @@ static int32_t choose(const struct metadata_fsm *m, const char *of_group, int32_
     return wish > 0 ? wish : (int32_t)cluster_config_number(m, of_all);
 }
 
-/* A new cluster gets its version when the last founder has registered. Clients should try again until then. */
-static bool founder_is_awaited(const struct metadata_fsm *m)
-{
-    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        if (!metadata_fsm_node_at(m, i)->told) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int service_managed_prepare(struct service *s, struct service_group_call *call)
 {
     const struct metadata_fsm *m = service_metadata(s);
     const char *policy = cluster_config_text(m, CLUSTER_CONFIG_GROUPS_MIGRATION);
     struct coordinator_beat *b = &call->op.u.beat;
     const char *session;
+    int rv;
 
     if (strcmp(policy, "bidirectional") != 0) {
         call->op.u.request.migration = (strcmp(policy, "upgrade") != 0 ? COORDINATOR_NO_UPGRADE : 0) |
@@ -43,16 +33,17 @@ int service_managed_prepare(struct service *s, struct service_group_call *call)
     if (call->op.verb != COORDINATOR_BEAT) {
         return 0;
     }
-    if (metadata_fsm_version(m) < CONSUMER_MANAGED_METADATA_VERSION) {
-        if (founder_is_awaited(m)) {
-            b->text = "the new group protocol waits until every seed node has started once";
-            return ERR_NOT_COORDINATOR;
-        }
+    rv = metadata_fsm_require(m, CONSUMER_MANAGED_METADATA_VERSION, NULL, NULL);
+    if (rv == ERR_NOT_FORMED) {
+        b->text = "the new group protocol waits until every seed node has started once";
+        return ERR_NOT_COORDINATOR;
+    }
+    if (rv != 0) {
         b->text = "the new group protocol needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"";
         return ERR_VERSION;
     }
     for (uint32_t i = 0; i < b->n_names; i++) {
-        int rv = service_authorize(s, call->request->ctx, ACL_TOPIC, b->names[i]);
+        rv = service_authorize(s, call->request->ctx, ACL_TOPIC, b->names[i]);
         if (rv != 0) {
             return rv;
         }

@@ -156,8 +156,8 @@ static void current(struct cluster_barrier *barrier, int error)
     } else if (node == NULL) {
         snprintf(text, sizeof text, "node %u is not part of the cluster: see \"cairn node list\"", n->node);
         finish(n, ERR_NOT_FOUND, text);
-    } else if (metadata_fsm_version(m) < METADATA_NODES_VERSION) {
-        finish(n, ERR_VERSION, "this needs an upgrade of the whole cluster: run \"cairn cluster upgrade --finalize\"");
+    } else if ((error = metadata_fsm_require(m, METADATA_NODES_VERSION, "changes of nodes", text)) != 0) {
+        finish(n, error, text);
     } else if (n->change == METADATA_NODE_LEAVE && !node->leaving) {
         decommission(n, m);
     } else if (n->change == METADATA_NODE_NEW_DISK) {

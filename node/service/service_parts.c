@@ -31,9 +31,10 @@ static int begin_list_offsets(const struct service *s, struct service_part *part
 static int begin_trim(const struct service *s, struct service_part *part)
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &part->topic_id);
+    int rv = metadata_fsm_require(service_metadata(s), PARTITION_COMMAND_METADATA_VERSION, NULL, NULL);
 
-    if (metadata_fsm_version(service_metadata(s)) < PARTITION_COMMAND_METADATA_VERSION) {
-        return ERR_VERSION;
+    if (rv != 0) {
+        return rv;
     }
     return t != NULL && !t->rules.deletes ? ERR_REFUSED : 0;
 }

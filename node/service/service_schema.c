@@ -10,9 +10,9 @@ const struct registry *service_registry(const struct service *s)
     return metadata_fsm_registry(service_metadata(s));
 }
 
-bool service_has_registry(const struct service *s)
+int service_require_registry(const struct service *s, char *text)
 {
-    return metadata_fsm_version(service_metadata(s)) >= REGISTRY_VERSION;
+    return metadata_fsm_require(service_metadata(s), REGISTRY_VERSION, "schema registry", text);
 }
 
 bool service_is_ending(const struct service *s)

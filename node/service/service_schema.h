@@ -24,8 +24,8 @@ struct service_schema {
 
 /* This node's copy. Another request may change it as soon as the loop goes on. */
 const struct registry *service_registry(const struct service *s);
-/* Whether the cluster's version has a registry. */
-bool service_has_registry(const struct service *s);
+/* Whether the cluster's version has a registry. See metadata_fsm_require(). */
+int service_require_registry(const struct service *s, char *text);
 /* The node is closing: the calls below may not be made any more. */
 bool service_is_ending(const struct service *s);
 /* Wait until this node knows all that was committed before. Errors: those of cluster_barrier(). */

@@ -169,7 +169,7 @@ static int add_configs(Cairn__Command__CreateTopic *c, const struct service_topi
  * not. */
 int service_topic_check_configs(struct service_topic *t, bool alter)
 {
-    uint32_t version = metadata_fsm_version(service_metadata(t->service));
+    const struct metadata_fsm *m = service_metadata(t->service);
 
     if (t->n_configs > METADATA_CONFIGS_MAX) {
         snprintf(t->text, sizeof t->text, "a topic has at most %d configs", METADATA_CONFIGS_MAX);
@@ -183,10 +183,10 @@ int service_topic_check_configs(struct service_topic *t, bool alter)
             continue;
         }
         rv = metadata_check_config(c->key, c->value, t->text);
-        if (rv == 0 && metadata_config_version(c->key, c->value) > version) {
-            snprintf(t->text, sizeof t->text, "topic config %s: not while nodes of an older version are part of the cluster",
-                     c->key);
-            rv = ERR_VERSION;
+        if (rv == 0) {
+            char what[ERRMSG_SIZE];
+            snprintf(what, sizeof what, "topic config %.64s=%.40s", c->key, c->value);
+            rv = metadata_fsm_require(m, metadata_config_version(c->key, c->value), what, t->text);
         }
         if (rv != 0) {
             return rv;

@@ -5,9 +5,14 @@
 
 #include "node/service/service_internal.h"
 
+int service_require_transactions(const struct service *s, char *text)
+{
+    return metadata_fsm_require(service_metadata(s), PARTITION_TRANSACTIONS_METADATA_VERSION, "transactions", text);
+}
+
 bool service_has_transactions(const struct service *s)
 {
-    return metadata_fsm_version(service_metadata(s)) >= PARTITION_TRANSACTIONS_METADATA_VERSION;
+    return service_require_transactions(s, NULL) == 0;
 }
 
 bool service_has_transactions_2(const struct service *s)

@@ -20,6 +20,7 @@
 #define SERVICE_TXN_RETRY_MS 20    /* until a question between nodes is asked again */
 #define SERVICE_TXN_VERIFY_MS 5000 /* a batch waits so long for the coordinator's word */
 
+int service_require_transactions(const struct service *s, char *text); /* see metadata_fsm_require() */
 /* False: the cluster's version is too low. */
 bool service_has_transactions(const struct service *s);
 /* Whether transaction.version is 2: batches and offsets add themselves to their transaction, and its end raises the

@@ -48,6 +48,7 @@ enum cluster_config cluster_config_find(const char *key, char name[CLUSTER_CONFI
 int cluster_config_check(const struct metadata_fsm *m, const char *key, const char *value, char *text)
 {
     enum cluster_config id = cluster_config_find(key, NULL);
+    int rv;
 
     if (id == CLUSTER_CONFIGS) {
         snprintf(text, ERRMSG_SIZE, "the cluster has no config \"%.64s\": \"cairn config get\" lists them", key);
@@ -57,15 +58,21 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         snprintf(text, ERRMSG_SIZE, "config %.128s: put a name in place of the '*'", key);
         return ERR_INVALID_CONFIG;
     }
-    if (cluster_config_rows[id].rule.since > m->cluster_version) {
-        snprintf(text, ERRMSG_SIZE, "config %.64s needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"",
-                 key);
-        return ERR_VERSION;
+    rv = metadata_fsm_require(m, cluster_config_rows[id].rule.since, key, text);
+    if (rv != 0) {
+        return rv;
     }
     return value[0] == '\0' ? 0 : topic_config_check_value(&cluster_config_rows[id].rule, "config", key, value, text);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+const char *cluster_config_of(const struct metadata_fsm *m, enum cluster_config own, const char *name,
+                              enum cluster_config all)
+{
+    const char *value = cluster_config_named(m, own, name);
+    return value != NULL ? value : cluster_config_text(m, all);
+}
 
 int64_t cluster_config_number(const struct metadata_fsm *m, enum cluster_config id)
 {

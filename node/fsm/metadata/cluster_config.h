@@ -29,6 +29,9 @@ int64_t cluster_config_number(const struct metadata_fsm *m, enum cluster_config 
 const char *cluster_config_text(const struct metadata_fsm *m, enum cluster_config id);
 /* For a key with a '*': the value that was set for @name. NULL: none was. */
 const char *cluster_config_named(const struct metadata_fsm *m, enum cluster_config id, const char *name);
+/* The value of @own for @name if it is set, else that of @all. */
+const char *cluster_config_of(const struct metadata_fsm *m, enum cluster_config own, const char *name,
+                              enum cluster_config all);
 /* All that were set, oldest first. */
 const struct metadata_setting *cluster_config_settings(const struct metadata_fsm *m, uint32_t *n);
 

@@ -236,6 +236,11 @@ static inline bool metadata_is_coordinator(uint64_t group)
  * version never falls. A new cluster begins with the newest version that all founders know; after an upgrade, an
  * operator raises it. */
 uint32_t metadata_fsm_version(const struct metadata_fsm *m);
+/* Ask this before you refuse a client because of the version. @what completes "the cluster has no ... yet". Errors,
+ * with
+ * @text (ERRMSG_SIZE; may be NULL): ERR_NOT_FORMED a new cluster gets the version when its last founder has registered,
+ * so the client should try again; ERR_VERSION an operator must finalize an upgrade. */
+int metadata_fsm_require(const struct metadata_fsm *m, uint32_t version, const char *what, char *text) MUST_USE;
 uint32_t metadata_fsm_version_possible(const struct metadata_fsm *m); /* the newest that all registered nodes know */
 /* What the configs of @t demand with the present cluster version. */
 struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, const struct metadata_topic *t);

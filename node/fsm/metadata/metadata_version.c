@@ -1,6 +1,8 @@
 /* The cluster's version decides which commands and formats may be used. Every node must understand what is replicated,
  * so the version is part of the replicated state. It never falls. After an upgrade only an operator raises it; until
  * then each node can return to the older program. */
+#include <stdio.h>
+
 #include "node/fsm/metadata/metadata_state.h"
 
 static uint32_t min_u32(uint32_t a, uint32_t b)
@@ -25,6 +27,21 @@ uint32_t metadata_fsm_version_possible(const struct metadata_fsm *m)
         version = min_u32(version, m->nodes[i]->version_max);
     }
     return version;
+}
+
+int metadata_fsm_require(const struct metadata_fsm *m, uint32_t version, const char *what, char *text)
+{
+    bool comes = m->n_nodes == 0 || m->founding;
+
+    if (m->cluster_version >= version) {
+        return 0;
+    }
+    if (text != NULL) {
+        snprintf(text, ERRMSG_SIZE, "the cluster has no %.128s yet: %s", what,
+                 comes ? "it waits until every seed node has started once"
+                       : "upgrade all nodes, then run \"cairn cluster upgrade --finalize\"");
+    }
+    return comes ? ERR_NOT_FORMED : ERR_VERSION;
 }
 
 void metadata_version_follow(struct metadata_fsm *m)

@@ -459,6 +459,22 @@ static void after_an_upgrade_only_an_operator_raises_the_version(void **state)
     assert_int_equal(metadata_fsm_version(w->fsm), 3);
 }
 
+static void a_missing_version_is_final_only_if_it_needs_an_operator(void **state)
+{
+    struct fixture *w = *state;
+    char text[ERRMSG_SIZE];
+
+    assert_int_equal(metadata_fsm_require(w->fsm, 3, "tea", text), ERR_NOT_FORMED);
+    assert_non_null(strstr(text, "seed node"));
+    assert_int_equal(register_version(w, 1, 1, 3), 0);
+    assert_int_equal(metadata_fsm_require(w->fsm, 3, NULL, NULL), ERR_NOT_FORMED);
+    assert_int_equal(register_version(w, 2, 2, 3), 0);
+    assert_int_equal(register_version(w, 3, 3, 3), 0);
+    assert_int_equal(metadata_fsm_require(w->fsm, 3, NULL, NULL), 0);
+    assert_int_equal(metadata_fsm_require(w->fsm, 4, "tea", text), ERR_VERSION);
+    assert_non_null(strstr(text, "--finalize"));
+}
+
 static void an_empty_config_is_left_where_it_is(void **state)
 {
     static const char empty[1] = "";
@@ -849,7 +865,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(founders_have_their_rank_and_a_cluster_is_founded_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(cluster_configs_are_stored_even_if_this_program_does_not_know_them, setup, teardown),
+        cmocka_unit_test_setup_teardown(cluster_configs_are_stored_even_if_this_program_does_not_know_them, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_wiped_disk_under_a_known_id_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(nodes_stay_sorted_and_get_replica_ids_from_1024, setup, teardown),
         cmocka_unit_test_setup_teardown(a_topic_gets_groups_and_replicas_that_are_never_issued_again, setup, teardown),
@@ -863,6 +880,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_empty_config_is_left_where_it_is, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_cluster_begins_with_what_all_founders_know, setup, teardown),
         cmocka_unit_test_setup_teardown(after_an_upgrade_only_an_operator_raises_the_version, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_missing_version_is_final_only_if_it_needs_an_operator, setup, teardown),
         cmocka_unit_test_setup_teardown(a_topic_gets_more_partitions_behind_those_it_has, setup, teardown),
         cmocka_unit_test_setup_teardown(configs_are_kafkas_and_what_we_do_not_keep_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(deleted_topics_stay_known, setup, teardown),
