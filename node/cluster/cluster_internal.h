@@ -346,6 +346,7 @@ struct ports {
     bool insecure;
     bool followed;     /* the modes are those of the metadata */
     uint32_t stored;   /* a bit for each port that requires TLS, as in the file */
+    uint32_t unlocked; /* the same for those that let everybody do everything */
     uint64_t retry_ms; /* the file is not written before */
 };
 

@@ -1,7 +1,8 @@
 /* The TLS mode of each port follows the cluster's configs.
  *
  * A node that starts does not know them yet, and may learn them only through its ports. So the file `ports` remembers
- * which ports require TLS. Until the metadata is confirmed, the others accept it. */
+ * which ports require TLS. Until the metadata is confirmed, the others accept it. The file also names the ports without
+ * locks: only they tell strangers about the node meanwhile. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,6 +42,16 @@ bool cluster_listener_guarded(const struct cluster *c, const char *name)
     return false;
 }
 
+bool cluster_listener_unlocked(const struct cluster *c, const char *name)
+{
+    for (unsigned port = 0; port < PORT_PEERS; port++) {
+        if ((c->ports.unlocked >> port & 1) != 0 && strcmp(c->ports.all[port].name, name) == 0) {
+            return !c->ports.all[port].guarded;
+        }
+    }
+    return false;
+}
+
 bool cluster_ports_unguarded(const struct cluster *c)
 {
     return !c->ports.insecure && !c->id.guarded;
@@ -61,6 +72,30 @@ static const char *stored_name(const struct cluster *c, unsigned port)
     return port == PORT_PEERS ? "" : c->ports.all[port].name;
 }
 
+static uint32_t bits_of(const struct cluster *c, char *const *names, size_t n)
+{
+    uint32_t bits = 0;
+
+    for (unsigned port = 0; port < PORTS; port++) {
+        for (size_t i = 0; c->ports.all[port].name != NULL && i < n; i++) {
+            bits |= (uint32_t)(strcmp(names[i], stored_name(c, port)) == 0) << port;
+        }
+    }
+    return bits;
+}
+
+static size_t names_of(const struct cluster *c, uint32_t bits, char *names[PORTS])
+{
+    size_t n = 0;
+
+    for (unsigned port = 0; port < PORTS; port++) {
+        if (bits >> port & 1) {
+            names[n++] = (char *)(uintptr_t)stored_name(c, port);
+        }
+    }
+    return n;
+}
+
 static void load(struct cluster *c)
 {
     ProtobufCMessage *message = NULL;
@@ -72,36 +107,32 @@ static void load(struct cluster *c)
         /* The safe side, unless the node could then never learn better. */
         c->ports.stored = c->certificates.of[TLS_PEER].context != NULL ? UINT32_MAX : ~(1u << PORT_PEERS);
     }
-    for (unsigned port = 0; m != NULL && port < PORTS && !MUTANT(TLS_FORGOTTEN_AT_START); port++) {
-        for (size_t i = 0; c->ports.all[port].name != NULL && i < m->n_tls_required; i++) {
-            c->ports.stored |= (uint32_t)(strcmp(m->tls_required[i], stored_name(c, port)) == 0) << port;
-        }
-    }
     if (m != NULL) {
+        c->ports.stored = MUTANT(TLS_FORGOTTEN_AT_START) ? 0 : bits_of(c, m->tls_required, m->n_tls_required);
+        c->ports.unlocked = bits_of(c, m->unlocked, m->n_unlocked);
         protobuf_c_message_free_unpacked(message, NULL);
     }
 }
 
-/* On the loop, because it happens only when an operator takes such a step. */
-static void store(struct cluster *c, uint32_t required)
+/* On the loop, because it happens only at the first start, and when an operator takes such a step. */
+static void store(struct cluster *c, uint32_t required, uint32_t unlocked)
 {
     Cairn__Cluster__Ports m = CAIRN__CLUSTER__PORTS__INIT;
-    char *names[PORTS];
+    char *names[2][PORTS];
     uint8_t *data = NULL;
     size_t size;
     int rv;
 
-    m.tls_required = names;
-    for (unsigned port = 0; port < PORTS; port++) {
-        if (required >> port & 1) {
-            names[m.n_tls_required++] = (char *)(uintptr_t)stored_name(c, port);
-        }
-    }
+    m.tls_required = names[0];
+    m.n_tls_required = names_of(c, required, m.tls_required);
+    m.unlocked = names[1];
+    m.n_unlocked = names_of(c, unlocked, m.unlocked);
     rv = small_file_encode(PORTS_MAGIC, &m.base, &data, &size);
     rv = rv != 0 ? rv : small_file_replace(c->env, c->id.dir, "ports", data, size);
     free(data);
     if (rv == 0) {
         c->ports.stored = required;
+        c->ports.unlocked = unlocked;
     } else if (rv == ERR_NO_SPACE || rv == ERR_BUSY || rv == ERR_NOMEM) {
         log_event(c->env->logger, LOG_WARN, "ports_not_written", "file=%s/ports err=%s", c->id.dir, err_name(rv));
         c->ports.retry_ms = env_now_ms(c->env) + CLUSTER_STARTS_RETRY_MS;
@@ -123,14 +154,27 @@ static enum tls_mode configured(const struct cluster *c, unsigned port)
     return tls_mode_of(own != NULL ? own : cluster_config_text(m, CLUSTER_CONFIG_TLS));
 }
 
+static bool is_unlocked(const struct cluster *c, const char *listener)
+{
+    const struct metadata_fsm *m = c->metadata.fsm;
+    const char *authentication =
+        cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener, CLUSTER_CONFIG_AUTHENTICATION);
+    const char *authorization =
+        cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, listener, CLUSTER_CONFIG_AUTHORIZATION);
+
+    return strcmp(authentication, "required") != 0 && strcmp(authorization, "enforce") != 0;
+}
+
 void ports_follow(struct cluster *c)
 {
     uint32_t required = 0;
+    uint32_t unlocked = 0;
 
     for (unsigned port = 0; port < PORTS; port++) {
         struct cluster_port *p = &c->ports.all[port];
         enum tls_mode mode = p->name != NULL ? configured(c, port) : TLS_OFF;
         required |= (uint32_t)(mode == TLS_REQUIRED) << port;
+        unlocked |= (uint32_t)(port != PORT_PEERS && p->name != NULL && is_unlocked(c, p->name)) << port;
         mode = p->guarded ? TLS_REQUIRED : mode;
         if (mode != p->mode && c->ports.followed) {
             log_event(c->env->logger, LOG_INFO, "port_changed", "port=%s tls=%s", p->name, tls_mode_name(mode));
@@ -138,8 +182,9 @@ void ports_follow(struct cluster *c)
         p->mode = mode;
     }
     c->ports.followed = c->metadata.confirmed;
-    if (c->metadata.confirmed && required != c->ports.stored && env_now_ms(c->env) >= c->ports.retry_ms) {
-        store(c, required);
+    if (c->metadata.confirmed && (required != c->ports.stored || unlocked != c->ports.unlocked) &&
+        env_now_ms(c->env) >= c->ports.retry_ms) {
+        store(c, required, unlocked);
     }
     transport_set_tls(c->transport, c->ports.all[PORT_PEERS].mode, c->certificates.of[TLS_PEER].context);
 }

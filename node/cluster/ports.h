@@ -38,6 +38,9 @@ struct cluster_certificate {
 const struct cluster_port *cluster_port(const struct cluster *c, unsigned port);
 enum tls_mode cluster_strictest_port(const struct cluster *c, enum tls_role role); /* of those with this role */
 bool cluster_listener_guarded(const struct cluster *c, const char *name);
+/* Whether the listener neither required authentication nor enforced rules when this node last knew the cluster's
+ * configs, even before a restart. False if it never knew them. */
+bool cluster_listener_unlocked(const struct cluster *c, const char *name);
 /* The data directory is older than guarded ports, and the configuration does not say `insecure`. */
 bool cluster_ports_unguarded(const struct cluster *c);
 const struct cluster_certificate *cluster_certificate(const struct cluster *c, enum tls_role role); /* not TLS_CLIENT */

@@ -516,7 +516,7 @@ static void answer(struct kafka_request *r, int16_t version, const void *respons
     int16_t error = kafka_first_error(r->header.api->response->body, version, response);
     int rv = 0;
 
-    if ((r->handler->row->flags & SERVICE_AUDITED) != 0) {
+    if ((r->ctx.call->flags & SERVICE_AUDITED) != 0) {
         kafka_audit(r, response);
     }
     if (error != 0) {

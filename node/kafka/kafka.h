@@ -63,6 +63,10 @@ struct kafka_session {
     struct kafka_frame held;
     struct service_wait start;   /* used while @held waits for this node's start, or because of a quota */
     uint64_t throttled_until_ms; /* the client was told to wait until then */
+    struct {
+        uint64_t until_ms;
+        uint32_t group_crc;
+    } series;                   /* of commits from outside a group; see kafka_offset_commit.c */
     bool bare_tokens;           /* after SaslHandshake 0, tokens come without a request header */
     size_t waiting_bytes;       /* size of the answers that wait for earlier ones */
     size_t out_bytes;           /* size of the answers that the socket has not taken yet; updated by the connection */

@@ -1,5 +1,7 @@
 /* OffsetCommit. */
 #include "node/kafka/kafka_group.h"
+#include "node/service/service_audit.h"
+#include "proto/base/crc32c.h"
 #include "proto/kafka/messages/offset_commit.h"
 
 struct commit_state {
@@ -11,6 +13,19 @@ static void free_state(struct kafka_request *r)
 {
     struct commit_state *state = r->state;
     service_groups_free(state->calls);
+}
+
+/* Tools reset offsets with a commit from outside the group. Consumers that choose their partitions themselves send the
+ * same request every few seconds. So only the first of a series is audited. */
+static bool begins_series(struct kafka_request *r, struct kafka_string group)
+{
+    uint32_t crc = crc32c(0, group.data, (size_t)group.length);
+    uint64_t now_ms = service_deadline_ms(r->service, 0);
+    bool begins = crc != r->session->series.group_crc || now_ms >= r->session->series.until_ms;
+
+    r->session->series.group_crc = crc;
+    r->session->series.until_ms = now_ms + SERVICE_AUDIT_WINDOW_MS;
+    return begins;
 }
 
 /* If the whole commit fails, each partition gets the error, because the response has no other field for it. */
@@ -43,6 +58,9 @@ static void committed(struct service_groups *g)
     if (response.topics == NULL) {
         kafka_drop(r);
         return;
+    }
+    if (commit->generation < 0 && commit->request.error == 0 && begins_series(r, state->message.group_id)) {
+        r->ctx.call = &service_call_reset_offsets;
     }
     kafka_answer(r, &response);
 }

@@ -7,13 +7,14 @@
 
 #define THROTTLE_MAX_MS 1000 /* then a fetch is answered without records, long before its client gives up */
 
-/* Some calls only look, unless their message asks for a change. */
+/* Some calls only look, unless their message asks for a change. A commit from outside the group is a reset. */
 static const struct service_call *row_of(const struct native_handler *handler, const void *message)
 {
     const Cairn__Native__ClusterConfigRequest *config = message;
     const Cairn__Native__UpgradeClusterRequest *upgrade = message;
     const Cairn__Native__DrainNodeRequest *drain = message;
     const Cairn__Native__ChangeNodeRequest *node = message;
+    const Cairn__Native__CommitOffsetsRequest *commit = message;
 
     switch (handler->call) {
     case CALL_CLUSTER_CONFIG:
@@ -24,6 +25,8 @@ static const struct service_call *row_of(const struct native_handler *handler, c
         return node->change == 0 ? &service_call_list_nodes : handler->row;
     case CALL_DRAIN_NODE:
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
+    case CALL_COMMIT_OFFSETS:
+        return commit->generation < 0 ? &service_call_reset_offsets : handler->row;
     default:
         return handler->row;
     }
@@ -123,7 +126,8 @@ static int pass(struct native_session *session, const struct native_handler *han
     if (awaits_start(session, handler->call)) {
         return may_wait ? park(session, handler, call->frame, service_has_started, SERVICE_START_TIMEOUT_MS)
                         : refuse(session, call->frame, ERR_LEADER_NOT_READY,
-                                 "this node has had no contact with the metadata leader since it started");
+                                 "this node has had no contact with the metadata leader since it started; "
+                                 "its admin.sock still answers");
     }
     rv = service_admit(session->service, &session->ctx, &session->who, errmsg);
     if (rv != 0) {

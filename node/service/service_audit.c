@@ -82,10 +82,11 @@ static void write_event(struct service *s, const struct event *e, uint64_t count
     char user[sizeof e->user];
     char detail[sizeof e->detail];
 
+    log_quote(detail, sizeof detail, e->detail);
     log_event(s->env->logger, LOG_INFO, "audit",
-              "user=%s address=%s listener=%s call=%s outcome=%s count=%llu detail=%s",
+              "user=%s address=%s listener=%s call=%s outcome=%s count=%llu%s detail=%s",
               log_quote(user, sizeof user, e->user), e->host, e->listener, e->call, e->outcome,
-              (unsigned long long)count, log_quote(detail, sizeof detail, e->detail));
+              (unsigned long long)count, strlen(detail) + sizeof "\\x00" > sizeof detail ? " cut=true" : "", detail);
     if (!s->ending && service_access_state(s)->used) {
         write_record(s, e, count, request);
     }
@@ -94,13 +95,14 @@ static void write_event(struct service *s, const struct event *e, uint64_t count
 void service_audit(struct service *s, const struct service_context *ctx, const char *detail, const char *error,
                    bool effective)
 {
+    const char *outcome = error != NULL ? error : effective ? "done" : "unchanged";
     struct event e;
 
-    if (!effective) {
-        audit_repeated(s, ctx, ctx->who->principal, error != NULL ? error : "unchanged", detail);
+    if (!effective || (ctx->call->flags & SERVICE_COUNTED) != 0) {
+        audit_repeated(s, ctx, ctx->who->principal, outcome, detail);
         return;
     }
-    describe(&e, ctx, ctx->who->principal, error != NULL ? error : "done", detail);
+    describe(&e, ctx, ctx->who->principal, outcome, detail);
     write_event(s, &e, 1, detail);
 }
 

@@ -47,16 +47,10 @@ void service_guard_free(struct service_guard *g)
     free(g);
 }
 
-static const char *setting(const struct service *s, enum cluster_config own, enum cluster_config all,
-                           const char *listener)
-{
-    const char *value = cluster_config_named(service_metadata(s), own, listener);
-    return value != NULL ? value : cluster_config_text(service_metadata(s), all);
-}
-
 enum guard_authentication guard_authentication(const struct service *s, const char *listener)
 {
-    const char *value = setting(s, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, CLUSTER_CONFIG_AUTHENTICATION, listener);
+    const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener,
+                                          CLUSTER_CONFIG_AUTHENTICATION);
     value = cluster_listener_guarded(s->cluster, listener) ? "required" : value;
     return strcmp(value, "off") == 0        ? AUTHENTICATION_OFF
            : strcmp(value, "optional") == 0 ? AUTHENTICATION_OPTIONAL
@@ -65,7 +59,8 @@ enum guard_authentication guard_authentication(const struct service *s, const ch
 
 enum guard_authorization guard_authorization(const struct service *s, const char *listener)
 {
-    const char *value = setting(s, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, CLUSTER_CONFIG_AUTHORIZATION, listener);
+    const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHORIZATION, listener,
+                                          CLUSTER_CONFIG_AUTHORIZATION);
     return strcmp(value, "off") == 0      ? AUTHORIZATION_OFF
            : strcmp(value, "report") == 0 ? AUTHORIZATION_REPORT
                                           : AUTHORIZATION_ENFORCE;

@@ -10,6 +10,7 @@
 #define ACL__ ACL_NOTHING
 #define OPEN SERVICE_OPEN
 #define AUDITED SERVICE_AUDITED
+#define COUNTED SERVICE_COUNTED
 #define BY_ITEM SERVICE_BY_ITEM
 #define EARLY SERVICE_EARLY
 #define PRODUCES SERVICE_PRODUCES
@@ -64,7 +65,13 @@ bool service_checks_rights(const struct service *s, const struct service_context
 
 bool service_can_judge(const struct service *s, const struct service_context *ctx)
 {
-    return is_local(ctx) || service_is_current(s) || (ctx->call->flags & SERVICE_EARLY) != 0;
+    if (is_local(ctx) || service_is_current(s)) {
+        return true;
+    }
+    /* A node that is not part of a cluster yet has nothing to hide. */
+    return (ctx->call->flags & SERVICE_EARLY) != 0 &&
+           ((ctx->call->flags & SERVICE_OPEN) != 0 || !cluster_formed(s->cluster) ||
+            cluster_listener_unlocked(s->cluster, ctx->listener));
 }
 
 bool service_may(const struct service *s, const struct service_context *ctx, enum acl_operation operation,

@@ -15,9 +15,12 @@ enum service_call_flag {
     SERVICE_OPEN = 1,    /* needs no authentication */
     SERVICE_AUDITED = 2, /* administrative: the door writes it to the audit log */
     SERVICE_BY_ITEM = 4, /* the handler or the verb asks for the right on the cluster, and service_admit() does not */
-    /* For operators who look for a fault: it is served before this node's metadata is current, by the rules that the
-     * node knows then. */
+    /* For operators who look for a fault: it is served before this node's metadata is current, but only on
+     * listeners that had no locks. */
     SERVICE_EARLY = 8,
+    /* With SERVICE_AUDITED: ordinary users may call it, so it is audited within the limits for refusals. They cannot
+     * push the changes of administrators out of the audit log. */
+    SERVICE_COUNTED = 1024,
     /* which quota it uses */
     SERVICE_PRODUCES = 16,
     SERVICE_FETCHES = 32,

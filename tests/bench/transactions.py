@@ -14,7 +14,7 @@ from cluster import Cluster  # noqa: E402
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", default="10")
-    parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
+    parser.add_argument("--build", type=os.path.abspath, default=os.path.join(HERE, "..", "..", "build", "release"))
     parser.add_argument("--cairnd", help="another build of the node")
     args = parser.parse_args()
     with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster:

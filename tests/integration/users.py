@@ -1,6 +1,8 @@
 """Users, their passwords and tokens, the way from report to enforce, quotas and the audit log, with real nodes."""
+import concurrent.futures
 import json
 import os
+import re
 import subprocess
 import time
 
@@ -11,6 +13,7 @@ from wire import Kafka, Native
 
 ALICE = {"user": "alice", "password": PASSWORD}
 BILLING = {"user": "billing", "password": PASSWORD}
+LEADER_NOT_READY = 17
 
 
 def works(door):
@@ -155,6 +158,39 @@ def audit_records(cluster):
     return [json.loads(line) for line in cluster.cairn("consume --topic __cairn_audit", None, profile=ALICE).splitlines()]
 
 
+def resets_are_audited(cluster):
+    cluster.cairn("group reset-offsets billing --topic payments-eu --to-earliest --execute", profile=BILLING)
+    for node in cluster.running():  # one of them is the coordinator
+        with Kafka(node) as client:
+            check(not client.scram("alice", PASSWORD).errors(), "log in")
+            for offset in range(5):
+                client.ask("offset_commit", 8, group_id="billing", member_id="", generation_id_or_member_epoch=-1,
+                           name="payments-eu", committed_offset=offset)
+    found = re.findall(r"user=\"(\w+)\".* call=reset_offsets outcome=done .*billing", "".join(n.log() for n in cluster.running()))
+    check(sorted(found) == ["alice", "billing"], "resets of offsets are audited for %s" % found)
+
+
+def alone_after_a_restart(cluster):
+    """Without a majority a node knows no rules. Only listeners that had no locks tell anything then."""
+    node = cluster.nodes[1]
+    cluster.cairn("config set listener.client.authentication=optional listener.client.authorization=off")
+    settle(cluster)
+    for each in cluster.running():
+        each.kill()
+    node.start()
+    cluster.cairn("cluster status", None, "metadata")
+    check(not Native(node).ask("cluster_status").errors(), "a listener without locks tells nothing")
+    check(Http(node).ask("health", method="GET", target="/health").all("status") == [200], "/health is locked")
+    check(Http(node).ask("metrics", method="GET", target="/metrics").all("status") == [503], "anybody sees the metrics")
+    node.kill()
+    os.remove(os.path.join(node.data_dir, "ports"))  # what is not known is locked
+    node.start()
+    cluster.cairn("cluster status", None, "metadata")
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:  # each call waits for the majority for some seconds
+        answers = list(pool.map(lambda call: Native(node).ask(call), ("cluster_status", "cluster_config", "survey", "change_node")))
+    check(all(a.errors() == [LEADER_NOT_READY] for a in answers), "anybody gets %s" % answers)
+
+
 def report_then_enforce(env):
     with Locked(env.build_dir, 3) as cluster:
         def work():
@@ -185,6 +221,7 @@ def report_then_enforce(env):
             check(not client.scram("billing", PASSWORD).errors() and works(client), "log in")
             cluster.cairn("config set authentication=off", 1, "billing")
         work()
+        resets_are_audited(cluster)
         check("cards" not in cluster.cairn("topic list", profile=BILLING), "the list has a forbidden topic")
         cluster.cairn("acl deny '*' --write 'pay*' --host 127.0.0.0/8")
         settle(cluster)
@@ -201,6 +238,7 @@ def report_then_enforce(env):
         counts = [int(line.split("count=")[1].split()[0]) for line in cluster.nodes[2].log().splitlines()
                   if "listener=kafka call=list_offsets outcome=refused" in line]
         check(sum(counts) >= 300 and len(counts) <= 4, "300 equal refusals are logged as %s" % counts)
+        alone_after_a_restart(cluster)
 
 
 # ---- quotas: a busy machine can only make clients slower, so only the lower limits of times are checked ----
