@@ -72,4 +72,7 @@ struct control_move {
 };
 int control_move(struct control *c, struct control_move *moves, size_t n, Cairn__Command__MetadataCommand **out) MUST_USE;
 
+/* Propose the highest cluster version that all nodes know. The caller sets @proposal->done. */
+void control_finalize(struct cluster *cluster, struct cluster_proposal *proposal);
+
 #endif

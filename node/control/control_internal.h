@@ -21,6 +21,7 @@ bool members_is_listed(const struct control *c, const struct core_member *m);
 /* ---- missing.c: for how long nodes have been missing, on the metadata's leader ------------------------------- */
 
 struct missing {
+    uint64_t founders_until_ms; /* a new cluster waits until then for its last founder; 0: it does not wait */
     int64_t tick_ms; /* of the last tick; 0: this node did not lead then */
     struct {
         uint32_t node;

@@ -10,6 +10,7 @@
 #define CONTROL_MOVES_LOOKS 64      /* groups that wait for their turn and are looked at in a round */
 #define CONTROL_MOVES_VAIN_MS 10000 /* a copy that comes no closer for so long keeps no other group waiting */
 #define CONTROL_MOVES_SOON_MS 100   /* ... while their members change */
+#define CONTROL_FOUNDERS_MS 5000    /* how long a new cluster waits for its last founder before it sets its version */
 #define CONTROL_VOTER_GONE_MS 60000 /* a node loses its vote in the metadata group after it has been missing so long */
 #define CONTROL_MISSING_TICK_MAX_MS 500 /* of a longer time between two ticks, this node itself stood still */
 #define CONTROL_EVACUATE_MS 500     /* how often replicas are looked for on nodes that leave or are dead */

@@ -42,6 +42,17 @@ void control_change_node(struct control *c, uint32_t node, enum metadata_node_ch
     cluster_propose(c->cluster, &command, proposal);
 }
 
+void control_finalize(struct cluster *cluster, struct cluster_proposal *proposal)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetClusterVersion body = CAIRN__COMMAND__SET_CLUSTER_VERSION__INIT;
+
+    body.version = metadata_fsm_version_possible(cluster_metadata(cluster));
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CLUSTER_VERSION;
+    command.set_cluster_version = &body;
+    cluster_propose(cluster, &command, proposal);
+}
+
 static void committed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     container_of(proposal, struct missing, proposal)->proposing = false; /* a lost step only makes healing later */
@@ -77,12 +88,31 @@ static void count(struct control *c, const struct metadata_node *n, uint64_t pas
     }
 }
 
+/* A founder may be lost before it has registered. At its first version the cluster would never free space or heal. */
+static void await_founders(struct control *c, uint64_t now_ms)
+{
+    struct missing *m = &c->missing;
+
+    if (!cluster_leads_metadata(c->cluster) || !metadata_fsm_founding(c->metadata)) {
+        m->founders_until_ms = 0;
+    } else if (m->founders_until_ms == 0) {
+        m->founders_until_ms = now_ms + CONTROL_FOUNDERS_MS;
+    } else if (now_ms >= m->founders_until_ms && !m->proposing) {
+        m->founders_until_ms = 0;
+        m->proposing = true;
+        m->proposal.done = committed;
+        m->proposal.timeout_ms = CONTROL_PROPOSAL_TIMEOUT_MS;
+        control_finalize(c->cluster, &m->proposal);
+    }
+}
+
 void missing_tick(struct control *c, uint64_t now_ms)
 {
     struct missing *m = &c->missing;
     int64_t tick_ms = MUTANT(MISSING_BY_WALL_CLOCK) ? env_wall_ms(c->env) : (int64_t)now_ms;
     int64_t passed_ms = m->tick_ms == 0 || tick_ms < m->tick_ms ? 0 : tick_ms - m->tick_ms;
 
+    await_founders(c, now_ms);
     if (!cluster_leads_metadata(c->cluster) || metadata_fsm_version(c->metadata) < METADATA_NODES_VERSION) {
         m->tick_ms = 0;
         memset(m->counts, 0, sizeof m->counts);

@@ -24,19 +24,14 @@ static void current(struct cluster_barrier *barrier, int error)
 {
     struct service_upgrade *u = container_of(barrier, struct service_upgrade, barrier);
     const struct metadata_fsm *m = service_metadata(u->service);
-    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
-    Cairn__Command__SetClusterVersion body = CAIRN__COMMAND__SET_CLUSTER_VERSION__INIT;
 
     if (error != 0 || !u->finalize || metadata_fsm_version(m) >= metadata_fsm_version_possible(m)) {
         finish(u, error, "");
         return;
     }
-    body.version = metadata_fsm_version_possible(m);
-    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CLUSTER_VERSION;
-    command.set_cluster_version = &body;
     u->proposal.done = raised;
     u->proposal.timeout_ms = u->timeout_ms;
-    cluster_propose(u->service->cluster, &command, &u->proposal);
+    control_finalize(u->service->cluster, &u->proposal);
 }
 
 void service_upgrade(struct service *s, const struct service_context *ctx, struct service_upgrade *u)

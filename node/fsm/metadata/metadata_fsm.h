@@ -242,6 +242,8 @@ uint32_t metadata_fsm_version(const struct metadata_fsm *m);
  * so the client should try again; ERR_VERSION an operator must finalize an upgrade. */
 int metadata_fsm_require(const struct metadata_fsm *m, uint32_t version, const char *what, char *text) MUST_USE;
 uint32_t metadata_fsm_version_possible(const struct metadata_fsm *m); /* the newest that all registered nodes know */
+/* The cluster is new, and its version is still low because a founder has not told which program it runs. */
+bool metadata_fsm_founding(const struct metadata_fsm *m);
 /* What the configs of @t demand with the present cluster version. */
 struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, const struct metadata_topic *t);
 /* Value of a topic's config: the one that was set, or the default. NULL: the key does not exist. */

@@ -20,6 +20,11 @@ uint32_t metadata_fsm_version(const struct metadata_fsm *m)
     return m->cluster_version;
 }
 
+bool metadata_fsm_founding(const struct metadata_fsm *m)
+{
+    return m->founding && m->cluster_version < metadata_fsm_version_possible(m);
+}
+
 uint32_t metadata_fsm_version_possible(const struct metadata_fsm *m)
 {
     uint32_t version = m->n_nodes == 0 ? m->cluster_version : METADATA_COMMAND_VERSION;
