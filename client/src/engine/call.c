@@ -249,6 +249,15 @@ static void call_attempt(struct engine_call *c)
                  quick ? engine->config.request_timeout_ms * NS_PER_MS : c->deadline_ns - engine->now_ns + NS_PER_S);
 }
 
+/* The question for a leader waits at a silent node, and another node could answer it now. */
+static bool call_has_better_node(struct engine_call *c)
+{
+    bool waits = (c->finding || c->call == CALL_METADATA) && c->request->conn->suspect;
+    struct conn *other = waits ? conn_any(c->engine, c->last) : NULL;
+
+    return other != NULL && !other->suspect;
+}
+
 static void call_turn(struct engine_call *c)
 {
     struct engine *engine = c->engine;
@@ -270,7 +279,7 @@ static void call_turn(struct engine_call *c)
         call_end(c, ERR_TIMEOUT, NULL);
         return;
     }
-    if (c->request != NULL && engine->now_ns >= c->attempt_deadline_ns) { /* hangs: ask somebody else */
+    if (c->request != NULL && (engine->now_ns >= c->attempt_deadline_ns || call_has_better_node(c))) { /* ask another */
         c->request->conn->suspect = c->request->conn->suspect || !c->request->patient;
         request_abandon(c->request);
         c->request = NULL;

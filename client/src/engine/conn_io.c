@@ -2,6 +2,7 @@
  * a few large sends. */
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "client/src/engine/conn.h"
 
@@ -9,6 +10,15 @@ static void conn_start_close(struct conn *conn)
 {
     conn_detach(conn, conn->down_err, NULL);
     conn->engine->io->close(conn->engine->io, conn);
+}
+
+/* All connections to a silent node would keep a question waiting. */
+static void suspect_node(const struct conn *silent)
+{
+    list_for_each (pos, &silent->engine->conns) {
+        struct conn *conn = list_entry(pos, struct conn, link);
+        conn->suspect = conn->suspect || conn->greeter == silent->greeter;
+    }
 }
 
 static void conn_tick(struct conn *conn)
@@ -32,7 +42,7 @@ static void conn_tick(struct conn *conn)
         owes = owes || !r->patient;
     }
     if (owes && now - conn->received_ns >= CONN_SILENCE_MS * NS_PER_MS) {
-        conn->suspect = true;
+        suspect_node(conn);
         meta_node_doubt(engine, conn->node);
     }
 }
@@ -105,25 +115,44 @@ void conns_flush(struct engine *engine)
     }
 }
 
-/* Connects to one more candidate: known nodes and bootstrap addresses, in turn. */
+static bool is_connected(struct engine *engine, const char *address)
+{
+    list_for_each (pos, &engine->conns) {
+        const struct conn *conn = list_entry(pos, struct conn, link);
+        if (conn->lane == LANE_MAIN && conn->state == CONN_READY && strcmp(conn->address, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Connects to one more candidate: known nodes and bootstrap addresses, in turn. If all are connected, it takes the next
+ * one all the same: an address may lead to several nodes. */
 static void conn_bootstrap(struct engine *engine)
 {
     unsigned nodes = HASH_COUNT(engine->meta.nodes);
-    unsigned pick = engine->bootstrap_next++ % (nodes + engine->config.bootstrap_count);
-    struct meta_node *node = engine->meta.nodes;
+    unsigned candidates = nodes + engine->config.bootstrap_count;
+    unsigned tried = 0;
+    struct meta_node *node;
+    const char *address;
     struct conn *conn;
     int rv;
 
-    if (pick < nodes) {
-        for (unsigned i = 0; i < pick; i++) {
+    do {
+        unsigned pick = engine->bootstrap_next++ % candidates;
+        node = engine->meta.nodes;
+        for (unsigned i = 0; i < pick && node != NULL; i++) {
             node = node->hh.next;
         }
+        address = node != NULL ? node->address : engine->config.bootstrap[pick - nodes];
+    } while (tried++ < candidates && is_connected(engine, address));
+    if (node != NULL) {
         (void)meta_conn(engine, node, LANE_MAIN);
         return;
     }
-    rv = conn_open(engine, engine->config.bootstrap[pick - nodes], NULL, LANE_MAIN, &conn);
+    rv = conn_open(engine, address, NULL, LANE_MAIN, &conn);
     if (rv != 0) {
-        snprintf(engine->trouble, sizeof engine->trouble, "%.100s: %s", engine->config.bootstrap[pick - nodes], err_text(rv));
+        snprintf(engine->trouble, sizeof engine->trouble, "%.100s: %s", address, err_text(rv));
     }
 }
 

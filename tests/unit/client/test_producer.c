@@ -306,25 +306,28 @@ static void silent_leader_gives_unknown_then_a_new_epoch_goes_on(void **state)
 static void a_moved_leader_is_found_when_the_old_one_is_silent(void **state)
 {
     struct producer_config config;
-    struct world w;
-    struct load *l;
-    uint64_t began;
 
     config_default(&config);
-    world_init(&w, 1, 6);
-    l = load_new(&w, &config);
-    load_first(l);
-    assert_true(world_run(&w, 1000, load_done, l));
-    w.node_deaf[1] = true;
-    load_run(l, 100, 100);
-    world_move_leader(&w, 0, 2);
-    began = w.now_ns;
-    assert_true(world_run(&w, 10000, load_done, l));
-    assert_true(w.now_ns - began < 2 * NS_PER_S);
-    assert_int_equal(l->counts[0], 101);
-    load_check(l);
-    load_free(l);
-    world_close(&w);
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct world w;
+        struct load *l;
+        uint64_t began;
+
+        world_init(&w, 1, seed);
+        l = load_new(&w, &config);
+        load_first(l);
+        assert_true(world_run(&w, 1000, load_done, l));
+        w.node_deaf[1] = true;
+        load_run(l, 100, 100);
+        world_move_leader(&w, 0, 2);
+        began = w.now_ns;
+        assert_true(world_run(&w, 10000, load_done, l));
+        assert_in_range(w.now_ns - began, 0, NS_PER_S); /* no question waits for its timeout at the silent node */
+        assert_int_equal(l->counts[0], 101);
+        load_check(l);
+        load_free(l);
+        world_close(&w);
+    }
 }
 
 /* The old leader is cut off from its peers. It answers, but it never learns who leads now. */
