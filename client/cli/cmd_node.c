@@ -26,6 +26,7 @@ static const struct arg drain_table[] = {
 static const struct arg undrain_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct drain_args, wait), NULL,
      "first wait up to a minute until all replicas of the node are level, after a restart for example"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct drain_args, dry_run), NULL, "only show the state of the node"},
     {0},
 };
 
@@ -189,7 +190,7 @@ static int run_undrain(struct cli *cli, const struct command *command, int argc,
         }
         cairn_drain_info_free(info);
     }
-    rv = ask(cli, (uint32_t)node, CAIRN_DRAIN_END, false, NULL, &info);
+    rv = ask(cli, (uint32_t)node, a.dry_run ? CAIRN_DRAIN_TELL : CAIRN_DRAIN_END, false, NULL, &info);
     if (rv != EXIT_OK) {
         return rv;
     }

@@ -284,6 +284,7 @@ struct alter_args {
     uint32_t partitions;
     uint32_t replicas;
     struct arg_list configs;
+    bool dry_run;
 };
 
 static const struct arg alter_table[] = {
@@ -293,12 +294,13 @@ static const struct arg alter_table[] = {
      "have N replicas of each partition; they are copied while the topic is used"},
     {"config", 'c', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE",
      "a new value; NAME= resets it to the default; can be repeated"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct alter_args, dry_run), NULL, "only check whether the change is possible"},
     {0},
 };
 
-static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas)
+static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas, bool dry_run)
 {
-    struct cairn_partition_goal *goals;
+    struct cairn_move *goals;
     struct cairn_topic_info *info;
     struct cairn_error error;
     uint32_t n = COORDINATORS;
@@ -317,15 +319,38 @@ static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas)
         return EXIT_FAILED;
     }
     for (uint32_t i = 0; i < n; i++) {
-        goals[i] = (struct cairn_partition_goal){.partition = i, .replicas = replicas};
+        goals[i] = (struct cairn_move){.topic = name, .partition = i, .replicas = replicas};
     }
-    rv = cairn_admin_move_partitions(cli->client, name, goals, n, cli_left_ms(cli), &error);
+    rv = cairn_admin_start_moves(cli->client, goals, n, dry_run, cli_left_ms(cli), &error);
+    for (uint32_t i = 0; i < n && rv == 0; i++) {
+        error = goals[i].result;
+        rv = error.code;
+    }
     free(goals);
     if (rv != 0) {
         return cli_fail(&error);
     }
     cli_warn_replicas(replicas);
     return EXIT_OK;
+}
+
+static int alter_dry_run(struct cli *cli, const char *name, const struct alter_args *a,
+                         const struct cairn_setting *settings)
+{
+    struct cairn_error error;
+    int rv = cairn_admin_check_topic_change(cli->client, name, settings, a->configs.count, a->partitions,
+                                            cli_left_ms(cli), &error);
+
+    if (rv != 0) {
+        return cli_fail(&error);
+    }
+    rv = a->replicas > 0 ? alter_replicas(cli, name, a->replicas, true) : EXIT_OK;
+    if (rv == EXIT_OK && cli->json) {
+        json_print(json_pack("{s:s, s:b}", "topic", name, "altered", false));
+    } else if (rv == EXIT_OK) {
+        printf("Topic %s could be altered.\n", name);
+    }
+    return rv;
 }
 
 static int run_alter(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -347,13 +372,16 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     if (rv != EXIT_OK) {
         return rv;
     }
+    if (a.dry_run) {
+        return alter_dry_run(cli, name, &a, settings);
+    }
     if ((a.configs.count > 0 &&
          cairn_admin_alter_topic(cli->client, name, settings, a.configs.count, cli_left_ms(cli), &error) != 0) ||
         (a.partitions > 0 &&
          cairn_admin_create_partitions(cli->client, name, a.partitions, cli_left_ms(cli), &error) != 0)) {
         return cli_fail(&error);
     }
-    rv = a.replicas > 0 ? alter_replicas(cli, name, a.replicas) : EXIT_OK;
+    rv = a.replicas > 0 ? alter_replicas(cli, name, a.replicas, false) : EXIT_OK;
     return rv != EXIT_OK ? rv : cli_done(cli, "topic", name, "altered");
 }
 

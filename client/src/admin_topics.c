@@ -51,8 +51,8 @@ int cairn_admin_create_topic(struct cairn_client *client, const struct cairn_top
     return rv;
 }
 
-int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
-                            size_t config_count, uint32_t timeout_ms, struct cairn_error *error)
+static int alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
+                       size_t config_count, bool trial, uint32_t timeout_ms, struct cairn_error *error)
 {
     struct admin_call a = {.client = client, .call = CALL_ALTER_TOPIC, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__AlterTopicRequest m = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
@@ -67,7 +67,7 @@ int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const
     if (m.configs == NULL) {
         return error_set(error, ERR_NOMEM, "%s: out of memory", what);
     }
-    m.name = admin_borrow(name);
+    *(trial ? &m.trial : &m.name) = admin_borrow(name);
     m.n_configs = config_count;
     m.timeout_ms = timeout_ms;
     rv = admin_run_packed(&a, &m.base, what, error);
@@ -76,8 +76,8 @@ int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const
     return rv;
 }
 
-int cairn_admin_create_partitions(struct cairn_client *client, const char *name, uint32_t total, uint32_t timeout_ms,
-                                  struct cairn_error *error)
+static int create_partitions(struct cairn_client *client, const char *name, uint32_t total, bool trial,
+                             uint32_t timeout_ms, struct cairn_error *error)
 {
     struct admin_call a = {.client = client, .call = CALL_CREATE_PARTITIONS, .timeout_ms = timeout_ms};
     Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
@@ -86,12 +86,31 @@ int cairn_admin_create_partitions(struct cairn_client *client, const char *name,
     if (rv != 0) {
         return rv;
     }
-    m.name = admin_borrow(name);
+    *(trial ? &m.trial : &m.name) = admin_borrow(name);
     m.partitions = total;
     m.timeout_ms = timeout_ms;
     rv = admin_run_packed(&a, &m.base, "create partitions", error);
     admin_release(&a);
     return rv;
+}
+
+int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
+                            size_t config_count, uint32_t timeout_ms, struct cairn_error *error)
+{
+    return alter_topic(client, name, configs, config_count, false, timeout_ms, error);
+}
+
+int cairn_admin_create_partitions(struct cairn_client *client, const char *name, uint32_t total, uint32_t timeout_ms,
+                                  struct cairn_error *error)
+{
+    return create_partitions(client, name, total, false, timeout_ms, error);
+}
+
+int cairn_admin_check_topic_change(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
+                                   size_t config_count, uint32_t total, uint32_t timeout_ms, struct cairn_error *error)
+{
+    int rv = config_count > 0 ? alter_topic(client, name, configs, config_count, true, timeout_ms, error) : 0;
+    return rv != 0 || total == 0 ? rv : create_partitions(client, name, total, true, timeout_ms, error);
 }
 
 int cairn_admin_delete_topic(struct cairn_client *client, const char *name, uint32_t timeout_ms,

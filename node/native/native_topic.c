@@ -114,7 +114,8 @@ int native_alter_topic(struct native_session *session, struct native_call *call)
     if (!take_configs(r, m->configs, m->n_configs)) {
         return 0;
     }
-    r->topic.name = m->name;
+    r->topic.validate_only = m->trial[0] != '\0';
+    r->topic.name = r->topic.validate_only ? m->trial : m->name;
     native_limit(&r->request, m->timeout_ms);
     r->topic.done = altered;
     service_alter_topic(session->service, &r->request.ctx, &r->topic);
@@ -128,7 +129,8 @@ int native_create_partitions(struct native_session *session, struct native_call 
     if (r == NULL) {
         return ERR_NOMEM;
     }
-    r->topic.name = m->name;
+    r->topic.validate_only = m->trial[0] != '\0';
+    r->topic.name = r->topic.validate_only ? m->trial : m->name;
     r->topic.partitions = m->partitions;
     native_limit(&r->request, m->timeout_ms);
     r->topic.done = altered;

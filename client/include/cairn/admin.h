@@ -279,6 +279,11 @@ CAIRN_API int cairn_admin_node_status(struct cairn_client *client, const struct 
  */
 CAIRN_API int cairn_admin_create_partitions(struct cairn_client *client, const char *name, uint32_t total,
                                             uint32_t timeout_ms, struct cairn_error *error);
+/* Changes nothing. Fails as cairn_admin_alter_topic() would with @configs, or cairn_admin_create_partitions() with
+ * @total, unless that is 0. */
+CAIRN_API int cairn_admin_check_topic_change(struct cairn_client *client, const char *name,
+                                             const struct cairn_setting *configs, size_t config_count, uint32_t total,
+                                             uint32_t timeout_ms, struct cairn_error *error);
 /* Also works while the metadata group has no leader. */
 CAIRN_API int cairn_admin_list_nodes(struct cairn_client *client, uint32_t timeout_ms, struct cairn_node_list **list,
                                      struct cairn_error *error);
