@@ -52,6 +52,17 @@ void rest_finish(struct rest *r)
 
 static void confirm(struct rest *r);
 
+/* A message may quote a name that is not UTF-8, or be cut within a character. JSON could not carry it. */
+static void make_printable(char *text)
+{
+    json_t *valid = json_string(text);
+
+    for (char *c = text; valid == NULL && *c != '\0'; c++) {
+        *c = (unsigned char)*c < 0x80 ? *c : '?';
+    }
+    json_decref(valid);
+}
+
 void rest_fail(struct rest *r, unsigned code, const char *fmt, ...)
 {
     char text[4096];
@@ -65,6 +76,7 @@ void rest_fail(struct rest *r, unsigned code, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
+    make_printable(text);
     rewind(r->out.f); /* nothing that was written so far counts */
     fprintf(r->out.f, "{\"error_code\":%u,\"message\":", code);
     json_printer_text(&r->out, text);

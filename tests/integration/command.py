@@ -5,6 +5,7 @@ import concurrent.futures
 import json
 import os
 import re
+import select
 import shlex
 import signal
 import socket
@@ -161,16 +162,15 @@ def silent_cluster(program, example):
         with socket.socket() as silent:
             silent.bind(("127.0.0.1", 0))
             silent.listen(16)
-            silent.settimeout(MARGIN_S)
             address = "127.0.0.1:%d" % silent.getsockname()[1]
             p = program.start(example.arguments, bootstrap=address, timeout_s=MISSING_S if number is None else 60,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             p.stdin.write(example.input or LINES)  # some commands read it before they connect
             p.stdin.close()
             p.stdin = None
-            connection, _ = silent.accept()
             begin = time.monotonic()
             if number is not None:
+                check(select.select([silent], [], [], 50)[0], "%s does not connect" % example.name)
                 p.send_signal(number)
             try:
                 _, err = p.communicate(timeout=MISSING_S + MARGIN_S)
@@ -178,8 +178,6 @@ def silent_cluster(program, example):
                 p.kill()
                 p.communicate()
                 check(False, "%s: signal %s does not end it while it waits for the cluster" % (example.name, number))
-            finally:
-                connection.close()
             wanted = 3 if number is None else 128 + number
             check(p.returncode == wanted, "%s: ended with %d, not %d after signal %s and %.1f s: %s" %
                   (example.name, p.returncode, wanted, number, time.monotonic() - begin, err))
@@ -216,6 +214,7 @@ def odd_names(program, example):
     for arguments in (words, words + [b"--json"]):
         code, out, err = program.run(arguments, stdin=b'{"value": "one"}\n')
         check(code == 0 or err, "%s ends with %d and says nothing" % (arguments, code))
+        check(code != 3, "%s takes a wrong name for a cluster that does not answer: %s" % (arguments, err))
         if b"--json" in arguments:
             parse(out, str(arguments)) if out else check(code != 0, "%s prints nothing" % arguments)
 
