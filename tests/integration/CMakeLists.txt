@@ -34,7 +34,7 @@ foreach(program ${example_programs})
     set_target_properties(${program} PROPERTIES C_STANDARD 11 C_EXTENSIONS OFF RUNTIME_OUTPUT_DIRECTORY ${examples})
 endforeach()
 
-# One ctest for each scenario of run.py, alone on the machine: they measure gaps, and each runs three processes or more.
+# One ctest for each scenario of run.py.
 if(TARGET cairnd)
     find_package(Python3 COMPONENTS Interpreter REQUIRED)
     set(scale 1)
@@ -48,7 +48,7 @@ if(TARGET cairnd)
                  command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)
         add_test(NAME integration_${name}
                  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
-        set_tests_properties(integration_${name} PROPERTIES LABELS integration TIMEOUT 300 RUN_SERIAL TRUE
+        set_tests_properties(integration_${name} PROPERTIES LABELS integration TIMEOUT 300
                              ENVIRONMENT "CAIRN_TEST_SCALE=${scale};PYTHONDONTWRITEBYTECODE=1")
     endforeach()
     foreach(name every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room

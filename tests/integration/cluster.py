@@ -1,8 +1,6 @@
 """A cluster of real cairnd processes on loopback, and the faults that tests cause in it. Standard library only.
 
-Free ports are found by binding to port 0. If another program takes such a port before the node does, the node is
-started again on another port, unless the first one is already known to others. All files are in one temporary
-directory. Processes are ended by their pid, also when the test fails (atexit).
+All files are in one temporary directory. Processes are ended by their pid, also when the test fails (atexit).
 
 `power_cut` kills all processes at once. The kernel still has its page cache then, so no data is lost. The simulator
 (tests/sim) tests the loss of data that was not synced.
@@ -10,6 +8,7 @@ directory. Processes are ended by their pid, also when the test fails (atexit).
 import atexit
 import json
 import os
+import random
 import shutil
 import signal
 import socket
@@ -60,17 +59,27 @@ def wait_until(what, condition, limit_s=20.0, interval_s=0.02):
         time.sleep(interval_s)
 
 
+_claims = []
+
+
 def free_ports(n):
-    """Finds all ports at once, so that they differ."""
-    sockets = []
-    for _ in range(n):
-        s = socket.socket()
-        s.bind(("127.0.0.1", 0))
-        sockets.append(s)
-    ports = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
-    return ports
+    """Ports that stay free for this process until it ends, also while a node is down. They lie below those that the kernel
+    gives to connections, and tests that run at the same time claim them by the name of a socket."""
+    ports = []
+    for port in random.SystemRandom().sample(range(10000, 32000), 1000):
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind("\0cairn-test-port-%d" % port)
+            with socket.socket() as trial:
+                trial.bind(("", port))
+        except OSError:
+            claim.close()
+            continue
+        _claims.append(claim)
+        ports.append(port)
+        if len(ports) == n:
+            return ports
+    raise TestFailure("found no %d free ports" % n)
 
 
 class Node:

@@ -11,8 +11,7 @@ from operating import Operator
 
 def start_cluster(env, nodes):
     cluster = Cluster(os.path.join(env.build_dir, "node", "cairnd"), nodes=nodes)
-    taken = {port for n in cluster.nodes.values() for port in (n.peer_port, n.client_port, n.kafka_port)}
-    for node, port in zip(cluster.nodes.values(), set(free_ports(len(taken) + nodes)) - taken):
+    for node, port in zip(cluster.nodes.values(), free_ports(nodes)):
         node.config["http.listen"] = "127.0.0.1:%d" % port
     cluster.start()
     cluster.wait_formed(nodes)
