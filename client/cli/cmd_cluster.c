@@ -18,6 +18,7 @@ struct node_log {
     unsigned percent; /* of the fullest shard */
     uint64_t bytes;   /* of all shards */
     uint64_t bytes_max;
+    uint64_t dead_bytes;
     uint64_t full_in_s; /* the shard that is full first; 0: none grows */
 };
 
@@ -28,6 +29,7 @@ static void log_judge(struct node_log *log, const struct cairn_cluster_status *s
         const struct cairn_shard_status *h = &s->shards[i];
         log->bytes += h->log_bytes;
         log->bytes_max += h->log_bytes_max;
+        log->dead_bytes += h->log_dead_bytes;
         if (h->log_full_in_s < LOG_GROWS_S && (log->full_in_s == 0 || h->log_full_in_s < log->full_in_s)) {
             log->full_in_s = h->log_full_in_s;
         }
@@ -75,6 +77,8 @@ static json_t *nodes_json(const struct cairn_cluster_status *s, const struct nod
         json_object_set_new(item, "log_bytes", logs[i].known ? json_integer((json_int_t)logs[i].bytes) : json_null());
         json_object_set_new(item, "log_bytes_max",
                             logs[i].known ? json_integer((json_int_t)logs[i].bytes_max) : json_null());
+        json_object_set_new(item, "log_dead_bytes",
+                            logs[i].known ? json_integer((json_int_t)logs[i].dead_bytes) : json_null());
         json_object_set_new(item, "log_full_in_s",
                             logs[i].full_in_s > 0 ? json_integer((json_int_t)logs[i].full_in_s) : json_null());
         json_array_append_new(nodes, item);
@@ -173,9 +177,9 @@ static void logs_text(const struct cairn_cluster_status *s, const struct node_lo
 
 static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs)
 {
-    static const char *const titles[] = {"NODE", "ADDRESS", "RACK", "STATE",  "METADATA",
-                                         "LOG",  "USED",    "OF",   "FULL IN"};
-    struct table *t = table_new(titles, "rllllrrrr");
+    static const char *const titles[] = {"NODE", "ADDRESS", "RACK", "STATE",   "METADATA",
+                                         "LOG",  "USED",    "OF",   "FULL IN", "TO CLEAN"};
+    struct table *t = table_new(titles, "rllllrrrrr");
 
     for (size_t i = 0; i < s->node_count; i++) {
         const struct cairn_node_info *n = &s->nodes[i];
@@ -183,7 +187,7 @@ static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, co
         char state[128];
         char log[128];
         char full_in[128];
-        char bytes[2][HUMAN_SIZE];
+        char bytes[3][HUMAN_SIZE];
 
         snprintf(number, sizeof number, "%u", n->node);
         table_add(t, number, n->address, n->rack[0] != '\0' ? n->rack : "-",
@@ -193,7 +197,8 @@ static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, co
                                                      : "learner",
                   log_text(cli, &logs[i], log), logs[i].known ? human_bytes((double)logs[i].bytes, bytes[0]) : "-",
                   logs[i].known ? human_bytes((double)logs[i].bytes_max, bytes[1]) : "-",
-                  full_in_text(cli, &logs[i], full_in));
+                  full_in_text(cli, &logs[i], full_in),
+                  logs[i].known ? human_bytes((double)logs[i].dead_bytes, bytes[2]) : "-");
     }
     table_print(t, cli);
     table_free(t);

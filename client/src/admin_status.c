@@ -47,6 +47,7 @@ static const struct cairn_shard_status *shards_build(struct admin_memory *m,
                                                 .scrub_left_bytes = s->scrub_left_bytes,
                                                 .log_bytes = s->log_bytes,
                                                 .log_bytes_max = s->log_bytes_max,
+                                                .log_dead_bytes = s->log_dead_bytes,
                                                 .log_full_in_s = s->log_full_in_s};
     }
     return shards;

@@ -6,15 +6,13 @@
 #include <string.h>
 
 #include "node/config/config_internal.h"
-#include "proto/base/entry.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
 #define TIB (UINT64_C(1) << 40)
-#define LOG_FILE_BYTES_MIN (32 * MIB)
+#define LOG_FILE_BYTES_MIN (8 * MIB)
 #define PATH_BYTES_MAX 400 /* leaves room in ENV_PATH_MAX for the names of files in the data directory */
 
-static_assert(LOG_FILE_BYTES_MIN > ENTRY_PAYLOAD_MAX + MIB, "a log file has room for the largest record batch");
 static_assert(PATH_BYTES_MAX < ENV_PATH_MAX - 64, "the paths of files in the data directory are longer");
 
 const struct config_key config_keys[] = {

@@ -8,6 +8,7 @@
 #define CONTROL_REPLACE_MS 1000     /* how often corrupt replicas are looked for */
 #define CONTROL_MOVES_MS 1000       /* how often groups are compared with the replicas that they should have */
 #define CONTROL_MOVES_LOOKS 64      /* groups that wait for their turn and are looked at in a round */
+#define CONTROL_SUCCESSORS_BATCH 256 /* of damaged replicas, added to their groups in one round */
 #define CONTROL_MOVES_VAIN_MS 10000 /* a copy that comes no closer for so long keeps no other group waiting */
 #define CONTROL_MOVES_SOON_MS 100   /* ... while their members change */
 #define CONTROL_FOUNDERS_MS 5000    /* how long a new cluster waits for its last founder before it sets its version */

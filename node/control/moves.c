@@ -385,13 +385,15 @@ static void look_at(struct control *c, const struct metadata_partition *p, bool 
 
 /* A round has the groups whose members are being changed, and new ones up to moves.concurrency. Repairs and moves are
  * counted apart, so that no repair waits for a move. Some of the other groups are looked at, too: they may be
- * cancelled, or an earlier leader may have begun. */
+ * cancelled, or an earlier leader may have begun. Successors of damaged replicas begin together, unless they are
+ * throttled: then the log's files are read once for all of them. */
 static void choose_round(struct control *c)
 {
     int64_t most = cluster_config_number(c->metadata, CLUSTER_CONFIG_MOVES_CONCURRENCY);
     int64_t places[] = {[GROUP_COPY_REPAIR] = most, [GROUP_COPY_MOVE] = most, [GROUP_COPY_PAUSED] = 0};
     const struct metadata_partition *p;
     uint64_t rate = UINT64_MAX;
+    int64_t successors = shards_throttle(c->shards)->spares_repairs ? CONTROL_SUCCESSORS_BATCH : 0;
     uint32_t waiting = 0;
     struct local *l;
 
@@ -399,7 +401,7 @@ static void choose_round(struct control *c)
         places[copy_kind(c, p)] -= l->changing && !l->blocked && targets_work(c, p);
     }
     for (const struct leader *at = NULL; (p = next_unsettled(c, &at, &l)) != NULL;) {
-        if (l->changing || places[copy_kind(c, p)]-- > 0) {
+        if (l->changing || (!p->moves && successors-- > 0) || places[copy_kind(c, p)]-- > 0) {
             rate = throttle_of_targets(c, p, rate);
             look_at(c, p, true);
         } else if (waiting++ / CONTROL_MOVES_LOOKS == c->moves.rotor / CONTROL_MOVES_LOOKS) {

@@ -5,6 +5,8 @@
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
 
+#define REBUILD_VERSION 7 /* from this cluster version on, followers send old entries for their leaders */
+
 /* What Kafka's tools have set for @node. UINT64_MAX: nothing. */
 static uint64_t rate_of(const struct control *c, enum cluster_config id, uint32_t node)
 {
@@ -33,6 +35,9 @@ void throttle_set(struct control *c, uint64_t targets_rate)
     if (metadata_fsm_version(c->metadata) < CLUSTER_CONFIG_VERSION) {
         return; /* nobody could change the rate */
     }
+    shards_throttle(c->shards)->spares_repairs = /* a limit that somebody has set holds for all copies */
+        metadata_fsm_version(c->metadata) >= REBUILD_VERSION && rate == UINT64_MAX && targets_rate == UINT64_MAX &&
+        cluster_config_named(c->metadata, CLUSTER_CONFIG_COPY_RATE, "") == NULL;
     rate = rate != UINT64_MAX ? rate : (uint64_t)cluster_config_number(c->metadata, CLUSTER_CONFIG_COPY_RATE);
     rate = rate < targets_rate ? rate : targets_rate;
     group_throttle_set(shards_throttle(c->shards), rate < most ? rate : most,

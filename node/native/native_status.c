@@ -24,6 +24,7 @@ static void fill_shards(const struct service_status *st, Cairn__Native__ShardSta
         shard->scrub_left_bytes = stats->wal.scrub_left_bytes;
         shard->groups_damaged = stats->failed;
         shard->log_full_in_s = stats->log_full_in_s;
+        shard->log_dead_bytes = stats->log_dead_bytes;
         pointers[i] = shard;
     }
 }

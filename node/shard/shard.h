@@ -124,6 +124,7 @@ struct shard_stats {
     uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused */
     uint32_t log_full;      /* 1: it is full now */
     uint64_t log_full_in_s; /* at the rate of the last day; ten years: it does not grow */
+    uint64_t log_dead_bytes; /* of log_bytes: they wait for the cleaner */
     struct wal_stats wal;
     uint64_t refused_full;  /* record batches */
     uint64_t compactions;   /* passes */

@@ -118,6 +118,7 @@ bool group_apply(struct group *g, uint32_t *budget)
             g->snapshots.log_bytes += entry_log_bytes(entry->length);
             g->applied_bytes += entry_log_bytes(entry->length);
             g->host->applied_bytes += entry_log_bytes(entry->length);
+            g->host->copies.load_bytes += entry->kind == ENTRY_CHANGE || g->wakeful ? 0 : entry->length;
             g->host->stats.entries_applied++;
             proposals_applied(g, entry);
         }

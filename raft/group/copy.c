@@ -2,7 +2,9 @@
  * pieces, at the rate of the node's throttle.
  *
  * The tail of a copy never waits for the throttle. But it is counted, and the next copy begins only when the rate has
- * covered it. So the throttle also holds for many small partitions. */
+ * covered it. So the throttle also holds for many small partitions.
+ *
+ * If the throttle spares repairs, rebuild.c decides when their entries are sent. */
 #include "proto/base/mutant.h"
 #include "raft/group/install.h"
 
@@ -69,9 +71,25 @@ static enum group_copy_kind kind_of(const struct group_peer *peer)
     return votes(peer) ? GROUP_COPY_REPAIR : peer->group->copy_kind;
 }
 
-/* Whether @peer gets a bulk copy if it lacks @left_bytes. */
+static bool is_spared(const struct group_peer *peer)
+{
+    return peer->group->host->params.throttle->spares_repairs && kind_of(peer) == GROUP_COPY_REPAIR;
+}
+
+/* Extracts lie sorted on disk, so they take turns like other copies. */
+static bool is_rebuild(const struct group_peer *peer)
+{
+    return is_spared(peer) && peer->term != 0 && peer->sent >= core_snapshot_index(peer->group->core);
+}
+
+/* Whether @peer gets a bulk copy if it lacks @left_bytes. A node that returns may lack a little of thousands of groups.
+ */
 static bool lacks_much(const struct group_peer *peer, uint64_t left_bytes)
 {
+    if (left_bytes > REBUILD_LEAST_BYTES && (peer->again || peer->copy.on) && is_rebuild(peer) &&
+        wal_cached(peer->group->wal, peer->sent + 1) == NULL) {
+        return true;
+    }
     return left_bytes > peer->group->host->params.throttle->tail_bytes ||
            (left_bytes > COPY_LEAST_BYTES && !peer->copied && !votes(peer));
 }
@@ -99,6 +117,8 @@ static void copy_begin(struct group_peer *peer)
                                      .sampled_ms = g->host->now_ms,
                                      .sampled_bytes = g->applied_bytes,
                                      .least_bytes = UINT64_MAX};
+    list_init(&peer->copy.queue_link);
+    list_init(&peer->copy.run_link);
     list_push_back(&g->host->copies.all, &peer->copy.link);
     review_soon(g->host);
 }
@@ -121,6 +141,8 @@ void copy_end(struct group_peer *peer)
         return;
     }
     list_remove(&peer->copy.link);
+    list_remove(&peer->copy.queue_link);
+    list_remove(&peer->copy.run_link);
     peer->copy = (struct group_copy){0};
     for (uint32_t i = 0; i < COPIES_AT_ONCE; i++) {
         if (copies->turns[i] == peer) {
@@ -176,9 +198,9 @@ static void give_turns(struct group_host *host)
     for (enum group_copy_kind kind = GROUP_COPY_REPAIR; kind < GROUP_COPY_PAUSED; kind++) {
         list_for_each (pos, &copies->all) {
             struct group_peer *peer = list_entry(pos, struct group_peer, copy.link);
-            if (n < COPIES_AT_ONCE && kind_of(peer) == kind && (!peer->full || votes(peer)) &&
+            if (n < COPIES_AT_ONCE && kind_of(peer) == kind && !is_rebuild(peer) && (!peer->full || votes(peer)) &&
                 host->now_ms - peer->answered_ms < GROUP_BEHIND_MS) {
-                turns[n++] = !in_debt || copy_has_turn(peer) ? peer : NULL;
+                turns[n++] = !in_debt || is_spared(peer) || copy_has_turn(peer) ? peer : NULL;
             }
         }
     }
@@ -196,10 +218,23 @@ static bool goes_on(const struct group_peer *peer)
            lacks_much(peer, copy_left_bytes(peer, peer->acked));
 }
 
+static void sample_load(struct group_host *host)
+{
+    struct group_copies *c = &host->copies;
+
+    if (host->now_ms - c->sampled_ms >= COPY_REVIEW_MS) {
+        c->load_bytes_per_s = smoothed(c->load_bytes_per_s, c->load_bytes, host->now_ms - c->sampled_ms);
+        c->loaded_until_ms = c->load_bytes > 0 ? host->now_ms + REBUILD_IDLE_MS : c->loaded_until_ms;
+        c->load_bytes = 0;
+        c->sampled_ms = host->now_ms;
+    }
+}
+
 static void review(struct group_host *host)
 {
     struct list yielding;
 
+    sample_load(host);
     list_init(&yielding);
     list_for_each_safe (pos, &host->copies.all) {
         struct group_peer *peer = list_entry(pos, struct group_peer, copy.link);
@@ -266,6 +301,23 @@ static bool way_is_full(const struct group_peer *peer, uint64_t rate)
     return peer->way_bytes > (rate + 2 * peer->copy.incoming_bytes_per_s) / 1000 * trip_ms;
 }
 
+static uint64_t rebuild_room(struct group_peer *peer)
+{
+    bool relayed;
+
+    if (peer->copy.granted_bytes > 0) {
+        return peer->copy.granted_bytes;
+    }
+    if (relay_awaited_bytes(peer) > 0 || (peer->full && !votes(peer))) {
+        return 0;
+    }
+    relayed = relay_is_wanted(peer);
+    if (!relayed || peer->sent == peer->acked) { /* the entries of two senders could overtake each other */
+        rebuild_wait(peer);
+    }
+    return relayed ? 0 : free_bytes(peer);
+}
+
 uint64_t copy_room(struct group_peer *peer)
 {
     struct group *g = peer->group;
@@ -284,13 +336,16 @@ uint64_t copy_room(struct group_peer *peer)
     if (is_needed(peer) || MUTANT(THROTTLE_IGNORED)) {
         return UINT64_MAX;
     }
+    if (is_rebuild(peer)) {
+        return rebuild_room(peer);
+    }
     if (free_bytes(peer) > 0) {
         return free_bytes(peer);
     }
     if (!copy_has_turn(peer) || way_is_full(peer, rate)) {
         return 0;
     }
-    if (left_bytes <= t->tail_bytes) {
+    if (left_bytes <= t->tail_bytes || is_spared(peer)) {
         return COPY_PIECE_BYTES;
     }
     if (smaller(peer->copy.due_ns, t->paid_ns) > env_now_ns(g->host->env)) {
@@ -310,11 +365,15 @@ void copy_sent(struct group_peer *peer, uint64_t bytes)
 
     peer->copy.sent_bytes += bytes;
     g->host->stats.copied_bytes += bytes;
+    if (peer->copy.granted_bytes > 0) {
+        rebuild_sent(peer, bytes);
+        return;
+    }
     if (free_bytes(peer) > 0) {
         peer->copy.free_from += bytes;
         return;
     }
-    if (rate == 0 || is_needed(peer)) {
+    if (rate == 0 || is_needed(peer) || is_spared(peer)) {
         return;
     }
     do { /* each copy takes the next free time, so those of all loops share the rate */

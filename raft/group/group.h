@@ -125,6 +125,7 @@ struct group_host_stats {
     uint64_t entry_bytes_in;    /* entries from leaders, with their headers */
     uint64_t entry_bytes_vain;  /* ... that were already there, or refused because others before them were missing */
     uint64_t copied_bytes;      /* sent in bulk copies */
+    uint64_t relayed_bytes;     /* ... by followers, for their leaders */
     uint64_t entries_applied;
     uint64_t entries_repaired;
     uint64_t submits;

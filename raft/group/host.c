@@ -279,12 +279,8 @@ bool group_addressed(struct group *g, uint32_t node, uint64_t from, uint64_t to)
     return true;
 }
 
-static bool addressed_well(struct group *g, uint32_t node, const struct core_message *m, struct entry *const *entries,
-                           size_t n)
+bool group_owns(const struct group *g, struct entry *const *entries, size_t n)
 {
-    if (!group_addressed(g, node, m->from, m->to)) {
-        return false;
-    }
     for (size_t i = 0; i < n; i++) {
         if (entries[i]->group != g->id) {
             return false;
@@ -326,12 +322,43 @@ static bool has_room(struct group *g, uint64_t commit, struct entry *const *entr
     return wal_has_last_room(g->host->wal) && (!has_batch || g->host->now_ms - g->no_room_ms >= GROUP_LEVEL_MS);
 }
 
+void group_take_message(struct group *g, struct core_message *m, struct entry **entries, size_t n)
+{
+    struct group_host *host = g->host;
+    uint64_t last;
+    int rv;
+
+    /* If the log is full, keep listening to the leader, but drop the entries. The leader sends them again. */
+    if (n > 0 && !has_room(g, m->append.commit, entries, n)) {
+        host->stats.entries_refused++;
+        message_strip(m);
+        n = 0;
+    }
+    last = core_last(g->core);
+    feed_refused(g, m);
+    if (m->type == CORE_APPEND) {
+        g->asks = 0;
+    }
+    rv = stand_before_vote(g, m);
+    if (rv == 0) {
+        rv = core_receive(g->core, m, n > 0 ? entries : NULL);
+    }
+    if (rv == ERR_MALFORMED) {
+        host->stats.malformed++;
+        return;
+    }
+    assert(rv == 0 || rv == ERR_SHUTDOWN);
+    count_entries(g, entries, n, last);
+    feed_answered(g, m);
+    stand_after_vote(g, m);
+    group_after(g);
+}
+
 void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, const uint8_t *header, size_t size,
                         struct entry **entries, size_t n)
 {
     struct group *g = group_host_find(host, group);
     struct core_message m;
-    uint64_t last;
     int rv;
 
     host->stats.messages_in++;
@@ -351,6 +378,10 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
         repair_receive(g, node, header, size, entries, n);
         return;
     }
+    if (size > 0 && header[0] == RELAY_FORMAT) {
+        relay_receive(g, node, header, size, entries, n);
+        return;
+    }
     if (install_is_message(header, size)) {
         install_receive(g, node, header, size, entries, n);
         return;
@@ -366,7 +397,7 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
         if (g->state != GROUP_OPEN || g->fail_err != 0) {
             return;
         }
-    } else if (!addressed_well(g, node, &m, entries, n)) {
+    } else if (!group_addressed(g, node, m.from, m.to) || !group_owns(g, entries, n)) {
         host->stats.misdirected++;
         return;
     }
@@ -385,28 +416,5 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
         install_offered(g, node, &m);
         return;
     }
-    /* If the log is full, keep listening to the leader, but drop the entries. The leader sends them again. */
-    if (n > 0 && !has_room(g, m.append.commit, entries, n)) {
-        host->stats.entries_refused++;
-        message_strip(&m);
-        n = 0;
-    }
-    last = core_last(g->core);
-    feed_refused(g, &m);
-    if (m.type == CORE_APPEND) {
-        g->asks = 0;
-    }
-    rv = stand_before_vote(g, &m);
-    if (rv == 0) {
-        rv = core_receive(g->core, &m, n > 0 ? entries : NULL);
-    }
-    if (rv == ERR_MALFORMED) {
-        host->stats.malformed++;
-        return;
-    }
-    assert(rv == 0 || rv == ERR_SHUTDOWN);
-    count_entries(g, entries, n, last);
-    feed_answered(g, &m);
-    stand_after_vote(g, &m);
-    group_after(g);
+    group_take_message(g, &m, entries, n);
 }

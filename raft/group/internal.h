@@ -3,7 +3,7 @@
 #ifndef CAIRN_GROUP_INTERNAL_H
 #define CAIRN_GROUP_INTERNAL_H
 
-#include "raft/group/copy.h"
+#include "raft/group/copy_internal.h"
 #include "raft/group/extract.h"
 #include "raft/group/group.h"
 #include "raft/group/limits.h"
@@ -31,30 +31,9 @@ struct group_window {
     uint64_t trip_ms;        /* how long the last mark took */
     struct list waiting;     /* peers with entries that did not fit */
     struct group_peer *turn; /* the one that may send now, before those that wait */
-};
-
-/* The bulk copy to a peer (copy.c). */
-struct group_copy {
-    bool on;
-    struct list link;   /* of group_copies.all */
-    uint64_t due_ns;    /* when it may send again */
-    uint64_t free_from; /* a repair sends what group.applied_bytes has beyond this without the throttle */
-    uint64_t sampled_ms;
-    uint64_t sampled_bytes; /* group.applied_bytes at that time */
-    uint64_t sent_bytes;    /* since then */
-    uint64_t bytes_per_s;
-    uint64_t incoming_bytes_per_s;
-    uint64_t least_bytes; /* that the peer has ever lacked */
-    uint64_t vain_ms;     /* for how long it has had a turn since then */
-    uint64_t stuck_ms;    /* for how long the group has had entries and committed none */
-};
-
-/* The bulk copies of a host. */
-struct group_copies {
-    struct list all; /* peers, in the order in which they get a turn */
-    struct group_peer *turns[COPIES_AT_ONCE];
-    struct timer timer;
-    uint64_t review_ms;
+    struct list rebuilds_waiting; /* peers, by group_copy.file */
+    struct list rebuilds_running;
+    uint32_t pieces; /* of rebuilds, so far */
 };
 
 /* Another replica of the group. If this replica leads, it feeds the other one with entries (send.c). A leader's log
@@ -67,7 +46,7 @@ struct group_peer {
     bool full;     /* its log takes no new records */
     bool reading;  /* the next entries, from disk */
     bool reading_state; /* parts of a snapshot, from disk */
-    uint8_t repair_reads; /* of entries that have rotted there */
+    uint8_t repair_reads; /* of entries that have rotted there, or are relayed to it */
     bool asleep;   /* it has answered that it sleeps */
     bool again;    /* nothing was acknowledged since it is fed from @acked on: refusals may answer earlier messages */
     uint8_t version;      /* of the core's messages */
@@ -119,6 +98,7 @@ struct group_io {
     int status;
     void (*done)(struct group_io *io, int status);
     struct group_peer *peer;
+    struct relay_piece piece; /* if it reads for a leader */
 };
 
 /* A snapshot in the state log: @parts entries from @first on have the state, and its head follows them. */
@@ -350,6 +330,9 @@ void host_now(struct group_host *host); /* reads the clock, once per turn */
 void host_unref(struct group_host *host);
 /* Whether a message from @node is for this replica, and its sender lives there. */
 bool group_addressed(struct group *g, uint32_t node, uint64_t from, uint64_t to);
+bool group_owns(const struct group *g, struct entry *const *entries, size_t n);
+void group_take_message(struct group *g, struct core_message *m, struct entry **entries,
+                        size_t n); /* one for its core */
 
 /* wheel.c */
 void wheel_init(struct group_host *host);
@@ -507,15 +490,8 @@ void feed_stop(struct group_peer *peer);
 void feed_check(struct group *g); /* peers that do not answer, or are not fed any more, must not keep windows shut */
 void message_strip(struct core_message *m); /* removes the entries, so that a heartbeat is left */
 
-/* copy.c */
-void copies_init(struct group_host *host);
-uint64_t copy_room(struct group_peer *peer);             /* bytes that the throttle lets @peer have now */
-void copy_sent(struct group_peer *peer, uint64_t bytes); /* only while peer->copy.on */
-void copy_end(struct group_peer *peer);
-bool copy_has_turn(const struct group_peer *peer);
-uint64_t copy_left_bytes(const struct group_peer *peer, uint64_t index); /* if it has the entries up to @index */
-
 /* window.c */
+struct group_window *window_of(struct group_peer *peer); /* NULL: out of memory */
 uint64_t window_room(struct group_peer *peer); /* bytes that may be sent now. 0: @peer waits until windows_turn() */
 void window_take(struct group_peer *peer, uint64_t bytes);
 void window_acked(struct group_peer *peer, uint64_t bytes);

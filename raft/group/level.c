@@ -60,7 +60,7 @@ static void add_learner(struct group_health *h, const struct group_peer *peer, u
         h->bytes_per_s += c->bytes_per_s;
         h->incoming_bytes_per_s += c->incoming_bytes_per_s;
         h->vain_ms = c->vain_ms > h->vain_ms ? c->vain_ms : h->vain_ms;
-        h->waits |= !copy_has_turn(peer);
+        h->waits |= !copy_has_turn(peer) && c->bytes_per_s == 0;
     }
 }
 

@@ -64,6 +64,18 @@
 #define COPY_STUCK_MS 400             /* a group that commits nothing for so long needs the voters that are behind */
 #define COPY_YIELD_MS 10000           /* a copy that comes no closer for so long lets the others pass */
 
+#define REBUILD_LEAST_BYTES (64u << 10)   /* a replica that lacks less is fed at once */
+#define REBUILD_WAY_BYTES (512u << 10)    /* on the way to a node beside producers, at least ... */
+#define REBUILD_IDLE_WAY_BYTES (8u << 20) /* ... and without producers */
+#define REBUILD_IDLE_MS 2000              /* after their last entry, there are none */
+#define REBUILDS_AT_ONCE 64               /* with a piece on the way to the same node */
+#define REBUILD_FILES 2                   /* a piece comes from so many files, while other rebuilds wait */
+#define REBUILD_NEWEST_EVERY 8            /* one of so many pieces is for the rebuild that is closest to its end */
+#define RELAY_LEAST_BYTES (64u << 10)     /* of a piece that another replica sends */
+#define RELAY_PATIENCE_MS 1000            /* for such a piece */
+#define RELAY_SPELL_MS 20000              /* another replica sends for at most so long, ... */
+#define RELAY_PAUSE_MS 2000               /* ... and then, or after a failure, the leader for so long */
+
 #define GROUP_BEHIND_MS 3000      /* people are told of a replica that is so far behind, or silent for so long */
 #define GROUP_LEVEL_MS 1000       /* a replica is level if it has synced what was committed this long ago */
 #define GROUP_LEVEL_KEPT_MS 10000 /* after so long without a question it is not known */

@@ -29,6 +29,8 @@ static struct group_window *window_get(struct group_host *host, uint32_t node)
         w->node = node;
         w->limit_bytes = WINDOW_MIN_BYTES;
         list_init(&w->waiting);
+        list_init(&w->rebuilds_waiting);
+        list_init(&w->rebuilds_running);
         w->next = host->windows;
         host->windows = w;
     }
@@ -65,7 +67,7 @@ static void window_wait(struct group_peer *peer)
     }
 }
 
-uint64_t window_room(struct group_peer *peer)
+struct group_window *window_of(struct group_peer *peer)
 {
     struct group_window *w = peer->window;
 
@@ -73,10 +75,17 @@ uint64_t window_room(struct group_peer *peer)
         if (w != NULL) {
             window_clear(peer);
         }
-        w = peer->window = window_get(peer->group->host, peer->node);
-        if (w == NULL) {
-            return 0;
-        }
+        peer->window = window_get(peer->group->host, peer->node);
+    }
+    return peer->window;
+}
+
+uint64_t window_room(struct group_peer *peer)
+{
+    struct group_window *w = window_of(peer);
+
+    if (w == NULL) {
+        return 0;
     }
     if (w->turn == peer || list_empty(&w->waiting)) {
         uint64_t room = room_of(w);
@@ -175,6 +184,9 @@ void windows_turn(struct group_host *host)
                 window_wait(peer); /* for the rest */
             }
             w->turn = NULL;
+        }
+        if (!list_empty(&w->rebuilds_waiting)) {
+            rebuilds_turn(w);
         }
     }
 }

@@ -313,6 +313,7 @@ static void space_of(const struct wal *wal, uint64_t reserve_bytes, struct wal_s
     }
     *space = (struct wal_space){
         .used_bytes = used, .limit_bytes = by_disk < limit ? by_disk : limit, .by_disk = by_disk < limit};
+    space->dead_bytes = used > wal->stats.bytes_live ? used - wal->stats.bytes_live : 0;
 }
 
 bool wal_has_last_room(const struct wal *wal)

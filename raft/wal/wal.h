@@ -30,7 +30,7 @@ struct wal_params {
     bool read_only;            /* nothing is written; only for the accessors, wal_fsck() and wal_abandon() */
     struct buf_pool *pool;     /* buffers for reads */
     uint32_t shard;            /* for log lines and headers */
-    uint64_t file_size_bytes;  /* size of a new file, e.g. 64 MiB; a multiple of 4096, with room for the largest entry */
+    uint64_t file_size_bytes; /* size of a new file, e.g. 64 MiB; a multiple of 4096. A file grows for a larger entry */
     uint64_t size_max_bytes;   /* of all files; above it wal_accepts() returns ERR_NO_SPACE */
     uint64_t reserve_bytes;    /* free disk space (and part of size_max) kept for hard state, metadata and carrying forward */
     uint64_t cache_max_bytes;  /* recent entries kept in memory for readers and peers */
@@ -112,6 +112,8 @@ void wal_group_info(const struct wal_group *g, struct wal_group_info *info);
 uint64_t wal_group_term(const struct wal_group *g, uint64_t index);
 uint8_t wal_group_kind(const struct wal_group *g, uint64_t index); /* for starts only: it may read from disk */
 uint32_t wal_group_length(const struct wal_group *g, uint64_t index); /* payload bytes; of old entries an average */
+/* The number of the file that has this entry; newer files have higher ones. For old entries it may be a little low. */
+uint64_t wal_group_file(const struct wal_group *g, uint64_t index);
 
 /* Entries that are alike, so that a start need not look at each entry of a long log. */
 struct wal_run {
@@ -179,6 +181,7 @@ void wal_group_revive(struct wal *wal, struct wal_group *g);
 /* New records are refused while more than @limit_bytes are used. */
 struct wal_space {
     uint64_t used_bytes; /* of the log's files, without what is not written yet */
+    uint64_t dead_bytes; /* of these: not needed any more */
     uint64_t limit_bytes;
     bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
 };

@@ -7,13 +7,24 @@
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
-/* The largest live part of a file, in percent, for which carrying is worth the work. */
+/* The largest live part of a file, in percent, for which carrying is worth the work. While there is room, waiting is
+ * cheaper: what dies meanwhile need not be carried. */
 static unsigned percent_worth(const struct wal_space *space)
 {
     if (space->used_bytes > space->limit_bytes / 4 * 3) {
         return WAL_CARRY_LIVE_PERCENT_FULL;
     }
-    return space->used_bytes > space->limit_bytes / 2 ? WAL_CARRY_LIVE_PERCENT_HALF : WAL_CARRY_LIVE_PERCENT;
+    return space->dead_bytes > space->used_bytes / 3 ? WAL_CARRY_LIVE_PERCENT : 0;
+}
+
+/* How many live bytes are carried together. If they fill whole files, they do not mix with new entries that die much
+ * sooner. But the old files are free only when the last group is done. */
+static uint64_t batch_bytes(const struct wal *wal, const struct wal_space *space)
+{
+    uint64_t room = space->limit_bytes > space->used_bytes ? space->limit_bytes - space->used_bytes : 0;
+    uint64_t least = wal->params.file_size_bytes / 2;
+
+    return room / WAL_CARRY_ROOM_SHARE > least ? room / WAL_CARRY_ROOM_SHARE : least;
 }
 
 static bool may_carry(const struct wal_file *file, uint64_t now_ms)
@@ -32,10 +43,9 @@ static void take(struct wal *wal, struct wal_file *file)
     wal->carry.active = true;
 }
 
-/* Their space is free only when the last group is done. So they may have less than half a file of live entries together,
- * unless it is a single one. */
-static void choose_emptiest(struct wal *wal, unsigned percent, uint64_t now_ms)
+static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
 {
+    unsigned percent = percent_worth(space);
     uint64_t bytes = 0;
 
     for (uint32_t n = 0; n < WAL_CARRY_FILES_MAX; n++) {
@@ -47,7 +57,7 @@ static void choose_emptiest(struct wal *wal, unsigned percent, uint64_t now_ms)
                 best = file;
             }
         }
-        if (best == NULL || (n > 0 && bytes + best->live_bytes > wal->params.file_size_bytes / 2)) {
+        if (best == NULL || (n > 0 && bytes + best->live_bytes > batch_bytes(wal, space))) {
             return;
         }
         bytes += best->live_bytes;
@@ -107,7 +117,7 @@ static void choose(struct wal *wal)
     wal->carry.sorting = false;
     choose_rotten(wal, &space, now_ms);
     if (!wal->carry.active) {
-        choose_emptiest(wal, percent_worth(&space), now_ms);
+        choose_emptiest(wal, &space, now_ms);
     }
     if (!wal->carry.active && wal->quiet && wal->params.tuning.sort_after_ms != 0) {
         choose_scattered(wal, &space, now_ms);
@@ -160,10 +170,22 @@ static void carry_read(struct wal_read_job *job)
     }
 }
 
+/* When space runs out, the cleaner must get more of each flush than the producers. */
+static uint64_t round_bytes(const struct wal *wal)
+{
+    struct wal_space space;
+
+    if (wal->carry.sorting) {
+        return wal->quiet ? WAL_CARRY_ROUND_BYTES : 1;
+    }
+    wal_space(wal, &space);
+    return space.used_bytes > space.limit_bytes / 5 * 4 ? WAL_CARRY_HURRY_BYTES : WAL_CARRY_ROUND_BYTES;
+}
+
 /* Start the next few steps. They share flushes, which is what lets the cleaner keep up with producers. */
 static void start_steps(struct wal *wal)
 {
-    uint64_t bytes_max = wal->carry.sorting && !wal->quiet ? 1 : WAL_CARRY_ROUND_BYTES;
+    uint64_t bytes_max = round_bytes(wal);
     uint64_t bytes = 0;
     struct wal_read_job *job;
     struct wal_group *g;

@@ -201,8 +201,11 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
         switch_start(wal);
         return;
     }
-    /* A file grows for a single entry that is larger than the file. */
     wal_encode_flush(wal, &plan, flags);
+    if (file->end > file->size) { /* it grows for a single entry that is larger than the file */
+        wal->stats.bytes_total += file->end - file->size;
+        file->size = file->end;
+    }
     wal->queue_bytes -= plan.bytes < wal->queue_bytes ? plan.bytes : wal->queue_bytes;
     if (list_empty(&wal->queue)) {
         wal->queue_bytes = 0;

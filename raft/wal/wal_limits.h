@@ -31,14 +31,15 @@
 #define WAL_CARRY_ENTRIES 256u                /* per step */
 #define WAL_CARRY_STEPS_MAX 64u               /* steps at the same time, ... */
 #define WAL_CARRY_ROUND_BYTES (2u << 20)      /* ... and their bytes */
+#define WAL_CARRY_HURRY_BYTES (16u << 20)     /* ... when four fifths of the space are in use */
+#define WAL_CARRY_ROOM_SHARE 12u              /* this part of the free space is carried together */
 #define WAL_CARRY_FILES_MAX 64u               /* that are emptied together */
 #define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be read */
 #define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */
 #define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
-#define WAL_CARRY_LIVE_PERCENT 25u            /* live entries are carried out of a file when less than this of it is live */
-#define WAL_CARRY_LIVE_PERCENT_HALF 50u       /* ... when half of the space is in use */
-#define WAL_CARRY_LIVE_PERCENT_FULL 85u       /* ... when three quarters are in use */
+#define WAL_CARRY_LIVE_PERCENT 25u      /* a file of which less is live is emptied, when a third of the log is dead */
+#define WAL_CARRY_LIVE_PERCENT_FULL 85u /* ... when three quarters of the space are in use */
 #define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */
 #define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */

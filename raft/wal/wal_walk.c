@@ -72,3 +72,14 @@ bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **ou
     env_wake(wal->env);
     return false;
 }
+
+uint64_t wal_group_file(const struct wal_group *g, uint64_t index)
+{
+    const struct wal *wal = g->index.wal;
+    const struct wal_item *item = wal_index_at(&g->index, index);
+
+    if (item == NULL || item->file >= WAL_AT_QUEUE) {
+        return wal->file_sequence_last;
+    }
+    return item->file == WAL_AT_PAGE ? (*wal_index_page(&g->index, index))->file_min : wal->slots[item->file]->sequence;
+}

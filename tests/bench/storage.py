@@ -110,9 +110,10 @@ def table_lines(keys):
 def through(args):
     by_time = "retention.ms=%d" % (600 * 1024 * 1000 // args.rate)
     by_bytes = "retention.bytes=%d" % (40 * MIB)
-    with nodes(args, 1, {"log.max.bytes": "2G", "retention.check.interval.ms": "1000"}) as b:
+    config = {"log.max.bytes": "2G", "log.file.bytes": args.file_bytes, "retention.check.interval.ms": "1000"}
+    with nodes(args, 1, config) as b:
         for what, config, shares in (("by time", by_time, [1]), ("by bytes, unequal rates", by_bytes, [0.7, 0.2, 0.08, 0.02])):
-            before = b.metric("log_flushed_bytes_total")
+            before, carried = b.metric("log_flushed_bytes_total"), b.metric("log_carried_bytes_total")
             loads = []
             for i, share in enumerate(shares):
                 b.topic("t%d" % i, 6, config)
@@ -120,9 +121,10 @@ def through(args):
                     i, args.rate * share, args.gib / 2 * MIB * share)))
             done = [result(load) for load in loads]
             produced = sum(d["bytes"] for d in done)
-            print("%s: %.1f GiB at %.0f MB/s, %d batches refused, %.2f bytes written per byte" % (
+            print("%s: %.1f GiB at %.0f MB/s, %d batches refused, %.3f bytes written per byte, %.3f of them by the cleaner" % (
                 what, produced / 1024 / MIB, produced / 1e6 / max(d["seconds"] for d in done),
-                b.metric("log_full_refusals_total"), (b.metric("log_flushed_bytes_total") - before) / produced))
+                b.metric("log_full_refusals_total"), (b.metric("log_flushed_bytes_total") - before) / produced,
+                (b.metric("log_carried_bytes_total") - carried) / produced), flush=True)
             b.cluster.delete_topic("t0")
 
 
@@ -178,29 +180,50 @@ def table(args):
             sizes[0] / 1e6, max(sizes) / sizes[0], b.read_cold("table")["records"] / 1e6, b.metric("compactions_total")))
 
 
+def disk_read_bytes(node):
+    with open("/proc/%d/io" % node.process.pid) as f:
+        return int(dict(line.split() for line in f)["read_bytes:"])
+
+
 def copy(args):
-    with nodes(args, 3) as b:
+    with nodes(args, 3, {"log.scrub.interval.ms": "0"}) as b:
+        def load(runs):
+            if not args.idle:
+                runs.append(b.run("bench produce --topic load --seconds 2s" + (" --rate %d" % args.rate if args.rate else "")))
+
+        def counts():
+            return [b.metric(name + "_bytes_total", sources) for name in ("copy_sent", "copy_relayed", "log_read")] + [
+                max(map(disk_read_bytes, sources))]
+        *sources, victim = b.cluster.nodes.values()
         b.topic("old", args.partitions)
-        b.topic("load", 6, "retention.bytes=%d" % (4 * MIB))
+        b.topic("load", 6, "retention.bytes=%d" % (16 * MIB))
         b.run("bench produce --topic old --records %d" % (args.gib * MIB))
         size = b.bytes_of("old")
-        alone = [b.p99_ms(args.rate) for _ in range(2)]
-        *sources, victim = b.cluster.nodes.values()
+        before, during, after = [], [], []
+        for _ in range(2):
+            load(before)
         victim.kill()
         os.unlink(sorted(glob.glob(victim.data_dir + "/shard-0/wal-*.log"))[1])  # that damages all its replicas
-        before = b.metric("log_read_bytes_total")
         b.drop_caches()
+        counts_before = counts()
         victim.start()
-        b.cluster.wait_formed(3, 120)
+        wait_until("the copy begins", lambda: counts()[0] > counts_before[0], 120, 0.2)
         begin = time.monotonic()
-        during = []
-        with beside(lambda: during.append(b.p99_ms(args.rate))):
-            wait_until("all is copied", lambda: b.metric("log_read_bytes_total", sources) - before > size / 2 and
+        with beside(lambda: load(during), pause_s=0.01):
+            wait_until("all is copied", lambda: counts()[0] - counts_before[0] > size / 2 and
+                       b.metric("moves_left_bytes", sources) < size / 100 and
                        b.metric("log_live_bytes", [victim]) >= size, 1800, 0.5)
             took = time.monotonic() - begin
-        print("copied at %.0f MB/s; the sources read %.2f bytes per byte; produce p99 in ms: %s before, %s meanwhile" % (
-            size / 1e6 / took, (b.metric("log_read_bytes_total", sources) - before) / size,
-            [round(ms) for ms in alone], [round(ms) for ms in during]))
+        sent, relayed, asked, fetched = (now - then for now, then in zip(counts(), counts_before))
+        print("replaced at %.0f MB/s; with the load that it missed, %.0f MB/s were sent, %.0f %% by followers" % (
+            size / 1e6 / took, sent / 1e6 / took, 100 * relayed / sent))
+        print("the sources read %.2f bytes per byte sent; the disk of one read its files %.2f times" % (asked / sent, fetched / size))
+        for _ in range(2):
+            load(after)
+        for when, runs in ("before", before), ("meanwhile", during), ("after", after):
+            if runs:
+                print("producers %s: %.0f MB/s, p99 in ms: %s" % (when, sum(r["mb_per_second"] for r in runs) / len(runs),
+                                                                  [round(r["latency_us"]["p99"] / 1000) for r in runs]))
         victim.kill()
         os.unlink(victim.log_path)  # the damage is no failure
 
@@ -225,12 +248,15 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("work", choices=works)
     parser.add_argument("--gib", type=float, default=1)
-    parser.add_argument("--rate", type=int, help="records a second (through: 200,000; table: 1,000,000; else 20,000)")
+    parser.add_argument("--rate", type=int, help="records a second (through: 200,000; table: 1,000,000; copy: all it can; else 20,000)")
     parser.add_argument("--partitions", type=int, default=1)
+    parser.add_argument("--idle", action="store_true", help="copy: without producers")
+    parser.add_argument("--file-bytes", default="8M", help="through: log.file.bytes; 1/256 of the log, like the defaults")
     parser.add_argument("--minutes", type=int, default=10)
     parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
     args = parser.parse_args()
-    args.rate = args.rate or {"through": 200000, "table": 1000000}.get(args.work, 20000)
+    args.build = os.path.abspath(args.build)
+    args.rate = args.rate or {"through": 200000, "table": 1000000, "copy": 0}.get(args.work, 20000)
     works[args.work](args)
 
 

@@ -37,6 +37,9 @@ def small_log(env):
             check("log_full" not in node.log(), "the log of node %d was full" % node.id)
             wait_until("node %d has freed its log" % node.id,
                        lambda: sum(s["log_bytes"] for s in cluster.status(node)["shards"]) < LOG_MIB * MIB // 2)
+        out, _ = program.expect(0, ["cluster", "status", "--json"])
+        for n in json.loads(out)["nodes"]:
+            check(0 < n["log_dead_bytes"] < n["log_bytes"], "a part of the log waits for the cleaner: %s" % n)
 
 
 def keep_less(env):

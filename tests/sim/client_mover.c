@@ -128,15 +128,20 @@ static void on_paced(void *data, int status, const struct frame *frame)
         (frame->header.status == 0 || frame->header.status == ERR_VERSION || frame->header.status == ERR_NOT_FORMED);
 }
 
-/* While there are faults, the throttle is so low that small logs meet it, and moves are paused now and then. */
+/* While there are faults, the throttle is so low that small logs meet it, and moves are paused now and then.
+ * Without a rate, repairs run as rebuilds. */
 static void pace(struct mover *m)
 {
     static char keys[][32] = {"copy.max.bytes.per.second", "copy.unthrottled.bytes", "moves.paused", "moves.concurrency"};
-    static char values[][4][8] = {{"1000000", "1024", "", ""}, {"2000", "1024", "", "1"}, {"50000", "8000", "", "2"}, {"20000", "1024", "true", ""}};
+    static char values[][4][8] = {{"1000000", "1024", "", ""},
+                                  {"2000", "1024", "", "1"},
+                                  {"50000", "8000", "", "2"},
+                                  {"20000", "1024", "true", ""},
+                                  {"", "1024", "", ""}};
     Cairn__Native__ClusterConfigRequest request = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__KeyValue changes[4];
     Cairn__Native__KeyValue *pointers[4];
-    uint64_t row = m->w->healed_ns == 0 ? 1 + client_random(m->net, 3) : 0;
+    uint64_t row = m->w->healed_ns == 0 ? 1 + client_random(m->net, 4) : 0;
     unsigned at = client_any_node(m->net);
 
     for (unsigned i = 0; i < 4; i++) {

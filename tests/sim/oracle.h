@@ -27,7 +27,7 @@
     X(snapshots)          /* states encoded, restored and compared */                                                  \
     X(snapshots_followed) /* ... and compared again with the entries behind them applied */                            \
     X(acks)               /* batches */                                                                                \
-    X(txn_commits) /* of the teller */                                                                                 \
+    X(txn_commits)        /* of the teller */                                                                          \
     X(txn_aborts)                                                                                                      \
     X(txn_late) /* requests in abandoned connections */                                                                \
     X(txn_successors)                                                                                                  \
@@ -64,14 +64,14 @@
     X(healings)        /* a dead node was emptied */                                                                   \
     X(program_changes) /* to the newer one, or back */                                                                 \
     X(node_starts)                                                                                                     \
-    X(transfers)           /* of leadership, begun */                                                                  \
-    X(node_stops)          /* in order */                                                                              \
-    X(fatals)              /* explained by a disk's error */                                                           \
-    X(isolations)          /* a node was cut off from its peers, not from its clients */                               \
-    X(rots)                /* a bit of a log was flipped, behind which the log went on */                              \
-    X(rot_found)           /* replicas that recovery stopped for it */                                                 \
-    X(replaced)            /* ... that got a successor, which has everything */                                        \
-    X(entries_rotted)      /* by fleet_repair.c */                                                                     \
+    X(transfers)      /* of leadership, begun */                                                                       \
+    X(node_stops)     /* in order */                                                                                   \
+    X(fatals)         /* explained by a disk's error */                                                                \
+    X(isolations)     /* a node was cut off from its peers, not from its clients */                                    \
+    X(rots)           /* a bit of a log was flipped, behind which the log went on */                                   \
+    X(rot_found)      /* replicas that recovery stopped for it */                                                      \
+    X(replaced)       /* ... that got a successor, which has everything */                                             \
+    X(entries_rotted) /* by fleet_repair.c */                                                                          \
     X(entries_repaired)                                                                                                \
     X(files_damaged)                                                                                                   \
     X(scrubs)              /* complete passes */                                                                       \
@@ -89,6 +89,7 @@
     X(recovered) /* entries that recovery brought back */                                                              \
     X(files_recycled)                                                                                                  \
     X(extracts)                                                                                                        \
+    X(relayed_bytes)                                                                                                   \
     X(extracts_copied)                                                                                                 \
     X(tombstones_gone)                                                                                                 \
     X(index_reads)                                                                                                     \

@@ -198,6 +198,7 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct node *node)
         o->counts.states_saved += host.snapshots;
         o->counts.logs_cut += host.cuts;
         o->counts.extracts_copied += host.extracts_copied;
+        o->counts.relayed_bytes += host.relayed_bytes;
         o->counts.index_reads += wal.pages_read;
         o->counts.files_sorted += wal.files_sorted;
         o->counts.states_installed += host.installs;

@@ -113,6 +113,7 @@ struct cairn_shard_status {
     uint64_t log_full_in_s;
     uint64_t scrub_pass_bytes; /* what the search for damage reads in its present or last pass; 0: it is off */
     uint64_t scrub_left_bytes;
+    uint64_t log_dead_bytes; /* of log_bytes: not needed any more, and freed when the space is wanted */
 };
 
 /* The health of the cluster, as the node that answers sees it. The shards are those of this node. */

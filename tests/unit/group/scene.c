@@ -103,6 +103,14 @@ struct scene *scene_of_many(uint64_t seed, const struct group_snapshot_limits *l
     return begin_with_snapshots(seed, limits, UINT64_MAX, n_groups);
 }
 
+struct group_host_stats scene_stats(struct scene *s, uint32_t node)
+{
+    struct group_host_stats stats;
+
+    group_host_stats(s->members[node].host, &stats);
+    return stats;
+}
+
 void scene_free(struct scene *s)
 {
     sim_world_free(s->world);

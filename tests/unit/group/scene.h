@@ -58,6 +58,8 @@ void scene_start(struct scene *s, uint32_t node); /* again, on its old disk */
 struct mgroup *scene_leader(struct scene *s, uint32_t except);
 struct mgroup *scene_leader_of(struct scene *s, unsigned group);
 
+struct group_host_stats scene_stats(struct scene *s, uint32_t node);
+
 /* Calls for sim_node_call(), with a struct scene_act. */
 void scene_propose(struct env *env, void *data);
 /* Conditions for sim_world_run_until_true(), with a struct scene_act. */

@@ -12,13 +12,6 @@ static void put_many(struct scene *s, struct mgroup *mg, uint64_t first, unsigne
     }
 }
 
-static struct group_host_stats stats_of(struct scene *s, uint32_t node)
-{
-    struct group_host_stats stats;
-    group_host_stats(s->members[node].host, &stats);
-    return stats;
-}
-
 static uint64_t first_of(struct scene *s, uint32_t node)
 {
     struct group_info info;
@@ -63,11 +56,52 @@ static void a_follower_that_was_away_gets_a_snapshot(void **state)
     assert_true(first_of(s, leader->member->node) > 100);
     scene_start(s, away);
     check_equal(s);
-    assert_int_equal(stats_of(s, away).installs, 1);
+    assert_int_equal(scene_stats(s, away).installs, 1);
     put_many(s, scene_leader(s, 0), 1000, 20); /* it goes on with entries */
     check_equal(s);
-    assert_int_equal(stats_of(s, away).installs, 1);
+    assert_int_equal(scene_stats(s, away).installs, 1);
     scene_free(s);
+}
+
+static bool is_set(void *flag)
+{
+    return *(bool *)flag;
+}
+
+/* While the follower is down again, the others cut their logs and get another leader. */
+static void power_may_fail_at_any_step_of_an_install(void **state)
+{
+    bool died = true;
+    uint64_t ops = 0;
+
+    while (died) {
+        struct scene *s = scene_with_snapshots(9, &small, 1);
+        struct mgroup *leader = scene_leader(s, 0);
+        uint32_t source = leader->member->node;
+        uint32_t away = follower_of(leader);
+        const struct mgroup *target = &s->members[away].groups[0];
+
+        put_many(s, leader, 1, 5);
+        sim_node_kill(s->machines[away], SIM_END_KILL);
+        put_many(s, leader, 10, 150);
+        scene_start(s, away);
+        assert_true(sim_world_run_until_true(s->world, is_set, &s->open[away], SCENE_LIMIT));
+        sim_node_kill_at_op(s->machines[away], ++ops, SIM_END_POWER);
+        sim_world_run_for(s->world, 3 * SIM_S);
+        died = !sim_node_running(s->machines[away]);
+        if (died) {
+            put_many(s, leader, 200, 60);
+            sim_node_kill(s->machines[source], SIM_END_POWER);
+            scene_start(s, away);
+            put_many(s, scene_leader(s, source), 300, 5);
+            scene_start(s, source);
+        }
+        check_equal(s);
+        assert_int_equal(target->failed, 0);
+        assert_true(scene_stats(s, away).installs > 0);
+        scene_free(s);
+    }
+    assert_true(ops > 10);
 }
 
 static void a_start_restores_the_snapshot_and_applies_the_rest(void **state)
@@ -88,7 +122,7 @@ static void a_start_restores_the_snapshot_and_applies_the_rest(void **state)
     scene_put(s, scene_leader(s, 0), 1000, 200);
     check_equal(s);
     assert_true(s->members[1].groups[0].n > n);
-    assert_int_equal(stats_of(s, 1).installs + stats_of(s, 2).installs + stats_of(s, 3).installs, 0);
+    assert_int_equal(scene_stats(s, 1).installs + scene_stats(s, 2).installs + scene_stats(s, 3).installs, 0);
     scene_free(s);
 }
 
@@ -109,7 +143,7 @@ static void a_start_applies_only_what_follows_the_newest_snapshot(void **state)
     scene_put(s, scene_leader(s, 0), 1000, 200);
     check_equal(s);
     for (uint32_t i = 1; i <= SCENE_NODES; i++) {
-        assert_in_range(stats_of(s, i).entries_applied, 1, 100);
+        assert_in_range(scene_stats(s, i).entries_applied, 1, 100);
     }
     scene_free(s);
 }
@@ -126,14 +160,14 @@ static void many_groups_together_take_snapshots(void **state)
     }
     sim_world_run_for(s->world, SIM_S);
     for (uint32_t i = 1; i <= SCENE_NODES; i++) {
-        assert_in_range(stats_of(s, i).snapshots, GROUPS / 2, 2 * GROUPS);
+        assert_in_range(scene_stats(s, i).snapshots, GROUPS / 2, 2 * GROUPS);
         sim_node_kill(s->machines[i], SIM_END_POWER);
     }
     for (uint32_t i = 1; i <= SCENE_NODES; i++) {
         scene_start(s, i);
     }
     (void)scene_leader(s, 0);
-    applied = stats_of(s, 1).entries_applied;
+    applied = scene_stats(s, 1).entries_applied;
     assert_in_range(applied, 1, GROUPS * EACH * 3 / 4);
     scene_free(s);
 }
@@ -185,7 +219,7 @@ static void a_log_that_nobody_needs_is_freed_without_new_entries(void **state)
     sim_world_run_for(s->world, SIM_S);
     for (uint32_t i = 1; i <= SCENE_NODES; i++) {
         assert_int_equal(first_of(s, i), s->members[i].groups[0].n + 1);
-        assert_int_equal(stats_of(s, i).snapshots, 1);
+        assert_int_equal(scene_stats(s, i).snapshots, 1);
     }
     /* Then the idle group writes nothing. */
     wal_stats(s->members[1].wal, &wal);
@@ -220,7 +254,7 @@ static void a_full_log_gets_its_space_back_without_new_entries(void **state)
         sim_world_run_for(s->world, SIM_S);
         for (uint32_t i = 1; i <= SCENE_NODES; i++) {
             assert_true(first_of(s, i) > 400);
-            assert_int_equal(stats_of(s, i).snapshots, 1);
+            assert_int_equal(scene_stats(s, i).snapshots, 1);
         }
     }
     scene_put(s, scene_leader(s, 0), 1000, 200);
@@ -270,6 +304,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_that_was_away_gets_a_snapshot),
+        cmocka_unit_test(power_may_fail_at_any_step_of_an_install),
         cmocka_unit_test(a_start_restores_the_snapshot_and_applies_the_rest),
         cmocka_unit_test(a_start_applies_only_what_follows_the_newest_snapshot),
         cmocka_unit_test(many_groups_together_take_snapshots),

@@ -158,6 +158,26 @@ static void old_scattered_files_are_sorted_once(void **state)
 }
 
 /* Sorting, dropping files, writing tables of contents and saving the index all run here. */
+static void assert_owned(void *data, const char *name)
+{
+    const struct wal *wal = data;
+    bool owned = strcmp(name, WAL_INDEX_NAME) == 0 || strncmp(name, "pages-", 6) == 0;
+    char path[ENV_PATH_MAX];
+
+    for (uint32_t i = 0; i < wal->n_slots + wal->n_ready + wal->preparing; i++) { /* a ready one may be taken just now */
+        const char *kind = i >= wal->n_slots ? "ready" : name[0] == 't' ? "toc" : "wal";
+        uint64_t sequence = i >= wal->n_slots       ? wal->ready[i - wal->n_slots]
+                            : wal->slots[i] != NULL ? wal->slots[i]->sequence
+                                                    : 0;
+        wal_path(wal, kind, sequence, path);
+        owned |= strcmp(path + sizeof(FX_DIR), name) == 0;
+    }
+    wal_path(wal, "wal", wal->file_sequence_last, path); /* it is being prepared */
+    if (!owned && strcmp(path + sizeof(FX_DIR), name) != 0) {
+        fail_msg("nobody owns %s", name);
+    }
+}
+
 static void power_may_fail_at_any_step_of_the_cleaner(void **state)
 {
     struct fx fx;
@@ -168,6 +188,7 @@ static void power_may_fail_at_any_step_of_the_cleaner(void **state)
     for (uint64_t ops = 1; ops < 60; ops++) {
         fx_open(&fx);
         assert_int_equal(fx.recovery.entries, GROUPS * LAST);
+        assert_true(sim_node_list(fx.node, FX_DIR, assert_owned, fx.wal));
         sim_node_kill_at_op(fx.node, ops, SIM_END_POWER);
         sim_world_run_for(fx.world, 3 * SIM_S);
         fx_crash(&fx, SIM_END_POWER);

@@ -103,6 +103,58 @@ static void live_entries_are_carried_out_of_mostly_dead_files(void **state)
     fx_free(&fx);
 }
 
+/* Four groups append in the order of @turns. Each keeps @keep entries, and trims an eighth at a time. Returns
+ * the bytes that the cleaner has carried, per 100 that were appended. */
+static uint64_t carried_percent(const char *turns, uint64_t keep)
+{
+    enum { APPENDS = 6000, ENTRIES = 2, BYTES = 3800 };
+    uint64_t carried;
+    struct fx fx;
+
+    fx_init(&fx, 41);
+    fx.params.file_size_bytes = 128u << 10;
+    fx.params.size_max_bytes = 17u << 20;
+    fx_open(&fx);
+    for (uint64_t g = 1; g <= 4; g++) {
+        fx_create(&fx, g, g, true);
+    }
+    for (unsigned i = 0; i < APPENDS; i++) {
+        struct wal_group_info g = fx_info(&fx, (uint64_t)(turns[i % strlen(turns)] - '0'));
+        assert_int_equal(wal_accepts(fx.wal), 0);
+        fx_append(&fx, g.group, g.last_index + 1, ENTRIES, 1, BYTES);
+        if (g.last_index >= g.first_index + keep + keep / 8) {
+            fx_trim(&fx, g.group, g.last_index - keep);
+        }
+    }
+    carried = fx_stats(&fx).bytes_carried;
+    fx_free(&fx);
+    return carried * 100 / (APPENDS * ENTRIES * BYTES);
+}
+
+static void the_cleaner_waits_while_there_is_room(void **state)
+{
+    assert_int_equal(carried_percent("1234", 400), 0);
+    assert_in_range(carried_percent("1121131141", 480), 1, 40);
+}
+
+static void a_file_grows_for_a_larger_entry_and_is_counted(void **state)
+{
+    struct fx fx;
+
+    fx_init(&fx, 42);
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_append(&fx, 1, 1, 4, 1, 1u << 20);
+    assert_true(fx_stats(&fx).bytes_total > 4u << 20);
+    fx_reopen(&fx);
+    fx_assert_log(&fx, 1, 1, 4);
+    fx_append(&fx, 1, 5, 4, 1, 1u << 20);
+    fx_trim(&fx, 1, 9);
+    fx_settle(&fx);
+    assert_true(fx_stats(&fx).bytes_total < 2u << 20);
+    fx_free(&fx);
+}
+
 /* The file with the record that replaced entries may be recycled before the file with the old entries. These must not
  * come back. */
 static void replaced_entries_do_not_come_back_when_their_replacement_moves(void **state)
@@ -355,6 +407,8 @@ int main(void)
         cmocka_unit_test(recycling_keeps_hard_state_created_records_and_tombstones),
         cmocka_unit_test(files_that_become_free_together_are_used_again),
         cmocka_unit_test(live_entries_are_carried_out_of_mostly_dead_files),
+        cmocka_unit_test(the_cleaner_waits_while_there_is_room),
+        cmocka_unit_test(a_file_grows_for_a_larger_entry_and_is_counted),
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
         cmocka_unit_test(deleted_groups_give_their_space_back),
         cmocka_unit_test(the_bound_refuses_before_the_reserve_and_trimming_lifts_it),
