@@ -37,6 +37,7 @@ def enter(path):
     """Starts this program again inside, and ends with its status. Returns only there. @path: the folder of the run."""
     if os.environ.get(INSIDE) == "1":
         signal.signal(signal.SIGINT, lambda *_: None)  # the process outside ends everything
+        os.makedirs("/run/netns", exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "none", "/run/netns"], check=True)
         return
     sys.stdout.flush()
