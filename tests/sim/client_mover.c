@@ -234,6 +234,8 @@ static void on_drained(void *data, int status, const struct frame *frame)
     } else if (answer->drained && answer->leading == 0 && answer->stopping == 0 && answer->behind == 0) {
         oracle_counts(m->w->oracle)->drains++;
         m->drain = 0;
+    } else if (answer->stopping > 0) {
+        m->arrived = false; /* a move whose request had timed out may have begun after all */
     }
     cairn__native__drain_node_response__free_unpacked(answer, NULL);
 }

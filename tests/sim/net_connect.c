@@ -233,6 +233,19 @@ static void connect_late(struct sim_world *world, struct connect *c, struct sim_
     world->counts.net_late_ports++;
 }
 
+/* The SYN got no answer. env_connect() promises a result by the deadline. */
+static void syn_again(struct sim_world *world, struct sim_event *event)
+{
+    const struct connect *c = event->object;
+    uint64_t next = world->now + c->retry_ns;
+
+    if (world->now >= c->deadline) {
+        connect_answer(world, event, ERR_TIMEOUT, 0);
+    } else {
+        sim_event_at(world, next < c->deadline ? next : c->deadline, event);
+    }
+}
+
 static void syn_fire(struct sim_world *world, struct sim_event *event)
 {
     struct connect *c = event->object;
@@ -244,18 +257,13 @@ static void syn_fire(struct sim_world *world, struct sim_event *event)
         return;
     }
     if (sim_net_blocked(world, from, to) || sim_net_blocked(world, to, from)) {
-        if (world->now >= c->deadline) {
-            connect_answer(world, event, ERR_TIMEOUT, 0);
-            return;
-        }
-        uint64_t next = world->now + c->retry_ns;
+        syn_again(world, event);
         c->retry_ns *= 2;
-        sim_event_at(world, next < c->deadline ? next : c->deadline, event);
         return;
     }
     if (sim_rng_chance(&world->rng, world->params.net.backlog_ppm)) {
         world->counts.net_backlogs++;
-        sim_event_at(world, world->now + c->retry_ns, event);
+        syn_again(world, event);
         return;
     }
     struct env_listener *listener = to->running && !to->dead ? listener_find(to, c->port) : NULL;
