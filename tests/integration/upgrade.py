@@ -16,6 +16,8 @@ from locksmith import Locksmith, expose, own_network  # noqa: E402
 from members import Keeper, ends  # noqa: E402
 
 RECORDS = 2000  # acknowledged between two restarts
+# Commands that must wait for this cluster version, and then work.
+NEWER = [(6, "config set heal.enable=false"), (6, "node decommission 1 --cancel")]
 
 
 def program(build, *path):
@@ -45,14 +47,15 @@ def all_judge_alike(o, name):
     def view(node, topic):
         t = json.loads(through(node, "topic describe " + topic))
         return t["id"], t["configs"], [p["replicas"] for p in t["partitions"]]
-    nodes = o.cluster.running()
+    nodes, version = o.cluster.running(), o.json("cluster upgrade")["cluster_version"]
     for node in nodes:
         topic = "%s-%d" % (name, node.id)
         through(node, "topic create %s --partitions 1 --config cleanup.policy=compact" % topic)
         through(node, "topic alter %s --config retention.ms=5000000" % topic)
         through(node, "topic alter %s --config retention.ms=soon" % topic, 1)
-        through(node, "config set heal.enable=false", 1)  # new commands wait
-        through(node, "node decommission 1 --cancel", 1)
+        for since, line in NEWER:
+            if since > version:
+                through(node, line, 1)
         check(all(view(other, topic) == view(node, topic) for other in nodes), "nodes disagree about " + topic)
 
 
@@ -70,7 +73,8 @@ def run(old, new, env, open_ports):
                     o.run("cluster upgrade --finalize", None)  # it must change nothing while an older node runs
                 all_judge_alike(o, "turn%d-step%d" % (turn, node.id))
         say(o.run("cluster upgrade --finalize").strip())
-        o.run("config set heal.enable=false")
+        for _, line in NEWER:
+            o.run(line)
         for node in cluster.nodes.values():
             restart(o, node, new)
         if open_ports:
