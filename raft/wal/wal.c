@@ -569,6 +569,9 @@ void wal_maybe_closed(struct wal *wal)
         wal_flush_close_off(wal);
         return;
     }
+    if (wal_witness_write(wal)) {
+        return;
+    }
     void (*closed)(void *data) = wal->closed;
     void *data = wal->closed_data;
     env_hook_remove(&wal->hook);

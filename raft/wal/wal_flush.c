@@ -98,6 +98,7 @@ static void flush_complete(struct wal *wal)
     flush_account(wal);
     flush->file->synced_end = flush->file->end;
     flush->running = false;
+    wal->witness.flush = flush->file->last.sequence;
     if (flush->is_switch) {
         switch_complete(wal);
     }

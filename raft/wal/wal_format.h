@@ -254,6 +254,23 @@ struct wal_disk_page_file {
 };
 static_assert(sizeof(struct wal_disk_page_file) == 16, "on disk");
 
+/* ---- the witness -------------------------------------------------------------------------------------------------
+ *
+ * The file `witness` says how far the log had come a moment ago. If it is missing, damaged or old, it proves less, but
+ * nothing wrong. So older programs can ignore it, too. */
+
+#define WAL_WITNESS_MAGIC 0x3130544957574e43ull /* "CNWWIT01" */
+
+struct wal_disk_witness {
+    uint64_t magic;
+    struct uuid uuid;
+    uint64_t file;  /* the sequence of the newest file */
+    uint64_t flush; /* ... and of a flush in it that was durable, and was not the last */
+    uint32_t reserved;
+    uint32_t crc; /* of everything before it */
+};
+static_assert(sizeof(struct wal_disk_witness) == 48, "on disk");
+
 #define WAL_RECORD_ALIGN 8u
 #define WAL_ENTRY_OVERHEAD (sizeof(struct wal_disk_record) + ENTRY_HEADER_SIZE)
 

@@ -289,6 +289,12 @@ struct wal {
         void *data;
     } check;
 
+    struct {
+        uint64_t flush; /* the newest durable one; it is in @current */
+        uint64_t told;  /* @flush when the witness was last written */
+        bool writing;
+    } witness;
+
     bool toc_running; /* a worker writes a table of contents */
 
     struct list unfounded; /* reads that fail without a disk read, at the end of the turn */
@@ -385,6 +391,12 @@ void wal_check_fire(struct timer *timer);
 void wal_check_free(struct wal *wal);
 void wal_check_stats(const struct wal *wal, struct wal_stats *stats);
 void wal_file_rotten(struct wal *wal, struct wal_file *file, const char *what, uint64_t position);
+
+/* wal_witness.c */
+bool wal_witness_write(
+    struct wal *wal); /* on a worker. False: it has not begun, because there is no need or no memory */
+/* At a start: whether the log @uuid once went on after flush @flush of its newest file. */
+bool wal_witness_saw_more(struct wal *wal, const struct uuid *uuid, uint64_t file_sequence, uint64_t flush);
 
 /* wal_toc.c */
 /* An entry of @g stands at @position of @file. */

@@ -387,24 +387,24 @@ static bool dropped(const struct recover *r, uint64_t sequence)
 }
 
 /* No checkpoint lists the newest file. But a file gets its table of contents only when the next one is durable. */
-static bool newest_file_lost(const struct recover *r)
+static bool end_is_lost(const struct recover *r)
 {
-    uint64_t newest = 0;
+    const struct wal_file *newest = r->found[r->base].file;
 
     for (size_t i = r->base; i < r->n_found; i++) {
-        newest = r->found[i].identity.known ? r->found[i].sequence : newest;
+        newest = r->found[i].file != NULL ? r->found[i].file : newest;
     }
     for (size_t i = 0; i < r->n_sides; i++) {
-        if (r->sides[i].is_toc && r->sides[i].sequence >= newest) {
+        if (r->sides[i].is_toc && r->sides[i].sequence >= newest->sequence) {
             return true;
         }
     }
-    return false;
+    return wal_witness_saw_more(r->wal, &r->replay.uuid, newest->sequence, newest->last.sequence);
 }
 
 static void check_files(struct recover *r)
 {
-    if (newest_file_lost(r)) {
+    if (end_is_lost(r)) {
         wal_replay_file_lost(&r->replay);
     }
     for (uint32_t k = 0; k < r->replay.n_live; k++) {

@@ -684,6 +684,35 @@ static void a_file_that_ends_early_is_damage(void **state)
     fx_free(&fx);
 }
 
+static void the_loss_of_the_end_of_the_newest_file_is_noticed(void **state)
+{
+    for (int orderly = 0; orderly < 2; orderly++) {
+        struct fx fx;
+        struct image image;
+        uint64_t record;
+        fx_init(&fx, 29);
+        fx_open(&fx);
+        fx_create(&fx, 1, 11, true);
+        fx_append(&fx, 1, 1, 1, 1, 100);
+        fx_append(&fx, 1, 2, 1, 1, 100);
+        if (orderly) {
+            fx_close(&fx);
+        } else {
+            fx_settle(&fx);
+        }
+        fx_crash(&fx, SIM_END_KILL);
+        image_load(&fx, &image, 0);
+        fx_flip(&fx, image.path, find_entry(&image, 1, 2, &record).position);
+        fx_flip(&fx, image.path, last_flush(&image).position);
+        fx_open(&fx);
+        assert_true(fx.recovery.all_damaged && fx_info(&fx, 1).damaged);
+        fx_reopen(&fx);
+        assert_false(fx.recovery.all_damaged);
+        free(image.data);
+        fx_free(&fx);
+    }
+}
+
 static void files_without_one_readable_are_refused(void **state)
 {
     struct fx fx;
@@ -728,6 +757,7 @@ int main(void)
         cmocka_unit_test(the_loss_of_the_newest_file_is_noticed),
         cmocka_unit_test(the_first_files_checkpoint_is_dispensable),
         cmocka_unit_test(a_rotten_checkpoint_of_the_only_file_harms_nobody),
+        cmocka_unit_test(the_loss_of_the_end_of_the_newest_file_is_noticed),
         cmocka_unit_test(a_file_that_ends_early_is_damage),
         cmocka_unit_test(files_without_one_readable_are_refused),
     };
