@@ -175,6 +175,7 @@ static void fill_params(struct program *p)
         .default_partitions = c->topic_default_partitions,
         .default_replication = c->topic_default_replication,
         .cluster.groups = &p->groups,
+        .cluster.replay_bytes_per_s = c->log_replay_bytes_per_s,
         .cluster.retention_check_ms = c->retention_check_ms,
         .cluster.forget_pledge = c->cluster_forget_pledge,
     };

@@ -51,6 +51,12 @@ static const char *time_text(int64_t time_ms, char out[HUMAN_SIZE])
     return out;
 }
 
+/* A new replica that has got nothing yet is not damaged, but it is of no use either. */
+static const char *state_text(const struct cairn_copy *c)
+{
+    return states[c->state == CAIRN_COPY_WHOLE && c->entries == 0 ? CAIRN_COPY_EMPTY : c->state];
+}
+
 static void loss_text(const char *topic, const struct cairn_recovery *r, char *out, size_t size)
 {
     const char *what = strcmp(topic, METADATA) == 0       ? "changes of topics, configs, users and nodes"
@@ -61,11 +67,14 @@ static void loss_text(const char *topic, const struct cairn_recovery *r, char *o
     snprintf(out, size, "ALL its %s", what);
     for (size_t i = 0; i < r->copy_count && !r->empty; i++) {
         const struct cairn_copy *c = &r->copies[i];
+        const char *rotten = c->state == CAIRN_COPY_DAMAGED && strcmp(what, "records") == 0
+                                 ? "any compacted batches that have rotted, with their keys, and "
+                                 : "";
         if (c->node == r->node && c->end_offset >= 0) {
-            snprintf(out, size, "any records from offset %lld on; new records get their offsets",
+            snprintf(out, size, "%sany records from offset %lld on; new records get their offsets", rotten,
                      (long long)c->end_offset);
         } else if (c->node == r->node) {
-            snprintf(out, size, "any %s after %s", what,
+            snprintf(out, size, "%sany %s after %s", rotten, what,
                      c->time_ms > 0 ? time_text(c->time_ms, time) : "the end of this copy");
         }
     }
@@ -82,7 +91,7 @@ static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
         snprintf(cells[0], HUMAN_SIZE, "%u", c->node);
         snprintf(cells[1], HUMAN_SIZE, c->entries > 0 ? "%llu" : "-", (unsigned long long)c->entries);
         snprintf(cells[2], HUMAN_SIZE, c->end_offset >= 0 ? "%lld" : "-", (long long)c->end_offset);
-        table_add(t, cells[0], states[c->state], cells[1], cells[2], time_text(c->time_ms, cells[3]));
+        table_add(t, cells[0], state_text(c), cells[1], cells[2], time_text(c->time_ms, cells[3]));
     }
     table_print(t, cli);
     table_free(t);
@@ -91,13 +100,13 @@ static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
 static void add_plan(struct run *run, const char *topic, uint32_t partition, const struct cairn_recovery *r)
 {
     json_t *copies = json_array();
-    char loss[160];
+    char loss[240];
 
     loss_text(topic, r, loss, sizeof loss);
     for (size_t i = 0; i < r->copy_count; i++) {
         const struct cairn_copy *c = &r->copies[i];
         json_array_append_new(copies, json_pack("{s:I, s:s, s:I, s:I, s:I}", "node", (json_int_t)c->node, "state",
-                                                states[c->state], "entries", (json_int_t)c->entries, "end_offset",
+                                                state_text(c), "entries", (json_int_t)c->entries, "end_offset",
                                                 (json_int_t)c->end_offset, "time_ms", (json_int_t)c->time_ms));
     }
     json_array_append_new(run->plans, json_pack("{s:s, s:I, s:I, s:b, s:s, s:o, s:b}", "topic", topic, "partition",

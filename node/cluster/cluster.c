@@ -328,6 +328,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .snapshots_allowed = &c->metadata.snapshots_allowed,
         .repairs = &c->metadata.repairs,
         .groups = params->groups,
+        .replay_bytes_per_s = params->replay_bytes_per_s,
         .retention_check_ms = params->retention_check_ms,
         .ops = &shards_ops,
         .data = c,

@@ -117,6 +117,7 @@ static void force(struct copy_op *op, const Cairn__Native__CopyAsk *m)
         forced(&op->force.op);
         return;
     }
+    op->force.salvages = m->last != UINT64_MAX; /* the operator was told that the copy is damaged */
     op->force.op.run = replica_force_run;
     op->force.op.done = forced;
     shards_submit(c->shards, m->group, &op->force.op);

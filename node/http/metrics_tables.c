@@ -39,6 +39,8 @@ const struct metrics_row metrics_shard_rows[] = {
             "Record batches that were refused because the log was full."),
     COUNTER(shard_stats, compactions, "compactions_total", "Passes of compaction over a partition."),
     COUNTER(shard_stats, compactions_failed, "compactions_failed_total", "Such passes that have failed."),
+    COUNTER(shard_stats, compaction_holds, "compaction_holds_total", "Times that producers waited for such a pass."),
+    COUNTER(shard_stats, replay_pauses, "replay_pauses_total", "Reads of old records that yielded to producers."),
     COUNTER(shard_stats, produced_batches, "produced_batches_total", "Record batches accepted from producers."),
     COUNTER(shard_stats, produced_bytes, "produced_bytes_total", "Bytes of record batches accepted from producers."),
     COUNTER(shard_stats, fetched_bytes, "fetched_bytes_total", "Bytes of record batches sent to consumers."),

@@ -2,9 +2,24 @@
 #include <inttypes.h>
 
 #include "node/service/service_check.h"
+#include "node/service/service_internal.h"
 #include "node/service/service_view.h"
 
 #define SCRUB_LATE_S 3600 /* after two intervals */
+
+static void name_rotten(const struct check *c, struct check_finding *f)
+{
+    for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        const struct shard_stats *s = &c->survey->shards[i].stats.stats;
+        for (uint32_t k = 0; k < s->n_rotten_groups; k++) {
+            const struct metadata_partition *p =
+                metadata_fsm_partition_of_group(service_metadata(c->service), s->rotten_groups[k]);
+            if (p != NULL) {
+                check_concerns(f, p);
+            }
+        }
+    }
+}
 
 void check_damage(struct check *c)
 {
@@ -22,10 +37,11 @@ void check_damage(struct check *c)
         late |= s->wal.scrub_interval_s > 0 && s->wal.scrub_age_s > 2 * s->wal.scrub_interval_s + SCRUB_LATE_S;
     }
     if (rotten > 0) {
-        check_add(c, CHECK_ERROR, "entries_rotten",
-                  "start any nodes that are down; if this lasts, copy what can be read to a new topic: see "
-                  "\"Damage that stays\" in the manual's page on bad disks",
-                  "Node %u has damaged entries (%u), and no other replica has given it a copy yet", self, rotten);
+        name_rotten(c, check_add(c, CHECK_ERROR, "entries_rotten",
+                                 "start any nodes that are down; if this lasts, see \"Damage that stays\" in the "
+                                 "manual's page on bad disks",
+                                 "Node %u has damaged entries (%u), and no other replica has given it a copy yet", self,
+                                 rotten));
     }
     if (failed > 0) {
         check_add(c, CHECK_WARNING, "replicas_damaged", "if this lasts: cairn partition recover --all --dry-run",

@@ -147,6 +147,8 @@ struct service_fetch {
     uint32_t n;
     uint32_t pending; /* operations and cancellations under way, plus one while the parts are being submitted */
     bool cancelling;
+    bool urgent;                   /* the answer makes no pause */
+    int64_t disk_room[SHARDS_MAX]; /* each belongs to its shard: see struct partition_fetch */
     struct timer timer;
     struct list link; /* for the caller's use */
     struct service_fetch_part parts[];

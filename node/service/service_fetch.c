@@ -5,6 +5,9 @@
 
 #include "node/service/service_internal.h"
 
+#define MANY_PARTS 32               /* with more, they take turns at the disk, ... */
+#define DISK_SHARE_BYTES (1u << 20) /* ... and read this much each */
+
 struct service_fetch *service_fetch_new(uint32_t parts)
 {
     struct service_fetch *f = calloc(1, sizeof *f + parts * sizeof f->parts[0]);
@@ -46,15 +49,36 @@ static void trim(struct service_fetch *f)
     service_quota_use(f->service, f->ctx, QUOTA_FETCH, bytes);
 }
 
-static void release_one(struct service_fetch *f)
+/* Readers that are far behind yield to producers (node/shard/replay.h). New records never wait for that. */
+static uint32_t pause_ms(const struct service_fetch *f)
 {
-    f->pending--;
-    if (f->pending > 0) {
+    uint32_t ms = f->bytes == 0 || f->urgent ? 0 : f->max_wait_ms;
+
+    for (uint32_t i = 0; i < f->n && ms > 0; i++) {
+        const struct partition_fetch *op = &f->parts[i].op;
+        ms = op->error != 0 ? 0 : op->bytes > 0 && op->pause_ms < ms ? op->pause_ms : ms;
+    }
+    return ms;
+}
+
+static void answer(struct service_fetch *f)
+{
+    uint32_t ms = pause_ms(f);
+
+    env_timer_stop(f->service->env, &f->timer);
+    if (ms > 0) {
+        env_timer_start(f->service->env, &f->timer, ms);
         return;
     }
-    env_timer_stop(f->service->env, &f->timer);
     trim(f);
     f->done(f);
+}
+
+static void release_one(struct service_fetch *f)
+{
+    if (--f->pending == 0) {
+        answer(f);
+    }
 }
 
 static void cancelled(struct shard_op *op)
@@ -62,7 +86,7 @@ static void cancelled(struct shard_op *op)
     release_one(container_of(op, struct service_fetch_part, op.cancel)->request);
 }
 
-void service_fetch_cancel(struct service_fetch *f)
+static void end_parts(struct service_fetch *f)
 {
     if (f->cancelling) {
         return;
@@ -77,6 +101,16 @@ void service_fetch_cancel(struct service_fetch *f)
         }
     }
     release_one(f);
+}
+
+void service_fetch_cancel(struct service_fetch *f)
+{
+    f->urgent = true;
+    if (f->pending > 0) {
+        end_parts(f);
+    } else if (timer_active(&f->timer)) {
+        answer(f);
+    }
 }
 
 /* Whether the answer can be sent now: there is enough, or waiting longer would add nothing. */
@@ -109,20 +143,37 @@ static void part_done(struct shard_op *op)
     }
     part->completed = true;
     if (enough) {
-        service_fetch_cancel(f);
+        end_parts(f);
     }
     release_one(f);
 }
 
 static void timed_out(struct timer *timer)
 {
-    service_fetch_cancel(container_of(timer, struct service_fetch, timer));
+    struct service_fetch *f = container_of(timer, struct service_fetch, timer);
+
+    f->urgent = true;
+    (f->pending > 0 ? end_parts : answer)(f);
+}
+
+/* All partitions are read at the same time, so each gets a share of max_bytes. */
+static void give_share(struct service_fetch *f, struct partition_fetch *op)
+{
+    uint32_t asked =
+        op->max_bytes != 0 && op->max_bytes < SHARD_FETCH_BYTES_MAX ? op->max_bytes : SHARD_FETCH_BYTES_MAX;
+    uint32_t share = f->max_bytes / f->n;
+
+    share = share > SERVICE_FETCH_SHARE_MIN_BYTES ? share : SERVICE_FETCH_SHARE_MIN_BYTES;
+    op->max_bytes = asked <= share ? asked : share < f->max_bytes ? share : f->max_bytes;
+    if (f->n > MANY_PARTS && f->max_bytes >= DISK_SHARE_BYTES) {
+        op->disk_room = &f->disk_room[op->group % service_shards(f->service)];
+        op->disk_max_bytes = asked < DISK_SHARE_BYTES ? asked : DISK_SHARE_BYTES;
+    }
 }
 
 void service_fetch(struct service *s, const struct service_context *ctx, struct service_fetch *f)
 {
     uint32_t wait_ms = f->max_wait_ms < SERVICE_TIMEOUT_MAX_MS ? f->max_wait_ms : SERVICE_TIMEOUT_MAX_MS;
-    uint32_t share;
 
     service_enter(ctx);
     f->service = s;
@@ -132,13 +183,11 @@ void service_fetch(struct service *s, const struct service_context *ctx, struct 
         f->max_bytes = SERVICE_FETCH_MAX_BYTES;
     }
     f->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, f->max_bytes);
-    /* All partitions are read at the same time, so each gets a share of max_bytes. Each fetch begins with another
-     * partition, so that none is left out for long if there is not enough for all. */
-    share = f->n == 0 ? 0 : f->max_bytes / f->n;
-    if (share < SERVICE_FETCH_SHARE_MIN_BYTES) {
-        share = SERVICE_FETCH_SHARE_MIN_BYTES;
+    for (uint32_t i = 0; f->n > MANY_PARTS && i < service_shards(s); i++) {
+        f->disk_room[i] = f->max_bytes / 2 / service_shards(s);
     }
-    f->first = f->n == 0 ? 0 : s->fetch_rotor++ % f->n;
+    /* Each fetch begins with another partition, so that none is left out for long if there is not enough for all. */
+    f->first = f->n == 0 ? 0 : (uint32_t)((f->n > MANY_PARTS ? env_random(s->env) : s->fetch_rotor++) % f->n);
     timer_init(&f->timer, timed_out);
     f->pending = 1;
     f->cancelling = wait_ms == 0;
@@ -153,15 +202,10 @@ void service_fetch(struct service *s, const struct service_context *ctx, struct 
         }
         if (part->op.error != 0) {
             part->completed = true;
-            service_fetch_cancel(f);
+            end_parts(f);
             continue;
         }
-        if (part->op.max_bytes == 0 || part->op.max_bytes > share) {
-            part->op.max_bytes = share < f->max_bytes ? share : f->max_bytes;
-        }
-        if (part->op.max_bytes > SHARD_FETCH_BYTES_MAX) {
-            part->op.max_bytes = SHARD_FETCH_BYTES_MAX;
-        }
+        give_share(f, &part->op);
         part->op.wait = !f->cancelling; /* once there is something to answer, the other parts need not wait */
         part->submitted = true;
         f->pending++;

@@ -2,5 +2,5 @@ cairn_room(cairn_shard
     SOURCES shard.c log_space.c replica.c inspect.c partition.c partition_produce.c partition_fetch.c
             partition_list_offsets.c partition_admin.c coordinator_replica.c txn_coordinator.c partition_lag.c
             partition_retention.c partition_transaction.c shard_news.c state_copy.c
-            compactor.c partition_seek.c
+            compactor.c replay.c partition_seek.c
     LIBS cairn_fsm cairn_group)

@@ -61,14 +61,46 @@ static void step_ends(struct env_work *work)
     }
 }
 
+/* Each key is in an extract once. So the keys of a lost entry are gone, and no older value comes back. */
+static int pass_over_rot(struct compactor *c)
+{
+    struct partition *p = c->partition;
+    struct entry *last = NULL;
+    int rv = 0;
+
+    if (c->read.n_max > 1) {
+        c->singly_end = c->read.first + c->read.n_max;
+        return 0;
+    }
+    log_event(shard_of(c)->env->logger, LOG_ERROR, "records_given_up",
+              "group=%" PRIu64 " batch=%" PRIu64
+              " text=\"a compacted batch has rotted; an operator has accepted its loss\"",
+              p->replica.id, c->read.first - group_extract(p->replica.group)->first);
+    if (++c->extract.begin == c->extract.end) {
+        rv = compaction_pass_lose_last(c->pass, p->index.extract.end, group_entry_time(p->replica.group), &last);
+    }
+    rv = last == NULL ? rv : group_extract_add(p->replica.group, c->ticket, &last, 1);
+    entry_release(last);
+    return rv;
+}
+
 static void read_done(struct wal_read *read, int status)
 {
     struct compactor *c = container_of(read, struct compactor, read);
 
+    if (c->partition != NULL && c->partition->salvages && read->first >= ENTRY_EXTRACT_INDEX &&
+        (status == ERR_CORRUPT || (status == ERR_IO && group_is_rotten(c->partition->replica.group, read->first)))) {
+        c->status = pass_over_rot(c);
+        step_ends(&c->work);
+        return;
+    }
     if (status != 0 || c->partition == NULL) {
         c->status = status == ERR_NOT_FOUND || status == 0 ? ERR_BUSY : partition_read_failed(c->partition, read, status);
         step_ends(&c->work);
         return;
+    }
+    for (uint32_t i = 0; i < read->n && c->credit_bytes < COMPACTOR_FREE_BYTES; i++) {
+        c->credit_bytes += read->entries[i]->length / COMPACTOR_LEAD;
     }
     c->work.run = compaction_pass_learns(c->pass) ? learn : filter;
     c->work.done = step_ends;
@@ -77,7 +109,7 @@ static void read_done(struct wal_read *read, int status)
 
 static void step(struct compactor *c, struct compactor_range range)
 {
-    uint64_t n = range.end - range.begin;
+    uint64_t n = range.begin >= ENTRY_EXTRACT_INDEX && range.begin < c->singly_end ? 1 : range.end - range.begin;
 
     c->busy = true;
     c->n_kept = 0;
@@ -91,6 +123,11 @@ static void step(struct compactor *c, struct compactor_range range)
 }
 
 /* ---- a pass ------------------------------------------------------------------------------------------------------ */
+
+static bool is_due(const struct partition *p)
+{
+    return compaction_is_due(&p->index, p->fsm) || (p->salvages && p->index.extract.end > 0);
+}
 
 /* A follower that catches up would have to begin again, with the new extract. */
 static bool should_wait(const struct partition *p)
@@ -109,13 +146,13 @@ static void begin(struct compactor *c, struct partition *p)
     const struct group_extract *extract = group_extract(p->replica.group);
     size_t first = batch_index_log_begin(&p->index);
 
-    if (!compaction_is_due(&p->index, p->fsm) || should_wait(p) ||
-        group_extract_begin(p->replica.group, &c->ticket) != 0) {
+    if (!is_due(p) || (should_wait(p) && !p->salvages) || group_extract_begin(p->replica.group, &c->ticket) != 0) {
         return; /* its next check tries again */
     }
     c->pass = compaction_pass_new(&p->index, p->fsm, COMPACTION_KEYS_MAX, env_random(shard_of(c)->env));
     c->partition = p;
     c->status = 0;
+    c->singly_end = 0;
     c->extract = (struct compactor_range){first == 0 ? extract->end : p->index.parts[0].index, extract->end};
     c->log.begin = c->learn_next = first < p->index.n ? p->index.parts[first].index : UINT64_MAX;
 }
@@ -133,7 +170,11 @@ static int publish(struct compactor *c, uint64_t index, uint64_t term)
     next.note = batch_index_describe(result, &next.note_size);
     rv = next.note == NULL ? ERR_NOMEM : group_extract_end(g, c->ticket, &next);
     free(next.note);
-    shard_of(c)->stats.compactions += rv == 0;
+    if (rv == 0) {
+        shard_of(c)->stats.compactions++;
+        c->partition->salvages = false;
+        c->partition->overdue_bytes = 0;
+    }
     return rv;
 }
 
@@ -186,6 +227,32 @@ void compactor_turn(struct shard *shard)
         begin(c, list_entry(next, struct partition, compaction_link));
         env_wake(shard->env);
     }
+    while ((c->credit_bytes > 0 || (c->pass == NULL && list_empty(&c->waiting))) &&
+           (next = list_pop_front(&c->held)) != NULL) {
+        partition_wake_waiting(list_entry(next, struct partition, held_link));
+    }
+}
+
+bool compactor_admits(struct partition *p, uint32_t size)
+{
+    struct compactor *c = &p->replica.shard->compactor;
+
+    if (c->partition != p && list_empty(&p->compaction_link)) {
+        return true;
+    }
+    if (p->overdue_bytes < COMPACTOR_FREE_BYTES && p->overdue_bytes <= p->settings.compaction.segment_bytes) {
+        p->overdue_bytes += size;
+        return true;
+    }
+    if (c->credit_bytes > 0) {
+        c->credit_bytes -= size;
+        return true;
+    }
+    if (list_empty(&p->held_link)) {
+        list_push_back(&c->held, &p->held_link);
+        shard_of(c)->stats.compaction_holds++;
+    }
+    return false;
 }
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
@@ -194,7 +261,7 @@ void compactor_consider(struct partition *p)
 {
     struct shard *shard = p->replica.shard;
 
-    if (p->compaction_pause == 0 && list_empty(&p->compaction_link) && compaction_is_due(&p->index, p->fsm)) {
+    if (p->compaction_pause == 0 && list_empty(&p->compaction_link) && is_due(p)) {
         list_push_back(&shard->compactor.waiting, &p->compaction_link);
         env_wake(shard->env);
     }
@@ -205,6 +272,7 @@ void compactor_forget(struct partition *p)
     struct compactor *c = &p->replica.shard->compactor;
 
     list_remove(&p->compaction_link);
+    list_remove(&p->held_link);
     if (c->partition == p) {
         c->partition = NULL;
     }
@@ -213,6 +281,7 @@ void compactor_forget(struct partition *p)
 void compactor_init(struct compactor *c)
 {
     list_init(&c->waiting);
+    list_init(&c->held);
 }
 
 void compactor_when_idle(struct compactor *c, void (*idle)(void *data), void *data)

@@ -8,6 +8,9 @@
 #define COMPACTOR_STEP_BYTES (1u << 20)
 #define COMPACTOR_WRITES_MAX 4   /* steps whose writes may be under way */
 #define COMPACTOR_RETRY_CHECKS 4 /* a partition whose pass has failed waits for so many of its checks */
+#define COMPACTOR_FREE_BYTES                                                                                           \
+    (1 << 20)            /* a partition whose pass is due takes so much more, or a segment, at any speed */
+#define COMPACTOR_LEAD 8 /* after that, passes read so many bytes for each byte that such partitions take */
 
 struct partition;
 struct shard;
@@ -20,12 +23,15 @@ struct compactor_range {
 
 struct compactor {
     struct list waiting;         /* struct partition */
+    struct list held;            /* struct partition: their producers wait for @credit_bytes */
+    int64_t credit_bytes;
     struct partition *partition; /* of @pass; NULL: it was closed */
     struct compaction_pass *pass;
     uint64_t ticket;
     uint64_t learn_next;            /* the next entry to learn from */
     struct compactor_range extract; /* what is left to filter: first these, ... */
     struct compactor_range log;     /* ... then these */
+    uint64_t singly_end;            /* entries of the extract before it are read one by one: one of them has rotted */
     bool busy;                      /* with @read or @work */
     int status;
     struct wal_read read;
@@ -41,6 +47,9 @@ void compactor_close(struct compactor *c); /* the worker must not be running */
 void compactor_when_idle(struct compactor *c, void (*idle)(void *data), void *data);
 void compactor_turn(struct shard *shard);
 
+/* Whether the leader may take a batch of @size bytes now. If not, partition_wake_waiting() follows after a step. So
+ * producers cannot outrun compaction. */
+bool compactor_admits(struct partition *p, uint32_t size);
 void compactor_consider(struct partition *p); /* it gets a pass, if one is due */
 void compactor_forget(struct partition *p);   /* it is being freed */
 

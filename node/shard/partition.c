@@ -97,6 +97,9 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
 {
     struct partition *p = partition_of(r);
     int rv = partition_fsm_apply(p->fsm, entry);
+
+    r->shard->replay.entries++;
+    r->shard->replay.bytes += own != NULL ? entry->length : 0;
     if (rv == 0) {
         rv = batch_index_apply(&p->index, p->fsm, entry);
     }
@@ -215,6 +218,7 @@ static struct replica *partition_new(struct shard *shard)
     }
     batch_index_init(&p->index);
     list_init(&p->compaction_link);
+    list_init(&p->held_link);
     list_init(&p->duplicates);
     list_init(&p->waiting);
     list_init(&p->verifying);

@@ -100,6 +100,8 @@ struct partition_fetch {
     bool wait;
     bool stable;
     bool drop_aborted; /* with @stable: leave out the records of aborted transactions */
+    int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */
+    uint32_t disk_max_bytes; /* with @disk_room: in place of @max_bytes, for reads from disk */
     /* results: whole batches, in order; the caller releases them with partition_fetch_release() */
     int error;
     struct partition_where where;
@@ -108,6 +110,7 @@ struct partition_fetch {
     uint32_t bytes;
     struct aborted_transaction *aborted; /* with @stable; ordered by first offset */
     uint32_t n_aborted;
+    uint32_t pause_ms; /* the answer should wait so long (replay.h) */
     /* the partition's */
     int64_t position;       /* the next offset to read */
     uint32_t reading_bytes; /* counted for the read under way */

@@ -264,6 +264,18 @@ static size_t reading_room(struct shard *shard)
     return room - shard->reading_bytes;
 }
 
+static const struct wal_group *log_with(const struct partition *p, uint64_t index)
+{
+    return wal_group_find(p->replica.shard->wal, group_log_of(p->replica.id, index));
+}
+
+static bool is_on_disk(const struct partition *p, uint64_t index)
+{
+    const struct wal_group *log = log_with(p, index);
+
+    return log == NULL || wal_cached(log, index) == NULL;
+}
+
 /* Clients that do not take their answers may hold all memory that large batches get. */
 static bool is_small_read(const struct shard *shard, const struct wal_group *log, uint64_t index)
 {
@@ -327,15 +339,37 @@ static void fetch_read_done(struct wal_read *read, int status)
 static void fetch_read_later(struct wal_read *read, int status)
 {
     struct partition_fetch *fetch = container_of(read, struct partition_fetch, read);
+    struct partition *p = partition_find(fetch->op.shard, fetch->group);
+    uint32_t bytes = 0;
+
+    for (uint32_t i = 0; status == 0 && i < read->n; i++) {
+        bytes += read->entries[i]->length;
+    }
+    fetch->pause_ms = p == NULL ? 0 : replay_pause_ms(p, bytes);
+    fetch->op.shard->stats.replay_pauses += fetch->pause_ms > 0;
     fetch->op.shard->reading_bytes -= fetch->reading_bytes;
     partition_read_on(fetch->op.shard);
     fetch_read_done(read, status);
 }
 
+/* A disk is faster with long reads of a few partitions than with short ones of all. False: others have the turn. */
+static bool take_disk_room(struct partition *p, struct partition_fetch *fetch)
+{
+    int64_t behind = p->index.bytes - batch_index_part(&p->index, p->fsm, fetch->position)->bytes_before;
+
+    if (*fetch->disk_room <= 0 && fetch->n == 0) {
+        return false;
+    }
+    fetch->max_bytes = fetch->disk_max_bytes;
+    *fetch->disk_room -= behind > 0 && behind < fetch->max_bytes ? behind : fetch->max_bytes;
+    fetch->disk_room = NULL;
+    return true;
+}
+
 static void fetch_read(struct partition *p, struct partition_fetch *fetch)
 {
     int rv = partition_seek_begin(p, fetch->position, &fetch->seek);
-    if (rv != 0) {
+    if (rv != 0 || (fetch->disk_room != NULL && is_on_disk(p, fetch->seek.begin) && !take_disk_room(p, fetch))) {
         fetch_finish(fetch, rv);
         return;
     }
@@ -346,12 +380,12 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
 {
     uint64_t index = fetch->seek.begin;
     struct shard *shard = p->replica.shard;
-    struct wal_group *log = wal_group_find(shard->wal, group_log_of(p->replica.id, index));
+    bool on_disk = is_on_disk(p, index);
     uint32_t max_bytes = fetch->max_bytes;
     size_t room = reading_room(shard);
 
     /* Reads from the disk need memory. If there is none, they wait in order, except for small batches. */
-    if (room == 0 && !is_small_read(shard, log, index) && (log == NULL || wal_cached(log, index) == NULL)) {
+    if (room == 0 && on_disk && !is_small_read(shard, log_with(p, index), index)) {
         fetch->parked = true;
         fetch->turn_ms = env_now_ms(shard->env);
         list_push_back(&shard->readers, &fetch->link);
@@ -362,6 +396,7 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
     }
     max_bytes = max_bytes < room ? max_bytes : (uint32_t)room;
     fetch->room_bytes = max_bytes > fetch->bytes ? max_bytes - fetch->bytes : 0;
+    fetch->room_bytes = on_disk ? replay_piece(p, fetch->room_bytes) : fetch->room_bytes;
     fetch->read = (struct wal_read){.done = fetch_read_later};
     partition_seek_aim(&fetch->seek, fetch->room_bytes, &fetch->read);
     /* A read returns at least one batch, however little was requested. */

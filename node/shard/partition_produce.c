@@ -365,7 +365,7 @@ static void inspected(struct partition *p, struct partition_produce *produce)
         return;
     }
     correct_header(produce);
-    if (list_empty(&p->waiting)) {
+    if (list_empty(&p->waiting) && compactor_admits(p, produce->size)) {
         judged(p, produce, false);
     } else {
         wait_for_room(p, produce); /* after the others, to keep the order */
@@ -544,7 +544,7 @@ void partition_wake_waiting(struct partition *p)
     while (!list_empty(&p->waiting)) {
         struct partition_produce *produce = first_waiting(p);
         bool late = produce->deadline_ms != 0 && env_now_ms(p->replica.shard->env) >= produce->deadline_ms;
-        if (!late && !group_has_room(p->replica.group, produce->size)) {
+        if (!late && !(group_has_room(p->replica.group, produce->size) && compactor_admits(p, produce->size))) {
             return;
         }
         end_wait(produce);

@@ -376,6 +376,9 @@ static void forced(void *data)
     } else if (replica_find(shard, params.group, NULL) == NULL) {
         f->error = replica_start(shard, &params, RESUME);
     }
+    if (f->error == 0 && partition_find(shard, params.group) != NULL) {
+        partition_find(shard, params.group)->salvages = f->salvages;
+    }
     shard_op_complete(&f->op);
 }
 
@@ -390,6 +393,7 @@ void replica_force_run(struct shard *shard, struct shard_op *op)
         return;
     }
     if (r != NULL) {
+        f->force.last = r->failed ? f->force.last : UINT64_MAX; /* it may have gone on since it was examined */
         resign(r, ERR_NOT_LEADER);
         group_close(r->group);
         replica_free(r);

@@ -120,6 +120,7 @@ void replica_delete_run(struct shard *shard, struct shard_op *op);
 struct replica_force {
     struct shard_op op;
     struct group_force force;
+    bool salvages; /* also give up compacted records that have rotted */
     int error;
 };
 void replica_force_run(struct shard *shard, struct shard_op *op);

@@ -413,6 +413,7 @@ int shards_open(const struct shards_params *params, struct shards **out, char *e
         set->groups = *params->groups;
     }
     set->clock = params->clock;
+    set->replay_bytes_per_s = params->replay_bytes_per_s;
     set->retention_check_ms = params->retention_check_ms != 0 ? params->retention_check_ms : SHARD_RETENTION_CHECK_MS;
     set->count = params->count;
     set->node = params->node;
@@ -590,6 +591,9 @@ static void count_group(void *data, struct group *g)
     stats->asleep += info.asleep;
     stats->failed += info.failed;
     stats->rotten += group_rotten(g);
+    if (group_rotten(g) > 0 && stats->n_rotten_groups < SHARD_ROTTEN_NAMED) {
+        stats->rotten_groups[stats->n_rotten_groups++] = info.group;
+    }
     stats->uncommitted_bytes += info.uncommitted_bytes;
 }
 

@@ -16,6 +16,7 @@
 #include "raft/wal/wal.h"
 
 #define SHARDS_MAX 16
+#define SHARD_ROTTEN_NAMED 8
 #define SHARD_FETCH_BYTES_MAX (8u << 20) /* for each partition in a fetch */
 #define SHARD_RETENTION_CHECK_MS 300000u
 
@@ -68,6 +69,7 @@ struct shards_params {
     const _Atomic bool *snapshots_allowed; /* see struct group_host_params */
     const _Atomic(enum group_repairs) *repairs;
     const struct coordinator_config *groups; /* settings of consumer groups; copied; NULL: the defaults */
+    uint64_t replay_bytes_per_s;             /* see replay.h; 0: no limit */
     uint32_t retention_check_ms; /* how often each partition is checked for old records; 0: SHARD_RETENTION_CHECK_MS */
     const struct shards_ops *ops;
     void *data;
@@ -119,6 +121,8 @@ struct shard_stats {
     uint32_t asleep; /* without work, so that they send nothing */
     uint32_t failed;
     uint32_t rotten; /* entries that wait for their repair */
+    uint32_t n_rotten_groups;
+    uint64_t rotten_groups[SHARD_ROTTEN_NAMED]; /* the first of those that have them */
     uint64_t uncommitted_bytes;
     uint64_t log_bytes;
     uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused */
@@ -129,6 +133,8 @@ struct shard_stats {
     uint64_t refused_full;  /* record batches */
     uint64_t compactions;   /* passes */
     uint64_t compactions_failed;
+    uint64_t compaction_holds; /* times that producers had to wait for it */
+    uint64_t replay_pauses;
     uint64_t produced_batches;
     uint64_t produced_bytes;
     uint64_t fetched_bytes;

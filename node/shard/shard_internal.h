@@ -9,6 +9,7 @@
 #include "node/shard/inspect.h"
 #include "node/shard/log_space.h"
 #include "node/shard/partition.h"
+#include "node/shard/replay.h"
 #include "node/shard/replica.h"
 #include "node/shard/shard.h"
 #include "proto/record/record_iter.h"
@@ -42,9 +43,13 @@ struct partition {
         uint64_t index;
     } readers_next[PARTITION_READERS];  /* where the last fetches ended: the next ones go on there */
     uint32_t readers_at;
+    struct replay_rate growth;          /* of index.bytes */
     struct partition_settings settings; /* zeroed: not known yet */
     struct group_proposal retention_proposal;
     struct list compaction_link; /* in compactor.waiting */
+    struct list held_link;       /* in compactor.held */
+    int64_t overdue_bytes;       /* that producers have added since its pass is due */
+    bool salvages;               /* an operator has accepted that the next pass leaves out what has rotted */
     uint8_t compaction_pause;    /* checks until it gets another pass */
     bool compacted_last;         /* the last check has proposed a command of compaction */
     bool retention_moving;   /* the proposal is under way */
@@ -87,6 +92,7 @@ struct shard {
     struct codec_scratch scratch; /* to read the times in batches */
     struct inspect inspect;
     struct compactor compactor;
+    struct replay replay;
     struct inspected_batches *inspected; /* by group and client */
     enum log_space_state log_space; /* as the last log line said */
     bool log_still;                 /* a write does not end */
@@ -105,6 +111,7 @@ struct shards {
     struct coordinator_config groups;
     const struct group_clock *clock; /* NULL: the wall clock */
     uint32_t retention_check_ms;
+    uint64_t replay_bytes_per_s;
     struct group_throttle throttle;
     _Atomic uint64_t age; /* the last one that shards_next_age() gave out */
     uint32_t count;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/crc32c.h"
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
 
@@ -160,6 +161,7 @@ static int publish(struct group *g, const struct entry *head)
     memcpy(next.note, head->data + HEAD_SIZE, next.note_size);
     free(x->now.note);
     x->now = next;
+    x->print = (next.end - next.first) << 32 | crc32c(0, head->data, head->length);
     follow_cut(x);
     wal_group_trim(g->host->wal, x->log, next.first);
     g->snapshots.asked = true;

@@ -13,7 +13,7 @@ struct group_extract {
     int64_t mark;   /* the same place, as the owner counts: it never falls */
     uint64_t first; /* group_read() finds its entries at the indexes [first, end), ... */
     uint64_t end;   /* ... which are ENTRY_EXTRACT_INDEX or more */
-    uint8_t *note;  /* the owner's */
+    uint8_t *note;  /* the owner's. Extracts of the same index with other entries must have other notes */
     size_t note_size;
 };
 

@@ -151,6 +151,7 @@ void group_examine(struct group_host *host, struct group_remains *r, enum entry_
     } else if (g->state != GROUP_OPEN) {
         examined(r, ERR_BUSY);
     } else {
+        r->damaged = repair_is_stuck(g);
         r->config = *core_config(g->core);
         r->last_term = core_term_at(g->core, core_last(g->core));
         read_newest(r);

@@ -15,8 +15,8 @@ struct group_remains {
     uint64_t term;
     uint64_t last; /* it could go on after this entry; 0: it has nothing */
     uint64_t last_term;
-    bool damaged;
-    struct core_config config; /* empty if it is damaged */
+    bool damaged;              /* it has stopped, or its extract has rot that nobody repairs */
+    struct core_config config; /* empty if it has stopped */
     struct entry *newest;      /* the last batch or command up to @last, or NULL; the caller releases it */
     /* used by the host */
     struct group_host *host;

@@ -35,7 +35,7 @@ static inline uint64_t group_of_log(uint64_t log)
 }
 
 /* Whether all nodes know the messages that repair entries. If not, a replica with a rotten entry is stopped. */
-enum group_repairs { GROUP_REPAIRS_UNKNOWN, GROUP_REPAIRS_NO, GROUP_REPAIRS_YES };
+enum group_repairs { GROUP_REPAIRS_UNKNOWN, GROUP_REPAIRS_NO, GROUP_REPAIRS_YES, GROUP_REPAIRS_EXTRACTS /* too */ };
 /* The log with its extract (extract.h) has that bit, and one more. */
 #define GROUP_EXTRACT_LOG (UINT64_C(3) << 62)
 
@@ -196,6 +196,7 @@ void group_fail(struct group *g, int err, const char *text);
 void group_damaged(struct group *g, const char *text);
 /* @read has failed. The replica finds the rotten entries, and gets them from other replicas. Read again later. */
 void group_suspect(struct group *g, const struct wal_read *read);
+bool group_is_rotten(const struct group *g, uint64_t index); /* this entry of its log or of its extract */
 uint32_t group_rotten(const struct group *g); /* entries that are known to be rotten, and are not repaired yet */
 
 /* ---- life of a replica ------------------------------------------------------------------------------------------ */

@@ -3,7 +3,10 @@
  * The leader's core offers the snapshot at which its log begins, again and again. The follower asks the leader's node
  * for the parts of the state. It builds a new state machine from them, and stores them in its own state log. When the
  * whole state is durable, it gives the newest offer to its core, and replaces its log in one write. So after a crash it
- * has either the old state or the new one. */
+ * has either the old state or the new one.
+ *
+ * A replica *leaps* in the same way over a rotten entry that it has not applied, and that the others have cut off. The
+ * snapshot may be any member's then. The replica keeps its later entries, and its core sees an ordinary cut. */
 #include "raft/group/install.h"
 
 #include <assert.h>
@@ -16,6 +19,7 @@ enum step { RECEIVING = 1, STORING /* the head is being written */, STORED, INST
 
 struct group_install {
     enum step step;
+    bool leaps;
     struct core_message offer; /* the leader's newest one for this snapshot */
     uint32_t node;             /* the leader's */
     uint64_t asked_ms;         /* when parts were last asked for, or came */
@@ -115,7 +119,21 @@ static void give(struct group *g, const struct state_message *m)
     peer->reading_state = io_start_state(g, base->first + m->part, n, on_parts, peer) != NULL;
 }
 
+void install_offer_leap(struct group *g, const struct group_peer *peer, uint64_t index)
+{
+    struct state_message m = {.type = OFFER_LEAP, .from = g->replica, .to = peer->replica};
+
+    if (g->state == GROUP_OPEN && g->snapshots.n > 0 && index <= core_snapshot_index(g->core)) {
+        m.index = g->snapshots.ladder[0].index;
+        m.term = g->snapshots.ladder[0].term;
+        (void)install_send(g, peer->node, &m, NULL, 0); /* else the next round of repair asks */
+    }
+}
+
 /* ---- the follower's side ---------------------------------------------------------------------------------------- */
+
+static void leap_offered(struct group *g, uint32_t node, const struct state_message *m);
+static void leap(struct group *g);
 
 void install_stop(struct group *g)
 {
@@ -144,6 +162,7 @@ static void ask(struct group *g)
     }
     if (g->extracts.source.replica == m.to) {
         m.type = ASK_EXTRACT;
+        m.extracted -= m.extracted > 0; /* one that replaces a rotten extract need not be newer */
         m.index = g->extracts.source.head;
         m.part = (uint32_t)extract_added(g);
     }
@@ -158,7 +177,7 @@ void install_ask_on(struct group *g)
         host_now(g->host);
         ask(g);
     } else if (g->state == GROUP_OPEN && install_mends(g)) {
-        install_mend(g, g->extracts.source.replica, g->extracts.now.index + 1);
+        install_mend(g, g->extracts.source.replica, g->extracts.now.index);
     }
 }
 
@@ -196,7 +215,11 @@ static void head_written(struct wal_write *write)
     if (current && g->state == GROUP_OPEN) {
         host_now(g->host);
         g->install->step = STORED;
-        pass_on(g, &g->install->offer);
+        if (g->install->leaps) {
+            leap(g);
+        } else {
+            pass_on(g, &g->install->offer);
+        }
     }
 }
 
@@ -253,6 +276,8 @@ void install_receive(struct group *g, uint32_t node, const uint8_t *header, size
     group_wake(g);
     if (m.type == GIVE_EXTRACT) {
         take_extract(g, &m, entries, n);
+    } else if (m.type == OFFER_LEAP) {
+        leap_offered(g, node, &m);
     } else if ((m.type == ASK || m.type == ASK_EXTRACT) && !install_give_extract(g, &m) && m.type == ASK) {
         give(g, &m);
     }
@@ -298,6 +323,15 @@ static void begin(struct group *g, const struct core_message *offer)
     g->install = in;
 }
 
+static void ask_in_time(struct group *g)
+{
+    const struct group_install *in = g->install;
+
+    if (in->asked_ms == 0 || g->host->now_ms - in->asked_ms >= in->patience_ms) {
+        ask(g);
+    }
+}
+
 void install_offered(struct group *g, uint32_t node, const struct core_message *offer)
 {
     struct group_install *in = g->install;
@@ -325,8 +359,8 @@ void install_offered(struct group *g, uint32_t node, const struct core_message *
     in->node = node;
     if (in->step == STORED) {
         pass_on(g, offer);
-    } else if (in->asked_ms == 0 || g->host->now_ms - in->asked_ms >= in->patience_ms) {
-        ask(g);
+    } else {
+        ask_in_time(g);
     }
 }
 
@@ -380,7 +414,62 @@ void install_check(struct group *g)
     }
     if (in->step == INSTALLING) {
         replace_state(g);
-    } else if (!needs(g, &in->offer) && core_term(g->core) == in->offer.term) {
+    } else if (in->leaps ? g->applied >= in->head.at.index
+                         : !needs(g, &in->offer) && core_term(g->core) == in->offer.term) {
         install_stop(g); /* the entries have come after all */
     }
+}
+
+/* ---- leaping over a rotten entry -------------------------------------------------------------------------------- */
+
+/* A leader that serves has proposals, which end only when their entries are applied. */
+static bool may_leap(const struct group *g, uint64_t index)
+{
+    return g->applied < index && !g->ready && g->fail_err == 0;
+}
+
+bool install_leaps(const struct group *g)
+{
+    return g->install != NULL && g->install->leaps && g->host->now_ms < g->install->asked_ms + INSTALL_HOLD_MS;
+}
+
+static void leap_offered(struct group *g, uint32_t node, const struct state_message *m)
+{
+    struct core_message offer = {.from = m->from};
+    struct group_install *in = g->install;
+    struct core_snapshot_meta meta;
+
+    if (!may_leap(g, m->index) || !group_is_rotten(g, g->applied + 1) ||
+        core_snapshot_meta(g->core, m->index, &meta) != 0 || meta.term != m->term) {
+        return;
+    }
+    if (in != NULL &&
+        (in->step != RECEIVING || (in->leaps ? in->offer.from != m->from && install_leaps(g) : needs(g, &in->offer)))) {
+        return;
+    }
+    if (in == NULL || !in->leaps || in->offer.from != m->from || in->head.at.index != m->index) {
+        offer.install = (struct core_install){
+            .last_index = meta.index, .last_term = meta.term, .config_index = meta.config_index, .config = meta.config};
+        install_stop(g);
+        begin(g, &offer);
+    }
+    if (g->install != NULL) {
+        g->install->leaps = true;
+        g->install->offer = offer;
+        g->install->node = node;
+        ask_in_time(g);
+    }
+}
+
+static void leap(struct group *g)
+{
+    uint64_t index = g->install->head.at.index;
+
+    if (may_leap(g, index) && core_snapshot(g->core, index, index + 1) == 0) {
+        apply_drop(g);
+        wal_group_trim(g->host->wal, g->wal, index + 1);
+        replace_state(g);
+    }
+    install_stop(g);
+    group_after(g);
 }

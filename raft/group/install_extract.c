@@ -1,6 +1,6 @@
 /* Copies the leader's extract to a follower, before the snapshot that needs it: data first, state last. An extract has
  * only committed data, so it is right beside the follower's old state as well as beside the new one. So it also
- * replaces a rotten entry that the other members have compacted already. */
+ * replaces a rotten entry that the other members have compacted already, or a rotten extract. */
 #include "raft/group/install.h"
 
 #include "proto/base/mutant.h"
@@ -50,7 +50,8 @@ void install_feed_extract(struct group_peer *peer)
     struct group *g = peer->group;
     const struct group_extract *x = &g->extracts.now;
     uint64_t first = peer->extract_next;
-    uint64_t room = first != 0 && first >= x->first && !peer->reading_state ? copy_room(peer) : 0;
+    bool is_due = first != 0 && first >= x->first && !peer->reading_state;
+    uint64_t room = !is_due ? 0 : g->leading ? copy_room(peer) : UINT64_MAX; /* only leaders give turns */
     uint64_t bytes = 0;
     uint32_t n = 0;
 
@@ -140,9 +141,9 @@ void install_mend(struct group *g, uint64_t from, uint64_t index)
 {
     const struct core_member *member = core_config_find(core_config(g->core), from);
     struct group_extracts *x = &g->extracts;
-    struct state_message m = {.type = ASK_EXTRACT, .from = g->replica, .to = from, .extracted = index - 1};
+    struct state_message m = {.type = ASK_EXTRACT, .from = g->replica, .to = from, .extracted = index - (index > 0)};
 
-    if (member == NULL || g->ops->extracted == NULL || g->install != NULL || x->writes > 0 || index <= x->now.index ||
+    if (member == NULL || g->ops->extracted == NULL || g->install != NULL || x->writes > 0 ||
         (install_mends(g) && x->mender != from)) {
         return;
     }

@@ -149,6 +149,7 @@ struct extract_source {
 struct group_extracts {
     struct wal_group *log; /* NULL: none yet */
     struct group_extract now;
+    uint64_t print;  /* of @now. Extracts with the same index and print have the same entries */
     uint64_t ticket; /* of the extract that is being written */
     struct extract_source source;
     uint64_t mender;         /* the member whose extract shall replace a rotten entry, ... */
@@ -431,7 +432,7 @@ int extract_tell(struct group *g) MUST_USE; /* the owner, if there is an extract
 void extract_log_was_cut(struct group *g);
 
 /* install_extract.c */
-/* The entry @index has rotted, and member @from lacks it. Fetch its extract, if that stands for the entry. */
+/* Fetch the extract of member @from, if it stands for the entry @index, which this replica has lost to rot. */
 void install_mend(struct group *g, uint64_t from, uint64_t index);
 bool install_mends(const struct group *g);
 
@@ -444,12 +445,16 @@ void install_offered(struct group *g, uint32_t node, const struct core_message *
 void install_persist(struct group *g, struct group_write *w, const struct core_snapshot_meta *install);
 void install_check(struct group *g); /* the core has changed: the new state may replace the present one */
 void install_stop(struct group *g);
+/* @peer has asked for the entry @index, because its own has rotted. If the log is cut after it, offer the base. */
+void install_offer_leap(struct group *g, const struct group_peer *peer, uint64_t index);
+bool install_leaps(const struct group *g); /* it is fetching such a snapshot */
 
 /* repair.c */
 #define REPAIR_FORMAT 8 /* the first byte of its messages */
 void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_t size, struct entry *const *entries,
                     size_t n);
 void repair_timer(struct group *g);
+bool repair_is_stuck(const struct group *g);                     /* its extract has rotted, and no member helps */
 void repair_avoid(const struct group *g, struct wal_read *read); /* let it end before an entry that is rotten */
 
 /* persist.c */

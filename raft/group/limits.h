@@ -53,6 +53,7 @@
 #define REPAIR_ENTRIES_MAX 32           /* of a replica, at the same time */
 #define REPAIR_ROUND_MS 250             /* the members are asked again after this time */
 #define REPAIR_ROUNDS 12                /* at least, before a replica is given up */
+#define REPAIR_ROUNDS_IN_PLACE 2        /* then a rotten extract is copied as a whole */
 #define REPAIR_SEARCH_BYTES (32u << 20) /* read one by one after a failed read: more than any read has */
 
 #define COPIES_AT_ONCE 2              /* bulk copies of a host */

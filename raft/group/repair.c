@@ -3,7 +3,10 @@
  * After a read has failed, its entries are read one by one. For each rotten one the other members are asked. The index
  * of the shard log still knows its term, and entries with the same index and term are equal (Raft 5.3). So any member's
  * copy will do, and the replica may vote meanwhile. The replica is given up only if it cannot go on without the entry,
- * and waiting does not help. */
+ * and waiting does not help.
+ *
+ * Each replica makes its own extract, but they follow the same commands, so mostly their extracts are equal. Then a
+ * rotten entry of one is repaired in the same way. Otherwise the replica copies a member's whole extract. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -31,10 +34,38 @@ struct group_repair {
     struct rotten rotten[REPAIR_ENTRIES_MAX];
 };
 
+static bool in_extract(uint64_t index)
+{
+    return index >= ENTRY_EXTRACT_INDEX;
+}
+
+static struct wal_group *log_of(const struct group *g, uint64_t index)
+{
+    return in_extract(index) ? g->extracts.log : g->wal;
+}
+
+/* False: it was cut off or replaced. */
+static bool is_kept(const struct group *g, const struct rotten *r)
+{
+    return wal_group_term(log_of(g, r->index), r->index) == r->term;
+}
+
+/* For how many rounds the present extract has been known to be rotten. 0: it is not. */
+static uint32_t extract_rounds(const struct group *g)
+{
+    uint32_t rounds = 0;
+
+    for (uint32_t i = 0; g->repair != NULL && i < g->repair->n; i++) {
+        const struct rotten *r = &g->repair->rotten[i];
+        rounds = in_extract(r->index) && is_kept(g, r) && r->rounds > rounds ? r->rounds : rounds;
+    }
+    return rounds;
+}
+
 static struct rotten *find(const struct group *g, uint64_t index)
 {
     for (uint32_t i = 0; g->repair != NULL && i < g->repair->n; i++) {
-        if (g->repair->rotten[i].index == index && g->repair->rotten[i].term == wal_group_term(g->wal, index)) {
+        if (g->repair->rotten[i].index == index && is_kept(g, &g->repair->rotten[i])) {
             return &g->repair->rotten[i];
         }
     }
@@ -54,14 +85,43 @@ static enum group_repairs allowed(const struct group *g)
 
 /* ---- messages --------------------------------------------------------------------------------------------------- */
 
-#define MESSAGE_SIZE 28
+#define MESSAGE_SIZE_MAX 44
 
 enum { ASK = 1, GIVE, LACKS, ROTTEN_TOO };
 
-static void send(struct group *g, uint32_t node, uint64_t to, uint8_t type, uint64_t index, struct entry *entry)
+/* What all members call an entry. */
+struct name {
+    uint64_t index;     /* in an extract, they count from ENTRY_EXTRACT_INDEX on, ... */
+    uint64_t extracted; /* ... and these two tell which extract it is */
+    uint64_t print;
+};
+
+static struct name name_of(const struct group *g, uint64_t index)
+{
+    const struct group_extracts *x = &g->extracts;
+
+    return (struct name){in_extract(index) ? index - x->now.first + ENTRY_EXTRACT_INDEX : index, x->now.index,
+                         x->print};
+}
+
+/* 0: this replica has another extract. */
+static uint64_t index_of(const struct group *g, struct name name)
+{
+    const struct group_extract *x = &g->extracts.now;
+    uint64_t place = name.index - ENTRY_EXTRACT_INDEX;
+
+    if (!in_extract(name.index)) {
+        return name.index;
+    }
+    return name.extracted == x->index && name.print == g->extracts.print && place <= x->end - x->first
+               ? x->first + place
+               : 0;
+}
+
+static void send(struct group *g, uint32_t node, uint64_t to, uint8_t type, struct name name, struct entry *entry)
 {
     const struct group_host_params *host = &g->host->params;
-    uint8_t out[MESSAGE_SIZE];
+    uint8_t out[MESSAGE_SIZE_MAX];
     struct writer w;
 
     writer_init(&w, out, sizeof(out));
@@ -70,10 +130,14 @@ static void send(struct group *g, uint32_t node, uint64_t to, uint8_t type, uint
     writer_u16(&w, 0);
     writer_u64(&w, g->replica);
     writer_u64(&w, to);
-    writer_u64(&w, index);
-    assert(!writer_failed(&w) && w.position == sizeof(out));
+    writer_u64(&w, name.index);
+    if (in_extract(name.index)) {
+        writer_u64(&w, name.extracted);
+        writer_u64(&w, name.print);
+    }
+    assert(!writer_failed(&w));
     g->host->stats.messages_out++;
-    if (host->send(host->data, node, entry == NULL, g->id, out, sizeof(out), &entry, entry != NULL) != 0) {
+    if (host->send(host->data, node, entry == NULL, g->id, out, w.position, &entry, entry != NULL) != 0) {
         g->host->stats.sends_dropped++; /* the next round asks again */
     }
 }
@@ -87,8 +151,15 @@ static void give(struct group_io *io, int status)
     if (status == ERR_CORRUPT) {
         group_suspect(g, &io->read);
     }
+    if (in_extract(io->read.first) && io->read.first < g->extracts.now.first) {
+        return; /* the extract was replaced meanwhile */
+    }
+    if (status == ERR_NOT_FOUND) {
+        install_offer_leap(g, io->peer, io->read.first);
+    }
     if (status == 0 || status == ERR_CORRUPT || status == ERR_NOT_FOUND) {
-        send(g, io->peer->node, io->peer->replica, type, io->read.first, status == 0 ? io->read.entries[0] : NULL);
+        send(g, io->peer->node, io->peer->replica, type, name_of(g, io->read.first),
+             status == 0 ? io->read.entries[0] : NULL);
     }
 }
 
@@ -109,13 +180,17 @@ static void stored(void *data)
 
 static void store(struct group *g, struct rotten *r, struct entry *entry)
 {
-    struct group_write *w = write_new(g->host, g, 0);
+    struct entry *own = entry_copy(entry);
+    struct group_write *w = own == NULL ? NULL : write_new(g->host, g, 0);
 
     if (w == NULL) {
+        entry_release(own);
         return;
     }
-    w->sequence = r->index;
-    r->storing = wal_rewrite(g->host->wal, g->wal, entry, stored, w) == 0;
+    own->index = w->sequence = r->index; /* in extracts, these differ from member to member */
+    own->term = r->term;
+    r->storing = wal_rewrite(g->host->wal, log_of(g, r->index), own, stored, w) == 0;
+    entry_release(own);
     if (!r->storing) {
         write_free(w);
     }
@@ -127,7 +202,8 @@ static bool is_copy(const struct group *g, const struct rotten *r, struct entry 
     if (MUTANT(REPAIR_NOT_VERIFIED)) {
         entry->term = r->term;
     }
-    return entry->group == g->id && entry->index == r->index && entry->term == r->term && entry_intact(entry);
+    return entry->group == group_log_of(g->id, r->index) && entry_intact(entry) &&
+           (in_extract(r->index) || (entry->index == r->index && entry->term == r->term));
 }
 
 static void answered(struct group *g, uint64_t from, uint8_t type, uint64_t index, struct entry *entry)
@@ -143,7 +219,9 @@ static void answered(struct group *g, uint64_t from, uint8_t type, uint64_t inde
         store(g, r, entry);
         return;
     }
-    if (type == LACKS && index <= g->applied) {
+    if (type == LACKS && in_extract(index) && r->rounds > REPAIR_ROUNDS_IN_PLACE) {
+        install_mend(g, from, g->extracts.now.index);
+    } else if (type == LACKS && index <= g->applied && index > g->extracts.now.index) {
         install_mend(g, from, index);
     }
     r->answered |= 1u << (member - config->members);
@@ -154,6 +232,7 @@ void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_
                     size_t n)
 {
     struct group_peer *peer;
+    struct name name = {0};
     uint64_t from, to, index;
     struct cursor c;
     uint8_t type;
@@ -163,13 +242,21 @@ void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_
     (void)cursor_u16(&c);
     from = cursor_u64(&c);
     to = cursor_u64(&c);
-    index = cursor_u64(&c);
+    name.index = cursor_u64(&c);
+    if (in_extract(name.index)) {
+        name.extracted = cursor_u64(&c);
+        name.print = cursor_u64(&c);
+    }
+    index = index_of(g, name);
     if (cursor_failed(&c) || cursor_left(&c) != 0 || type < ASK || type > ROTTEN_TOO || n != (type == GIVE)) {
         g->host->stats.malformed++;
     } else if (!group_addressed(g, node, from, to)) {
         g->host->stats.misdirected++;
     } else if (type != ASK) {
         answered(g, from, type, index, n > 0 ? entries[0] : NULL);
+    } else if (index == 0) { /* LACKS invites it to copy the whole extract */
+        send(g, node, from, g->extracts.now.index >= name.extracted && extract_rounds(g) == 0 ? LACKS : ROTTEN_TOO,
+             name, NULL);
     } else if ((peer = group_peer(g, from)) != NULL && peer->repair_reads < REPAIR_ENTRIES_MAX) {
         peer->repair_reads += io_start(g, index, 1, give, peer) != NULL;
     }
@@ -180,13 +267,14 @@ void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_
 static void ask(struct group *g, struct rotten *r)
 {
     const struct core_config *config = core_config(g->core);
+    enum group_repairs needed = in_extract(r->index) ? GROUP_REPAIRS_EXTRACTS : GROUP_REPAIRS_YES;
 
     r->rounds++;
     r->answered = r->lacking = 0;
-    for (uint32_t i = 0; i < config->n && allowed(g) == GROUP_REPAIRS_YES; i++) {
+    for (uint32_t i = 0; i < config->n && allowed(g) >= needed; i++) {
         const struct core_member *m = &config->members[i];
         if (m->id != g->replica) {
-            send(g, group_address_node(m->address), m->id, ASK, r->index, NULL);
+            send(g, group_address_node(m->address), m->id, ASK, name_of(g, r->index), NULL);
         }
     }
 }
@@ -213,9 +301,31 @@ static bool is_hopeless(const struct group *g, const struct rotten *r)
     return silent == 0 || lacking > core_config_voters(config) / 2;
 }
 
+/* Not while another replica is being replaced, because the group needs this one's vote. */
+static bool is_replaceable(const struct group *g)
+{
+    const struct core_config *config = core_config(g->core);
+    uint32_t voters = core_config_voters(config);
+
+    return voters >= 3 && (voters == config->n || g->wakeful); /* the metadata group always has learners */
+}
+
+static bool must_give_up(const struct group *g, const struct rotten *r)
+{
+    if (in_extract(r->index)) {
+        return allowed(g) == GROUP_REPAIRS_YES && is_replaceable(g); /* the others may not know the question */
+    }
+    return r->index > g->applied && is_hopeless(g, r) && !install_leaps(g);
+}
+
+bool repair_is_stuck(const struct group *g)
+{
+    return extract_rounds(g) > REPAIR_ROUNDS && !install_mends(g);
+}
+
 static void next_round(struct group *g, struct rotten *r)
 {
-    if (allowed(g) == GROUP_REPAIRS_NO || (r->rounds >= REPAIR_ROUNDS && r->index > g->applied && is_hopeless(g, r))) {
+    if (allowed(g) == GROUP_REPAIRS_NO || (r->rounds >= REPAIR_ROUNDS && must_give_up(g, r))) {
         group_damaged(g, "an entry is corrupt, and no other replica gives a copy");
         return;
     }
@@ -237,8 +347,8 @@ void repair_timer(struct group *g)
         repair->next_ms = g->host->now_ms + REPAIR_ROUND_MS;
         for (uint32_t i = repair->n; i-- > 0;) {
             struct rotten *r = &repair->rotten[i];
-            if (wal_group_term(g->wal, r->index) != r->term) {
-                *r = repair->rotten[--repair->n]; /* it was cut off or replaced */
+            if (!is_kept(g, r)) {
+                *r = repair->rotten[--repair->n];
             } else if (!r->storing) {
                 next_round(g, r);
             }
@@ -257,14 +367,10 @@ void repair_timer(struct group *g)
 
 /* ---- finding the rotten entries --------------------------------------------------------------------------------- */
 
-/* Snapshots differ from replica to replica, so nobody has a copy. The replica waits while another one is being
- * replaced, because the group needs its vote. */
+/* Snapshots differ from replica to replica, so nobody has a copy. */
 static void state_rotted(struct group *g, uint64_t log, uint64_t index)
 {
-    const struct core_config *config = core_config(g->core);
-    uint32_t voters = core_config_voters(config);
-
-    if (voters >= 3 && (voters == config->n || g->wakeful)) { /* the metadata group always has learners */
+    if (is_replaceable(g)) {
         group_damaged(g, "a snapshot is corrupt");
     } else if (g->repair->state_log == 0) {
         tell(g, LOG_ERROR, "snapshot_not_repaired", index);
@@ -277,9 +383,11 @@ static void state_rotted(struct group *g, uint64_t log, uint64_t index)
 static void rotted(struct group *g, uint64_t index)
 {
     struct group_repair *repair = g->repair;
-    uint64_t term = wal_group_term(g->wal, index);
+    uint64_t term = wal_group_term(log_of(g, index), index);
 
-    if (term != 0 && find(g, index) == NULL && repair->n < REPAIR_ENTRIES_MAX) {
+    if (in_extract(index) && index > g->extracts.now.end) {
+        group_extract_cancel(g, g->extracts.ticket); /* it is not finished */
+    } else if (term != 0 && find(g, index) == NULL && repair->n < REPAIR_ENTRIES_MAX) {
         tell(g, LOG_WARN, "entry_rotten", index);
         repair->rotten[repair->n] = (struct rotten){.index = index, .term = term};
         next_round(g, &repair->rotten[repair->n++]);
@@ -293,7 +401,7 @@ static void searched(struct group_io *io, int status)
     uint64_t next = io->read.first + 1;
     bool open = g->state == GROUP_OPEN && g->fail_err == 0;
 
-    if (open && status == ERR_CORRUPT && io->read.group == g->id) {
+    if (open && status == ERR_CORRUPT && io->read.group == group_log_of(g->id, io->read.first)) {
         rotted(g, io->read.first);
     } else if (open && status == ERR_CORRUPT) {
         state_rotted(g, io->read.group, io->read.first);
@@ -307,7 +415,8 @@ static void searched(struct group_io *io, int status)
 
 void group_suspect(struct group *g, const struct wal_read *read)
 {
-    if (g->state != GROUP_OPEN || (read->group == g->id && read->n_max == 1 && find(g, read->first) != NULL)) {
+    if (g->state != GROUP_OPEN ||
+        (read->group == group_log_of(g->id, read->first) && read->n_max == 1 && find(g, read->first) != NULL)) {
         return;
     }
     if (g->repair == NULL) {
@@ -327,12 +436,18 @@ void group_suspect(struct group *g, const struct wal_read *read)
 
 void repair_avoid(const struct group *g, struct wal_read *read)
 {
-    for (uint32_t i = 0; g->repair != NULL && read->group == g->id && i < g->repair->n; i++) {
+    for (uint32_t i = 0; g->repair != NULL && read->group == group_log_of(g->id, read->first) && i < g->repair->n;
+         i++) {
         uint64_t index = g->repair->rotten[i].index;
         if (index >= read->first && index - read->first < read->n_max) {
             read->n_max = index > read->first ? (uint32_t)(index - read->first) : 1;
         }
     }
+}
+
+bool group_is_rotten(const struct group *g, uint64_t index)
+{
+    return find(g, index) != NULL;
 }
 
 uint32_t group_rotten(const struct group *g)

@@ -2,9 +2,10 @@
 """Measures the life of the log. Each work starts its own nodes.
 
     storage.py through --gib 100     so much goes through a log of 2 GiB: refusals, and bytes written per byte produced
-    storage.py scattered             an old topic of 1,000 partitions is read from disk, before and after it is sorted
+    storage.py scattered             a group reads an old topic of 1,000 partitions from disk, before and after it is sorted
     storage.py replay                produce p99 with and without four readers of old records, by turns
     storage.py table                 1,000,000 keys are written 100 times: the size of the compacted topic
+    storage.py streams               the same for the changelog of a Kafka Streams application (needs Maven and a JDK)
     storage.py copy --gib 5          a node loses its replicas, which are copied again under load (--partitions 1000)
     storage.py steady --minutes 10   the produce rate of each minute, beside retention, compaction, scrub and a cold reader
 """
@@ -14,6 +15,8 @@ import glob
 import json
 import os
 import random
+import signal
+import statistics
 import subprocess
 import sys
 import threading
@@ -21,6 +24,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "integration"))
+sys.path.append(os.path.join(HERE, "..", "interop"))
 
 from cluster import Cluster, free_ports, wait_until  # noqa: E402
 from many import metrics  # noqa: E402
@@ -138,10 +142,16 @@ def scattered(args):
     with nodes(args, 1) as b:
         def read(what):
             calls, reads = b.metric("log_reads_total"), device_reads(b.cluster.dir)
-            done = b.read_cold("old")
-            print("%s: %.0f MB/s, per MB %.1f calls of pread and %.1f reads of the device" % (
-                what, done["mb_per_second"], (b.metric("log_reads_total") - calls) * 1e6 / done["bytes"],
-                (device_reads(b.cluster.dir) - reads) * 1e6 / done["bytes"]))
+            b.drop_caches()
+            with subprocess.Popen([b.program, "consume", "-b", b.cluster.bootstrap(), "-t", "old", "-g", what.replace(" ", "-"),
+                                   "-n", "%d" % (args.gib * MIB), "-F", "\\n"], stdout=subprocess.PIPE) as member:
+                records = len(member.stdout.read(1))
+                begin = time.monotonic()
+                records += len(member.stdout.read())
+            mb = records * 1024 / 1e6
+            print("%s: %.0f MB at %.0f MB/s, per MB %.1f calls of pread and %.1f reads of the device" % (
+                what, mb, mb / (time.monotonic() - begin), (b.metric("log_reads_total") - calls) / mb,
+                (device_reads(b.cluster.dir) - reads) / mb))
         b.topic("old", 1000)
         produced = b.run("bench produce --topic old --batch-size 16384 --records %d" % (args.gib * MIB))["bytes"]
         written = b.metric("log_flushed_bytes_total")
@@ -155,29 +165,79 @@ def scattered(args):
 
 
 def replay(args):
-    with nodes(args, 3) as b:
-        b.topic("old", 6)
+    with nodes(args, 3, args.replay_bytes and {"log.replay.bytes.per.second": args.replay_bytes}) as b:
         b.topic("load", 6, "retention.bytes=%d" % (16 * MIB))
-        b.run("bench produce --topic old --records %d" % (args.gib * MIB))
-        for _ in range(3):
-            alone = b.p99_ms(args.rate)
-            with beside(*[lambda: b.read_cold("old")] * 4):
-                shared = b.p99_ms(args.rate)
-            print("produce p99 %.1f ms alone, %.1f ms beside four readers: %.2f times" % (alone, shared, shared / alone))
+        for i in range(4):
+            b.topic("old%d" % i, 6)
+            b.run("bench produce --topic old%d --records %d" % (i, args.gib / 4 * MIB))
+        b.run("bench produce --topic load --records 400000")  # they leave the cache, and files are being recycled
+        others = [b.start("bench produce --topic load --rate 500 --seconds 600s")]  # the tail never rests
+        time.sleep(1)
+        b.drop_caches()
+        readers = [b.start("bench consume --topic old%d --seconds 600s" % i) for i in range(4)]
+
+        def turn(sign):
+            for i, reader in enumerate(readers):
+                if reader.poll() is not None or b.metric("fetched_bytes_total") - began[i] > args.gib * 800 * MIB:
+                    reader.kill()  # before it runs out of records
+                    b.drop_caches()
+                    began[i] = b.metric("fetched_bytes_total")
+                    readers[i] = b.start("bench consume --topic old%d --seconds 600s" % i)
+                readers[i].send_signal(sign)
+            time.sleep(0.1)
+            begin, read = time.monotonic(), b.metric("fetched_bytes_total")
+            return b.p99_ms(args.rate, 1), (b.metric("fetched_bytes_total") - read) / 1e6 / (time.monotonic() - begin)
+        began = [0] * len(readers)
+        try:
+            shared, rates, alone, _ = zip(*(turn(signal.SIGCONT) + turn(signal.SIGSTOP) for _ in range(args.rounds)))
+        finally:
+            for process in readers + others:
+                process.kill()
+        for what, figures in (("produce p99 alone, ms", alone), ("beside four readers, ms", shared), ("they read, MB/s", rates)):
+            print("%s: median %.1f of %s" % (what, statistics.median(figures), " ".join("%.1f" % f for f in figures)))
+        print("%.2f times; without producers, one reader gets %.0f MB/s" % (
+            statistics.median(shared) / statistics.median(alone), b.read_cold("old0")["mb_per_second"]))
+
+
+def update_table(b, topic, update):
+    """@update() writes each key once. Returns a text about the size of @topic, which is looked at all the time."""
+    update()
+    time.sleep(2)  # for a producer that lingers
+    sizes = [b.bytes_of(topic)]
+    begin = time.monotonic()
+    with beside(lambda: sizes.append(b.bytes_of(topic)), pause_s=0.1):
+        for _ in range(99):
+            update()
+    return "%.1f million records/s, %d passes; live: %.1f MB; the topic had at most %.2f times that" % (
+        99 / (time.monotonic() - begin), b.metric("compactions_total"), sizes[0] / 1e6, max(sizes) / sizes[0])
 
 
 def table(args):
     lines = table_lines(1000000)
     with nodes(args, 1) as b:
         b.topic("table", 4, "cleanup.policy=compact")
-        sizes = []
-        for _ in range(100):
-            begin = time.monotonic()
-            b.write_table(lines)
-            sizes.append(b.bytes_of("table"))
-            time.sleep(max(0, begin + 1e6 / args.rate - time.monotonic()))
-        print("live: %.1f MB; the topic had at most %.2f times that; a restore reads %.2f records per key; %d passes" % (
-            sizes[0] / 1e6, max(sizes) / sizes[0], b.read_cold("table")["records"] / 1e6, b.metric("compactions_total")))
+        text = update_table(b, "table", lambda: b.write_table(lines))
+        print("%s; a restore reads %.2f records per key" % (text, b.read_cold("table")["records"] / 1e6))
+
+
+def streams(args):
+    from exactly_once import PROGRAMS, Java  # late, because its folder has a run.py too
+    with nodes(args, 1) as b:
+        def update():
+            result(b.start("produce --topic updates --key-delimiter :", stdin=subprocess.PIPE),
+                   b"".join(b"%d:%d\n" % (k, k) for k in range(0, 1000000, 1000)))
+            for _ in range(1000):
+                said(b"updated")
+
+        def said(word):
+            return next(line for line in program.process.stdout if line.startswith(word))
+        b.topic("updates", 4)
+        with Java("-Xmx1g", "-XX:TieredStopAtLevel=4", os.path.join(PROGRAMS, "Table.java"), b.cluster.kafka_bootstrap(),
+                  b.cluster.dir + "/state", stdout=subprocess.PIPE) as program:
+            print(update_table(b, "table-store-changelog", update), flush=True)
+            program.kill()
+            program.start()
+            print("a restore reads %.2f records per key" % (int(said(b"restored").split()[1]) / 1e6))
 
 
 def disk_read_bytes(node):
@@ -244,19 +304,21 @@ def steady(args):
 
 
 def main():
-    works = {work.__name__: work for work in (through, scattered, replay, table, copy, steady)}
+    works = {work.__name__: work for work in (through, scattered, replay, table, streams, copy, steady)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("work", choices=works)
     parser.add_argument("--gib", type=float, default=1)
-    parser.add_argument("--rate", type=int, help="records a second (through: 200,000; table: 1,000,000; copy: all it can; else 20,000)")
+    parser.add_argument("--rate", type=int, help="records a second (through: 200,000; copy: all it can; else 20,000)")
     parser.add_argument("--partitions", type=int, default=1)
     parser.add_argument("--idle", action="store_true", help="copy: without producers")
     parser.add_argument("--file-bytes", default="8M", help="through: log.file.bytes; 1/256 of the log, like the defaults")
+    parser.add_argument("--rounds", type=int, default=11, help="replay: turns with and without readers")
+    parser.add_argument("--replay-bytes", help="replay: log.replay.bytes.per.second")
     parser.add_argument("--minutes", type=int, default=10)
     parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
     args = parser.parse_args()
     args.build = os.path.abspath(args.build)
-    args.rate = args.rate or {"through": 200000, "table": 1000000, "copy": 0}.get(args.work, 20000)
+    args.rate = args.rate or {"through": 200000, "copy": 0}.get(args.work, 20000)
     works[args.work](args)
 
 

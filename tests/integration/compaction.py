@@ -1,10 +1,14 @@
 """Compacted topics on real nodes, read with our client and with librdkafka."""
+import glob
 import json
 import random
+import re
 import subprocess
 
 from cluster import Cluster, check, wait_until
 from command import Program
+from disks import LIMIT_S, RottingCluster, flip, wait_logged
+from operating import Operator
 
 KEYS = 2000
 CONFIGS = ("cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=100")
@@ -71,4 +75,53 @@ def compaction(env):
               "librdkafka reads other records")
 
 
-TESTS = {"compaction": compaction}
+def rot_table(env, cluster, rotting):
+    """Keys a to e have a compacted batch each. @rotting says which of them rot on each node while it is down."""
+    cluster.start()
+    cluster.wait_formed(len(rotting))
+    table = Table(env, cluster)
+    for key in "abcde":
+        table.write([(key, "old-" + key), (key, "new-" + key)])
+
+    def places(node, key):
+        """Where the new value stands without the old one."""
+        for path in glob.glob(node.data_dir + "/shard-*/wal-*.log"):
+            with open(path, "rb") as f:
+                data = f.read(4 << 20)
+            yield from ((path, m.start()) for m in re.finditer(b"new-" + key.encode(), data)
+                        if b"old-" not in data[m.start() - 20:m.start()])
+    wait_until("all is compacted", lambda: len(table.read()) == 5 and all(list(places(n, "e")) for n in cluster.running()),
+               LIMIT_S, 0.2)
+    table.run("topic", "create", "later")  # by then the followers have ended their passes too
+    for node, keys in zip(cluster.nodes.values(), rotting):
+        node.term()
+        for place in [place for key in keys for place in places(node, key)]:
+            flip(*place)
+    cluster.restart_all()
+    return table
+
+
+def rotten_table(env):
+    """Compacted records rot on all three replicas, and heal. On a single replica, an operator gives up just these."""
+    config = {"retention.check.interval.ms": "1600"}
+    with RottingCluster(env.cairnd, config=config) as cluster:
+        table = rot_table(env, cluster, "abc")
+        for node in cluster.nodes.values():
+            wait_logged(node, "entry_repaired")
+        table.read()
+        check(not any("replica_failed" in node.log() for node in cluster.nodes.values()), "no replica stops")
+    with RottingCluster(env.cairnd, nodes=1, config=config) as cluster:
+        table = rot_table(env, cluster, ["be"])
+        cairn = Operator(env, cluster)
+        wait_logged(cluster.nodes[1], "entry_not_repaired")
+        findings = cairn.json("--timeout 60s cluster check", None)["findings"]
+        check(any(f["code"] == "entries_rotten" and "table/0" in str(f) for f in findings), str(findings))
+        check("records_given_up" not in cluster.nodes[1].log(), "nothing is given up unasked")
+        cairn.run("--timeout 60s partition recover table/0 --accept-data-loss --yes", 0, "compacted batches that have rotted")
+        table.values.update(b=None, e=None)
+        check([r["offset"] for r in table.read()] == [1, 5, 7] and len(table.read_with_kcat()) == 3, "the rest stays")
+        table.write([("a", "newer")])
+        wait_until("compaction goes on", lambda: len(table.read()) == 3, LIMIT_S, 0.2)
+
+
+TESTS = {"compaction": compaction, "rotten_table": rotten_table}

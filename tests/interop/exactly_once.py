@@ -32,7 +32,8 @@ PIECE = 50  # records
 class Java:
     """A program that runs until the end of a `with`."""
 
-    def __init__(self, *arguments):
+    def __init__(self, *arguments, stdout=None):
+        self.stdout = stdout
         jars = os.path.join(CACHE, "exactly-once")
         if not os.path.isdir(jars):
             subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(PROGRAMS, "pom.xml"), "dependency:copy-dependencies",
@@ -41,7 +42,7 @@ class Java:
                         "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars + "/*", *arguments]
 
     def start(self):
-        self.process = subprocess.Popen(self.command)
+        self.process = subprocess.Popen(self.command, stdout=self.stdout)
         return self
 
     def kill(self, *_):

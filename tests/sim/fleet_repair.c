@@ -31,13 +31,13 @@ static struct group *replica_on(const struct fleet_node *n, uint64_t group)
 static bool peek(struct spot *s, struct group *g, struct wal_item *item)
 {
     struct wal *wal = g->host->wal;
+    const struct wal_index *index = &(s->index < ENTRY_EXTRACT_INDEX ? g->wal : g->extracts.log)->index;
     uint8_t *bytes;
 
-    if (wal_index_at(&g->wal->index, s->index) == NULL ||
-        wal_page_need(wal, *wal_index_page(&g->wal->index, s->index)) != 0) {
+    if (wal_index_at(index, s->index) == NULL || wal_page_need(wal, *wal_index_page(index, s->index)) != 0) {
         return false;
     }
-    *item = *wal_index_at(&g->wal->index, s->index);
+    *item = *wal_index_at(index, s->index);
     if (item->file >= wal->n_slots || item->kind != ENTRY_BATCH || (bytes = malloc(item->length)) == NULL) {
         return false;
     }
@@ -138,32 +138,24 @@ static void check_spot(struct fleet *c, const struct spot *before, uint64_t grou
     }
 }
 
-void fleet_repairs(struct fleet *c)
+/* A start cannot pass over a rotten header, so only payloads rot before a @restart. */
+static bool rot_spot(struct fleet *c, struct spot *s, struct group *g, bool restart)
 {
-    bool restart = fleet_draw(c, 0, 1) == 0; /* a start cannot pass over a rotten header, so only payloads rot then */
-    struct spot spots[SPOTS_MAX];
-    uint64_t first, last;
-    uint64_t group = choose_group(c, &first, &last);
-    uint64_t stride = (last - first) / SPOTS_MAX;
-    unsigned n = 0;
+    struct wal_item item;
+    uint64_t at;
 
-    if (group == 0 || metadata_fsm_version(cluster_metadata(node_cluster(c->nodes[0].node))) < METADATA_REPAIR_VERSION) {
-        return;
+    if (g == NULL || !g->host->wal->closed_off || g->host->wal->flush.running || !peek(s, g, &item)) {
+        return false;
     }
-    for (unsigned i = 0; i < SPOTS_MAX; i++) {
-        struct group *g = replica_on(&c->nodes[i % c->n], group);
-        struct spot *s = &spots[n];
-        struct wal_item item;
-        *s = (struct spot){.node = &c->nodes[i % c->n], .index = first + i * stride + fleet_draw(c, 0, stride - 1)};
-        if (g != NULL && g->host->wal->closed_off && !g->host->wal->flush.running && peek(s, g, &item)) {
-            uint64_t at = fleet_draw(c, restart ? WAL_ENTRY_OVERHEAD : 0, WAL_ENTRY_OVERHEAD + item.length - 1);
-            oracle_trace(c->oracle, "cluster: entry %" PRIu64 " of group %" PRIu64 " rots on n%u", s->index, group,
-                         s->node->i + 1);
-            n += sim_node_flip_bit(s->node->machine, s->path, item.position + at, (unsigned)fleet_draw(c, 0, 7));
-        }
-    }
-    oracle_counts(c->oracle)->entries_rotted += n;
-    forget_cache(c, group);
+    at = fleet_draw(c, restart ? WAL_ENTRY_OVERHEAD : 0, WAL_ENTRY_OVERHEAD + item.length - 1);
+    oracle_trace(c->oracle, "cluster: entry %" PRIu64 " of group %" PRIu64 " rots on n%u", s->index, g->id,
+                 s->node->i + 1);
+    oracle_counts(c->oracle)->entries_rotted++;
+    return sim_node_flip_bit(s->node->machine, s->path, item.position + at, (unsigned)fleet_draw(c, 0, 7));
+}
+
+static void check_spots(struct fleet *c, const struct spot *spots, unsigned n, uint64_t group, bool restart)
+{
     for (unsigned i = 0; restart && i < c->n; i++) {
         sim_world_run_for(c->world, fleet_draw(c, 0, 700) * SIM_MS);
         sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
@@ -172,5 +164,67 @@ void fleet_repairs(struct fleet *c)
     sim_world_run_for(c->world, SIM_S);
     for (unsigned i = 0; i < n; i++) {
         check_spot(c, &spots[i], group);
+    }
+}
+
+/* If all extracts of the compacted partition are equal, each rots at another entry. Otherwise one stays whole; in some
+ * runs they are only made to look different. */
+static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bool restart)
+{
+    struct group *groups[3];
+    struct spot spots[3];
+    bool equal = fleet_draw(c, 0, 1) == 0;
+    uint64_t place = fleet_draw(c, 0, 1000);
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < 3; i++) {
+        groups[i] = p->n_replicas == 3 && !p->moves ? replica_on(&c->nodes[p->replicas[i].node - 1], p->group) : NULL;
+        if (groups[i] == NULL || groups[i]->extracts.now.end - groups[i]->extracts.now.first < 3) {
+            return;
+        }
+        equal = equal && groups[i]->extracts.print == groups[0]->extracts.print;
+    }
+    for (unsigned i = equal ? 0 : 1; i < 3; i++) {
+        struct group_extracts *x = &groups[i]->extracts;
+        x->print += equal ? 0 : i;
+        spots[n] = (struct spot){.node = &c->nodes[p->replicas[i].node - 1],
+                                 .index = x->now.first + (place + i) % (x->now.end - x->now.first)};
+        n += rot_spot(c, &spots[n], groups[i], restart);
+        wal_cache_shrink(groups[i]->host->wal, 0);
+    }
+    oracle_counts(c->oracle)->extracts_rotted += n;
+    check_spots(c, spots, n, p->group, restart);
+}
+
+static void rot_logs(struct fleet *c, bool restart)
+{
+    struct spot spots[SPOTS_MAX];
+    uint64_t first, last;
+    uint64_t group = choose_group(c, &first, &last);
+    uint64_t stride = (last - first) / SPOTS_MAX;
+    unsigned n = 0;
+
+    if (group == 0) {
+        return;
+    }
+    for (unsigned i = 0; i < SPOTS_MAX; i++) {
+        spots[n] =
+            (struct spot){.node = &c->nodes[i % c->n], .index = first + i * stride + fleet_draw(c, 0, stride - 1)};
+        n += rot_spot(c, &spots[n], replica_on(spots[n].node, group), restart);
+    }
+    forget_cache(c, group);
+    check_spots(c, spots, n, group, restart);
+}
+
+void fleet_repairs(struct fleet *c)
+{
+    const struct metadata_fsm *m = cluster_metadata(node_cluster(c->nodes[0].node));
+    const struct metadata_topic *keys = metadata_fsm_topic_named(m, ORACLE_KEYS_TOPIC);
+    bool restart = fleet_draw(c, 0, 1) == 0;
+
+    if (keys != NULL && metadata_fsm_version(m) >= METADATA_EXTRACT_REPAIR_VERSION && fleet_draw(c, 0, 1) == 0) {
+        rot_extracts(c, keys->partitions, restart);
+    } else if (metadata_fsm_version(m) >= METADATA_REPAIR_VERSION) {
+        rot_logs(c, restart);
     }
 }

@@ -72,6 +72,7 @@
     X(rot_found)      /* replicas that recovery stopped for it */                                                      \
     X(replaced)       /* ... that got a successor, which has everything */                                             \
     X(entries_rotted) /* by fleet_repair.c */                                                                          \
+    X(extracts_rotted)                                                                                                 \
     X(entries_repaired)                                                                                                \
     X(files_damaged)                                                                                                   \
     X(scrubs)              /* complete passes */                                                                       \
@@ -279,6 +280,7 @@ uint64_t oracle_committed(struct oracle *o, uint64_t group); /* the highest inde
 
 /* ---- compaction (oracle_keys.c) ---------------------------------------------------------------------------------- */
 
+#define ORACLE_KEYS_TOPIC "keys"
 #define ORACLE_KEYS 40 /* a key is one byte below this */
 
 /* A reader of committed records has got these batches for the offsets [begin, end). */

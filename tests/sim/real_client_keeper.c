@@ -10,7 +10,7 @@
 #include "tests/sim/real_client.h"
 
 #define TICK_MS 50
-#define NAME "keys"
+#define NAME ORACLE_KEYS_TOPIC
 #define VALUE_MAX 300
 
 struct keeper {

@@ -27,6 +27,7 @@
 #define METADATA_LIVENESS_VERSION 5
 /* From this cluster version on, entries and metadata replicas are repaired, and partitions can be recovered. */
 #define METADATA_REPAIR_VERSION 6
+#define METADATA_EXTRACT_REPAIR_VERSION 7 /* ... and from this one on, compacted records too */
 /* From this cluster version on, nodes act on the configs for retention, timestamps and compression. Before, they only
  * stored them. So an upgrade deletes and refuses nothing before an operator finalizes it. */
 #define METADATA_RULES_VERSION 4

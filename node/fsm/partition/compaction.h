@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define COMPACTION_METADATA_VERSION 6        /* the cluster version from which on topics are compacted */
-#define COMPACTION_SEGMENT_BYTES (4 << 20) /* for topics that do not set segment.bytes */
+#define COMPACTION_SEGMENT_BYTES (1 << 20)   /* for topics that do not set segment.bytes */
 
 struct batch_index;
 struct partition_fsm;

@@ -5,6 +5,7 @@
 
 #include "node/fsm/partition/transactions.h"
 #include "proto/record/record_filter.h"
+#include "proto/record/record_marker.h"
 
 /* Keys are told apart by 128 bits of their hashes, as in Kafka. */
 struct key_slot {
@@ -241,7 +242,7 @@ static int add_result(struct compaction_pass *pass, const struct entry *from, st
     return 0;
 }
 
-int compaction_pass_filter(struct compaction_pass *pass, const struct entry *entry, struct entry **out)
+static int filter(struct compaction_pass *pass, const struct entry *entry, bool is_lost, struct entry **out)
 {
     int64_t end = pass->result.extract.end;
     struct record_batch_header h;
@@ -257,9 +258,10 @@ int compaction_pass_filter(struct compaction_pass *pass, const struct entry *ent
         return ERR_MALFORMED;
     }
     rv = record_filter_batch(&pass->filter, entry->data, entry->length,
-                             record_batch_is_control(&h) ? keep_passing
-                             : is_aborted(pass, &h)      ? keep_nothing
-                                                         : keep_newest,
+                             is_lost                       ? keep_nothing
+                             : record_batch_is_control(&h) ? keep_passing
+                             : is_aborted(pass, &h)        ? keep_nothing
+                                                           : keep_newest,
                              pass, &buf, &size);
     if (rv != 0) {
         return rv;
@@ -272,6 +274,21 @@ int compaction_pass_filter(struct compaction_pass *pass, const struct entry *ent
     }
     buf_release(buf);
     return rv;
+}
+
+int compaction_pass_filter(struct compaction_pass *pass, const struct entry *entry, struct entry **out)
+{
+    return filter(pass, entry, false, out);
+}
+
+int compaction_pass_lose_last(struct compaction_pass *pass, int64_t end, int64_t time_ms, struct entry **out)
+{
+    uint8_t bytes[RECORD_MARKER_SIZE_MAX];
+    struct entry entry = {.kind = ENTRY_BATCH, .time_ms = time_ms, .base_offset = end - 1, .data = bytes};
+
+    entry.length = (uint32_t)record_marker_build(&(struct record_marker){0}, bytes); /* any batch will do */
+    record_batch_set_base_offset(bytes, end - 1);
+    return filter(pass, &entry, true, out);
 }
 
 const struct batch_index *compaction_pass_result(const struct compaction_pass *pass)

@@ -26,6 +26,8 @@ void compaction_pass_learnt(const struct compaction_pass *pass, uint64_t *index,
 /* Then give it the entries of the present extract, and those that it has learnt from. *out becomes a new entry for the
  * next extract, or NULL. Errors: as above. */
 int compaction_pass_filter(struct compaction_pass *pass, const struct entry *entry, struct entry **out) MUST_USE;
+/* In place of the last entry of the present extract, if that is lost. @end is the offset after it. */
+int compaction_pass_lose_last(struct compaction_pass *pass, int64_t end, int64_t time_ms, struct entry **out) MUST_USE;
 /* At the end: the index of the new entries, for batch_index_describe(). */
 const struct batch_index *compaction_pass_result(const struct compaction_pass *pass);
 

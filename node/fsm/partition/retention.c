@@ -46,7 +46,8 @@ int64_t retention_find_start(const struct batch_index *b, const struct partition
 
 bool retention_has_grown(struct batch_index *b)
 {
-    int64_t enough = batch_index_bytes(b) / RETENTION_GROWTH_PART;
+    int64_t enough =
+        batch_index_bytes(b) / (b->extract.end > 0 ? RETENTION_GROWTH_PART_COMPACTED : RETENTION_GROWTH_PART);
     enough = enough > RETENTION_GROWTH_MIN_BYTES ? enough : RETENTION_GROWTH_MIN_BYTES;
     if (b->bytes - b->bytes_checked < enough) {
         return false;

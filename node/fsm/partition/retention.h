@@ -8,6 +8,7 @@
 #define RETENTION_STAY_MS 300000 /* see retention_find_start() */
 #define RETENTION_AHEAD_MS 3600000 /* an append may be this far in the future, and be new */
 #define RETENTION_GROWTH_PART 8 /* see retention_has_grown() */
+#define RETENTION_GROWTH_PART_COMPACTED 32
 #define RETENTION_GROWTH_MIN_BYTES (1 << 20)
 
 /* -1: no limit */

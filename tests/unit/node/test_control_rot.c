@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "node/shard/shard_internal.h"
 #include "proto/record/record_builder.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
@@ -83,6 +84,15 @@ static void create(const char *topic)
     assert_true(fleet_run_until(&cl, fleet_matches, NULL, 5000));
 }
 
+/* The older half becomes an extract. The records have no keys, so all stay. */
+static void compact(struct env *env, void *data)
+{
+    struct partition *p = partition_find(shards_at(((struct control *)data)->shards, 0), partition);
+
+    p->settings.compaction = (struct compaction_rules){BATCHES / 2 * 3000, INT64_MAX, 0, INT64_MAX, 500000, 0};
+    partition_retention_due(p);
+}
+
 /* Its newest file has the founding of a group, votes, commands and batches. */
 static void build(void)
 {
@@ -100,6 +110,10 @@ static void build(void)
     partition = metadata_fsm_topic_named(cl.nodes[0].control->metadata, "t")->partitions[0].group;
     write_batches(BATCHES);
     fleet_run(&cl, 1500);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_true(sim_node_call(cl.nodes[i].machine, compact, cl.nodes[i].control));
+    }
+    fleet_run(&cl, 500);
     sequence = replica(VICTIM, partition)->host->wal->current->sequence;
     while (replica(VICTIM, partition)->host->wal->current->sequence == sequence) {
         write_batches(1);
@@ -132,7 +146,10 @@ static void add_records(const char *path, const char *age, const uint8_t *file, 
         memcpy(&r, file + at, sizeof r);
         snprintf(kind, sizeof kind, "%s record %u.%u of %s", age, r.kind,
                  wal_kind_has_entry(r.kind) ? file[at + sizeof r + 1] : 0u,
-                 r.group == METADATA_GROUP ? "metadata" : r.group & GROUP_STATE_LOG ? "snapshots" : "a partition");
+                 r.group == METADATA_GROUP                            ? "metadata"
+                 : (r.group & GROUP_EXTRACT_LOG) == GROUP_EXTRACT_LOG ? "extracts"
+                 : r.group & GROUP_STATE_LOG                          ? "snapshots"
+                                                                      : "a partition");
         add(path, kind, "header", at, sizeof r, true);
         add(path, kind, "body", at + sizeof r, wal_kind_has_entry(r.kind) ? ENTRY_HEADER_SIZE : r.length, true);
         if (wal_kind_has_entry(r.kind)) {
@@ -204,11 +221,26 @@ static int find_regions(void **state)
 
 static void all_kinds_are_there(void **state)
 {
-    static const char *const kinds[] = {
-        "identity:", "identity.copy:", "starts:", "spare:", "toc:", "index:", "pages:", "ready:", "of snapshots: payload",
-        "newest flush 5" /* checkpoint */, "newest flush 1" /* its copy */, "newest flush 2" /* closing */,
-        "newest record 3.0" /* hard state */, "newest record 4.0" /* CREATED */, "newest record 1.4 of metadata",
-        "newest record 1.3 of a partition", "sealed record 1.3 of a partition"};
+    static const char *const kinds[] = {"identity:",
+                                        "identity.copy:",
+                                        "starts:",
+                                        "spare:",
+                                        "toc:",
+                                        "index:",
+                                        "pages:",
+                                        "ready:",
+                                        "of snapshots: payload",
+                                        "newest flush 5" /* checkpoint */,
+                                        "newest flush 1" /* its copy */,
+                                        "newest flush 2" /* closing */,
+                                        "newest record 3.0" /* hard state */,
+                                        "newest record 4.0" /* CREATED */,
+                                        "newest record 1.4 of metadata",
+                                        "newest record 1.3 of a partition",
+                                        "sealed record 1.3 of a partition",
+                                        "witness:",
+                                        "1.3 of extracts",
+                                        "1.4 of extracts"};
 
     for (size_t k = 0; k < sizeof kinds / sizeof kinds[0]; k++) {
         size_t i = 0;
@@ -308,6 +340,50 @@ static void rot_in_a_running_node_heals_in_place(void **state)
     rot_each(true);
 }
 
+static void cut_log(struct env *env, void *group)
+{
+    group_trim(group, ((struct group *)group)->applied + 1);
+}
+
+static void two_replicas_leap_over_an_entry_that_the_third_has_cut_off(void **state)
+{
+    uint64_t issued;
+    uint64_t index;
+
+    build();
+    for (uint64_t n = replica(2, partition)->host->stats.snapshots;
+         n == replica(2, partition)->host->stats.snapshots;) {
+        write_batches(1);
+    }
+    write_batches(1);
+    index = replica(1, partition)->applied;
+    assert_true(sim_node_call(cl.nodes[0].machine, cut_log, replica(1, partition)));
+    fleet_run(&cl, 500);
+    write_batches(2);
+    issued = metadata_fsm_issued(cl.nodes[0].control->metadata);
+    for (uint32_t id = 2; id <= 3; id++) {
+        const struct wal_index *log = &replica(id, partition)->wal->index;
+        const struct wal_item *item = wal_index_at(log, index);
+        char path[ENV_PATH_MAX];
+        wal_path(log->wal, "wal", log->wal->slots[item->file]->sequence, path);
+        assert_true(sim_node_flip_bit(fleet_node(&cl, id)->machine, path, item->position + WAL_ENTRY_OVERHEAD + 99, 0));
+    }
+    for (int again = 0; again < 2; again++) {
+        for (uint32_t id = 2; id <= 3; id++) {
+            fleet_kill(&cl, id, SIM_END_POWER);
+            fleet_start(&cl, id);
+        }
+        fleet_run(&cl, 8000);
+        for (uint32_t id = 2; id <= 3; id++) {
+            assert_int_equal(replica(id, partition)->host->stats.installs, !again);
+            assert_int_equal(replica(id, partition)->wal->index.first, index + 1);
+            assert_int_equal(replica(id, partition)->applied, replica(1, partition)->applied);
+        }
+    }
+    assert_int_equal(metadata_fsm_issued(cl.nodes[0].control->metadata), issued);
+    fleet_close(&cl);
+}
+
 static void damage(struct env *env, void *group)
 {
     group_damaged(group, "a snapshot is corrupt");
@@ -337,6 +413,7 @@ int main(void)
         cmocka_unit_test(all_kinds_are_there),
         cmocka_unit_test(rot_before_a_start_heals),
         cmocka_unit_test(rot_in_a_running_node_heals_in_place),
+        cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
         cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
     return cmocka_run_group_tests(tests, find_regions, NULL);

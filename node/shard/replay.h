@@ -1,0 +1,32 @@
+/* Consumers that are far behind yield to producers. Workers read for them, but the loop, the disk and the network are
+ * shared. So while a shard is busy with new records, it reads old ones in small pieces, and delays the answers to keep
+ * within a rate: log.replay.bytes.per.second, plus what is written. Each reader still gets several times what its
+ * partition grows by, so all of them catch up. The shard's thread only. */
+#ifndef CAIRN_SHARD_REPLAY_H
+#define CAIRN_SHARD_REPLAY_H
+
+#include <stdint.h>
+
+/* How fast a counter grows. It begins zeroed. */
+struct replay_rate {
+    uint64_t at_ms;
+    uint64_t count; /* at that time */
+    uint64_t per_s;
+};
+
+struct replay {
+    uint64_t entries; /* that the shard's partitions have applied */
+    uint64_t bytes;   /* ... as leaders */
+    struct replay_rate entry_rate;
+    struct replay_rate byte_rate;
+    uint64_t paid_us; /* what was read so far fits the rate from this time on */
+};
+
+struct partition;
+
+/* How much of @bytes a fetch may read from disk at once. */
+uint32_t replay_piece(struct partition *p, uint32_t bytes);
+/* It has read @bytes. Returns how long its answer should wait. */
+uint32_t replay_pause_ms(struct partition *p, uint32_t bytes);
+
+#endif
