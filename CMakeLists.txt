@@ -18,6 +18,7 @@ endforeach()
 
 option(CAIRN_WERROR "Treat warnings as errors" OFF)
 option(CAIRN_TESTS "Build the tests, the simulator and the benchmarks" ON)
+option(CAIRN_STATIC_RAFT "Link libraft into cairnd, as the packages do" OFF)
 option(CAIRN_FUZZ "Build the fuzz targets (needs clang)" OFF)
 option(CAIRN_MUTANTS "Compile the bugs of proto/base/mutant.h in, to be selected by name: for the simulator only" OFF)
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers, as in -fsanitize=: address,undefined or thread")
@@ -43,6 +44,10 @@ if(NOT RAFT_FOUND OR RAFT_VERSION VERSION_LESS 0.22.1)
         "Cairn needs libraft >= 0.22.1, ${raft_seen}. Older versions can lose acknowledged records "
         "(they commit entries of earlier terms by counting replicas) and lack the step API.\n"
         "What to do: run ./deploy/install-deps (Debian 13: libraft-dev; Debian 12: libraft-dev from bookworm-backports).")
+endif()
+if(CAIRN_STATIC_RAFT)
+    find_library(RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)
+    set_target_properties(PkgConfig::RAFT PROPERTIES INTERFACE_LINK_LIBRARIES ${RAFT_ARCHIVE})
 endif()
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)

@@ -44,7 +44,7 @@ install(DIRECTORY include/cairn DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONEN
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/cairn.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT client)
 
 add_executable(cairn_cli
-    cli/authority.c cli/cmd_cert.c cli/cmd_client.c
+    cli/authority.c cli/cmd_cert.c cli/cmd_client.c cli/cmd_try.c
     cli/cmd_check.c cli/cmd_config.c cli/cmd_moves.c cli/cmd_rebalance.c cli/confirm.c cli/moves.c cli/plan_document.c
     cli/cmd_report.c cli/planner.c cli/survey.c
     cli/args.c cli/bench.c cli/bench_consume.c cli/bench_produce.c cli/cmd_cluster.c cli/coded.c cli/cmd_consume.c

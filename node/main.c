@@ -20,6 +20,7 @@
 #include "node/http/files.h"
 #include "node/log_file.h"
 #include "node/node.h"
+#include "node/replaced.h"
 #include "node/report.h"
 #include "node/safety.h"
 #include "proto/base/address.h"
@@ -53,6 +54,7 @@ struct program {
     struct env *env;
     struct node *node;
     struct report report;
+    struct check_hook replaced;
     struct timer stuck;
     char errmsg[CONFIG_ERRMSG_SIZE];
     bool stopping;
@@ -326,6 +328,8 @@ static int run_node(struct program *p)
     }
     node_on_refused(p->node, on_refused, p);
     report_serve(&p->report, p->node, &p->log, &p->config);
+    p->replaced.run = replaced_check;
+    service_on_check(node_service(p->node), &p->replaced);
     /* From here on, SIGTERM and SIGINT stop the node in order. Before this, they end the process at once, however long
      * recovery takes. */
     rv = env_uv_on_terminate(p->env, on_terminate, p);

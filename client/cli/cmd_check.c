@@ -27,7 +27,8 @@ static void print_finding(const struct cli *cli, const struct cairn_finding *f)
     } else if (f->partition_count > 0) {
         printf("  Which: %s\n", f->partitions);
     }
-    printf("  To do: %s\n\n", f->fix);
+    printf("  To do: %s\n", f->fix);
+    printf("  More:  /docs/findings/%s on the HTTP port of any node\n\n", f->code);
 }
 
 static int run_check(struct cli *cli, const struct command *command, int argc, char **argv)

@@ -4,6 +4,7 @@
 
 #include "client/cli/args.h"
 
+extern const struct command command_try;
 extern const struct command command_cluster_status;
 extern const struct command command_cluster_check;
 extern const struct command command_cluster_report;

@@ -26,6 +26,7 @@ const struct arg cli_args[] = {
 };
 
 const struct command *const cli_commands[] = {
+    &command_try,
     &command_cluster_status,
     &command_cluster_check,
     &command_cluster_report,

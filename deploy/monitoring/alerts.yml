@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. Scrape all nodes of a cluster in one job. CairnNotScraped expects the name "cairn".
+# The links to the documentation begin with the external label "cairn": set it to the HTTP address of a node.
 groups:
   - name: cairn
     rules:
@@ -9,6 +10,7 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have no leader"
           description: "Nobody can write or read them. Start their nodes: cairn partition list --leaderless"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsWithoutLeader"
       - alert: CairnMetadataWithoutLeader
         expr: sum by (job) (cairn_metadata_leader) == 0
         for: 1m
@@ -16,6 +18,7 @@ groups:
         annotations:
           summary: "The metadata group has no leader"
           description: "Topics and nodes cannot change. Start the nodes that are down: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMetadataWithoutLeader"
       - alert: CairnPartitionsAtRisk
         expr: sum by (job) (cairn_partitions_at_risk) > 0
         for: 10m
@@ -23,6 +26,7 @@ groups:
         annotations:
           summary: "The next failure stops {{ $value }} partitions"
           description: "Stop no other node. To see what is missing: cairn partition list --under-replicated"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsAtRisk"
       - alert: CairnLogFull
         expr: cairn_log_full == 1
         for: 1m
@@ -30,6 +34,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses records, because its log is full"
           description: "Shorten the retention, delete topics, or raise log.max.bytes."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogFull"
       - alert: CairnNotScraped
         expr: up{job="cairn"} == 0
         for: 2m
@@ -37,6 +42,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Read its last log lines, and start it."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNotScraped"
       - alert: CairnNodesMissing
         expr: max by (job) (cairn_nodes_missing) > 0
         for: 5m
@@ -44,6 +50,7 @@ groups:
         annotations:
           summary: "{{ $value }} nodes are missing"
           description: "Start or decommission them: cairn node list"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNodesMissing"
       - alert: CairnMovesStalled
         expr: sum by (job) (cairn_moves_stalled) > 0
         for: 10m
@@ -51,6 +58,7 @@ groups:
         annotations:
           summary: "{{ $value }} moves get no further"
           description: "To see why: cairn rebalance status"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMovesStalled"
       - alert: CairnLogFilling
         expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
         for: 15m
@@ -58,6 +66,7 @@ groups:
         annotations:
           summary: "The log of {{ $labels.instance }} will soon be full"
           description: "cairn_topic_bytes shows which topics take the space."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogFilling"
       - alert: CairnUpgradeNotFinalized
         expr: max by (job) (cairn_upgrade_not_finalized) == 1
         for: 1d
@@ -65,6 +74,7 @@ groups:
         annotations:
           summary: "An upgrade is not finalized"
           description: "If all nodes work well: cairn cluster upgrade --finalize"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnUpgradeNotFinalized"
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(cairn_log_sync_duration_seconds_bucket[5m])) > 0.25
         for: 15m
@@ -72,6 +82,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
           description: "Producers wait for it. Check the disk, or move partitions away."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnSlowDisk"
       - alert: CairnLoopStalls
         expr: increase(cairn_loop_stalls_total[15m]) > 3
         for: 5m
@@ -79,6 +90,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} stands still again and again"
           description: "It has too little CPU, or its machine is paused."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLoopStalls"
       - alert: CairnOtherFinding
         expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|log_full|log_filling|node_down|move_stalled|upgrade_not_finalized"})
         for: 1h
@@ -86,3 +98,4 @@ groups:
         annotations:
           summary: "The cluster has a problem: {{ $labels.code }}"
           description: "To see what to do: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnOtherFinding"

@@ -1,10 +1,11 @@
 """Makes the pages that a node serves at /docs: from the Markdown in this folder, and from the headers of libcairn.
 
-The tables of index.md are the menu. A link to a header leads to the page that is made from it. A line that has only
-a link with the title "include" is replaced by the section that it points to. Other links that leave this folder
-become plain text, because a node does not have the source tree.
+The table of index.md is the menu. A link to a header leads to the page that is made from it. Other links that leave
+this folder become plain text, because a node does not have the source tree. Two kinds of links, alone on a line, are
+replaced: one with the title "include" by the section that it points to, one with "list" by the pages of its folder.
 """
 import html
+import os
 import pathlib
 import re
 import subprocess
@@ -12,7 +13,8 @@ import subprocess
 SITE = pathlib.Path(__file__).resolve().parent
 HEADERS = SITE.parents[1] / "client/include/cairn"
 INCLUDE = re.compile(r'^\[[^]]*\]\(([^#)]+)#(\S+) "include"\)$', re.M)
-MENU = re.compile(r"^### (.*)$|^\| \[([^]]*)\]\(([\w-]+)\.md\)", re.M)
+LIST = re.compile(r'^\[[^]]*\]\((\S+) "list"\)$', re.M)
+MENU = re.compile(r"^\| \[([^]]*)\]\(([\w-]+)\.md\)", re.M)
 NOT_FOUND = "# No such page\n\nThis version of Cairn has no such page. [The first page](index.md) lists all of them."
 FRAME = """<!doctype html>
 <html lang="en">
@@ -82,14 +84,29 @@ def header_as_markdown(path):
     return "\n\n".join(parts)
 
 
-def as_html(path, markdown):
+def title_of(markdown):
+    return markdown.partition("\n")[0].lstrip("# ")
+
+
+def table_of(folder, sources):
+    """A row for each page in @folder, with its title. For a header, its first sentence says more."""
+    rows = ["| page | subject |", "|---|---|"]
+    for path in sorted(p for p in sources if p.parent == folder):
+        text = sources[path]
+        subject = re.split(r"[.:]\s", text.split("\n\n", 1)[1])[0] if folder == HEADERS else title_of(text)
+        rows.append("| [%s](%s) | %s |" % (path.name.removesuffix(".md"), os.path.relpath(path, SITE), " ".join(subject.split())))
+    return "\n".join(rows)
+
+
+def as_html(path, sources):
     def link(m):
         if not m[1] or "://" in m[1]:
             return m[0]
         target = address((path.parent / m[1]).resolve())
         return '<a href="%s%s">%s</a>' % (target, m[2], m[3]) if target else m[3]
 
-    markdown = INCLUDE.sub(lambda m: section(path.parent / m[1], m[2]), markdown)
+    markdown = INCLUDE.sub(lambda m: section(path.parent / m[1], m[2]), sources[path])
+    markdown = LIST.sub(lambda m: table_of((SITE / m[1]).resolve(), sources), markdown)
     body = subprocess.run(["cmark-gfm", "--extension", "table"], input=markdown, encoding="utf-8", check=True,
                           stdout=subprocess.PIPE).stdout
     body = re.sub(r'<a href="([^"#]*)([^"]*)">(.*?)</a>', link, body, flags=re.S)
@@ -100,10 +117,8 @@ def as_html(path, markdown):
 
 
 def menu(index, here):
-    entries = [("", "First steps", "index")] + MENU.findall(index)
-    return "\n".join("<b>%s</b>" % html.escape(group) if group else '<a href="/docs/%s"%s>%s</a>' %
-                     (name, ' aria-current="page"' * (here == "/docs/" + name), html.escape(title))
-                     for group, title, name in entries)
+    return "\n".join('<a href="/docs/%s"%s>%s</a>' % (name, ' aria-current="page"' * (here == "/docs/" + name), html.escape(title))
+                     for title, name in [("First steps", "index")] + MENU.findall(index))
 
 
 def site(version):
@@ -113,7 +128,7 @@ def site(version):
     sources[SITE / "not-found.md"] = NOT_FOUND
     files = {"/docs/docs.css": (SITE / "docs.css").read_text(encoding="utf-8")}
     for path, markdown in sources.items():
-        title = html.escape(markdown.partition("\n")[0].lstrip("# ").replace("`", ""))
-        files[address(path)] = FRAME.format(title=title, version=version, body=as_html(path, markdown),
+        title = html.escape(title_of(markdown).replace("`", ""))
+        files[address(path)] = FRAME.format(title=title, version=version, body=as_html(path, sources),
                                             menu=menu(sources[SITE / "index.md"], address(path)))
     return files

@@ -69,6 +69,22 @@ static void check_node(struct check *c, const struct metadata_node *n)
     }
 }
 
+/* An older program may not have the check of node/replaced.c, and in a container no file is ever replaced. Each node
+ * looks, because the one that checks the whole cluster may be an older one. */
+void check_programs(struct check *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(m, i);
+        if (n->told && n->version_max < METADATA_COMMAND_VERSION) {
+            check_add(c, CHECK_NOTE, "program_old", "install the new program there, and: cairn-rolling-restart --help",
+                      "Node %u still runs an older program: it knows cluster version %u, and others know %u", n->node,
+                      n->version_max, METADATA_COMMAND_VERSION);
+        }
+    }
+}
+
 void check_nodes(struct check *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);

@@ -50,6 +50,7 @@ void service_check(const struct service_survey *survey, bool whole, struct check
 void check_damage(struct check *c);
 /* check_nodes.c */
 void check_logs(struct check *c);
+void check_programs(struct check *c);
 void check_nodes(struct check *c);
 void check_metadata(struct check *c);
 /* service_guard.c */

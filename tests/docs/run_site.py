@@ -3,19 +3,24 @@
 
     run_site.py ROOT BUILD_DIR
 
-A reader has one terminal, so the ```sh blocks of all pages run in one shell, in the order of the table in index.md. The
-first page starts a cluster of three nodes. Its section "Clean up" ends the cluster and runs last.
+A reader has one terminal, so the ```sh blocks of all pages run in one shell, in the order of the table in index.md, and
+then those of findings and alerts. practice.md starts their cluster; its section "Clean up" runs last. The first page has
+a cluster and a shell of its own. A block ```sh foreground gets another terminal, and Ctrl-C at the end.
+
+tests/packages runs the blocks that change the machine: ```sh build, ```sh root and ```sh image. Nothing runs
+```sh engine, which needs Docker or Kubernetes.
 
 A ```text block behind a ```sh block shows what the commands print. `...` stands for any text, and alone on a line for any
 lines. In a block ```text example numbers, sizes, times and ids may differ. ```c blocks are whole programs and must compile.
 Configuration keys, options, metrics and log events that the pages name must exist.
 
-The pages use 127.0.0.1 to 127.0.0.4 with the default ports, and build/try. This program puts other loopback addresses
-and BUILD_DIR in their place, so it disturbs nothing else on the machine.
+The pages use 127.0.0.1 to 127.0.0.4 with the default ports, and installed packages. This program puts other loopback
+addresses and BUILD_DIR in their place, so it disturbs nothing else on the machine.
 """
 import os
 import pathlib
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -24,7 +29,7 @@ import time
 
 LIMIT_S = 240  # a busy machine is slow, and time decides nothing
 LAST = "Clean up"
-BLOCK = re.compile(r"^```(sh|text|text example|c)\n(.*?)^```$|^## (.*?)$", re.S | re.M)
+BLOCK = re.compile(r"^```(sh|sh \w+|text|text example|c)\n(.*?)^```$|^## (.*?)$", re.S | re.M)
 PAGE = re.compile(r"^\| \[[^]]*\]\(([\w-]+\.md)\)", re.M)
 KILLED = re.compile(r"^.*: line \d+: +\d+ Killed .*\n", re.M)  # bash says so of a node that was ended with kill -9
 ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -37,6 +42,12 @@ KAFKAS = {"at_least_once", "bootstrap.servers", "exactly.once.source.support", "
           "transaction.version", "transactional.id"}  # settings of Kafka's clients
 # Small files: the test needs little of the disk.
 SETTINGS = {"CAIRND_LOG_FILE_BYTES": "32M", "CAIRND_LOG_MAX_BYTES": "1G", "CAIRND_LOG_RESERVE_BYTES": "64M"}
+# The reader goes on when the command has printed the last line that the page shows.
+FOREGROUND = """env --default-signal=INT %s &
+other_terminal=$!
+trap 'kill -INT $other_terminal; wait $other_terminal || [ $? = 130 ]' EXIT
+until grep -qF %s %s; do kill -0 $other_terminal; sleep 0.2; done
+"""
 
 
 class Block:
@@ -51,6 +62,7 @@ def read_pages(site):
     left_out = {p.name for p in site.glob("*.md")} - set(pages)
     if left_out:
         sys.exit("index.md does not list %s" % ", ".join(sorted(left_out)))
+    pages += sorted(str(p.relative_to(site)) for p in site.glob("*/*.md"))
     blocks = []
     for page in pages:
         section = ""
@@ -91,14 +103,20 @@ def differs(printed, shown, example):
     return None if anywhere or at == len(have) else "(the end)"
 
 
-def run_shell(blocks, network, root, build, folder):
+def script_part(block, output):
+    text = block.text
+    if block.kind == "sh foreground":  # what it says later goes to standard error, and is not on the page
+        text = FOREGROUND % ("%s 2>%s.later" % (text.strip(), output), shlex.quote(block.shows[1].splitlines()[-1]), output)
+    return "exec >%s 2>&1\n%s" % (output, text)
+
+
+def run_shell(blocks, root, env, places, folder):
     """Returns (status, [output of each block that began])."""
     script = folder / "script"
-    parts = ["exec >%s/out.%d 2>&1\n%s" % (folder, i, b.text) for i, b in enumerate(blocks)]
-    script.write_text("\n".join(parts).replace("127.0.0.", network).replace("build/try", build), encoding="utf-8")
-    (folder / "tmp").mkdir()
-    env = {k: v for k, v in os.environ.items() if not k.startswith("CAIRN")}
-    env.update(SETTINGS, TMPDIR=str(folder / "tmp"), COLUMNS="120")
+    text = "\n".join(script_part(b, folder / ("out.%d" % i)) for i, b in enumerate(blocks))
+    for shown, real in places.items():
+        text = text.replace(shown, real)
+    script.write_text(text, encoding="utf-8")
     shell = subprocess.Popen(["bash", "-e", str(script)], cwd=root, env=env, stdin=subprocess.DEVNULL,
                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
     try:
@@ -117,8 +135,28 @@ def run_shell(blocks, network, root, build, folder):
         if not path.exists():
             break
         text = path.read_text(encoding="utf-8", errors="replace")
-        outputs.append(KILLED.sub("", text).replace(network, "127.0.0.").replace(build, "build/try"))
+        for shown, real in places.items():
+            text = text.replace(real, shown)
+        outputs.append(KILLED.sub("", text))
     return status, outputs
+
+
+def run_blocks(blocks, root, env, places):
+    """Runs @blocks in one shell, with {text on the page: text to run} of @places. Returns how many print something else."""
+    with tempfile.TemporaryDirectory(prefix="cairn-site-") as folder:
+        status, outputs = run_shell(blocks, root, env, places, pathlib.Path(folder))
+        later = "".join(path.read_text() for path in pathlib.Path(folder).glob("*.later"))
+    failed = 0
+    for b, printed in zip(blocks, outputs):
+        line = differs(printed, b.shows[1], b.shows[0]) if b.shows else None
+        if line is not None:
+            failed += 1
+            print("%s: these commands print something else, from \"%s\" on:\n%s--- they print:\n%s" %
+                  (b.page, line, b.text, printed[-4000:]))
+    if status != 0:
+        b = blocks[len(outputs) - 1]
+        sys.exit("%s: this block ends the shell with %s:\n%s--- it prints:\n%s%s" % (b.page, status, b.text, outputs[-1][-4000:], later))
+    return failed
 
 
 def check_c(root, block, folder):
@@ -136,7 +174,7 @@ def check_names(root, site):
     known = set(re.findall(r'"([a-z]+(?:[._][a-z]+)+)"', sources)) | KAFKAS
     # Tables of metrics leave the prefix out.
     known |= {"cairn_" + name for name in known}
-    for page in sorted(site.glob("*.md")):
+    for page in sorted(site.rglob("*.md")):
         for name in NAME.findall(page.read_text(encoding="utf-8")):
             if name not in known and not name.endswith(FILES):
                 yield page.name, name
@@ -147,8 +185,10 @@ def main():
     site = root / "deploy/site"
     pages, blocks = read_pages(site)
     network = "127.%d.%d." % (10 + os.getpid() // 250 % 200, os.getpid() % 250 + 1)
-    commands = [b for b in blocks if b.kind == "sh" and b.section != LAST]
-    commands += [b for b in blocks if b.kind == "sh" and b.section == LAST]
+    places = {"cairn try": "cairn try --address 127.0.0.1", "127.0.0.": network,
+              "/usr/share/doc/libcairn-dev/examples": "client/examples",
+              "$(pkg-config --cflags --libs cairn)": "-I client/include -L {0} -lcairn -Wl,-rpath,{0}".format(build / "client")}
+    commands = sorted((b for b in blocks if b.kind in ("sh", "sh foreground")), key=lambda b: b.section == LAST)
     begin = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="cairn-site-") as name:
         folder = pathlib.Path(name)
@@ -156,17 +196,11 @@ def main():
             errors = check_c(root, b, folder) if b.kind == "c" else ""
             if errors:
                 sys.exit("%s: this program does not compile:\n%s" % (b.page, errors))
-        status, outputs = run_shell(commands, network, root, os.path.relpath(build, root), folder)
-    failed = 0
-    for b, printed in zip(commands, outputs):
-        line = differs(printed, b.shows[1], b.shows[0]) if b.shows else None
-        if line is not None:
-            failed += 1
-            print("%s: these commands print something else, from \"%s\" on:\n%s--- they print:\n%s" %
-                  (b.page, line, b.text, printed[-4000:]))
-    if status != 0:
-        b = commands[len(outputs) - 1]
-        sys.exit("%s: this block ends the shell with %s:\n%s--- it prints:\n%s" % (b.page, status, b.text, outputs[-1][-4000:]))
+        env = {k: v for k, v in os.environ.items() if not k.startswith("CAIRN")}
+        env.update(SETTINGS, HOME=name, TMPDIR=name, COLUMNS="120", CAIRN_BOOTSTRAP=network + "1:7400",
+                   PATH="%s/node:%s/client:%s" % (build, build, env["PATH"]))
+        failed = run_blocks([b for b in commands if b.page == "index.md"], root, env, places)
+        failed += run_blocks([b for b in commands if b.page != "index.md"], root, env, places)
     for page, name in check_names(root, site):
         failed += 1
         print("%s: the programs do not know the name %s" % (page, name))

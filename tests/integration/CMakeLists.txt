@@ -51,7 +51,7 @@ if(TARGET cairnd)
         set_tests_properties(integration_${name} PROPERTIES LABELS integration TIMEOUT 300
                              ENVIRONMENT "CAIRN_TEST_SCALE=${scale};PYTHONDONTWRITEBYTECODE=1")
     endforeach()
-    foreach(name every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room
+    foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room
                  compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged)
         add_test(NAME integration_${name}
                  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})

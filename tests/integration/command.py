@@ -285,7 +285,7 @@ def command(env):
         cluster.wait_formed()
         program = Program(env, cluster)
         table = parse(program.expect(0, ["help", "--json"])[0], "help")
-        examples = [Example(c) for c in table["commands"]]
+        examples = [Example(c) for c in table["commands"] if c["name"] != "try"]  # it never ends: see trial.py
         check(len(examples) >= 15, "the table has %d commands" % len(examples))
         with concurrent.futures.ThreadPoolExecutor(12) as pool:  # they only wait for records
             for case in (missing_cluster, silent_cluster):

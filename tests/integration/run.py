@@ -30,6 +30,7 @@ import rights  # noqa: E402
 import tls  # noqa: E402
 import topics  # noqa: E402
 import transactions  # noqa: E402
+import trial  # noqa: E402
 import users  # noqa: E402
 from cluster import SCALE, TestFailure, say  # noqa: E402
 
@@ -37,6 +38,7 @@ TESTS = dict(disks.TESTS, **tls.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                balance, compaction, monitoring, operating, schemas, transactions):
     TESTS.update(module.TESTS)
+TESTS.update(trial.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
 
 

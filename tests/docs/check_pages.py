@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""Checks what is generated for users, without a cluster: the pages of /docs, man pages and completion.
+
+    check_pages.py BUILD_DIR
+"""
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "deploy/site"))
+import render  # noqa: E402
+
+# A test runs or compiles the first kinds. The others hold no commands.
+KINDS = {"sh", "sh foreground", "c", "c part", "text", "text example", "json", "yaml", "properties", "java", "python"}
+KINDS_OF_PAGE = {"index.md": {"sh build", "sh root"}, "install-and-configure.md": {"sh root"}, "operate.md": {"sh root"},
+                 "containers.md": {"sh image", "sh engine"}}
+
+
+def links(files):
+    for address, text in files.items():
+        for target, name in re.findall(r'href="(/docs/[^"#]*|)(?:#([^"]*))?"', text):
+            page = files.get(target or address)
+            if page is None or (name and 'id="%s"' % name not in page):
+                yield "%s: the link to %s#%s leads nowhere" % (address, target, name)
+
+
+def problems(files):
+    sources = "".join(p.read_text() for p in (ROOT / "node").rglob("*.c"))
+    rules = (ROOT / "deploy/monitoring/alerts.yml").read_text()
+    wanted = {"/docs/findings/" + code for code in re.findall(r'check_add\(\s*\w+,[^";]*"(\w+)"', sources)}
+    for rule in rules.split("- alert: ")[1:]:
+        address = "/docs/alerts/" + rule.split()[0]
+        wanted.add(address)
+        if address + '"' not in rule:
+            yield "alerts.yml: no runbook_url leads to " + address
+    for address in wanted:
+        if not all('id="%s"' % name in files.get(address, "") for name in ("what-it-means", "what-to-do")):
+            yield '%s must exist, with the sections "What it means" and "What to do"' % address
+    for address in files.keys() - wanted:
+        if address.startswith(("/docs/findings/", "/docs/alerts/")):
+            yield "%s explains what nothing reports" % address
+
+
+def functions(files):
+    for header in render.HEADERS.glob("*.h"):
+        for name in re.findall(r"CAIRN_API [^(;]*\b(cairn_\w+)\(", header.read_text()):
+            if not re.search(r"<h2 [^>]*>.*\b%s\b" % name, files[render.address(header)]):
+                yield "%s has no heading in the C API" % name
+
+
+def commands(table):
+    """Commands inside a sentence have placeholders and cannot run. But they and their options must exist."""
+    for page in render.SITE.rglob("*.md"):
+        text = page.read_text()
+        for kind in set(re.findall(r"^ *```(.*)", text, re.M)[::2]) - KINDS - KINDS_OF_PAGE.get(page.name, set()):
+            yield "%s: no test runs a block ```%s" % (page.name, kind)
+        for line in re.findall(r"`cairn\s+(?!help)([a-z][^`|]*)", text):
+            words = line.split()
+            fitting = [c for c in table["commands"] if all(a == b for a, b in zip(c["name"].split(), words) if b[0] != "-")]
+            known = {o["name"] for c in fitting + [table] for o in c["options"]} | {"help"}
+            if not fitting or set(re.findall(r"\s--([\w-]+)", line)) - known:
+                yield "%s: there is no such command or option: cairn %s" % (page.name, line)
+
+
+def manuals(build, table):
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        for program, path in {"cairn": build / "client/cairn", "cairnd": build / "node/cairnd",
+                              "cairn-node-hook": ROOT / "deploy/node-hook",
+                              "cairn-rolling-restart": ROOT / "deploy/rolling-restart"}.items():
+            (folder / program).symlink_to(path)
+        subprocess.run([sys.executable, ROOT / "deploy/debian/manuals.py", folder, folder], check=True)
+        wanted = {"man1/cairn-%s.1" % c["name"].replace(" ", "-"): ["--" + o["name"] for o in c["options"]]
+                  for c in table["commands"]}
+        wanted["man5/cairnd.conf.5"] = re.findall(r"^#?([\w.]+ =)", (ROOT / "deploy/cairnd.conf").read_text(), re.M)
+        for page, terms in wanted.items():
+            text = (folder / "man" / page).read_text().replace("\\-", "-")
+            yield from ("%s lacks %s" % (page, term) for term in terms if term not in text)
+        for typed, offer in {"top": "topic", "--json topic cr": "create", "topic create x --replicat": "--replication"}.items():
+            script = '. "$0"; COMP_WORDS=(cairn "$@") COMP_CWORD=$#; _cairn cairn "${!#}"; echo "${COMPREPLY[@]}"'
+            got = subprocess.check_output(["bash", "-c", script, folder / "bash-completion/completions/cairn", *typed.split()])
+            if got.decode().split() != [offer]:
+                yield "bash completes cairn %s with %s" % (typed, got)
+
+
+def build_dependencies():
+    needed = re.search(r"^packages=\(([^)]*)", (ROOT / "deploy/install-deps").read_text(), re.M)[1].split()
+    control = (ROOT / "deploy/debian/control").read_text()
+    for name in needed:
+        if name.endswith("-dev") and name != "libc6-dev" and name not in control:
+            yield "deploy/debian/control lacks " + name
+
+
+def main():
+    build = pathlib.Path(sys.argv[1]).resolve()
+    table = json.loads(subprocess.check_output([build / "client/cairn", "help", "--json"]))
+    files = render.site("0")
+    wrong = [*links(files), *problems(files), *functions(files), *commands(table), *manuals(build, table), *build_dependencies()]
+    print(*sorted(wrong), "pages: %d files, %d wrong" % (len(files), len(wrong)), sep="\n")
+    sys.exit(1 if wrong else 0)
+
+
+if __name__ == "__main__":
+    main()
