@@ -120,7 +120,7 @@ function(cairn_test name)
 endfunction()
 
 # Rooms in the order of their arrows (DESIGN: a room may use only what stands before it).
-foreach(room proto/base proto/record proto/native proto/auth proto/kafka proto/schema proto/tls raft/env raft/stream raft/core raft/wal raft/segment raft/transport raft/group
+foreach(room proto/base proto/record proto/native proto/auth proto/kafka proto/schema proto/api proto/tls raft/env raft/stream raft/core raft/wal raft/segment raft/transport raft/group
              node/fsm node/shard node/cluster node/control node/service node/registry node/native node/kafka node/http node/conn node/config node client)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})

@@ -46,13 +46,13 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/cairn.pc DESTINATION ${CMAKE_INSTALL_L
 add_executable(cairn_cli
     cli/authority.c cli/cmd_cert.c cli/cmd_client.c cli/cmd_try.c
     cli/cmd_check.c cli/cmd_config.c cli/cmd_moves.c cli/cmd_rebalance.c cli/confirm.c cli/moves.c cli/plan_document.c
-    cli/cmd_report.c cli/planner.c cli/survey.c
+    cli/cmd_report.c cli/times.c cli/survey.c
     cli/args.c cli/bench.c cli/bench_consume.c cli/bench_produce.c cli/cmd_cluster.c cli/coded.c cli/cmd_consume.c
     cli/cmd_group.c cli/cmd_members.c cli/cmd_node.c cli/cmd_partition.c cli/cmd_produce.c cli/cmd_reset.c cli/cmd_schema.c cli/cmd_schema_copy.c cli/cmd_topic.c cli/cmd_txn.c cli/group_print.c cli/help.c cli/json.c cli/lines.c
     cli/main.c cli/output.c cli/record_out.c cli/record_print.c cli/record_read.c cli/registry.c cli/cmd_recover.c cli/stop.c cli/ui.c)
 target_sources(cairn_cli PRIVATE cli/cmd_acl.c cli/cmd_quota.c cli/cmd_user.c cli/profile.c)
 set_target_properties(cairn_cli PROPERTIES OUTPUT_NAME cairn)
-target_link_libraries(cairn_cli PRIVATE cairn_client PkgConfig::ZLIB cairn_schema)
+target_link_libraries(cairn_cli PRIVATE cairn_client cairn_api PkgConfig::ZLIB cairn_schema)
 install(TARGETS cairn_cli RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 
 if(CAIRN_EXAMPLES)

@@ -50,7 +50,7 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
         }
     }
     if (cli->json) {
-        json_print(json_pack("{s:b, s:o}", "healthy", errors + warnings == 0, "findings", survey_findings_json(s)));
+        json_print(document_check(admin_answer_of(s)));
     } else if (errors + warnings == 0) {
         printf("The cluster is healthy.\n");
     } else {

@@ -15,27 +15,6 @@ static const char *protocol_name(bool managed)
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
-static void list_json(const struct cairn_group_list *list)
-{
-    json_t *groups = json_array();
-    json_t *out = json_object();
-
-    for (size_t i = 0; i < list->count; i++) {
-        const struct cairn_group_info *g = &list->groups[i];
-        json_t *item = json_object();
-
-        json_text_set(item, "name", g->name);
-        json_text_set(item, "state", g->state);
-        json_text_set(item, "protocol_type", g->protocol_type);
-        json_text_set(item, "group_protocol", protocol_name(g->managed));
-        json_object_set_new(item, "coordinator", json_integer(g->coordinator_node));
-        json_array_append_new(groups, item);
-    }
-    json_object_set_new(out, "groups", groups);
-    json_object_set_new(out, "nodes_silent", json_integer((json_int_t)list->nodes_silent));
-    json_print(out);
-}
-
 static void list_text(struct cli *cli, const struct cairn_group_list *list)
 {
     static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL"};
@@ -72,7 +51,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         return cli_fail(&error);
     }
     if (cli->json) {
-        list_json(list);
+        json_print(message_json(admin_answer_of(list)));
     } else {
         list_text(cli, list);
     }
@@ -86,47 +65,6 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 }
 
 /* ---- describe ---------------------------------------------------------------------------------------------------- */
-
-static json_t *members_json(const struct cairn_group_description *d)
-{
-    json_t *members = json_array();
-
-    for (size_t i = 0; i < d->member_count; i++) {
-        const struct cairn_group_member *m = &d->members[i];
-        json_t *partitions = json_array();
-        json_t *item = json_object();
-
-        for (size_t k = 0; k < m->partition_count; k++) {
-            json_array_append_new(partitions, json_pack("{s:s, s:I}", "topic", m->partitions[k].topic, "partition",
-                                                        (json_int_t)m->partitions[k].partition));
-        }
-        json_text_set(item, "id", m->id);
-        json_text_set(item, "instance", m->instance);
-        json_text_set(item, "client_id", m->client_id);
-        json_text_set(item, "host", m->client_host);
-        json_object_set_new(item, "partitions", partitions);
-        json_array_append_new(members, item);
-    }
-    return members;
-}
-
-static void describe_json(const struct cairn_group_description *d, const struct cairn_group_lag *lag)
-{
-    json_t *out = json_object();
-
-    json_text_set(out, "name", d->name);
-    json_text_set(out, "state", d->state);
-    json_text_set(out, "protocol_type", d->protocol_type);
-    json_text_set(out, "group_protocol", protocol_name(d->managed));
-    json_object_set_new(out, "classic_members", json_integer((json_int_t)d->classic_count));
-    json_text_set(out, "assignor", d->protocol);
-    json_text_set(out, "leader", d->leader);
-    json_object_set_new(out, "generation", json_integer(d->generation));
-    json_object_set_new(out, "coordinator", json_integer(d->coordinator_node));
-    json_object_set_new(out, "members", members_json(d));
-    json_object_set_new(out, "offsets", lag_json(lag));
-    json_print(out);
-}
 
 /* The member that has a partition; NULL: none. */
 static const struct cairn_group_member *owner_find(const struct cairn_group_description *d, const char *topic,
@@ -206,7 +144,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
         rv = cli_fail(&error);
     } else {
         if (cli->json) {
-            describe_json(d, lag);
+            json_print(document_group(admin_answer_of(d), admin_answer_of(lag)));
         } else {
             describe_text(cli, d, lag);
         }
@@ -258,10 +196,8 @@ static int run_lag(struct cli *cli, const struct command *command, int argc, cha
         return cli_fail(&error);
     }
     if (cli->json) {
-        json_t *out = json_object();
-        json_text_set(out, "name", lag->name);
-        json_object_set_new(out, "offsets", lag_json(lag));
-        json_print(out);
+        const Cairn__Native__GroupLagResponse *answer = admin_answer_of(lag);
+        json_print(message_json(answer->groups[0]));
     } else if (lag->count > 0) {
         lag_text(cli, lag);
     }

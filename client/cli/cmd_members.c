@@ -11,21 +11,6 @@
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
-static void list_json(const struct cairn_node_list *list)
-{
-    json_t *out = json_array();
-
-    for (const struct cairn_node_state *n = list->nodes; n < list->nodes + list->count; n++) {
-        json_array_append_new(
-            out, json_pack("{s:I, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:s}", "node",
-                           (json_int_t)n->node, "address", n->address, "rack", n->rack, "alive", n->alive, "voter",
-                           n->voter, "drained", n->drained, "leaving", n->leaving, "replacing", n->replacing,
-                           "missing_ms", (json_int_t)n->missing_ms, "replicas", (json_int_t)n->replicas, "leaders",
-                           (json_int_t)n->leaders, "version", (json_int_t)n->version, "waits", n->waits));
-    }
-    json_print(out);
-}
-
 static void list_table(const struct cli *cli, const struct cairn_node_list *list)
 {
     static const char *const titles[] = {"NODE",     "ADDRESS",  "RACK",    "STATE",
@@ -74,7 +59,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         fprintf(stderr, "cairn: the metadata group does not answer, so this list may be old\n");
     }
     if (cli->json) {
-        list_json(list);
+        json_print(message_json(admin_answer_of(list)));
     } else {
         list_table(cli, list);
     }

@@ -6,7 +6,7 @@
 #include "client/cli/commands.h"
 #include "client/cli/moves.h"
 #include "client/cli/plan_document.h"
-#include "client/cli/planner.h"
+#include "proto/api/planner.h"
 
 #define GOALS_HELP "what to make even: racks, replicas, bytes, leaders (all of them)"
 
@@ -77,7 +77,7 @@ static int get_plan(struct cli *cli, const struct rebalance_args *a, const char 
                 "cairn: the metadata group has no quorum, so nothing can move. To see why: cairn cluster check\n");
     } else if (file != NULL) {
         *document = load(file, s);
-    } else if ((*document = plan_document(s, goals, a->pace.throttle)) == NULL) {
+    } else if ((*document = document_plan(admin_answer_of(s), goals, a->pace.throttle)) == NULL) {
         fprintf(stderr, "cairn: out of memory\n");
     }
     rv = s->stale ? EXIT_UNREACHABLE : *document == NULL ? EXIT_FAILED : EXIT_OK;

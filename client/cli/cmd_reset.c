@@ -1,11 +1,11 @@
 /* cairn group reset-offsets: computes new offsets for a group, and sets them. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands.h"
 #include "client/cli/json.h"
+#include "client/cli/times.h"
 
 struct reset_args {
     struct arg_list topics;
@@ -63,54 +63,6 @@ struct reset {
     size_t count;
     struct cairn_error error;
 };
-
-/* Reads "2026-01-31T12:00:00.000+01:00" as milliseconds since 1970. */
-static bool datetime_parse(const char *text, int64_t *ms)
-{
-    struct tm tm = {0};
-    const char *at = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-    int64_t millis = 0;
-    int hours;
-    int minutes;
-    int n = 0;
-
-    if (at == NULL) {
-        at = strptime(text, "%Y-%m-%d", &tm);
-    }
-    if (at == NULL) {
-        return false;
-    }
-    if (*at == '.') {
-        int64_t scale = 100;
-        for (at++; *at >= '0' && *at <= '9'; at++) {
-            millis += (*at - '0') * scale;
-            scale /= 10;
-        }
-    }
-    *ms = (int64_t)timegm(&tm) * 1000 + millis;
-    if (*at == 'Z') {
-        at++;
-    } else if ((*at == '+' || *at == '-') && sscanf(at + 1, "%2d:%2d%n", &hours, &minutes, &n) == 2) {
-        *ms -= (*at == '-' ? -1 : 1) * (int64_t)(hours * 60 + minutes) * 60000;
-        at += 1 + n;
-    }
-    return *at == '\0' && *ms >= 0;
-}
-
-/* Reads "90s", "15m", "12h" or "7d" as milliseconds. */
-static bool duration_parse(const char *text, int64_t *ms)
-{
-    char *end;
-    long long n = strtoll(text, &end, 10);
-    int64_t unit = *end == '\0' || strcmp(end, "s") == 0 ? 1000
-                   : strcmp(end, "m") == 0               ? 60000
-                   : strcmp(end, "h") == 0               ? 3600000
-                   : strcmp(end, "d") == 0               ? 86400000
-                                                         : 0;
-
-    *ms = n * unit;
-    return end != text && unit != 0 && n >= 0 && n <= 1000000;
-}
 
 static int kind_parse(struct reset *r)
 {

@@ -79,22 +79,6 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     return EXIT_OK;
 }
 
-static void list_json(const struct cairn_topic_list *list)
-{
-    json_t *out = json_array();
-
-    for (size_t i = 0; i < list->count; i++) {
-        const struct cairn_topic_info *t = &list->topics[i];
-        char id[37];
-
-        id_text(t->id, id);
-        json_array_append_new(out,
-                              json_pack("{s:s, s:s, s:I, s:I}", "name", t->name, "id", id, "partitions",
-                                        (json_int_t)t->partition_count, "replication", (json_int_t)t->replication));
-    }
-    json_print(out);
-}
-
 static int run_list(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     static const char *const titles[] = {"TOPIC", "PARTITIONS", "REPLICATION"};
@@ -110,7 +94,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         return cli_fail(&error);
     }
     if (cli->json) {
-        list_json(list);
+        json_print(message_json(admin_answer_of(list)));
     } else if (list->count == 0) {
         printf("No topics yet. Create one: cairn topic create NAME\n");
     } else {
@@ -201,41 +185,18 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
 }
 
 /* -1 stands for what is not known. */
-static json_t *number_json(int64_t number)
-{
-    return number < 0 ? json_null() : json_integer(number);
-}
-
 static void describe_json(const struct cairn_topic_info *info, const struct cairn_offsets *offsets)
 {
-    json_t *partitions = json_array();
-    json_t *configs = json_object();
-    json_t *out;
-    char id[37];
+    json_t *out = message_json(admin_answer_of(info));
 
     for (uint32_t i = 0; i < info->partition_count; i++) {
-        const struct cairn_partition_info *p = &info->partitions[i];
-        json_t *replicas = json_array();
-        json_t *item;
+        json_t *item = json_array_get(json_object_get(out, "partitions"), i);
 
-        for (size_t k = 0; k < p->replica_count; k++) {
-            json_array_append_new(replicas, json_integer(p->replicas[k]));
+        if (offsets[i].high_watermark >= 0) { /* --offsets has asked for exact ones */
+            json_object_set_new(item, "log_start", json_integer(offsets[i].log_start));
+            json_object_set_new(item, "high_watermark", json_integer(offsets[i].high_watermark));
         }
-        item = json_pack("{s:I, s:I, s:I, s:o, s:I}", "partition", (json_int_t)p->partition, "leader",
-                         (json_int_t)p->leader_node, "leader_epoch", (json_int_t)p->leader_epoch, "replicas", replicas,
-                         "preferred", (json_int_t)p->preferred_node);
-        json_object_set_new(item, "log_start", number_json(offsets[i].log_start));
-        json_object_set_new(item, "high_watermark", number_json(offsets[i].high_watermark));
-        json_object_set_new(item, "bytes", number_json(p->bytes));
-        json_object_set_new(item, "oldest_ms", number_json(p->oldest_ms));
-        json_array_append_new(partitions, item);
     }
-    for (size_t i = 0; i < info->config_count; i++) {
-        json_text_set(configs, info->configs[i].name, info->configs[i].value);
-    }
-    id_text(info->id, id);
-    out = json_pack("{s:s, s:s, s:I, s:o, s:o}", "name", info->name, "id", id, "replication",
-                    (json_int_t)info->replication, "configs", configs, "partitions", partitions);
     json_print(out);
 }
 

@@ -28,30 +28,6 @@ void lag_cells_fill(const struct cairn_partition_lag *p, struct lag_cells *cells
     }
 }
 
-static json_t *number_json(int64_t n)
-{
-    return n < 0 ? json_null() : json_integer(n);
-}
-
-json_t *lag_json(const struct cairn_group_lag *lag)
-{
-    json_t *out = json_array();
-
-    for (size_t i = 0; i < lag->count; i++) {
-        const struct cairn_partition_lag *p = &lag->partitions[i];
-        json_t *item = json_pack("{s:s, s:I, s:o, s:o, s:o}", "topic", p->topic, "partition", (json_int_t)p->partition,
-                                 "committed", number_json(p->offset), "end", number_json(p->end_offset), "lag",
-                                 number_json(p->lag));
-
-        json_object_set_new(item, "lag_seconds", p->lag_ms < 0 ? json_null() : json_real((double)p->lag_ms / 1000));
-        if (p->code != 0) {
-            json_object_set_new(item, "error", json_string(cairn_error_name(p->code)));
-        }
-        json_array_append_new(out, item);
-    }
-    return out;
-}
-
 int lag_end(const struct cairn_group_lag *lag)
 {
     const struct cairn_partition_lag *first = NULL;

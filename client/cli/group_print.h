@@ -2,8 +2,6 @@
 #ifndef CAIRN_CLI_GROUP_PRINT_H
 #define CAIRN_CLI_GROUP_PRINT_H
 
-#include <jansson.h>
-
 #include "client/cli/cli.h"
 
 struct lag_cells {
@@ -16,8 +14,6 @@ struct lag_cells {
 
 /* Unknown numbers are shown as a dash. */
 void lag_cells_fill(const struct cairn_partition_lag *p, struct lag_cells *cells);
-/* An array with an object for each partition; unknown numbers are null. */
-json_t *lag_json(const struct cairn_group_lag *lag);
 /* The exit code after the lag was shown. Prints how many partitions have an unknown lag, if any. */
 int lag_end(const struct cairn_group_lag *lag);
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "client/cli/json.h"
+#include "proto/api/record_json.h"
 
 char unescape(char letter)
 {
@@ -93,25 +93,16 @@ void record_print(FILE *out, const char *format, const char *topic, int32_t part
 
 void record_print_json(FILE *out, const char *topic, int32_t partition, const struct cairn_record *record)
 {
-    json_t *object = json_pack("{s:s, s:i, s:I, s:I}", "topic", topic, "partition", (int)partition, "offset",
-                               (json_int_t)record->offset, "timestamp_ms", (json_int_t)record->timestamp_ms);
-    struct cairn_record copy = *record;
-    struct cairn_record_header h;
-    json_t *headers;
+    const struct record plain = {.offset = record->offset,
+                                 .timestamp = record->timestamp_ms,
+                                 .key = record->key,
+                                 .key_length = record->key != NULL ? (int32_t)record->key_size : -1,
+                                 .value = record->value,
+                                 .value_length = record->value != NULL ? (int32_t)record->value_size : -1,
+                                 .header_count = (int32_t)record->header_count,
+                                 .headers = record->headers,
+                                 .headers_end = record->headers_end};
+    const Cairn__Native__FoundRecord found = record_found((uint32_t)partition, &plain);
 
-    json_bytes_set(object, "key", record->key, record->key_size);
-    json_bytes_set(object, "value", record->value, record->value_size);
-    if (record->header_count > 0) {
-        headers = json_array();
-        while (cairn_record_header(&copy, &h)) {
-            json_t *item = json_object();
-            json_bytes_set(item, "key", h.key, h.key_size);
-            json_bytes_set(item, "value", h.value, h.value_size);
-            json_array_append_new(headers, item);
-        }
-        json_object_set_new(object, "headers", headers);
-    }
-    json_dumpf(object, out, JSON_COMPACT);
-    fputc('\n', out);
-    json_decref(object);
+    record_json(out, topic, &found);
 }

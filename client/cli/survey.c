@@ -75,14 +75,9 @@ const char *severity_text(enum cairn_severity severity)
 
 json_t *survey_findings_json(const struct cairn_survey *s)
 {
-    json_t *out = json_array();
+    json_t *check = document_check(admin_answer_of(s));
+    json_t *findings = json_incref(json_object_get(check, "findings"));
 
-    for (const struct cairn_finding *f = s->findings; f < s->findings + s->finding_count; f++) {
-        json_t *item = json_pack("{s:s, s:s, s:I, s:s}", "severity", severity_text(f->severity), "code", f->code,
-                                 "partitions", (json_int_t)f->partition_count, "examples", f->partitions);
-        json_text_set(item, "text", f->text);
-        json_text_set(item, "fix", f->fix);
-        json_array_append_new(out, item);
-    }
-    return out;
+    json_decref(check);
+    return findings;
 }

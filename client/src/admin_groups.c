@@ -4,9 +4,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/src/admin.h"
+#include "client/src/admin_result.h"
 #include "client/src/engine/membership_wire.h"
-#include "proto/native/native.pb-c.h"
+#include "proto/native/merge.h"
 
 #define RETRY_MS 50
 
@@ -22,60 +22,32 @@ static int answer_nomem(const char *what, struct cairn_error *error)
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
-/* NULL: the node did not answer. */
-static const Cairn__Native__ListGroupsResponse *groups_of(const struct admin_part *part)
-{
-    return (const Cairn__Native__ListGroupsResponse *)(const void *)part->answer;
-}
-
-static int info_compare(const void *a, const void *b)
-{
-    const struct cairn_group_info *x = a;
-    const struct cairn_group_info *y = b;
-
-    return strcmp(x->name, y->name);
-}
-
 static struct cairn_group_list *list_build(const struct admin_part *parts, size_t count)
 {
-    size_t size = ADMIN_ROUND(sizeof(struct cairn_group_list));
-    struct admin_memory m;
+    Cairn__Native__ListGroupsResponse *all = message_new(&cairn__native__list_groups_response__descriptor);
     struct cairn_group_list *list;
     struct cairn_group_info *groups;
-    size_t total = 0;
-    size_t n = 0;
 
-    for (size_t i = 0; i < count; i++) {
-        for (size_t k = 0; groups_of(&parts[i]) != NULL && k < groups_of(&parts[i])->n_groups; k++) {
-            const Cairn__Native__GroupSummary *in = groups_of(&parts[i])->groups[k];
-            size += ADMIN_ROUND(strlen(in->group) + 1) + ADMIN_ROUND(strlen(in->state) + 1) +
-                    ADMIN_ROUND(strlen(in->protocol_type) + 1);
-            total++;
+    for (size_t i = 0; all != NULL && i < count; i++) {
+        if (!merge_groups(all, parts[i].node, (void *)parts[i].answer)) {
+            message_free(all);
+            return NULL;
         }
     }
-    if (!admin_memory_init(&m, size + ADMIN_ROUND(total * sizeof *groups))) {
+    list = all != NULL ? admin_result_new(&all->base, sizeof *list + all->n_groups * sizeof *groups) : NULL;
+    if (list == NULL) {
         return NULL;
     }
-    list = admin_memory_take(&m, sizeof *list);
-    groups = admin_memory_take(&m, total * sizeof *groups);
-    for (size_t i = 0; i < count; i++) {
-        list->nodes_silent += parts[i].answer == NULL;
-        for (size_t k = 0; groups_of(&parts[i]) != NULL && k < groups_of(&parts[i])->n_groups; k++) {
-            const Cairn__Native__GroupSummary *in = groups_of(&parts[i])->groups[k];
-            groups[n++] = (struct cairn_group_info){.name = admin_memory_text(&m, in->group),
-                                                    .state = admin_memory_text(&m, in->state),
-                                                    .protocol_type = admin_memory_text(&m, in->protocol_type),
-                                                    .coordinator_node = parts[i].node,
-                                                    .managed = in->managed};
-        }
+    groups = (void *)(list + 1);
+    for (size_t i = 0; i < all->n_groups; i++) {
+        const Cairn__Native__GroupSummary *in = all->groups[i];
+        groups[i] = (struct cairn_group_info){.name = in->group,
+                                              .state = in->state,
+                                              .protocol_type = in->protocol_type,
+                                              .coordinator_node = in->coordinator,
+                                              .managed = in->managed};
     }
-    qsort(groups, n, sizeof *groups, info_compare);
-    for (size_t i = 0; i < n; i++) { /* a group whose coordinator moved between two answers is in both */
-        if (i == 0 || strcmp(groups[i].name, groups[list->count - 1].name) != 0) {
-            groups[list->count++] = groups[i];
-        }
-    }
-    list->groups = groups;
+    *list = (struct cairn_group_list){.groups = groups, .count = all->n_groups, .nodes_silent = all->nodes_silent};
     return list;
 }
 
@@ -112,10 +84,9 @@ static void assignment_parse(const Cairn__Native__DescribedMember *in, struct ar
     }
 }
 
-static size_t member_size(const Cairn__Native__DescribedMember *in, const struct kafka_consumer_assignment *a)
+static size_t member_size(const struct kafka_consumer_assignment *a)
 {
-    size_t size = ADMIN_ROUND(strlen(in->member) + 1) + ADMIN_ROUND(strlen(in->instance) + 1) +
-                  ADMIN_ROUND(strlen(in->client_id) + 1) + ADMIN_ROUND(strlen(in->client_host) + 1);
+    size_t size = 0;
     size_t partitions = 0;
 
     for (int32_t i = 0; i < a->assigned_partitions_count; i++) {
@@ -131,10 +102,10 @@ static void member_build(struct admin_memory *m, const Cairn__Native__DescribedM
     struct cairn_topic_partition *partitions;
     size_t count = 0;
 
-    out->id = admin_memory_text(m, in->member);
-    out->instance = admin_memory_text(m, in->instance);
-    out->client_id = admin_memory_text(m, in->client_id);
-    out->client_host = admin_memory_text(m, in->client_host);
+    out->id = in->member;
+    out->instance = in->instance;
+    out->client_id = in->client_id;
+    out->client_host = in->client_host;
     for (int32_t i = 0; i < a->assigned_partitions_count; i++) {
         count += (size_t)a->assigned_partitions[i].partitions_count;
     }
@@ -152,12 +123,12 @@ static void member_build(struct admin_memory *m, const Cairn__Native__DescribedM
     }
 }
 
-static struct cairn_group_description *description_build(const Cairn__Native__GroupDescription *in)
+/* Takes over @answer. */
+static struct cairn_group_description *description_build(Cairn__Native__DescribeGroupsResponse *answer)
 {
+    const Cairn__Native__GroupDescription *in = answer->groups[0];
     struct kafka_consumer_assignment *assignments = calloc(in->n_members + 1, sizeof *assignments);
-    size_t size = ADMIN_ROUND(sizeof(struct cairn_group_description)) + ADMIN_ROUND(strlen(in->group) + 1) +
-                  ADMIN_ROUND(strlen(in->state) + 1) + ADMIN_ROUND(strlen(in->protocol_type) + 1) +
-                  ADMIN_ROUND(strlen(in->protocol) + 1) + ADMIN_ROUND(strlen(in->leader) + 1) +
+    size_t size = ADMIN_ROUND(sizeof(struct cairn_group_description)) +
                   ADMIN_ROUND(in->n_members * sizeof(struct cairn_group_member));
     struct cairn_group_description *d = NULL;
     struct cairn_group_member *members;
@@ -167,15 +138,17 @@ static struct cairn_group_description *description_build(const Cairn__Native__Gr
     arena_init(&arena, MEMBERSHIP_WIRE_ARENA_MAX);
     for (size_t i = 0; assignments != NULL && i < in->n_members; i++) {
         assignment_parse(in->members[i], &arena, &assignments[i]);
-        size += member_size(in->members[i], &assignments[i]);
+        size += member_size(&assignments[i]);
     }
-    if (assignments != NULL && admin_memory_init(&m, size)) {
+    if (assignments == NULL) {
+        message_free(answer);
+    } else if (admin_result_memory(&m, &answer->base, size)) {
         d = admin_memory_take(&m, sizeof *d);
-        d->name = admin_memory_text(&m, in->group);
-        d->state = admin_memory_text(&m, in->state);
-        d->protocol_type = admin_memory_text(&m, in->protocol_type);
-        d->protocol = admin_memory_text(&m, in->protocol);
-        d->leader = admin_memory_text(&m, in->leader);
+        d->name = in->group;
+        d->state = in->state;
+        d->protocol_type = in->protocol_type;
+        d->protocol = in->protocol;
+        d->leader = in->leader;
         d->generation = in->generation;
         d->managed = in->managed;
         d->coordinator_node = in->coordinator_node;
@@ -228,8 +201,8 @@ static int describe_read(struct admin_call *a, void *out)
     if (answer != NULL && answer->n_groups == 1) {
         rv = (int)answer->groups[0]->error;
         if (rv == 0) {
-            *description = description_build(answer->groups[0]);
-            rv = *description != NULL ? 0 : ERR_NOMEM;
+            *description = description_build(answer);
+            return *description != NULL ? 0 : ERR_NOMEM;
         }
     }
     if (answer != NULL) {
@@ -293,35 +266,26 @@ int cairn_admin_delete_group(struct cairn_client *client, const char *group, uin
 
 /* ---- lag --------------------------------------------------------------------------------------------------------- */
 
-static int lag_compare(const void *a, const void *b)
+/* Takes over @answer. */
+static struct cairn_group_lag *lag_build(Cairn__Native__GroupLagResponse *answer)
 {
-    const struct cairn_partition_lag *x = a;
-    const struct cairn_partition_lag *y = b;
-    int n = strcmp(x->topic, y->topic);
-
-    return n != 0 ? n : (x->partition > y->partition) - (x->partition < y->partition);
-}
-
-static struct cairn_group_lag *lag_build(const Cairn__Native__GroupLag *in)
-{
-    size_t size = ADMIN_ROUND(sizeof(struct cairn_group_lag)) + ADMIN_ROUND(strlen(in->group) + 1) +
+    Cairn__Native__GroupLag *in = answer->groups[0];
+    size_t size = ADMIN_ROUND(sizeof(struct cairn_group_lag)) +
                   ADMIN_ROUND(in->n_partitions * sizeof(struct cairn_partition_lag));
     struct cairn_partition_lag *partitions;
     struct cairn_group_lag *lag;
     struct admin_memory m;
 
-    for (size_t i = 0; i < in->n_partitions; i++) {
-        size += ADMIN_ROUND(strlen(in->partitions[i]->topic) + 1);
-    }
-    if (!admin_memory_init(&m, size)) {
+    merge_sort_lag(in);
+    if (!admin_result_memory(&m, &answer->base, size)) {
         return NULL;
     }
     lag = admin_memory_take(&m, sizeof *lag);
-    lag->name = admin_memory_text(&m, in->group);
+    lag->name = in->group;
     partitions = admin_memory_take(&m, in->n_partitions * sizeof *partitions);
     for (size_t i = 0; i < in->n_partitions; i++) {
         const Cairn__Native__PartitionLag *p = in->partitions[i];
-        partitions[i] = (struct cairn_partition_lag){.topic = admin_memory_text(&m, p->topic),
+        partitions[i] = (struct cairn_partition_lag){.topic = p->topic,
                                                      .partition = (int32_t)p->partition,
                                                      .offset = p->offset,
                                                      .end_offset = p->end_offset,
@@ -329,7 +293,6 @@ static struct cairn_group_lag *lag_build(const Cairn__Native__GroupLag *in)
                                                      .lag_ms = p->lag_ms,
                                                      .code = (int)p->error};
     }
-    qsort(partitions, in->n_partitions, sizeof *partitions, lag_compare);
     lag->partitions = partitions;
     lag->count = in->n_partitions;
     return lag;
@@ -345,8 +308,8 @@ static int lag_read(struct admin_call *a, void *out)
     if (answer != NULL && answer->n_groups == 1) {
         rv = (int)answer->groups[0]->error;
         if (rv == 0) {
-            *lag = lag_build(answer->groups[0]);
-            rv = *lag != NULL ? 0 : ERR_NOMEM;
+            *lag = lag_build(answer);
+            return *lag != NULL ? 0 : ERR_NOMEM;
         }
     }
     if (answer != NULL) {
@@ -541,15 +504,15 @@ void cairn_group_offsets_free(struct cairn_group_offsets *offsets)
 
 void cairn_group_list_free(struct cairn_group_list *list)
 {
-    free(list);
+    admin_result_free(list);
 }
 
 void cairn_group_description_free(struct cairn_group_description *description)
 {
-    free(description);
+    admin_result_free(description);
 }
 
 void cairn_group_lag_free(struct cairn_group_lag *lag)
 {
-    free(lag);
+    admin_result_free(lag);
 }

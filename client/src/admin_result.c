@@ -3,6 +3,8 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 
+#include "client/src/admin_answer.h"
+
 /* Stands before the user's bytes. */
 union result_head {
     ProtobufCMessage *answer;
@@ -32,6 +34,17 @@ void *admin_result_new(ProtobufCMessage *answer, size_t size)
     }
     head->answer = answer;
     return head + 1;
+}
+
+bool admin_result_memory(struct admin_memory *m, ProtobufCMessage *answer, size_t size)
+{
+    *m = (struct admin_memory){.base = admin_result_new(answer, size), .size = size};
+    return m->base != NULL;
+}
+
+void *admin_answer_of(const void *result)
+{
+    return ((const union result_head *)result - 1)->answer;
 }
 
 void admin_result_free(void *result)

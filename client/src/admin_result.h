@@ -9,6 +9,8 @@ int admin_ask(struct admin_call *a, const struct ProtobufCMessage *m, const stru
               const char *what, struct ProtobufCMessage **answer, struct cairn_error *error) MUST_USE;
 /* @size zeroed bytes that own @answer. NULL: out of memory, and @answer was freed. */
 void *admin_result_new(struct ProtobufCMessage *answer, size_t size) MUST_USE;
+/* The same, to be handed out in pieces. The first piece is the result. */
+bool admin_result_memory(struct admin_memory *m, struct ProtobufCMessage *answer, size_t size) MUST_USE;
 void admin_result_free(void *result); /* NULL is allowed */
 
 #endif

@@ -5,23 +5,9 @@
 #include <string.h>
 
 #include "client/src/admin_result.h"
-#include "proto/native/operate.pb-c.h"
+#include "proto/native/merge.h"
 
 #define NODE_TIMEOUT_MS 3000u
-
-struct part {
-    Cairn__Native__SurveyResponse *answer; /* NULL: the node did not answer */
-    struct cairn_error error;              /* why not */
-};
-
-struct survey {
-    struct cairn_survey public; /* first */
-    Cairn__Native__SurveyResponse *whole;
-    struct part *parts; /* one for each of its nodes */
-    struct cairn_survey_node *nodes;
-    struct cairn_survey_partition *partitions;
-    struct cairn_finding *findings;
-};
 
 /* @node NULL: any node, for the whole cluster. */
 static int ask(struct cairn_client *client, const Cairn__Native__SurveyNode *node, unsigned what, uint32_t timeout_ms,
@@ -50,14 +36,6 @@ static int ask(struct cairn_client *client, const Cairn__Native__SurveyNode *nod
     return rv;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    const struct cairn_survey_partition *x = a;
-    const struct cairn_survey_partition *y = b;
-    int order = strcmp(x->topic, y->topic);
-    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
-}
-
 static struct cairn_survey_partition partition_of(const Cairn__Native__SurveyPartition *p)
 {
     return (struct cairn_survey_partition){
@@ -81,135 +59,83 @@ static struct cairn_survey_partition partition_of(const Cairn__Native__SurveyPar
     };
 }
 
-/* Keeps the worst first. */
-static void add_finding(struct survey *s, struct cairn_finding f)
+static struct cairn_survey_node node_of(const Cairn__Native__SurveyNode *n)
 {
-    size_t at = 0;
-
-    for (; at < s->public.finding_count && s->findings[at].severity >= f.severity; at++) {
-        if (strcmp(s->findings[at].text, f.text) == 0) {
-            s->findings[at].partition_count += f.partition_count;
-            return;
-        }
-    }
-    memmove(&s->findings[at + 1], &s->findings[at], (s->public.finding_count++ - at) * sizeof f);
-    s->findings[at] = f;
+    return (struct cairn_survey_node){
+        .info = {.node = n->node, .address = n->address, .rack = n->rack, .alive = n->alive},
+        .leaving = n->leaving,
+        .answered = n->answered,
+        .log_bytes = n->answered ? (uint64_t)n->log_bytes : 0,
+        .log_bytes_max = n->answered ? (uint64_t)n->log_bytes_max : 0,
+        .throttle_bytes_per_s = n->throttle_bytes_per_s,
+    };
 }
 
-static void merge(struct survey *s, const Cairn__Native__SurveyResponse *answer)
+/* Takes over @whole. NULL: out of memory. */
+static struct cairn_survey *build(Cairn__Native__SurveyResponse *whole)
 {
-    for (size_t i = 0; i < answer->n_findings; i++) {
-        const Cairn__Native__Finding *f = answer->findings[i];
-        enum cairn_severity severity = f->severity < CAIRN_SEVERITY_ERROR ? f->severity : CAIRN_SEVERITY_ERROR;
-        add_finding(s, (struct cairn_finding){severity, f->code, f->text, f->fix, f->partitions, f->names});
-    }
-    for (size_t i = 0; i < answer->n_partitions; i++) {
-        struct cairn_survey_partition p = partition_of(answer->partitions[i]);
-        struct cairn_survey_partition *known = bsearch(&p, s->partitions, s->public.partition_count, sizeof p, by_name);
-        if (known != NULL && known->stamp.id == p.stamp.id && known->stamp.revision <= p.stamp.revision) {
-            if (s->whole->stale) { /* only the first node has found out that no move can go on */
-                p.move = known->move;
-                p.why = known->why;
-                p.fix = known->fix;
-            }
-            *known = p;
-        }
-    }
-}
+    struct cairn_survey_node *nodes;
+    struct cairn_survey_partition *partitions;
+    struct cairn_finding *findings;
+    struct cairn_survey *s = admin_result_new(&whole->base, sizeof *s + whole->n_nodes * sizeof *nodes +
+                                                                whole->n_partitions * sizeof *partitions +
+                                                                whole->n_findings * sizeof *findings);
 
-static void add_node(struct survey *s, const Cairn__Native__SurveyNode *n, const struct part *part)
-{
-    const Cairn__Native__SurveyResponse *answer = n->node == s->whole->node ? s->whole : part->answer;
-    struct cairn_survey_node *out = &s->nodes[s->public.node_count++];
-
-    out->info = (struct cairn_node_info){.node = n->node, .address = n->address, .rack = n->rack, .alive = n->alive};
-    out->leaving = n->leaving;
-    if (answer != NULL) {
-        out->answered = true;
-        out->log_bytes = answer->log_bytes;
-        out->log_bytes_max = answer->log_bytes_max;
-        out->throttle_bytes_per_s = answer->throttle_bytes_per_s;
-    } else if (n->alive) {
-        add_finding(s, (struct cairn_finding){CAIRN_SEVERITY_WARNING, "node_not_asked", part->error.text,
-                                              "check its address and its version: cairn node list", 0, ""});
+    if (s == NULL) {
+        return NULL;
     }
-    if (part->answer != NULL) {
-        merge(s, part->answer);
-    }
-}
-
-/* False: out of memory. */
-static bool build(struct survey *s)
-{
-    const Cairn__Native__SurveyResponse *whole = s->whole;
-    size_t findings = whole->n_findings;
-
-    for (size_t i = 0; i < whole->n_nodes; i++) {
-        findings += s->parts[i].answer != NULL ? s->parts[i].answer->n_findings : 1;
-    }
-    s->public.nodes = s->nodes = calloc(whole->n_nodes + 1, sizeof *s->nodes);
-    s->public.partitions = s->partitions = calloc(whole->n_partitions + 1, sizeof *s->partitions);
-    s->public.findings = s->findings = calloc(findings + 1, sizeof *s->findings);
-    if (s->nodes == NULL || s->partitions == NULL || s->findings == NULL) {
-        return false;
-    }
+    s->nodes = nodes = (void *)(s + 1);
+    s->partitions = partitions = (void *)(nodes + whole->n_nodes);
+    s->findings = findings = (void *)(partitions + whole->n_partitions);
     if (whole->cluster_id.len == CAIRN_ID_SIZE) {
-        memcpy(s->public.cluster_id, whole->cluster_id.data, CAIRN_ID_SIZE);
+        memcpy(s->cluster_id, whole->cluster_id.data, CAIRN_ID_SIZE);
     }
-    s->public.stale = whole->stale;
-    for (size_t i = 0; i < whole->n_partitions; i++) {
-        s->partitions[s->public.partition_count++] = partition_of(whole->partitions[i]);
-    }
-    qsort(s->partitions, whole->n_partitions, sizeof *s->partitions, by_name);
-    merge(s, whole);
+    s->stale = whole->stale;
     for (size_t i = 0; i < whole->n_nodes; i++) {
-        add_node(s, whole->nodes[i], &s->parts[i]);
+        nodes[s->node_count++] = node_of(whole->nodes[i]);
     }
-    return true;
+    for (size_t i = 0; i < whole->n_partitions; i++) {
+        partitions[s->partition_count++] = partition_of(whole->partitions[i]);
+    }
+    for (size_t i = 0; i < whole->n_findings; i++) {
+        const Cairn__Native__Finding *f = whole->findings[i];
+        enum cairn_severity severity = f->severity < CAIRN_SEVERITY_ERROR ? f->severity : CAIRN_SEVERITY_ERROR;
+        findings[s->finding_count++] =
+            (struct cairn_finding){severity, f->code, f->text, f->fix, f->partitions, f->names};
+    }
+    return s;
 }
 
 int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t timeout_ms, struct cairn_survey **survey,
                        struct cairn_error *error)
 {
     Cairn__Native__SurveyResponse *whole = NULL;
-    struct survey *s;
+    bool ok = true;
     int rv = ARGUMENTS("survey the cluster", error, {"survey", survey});
 
     rv = rv != 0 ? rv : ask(client, NULL, what, timeout_ms, &whole, error);
     if (rv != 0) {
         return rv;
     }
-    s = admin_result_new(&whole->base, sizeof *s + whole->n_nodes * sizeof *s->parts);
-    if (s == NULL) {
-        return error_set(error, ERR_NOMEM, "survey the cluster: out of memory");
-    }
-    s->whole = whole;
-    s->parts = (void *)(s + 1);
-    for (size_t i = 0; i < whole->n_nodes; i++) {
+    merge_survey_begin(whole);
+    for (size_t i = 0; ok && i < whole->n_nodes; i++) {
+        Cairn__Native__SurveyResponse *part = NULL;
+        struct cairn_error why = {0};
+
         if (whole->nodes[i]->alive && whole->nodes[i]->node != whole->node) {
-            (void)ask(client, whole->nodes[i], what, timeout_ms, &s->parts[i].answer, &s->parts[i].error);
+            (void)ask(client, whole->nodes[i], what, timeout_ms, &part, &why);
+            ok = merge_survey(whole, whole->nodes[i], part, why.text);
+            message_free(part);
         }
     }
-    if (!build(s)) {
-        cairn_survey_free(&s->public);
-        return error_set(error, ERR_NOMEM, "survey the cluster: out of memory");
+    if (!ok) {
+        message_free(whole);
     }
-    *survey = &s->public;
-    return 0;
+    *survey = ok ? build(whole) : NULL;
+    return *survey != NULL ? 0 : error_set(error, ERR_NOMEM, "survey the cluster: out of memory");
 }
 
 void cairn_survey_free(struct cairn_survey *survey)
 {
-    struct survey *s = (struct survey *)survey;
-
-    if (s == NULL) {
-        return;
-    }
-    for (size_t i = 0; i < s->whole->n_nodes; i++) {
-        cairn__native__survey_response__free_unpacked(s->parts[i].answer, NULL);
-    }
-    free(s->nodes);
-    free(s->partitions);
-    free(s->findings);
-    admin_result_free(s);
+    admin_result_free(survey);
 }

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/src/admin.h"
+#include "client/src/admin_result.h"
 #include "proto/native/native.pb-c.h"
 
 /* As a message has them, in one piece of memory. NULL: out of memory. */
@@ -139,44 +139,22 @@ static void id_copy(uint8_t out[CAIRN_ID_SIZE], const ProtobufCBinaryData *id)
     }
 }
 
-static size_t topic_info_size(const Cairn__Native__TopicInfo *t)
+/* Takes over @answer. */
+static struct cairn_topic_info *topic_info_build(Cairn__Native__DescribeTopicResponse *answer)
 {
-    size_t size = ADMIN_ROUND(sizeof(struct cairn_topic_info)) + ADMIN_ROUND(strlen(t->name) + 1) +
-                  ADMIN_ROUND(t->n_partitions * sizeof(struct cairn_partition_info)) +
-                  ADMIN_ROUND(t->n_configs * sizeof(struct cairn_setting));
-
-    for (size_t i = 0; i < t->n_partitions; i++) {
-        const Cairn__Native__PartitionInfo *p = t->partitions[i];
-        size += ADMIN_ROUND(p->n_replicas * sizeof(uint32_t)) + ADMIN_ROUND(p->n_adding * sizeof(uint32_t)) +
-                ADMIN_ROUND(p->n_removing * sizeof(uint32_t));
-    }
-    for (size_t i = 0; i < t->n_configs; i++) {
-        size += ADMIN_ROUND(strlen(t->configs[i]->key) + 1) + ADMIN_ROUND(strlen(t->configs[i]->value) + 1);
-    }
-    return size;
-}
-
-static const uint32_t *nodes_copy(struct admin_memory *m, const uint32_t *nodes, size_t n)
-{
-    uint32_t *copy = admin_memory_take(m, n * sizeof *copy);
-    if (n > 0) {
-        memcpy(copy, nodes, n * sizeof *copy);
-    }
-    return copy;
-}
-
-static struct cairn_topic_info *topic_info_build(const Cairn__Native__TopicInfo *t)
-{
+    const Cairn__Native__TopicInfo *t = answer->topic;
     struct admin_memory m;
     struct cairn_topic_info *info;
     struct cairn_partition_info *partitions;
     struct cairn_setting *configs;
 
-    if (!admin_memory_init(&m, topic_info_size(t))) {
+    if (!admin_result_memory(&m, &answer->base,
+                             ADMIN_ROUND(sizeof *info) + ADMIN_ROUND(t->n_partitions * sizeof *partitions) +
+                                 ADMIN_ROUND(t->n_configs * sizeof *configs))) {
         return NULL;
     }
     info = admin_memory_take(&m, sizeof *info); /* first: freeing it frees all */
-    info->name = admin_memory_text(&m, t->name);
+    info->name = t->name;
     id_copy(info->id, &t->topic_id);
     info->partition_count = (uint32_t)t->n_partitions;
     info->replication = t->replication;
@@ -188,7 +166,7 @@ static struct cairn_topic_info *topic_info_build(const Cairn__Native__TopicInfo 
         partitions[i] = (struct cairn_partition_info){.partition = in->partition,
                                                       .leader_node = in->leader_node,
                                                       .leader_epoch = in->leader_epoch,
-                                                      .replicas = nodes_copy(&m, in->replicas, in->n_replicas),
+                                                      .replicas = in->replicas,
                                                       .replica_count = in->n_replicas,
                                                       .preferred_node = in->preferred_node,
                                                       .log_start = kept != NULL ? kept->log_start : -1,
@@ -196,16 +174,16 @@ static struct cairn_topic_info *topic_info_build(const Cairn__Native__TopicInfo 
                                                       .bytes = kept != NULL ? kept->bytes : -1,
                                                       .oldest_ms = kept != NULL ? kept->oldest_ms : -1,
                                                       .moves = in->moves,
-                                                      .adding = nodes_copy(&m, in->adding, in->n_adding),
+                                                      .adding = in->adding,
                                                       .adding_count = in->n_adding,
-                                                      .removing = nodes_copy(&m, in->removing, in->n_removing),
+                                                      .removing = in->removing,
                                                       .removing_count = in->n_removing};
     }
     info->partitions = partitions;
     configs = admin_memory_take(&m, t->n_configs * sizeof *configs);
     for (size_t i = 0; i < t->n_configs; i++) {
-        configs[i].name = admin_memory_text(&m, t->configs[i]->key);
-        configs[i].value = admin_memory_text(&m, t->configs[i]->value);
+        configs[i].name = t->configs[i]->key;
+        configs[i].value = t->configs[i]->value;
     }
     info->configs = configs;
     info->config_count = t->n_configs;
@@ -238,8 +216,8 @@ int cairn_admin_describe_topic(struct cairn_client *client, const char *name, ui
     } else if (answer->topic->error != 0) {
         rv = error_set(error, (int)answer->topic->error, "%s: %s", what, err_text((int)answer->topic->error));
     } else {
-        *info = topic_info_build(answer->topic);
-        rv = *info != NULL ? 0 : error_set(error, ERR_NOMEM, "%s: out of memory", what);
+        *info = topic_info_build(answer);
+        return *info != NULL ? 0 : error_set(error, ERR_NOMEM, "%s: out of memory", what);
     }
     if (answer != NULL) {
         cairn__native__describe_topic_response__free_unpacked(answer, NULL);
@@ -247,7 +225,8 @@ int cairn_admin_describe_topic(struct cairn_client *client, const char *name, ui
     return rv;
 }
 
-static struct cairn_topic_list *topic_list_build(const Cairn__Native__ListTopicsResponse *answer)
+/* Takes over @answer. */
+static struct cairn_topic_list *topic_list_build(Cairn__Native__ListTopicsResponse *answer)
 {
     size_t size =
         ADMIN_ROUND(sizeof(struct cairn_topic_list)) + ADMIN_ROUND(answer->n_topics * sizeof(struct cairn_topic_info));
@@ -255,10 +234,7 @@ static struct cairn_topic_list *topic_list_build(const Cairn__Native__ListTopics
     struct cairn_topic_list *list;
     struct cairn_topic_info *topics;
 
-    for (size_t i = 0; i < answer->n_topics; i++) {
-        size += ADMIN_ROUND(strlen(answer->topics[i]->name) + 1);
-    }
-    if (!admin_memory_init(&m, size)) {
+    if (!admin_result_memory(&m, &answer->base, size)) {
         return NULL;
     }
     list = admin_memory_take(&m, sizeof *list);
@@ -266,7 +242,7 @@ static struct cairn_topic_list *topic_list_build(const Cairn__Native__ListTopics
     for (size_t i = 0; i < answer->n_topics; i++) {
         const Cairn__Native__TopicSummary *in = answer->topics[i];
 
-        topics[i].name = admin_memory_text(&m, in->name);
+        topics[i].name = in->name;
         id_copy(topics[i].id, &in->topic_id);
         topics[i].partition_count = in->partitions;
         topics[i].replication = in->replication;
@@ -295,16 +271,15 @@ int cairn_admin_list_topics(struct cairn_client *client, uint32_t timeout_ms, st
         return error_set(error, ERR_MALFORMED, "list topics: the node's answer cannot be read");
     }
     *list = topic_list_build(answer);
-    cairn__native__list_topics_response__free_unpacked(answer, NULL);
     return *list != NULL ? 0 : error_set(error, ERR_NOMEM, "list topics: out of memory");
 }
 
 void cairn_topic_info_free(struct cairn_topic_info *info)
 {
-    free(info);
+    admin_result_free(info);
 }
 
 void cairn_topic_list_free(struct cairn_topic_list *list)
 {
-    free(list);
+    admin_result_free(list);
 }

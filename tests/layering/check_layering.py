@@ -15,6 +15,7 @@ PROTO = {"proto/base", "proto/record", "proto/native", "proto/auth", "proto/kafk
 TLS = {"proto/tls"}
 RAFT = TLS | {"raft/env", "raft/stream", "raft/core", "raft/wal", "raft/segment", "raft/transport", "raft/group"}
 SCHEMA = {"proto/schema"}  # not for state machines: they must not depend on what a parser says
+API = {"proto/api"}
 DOORS = {"node/native", "node/kafka", "node/http"}
 CLUSTER = PROTO | RAFT | {"node/fsm", "node/shard", "node/cluster"}
 CONTROL = CLUSTER | {"node/control"}
@@ -29,6 +30,7 @@ ARROWS = {
     "proto/auth": {"proto/base", "proto/native"},
     "proto/kafka": {"proto/base", "proto/record"},
     "proto/schema": {"proto/base"},
+    "proto/api": PROTO | SCHEMA,
     "proto/tls": {"proto/base"},
     "raft/env": PROTO,
     "raft/stream": PROTO | TLS | {"raft/env"},
@@ -39,17 +41,17 @@ ARROWS = {
     "raft/group": PROTO | RAFT,
     "node/fsm": PROTO,
     "node/shard": PROTO | RAFT | {"node/fsm"},
-    "node/service": SERVICE | SCHEMA,
+    "node/service": SERVICE | SCHEMA | API,
     "node/cluster": CLUSTER,
     "node/control": CONTROL,
     "node/registry": VERBS | SCHEMA,
     "node/native": VERBS - {"proto/kafka"} | {"node/registry"},
     "node/kafka": VERBS - {"proto/native"},
-    "node/http": VERBS | {"node/registry"},
+    "node/http": VERBS | API | {"node/registry"},
     "node/conn": SERVICE | DOORS,
     "node/config": CONTROL,
     "node": SERVICE | DOORS | {"node/conn", "node/config"},  # main.c, node.c
-    "client": PROTO | TLS | SCHEMA,
+    "client": PROTO | TLS | SCHEMA | API,
 }
 
 # System headers that only some places may include: pattern, places (folders, or files in full), reason.

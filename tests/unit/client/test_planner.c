@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "client/cli/planner.h"
+#include "proto/api/planner.h"
 
 #include <cmocka.h>
 

@@ -1,4 +1,4 @@
-#include "client/cli/planner.h"
+#include "proto/api/planner.h"
 
 #include <stdlib.h>
 
@@ -33,8 +33,7 @@ void plan_count(struct plan *plan)
     for (struct plan_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++) {
         n->bytes = n->replicas[0] = n->replicas[1] = n->leaders[0] = n->leaders[1] = 0;
     }
-    for_each_partition(p, plan)
-    {
+    for_each_partition (p, plan) {
         count(plan, p, 1);
     }
 }
@@ -125,8 +124,7 @@ static struct plan_partition *nearest(struct plan *plan, uint32_t from, uint32_t
 {
     struct plan_partition *best = NULL;
 
-    for_each_partition(p, plan)
-    {
+    for_each_partition (p, plan) {
         if (!p->coordinator && p->bytes > above && p->bytes < below && may_move(plan, p, from, to) &&
             (best == NULL || llabs(p->bytes - bytes) < llabs(best->bytes - bytes))) {
             best = p;
@@ -271,8 +269,7 @@ static bool pass_leader(struct plan *plan, bool kind, uint32_t from)
 
     for (uint32_t before = 0; reached != before && to == NONE;) {
         before = reached;
-        for_each_partition(p, plan)
-        {
+        for_each_partition (p, plan) {
             uint32_t fresh = p->coordinator == kind && !p->fixed && has(before, p->leader) ? p->nodes & ~reached : 0;
             for (; fresh != 0; fresh &= fresh - 1) {
                 uint32_t i = (uint32_t)__builtin_ctz(fresh);
@@ -322,8 +319,7 @@ static uint32_t place_replicas(struct plan *plan, unsigned goals)
             steps++;
         }
     }
-    for_each_partition(p, plan)
-    {
+    for_each_partition (p, plan) {
         while ((goals & PLAN_RACKS) && step_racks(plan, p)) {
             steps++;
         }

@@ -2,8 +2,8 @@
  *
  * The goals have ranks: room on the disks, racks, numbers of replicas, bytes, leaders. No step makes a higher goal
  * worse, and bytes count only beyond a margin. So a cluster that has followed a plan needs no second one. */
-#ifndef CAIRN_CLI_PLANNER_H
-#define CAIRN_CLI_PLANNER_H
+#ifndef CAIRN_API_PLANNER_H
+#define CAIRN_API_PLANNER_H
 
 #include <stdbool.h>
 #include <stdint.h>

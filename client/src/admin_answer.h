@@ -1,0 +1,17 @@
+/* For the cairn command only: the messages of the native protocol behind the library's results. */
+#ifndef CAIRN_CLIENT_SRC_ADMIN_ANSWER_H
+#define CAIRN_CLIENT_SRC_ADMIN_ANSWER_H
+
+#include <cairn/client.h>
+
+#include "proto/native/console.pb-c.h"
+
+/* The response that @result was made of, and belongs to. For lists of topics, groups and nodes, descriptions of topics
+ * and groups, lags and surveys. */
+void *admin_answer_of(const void *result);
+
+/* One step of a search. Free *@answer with message_free(); it has its progress. Errors: those of the call. */
+int admin_search(struct cairn_client *client, const Cairn__Native__SearchRequest *request, uint32_t timeout_ms,
+                 Cairn__Native__SearchResponse **answer, struct cairn_error *error);
+
+#endif

@@ -1,0 +1,17 @@
+/* JSON that is made of several answers. Surveys are merged ones (proto/native/merge.h). The caller owns the results.
+ * NULL: out of memory. */
+#ifndef CAIRN_API_DOCUMENTS_H
+#define CAIRN_API_DOCUMENTS_H
+
+#include "proto/api/message_json.h"
+#include "proto/native/console.pb-c.h"
+
+json_t *document_check(const Cairn__Native__SurveyResponse *survey);
+/* Both answers are about one group. */
+json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
+                       const Cairn__Native__GroupLagResponse *lag);
+/* The moves that make the nodes even. @s has all partitions. @goals: enum plan_goal. @throttle: bytes per second; 0:
+ * that of each node. */
+json_t *document_plan(const Cairn__Native__SurveyResponse *s, unsigned goals, uint64_t throttle);
+
+#endif

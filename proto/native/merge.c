@@ -1,0 +1,307 @@
+#include "proto/native/merge.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define SEVERITY_WARNING 2
+
+/* ---- any message ---- */
+
+void *message_new(const ProtobufCMessageDescriptor *kind)
+{
+    void *message = malloc(kind->sizeof_message);
+
+    if (message != NULL) {
+        protobuf_c_message_init(kind, message);
+    }
+    return message;
+}
+
+void message_free(void *message)
+{
+    protobuf_c_message_free_unpacked(message, NULL);
+}
+
+uint8_t *message_pack(const void *message, size_t *size)
+{
+    uint8_t *bytes = malloc(protobuf_c_message_get_packed_size(message) + 1);
+
+    *size = bytes != NULL ? protobuf_c_message_pack(message, bytes) : 0;
+    return bytes;
+}
+
+int message_first_error(const ProtobufCMessage *message)
+{
+    const char *base = (const char *)message;
+    uint32_t error = 0;
+
+    for (unsigned i = 0; i < message->descriptor->n_fields && error == 0; i++) {
+        const ProtobufCFieldDescriptor *f = &message->descriptor->fields[i];
+        bool has_parts = f->type == PROTOBUF_C_TYPE_MESSAGE && f->label == PROTOBUF_C_LABEL_REPEATED;
+        const ProtobufCFieldDescriptor *code =
+            has_parts ? protobuf_c_message_descriptor_get_field_by_name(f->descriptor, "error") : NULL;
+        const char *const *parts = NULL;
+        size_t n = 0;
+
+        if (code != NULL && code->type == PROTOBUF_C_TYPE_UINT32) {
+            memcpy(&parts, base + f->offset, sizeof parts);
+            memcpy(&n, base + f->quantifier_offset, sizeof n);
+        }
+        for (size_t k = 0; k < n && error == 0; k++) {
+            memcpy(&error, parts[k] + code->offset, sizeof error);
+        }
+    }
+    return (int)error;
+}
+
+struct items {
+    const ProtobufCMessageDescriptor *kind;
+    void ***array;
+    size_t *n;
+};
+
+static struct items items_of(ProtobufCMessage *message, const char *list)
+{
+    const ProtobufCFieldDescriptor *f = protobuf_c_message_descriptor_get_field_by_name(message->descriptor, list);
+    char *base = (char *)message;
+
+    return (struct items){f->descriptor, (void *)(base + f->offset), (void *)(base + f->quantifier_offset)};
+}
+
+static bool append(struct items to, void **items, size_t n)
+{
+    size_t room = 4; /* a power of two, so that the array seldom moves */
+    void **grown;
+
+    while (room < *to.n + n) {
+        room *= 2;
+    }
+    grown = realloc(*to.array, room * sizeof *grown);
+    if (grown == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        grown[(*to.n)++] = items[i];
+    }
+    *to.array = grown;
+    return true;
+}
+
+void *message_add(void *message, const char *list)
+{
+    struct items to = items_of(message, list);
+    void *item = message_new(to.kind);
+
+    if (item != NULL && !append(to, &item, 1)) {
+        free(item);
+        return NULL;
+    }
+    return item;
+}
+
+bool message_move(void *to, void *from, const char *list)
+{
+    struct items source = items_of(from, list);
+
+    if (!append(items_of(to, list), *source.array, *source.n)) {
+        return false;
+    }
+    *source.n = 0;
+    return true;
+}
+
+static int compare_items(const void *a, const void *b, void *data)
+{
+    int (**compare)(const void *, const void *) = data;
+
+    return (*compare)(*(void *const *)a, *(void *const *)b);
+}
+
+void message_sort(void *message, const char *list, int (*compare)(const void *, const void *), bool unique)
+{
+    struct items all = items_of(message, list);
+    void **items = *all.array;
+    size_t kept = 0;
+
+    if (*all.n > 0) {
+        qsort_r(items, *all.n, sizeof *items, compare_items, &compare);
+    }
+    for (size_t i = 0; i < *all.n; i++) {
+        if (unique && kept > 0 && compare(items[kept - 1], items[i]) == 0) {
+            message_free(items[i]);
+        } else {
+            items[kept++] = items[i];
+        }
+    }
+    *all.n = kept;
+}
+
+size_t message_page(void *message, const char *list, size_t skip, size_t limit)
+{
+    struct items all = items_of(message, list);
+    size_t total = *all.n;
+
+    *all.n = 0;
+    for (size_t i = 0; i < total; i++) {
+        if (i >= skip && (limit == 0 || *all.n < limit)) {
+            (*all.array)[(*all.n)++] = (*all.array)[i];
+        } else {
+            message_free((*all.array)[i]);
+        }
+    }
+    return total;
+}
+
+/* ---- groups ---- */
+
+static int by_group(const void *a, const void *b)
+{
+    return strcmp(((const Cairn__Native__GroupSummary *)a)->group, ((const Cairn__Native__GroupSummary *)b)->group);
+}
+
+bool merge_groups(Cairn__Native__ListGroupsResponse *all, uint32_t node, Cairn__Native__ListGroupsResponse *part)
+{
+    if (part == NULL) {
+        all->nodes_silent++;
+        return true;
+    }
+    for (size_t i = 0; i < part->n_groups; i++) {
+        part->groups[i]->coordinator = node;
+    }
+    if (!message_move(all, part, "groups")) {
+        return false;
+    }
+    message_sort(all, "groups", by_group, true); /* a group whose coordinator moved between two answers is in both */
+    return true;
+}
+
+static int compare_places(const char *topic, uint32_t partition, const char *other_topic, uint32_t other)
+{
+    int order = strcmp(topic, other_topic);
+
+    return order != 0 ? order : (partition > other) - (partition < other);
+}
+
+static int by_lag_place(const void *a, const void *b)
+{
+    const Cairn__Native__PartitionLag *x = a, *y = b;
+
+    return compare_places(x->topic, x->partition, y->topic, y->partition);
+}
+
+void merge_sort_lag(Cairn__Native__GroupLag *lag)
+{
+    message_sort(lag, "partitions", by_lag_place, false);
+}
+
+/* ---- surveys ---- */
+
+static int by_place(const void *a, const void *b)
+{
+    const Cairn__Native__SurveyPartition *x = a, *y = b;
+
+    return compare_places(x->topic, x->partition, y->topic, y->partition);
+}
+
+static int find_place(const void *key, const void *item)
+{
+    return by_place(key, *(void *const *)item);
+}
+
+/* The worst come first, and equal ones become one. */
+static void order_findings(Cairn__Native__SurveyResponse *whole)
+{
+    Cairn__Native__Finding **all = whole->findings;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < whole->n_findings; i++) {
+        Cairn__Native__Finding *f = all[i];
+        size_t at = 0;
+
+        while (at < kept && all[at]->severity >= f->severity && strcmp(all[at]->text, f->text) != 0) {
+            at++;
+        }
+        if (at < kept && all[at]->severity >= f->severity) {
+            all[at]->partitions += f->partitions;
+            message_free(f);
+        } else {
+            memmove(&all[at + 1], &all[at], (kept++ - at) * sizeof *all);
+            all[at] = f;
+        }
+    }
+    whole->n_findings = kept;
+}
+
+static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__SurveyResponse *answer)
+{
+    node->answered = answer != NULL;
+    node->log_bytes = answer != NULL ? (int64_t)answer->log_bytes : -1;
+    node->log_bytes_max = answer != NULL ? (int64_t)answer->log_bytes_max : -1;
+    node->throttle_bytes_per_s = answer != NULL ? answer->throttle_bytes_per_s : 0;
+}
+
+void merge_survey_begin(Cairn__Native__SurveyResponse *whole)
+{
+    message_sort(whole, "partitions", by_place, false);
+    order_findings(whole);
+    for (size_t i = 0; i < whole->n_nodes; i++) {
+        take_logs(whole->nodes[i], whole->nodes[i]->node == whole->node ? whole : NULL);
+    }
+}
+
+static void swap_texts(char **a, char **b)
+{
+    char *text = *a;
+
+    *a = *b;
+    *b = text;
+}
+
+/* What a leader says of its partition replaces what the first node said. */
+static void take_partitions(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyResponse *part)
+{
+    for (size_t i = 0; i < part->n_partitions && whole->n_partitions > 0; i++) {
+        Cairn__Native__SurveyPartition *p = part->partitions[i];
+        Cairn__Native__SurveyPartition **known =
+            bsearch(p, whole->partitions, whole->n_partitions, sizeof *known, find_place);
+
+        if (known == NULL || (*known)->group != p->group || (*known)->revision > p->revision) {
+            continue;
+        }
+        if (whole->stale) { /* only the first node has found out that no move can go on */
+            swap_texts(&p->move, &(*known)->move);
+            swap_texts(&p->why, &(*known)->why);
+            swap_texts(&p->fix, &(*known)->fix);
+        }
+        part->partitions[i] = *known;
+        *known = p;
+    }
+}
+
+static bool add_not_asked(Cairn__Native__SurveyResponse *whole, const char *why)
+{
+    Cairn__Native__Finding *f = message_add(whole, "findings");
+
+    if (f == NULL) {
+        return false;
+    }
+    f->severity = SEVERITY_WARNING;
+    f->code = strdup("node_not_asked");
+    f->text = strdup(why);
+    f->fix = strdup("check its address and its version: cairn node list");
+    return f->code != NULL && f->text != NULL && f->fix != NULL;
+}
+
+bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNode *node,
+                  Cairn__Native__SurveyResponse *part, const char *why)
+{
+    if (part != NULL ? !message_move(whole, part, "findings") : node->alive && !add_not_asked(whole, why)) {
+        return false;
+    }
+    if (part != NULL) {
+        take_logs(node, part);
+        take_partitions(whole, part);
+    }
+    order_findings(whole);
+    return true;
+}

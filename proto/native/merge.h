@@ -1,0 +1,36 @@
+/* Makes one answer from the answers of several nodes, for libcairn and for the HTTP API.
+ *
+ * All messages are unpacked ones, or made by message_new(). Items move from one to the other, so the caller still frees
+ * each message. Functions that return bool return false if memory is short. Any thread. */
+#ifndef CAIRN_NATIVE_MERGE_H
+#define CAIRN_NATIVE_MERGE_H
+
+#include <stdbool.h>
+
+#include "proto/native/operate.pb-c.h"
+
+void *message_new(const ProtobufCMessageDescriptor *kind); /* NULL: out of memory */
+void message_free(void *message);                          /* NULL is allowed */
+uint8_t *message_pack(const void *message, size_t *size);  /* free() it. NULL: out of memory */
+/* The first error of an item of @message, such as a partition. Items have it in their field "error". 0: none has. */
+int message_first_error(const ProtobufCMessage *message);
+
+/* These work on @list, the name of a repeated field of messages. */
+void *message_add(void *message, const char *list); /* a new item at its end. NULL: out of memory */
+bool message_move(void *to, void *from, const char *list);
+/* @compare gets two items. With @unique, only one of equal items stays. */
+void message_sort(void *message, const char *list, int (*compare)(const void *, const void *), bool unique);
+/* Keep @limit items (0: all) after the first @skip. Returns how many there were. */
+size_t message_page(void *message, const char *list, size_t skip, size_t limit);
+
+/* Add the groups of @node, and sort them. @part NULL: it has not answered. */
+bool merge_groups(Cairn__Native__ListGroupsResponse *all, uint32_t node, Cairn__Native__ListGroupsResponse *part);
+void merge_sort_lag(Cairn__Native__GroupLag *lag);
+
+/* Begin with the answer to a survey with `whole`. Then add each other node of its list. @part NULL: the node has not
+ * answered, for the reason @why. Partitions are sorted by name, and findings by severity. */
+void merge_survey_begin(Cairn__Native__SurveyResponse *whole);
+bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNode *node,
+                  Cairn__Native__SurveyResponse *part, const char *why);
+
+#endif
