@@ -107,7 +107,7 @@ int frame_reader_error(const struct frame_reader *r);
 /* True if a frame is incomplete. If the connection ends now, the frame was cut off. */
 bool frame_reader_partial(const struct frame_reader *r);
 size_t frame_reader_held(const struct frame_reader *r); /* bytes of memory that a partial frame holds */
-/* Release the buffer if it has no partial frame; for idle connections. */
+/* Release the buffer if nothing uses it any more. Idle connections call this again and again. */
 void frame_reader_trim(struct frame_reader *r);
 
 #endif

@@ -182,9 +182,10 @@ size_t frame_reader_held(const struct frame_reader *r)
     return frame_reader_partial(r) ? r->buf->capacity : 0;
 }
 
+/* To let go of a buffer that frames still use would free nothing, and each rare message would keep a whole one alive. */
 void frame_reader_trim(struct frame_reader *r)
 {
-    if (!frame_reader_partial(r)) {
+    if (r->buf != NULL && !frame_reader_partial(r) && sole_owner(r->buf)) {
         frame_reader_close(r);
     }
 }
