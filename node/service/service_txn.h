@@ -78,6 +78,7 @@ struct txn_question {
     bool commit;
     int32_t coordinator_epoch;
     bool renew;
+    bool chained; /* see struct partition_marker */
 };
 /* It is asked again until there is an answer, or until @timeout_ms (0: never give up). What @question points at is
  * borrowed until @done. */

@@ -96,6 +96,7 @@ static void begin_marker(struct serving *v, const struct txn_question *q)
     struct partition_marker *m = &v->op.marker;
     m->group = q->partition;
     m->number = q->number;
+    m->chained = q->chained;
     m->marker = (struct record_marker){
         .producer_id = q->producer_id,
         .producer_epoch = q->epoch,
@@ -166,6 +167,7 @@ static bool read_question(const Cairn__Cluster__TransactionAsk *m, struct txn_qu
     q->commit = m->marker->commit;
     q->coordinator_epoch = m->marker->coordinator_epoch;
     q->renew = m->marker->renew;
+    q->chained = m->marker->chained;
     return q->partition != 0 || (q->group[0] != '\0' && strlen(q->group) <= CONSUMER_NAME_MAX);
 }
 
@@ -274,6 +276,7 @@ static void ask_peer(struct txn_call *call, uint32_t node)
         marker.commit = q->commit;
         marker.coordinator_epoch = q->coordinator_epoch;
         marker.renew = q->renew;
+        marker.chained = q->chained;
         m.kind_case = CAIRN__CLUSTER__TRANSACTION_ASK__KIND_MARKER;
         m.marker = &marker;
     } else {

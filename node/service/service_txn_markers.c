@@ -94,6 +94,7 @@ void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uin
             .commit = txn->state == TXN_PREPARE_COMMIT,
             .coordinator_epoch = (int32_t)term,
             .renew = renew,
+            .chained = txn->chained && txn->n_groups == 0, /* the next offsets would wait for a marker that lingers */
         };
         call->data = m;
         call->done = call_done;

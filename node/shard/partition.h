@@ -80,6 +80,7 @@ struct partition_marker {
     uint64_t group;
     struct record_marker marker; /* without its time */
     int64_t number;
+    bool chained; /* transaction @number + 1 is open, with the marker's epoch and this partition */
     int error;
     struct group_barrier barrier; /* the partition's */
 };

@@ -7,6 +7,8 @@
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
 
+#define MARKER_LINGER_MS 2
+
 /* ---- the first batch --------------------------------------------------------------------------------------------- */
 
 /* A beginning or an end that is under way. It is not part of a request, because a crash (simulation) frees requests
@@ -74,15 +76,6 @@ bool partition_awaits_verification(struct partition *p, struct partition_produce
         }
     }
     return false;
-}
-
-int partition_verify(struct partition *p, struct partition_produce *produce)
-{
-    int rv = ask(p, produce);
-    if (rv == 0) {
-        list_push_back(&p->verifying, &produce->link);
-    }
-    return rv;
 }
 
 static void write_done(struct group_proposal *proposal, int status)
@@ -186,9 +179,30 @@ static void answered(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
+static void marker_finish(struct partition_marker *m, int error)
+{
+    m->error = error;
+    shard_op_complete(&m->op);
+}
+
+/* NULL: no marker lingers. */
+static struct partition_marker *take_lingering(struct partition *p)
+{
+    struct partition_marker *m = p->lingering;
+
+    if (m != NULL) {
+        env_timer_stop(p->replica.shard->env, &p->linger_timer);
+        p->lingering = NULL;
+    }
+    return m;
+}
+
 void partition_end_verifying(struct partition *p, int error)
 {
     struct list *pos;
+    if (p->lingering != NULL) {
+        marker_finish(take_lingering(p), ERR_NOT_LEADER);
+    }
     while ((pos = list_pop_front(&p->verifying)) != NULL) {
         partition_produce_verified(p, list_entry(pos, struct partition_produce, link), error);
     }
@@ -197,18 +211,13 @@ void partition_end_verifying(struct partition *p, int error)
 void partition_abandon_transactions(struct partition *p)
 {
     struct list *pos;
+    (void)take_lingering(p);
     while ((pos = list_pop_front(&p->txn_writes)) != NULL) {
         free(list_entry(pos, struct txn_write, link));
     }
 }
 
 /* ---- markers ----------------------------------------------------------------------------------------------------- */
-
-static void marker_finish(struct partition_marker *m, int error)
-{
-    m->error = error;
-    shard_op_complete(&m->op);
-}
 
 static int write_marker(struct partition *p, struct partition_marker *m)
 {
@@ -246,6 +255,67 @@ static int write_marker(struct partition *p, struct partition_marker *m)
 
 static void marker_judge(struct partition_marker *m, bool confirmed);
 
+static bool ends_open(const struct partition *p, const struct partition_marker *m)
+{
+    struct transaction open;
+
+    return partition_fsm_transaction(p->fsm, m->marker.producer_id, &open) &&
+           (open.number == m->number || MUTANT(MARKER_WITHOUT_NUMBER));
+}
+
+/* The coordinator decides the next transaction of a chain only when this marker is written. Until then, the marker
+ * proves that the next one is open, so its first batch needs no other verification. */
+static bool vouches_for(const struct partition *p, const struct partition_marker *m,
+                        const struct partition_produce *produce)
+{
+    return m->chained && produce->transaction != NULL && producer_of(produce) == m->marker.producer_id &&
+           produce->inspection.batch.producer_epoch == m->marker.producer_epoch && ends_open(p, m);
+}
+
+/* Write the marker, and directly behind it the batch that it vouches for. @next is in p->verifying. */
+static void write_both(struct partition *p, struct partition_marker *m, struct partition_produce *next)
+{
+    struct verify v = {
+        .producer_id = m->marker.producer_id, .epoch = m->marker.producer_epoch, .number = m->number + 1};
+
+    v.error = write_marker(p, m);
+    if (v.error != 0) {
+        marker_finish(m, v.error);
+    }
+    conclude(p, next, &v);
+}
+
+static void linger_ends(struct timer *timer)
+{
+    struct partition_marker *m = take_lingering(container_of(timer, struct partition, linger_timer));
+
+    m->chained = false;
+    marker_judge(m, false);
+}
+
+/* The next batch of a chain is mostly on its way. If the marker waits for it, one round of syncs stores both. */
+static void linger(struct partition *p, struct partition_marker *m)
+{
+    p->lingering = m;
+    timer_init(&p->linger_timer, linger_ends);
+    env_timer_start(p->replica.shard->env, &p->linger_timer, MARKER_LINGER_MS);
+}
+
+int partition_verify(struct partition *p, struct partition_produce *produce)
+{
+    bool vouched = p->lingering != NULL && vouches_for(p, p->lingering, produce);
+    int rv = vouched ? 0 : ask(p, produce);
+
+    if (rv == 0) {
+        list_push_back(&p->verifying, &produce->link);
+    }
+    if (vouched) {
+        produce->ended = -1;
+        write_both(p, take_lingering(p), produce);
+    }
+    return rv;
+}
+
 static void marker_confirmed(struct group_barrier *barrier, int status)
 {
     struct partition_marker *m = container_of(barrier, struct partition_marker, barrier);
@@ -260,7 +330,7 @@ static void marker_judge(struct partition_marker *m, bool confirmed)
 {
     struct partition *p = partition_find(m->op.shard, m->group);
     int rv = p == NULL ? ERR_UNKNOWN_TOPIC : partition_check_leading(p);
-    struct transaction open;
+    struct partition_produce *first = NULL; /* of this producer's batches that wait */
 
     if (rv != 0) {
         marker_finish(m, rv);
@@ -269,12 +339,16 @@ static void marker_judge(struct partition_marker *m, bool confirmed)
     /* What was verified before this marker may not be true any more. */
     list_for_each (pos, &p->verifying) {
         struct partition_produce *produce = list_entry(pos, struct partition_produce, link);
-        if (producer_of(produce) == m->marker.producer_id && produce->ended < m->number) {
-            produce->ended = m->number;
+        if (producer_of(produce) == m->marker.producer_id) {
+            produce->ended = produce->ended < m->number ? m->number : produce->ended;
+            first = first != NULL ? first : produce;
         }
     }
-    if (partition_fsm_transaction(p->fsm, m->marker.producer_id, &open) &&
-        (open.number == m->number || MUTANT(MARKER_WITHOUT_NUMBER))) {
+    if (first != NULL && vouches_for(p, m, first)) {
+        write_both(p, m, first);
+    } else if (m->chained && first == NULL && p->lingering == NULL && ends_open(p, m)) {
+        linger(p, m);
+    } else if (ends_open(p, m)) {
         rv = write_marker(p, m);
     } else if (!confirmed) {
         /* Nothing to end, or the marker comes a second time. But only the present leader knows that. */

@@ -64,6 +64,8 @@ struct partition {
     struct list verifying;
     struct list txn_writes; /* beginnings and ends of transactions that are under way */
     uint64_t tickets;       /* verifications so far */
+    struct partition_marker *lingering; /* waits for its producer's next batch, ... */
+    struct timer linger_timer;          /* ... but not longer than this */
 };
 
 /* When a shard checks its partitions for old records, and by which clock. */

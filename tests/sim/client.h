@@ -36,6 +36,7 @@ struct workload {
     enum teller_habit habit;
     /* Only with --bank: the teller takes its next step now. True: a fault strikes it. */
     bool (*on_step)(struct workload *w, const struct teller *t);
+    bool no_offsets;        /* the teller's further transactions leave its consumer group alone */
     uint64_t healed_ns;     /* 0: faults go on */
     bool stop;              /* send no new batches, create no new topics */
 };

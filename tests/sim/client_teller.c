@@ -348,7 +348,7 @@ static void haunt(struct teller *t)
 static void begin(struct teller *t)
 {
     transfers_begin(&t->transfers, sim_world_now(t->w->world));
-    transfers_present(&t->transfers)->has_offset = teller_random(t, 4) != 0;
+    transfers_present(&t->transfers)->has_offset = teller_random(t, 4) != 0 && !t->w->no_offsets;
     t->commit = teller_random(t, 100) >= ABORT_PERCENT;
     t->unresolved = false;
     t->step = is_needed(t, STEP_ADD) ? STEP_ADD : STEP_FIRST;

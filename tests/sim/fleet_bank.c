@@ -11,6 +11,7 @@
 #define COORDINATORS 2 /* internal groups; each one more costs elections */
 #define TRANSACTIONS 12 /* until healing */
 #define STEP_NS (2 * SIM_MS) /* about as long as a step takes */
+#define OVERTAKE_EVERY 4     /* seeds */
 #define CUT_STEPS_MAX 8
 #define CUT_MAX_NS (2500 * SIM_MS)
 #define DOWN_MAX_NS (200 * SIM_MS)
@@ -137,6 +138,25 @@ static uint64_t draw_group(struct fleet *c, const struct service *s, const struc
     return service_internal_group(s, dice == 1 ? t->group : TELLER_ID);
 }
 
+/* The coordinator's "yes, it is open" for these offsets is held up, and the marker of its successor overtakes it. They
+ * are the last offsets of the run: later ones would clear away what this leaves behind. */
+static bool overtake_offsets(struct bank *b, struct node *node, const struct teller *t)
+{
+    struct fleet *c = &b->fleet;
+    uint64_t group = service_internal_group(node_service(node), TELLER_ID);
+    unsigned leader = group == 0 ? 0 : cluster_leader_of(node_cluster(node), group, NULL);
+
+    if (t->step != STEP_OFFSETS || t->commit || leader == 0 || t->group_node == 0 || leader == t->group_node) {
+        return false;
+    }
+    b->group = group;
+    b->from = leader;
+    b->to = 1 + 2 + 3 - leader - t->group_node;
+    strike(b, STRIKE_LINK);
+    c->workload.no_offsets = true;
+    return true;
+}
+
 static bool on_step(struct workload *w, const struct teller *t)
 {
     struct bank *b = container_of(w, struct bank, fleet.workload);
@@ -152,6 +172,9 @@ static bool on_step(struct workload *w, const struct teller *t)
     }
     if (t->transfers.n >= TRANSACTIONS && w->healed_ns == 0) {
         w->healed_ns = sim_world_now(c->world);
+    }
+    if (w->healed_ns == 0 && node != NULL && c->params->seed % OVERTAKE_EVERY == 0 && overtake_offsets(b, node, t)) {
+        return false; /* the teller must not rest now */
     }
     if (w->healed_ns != 0 || node == NULL || fleet_draw(c, 0, 99) >= b->percent) {
         return false;

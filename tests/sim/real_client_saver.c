@@ -13,6 +13,7 @@
 #include "tests/sim/transfers.h"
 
 #define TICK_MS 5
+#define HASTY_STEPS 4 /* the end, the beginning, and two records */
 #define ABORT_PERCENT 30
 #define REPLACE_EVERY 200 /* ticks; mean */
 
@@ -222,8 +223,16 @@ static void tick(void *data)
     read_on(s);
 }
 
+/* The records of a hasty producer's next transaction meet the markers of its last one. */
 static void after_turn(struct real_driver *d)
 {
+    struct saver *s = container_of(d, struct saver, driver);
+
+    if (s->transfers.self % 2 == 0 && s->ending && transaction_ended(&s->lib->transaction)) {
+        for (int step = 0; step < HASTY_STEPS; step++) {
+            write_on(s);
+        }
+    }
 }
 
 static void *start(struct env *env, struct workload *w)

@@ -402,7 +402,9 @@ static enum transaction_state look(struct producer *p)
         p->accum.flushing--;
         t->state = t->error != 0 ? TRANSACTION_OPEN : TRANSACTION_COMMITTING;
         t->outcome = t->error;
-        tell(p);
+        if (t->error != 0) { /* else the program waits on */
+            tell(p);
+        }
     }
     if (t->state == TRANSACTION_READY && t->chained && p->engine->now_ns >= t->idle_ns) {
         t->state = TRANSACTION_RENEWING;

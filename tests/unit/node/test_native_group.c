@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "node/service/service_group.h"
+#include "proto/record/record_builder.h"
 #include "tests/unit/node/door.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -877,6 +878,57 @@ static void offsets_count_when_their_transaction_does(void **state)
     assert_int_equal(commit_transaction(producer_id + 1, epoch), ERR_PRODUCER_MAPPING);
 }
 
+static int produce_with(int64_t producer_id, int32_t epoch, int64_t *offset)
+{
+    Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
+    Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
+    Cairn__Native__ProducePartition *parts[] = {&part};
+    struct record_batch_stamp stamp = {
+        .producer_id = producer_id, .producer_epoch = (int16_t)epoch, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL};
+    struct record_builder b;
+    uint8_t room[256];
+    uint8_t *batch;
+    size_t size;
+
+    record_builder_init(&b, room, sizeof room);
+    assert_int_equal(record_builder_append(&b, NULL, -1, "v", 1, NULL, 0, 1), 0);
+    assert_int_equal(record_builder_finish(&b, &stamp, NULL, &batch, &size), 0);
+    part.topic_id = (ProtobufCBinaryData){sizeof topic.bytes, topic.bytes};
+    part.size = (uint32_t)size;
+    m.partitions = parts;
+    m.n_partitions = 1;
+    m.transactional_id = TEXT("id");
+    m.adds = true;
+    return door_wait_produce(c, door_send(c, CALL_PRODUCE, &m.base, batch, size), 20000, offset);
+}
+
+static void a_chained_marker_vouches_only_for_the_next_transaction(void **state)
+{
+    Cairn__Native__CommitTransactionRequest m = CAIRN__NATIVE__COMMIT_TRANSACTION_REQUEST__INIT;
+    int64_t offset;
+
+    find_until_found("id");
+    m.transactional_id = TEXT("id");
+    m.producer_id = -1;
+    m.producer_epoch = init_transactions(&m.producer_id, -1);
+    m.raises = true;
+    m.chain = 1;
+    for (int i = 0; i < 12; i++) {
+        assert_int_equal(produce_with(m.producer_id, m.producer_epoch, &offset), 0);
+        assert_int_equal(offset, 2 * i); /* each is behind the marker before it */
+        assert_int_equal(transact(CALL_COMMIT_TRANSACTION, &m), 0);
+        m.producer_epoch++;
+        if (i % 3 == 1) {
+            assert_int_equal(produce_with(m.producer_id, m.producer_epoch + 1, NULL), ERR_PRODUCER_FENCED);
+        }
+    }
+    door_run(&d, 100); /* the last marker does not wait for a batch that never comes */
+    assert_int_equal(door_list_offset(c, &topic, 0, -1, &offset), 0);
+    assert_int_equal(offset, 24);
+    assert_true(init_transactions(&m.producer_id, m.producer_epoch) > m.producer_epoch);
+    assert_int_equal(produce_with(m.producer_id, m.producer_epoch, NULL), ERR_PRODUCER_FENCED);
+}
+
 /* The ids that a request for @id (empty: all) finds; of the first one the state, and what it commits. */
 static size_t transactions_listed(const char *id, char state[32], size_t *groups)
 {
@@ -1010,6 +1062,7 @@ int main(void)
         ONE(groups_are_described_and_deleted),
         ONE(offsets_are_deleted),
         ONE(offsets_count_when_their_transaction_does),
+        ONE(a_chained_marker_vouches_only_for_the_next_transaction),
         ONE(transactions_are_listed),
         ONE(what_is_no_transaction_closes_the_connection),
         ONE(lag_is_told_in_records_and_time),
