@@ -296,29 +296,6 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *addr
     try_next_address(uc, status != 0 ? status : UV_EAI_NODATA);
 }
 
-/* Splits HOST:PORT or [V6]:PORT. Returns false if the text has neither form. */
-static bool split_address(const char *text, char *host, size_t host_size, char *port, size_t port_size)
-{
-    const char *colon = strrchr(text, ':');
-    size_t length;
-
-    if (colon == NULL || colon == text || colon[1] == '\0' || strlen(colon + 1) >= port_size) {
-        return false;
-    }
-    length = (size_t)(colon - text);
-    if (text[0] == '[' && colon[-1] == ']') {
-        text++;
-        length -= 2;
-    }
-    if (length == 0 || length >= host_size) {
-        return false;
-    }
-    memcpy(host, text, length);
-    host[length] = '\0';
-    memcpy(port, colon + 1, strlen(colon + 1) + 1);
-    return true;
-}
-
 /* A node must not be able to send a client to a file of the client's own machine. */
 static bool named_by_user(const struct driver *d, const char *address)
 {
@@ -341,7 +318,7 @@ int driver_connect(struct client_io *io, struct conn *conn, const char *address)
     struct uv_conn *uc;
     int rv;
 
-    if (path == NULL && !split_address(address, host, sizeof host, port, sizeof port)) {
+    if (path == NULL && !address_split(address, host, sizeof host, port, sizeof port)) {
         return ERR_INVALID;
     }
     uc = calloc(1, sizeof *uc);

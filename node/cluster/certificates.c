@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "proto/base/address.h"
 #include "proto/tls/tls_name.h"
 
 static const char *const role_names[] = {[TLS_PEER] = "nodes", [TLS_SERVER] = "clients"};
@@ -56,6 +57,34 @@ int certificate_load(const struct tls_library *library, const char *dir, uint32_
     return rv;
 }
 
+/* Clients mostly see the node's own certificate. If the old one stays for nodes, it must stay for them, too: they would
+ * not trust one from a foreign authority. */
+static void refuse_for_both(const struct cluster *c, struct certificates_job *job)
+{
+    struct cluster_certificate *found = &job->of[TLS_SERVER].found;
+
+    if (job->of[TLS_PEER].error == ERR_CONFIG && found->context != NULL && tls_name_node(found->context->name) != 0 &&
+        tls_usable(c->certificates.of[TLS_PEER].context, job->now_ms) &&
+        tls_usable(c->certificates.of[TLS_SERVER].context, job->now_ms)) {
+        tls_context_free(found->context);
+        *found = job->of[TLS_PEER].found;
+        job->of[TLS_SERVER].error = ERR_CONFIG;
+    }
+}
+
+/* Files that fit each other may still be those of another cluster. Only the other nodes know, so this is no refusal. */
+static void warn_if_foreign(const struct cluster *c, const struct tls_context *before, const struct tls_context *now)
+{
+    for (uint32_t i = 0; i < before->n_trusted; i++) {
+        if (before->trusted[i] == now->issuer) {
+            return;
+        }
+    }
+    log_event(c->env->logger, LOG_WARN, "certificate_foreign",
+              "text=\"this node did not trust the authority of its new certificate before, so other nodes and clients "
+              "may refuse it: run cairn cluster check\"");
+}
+
 static void read_files(struct env_work *work)
 {
     struct certificates_job *job = container_of(work, struct certificates_job, work);
@@ -87,6 +116,9 @@ static void take(struct cluster *c, struct certificates_job *job, enum tls_role 
     if (found->context == NULL && !removed) {
         return;
     }
+    if (role == TLS_PEER && own->context != NULL && found->context != NULL) {
+        warn_if_foreign(c, own->context, found->context);
+    }
     tls_context_free(own->context);
     own->context = found->context;
     found->context = NULL;
@@ -115,6 +147,7 @@ static void files_read(struct env_work *work)
     if (c == NULL) {
         job_free(job);
     } else if (!c->closing) {
+        refuse_for_both(c, job);
         take(c, job, TLS_PEER);
         take(c, job, TLS_SERVER);
         ports_follow(c);
@@ -181,6 +214,22 @@ bool cluster_certificate_expires(const struct cluster *c, enum tls_role role, ch
     snprintf(text, ERRMSG_SIZE, own ? "The certificate that node %u shows to %s %s on %s"
                                     : "An authority that node %u trusts for %s %s on %s",
              c->node, role_names[role], now_ms < until_ms ? "expires" : "expired", tls_date(until_ms, date));
+    return true;
+}
+
+bool cluster_certificate_lacks_host(const struct cluster *c, unsigned port, char *text)
+{
+    const struct tls_context *context = c->certificates.of[TLS_SERVER].context;
+    char host[ENV_ADDRESS_MAX];
+    char number[8];
+
+    if (context == NULL || port >= c->n_listeners || c->ports.all[port].mode == TLS_OFF ||
+        !address_split(c->listeners[port].address, host, sizeof host, number, sizeof number) ||
+        context->library->names_host(context, host)) {
+        return false;
+    }
+    snprintf(text, ERRMSG_SIZE,
+             "Node %u tells clients to connect to %.128s, but its certificate does not name this host", c->node, host);
     return true;
 }
 

@@ -46,6 +46,8 @@ bool cluster_ports_unguarded(const struct cluster *c);
 const struct cluster_certificate *cluster_certificate(const struct cluster *c, enum tls_role role); /* not TLS_CLIENT */
 /* Whether the certificate or a trusted authority expires soon or has expired. @text (ERRMSG_SIZE) then says so. */
 bool cluster_certificate_expires(const struct cluster *c, enum tls_role role, char *text);
+/* Whether the certificate for clients lacks the host that the listener at @port advertises. @text then says so. */
+bool cluster_certificate_lacks_host(const struct cluster *c, unsigned port, char *text);
 
 /* Read and check the files of @node in @dir for @role. Any thread; blocks. The rest is as in tls_load(). */
 int certificate_load(const struct tls_library *library, const char *dir, uint32_t node, enum tls_role role,

@@ -21,7 +21,7 @@ static void check_certificate(struct check *c, enum tls_role role)
         check_add(c, severity, "certificate_refused", "correct the file; the node reads it again by itself",
                   "Node %u refuses its TLS files%s: %s", cluster_self(cluster),
                   own->context != NULL ? " and keeps the old ones" : "", own->refusal);
-    } else if (own->context == NULL && mode != TLS_OFF && cluster_metadata_confirmed(cluster)) {
+    } else if (own->context == NULL && mode != TLS_OFF && (harms || cluster_metadata_confirmed(cluster))) {
         check_add(c, severity, "certificate_missing", "cairn cluster cert --dir DIR, and copy the files to tls.dir",
                   "TLS is switched on, but node %u has no certificate", cluster_self(cluster));
     }
@@ -49,13 +49,23 @@ void check_ports(struct check *c)
 {
     struct cluster *cluster = c->service->cluster;
     char open[PORTS * 34] = "";
+    char text[ERRMSG_SIZE];
     size_t n = 0;
 
     check_certificate(c, TLS_PEER);
     check_certificate(c, TLS_SERVER);
     check_links(c);
+    if (c->survey->distrust[0] != '\0') {
+        check_add(c, CHECK_WARNING, "certificate_distrusted",
+                  "give all nodes their files from the same cairn cluster cert --dir", "%s", c->survey->distrust);
+    }
     for (unsigned i = 0; i < PORTS; i++) {
         const struct cluster_port *port = cluster_port(cluster, i);
+        if (cluster_certificate_lacks_host(cluster, i, text)) {
+            check_add(c, CHECK_WARNING, "certificate_wrong_host",
+                      "cairn cluster cert --dir DIR --node ID=HOST,HOST --renew, and copy the files to tls.dir", "%s",
+                      text);
+        }
         if (port->exposed && (port->mode != TLS_REQUIRED ||
                               (i != PORT_PEERS && guard_authentication(c->service, port->name) != AUTHENTICATION_REQUIRED))) {
             n += (size_t)snprintf(open + n, sizeof open - n, "%s%s", n > 0 ? ", " : "", port->name);

@@ -138,9 +138,28 @@ static const char *distrust(const Cairn__Native__NodeCensus *judge, const Cairn_
     return "the authority is not in its nodes-ca.crt";
 }
 
+uint32_t lockout_distrust(Cairn__Native__NodeCensus *const *nodes, uint32_t n, char *text)
+{
+    for (uint32_t i = 0; i < n * n; i++) {
+        const Cairn__Native__NodeCensus *judge = nodes[i % n];
+        const Cairn__Native__NodeCensus *shown = nodes[i / n];
+        const char *why =
+            judge->certificate != NULL && shown->certificate != NULL ? distrust(judge, shown->certificate) : NULL;
+        if (why != NULL) {
+            snprintf(text, ERRMSG_SIZE, "Node %u refuses the certificate of node %u: %s", judge->node, shown->node,
+                     why);
+            return shown->node;
+        }
+    }
+    return 0;
+}
+
 /* A node that does not answer may live behind a broken network, so it counts. */
 static int judge_peers(struct service_config *c, Cairn__Native__NodeCensus *const *nodes, uint32_t n)
 {
+    char why[ERRMSG_SIZE];
+    uint32_t refused;
+
     for (uint32_t i = 0; i < n; i++) {
         if (!nodes[i]->answered) {
             return REFUSE(c, "peers.tls=required could lock out node %u, which does not answer. Start it or remove it",
@@ -154,14 +173,8 @@ static int judge_peers(struct service_config *c, Cairn__Native__NodeCensus *cons
                                 nodes[i]->node);
         }
     }
-    for (uint32_t i = 0; i < n * n; i++) {
-        const char *why = distrust(nodes[i % n], nodes[i / n]->certificate);
-        if (why != NULL) {
-            return REFUSE(c, "peers.tls=required would lock out node %u. Node %u refuses its certificate: %s",
-                          nodes[i / n]->node, nodes[i % n]->node, why);
-        }
-    }
-    return 0;
+    refused = lockout_distrust(nodes, n, why);
+    return refused == 0 ? 0 : REFUSE(c, "peers.tls=required would lock out node %u. %.180s", refused, why);
 }
 
 /* Append the client to @names, unless it is there or does not fit. */

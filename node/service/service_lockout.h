@@ -20,6 +20,8 @@ struct lockout {
 void lockout_init(struct lockout *future, const struct service *s, const Cairn__Native__CensusQuestion *q);
 bool lockout_hits(const struct lockout *future, const struct service_client *client);
 
+/* The first node whose certificate another one would refuse, with @text (ERRMSG_SIZE). 0: there is none. */
+uint32_t lockout_distrust(Cairn__Native__NodeCensus *const *nodes, uint32_t n, char *text);
 bool lockout_possible(const struct service_config *c); /* the nodes must be asked */
 /* Errors: ERR_INVALID_CONFIG with c->text. */
 int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *nodes, uint32_t n) MUST_USE;

@@ -6,6 +6,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_internal.h"
+#include "node/service/service_lockout.h"
 
 #define FRESH_TIMEOUT_MS 3000
 #define THROTTLED_MS 3000 /* a copy that comes no closer for so long is stalled if the throttle explains it, ... */
@@ -51,6 +52,31 @@ static void shard_done(struct shard_op *op)
     release(container_of(op, struct survey_shard, stats.op)->survey);
 }
 
+static void counted(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)
+{
+    struct service_survey *v = data;
+
+    (void)lockout_distrust(nodes, n, v->distrust);
+    release(v);
+}
+
+/* Links that exist hide a certificate that the others would refuse. A survey must not wait for a node that is down. */
+static void compare_certificates(struct service_survey *v)
+{
+    struct service *s = v->service;
+    const struct metadata_fsm *m = service_metadata(s);
+    bool ask = v->fresh && !v->stale && !s->ending && cluster_port(s->cluster, PORT_PEERS)->mode != TLS_OFF;
+
+    for (uint32_t i = 0; ask && i < metadata_fsm_nodes(m); i++) {
+        ask = service_node_presumed_alive(s, metadata_fsm_node_at(m, i)->node);
+    }
+    v->distrust[0] = '\0';
+    if (ask) {
+        v->pending++;
+        service_census(s, 0, NULL, 0, counted, v);
+    }
+}
+
 static void ask_shards(struct cluster_barrier *barrier, int error)
 {
     struct service_survey *v = container_of(barrier, struct service_survey, barrier);
@@ -64,6 +90,7 @@ static void ask_shards(struct cluster_barrier *barrier, int error)
         v->shards[i].stats.op.done = shard_done;
         service_ask_shard(v->service, i, &v->shards[i].stats.op);
     }
+    compare_certificates(v);
     release(v);
 }
 

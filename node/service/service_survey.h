@@ -55,6 +55,7 @@ struct service_survey {
     void (*done)(struct service_survey *v);
     /* results */
     bool stale; /* that has failed */
+    char distrust[ERRMSG_SIZE]; /* with @fresh: which node would refuse the certificate of which; empty: none */
     uint64_t throttle_bytes_per_s;
     uint32_t n_shards;
     struct survey_shard shards[SHARDS_MAX];

@@ -22,4 +22,27 @@ static inline bool address_is_local(const char *address)
            strncmp(address, "[::ffff:127.", 12) == 0 || strncmp(address, ADDRESS_UNIX, strlen(ADDRESS_UNIX)) == 0;
 }
 
+/* Splits HOST:PORT or [V6]:PORT. Returns false if the text has neither form. */
+static inline bool address_split(const char *text, char *host, size_t host_size, char *port, size_t port_size)
+{
+    const char *colon = strrchr(text, ':');
+    size_t length;
+
+    if (colon == NULL || colon == text || colon[1] == '\0' || strlen(colon + 1) >= port_size) {
+        return false;
+    }
+    length = (size_t)(colon - text);
+    if (text[0] == '[' && colon[-1] == ']') {
+        text++;
+        length -= 2;
+    }
+    if (length == 0 || length >= host_size) {
+        return false;
+    }
+    memcpy(host, text, length);
+    host[length] = '\0';
+    memcpy(port, colon + 1, strlen(colon + 1) + 1);
+    return true;
+}
+
 #endif

@@ -17,6 +17,7 @@ int openssl_read_file(const struct tls_library *library, const char *path, bool 
 int openssl_context_new(const struct tls_library *library, const struct tls_source *source, int64_t now_ms,
                         struct tls_context **out, char *errmsg);
 void openssl_context_free(struct tls_context *context);
+bool openssl_names_host(const struct tls_context *context, const char *host);
 
 STACK_OF(X509) *openssl_certificates(const char *pem); /* NULL: there is none, or one is damaged */
 EVP_PKEY *openssl_key(const char *pem);                /* NULL: it is damaged, or needs a password */

@@ -370,6 +370,14 @@ int openssl_context_new(const struct tls_library *library, const struct tls_sour
     return rv;
 }
 
+bool openssl_names_host(const struct tls_context *context, const char *host)
+{
+    X509 *own = SSL_CTX_get0_certificate(((const struct openssl_context *)context)->ctx);
+
+    return X509_check_ip_asc(own, host, 0) == 1 ||
+           X509_check_host(own, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1;
+}
+
 void openssl_context_free(struct tls_context *context)
 {
     SSL_CTX_free(((struct openssl_context *)context)->ctx);

@@ -197,6 +197,7 @@ const struct tls_library tls_openssl = {
     .read_file = openssl_read_file,
     .context_new = openssl_context_new,
     .context_free = openssl_context_free,
+    .names_host = openssl_names_host,
     .session_new = session_new,
     .session_free = session_free,
     .handshake = handshake,

@@ -75,6 +75,7 @@ struct tls_library {
     int (*context_new)(const struct tls_library *library, const struct tls_source *source, int64_t now_ms,
                        struct tls_context **out, char *errmsg);
     void (*context_free)(struct tls_context *context);
+    bool (*names_host)(const struct tls_context *context, const char *host); /* as a client would judge it */
     /* @calls: this side has connected. The other side's certificate must name @host, unless that is NULL. */
     struct tls_session *(*session_new)(const struct tls_context *context, bool calls, const char *host, int64_t now_ms);
     void (*session_free)(struct tls_session *session);

@@ -14,7 +14,7 @@
 #define ENV_UV_POOL_THREADS_DEFAULT 2u
 #define ENV_UV_POOL_THREADS_MAX 64u
 #define ENV_UV_HOOK_ROUNDS_MAX 4      /* rounds of hooks per turn; then sockets get a turn */
-#define ENV_UV_BACKLOG 1024           /* connections that may wait to be accepted */
+#define ENV_UV_BACKLOG 4096           /* connections that may wait to be accepted */
 #define ENV_UV_ACCEPT_BATCH_MAX 64    /* connections accepted per turn and listener */
 #define ENV_UV_ACCEPT_PAUSE_MS 100u   /* when out of file descriptors, accepting pauses for this long */
 #define ENV_UV_ZERO_CHUNK_BYTES 65536 /* size of the block of zeros for filling files; one call writes it 16 times */

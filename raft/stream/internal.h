@@ -12,6 +12,7 @@ void stream_fail(struct stream *s, const char *why);
 void stream_keep_last(struct stream *s, size_t size); /* the other kept bytes were used */
 
 /* stream_handshake.c */
+void stream_handshake_ends(struct stream *s); /* in whichever way; may be called again */
 void stream_queue(struct stream *s);
 void stream_schedule(struct stream *s, struct list *list);
 

@@ -217,6 +217,7 @@ void stream_connect(struct stream *s, struct streams *all, struct env_conn *sock
 void stream_free(struct stream *s)
 {
     list_remove(&s->link);
+    stream_handshake_ends(s);
     stream_drop_writes(s);
     tls_session_free(s->tls);
     free(s->kept);

@@ -15,6 +15,7 @@
 #define STREAM_HANDSHAKES_BURST_MS 100 /* the handshakes of this time may begin at once */
 #define STREAM_TURN_NS 100000          /* after so much work for handshakes, the loop does other things */
 #define STREAM_HOSTS 64
+#define STREAM_UNFINISHED_MAX 32 /* a host that leaves more handshakes unfinished is an idler, and gets less time */
 
 struct streams_stats {
     uint64_t handshakes; /* completed */
@@ -33,6 +34,8 @@ struct streams {
     struct list resumed;             /* streams with bytes that their owner wants again */
     uint64_t gap_ns;                 /* between the beginnings of two handshakes */
     uint64_t paid_until_ns;
+    uint32_t unfinished[STREAM_HOSTS]; /* handshakes that have begun */
+    uint64_t idlers_wait_ns;           /* until then, hosts with too many of them begin no other */
     struct timer timer;
     struct streams_stats stats;
 };
@@ -62,6 +65,7 @@ struct stream {
     uint8_t *kept;    /* received bytes that were not used yet */
     size_t kept_size;
     size_t handshake_bytes;
+    uint32_t *unfinished; /* its host's counter, while it counts there */
     bool unread; /* @kept or the session may have bytes for the owner; the socket is not read meanwhile */
     bool ended;  /* the owner gets no more reads */
     bool closing;

@@ -11,6 +11,7 @@
 
 #define NS_PER_MS 1000000ull
 #define SHARE_OF_TIME 4              /* on a slow or busy machine, new handshakes get a quarter of the time */
+#define IDLERS_SHARE 5               /* and those of all idlers together a fifth of that */
 #define COST_MAX_NS (20 * NS_PER_MS) /* a step that seems to cost more was interrupted */
 
 void stream_schedule(struct stream *s, struct list *list)
@@ -28,6 +29,14 @@ void stream_queue(struct stream *s)
 
     s->state = STREAM_QUEUED;
     stream_schedule(s, &s->all->queues[crc32c(0, peer, port != NULL ? (size_t)(port - peer) : 0) % STREAM_HOSTS]);
+}
+
+void stream_handshake_ends(struct stream *s)
+{
+    if (s->unfinished != NULL) {
+        --*s->unfinished;
+        s->unfinished = NULL;
+    }
 }
 
 static void step(struct stream *s)
@@ -48,6 +57,7 @@ static void step(struct stream *s)
         s->all->stats.handshakes++;
         s->all->stats.resumed += tls->resumed;
         tls->pool = s->all->pool;
+        stream_handshake_ends(s);
         stream_open(s);
         return;
     }
@@ -60,7 +70,7 @@ static void step(struct stream *s)
 }
 
 /* A refusal here has no alert: Kafka's clients give up after an alert, but try again after a closed connection. */
-static void begin(struct stream *s)
+static void begin(struct stream *s, uint32_t *unfinished)
 {
     const struct tls_context *context = s->ops->context(s->data);
     int64_t now_ms = env_wall_ms(s->all->env);
@@ -71,16 +81,25 @@ static void begin(struct stream *s)
         return;
     }
     s->state = STREAM_HANDSHAKE;
+    s->unfinished = unfinished;
+    ++*unfinished;
     s->tls = context->library->session_new(context, false, NULL, now_ms);
     step(s);
 }
 
-/* The stream whose handshake begins next. NULL: none waits. */
-static struct list *next_queued(struct streams *all)
+static void wake_after(struct streams *all, uint64_t ns)
+{
+    if (!timer_active(&all->timer)) {
+        env_timer_start(all->env, &all->timer, ns / NS_PER_MS + 1);
+    }
+}
+
+/* The stream whose handshake begins next; all->rotor is at its host. NULL: none waits. */
+static struct list *next_queued(struct streams *all, bool idlers)
 {
     for (unsigned i = 0; i < STREAM_HOSTS; i++, all->rotor++) {
         struct list *queue = &all->queues[all->rotor % STREAM_HOSTS];
-        if (!list_empty(queue)) {
+        if (!list_empty(queue) && (idlers || all->unfinished[all->rotor % STREAM_HOSTS] < STREAM_UNFINISHED_MAX)) {
             return all->rotor / STREAM_HOSTS % 2 == 0 ? queue->next : queue->prev;
         }
     }
@@ -92,27 +111,32 @@ static bool work(struct streams *all, uint64_t now_ns)
 {
     uint64_t credit_ns = now_ns + STREAM_HANDSHAKES_BURST_MS * NS_PER_MS;
     struct list *pos = list_pop_front(&all->shaking);
+    uint32_t *unfinished;
     uint64_t cost_ns;
 
     if (pos != NULL) {
         step(list_entry(pos, struct stream, link));
         return true;
     }
-    pos = next_queued(all);
+    pos = next_queued(all, now_ns >= all->idlers_wait_ns);
     if (pos == NULL) {
-        return false;
-    }
-    if (all->paid_until_ns > credit_ns) {
-        if (!timer_active(&all->timer)) {
-            env_timer_start(all->env, &all->timer, (all->paid_until_ns - credit_ns) / NS_PER_MS + 1);
+        if (next_queued(all, true) != NULL) {
+            wake_after(all, all->idlers_wait_ns - now_ns);
         }
         return false;
     }
-    all->rotor++;
+    if (all->paid_until_ns > credit_ns) {
+        wake_after(all, all->paid_until_ns - credit_ns);
+        return false;
+    }
+    unfinished = &all->unfinished[all->rotor++ % STREAM_HOSTS];
     list_remove(pos);
-    begin(list_entry(pos, struct stream, link));
+    begin(list_entry(pos, struct stream, link), unfinished);
     cost_ns = MIN(SHARE_OF_TIME * (env_now_ns(all->env) - now_ns), COST_MAX_NS);
     all->paid_until_ns = MAX(all->paid_until_ns, now_ns) + MAX(all->gap_ns, cost_ns);
+    if (*unfinished > STREAM_UNFINISHED_MAX) {
+        all->idlers_wait_ns = now_ns + IDLERS_SHARE * cost_ns;
+    }
     return true;
 }
 
@@ -130,7 +154,8 @@ static void on_timer(struct timer *timer)
     }
     begin_ns = env_now_ns(all->env);
     while (work(all, begin_ns)) {
-        if (env_now_ns(all->env) - begin_ns >= STREAM_TURN_NS && (!list_empty(&all->shaking) || next_queued(all))) {
+        if (env_now_ns(all->env) - begin_ns >= STREAM_TURN_NS &&
+            (!list_empty(&all->shaking) || next_queued(all, true))) {
             env_timer_start(all->env, timer, 0);
             return;
         }

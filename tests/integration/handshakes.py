@@ -29,8 +29,9 @@ from locksmith import Locksmith  # noqa: E402
 
 HELD_MAX = 3000  # connections that the attacker keeps open
 GROWTH_MAX = 24 << 20
-PAIR_S = 20  # of flood
-PATIENT = {"authentication.timeout.ms": 600000}  # one process plays all clients of a crowd, so each answers late
+QUIET_MAX_S = 10
+SMALL_CACHE = {"cache.bytes": "8M"}  # a cache that fills with the load would look like growth, or hide it
+PATIENT = {"authentication.timeout.ms": 600000}  # for tests: on a busy machine, each client of a crowd answers late
 
 
 def client_hello(version):
@@ -89,17 +90,18 @@ def hostile(smith, args):
     ratios, sizes = [], []
 
     def load(seconds):
-        return smith.start("bench produce --size 100 --rate 300 --json --seconds %d" % seconds, "tls", stdout=subprocess.PIPE)
+        return smith.start("bench produce --size 100 --rate %d --json --seconds %d" % (args.load, seconds), "tls",
+                           stdout=subprocess.PIPE)
 
     def p99(process):
         result = json.loads(process.communicate(timeout=120)[0])
         check(not result["failed"] and not result["unknown"], "the load has lost records: %s" % result)
         return result["latency_us"]["p99"] / 1000
     p99(load(1))
-    for pair in range(max(1, args.seconds // PAIR_S)):
-        quiet = p99(load(PAIR_S // 2))
-        beside = load(PAIR_S)
-        n = attack(ports, args.rate, PAIR_S, pair)
+    for pair in range(max(1, args.seconds // args.flood)):
+        quiet = p99(load(min(args.flood, QUIET_MAX_S)))
+        beside = load(args.flood)
+        n = attack(ports, args.rate, args.flood, pair)
         sizes.append(node.rss())
         ratios.append(p99(beside) / quiet)
         smith.cluster.check_running()
@@ -110,45 +112,74 @@ def hostile(smith, args):
     check(statistics.median(ratios) <= 2, "p99 has more than doubled")
 
 
-def storm(context, port, sessions):
-    """One client for each session (None: no ticket) connects, all at once. Those whose greeting is not answered
-    try again together. Returns their sockets, and the number of attempts that failed."""
-    selector = selectors.DefaultSelector()
-    inside = []
-    failures = 0
+class Member:
+    """One client of a crowd. Its first message is made beforehand, and serves again if the node has not answered it.
+    So this process has little more to do than the node."""
 
-    def begin(session):
-        s = socket.socket()
-        s.setblocking(False)
-        s.connect_ex(("127.0.0.1", port))
-        selector.register(s, selectors.EVENT_WRITE, (session, False))
-    waiting = list(sessions)
+    def __init__(self, context, session):
+        self.context, self.session, self.socket = context, session, None
+        self.prepare()
+
+    def prepare(self):
+        self.received, self.to_send = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = self.context.wrap_bio(self.received, self.to_send, session=self.session)
+        self.answered = self.greeted = False
+        self.is_in()
+        self.hello = self.to_send.read()
+
+    def is_in(self):
+        try:
+            self.greeted = self.greeted or self.tls.write(native.frame(native.HELLO, b"", b"", correlation=1)) > 0
+            return bool(self.tls.read(4096))
+        except ssl.SSLWantReadError:
+            return False
+
+    def connect(self, port):
+        if self.answered:
+            self.prepare()
+        self.socket = socket.socket()
+        self.socket.setblocking(False)
+        self.socket.connect_ex(("127.0.0.1", port))
+        return self.socket
+
+    def read(self):
+        """Whether the node has answered the greeting."""
+        data = self.socket.recv(8192)
+        if not data:
+            raise ConnectionError("closed")
+        self.answered = True
+        self.received.write(data)
+        done = self.is_in()
+        self.socket.send(self.to_send.read())
+        return done
+
+
+def storm(port, members):
+    """All connect at once. One that fails tries again after a second. Returns the number of attempts that failed."""
+    waiting = collections.deque((0, member) for member in members)
+    outside, failures = len(members), 0
     deadline = time.monotonic() + 600
-    while len(inside) < len(sessions):
-        check(time.monotonic() < deadline, "only %d of %d clients got in" % (len(inside), len(sessions)))
-        if not selector.get_map():
-            for session in waiting:
-                begin(session)
-            waiting = []
-        for key, _ in selector.select(1):
-            s, (session, greeted) = selector.unregister(key.fileobj).fileobj, key.data
-            try:
-                if not isinstance(s, ssl.SSLSocket):
-                    s = context.wrap_socket(s, server_hostname="127.0.0.1", session=session, do_handshake_on_connect=False)
-                if not greeted:
-                    s.do_handshake()
-                    greeted = s.send(native.frame(native.HELLO, b"", b"", correlation=1)) > 0
-                if not s.recv(4096):
-                    raise ConnectionError("closed")
-                inside.append(s)
-            except ssl.SSLWantReadError:
-                selector.register(s, selectors.EVENT_READ, (session, greeted))
-            except OSError:
-                failures += 1
-                s.close()
-                waiting.append(session)
-    selector.close()
-    return inside, failures
+    with selectors.DefaultSelector() as selector:
+        while outside > 0:
+            now = time.monotonic()
+            check(now < deadline, "%d of %d clients did not get in" % (outside, len(members)))
+            while waiting and waiting[0][0] < now and time.monotonic() < now + 0.01:
+                member = waiting.popleft()[1]
+                selector.register(member.connect(port), selectors.EVENT_WRITE, member)
+            for key, _ in selector.select(0.01):
+                member = key.data
+                try:
+                    if key.events == selectors.EVENT_WRITE:
+                        member.socket.send(member.hello)
+                        selector.modify(member.socket, selectors.EVENT_READ, member)
+                    elif member.read():
+                        selector.unregister(member.socket)
+                        outside -= 1
+                except OSError:
+                    failures += 1
+                    selector.unregister(member.socket).fileobj.close()
+                    waiting.append((time.monotonic() + 1, member))
+    return failures
 
 
 def crowd(smith, clients):
@@ -157,15 +188,16 @@ def crowd(smith, clients):
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # this process has enough to do
     sessions = [None] * clients
     for when in ("first", "after a restart"):
+        members = [Member(context, session) for session in sessions]
         begin, before = time.monotonic(), node.rss()
-        inside, failures = storm(context, node.client_port, sessions)
-        resumed = sum(s.session_reused for s in inside)
+        failures = storm(node.client_port, members)
+        resumed = sum(member.tls.session_reused for member in members)
         say("%s: %d clients are in after %.1f s, %d with a ticket, %d attempts failed; %d KB each" %
             (when, clients, time.monotonic() - begin, resumed, failures, (node.rss() - before) // clients // 1000))
-        sessions = [s.session for s in inside]
+        sessions = [member.tls.session for member in members]
         node.kill()
-        for s in inside:
-            s.close()
+        while members:
+            members.pop().socket.close()
         node.start()
         wait_until("the node is back", lambda: smith.greets(node, context))
     check(resumed >= clients - failures, "tickets do not outlive a restart")
@@ -177,12 +209,13 @@ def main():
     parser.add_argument("--build-dir", default="build/release")
     parser.add_argument("--seconds", type=int, default=600)
     parser.add_argument("--rate", type=int, default=1500, help="hostile connections a second")
+    parser.add_argument("--flood", type=int, default=20, help="seconds of flood in each pair")
+    parser.add_argument("--load", type=int, default=300, help="records a second beside the flood")
     parser.add_argument("--clients", type=int, default=10000)
     args = parser.parse_args()
     allow_many_files()
-    nodes, config = (3, {}) if args.what == "hostile" else (1, PATIENT)
     try:
-        with Locksmith.of_new_cluster(os.path.abspath(args.build_dir), nodes, config) as smith:
+        with Locksmith.of_new_cluster(os.path.abspath(args.build_dir), 3 if args.what == "hostile" else 1, SMALL_CACHE) as smith:
             smith.encrypt()
             if args.what == "hostile":
                 hostile(smith, args)

@@ -124,12 +124,30 @@ def replace_authority(smith, old):
     return new
 
 
+def foreign_files(smith):
+    """Node 3 gets the files of another cluster: first only certificate and key, then all."""
+    node = smith.cluster.nodes[3]
+    smith.run("cluster cert --dir foreign --node 3=elsewhere.example.com")
+    foreign, own = pathlib.Path(smith.cluster.dir, "foreign", "node-3"), pathlib.Path(node.data_dir, "tls")
+    for name in "node.crt", "node.key":
+        shutil.copy(foreign / name, own)
+    wait_until("they are refused", lambda: re.search("certificate_refused for=clients .*do not accept it", node.log()), 60)
+    check(smith.greets(node, smith.context()), "clients see the foreign certificate")
+    shutil.copy(foreign / "nodes-ca.crt", own)
+    wait_until("the log warns", lambda: "certificate_foreign" in node.log(), 60)
+    for words in "refuses the certificate of node", "does not name this host":
+        smith.until("cluster check", words, "plain")
+    smith.copy_certificates([node])
+    check("certificate" not in smith.attempt("cluster check", "plain")[1], "good files are reported")
+
+
 def unlock(smith, old):
     smith.set("tls=accepted authentication=optional authorization=off peers.tls=preferred")
     wait_until("all nodes take plaintext", lambda: all(smith.greets(n, None) for n in smith.cluster.nodes.values()), 60)
     new = Program(smith, "plain")
     smith.run("config set tls=off", status=1, says="would lock out")
     old.end()
+    foreign_files(smith)
     smith.set("tls=off authentication=off peers.tls=off")
     smith.wait_links(False)
     return new

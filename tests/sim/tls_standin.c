@@ -192,10 +192,16 @@ static void session_end(struct tls_session *session)
     put(session, END, "", 1);
 }
 
+/* These certificates have no hosts, and sessions ask for none. */
+static bool names_host(const struct tls_context *context, const char *host)
+{
+    return true;
+}
+
 void standin_init(struct standin *s)
 {
-    *s = (struct standin){.library = {read_file, context_new, context_free, session_new, session_free, handshake,
-                                      session_read, session_write, session_end}};
+    *s = (struct standin){.library = {read_file, context_new, context_free, names_host, session_new, session_free,
+                                      handshake, session_read, session_write, session_end}};
 }
 
 void standin_certify_node(struct standin *s, unsigned node, uint64_t authority, int64_t until_ms)
