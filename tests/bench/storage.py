@@ -199,24 +199,24 @@ def replay(args):
             statistics.median(shared) / statistics.median(alone), b.read_cold("old0")["mb_per_second"]))
 
 
-def update_table(b, topic, update):
+def update_table(b, topic, times, update):
     """@update() writes each key once. Returns a text about the size of @topic, which is looked at all the time."""
     update()
     time.sleep(2)  # for a producer that lingers
     sizes = [b.bytes_of(topic)]
     begin = time.monotonic()
     with beside(lambda: sizes.append(b.bytes_of(topic)), pause_s=0.1):
-        for _ in range(99):
+        for _ in range(times - 1):
             update()
     return "%.1f million records/s, %d passes; live: %.1f MB; the topic had at most %.2f times that" % (
-        99 / (time.monotonic() - begin), b.metric("compactions_total"), sizes[0] / 1e6, max(sizes) / sizes[0])
+        (times - 1) / (time.monotonic() - begin), b.metric("compactions_total"), sizes[0] / 1e6, max(sizes) / sizes[0])
 
 
 def table(args):
     lines = table_lines(1000000)
     with nodes(args, 1) as b:
         b.topic("table", 4, "cleanup.policy=compact")
-        text = update_table(b, "table", lambda: b.write_table(lines))
+        text = update_table(b, "table", args.updates, lambda: b.write_table(lines))
         print("%s; a restore reads %.2f records per key" % (text, b.read_cold("table")["records"] / 1e6))
 
 
@@ -234,7 +234,7 @@ def streams(args):
         b.topic("updates", 4)
         with Java("-Xmx1g", "-XX:TieredStopAtLevel=4", os.path.join(PROGRAMS, "Table.java"), b.cluster.kafka_bootstrap(),
                   b.cluster.dir + "/state", stdout=subprocess.PIPE) as program:
-            print(update_table(b, "table-store-changelog", update), flush=True)
+            print(update_table(b, "table-store-changelog", args.updates, update), flush=True)
             program.kill()
             program.start()
             print("a restore reads %.2f records per key" % (int(said(b"restored").split()[1]) / 1e6))
@@ -314,6 +314,7 @@ def main():
     parser.add_argument("--file-bytes", default="8M", help="through: log.file.bytes; 1/256 of the log, like the defaults")
     parser.add_argument("--rounds", type=int, default=11, help="replay: turns with and without readers")
     parser.add_argument("--replay-bytes", help="replay: log.replay.bytes.per.second")
+    parser.add_argument("--updates", type=int, default=100, help="table, streams: of each key")
     parser.add_argument("--minutes", type=int, default=10)
     parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
     args = parser.parse_args()

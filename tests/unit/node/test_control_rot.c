@@ -407,6 +407,73 @@ static void nobody_names_a_stopped_leader_without_a_successor(void **state)
     fleet_close(&cl);
 }
 
+/* ---- the same partition, when its work in the background meets producers ---- */
+
+static struct control *leader_control(struct sim_node **machine)
+{
+    struct fleet_node *n = fleet_node(&cl, cluster_leader_of(cl.nodes[0].control->cluster, partition, NULL));
+
+    *machine = n->machine;
+    return n->control;
+}
+
+static bool compacts(struct fleet *fleet, void *shard)
+{
+    return ((struct shard *)shard)->compactor.pass != NULL;
+}
+
+static void producers_wait_for_a_pass_and_lose_nothing(void **state)
+{
+    struct sim_node *machine;
+    struct control *c;
+    struct partition *p;
+    int64_t end;
+
+    build();
+    c = leader_control(&machine);
+    p = partition_find(shards_at(c->shards, 0), partition);
+    end = partition_fsm_high_watermark(p->fsm) + 400;
+    for (unsigned i = 0; i < 400; i++) {
+        assert_true(sim_node_call(machine, produce, c));
+        assert_true(i != 100 || fleet_run_until(&cl, compacts, p->replica.shard, 60000));
+    }
+    assert_true(p->replica.shard->stats.compaction_holds > 0 && !list_empty(&p->waiting));
+    fleet_run(&cl, 2000);
+    assert_int_equal(partition_fsm_high_watermark(p->fsm), end);
+    fleet_close(&cl);
+}
+
+static uint32_t piece_bytes, pause_ms;
+
+static void read_twice(struct env *env, void *data)
+{
+    struct shards *shards = ((struct control *)data)->shards;
+    struct partition *quiet = partition_find(shards_at(shards, 0), partition + 1);
+
+    shards->replay_bytes_per_s = 1u << 20;
+    piece_bytes = replay_piece(quiet, 1u << 20);
+    assert_int_equal(replay_pause_ms(quiet, piece_bytes), 0);
+    pause_ms = replay_pause_ms(quiet, piece_bytes);
+}
+
+static void old_readers_yield_only_while_producers_are_busy(void **state)
+{
+    struct sim_node *machine;
+    struct control *c;
+
+    build();
+    c = leader_control(&machine);
+    assert_true(sim_node_call(machine, read_twice, c));
+    write_batches(100);
+    assert_true(sim_node_call(machine, read_twice, c));
+    assert_int_equal(piece_bytes, 256u << 10);
+    assert_in_range(pause_ms, 150, 190); /* 1 MiB/s, and 0.5 MB/s that are written */
+    fleet_run(&cl, 1000);
+    assert_true(sim_node_call(machine, read_twice, c));
+    assert_true(piece_bytes == 1u << 20 && pause_ms == 0);
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +481,8 @@ int main(void)
         cmocka_unit_test(rot_before_a_start_heals),
         cmocka_unit_test(rot_in_a_running_node_heals_in_place),
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
+        cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
+        cmocka_unit_test(old_readers_yield_only_while_producers_are_busy),
         cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
     return cmocka_run_group_tests(tests, find_regions, NULL);
