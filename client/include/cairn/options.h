@@ -48,7 +48,8 @@
  *   linger_ms                how long a record may wait for more records, to share a batch with them. It waits only
  *                            while earlier batches of its partition have no answer yet; otherwise it is sent at once.
  *                            Records without a key go to another partition after each batch; they wait for the answer
- *                            to the last batch, whichever partition it went to. Default: 5
+ *                            to the last batch, whichever partition it went to. While 1,024 batches have no answer, all
+ *                            further ones wait their turn, and grow. Default: 5
  *   batch_size_bytes         a batch of this size is sent without waiting longer. Default: 262144
  *   buffer_max_bytes         memory for all batches that have no answer yet. Default: 67108864
  *   compression              none, gzip, snappy, lz4 or zstd. Default: none

@@ -177,6 +177,9 @@ static void accum_ready(struct accum *a, struct producer_partition *p, bool *wak
     if (list_empty(&p->ready_link)) {
         list_push_back(&a->ready, &p->ready_link);
     }
+    if (a->under_way >= PRODUCER_WINDOW_BATCHES) {
+        return; /* an answer or the tick wakes the sender */
+    }
     if (!list_empty(&p->sealed)) {
         accum_want(a, 0, wake);
     } else if (p->open != NULL) {
@@ -226,7 +229,7 @@ static int accum_open(struct accum *a, struct producer_partition *p, size_t need
     if (need > RECORD_BATCH_SIZE_MAX || need > a->config.buffer_max_bytes) {
         return ERR_TOO_BIG;
     }
-    while (capacity < p->arena_hint) {
+    while (capacity < p->arena_hint && p->arena_hint > PRODUCER_ARENA_GUESS_BYTES) {
         capacity *= 2;
     }
     if (capacity > a->config.batch_size_bytes) {
@@ -314,6 +317,9 @@ static int accum_make_room(struct accum *a, struct producer_partition *p, const 
     int rv;
 
     if (p->open != NULL && !accum_grow(a, p->open, need)) {
+        if (a->under_way >= PRODUCER_WINDOW_BATCHES && p->open->builder.position + need <= a->config.batch_size_bytes) {
+            return ERR_BUFFER_FULL; /* rather wait for memory than begin one more small batch */
+        }
         accum_seal(p);
         accum_ready(a, p, wake);
     }
@@ -385,13 +391,14 @@ bool accum_flushed(const struct accum *a, uint64_t number)
     return list_empty(&a->all) || list_entry(a->all.next, struct batch, all_link)->number >= number;
 }
 
-static void accum_take(struct producer_partition *p, struct list *out)
+static void accum_take(struct accum *a, struct producer_partition *p, struct list *out)
 {
     struct batch *b = list_entry(list_pop_front(&p->sealed), struct batch, link);
 
     b->state = BATCH_QUEUED;
     list_push_back(out, &b->link);
     p->room--;
+    a->under_way++;
 }
 
 uint64_t accum_drain(struct accum *a, uint64_t now_ns, struct list *out)
@@ -402,15 +409,18 @@ uint64_t accum_drain(struct accum *a, uint64_t now_ns, struct list *out)
         struct producer_partition *p = list_entry(pos, struct producer_partition, ready_link);
         uint64_t due_ns;
 
+        if (a->under_way >= PRODUCER_WINDOW_BATCHES) {
+            break; /* the nodes have enough to do, so let the other batches grow */
+        }
         while (p->room > 0 && !list_empty(&p->sealed)) {
-            accum_take(p, out);
+            accum_take(a, p, out);
         }
         if (p->room > 0 && p->open != NULL) {
             due_ns = accum_due(a, p);
             if (due_ns <= now_ns) {
                 accum_turn(a, p);
                 accum_seal(p);
-                accum_take(p, out);
+                accum_take(a, p, out);
             } else {
                 wake_ns = due_ns < wake_ns ? due_ns : wake_ns;
             }
@@ -428,6 +438,7 @@ void accum_unstick(struct accum *a)
     struct accum_topic *t;
     struct accum_topic *next;
 
+    a->under_way = 0;
     HASH_ITER (hh, a->topics, t, next) {
         bool full = t->partition_count > 1 && t->partitions[t->sticky]->room == 0;
         uint32_t begin = (uint32_t)rng_below(&a->rng, t->partition_count);
@@ -487,6 +498,7 @@ void accum_abort(struct accum *a, const struct accum_topic *t, int status)
 
 void accum_give_room(struct accum *a, struct producer_partition *p, unsigned batches)
 {
+    a->under_way -= batches < a->under_way ? batches : a->under_way;
     p->room += batches;
     assert(p->room <= a->config.in_flight_max);
     if (list_empty(&p->ready_link) && (p->open != NULL || !list_empty(&p->sealed))) {

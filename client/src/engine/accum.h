@@ -102,6 +102,7 @@ struct accum {
     unsigned free_count;
     uint64_t number_next;
     uint64_t used_bytes; /* arenas */
+    unsigned under_way;  /* see PRODUCER_WINDOW_BATCHES */
     unsigned waiters;    /* threads that wait for room in the buffer */
     unsigned flushing;   /* threads that wait until all batches have ended */
     struct list topics_wanted; /* topics that get records but are not known, or do not exist */
@@ -160,7 +161,7 @@ bool accum_flushed(const struct accum *a, uint64_t number);
 /* Move the batches that the sender has room for to @out. Returns when to look again. */
 uint64_t accum_drain(struct accum *a, uint64_t now_ns, struct list *out);
 /* Called from time to time: records without a key get another partition if theirs accepts none, for example while it
- * has no leader. */
+ * has no leader. And batches that are under way hold back no others any more. */
 void accum_unstick(struct accum *a);
 /* End the batches that have waited longer than the delivery timeout and were not given to the sender. They go to
  * a->expired. */

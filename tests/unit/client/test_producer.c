@@ -753,9 +753,58 @@ static void an_unknown_batch_in_the_middle_does_not_keep_the_old_epoch(void **st
     world_close(&w);
 }
 
+static uint64_t time_stands(struct producer_host *host)
+{
+    return 0;
+}
+
+/* Takes what the sender may have now, and returns the number of records in it. */
+static unsigned drain(struct accum *a)
+{
+    struct list out;
+    unsigned records = 0;
+
+    list_init(&out);
+    (void)accum_drain(a, 0, &out);
+    while (!list_empty(&out)) {
+        struct batch *b = list_entry(list_pop_front(&out), struct batch, link);
+        records += (unsigned)b->builder.count;
+        accum_settle(a, b);
+    }
+    return records;
+}
+
+static void batches_grow_while_many_are_under_way(void **state)
+{
+    struct producer_host host = {.now_ns = time_stands};
+    struct accum_record r = {.topic = "t", .key_length = -1, .value = "x", .value_length = 1};
+    struct producer_config config;
+    struct accum a;
+    bool wake;
+
+    producer_config_init(&config);
+    config.accum.linger_ms = 0;
+    accum_init(&a, &host, NULL, &config.accum, 1);
+    assert_int_equal(accum_append(&a, &r, &wake), ERR_LEADER_NOT_READY);
+    assert_int_equal(accum_topic_update(&a, a.topic_last, PRODUCER_WINDOW_BATCHES + 2, 0), 0);
+    for (; r.partition < PRODUCER_WINDOW_BATCHES + 2; r.partition++) {
+        assert_int_equal(accum_append(&a, &r, &wake), 0);
+    }
+    assert_int_equal(drain(&a), PRODUCER_WINDOW_BATCHES);
+    r.partition = PRODUCER_WINDOW_BATCHES;
+    assert_int_equal(accum_append(&a, &r, &wake), 0);
+    assert_int_equal(drain(&a), 0);
+    accum_give_room(&a, a.topic_last->partitions[0], 1);
+    assert_int_equal(drain(&a), 2);
+    accum_unstick(&a); /* a node that does not answer holds back the others only until the next tick */
+    assert_int_equal(drain(&a), 1);
+    accum_close(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(batches_grow_while_many_are_under_way),
         cmocka_unit_test(calm_cluster_acknowledges_everything_in_order),
         cmocka_unit_test(partitions_of_one_leader_share_a_request),
         cmocka_unit_test(a_refused_batch_fails_and_those_behind_it_do_not),
