@@ -80,6 +80,8 @@ bool service_has_started(struct service *s, struct service_wait *w);
 /* Answers that name leaders wait for so long if a partition has none. After the death of a leader its successor is there
  * sooner, and clients that are told of no leader come back much later. */
 #define SERVICE_LEADER_TIMEOUT_MS 150u
+/* The same for produce. It is shorter, because the answers for other partitions wait, too. */
+#define SERVICE_SUCCESSOR_TIMEOUT_MS 50u
 
 /* ---- produce ------------------------------------------------------------------------------------------------------ */
 
@@ -109,6 +111,7 @@ struct service_produce {
     uint64_t deadline_ms;
     /* in the service's list of unanswered requests, or of answered ones whose shards have not finished */
     struct list link;
+    struct service_wait successors;
     struct service_produce_part parts[];
 };
 struct service_produce *service_produce_new(uint32_t parts) MUST_USE; /* NULL: out of memory */

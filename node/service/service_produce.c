@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/service/service_internal.h"
+#include "node/service/service_view.h"
 
 struct service_produce *service_produce_new(uint32_t parts)
 {
@@ -58,17 +59,48 @@ static void answer(struct service_produce *p)
     p->done(p);
 }
 
+/* Whether each part that came to the wrong node can name a leader that serves. */
+static bool name_successors(struct service *s, struct service_wait *wait)
+{
+    struct service_produce *p = container_of(wait, struct service_produce, successors);
+    bool all = true;
+
+    for (uint32_t i = 0; i < p->n; i++) {
+        struct partition_produce *op = &p->parts[i].op;
+        uint64_t term;
+        if (op->error == ERR_NOT_LEADER) {
+            service_complete_where(s, op->group, &op->where);
+            all = all && service_leader_of(s, op->group, &term) != 0 && term >= op->where.leader_epoch;
+        }
+    }
+    return all;
+}
+
+static void end(struct service_wait *wait, int error)
+{
+    struct service_produce *p = container_of(wait, struct service_produce, successors);
+
+    if (!p->answered) {
+        answer(p);
+    }
+    list_remove(&p->link);
+    service_produce_free(p);
+}
+
+/* In a hand-over, the successor serves a few milliseconds later. A client that is told its name goes there at once. One
+ * that is told of no leader pauses first, Java's for 100 ms. */
 static void release_one(struct service_produce *p)
 {
     p->pending--;
     if (p->pending > 0) {
         return;
     }
-    if (!p->answered) {
-        answer(p);
+    p->successors.holds = name_successors;
+    p->successors.done = end;
+    if (p->answered || name_successors(p->service, &p->successors) ||
+        !service_await(p->service, &p->successors, SERVICE_SUCCESSOR_TIMEOUT_MS)) {
+        end(&p->successors, 0);
     }
-    list_remove(&p->link);
-    service_produce_free(p);
 }
 
 static void part_done(struct shard_op *op)

@@ -271,6 +271,24 @@ static void who_is_asked_in_error_names_the_leader(void **state)
     assert_int_equal(epoch_end(1, -1).error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
 }
 
+static void a_refusal_waits_for_the_successor(void **state)
+{
+    unsigned old = k.at;
+    uint8_t batch[BATCH_ROOM];
+    size_t length = door_batch(batch, sizeof batch, -1, 0, 0, 10, 1000);
+    struct kafka_produce_response_partition p;
+
+    kafka_door_close(&k);
+    kafka_door_open(&k, &d, old % 3 + 1);
+    door_run(&d, 3000);
+    door_kill(&d, old);
+    door_run(&d, 2);
+    p = produce(NEWEST, "t", 0, -1, batch, length);
+    assert_int_equal(p.error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
+    assert_in_range(p.current_leader.leader_id, 1, 3);
+    assert_int_not_equal(p.current_leader.leader_id, old);
+}
+
 static void deleted_records_are_gone_also_after_a_restart(void **state)
 {
     for (int i = 0; i < 5; i++) {
@@ -558,6 +576,7 @@ int main(void)
         TEST(offsets_by_time_end_start_and_newest),
         cmocka_unit_test_setup_teardown(epochs_end_where_the_next_begins, setup_three, teardown),
         cmocka_unit_test_setup_teardown(who_is_asked_in_error_names_the_leader, setup_three, teardown),
+        cmocka_unit_test_setup_teardown(a_refusal_waits_for_the_successor, setup_three, teardown),
         TEST(deleted_records_are_gone_also_after_a_restart),
         TEST(producers_get_ids_and_epochs),
         TEST(configs_are_set_and_told),
