@@ -323,6 +323,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .memory_pressure_bytes = params->peer_receive_max_bytes / 8 * 5,
         .election_timeout_ms = params->election_timeout_ms,
         .heartbeat_ms = params->heartbeat_ms,
+        .crowd_groups = params->crowd_groups,
         .clock = &c->clock.shared,
         .snapshots = params->snapshots,
         .snapshots_allowed = &c->metadata.snapshots_allowed,

@@ -63,6 +63,7 @@ struct cluster_params {
     uint64_t peer_receive_max_bytes;
     uint32_t election_timeout_ms; /* 0: the default */
     uint32_t heartbeat_ms;
+    uint32_t crowd_groups; /* see struct group_host_params */
     struct group_snapshot_limits snapshots;
     const struct coordinator_config *groups; /* settings of consumer groups; NULL: the defaults */
     uint64_t replay_bytes_per_s;             /* see node/shard/replay.h; 0: no limit */

@@ -64,6 +64,7 @@ struct shards_params {
     uint64_t memory_pressure_bytes; /* if the pool has given out more than this, caches shrink; 0: never */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
+    uint32_t crowd_groups;           /* see struct group_host_params */
     const struct group_clock *clock; /* gives entries their time; the caller keeps it until the shards are closed */
     struct group_snapshot_limits snapshots;
     const _Atomic bool *snapshots_allowed; /* see struct group_host_params */

@@ -185,6 +185,9 @@ enum core_catch_up_status core_catch_up_status(const struct core *core, uint64_t
 int core_transfer(struct core *core, uint64_t replica) MUST_USE;
 uint64_t core_transferee(const struct core *core);
 
+/* A hint to the processor: the core is about to be used. */
+void core_prefetch(const struct core *core);
+
 /* Report that all writes up to and including @sequence are durable.
  * Errors: ERR_INVALID there is no such write, or it was already reported; ERR_SHUTDOWN. */
 int core_persisted(struct core *core, uint64_t sequence) MUST_USE;

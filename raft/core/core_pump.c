@@ -3,7 +3,27 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 #include "raft/core/core_internal.h"
+
+void core_prefetch(const struct core *core)
+{
+    const struct raft *r = &core->raft;
+
+    prefetch(core, offsetof(struct core, config.members[3]));
+    prefetch(core->config_seen, 2 * PREFETCH_LINE_BYTES);
+    prefetch(&core->changes, sizeof(*core) - offsetof(struct core, changes));
+    prefetch(r->trail.records, 1);
+    prefetch(r->configuration.servers, 2 * PREFETCH_LINE_BYTES);
+    prefetch(r->messages, 3 * PREFETCH_LINE_BYTES);
+    prefetch(core->writes, 2 * PREFETCH_LINE_BYTES);
+    prefetch(core->changes, 1);
+    if (r->state == RAFT_LEADER) {
+        prefetch(r->leader_state.progress, 4 * PREFETCH_LINE_BYTES);
+    } else if (r->state == RAFT_FOLLOWER) {
+        prefetch(r->follower_state.current_leader.address, 1);
+    }
+}
 
 int core_enter(struct core *core)
 {

@@ -71,6 +71,7 @@ struct group_host_params {
     uint32_t node; /* own node id: "node.replica" */
     uint32_t election_timeout_ms; /* 0: CORE_ELECTION_TIMEOUT_MS */
     uint32_t heartbeat_ms;        /* 0: CORE_HEARTBEAT_MS */
+    uint32_t crowd_groups;        /* with so many groups, heartbeats are saved (sleep.c). 0: CROWD_GROUPS */
     const struct group_clock *clock; /* NULL: the wall clock */
     struct group_throttle *throttle; /* of bulk copies (copy.h); NULL: none */
     struct group_snapshot_limits snapshots;

@@ -1,5 +1,6 @@
 /* Runs all groups of a shard: their turns, their messages, and the close. */
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 #include "raft/group/internal.h"
 
 #include <assert.h>
@@ -39,6 +40,21 @@ void group_dirty(struct group *g)
     if (list_empty(&g->dirty_link)) {
         list_push_back(&g->host->dirty, &g->dirty_link);
         env_wake(g->host->env);
+    }
+}
+
+void group_prefetch(const struct group *g)
+{
+    if (g->host->table.n < CROWD_GROUPS || g->core == NULL) {
+        return;
+    }
+    prefetch(g, sizeof(*g));
+    prefetch(g->peers, sizeof(*g->peers));
+    prefetch(g->wal, 4 * PREFETCH_LINE_BYTES);
+    prefetch(g->data, 4 * PREFETCH_LINE_BYTES);
+    core_prefetch(g->core);
+    if (g->peers != NULL) {
+        prefetch(g->peers->next, sizeof(*g->peers));
     }
 }
 
@@ -101,7 +117,9 @@ static void on_turn(struct env_hook *hook)
         }
         list_splice_back(&dirty, &host->dirty);
         while ((node = list_pop_front(&dirty)) != NULL) {
-            group_turn(list_entry(node, struct group, dirty_link), &budget);
+            struct group *g = list_entry(node, struct group, dirty_link);
+            group_prefetch(g);
+            group_turn(g, &budget);
         }
     }
     windows_turn(host);
@@ -362,6 +380,9 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
     int rv;
 
     host->stats.messages_in++;
+    if (g != NULL) {
+        group_prefetch(g);
+    }
     if (word_is_message(header, size)) {
         word_receive(host, node, group, header, size);
         return;

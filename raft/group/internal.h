@@ -186,6 +186,8 @@ struct group {
     struct group_peer *peers;
     uint64_t wheel_tick;
     uint64_t stand_ms; /* the leader has died: when to stand for election; 0: not */
+    uint64_t batch_ms; /* on a crowded host: when the log got its last entry, if that is a batch; else 0 */
+    uint64_t lull_ms;  /* the core is not ticked before this time */
     enum group_state state;
     uint8_t reserve_percent;
     int fail_err;
@@ -195,6 +197,8 @@ struct group {
     struct list link; /* of host.groups */
     struct list stand_link; /* of host.standing */
     uint64_t stand_term;    /* at the leader's death: in a later term another replica has stood */
+    uint8_t stand_put_off;  /* times, since the leader's death */
+    uint32_t back_off_ms;   /* how long this candidate waits after its last refusal; 0: it was not refused */
     struct {
         uint64_t at_ms; /* 0: none */
         uint64_t term;
@@ -269,7 +273,8 @@ enum word_type {
     WORD_SLEEP,       /* the leader has no work, and its log ends with @last */
     WORD_ASLEEP,      /* the sender has the same log, and sleeps */
     WORD_ASK_CLEANED,
-    WORD_CLEANED /* @last is the sender's group_cleaned() */
+    WORD_CLEANED, /* @last is the sender's group_cleaned() */
+    WORD_LED      /* to a candidate: the sender has a leader that lives. Older programs ignore it */
 };
 struct word {
     uint8_t type;
@@ -289,6 +294,7 @@ struct group_host {
     struct list groups;
     struct list dirty;
     struct list standing; /* groups that stand for election now, or wake */
+    uint64_t voted_ms;    /* when a group last stood, or was asked for its vote */
     struct transport_life nodes[TRANSPORT_PEERS_MAX]; /* what is known of the other nodes */
     size_t nodes_n;
     bool by_nodes; /* the programs of all nodes go by it */
@@ -327,6 +333,7 @@ struct group_host {
 
 /* host.c */
 void group_dirty(struct group *g);
+void group_prefetch(const struct group *g); /* it is about to be used */
 void host_now(struct group_host *host); /* reads the clock, once per turn */
 void host_unref(struct group_host *host);
 /* Whether a message from @node is for this replica, and its sender lives there. */
@@ -352,8 +359,13 @@ void stand_after_vote(struct group *g, const struct core_message *m);          /
 /* The node of the leader has died or is silent. If this is not sure, the group only votes for others. */
 void stand_leader_gone(struct group *g, uint64_t leader, bool is_sure);
 void stand_leader_resigned(struct group *g, const struct word *word);
+void stand_refused(struct group *g); /* a voter has said that its leader lives */
 
 /* sleep.c */
+bool host_is_crowded(const struct group_host *host);
+void lull_written(struct group *g, const struct core_write *write);
+bool lull_lasts(struct group *g); /* its timer has fired. True: the core needs no tick before g->lull_ms */
+void lull_end(struct group *g);   /* also ends a candidate's back-off. Call group_after() afterwards */
 void group_wake(struct group *g);                               /* it has work */
 void sleep_try(struct group *g);                                /* after a leader's tick */
 void sleep_asked(struct group *g, const struct word *word);     /* the leader says that there is no work */
@@ -363,6 +375,7 @@ void sleep_answered(struct group *g, const struct word *word); /* a follower sle
 bool word_is_message(const uint8_t *header, size_t size);
 void word_receive(struct group_host *host, uint32_t node, uint64_t group, const uint8_t *header, size_t size);
 void word_say(struct group *g, enum word_type type, const struct core_member *to);
+void words_led(struct group *g, uint64_t candidate);
 void words_stopped_leading(struct group *g); /* tells all others */
 /* The timer of this replica is due. If it follows a leader whose node lives, it asks there, and waits again. */
 bool words_ask_leader(struct group *g);

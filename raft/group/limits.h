@@ -8,6 +8,12 @@
 #define TURN_ELECTIONS 500          /* elections that begin in one turn after the death of a node */
 #define ASKS_MAX 5                  /* a leader that answers none of these does not work, although its node lives */
 #define SLEEP_AFTER_MS 2000         /* a group without work for this long sleeps */
+#define CROWD_GROUPS 500            /* a host with so many groups is crowded */
+#define LULL_MS 1000                /* there, a leader sends no heartbeat for so long after a batch, ... */
+#define LULL_FOLLOWER_MS 1500       /* ... and a follower misses none */
+#define STAND_PUT_OFF_MAX 6         /* times that a follower waits another STAND_GAP_MS, while elections are queued */
+#define REFUSED_FIRST_MS 1000       /* a candidate that was refused for a living leader waits so long, ... */
+#define REFUSED_MAX_MS 30000        /* ... and twice as long each time, up to this */
 #define CONFIRMED_MS 400            /* half of what the others wait before they elect another leader (TRANSPORT_SILENT_MS) */
 #define TIME_JUMP_MAX_MS 86400000   /* a node alone since its start does not take its groups' time further ahead */
 #define STAND_GAP_MS 100            /* after a leader's death its followers stand for election so long after each other */

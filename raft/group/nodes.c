@@ -88,6 +88,10 @@ static void follow_change(struct group *g, const struct change *change)
     if (g->state != GROUP_OPEN || g->fail_err != 0 || core_failed(g->core)) {
         return;
     }
+    if (g->back_off_ms != 0 || (g->leading && g->batch_ms != 0 && !nodes_majority_lives(g))) {
+        lull_end(g);
+        group_after(g);
+    }
     if (core_role(g->core) == CORE_LEADER) {
         if (g->asleep && has_member_on(g, change->node) &&
             ((nodes_lives(g->host, change->node) && !MUTANT(RETURN_WAKES_NOBODY)) || !nodes_majority_lives(g))) {

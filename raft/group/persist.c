@@ -97,6 +97,7 @@ void group_persist(struct core *core, const struct core_write *cw)
         return; /* an earlier write could not be queued, so no later one may be */
     }
     group_wake(g);
+    lull_written(g, cw);
     w = write_new(g->host, g, (uint32_t)cw->n);
     if (w == NULL) {
         g->state = GROUP_BROKEN;
@@ -133,6 +134,7 @@ void group_written(struct wal_write *write)
     if (!current) {
         return;
     }
+    group_prefetch(g);
     host_now(g->host);
     if (sequence == 0) {
         assert(g->state == GROUP_CREATING);

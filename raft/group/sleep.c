@@ -2,7 +2,10 @@
  *
  * A leader without work says so to its followers. Each one sleeps if it has everything that the leader has, durable
  * and committed. When all have answered, the leader sleeps. After that, the followers go by the leader's node
- * (nodes.c). */
+ * (nodes.c).
+ *
+ * If thousands of groups get a batch now and then, none sleeps, and their heartbeats cost more than their batches. So
+ * on a crowded host a lull follows each batch: the cores are not ticked, though nobody has agreed on it. */
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
 
@@ -48,8 +51,9 @@ static bool members_may_sleep(const struct group *g)
 static bool may_sleep(const struct group *g)
 {
     return g->host->by_nodes && !g->wakeful && group_still_leads(g) && g->ready &&
-           g->host->now_ms - g->worked_ms >= SLEEP_AFTER_MS && core_transferee(g->core) == 0 &&
-           g->host->now_ms >= g->snapshots.held_ms && is_idle(g) && members_may_sleep(g);
+           g->host->now_ms - g->worked_ms >= (g->batch_ms != 0 ? LULL_MS : SLEEP_AFTER_MS) &&
+           core_transferee(g->core) == 0 && g->host->now_ms >= g->snapshots.held_ms && is_idle(g) &&
+           members_may_sleep(g);
 }
 
 /* The leader sleeps when everybody on a living node does. */
@@ -105,6 +109,41 @@ void sleep_answered(struct group *g, const struct word *word)
         peer->asleep = true;
         fall_asleep(g);
     }
+}
+
+bool host_is_crowded(const struct group_host *host)
+{
+    return host->by_nodes &&
+           host->table.n >= (host->params.crowd_groups != 0 ? host->params.crowd_groups : CROWD_GROUPS);
+}
+
+void lull_end(struct group *g)
+{
+    g->batch_ms = 0;
+    g->lull_ms = 0;
+    g->back_off_ms = 0;
+}
+
+void lull_written(struct group *g, const struct core_write *write)
+{
+    lull_end(g);
+    if (write->n > 0 && write->entries[write->n - 1]->kind == ENTRY_BATCH && host_is_crowded(g->host)) {
+        g->batch_ms = g->host->now_ms;
+        g->lull_ms = g->batch_ms + CORE_HEARTBEAT_MS; /* then lull_lasts() decides */
+    }
+}
+
+bool lull_lasts(struct group *g)
+{
+    uint64_t end_ms = g->batch_ms + (g->leading ? LULL_MS : LULL_FOLLOWER_MS);
+
+    if (g->batch_ms != 0) {
+        bool is_calm =
+            g->host->now_ms < end_ms && (group_still_leads(g) ? core_transferee(g->core) == 0 && members_may_sleep(g)
+                                                              : nodes_living_leader(g) != NULL);
+        g->lull_ms = is_calm ? end_ms : 0;
+    }
+    return g->host->now_ms < g->lull_ms;
 }
 
 void group_wake(struct group *g)

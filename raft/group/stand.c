@@ -49,6 +49,7 @@ void stand_soon(struct group *g)
 static void stand_now(struct group *g)
 {
     g->stand_ms = g->host->now_ms;
+    g->stand_put_off = STAND_PUT_OFF_MAX;
     g->stand_term = core_term(g->core);
     stand_soon(g);
 }
@@ -68,19 +69,26 @@ static int answer_again(struct group *g)
     return rv;
 }
 
-/* Stand @gaps after now, if this replica votes. */
-static void stand_later(struct group *g, uint32_t gaps)
+static bool votes(const struct group *g)
 {
     const struct core_member *self = core_config_find(core_config(g->core), g->replica);
 
-    if (self == NULL || self->role != CORE_VOTER) {
+    return self != NULL && self->role == CORE_VOTER;
+}
+
+/* Stand @gaps after now, if this replica votes. */
+static void stand_later(struct group *g, uint32_t gaps)
+{
+    if (!votes(g)) {
         return;
     }
+    core_wait_again(g->core); /* its own timer must not upset the order */
     if (gaps == 0) {
         stand_now(g);
         return;
     }
     g->stand_ms = g->host->now_ms + gaps * STAND_GAP_MS;
+    g->stand_put_off = 0;
     g->stand_term = core_term(g->core);
 }
 
@@ -88,10 +96,15 @@ void stand_leader_gone(struct group *g, uint64_t leader, bool is_sure)
 {
     bool refused = g->refused.at_ms != 0 && g->host->now_ms - g->refused.at_ms < STAND_GAP_MS;
     uint32_t before = rank(g, leader);
+    bool is_in_use = !g->asleep;
     int rv = core_forget_dead_leader(g->core);
 
     if (is_sure) {
         stand_later(g, refused && before == 0 ? 1 : before);
+    }
+    if (is_in_use && !list_empty(&g->stand_link)) { /* clients wait for it: before those that slept */
+        list_remove(&g->stand_link);
+        list_push_front(&g->host->standing, &g->stand_link);
     }
     if (rv == 0 && refused) {
         rv = answer_again(g);
@@ -132,6 +145,13 @@ void group_host_node_died(struct group_host *host, uint32_t node, bool is_sure)
     }
 }
 
+/* Thousands of elections take longer than STAND_GAP_MS. While requests for votes keep coming, the replica that is first
+ * in the order has probably not had its turn. */
+static bool elections_are_queued(const struct group_host *host)
+{
+    return host_is_crowded(host) && (!list_empty(&host->standing) || host->now_ms - host->voted_ms < 2 * STAND_GAP_MS);
+}
+
 void stand_due(struct group *g)
 {
     int rv;
@@ -142,6 +162,12 @@ void stand_due(struct group *g)
     /* Another replica was faster, or the owner's timer was. */
     if (core_role(g->core) != CORE_FOLLOWER || core_leader(g->core) != 0 || core_term(g->core) != g->stand_term) {
         g->stand_ms = 0;
+        return;
+    }
+    if (g->stand_put_off < STAND_PUT_OFF_MAX && elections_are_queued(g->host)) {
+        g->stand_put_off++;
+        g->stand_ms = g->host->now_ms + STAND_GAP_MS;
+        core_wait_again(g->core);
         return;
     }
     rv = core_stand(g->core);
@@ -163,24 +189,52 @@ int stand_before_vote(struct group *g, const struct core_message *m)
     return 0;
 }
 
-void stand_after_vote(struct group *g, const struct core_message *m)
+/* Above 0: the candidate's log is longer than this replica's. Below 0: it is shorter. */
+static int compare_logs(const struct group *g, const struct core_vote *vote)
 {
-    const struct core_vote *vote = &m->vote;
     uint64_t last = core_last(g->core);
     uint64_t last_term = core_term_at(g->core, last);
 
-    if (m->type != CORE_VOTE || !vote->pre_vote || core_role(g->core) != CORE_FOLLOWER) {
+    if (vote->last_term != last_term) {
+        return vote->last_term > last_term ? 1 : -1;
+    }
+    return (vote->last_index > last) - (vote->last_index < last);
+}
+
+void stand_after_vote(struct group *g, const struct core_message *m)
+{
+    if (m->type != CORE_VOTE) {
+        return;
+    }
+    g->host->voted_ms = g->host->now_ms;
+    if (g->back_off_ms != 0) {
+        lull_end(g); /* another replica misses the leader, too */
+    }
+    if (!m->vote.pre_vote || core_role(g->core) != CORE_FOLLOWER) {
         return;
     }
     if (core_leader(g->core) != 0) {
         g->refused.at_ms = g->host->now_ms;
         g->refused.version = m->version;
         g->refused.term = m->term;
-        g->refused.vote = *vote;
-    } else if (is_needed(g) &&
-               (vote->last_term < last_term || (vote->last_term == last_term && vote->last_index < last))) {
-        stand_now(g); /* its log is too short: nobody else can win */
+        g->refused.vote = m->vote;
+        /* The candidate may wait long only if this replica can stand in its place. */
+        if (nodes_living_leader(g) != NULL && votes(g) && compare_logs(g, &m->vote) <= 0) {
+            words_led(g, m->from);
+        }
+    } else if (is_needed(g) && compare_logs(g, &m->vote) < 0) {
+        stand_now(g); /* nobody else can win */
     }
+}
+
+void stand_refused(struct group *g)
+{
+    if (core_role(g->core) != CORE_CANDIDATE || g->host->now_ms < g->lull_ms) {
+        return; /* several voters answer one request */
+    }
+    g->back_off_ms = g->back_off_ms == 0 ? REFUSED_FIRST_MS : 2 * g->back_off_ms;
+    g->back_off_ms = g->back_off_ms < REFUSED_MAX_MS ? g->back_off_ms : REFUSED_MAX_MS;
+    g->lull_ms = g->host->now_ms + g->back_off_ms;
 }
 
 void stand_turn(struct group_host *host)
@@ -188,6 +242,7 @@ void stand_turn(struct group_host *host)
     for (uint32_t n = 0; n < TURN_ELECTIONS && !list_empty(&host->standing); n++) {
         struct group *g = list_entry(list_pop_front(&host->standing), struct group, stand_link);
         group_wake(g);
+        host->voted_ms = g->stand_ms != 0 ? host->now_ms : host->voted_ms;
         stand_due(g);
         group_after(g);
     }

@@ -22,6 +22,7 @@ static void on_state_changed(struct core *core)
     struct group *g = core_data(core);
 
     g->state_changed = true;
+    lull_end(g);
     group_wake(g);
     group_dirty(g);
 }
@@ -51,7 +52,8 @@ void group_after(struct group *g)
     }
     if (g->state == GROUP_OPEN) {
         if (!g->asleep) {
-            wheel_file(g, core_timeout_ms(g->core));
+            uint64_t due_ms = core_timeout_ms(g->core);
+            wheel_file(g, due_ms > g->lull_ms ? due_ms : g->lull_ms);
         } else if (g->snapshots.changed) {
             wheel_file(g, g->host->now_ms + CORE_HEARTBEAT_MS); /* group_timer() tries again to cut the log */
         }
@@ -73,7 +75,7 @@ void group_timer(struct group *g)
     if (g->state != GROUP_OPEN) {
         return;
     }
-    if (!g->asleep && core_timeout_ms(g->core) <= host->now_ms && !words_ask_leader(g)) {
+    if (!g->asleep && !lull_lasts(g) && core_timeout_ms(g->core) <= host->now_ms && !words_ask_leader(g)) {
         if (host->by_nodes && nodes_majority_lives(g)) {
             core_keep_leading(g->core); /* on a busy machine answers are late */
         }
@@ -208,6 +210,7 @@ static void mend(struct group *g)
                   (unsigned long long)g->id, (unsigned long long)g->replica, g->reopened + 1);
         group_step_down(g, ERR_UNKNOWN_OUTCOME, ERR_NOT_LEADER);
         group_wake(g);
+        lull_end(g);
         g->generation++;
         core_close(g->core);
         g->core = NULL;

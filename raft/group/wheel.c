@@ -76,6 +76,7 @@ static void run_slot(struct group_host *host, uint64_t tick)
     list_splice_back(&due, &host->slots[tick % WHEEL_SLOTS]);
     while ((node = list_pop_front(&due)) != NULL) {
         struct group *g = list_entry(node, struct group, wheel_link);
+        group_prefetch(g);
         g->wheel_tick = UINT64_MAX;
         group_timer(g);
     }

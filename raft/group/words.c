@@ -63,6 +63,17 @@ void word_say(struct group *g, enum word_type type, const struct core_member *to
     }
 }
 
+/* The candidate may be no member any more. */
+void words_led(struct group *g, uint64_t candidate)
+{
+    const struct group_peer *peer = group_peer(g, candidate);
+    struct word word = {.type = WORD_LED, .from = g->replica, .to = candidate, .term = core_term(g->core)};
+
+    if (peer != NULL && peer->node != 0) {
+        g->host->stats.sends_dropped += say(g->host, peer->node, g->id, &word) != 0;
+    }
+}
+
 void words_stopped_leading(struct group *g)
 {
     const struct core_config *config = core_config(g->core);
@@ -83,6 +94,7 @@ static void answer(struct group_host *host, struct group *g, uint32_t node, uint
     if (works && g->replica == ask->to && core_role(g->core) == CORE_LEADER) {
         /* Whoever is no member any more gets no heartbeats. */
         if (core_config_find(core_config(g->core), ask->from) != NULL) {
+            lull_end(g);
             group_wake(g);
             group_after(g);
         }
@@ -115,6 +127,8 @@ void word_receive(struct group_host *host, uint32_t node, uint64_t group, const 
     }
     if (word.type == WORD_NOT_LEADING) {
         stand_leader_resigned(g, &word);
+    } else if (word.type == WORD_LED) {
+        stand_refused(g);
     } else if (word.type == WORD_SLEEP) {
         sleep_asked(g, &word);
     } else if (word.type == WORD_ASLEEP) {

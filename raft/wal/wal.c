@@ -534,6 +534,7 @@ void wal_free(struct wal *wal)
     }
     free(wal->slots);
     free(wal->fifo);
+    wal_direct_close(wal);
     free(wal->flush.staging);
     free(wal->flush.groups);
     free(wal->dir);

@@ -18,6 +18,7 @@ struct wal;
 struct wal_group; /* one replica's part of the log: hard state, CREATED record, the positions of its entries */
 
 struct wal_tuning {
+    bool direct;            /* flushes bypass the page cache */
     uint64_t sort_after_ms; /* scattered files of this age are sorted when the log is quiet; 0: never */
     uint64_t scrub_ms;      /* the scrub reads everything once in this time; 0: never */
     bool small_pages;       /* for tests: even the index of a tiny log goes to disk */

@@ -27,12 +27,14 @@ static void flush_run(struct env_work *work)
 {
     struct wal_flush *flush = container_of(work, struct wal_flush, work);
     struct env *env = flush->wal->env;
+    enum env_sync sync = MUTANT(ACK_BEFORE_FSYNC) ? ENV_SYNC_NONE : ENV_SYNC_DATA;
+    int rv = wal_direct_open(flush->wal)
+                 ? wal_direct_write(flush->wal, sync)
+                 : env_file_write(env, flush->file->file, flush->iov, flush->n_iov, flush->offset, sync);
 
     /* I7: a failed write or sync is final and never retried, because fsync may wrongly succeed the second time
      * (ATC'20). */
-    if (env_file_write(env, flush->file->file, flush->iov, flush->n_iov, flush->offset,
-                       MUTANT(ACK_BEFORE_FSYNC) ? ENV_SYNC_NONE : ENV_SYNC_DATA) != 0 &&
-        !(MUTANT(RETRY_FSYNC) && sync_again(flush))) {
+    if (rv != 0 && !(MUTANT(RETRY_FSYNC) && sync_again(flush))) {
         env_fatal(env, "shard log: write or sync failed");
     }
 }

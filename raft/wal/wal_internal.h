@@ -108,6 +108,7 @@ struct wal_file {
     uint64_t salt;
     uint32_t seed;
     uint64_t size;
+    bool was_written;    /* it is recycled, or filled with zeros */
     uint64_t fresh_end;  /* end of its checkpoint */
     uint64_t end;        /* position of the next flush */
     uint64_t synced_end; /* everything before it is durable */
@@ -201,6 +202,16 @@ struct wal_flush {
     size_t n_iov;
 };
 
+/* Writing past the page cache (wal_direct.c). Only the thread that runs the flush uses it. */
+struct wal_direct {
+    struct env_file *file; /* a second handle of the file @sequence; NULL: none */
+    uint64_t sequence;
+    uint64_t written_end;   /* the file's blocks before it have been written at least once */
+    uint64_t small_flushes; /* in a row */
+    uint8_t *buffer;
+    size_t capacity;
+};
+
 /* An entry in the cache's eviction queue. */
 struct wal_fifo_item {
     struct wal_group *group;
@@ -233,6 +244,7 @@ struct wal {
     uint64_t queue_bytes;
     uint32_t n_eager; /* writes in the queue that somebody waits for */
     struct wal_flush flush;
+    struct wal_direct direct;
     struct list completing; /* writes of the last flush whose @done has not run yet */
     struct wal_group *completing_group;
     struct wal_name chain; /* the last flush encoded */
@@ -325,6 +337,11 @@ void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next);   
 void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *entry); /* @entry is already in g->recent */
 void wal_cache_forget(struct wal *wal, struct wal_group *g);
 void wal_cache_evict(struct wal *wal);
+
+/* wal_direct.c */
+bool wal_direct_open(struct wal *wal); /* for wal->flush. False: it has to go through the page cache */
+int wal_direct_write(struct wal *wal, enum env_sync sync) MUST_USE; /* Errors: those of env_file_write() */
+void wal_direct_close(struct wal *wal);
 
 /* wal_flush.c */
 void wal_flush_start(struct wal *wal, bool may_inline); /* if something is queued and no flush is running */

@@ -14,6 +14,11 @@
 #define WAL_FLUSH_DIRECT_MIN 4096u            /* bytes; payloads of this size and more are written without copying */
 #define WAL_FLUSH_DIRECTS_MAX 500u            /* such payloads in a flush: each needs two iovecs, see ENV_IOV_MAX */
 #define WAL_FLUSH_TAIL_MIN (256u << 10)       /* bytes; with less room left in the file, a larger queue goes to the next file */
+#define WAL_DIRECT_BYTES (4u << 20)           /* of one write past the page cache, ... */
+#define WAL_DIRECT_SHARE 4u                   /* ... and at most this part of a file */
+#define WAL_AHEAD_AFTER 32u                   /* after so many flushes of one block, zeros are written ahead of them: */
+#define WAL_AHEAD_BYTES (512u << 10)          /* ... so many at a time, ... */
+#define WAL_AHEAD_SHARE 16u                   /* ... and at most this part of a file */
 #define WAL_INLINE_MAX_BYTES (16u << 10)      /* a flush of up to this size may run on the loop itself */
 #define WAL_INLINE_WRITES_MAX 4u              /* ... if it has at most this many writes */
 #define WAL_INLINE_SYNC_MAX_NS 1000000u       /* ... and flushes take less than this on average */

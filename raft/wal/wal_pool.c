@@ -192,6 +192,7 @@ void wal_prepare_next(struct wal *wal)
      * while files fill quickly: flushes are then large, and gain little from it (measured: 155 MB/s with, 285 MB/s
      * without). */
     job->zero_fill = !wal->stalled && wal->file_took_ns > WAL_ZERO_FILL_MIN_NS;
+    job->file->was_written = job->zero_fill || !job->make;
     wal->preparing = true;
     wal_job_start(wal, &job->job, prepare_run, prepare_complete, pool_job_destroy);
 }

@@ -63,6 +63,9 @@ void producers_free(struct producers *t)
 struct producer *producers_find(const struct producers *t, int64_t id)
 {
     struct item *item;
+    if (t->newest != NULL && t->newest->id == id) {
+        return t->newest;
+    }
     HASH_FIND(hh, t->table, &id, sizeof id, item);
     return item == NULL ? NULL : &item->producer;
 }

@@ -263,6 +263,7 @@ int member_open(struct member *m, const struct member_params *params)
                                    .node = params->node,
                                    .election_timeout_ms = params->election_timeout_ms,
                                    .heartbeat_ms = params->heartbeat_ms,
+                                   .crowd_groups = params->crowd_groups,
                                    .snapshots = params->snapshots,
                                    .throttle = &m->throttle,
                                    .send = host_send,

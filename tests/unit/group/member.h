@@ -48,6 +48,7 @@ struct member_params {
     uint64_t file_bytes; /* of the shard log; 0: 4 MiB */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
+    uint32_t crowd_groups;
     struct group_snapshot_limits snapshots; /* min_bytes 0: none are taken */
     uint64_t keep; /* newest entries that the state machines need; more are trimmed. With snapshots only */
     bool bare; /* the groups are not created by member_group(), and have their own data */

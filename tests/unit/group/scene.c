@@ -16,6 +16,7 @@ static void on_start(struct env *env, void *data)
                                    .listen = listen,
                                    .boot = ++s->boot,
                                    .cache_bytes = s->cache_bytes,
+                                   .crowd_groups = s->crowd_groups,
                                    .snapshots = s->snapshots,
                                    .keep = s->keep};
 
@@ -167,6 +168,7 @@ void scene_propose(struct env *env, void *data)
 {
     struct scene_act *a = data;
     a->p.entry = member_entry(a->mg->member, a->value, a->size);
+    a->p.entry->kind = a->is_batch ? ENTRY_BATCH : ENTRY_COMMAND;
     a->p.done = act_proposed;
     a->rv = group_propose(a->mg->g, &a->p);
     if (a->rv != 0) {

@@ -26,6 +26,7 @@ struct scene {
         uint32_t node;
     } whos[SCENE_NODES + 1];
     unsigned n_groups;
+    uint32_t crowd_groups; /* set it before the world runs */
     uint64_t cache_bytes;
     struct group_snapshot_limits snapshots; /* the next two: see struct member_params */
     uint64_t keep;
@@ -44,6 +45,7 @@ struct scene_act {
     uint32_t size;
     int rv;
     int status;
+    bool is_batch; /* else a command */
     bool ended;
     bool answer;
 };

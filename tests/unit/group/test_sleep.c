@@ -185,6 +185,71 @@ static void a_node_that_cannot_reach_the_leader_does_not_replace_it(void **state
     scene_free(s);
 }
 
+/* How many messages the groups of @node send in the next @ns. */
+static uint64_t messages_in_time(struct scene *s, uint32_t node, uint64_t ns)
+{
+    struct group_host_stats before, after;
+
+    group_host_stats(s->members[node].host, &before);
+    sim_world_run_for(s->world, ns);
+    group_host_stats(s->members[node].host, &after);
+    return after.messages_out - before.messages_out;
+}
+
+static void a_refused_candidate_asks_seldom_but_delays_no_election(void **state)
+{
+    for (unsigned i = 0; i < 6; i++) {
+        struct scene *s = scene_new(100 + i, 1);
+        uint32_t old = asleep(s)->member->node;
+        uint32_t node = (old + i % 2) % SCENE_NODES + 1;
+        uint64_t begin;
+
+        sim_net_block(s->world, s->machines[node], s->machines[old], true);
+        sim_net_block(s->world, s->machines[old], s->machines[node], true);
+        sim_world_run_for(s->world, 40 * SIM_S);
+        assert_in_range(messages_in_time(s, node, 60 * SIM_S), 1, 4);
+        begin = sim_world_now(s->world);
+        sim_node_kill(s->machines[old], SIM_END_POWER);
+        scene_put(s, scene_leader(s, old), 2, 100);
+        assert_true(sim_world_now(s->world) - begin < 1500 * SIM_MS);
+        scene_free(s);
+    }
+}
+
+static void put_batch(struct scene *s, struct mgroup *mg)
+{
+    struct scene_act a = {.mg = mg, .size = 100, .is_batch = true};
+
+    assert_true(sim_node_call(s->machines[mg->member->node], scene_propose, &a));
+    assert_true(sim_world_run_until_true(s->world, scene_act_ended, &a, SCENE_LIMIT));
+    assert_int_equal(a.status, 0);
+}
+
+static void a_crowded_host_sends_no_heartbeats_between_batches(void **state)
+{
+    for (unsigned i = 0; i < 6; i++) {
+        struct scene *s = scene_new(110 + i, 1);
+        struct mgroup *mg;
+        uint32_t node;
+        uint64_t begin;
+
+        s->crowd_groups = 1;
+        mg = asleep(s);
+        node = mg->member->node;
+        for (unsigned k = 0; k < 5; k++) {
+            put_batch(s, mg);
+            assert_int_equal(messages_in_time(s, node, 900 * SIM_MS), 0);
+        }
+        wait_asleep(s); /* so the followers have applied everything */
+        put_batch(s, mg);
+        begin = sim_world_now(s->world);
+        sim_node_kill(s->machines[node], i % 2 == 0 ? SIM_END_KILL : SIM_END_POWER);
+        put_batch(s, scene_leader(s, node));
+        assert_true(sim_world_now(s->world) - begin < 1500 * SIM_MS);
+        scene_free(s);
+    }
+}
+
 /* A group of its own, with voters on nodes 1 and 2, and a learner on node 3. */
 #define LEARNED 1
 
@@ -307,6 +372,8 @@ int main(void)
         cmocka_unit_test(a_leader_that_fails_on_a_living_node_has_a_successor),
         cmocka_unit_test(a_busy_leader_stays),
         cmocka_unit_test(a_node_that_cannot_reach_the_leader_does_not_replace_it),
+        cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
+        cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
         cmocka_unit_test(a_learner_that_starts_again_hears_from_its_leader),
         cmocka_unit_test(a_sleeping_leader_that_is_cut_off_is_not_confirmed),
         cmocka_unit_test(links_that_end_start_no_elections),

@@ -314,6 +314,30 @@ static void a_failed_sync_is_final(void **state)
     fx_free(&fx);
 }
 
+/* Rows of small flushes, which write zeros ahead, and flushes that need several writes. */
+static void direct_flushes_survive_a_power_cut(void **state)
+{
+    struct fx fx;
+    uint64_t next = 1;
+
+    fx_init(&fx, 30);
+    fx.params.tuning.direct = true;
+    fx.params.file_size_bytes = 1u << 20;
+    fx_open(&fx);
+    fx_create(&fx, 7, 1, true);
+    for (int round = 0; round < 8; round++) {
+        for (unsigned i = 0; i < 2 * WAL_AHEAD_AFTER; i++) {
+            fx_append(&fx, 7, next++, 1, 1, 100);
+        }
+        assert_true(fx.wal->direct.written_end >= fx.wal->current->end);
+        fx_append(&fx, 7, next, 5, 1, (uint32_t)fx.wal->direct.capacity / 2 + 1);
+        next += 5;
+        fx_reopen(&fx);
+        fx_assert_log(&fx, 7, 1, next - 1);
+    }
+    fx_free(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,6 +354,7 @@ int main(void)
         cmocka_unit_test(a_tombstone_keeps_no_tables),
         cmocka_unit_test(tombstone_refuses_the_id_until_it_is_forgotten),
         cmocka_unit_test(close_is_orderly_and_loses_nothing),
+        cmocka_unit_test(direct_flushes_survive_a_power_cut),
         cmocka_unit_test(a_failed_sync_is_final),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -503,7 +503,8 @@ static void one_seed(uint64_t seed)
     run->fx.params.reserve_bytes = 512u << 10;
     run->fx.params.cache_max_bytes = seed % 3 == 0 ? 0 : 20000;
     run->fx.params.inline_max_bytes = seed % 2;
-    run->fx.params.tuning = (struct wal_tuning){.sort_after_ms = seed % 7 == 0, .small_pages = seed % 5 != 0};
+    run->fx.params.tuning =
+        (struct wal_tuning){.direct = seed % 3 != 0, .sort_after_ms = seed % 7 == 0, .small_pages = seed % 5 != 0};
     run->entry_term = 1;
     for (unsigned i = 0; i < GROUPS; i++) {
         run->groups[i].id = 10 + i;

@@ -84,6 +84,7 @@ static void real_init(struct real *r)
     env_timer_stop(r->env, &r->warm);
     r->pool = buf_pool_new(4u << 20);
     r->params = (struct wal_params){.env = r->env,
+                                    .tuning.direct = true,
                                     .dir = r->dir,
                                     .pool = r->pool,
                                     .file_size_bytes = 256u << 10,

@@ -1,0 +1,103 @@
+/* Writes a flush past the page cache.
+ *
+ * The kernel wants aligned memory for that, so the bytes are still copied once. But they go to the same buffer each
+ * time. The page cache has to find, clear, account for and write back a new page for every 4 KiB. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "raft/wal/wal_internal.h"
+
+static void close_file(struct wal *wal)
+{
+    if (wal->direct.file != NULL) {
+        env_file_close(wal->env, wal->direct.file);
+        wal->direct.file = NULL;
+    }
+}
+
+void wal_direct_close(struct wal *wal)
+{
+    close_file(wal);
+    free(wal->direct.buffer);
+}
+
+/* A share of a file, in whole blocks, and at most @max_bytes. */
+static size_t share_of_file(const struct wal *wal, unsigned share, size_t max_bytes)
+{
+    uint64_t bytes = wal_round_up(wal->params.file_size_bytes / share, WAL_BLOCK_SIZE);
+
+    return bytes < max_bytes ? (size_t)bytes : max_bytes;
+}
+
+bool wal_direct_open(struct wal *wal)
+{
+    struct wal_direct *d = &wal->direct;
+    const struct wal_file *file = wal->flush.file;
+    char path[ENV_PATH_MAX];
+
+    if (wal->params.tuning.direct && d->sequence != file->sequence) {
+        close_file(wal);
+        d->sequence = file->sequence;
+        d->written_end = file->was_written ? file->size : 0;
+        if (d->buffer == NULL) {
+            d->capacity = share_of_file(wal, WAL_DIRECT_SHARE, WAL_DIRECT_BYTES);
+            d->buffer = aligned_alloc(ENV_DIRECT_ALIGN, d->capacity);
+        }
+        wal_path(wal, "wal", file->sequence, path);
+        return d->buffer != NULL && env_file_open(wal->env, path, ENV_OPEN_WRITE | ENV_OPEN_DIRECT, &d->file) == 0;
+    }
+    return d->file != NULL;
+}
+
+/* The first write to a block also changes the file system's own records, which doubles the time of a small flush. So
+ * in a long row of small flushes, one takes zeros with it for those that follow. Returns how many bytes. */
+static size_t zeros_ahead(struct wal *wal, size_t room)
+{
+    struct wal_direct *d = &wal->direct;
+    const struct wal_flush *flush = &wal->flush;
+    uint64_t end = flush->offset + flush->size;
+    size_t bytes = share_of_file(wal, WAL_AHEAD_SHARE, WAL_AHEAD_BYTES);
+
+    d->small_flushes = flush->size == WAL_BLOCK_SIZE ? d->small_flushes + 1 : 0;
+    if (d->small_flushes < WAL_AHEAD_AFTER || end <= d->written_end || end + bytes > flush->file->size ||
+        bytes > room) {
+        return 0;
+    }
+    d->written_end = end + bytes;
+    return bytes;
+}
+
+int wal_direct_write(struct wal *wal, enum env_sync sync)
+{
+    struct wal_direct *d = &wal->direct;
+    const struct wal_flush *flush = &wal->flush;
+    struct iovec out = {d->buffer, 0};
+    uint64_t offset = flush->offset;
+    size_t n;
+    int rv;
+
+    for (const struct iovec *in = flush->iov; in < flush->iov + flush->n_iov; in++) {
+        for (size_t at = 0; at < in->iov_len; at += n) {
+            if (out.iov_len == d->capacity) {
+                rv = env_file_write(wal->env, d->file, &out, 1, offset, ENV_SYNC_NONE);
+                if (rv != 0) {
+                    return rv;
+                }
+                offset += out.iov_len;
+                out.iov_len = 0;
+            }
+            n = in->iov_len - at < d->capacity - out.iov_len ? in->iov_len - at : d->capacity - out.iov_len;
+            memcpy(d->buffer + out.iov_len, (const uint8_t *)in->iov_base + at, n);
+            out.iov_len += n;
+        }
+    }
+    n = zeros_ahead(wal, d->capacity - out.iov_len);
+    memset(d->buffer + out.iov_len, 0, n);
+    out.iov_len += n;
+    if (offset == flush->offset || sync == ENV_SYNC_NONE) {
+        return env_file_write(wal->env, d->file, &out, 1, offset, sync);
+    }
+    /* A write with ENV_SYNC_DATA would not speak for the pieces before it. */
+    rv = env_file_write(wal->env, d->file, &out, 1, offset, ENV_SYNC_NONE);
+    return rv != 0 ? rv : env_file_sync(wal->env, d->file);
+}
