@@ -1,21 +1,26 @@
 #!/usr/bin/env python3
-"""Measures how long writes stand still when the leader of a partition is killed (kill -9).
+"""Measures how long writes stand still when the leader of a partition goes away.
 
-    tests/bench/death.py                      20 kills for each client that is installed, a table
+    tests/bench/death.py                      20 times kill -9, a line for each client that is installed
+    tests/bench/death.py --fault crash        SIGABRT
+    tests/bench/death.py --fault power        SIGSTOP: the node falls silent, and its connections stay open
+    tests/bench/death.py --fault hand-over    SIGTERM: the node hands over what it leads
     tests/bench/death.py --kills 5 --partitions 3000
                                               with that many other partitions on the same nodes
     tests/bench/death.py --cairnd PATH        another build of the node
 
 One record is sent every 2 ms, to the partitions of a topic in turn. The gap is the longest time without an acknowledgement
-for the partition whose leader was killed. The clients are libcairn, and librdkafka through the Kafka port (Python's
-confluent_kafka), both with their defaults.
+for a partition. The clients are libcairn, and librdkafka through the Kafka port (Python's confluent_kafka), both with their
+defaults and at the same time.
 
-Before each kill every node leads a partition again, and the client writes to all of them. librdkafka waits up to 10 s before
-it connects again to a node that was down, which would otherwise be measured as well.
+Each fault gets a new topic, of which every node leads a partition, and new clients. librdkafka waits up to 10 s before it
+connects again to a node that was down, which would otherwise be measured as well.
 """
 import argparse
+import contextlib
 import ctypes
 import os
+import signal
 import sys
 import threading
 import time
@@ -23,18 +28,20 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 
-from cluster import Cluster, wait_until  # noqa: E402
+import versus  # noqa: E402
+from cluster import Cluster, check, wait_until  # noqa: E402
 
-TOPIC = "gap"
+FAULTS = {"kill": signal.SIGKILL, "crash": signal.SIGABRT, "power": signal.SIGSTOP, "hand-over": signal.SIGTERM}
 PARTITIONS = 3
 EVERY_S = 0.002
-SETTLE_S = 1.0
+SETTLE_S = 0.25
 
 
 class Writer:
     """Sends records until close(), and remembers when each acknowledgement came."""
 
-    def __init__(self):
+    def __init__(self, topic):
+        self.topic = topic
         self.times = [[] for _ in range(PARTITIONS)]
         self.sent = 0
         self.failed = []
@@ -53,36 +60,51 @@ class Writer:
             self.sent += 1
             time.sleep(EVERY_S)
 
-    def is_steady(self):
-        return all(times and time.monotonic() - times[-1] < 0.1 for times in self.times)
+    def has_written(self, since):
+        return all(times and times[-1] > since for times in self.times)
 
     def close(self):
         self.over = True
         self.thread.join()
         self.end()
 
-    def gap(self, partition, begin):
-        """The longest time without an acknowledgement since @begin."""
-        wait_until("records are acknowledged again", lambda: time.monotonic() > begin + 0.5 and self.is_steady())
-        time.sleep(SETTLE_S)
-        after = [t for t in self.times[partition] if t >= begin - 0.1]
-        return max(b - a for a, b in zip(after, after[1:]))
+    def gap(self, begin):
+        """The longest time without an acknowledgement that ended after @begin."""
+        return max(b - a for times in self.times for a, b in zip(times, times[1:]) if b > begin)
 
 
 class Kafka(Writer):
-    def __init__(self, cluster):
+    def __init__(self, cluster, topic):
         import confluent_kafka
-        super().__init__()
+        super().__init__(topic)
         self.producer = confluent_kafka.Producer({"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0})
+        self.producer.list_topics(topic, 10)
         self.thread.start()
 
     def send(self, partition):
-        self.producer.produce(TOPIC, b"x" * 100, partition=partition,
+        self.producer.produce(self.topic, b"x" * 100, partition=partition,
                               on_delivery=lambda error, message: self.told(error, message.partition()))
         self.producer.poll(0)
 
     def end(self):
         self.producer.flush(10)
+
+
+class Java(Writer):
+    process = None  # kafka/Load.java
+
+    def __init__(self, cluster, topic):
+        super().__init__(topic)
+        print("steady", cluster.kafka_bootstrap(), topic, file=self.process.stdin, flush=True)
+        self.thread.start()
+
+    def run(self):
+        while (line := self.process.stdout.readline().strip()) not in ("{}", ""):
+            self.told(*((None, int(line)) if line.isdigit() else (line, 0)))
+
+    def close(self):
+        print(file=self.process.stdin, flush=True)
+        self.thread.join()
 
 
 class Message(ctypes.Structure):
@@ -99,8 +121,8 @@ class Delivery(ctypes.Structure):
 class Native(Writer):
     library = None  # its path
 
-    def __init__(self, cluster):
-        super().__init__()
+    def __init__(self, cluster, topic):
+        super().__init__(topic)
         self.lib = ctypes.CDLL(self.library)
         self.client = ctypes.c_void_p()
         self.producer = ctypes.c_void_p()
@@ -116,7 +138,7 @@ class Native(Writer):
             sys.exit("death.py: libcairn: error %d" % code)
 
     def send(self, partition):
-        message = Message(topic=TOPIC.encode(), partition=partition, value=b"x" * 100, value_size=100)
+        message = Message(topic=self.topic.encode(), partition=partition, value=b"x" * 100, value_size=100)
         self.check(self.lib.cairn_producer_send(self.producer, ctypes.byref(message), None))
 
     def end(self):
@@ -128,36 +150,41 @@ def quantile(sorted_values, q):
     return sorted_values[min(len(sorted_values) - 1, int(q * len(sorted_values)))]
 
 
-def spread(cluster):
-    return len({cluster.leader(TOPIC, i)[0] for i in range(PARTITIONS)}) == PARTITIONS
+def measure(cluster, kinds, fault, number):
+    """Returns the gap of each kind of client, in ms."""
+    topic = "gap-%d" % number
+    cluster.create_topic(topic, PARTITIONS)
+    writers = [kind(cluster, topic) for kind in kinds]
 
-
-def measure(cluster, kind, kills):
-    writer = kind(cluster)
-    gaps = []
-    for i in range(kills):
-        wait_until("every node leads a partition", lambda: spread(cluster) and writer.is_steady(), 60)
-        time.sleep(SETTLE_S)
-        leader, _ = cluster.leader(TOPIC, i % PARTITIONS)
+    def settle():
+        since = time.monotonic() + SETTLE_S
+        wait_until("records are acknowledged", lambda: all(writer.has_written(since) for writer in writers), 90)
+    try:
+        settle()
+        leader, _ = cluster.leader(topic, number % PARTITIONS)
         begin = time.monotonic()
-        leader.signal_kill()
-        gaps.append(1000 * writer.gap(i % PARTITIONS, begin))
+        leader.process.send_signal(FAULTS[fault])
+        settle()
         leader.kill()
-        leader.start()
-        cluster.wait_formed()
-    writer.close()
-    if writer.failed:
-        print("%d records failed: %s" % (len(writer.failed), writer.failed[0]))
-    return gaps
+    finally:
+        for writer in writers:
+            writer.close()
+    for writer in writers:
+        check(not writer.failed, "%d records failed: %s" % (len(writer.failed), writer.failed[:1]))
+    leader.start()
+    cluster.wait_formed()
+    return [1000 * writer.gap(begin) for writer in writers]
 
 
 def main():
     build = os.path.join(HERE, "..", "..", "build", "release")
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--fault", choices=list(FAULTS), default="kill")
     parser.add_argument("--kills", type=int, default=20)
     parser.add_argument("--partitions", type=int, default=0)
     parser.add_argument("--build", default=build)
     parser.add_argument("--cairnd")
+    parser.add_argument("--java", action="store_true", help="also Kafka's Java client (needs Maven and a JDK)")
     parser.add_argument("--only", choices=["libcairn", "librdkafka"])
     args = parser.parse_args()
     Native.library = os.path.join(args.build, "client", "libcairn.so")
@@ -166,18 +193,19 @@ def main():
         import confluent_kafka  # noqa: F401
     except ImportError:
         del clients["librdkafka"]
-    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster:
+    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster, contextlib.ExitStack() as stack:
+        if args.java:
+            Java.process = versus.start_client(stack)
+            clients["Java"] = Java
         cluster.start()
         cluster.wait_formed()
-        cluster.create_topic(TOPIC, PARTITIONS)
         for i in range(0, args.partitions, 250):
             cluster.create_topic("other-%d" % i, min(250, args.partitions - i))
-        for name, kind in clients.items():
-            if args.only in (None, name):
-                gaps = sorted(measure(cluster, kind, args.kills))
-                print("%-10s gap after kill -9, ms: p50 %4.0f  p99 %4.0f  worst %4.0f   (%s)" %
-                      (name, quantile(gaps, 0.5), quantile(gaps, 0.99), gaps[-1], " ".join("%.0f" % g for g in gaps)),
-                      flush=True)
+        names = [name for name in clients if args.only in (None, name)]
+        rounds = [measure(cluster, [clients[name] for name in names], args.fault, i) for i in range(args.kills)]
+        for name, gaps in zip(names, map(sorted, zip(*rounds))):
+            print("%-10s gap after %s, ms: p50 %4.0f  p99 %4.0f  worst %4.0f   (%s)" %
+                  (name, args.fault, quantile(gaps, 0.5), quantile(gaps, 0.99), gaps[-1], " ".join("%.0f" % g for g in gaps)))
 
 
 if __name__ == "__main__":

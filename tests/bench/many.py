@@ -20,8 +20,8 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "integration"))
 
-from run import cpu_seconds  # noqa: E402
 from cluster import Cluster, free_ports, say, wait_until  # noqa: E402
+from meters import cpu_seconds  # noqa: E402
 
 PER_TOPIC = 250
 LOAD = "load"
@@ -76,15 +76,15 @@ def death(cluster, build, groups):
     """Kills the node that leads most, while a client writes."""
     node = max(cluster.running(), key=lambda n: metrics(n)["cairn_raft_groups_ready"])
     led = metrics(node)["cairn_raft_groups_ready"]
-    load = subprocess.Popen([os.path.join(build, "client", "cairn"), "bench", "produce", "--topic", LOAD, "--seconds", "8",
+    load = subprocess.Popen([os.path.join(build, "client", "cairn"), "bench", "produce", "--topic", LOAD, "--seconds", "3",
                              "--size", "1024", "--bootstrap", cluster.bootstrap()],
                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    time.sleep(3)
+    time.sleep(1)
     others = [other.process.pid for other in cluster.running() if other is not node]
     cpu = cpu_seconds(others)
     begin = time.monotonic()
     node.kill()
-    wait_until("all partitions are led again", lambda: total(cluster, "groups_ready") >= groups, 120)
+    wait_until("all partitions are led again", lambda: total(cluster, "groups_ready") >= groups, 120, 0.05)
     took = time.monotonic() - begin
     cpu = cpu_seconds(others) - cpu
     load.wait()
@@ -105,7 +105,7 @@ def main():
     parser.add_argument("--build", default=os.path.join(HERE, "..", "..", "build", "release"))
     parser.add_argument("--cairnd")
     args = parser.parse_args()
-    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster:
+    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd"), config={"log.max.bytes": "32G"}) as cluster:
         for node, port in zip(cluster.nodes.values(), free_ports(3)):
             node.config["http.listen"] = "127.0.0.1:%d" % port
         cluster.start()

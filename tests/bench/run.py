@@ -4,6 +4,7 @@ itself. Compare the ratios, because other programs change the absolute numbers.
 
     tests/bench/run.py                          three rounds of everything, a table
     tests/bench/run.py --rounds 1 --json        for programs
+    tests/bench/run.py --versus                 beside Apache Kafka, with its Java client: one table of ratios
     tests/bench/run.py --kafka                  also librdkafka through the Kafka port, by turns with the native client
     tests/bench/run.py --tls                    also with TLS between all, by turns with plaintext
     tests/bench/run.py --only produce-1k --perf where the time goes, by process and function
@@ -20,8 +21,10 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 
+import versus  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
+from meters import cpu_seconds, idle_percent  # noqa: E402
 
 CONFIG = {"log.max.bytes": "32G", "log.file.bytes": "64M", "log.reserve.bytes": "256M", "log.level": "warn"}
 CASES = {
@@ -29,6 +32,8 @@ CASES = {
     "produce-100": (["produce", "--size", "100"], "records_per_second", "records/s"),
     "latency": (["latency", "--size", "100"], None, "us"),
     "consume": (["consume"], "mb_per_second", "MB/s"),
+    "batches-16k": (["produce", "--size", "1024", "--batch-size", "16384"], "mb_per_second", "MB/s"),
+    "many-partitions": (["produce", "--size", "1024", "--topic", "many"], "mb_per_second", "MB/s"),
 }
 
 
@@ -122,24 +127,12 @@ def limits(build, directory):
     return {"sync_us": values["write+fdatasync_4KiB_recycled"], "ping_pong_us": values["loopback_ping_pong_64B"]}
 
 
-def cpu_seconds(pids):
-    ticks = 0
-    for pid in pids:
-        with open("/proc/%d/stat" % pid) as f:
-            fields = f.read().rsplit(")", 1)[1].split()
-        ticks += int(fields[11]) + int(fields[12])
-    return ticks / os.sysconf("SC_CLK_TCK")
-
-
 def idle(cluster, groups, seconds):
     """How much of a core a node with this many idle groups uses, in percent."""
     for i in range(0, groups, 250):
         cluster.create_topic("idle-%d" % i, min(250, groups - i))
     time.sleep(3)
-    pids = [node.process.pid for node in cluster.nodes.values()]
-    begin, cpu = time.monotonic(), cpu_seconds(pids)
-    time.sleep(seconds)
-    return 100.0 * (cpu_seconds(pids) - cpu) / (time.monotonic() - begin) / len(pids)
+    return idle_percent([node.process.pid for node in cluster.running()], seconds)
 
 
 def profile(seconds, path):
@@ -165,6 +158,12 @@ def one_round(build, args, results):
             bench(build, c, CASES["produce-1k"][0] + ["--seconds", str(args.seconds)])  # something to read
         for name in args.only or CASES:
             arguments, key, _ = CASES[name]
+            if name == "many-partitions":
+                if args.partitions == 0:
+                    continue
+                c.create_topic("many", args.partitions, limit_s=120)
+            pids = [node.process.pid for node in c.running()]
+            cpu = cpu_seconds(pids)
             path = os.path.join(directory, "perf.data")
             perf = profile(args.seconds, path) if args.perf else None
             r = bench(build, c, arguments + ["--seconds", str(args.seconds)])
@@ -179,6 +178,8 @@ def one_round(build, args, results):
                 found["latency_ratio"] = r["latency_us"]["p50"] / (found["sync_us"] + 2 * found["ping_pong_us"])
             else:
                 found[name] = r[key]
+            if arguments[0] == "produce":
+                found[name + "-cpu_s/GB"] = (cpu_seconds(pids) - cpu) / r["bytes"] * 1e9
         if args.kafka:
             found.update(kafka(build, c, args.seconds))
         if args.tls:
@@ -197,11 +198,19 @@ def main():
     parser.add_argument("--seconds", type=int, default=5, help="of each measurement")
     parser.add_argument("--only", action="append", choices=list(CASES))
     parser.add_argument("--idle", type=int, default=0, metavar="GROUPS", help="also the CPU of a node with so many idle groups")
+    parser.add_argument("--partitions", type=int, default=10000, help="of the work with many partitions; 0 leaves it out")
+    parser.add_argument("--versus", action="store_true", help="compare with Apache Kafka (needs Maven and a JDK)")
+    parser.add_argument("--warm-up", type=int, default=20, metavar="SECONDS", help="of each column of --versus")
+    parser.add_argument("--other-build", metavar="DIR", help="one more column of --versus")
     parser.add_argument("--kafka", action="store_true", help="also librdkafka through the Kafka port (needs librdkafka-dev)")
     parser.add_argument("--tls", action="store_true", help="also with TLS for clients and between nodes")
     parser.add_argument("--perf", action="store_true", help="profile the whole machine meanwhile (needs perf)")
     parser.add_argument("--json", action="store_true")
     args = parser.parse_args()
+    if args.versus:
+        rows = versus.run(args, CONFIG)
+        print(json.dumps(rows) if args.json else versus.table(rows))
+        return
     build = os.path.abspath(args.build_dir)
     results = []
     for _ in range(args.rounds):

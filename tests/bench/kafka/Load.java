@@ -1,0 +1,200 @@
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicReference;
+import org.apache.kafka.clients.admin.*;
+import org.apache.kafka.clients.consumer.*;
+import org.apache.kafka.clients.producer.*;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.serialization.*;
+
+/**
+ * Kafka's Java client as the load of versus.py. One process does all works, so that it stays warm. It reads commands,
+ * and answers each with a line of JSON. All settings that are not named here have their defaults.
+ *
+ * <pre>
+ * create  SERVERS TOPIC PARTITIONS [CONFIG=VALUE ...]
+ * alter   SERVERS TOPIC CONFIG=VALUE
+ * produce SERVERS TOPIC SECONDS SIZE BATCH_BYTES     to the partitions in turn
+ * latency SERVERS TOPIC SECONDS SIZE                 each record waits for the one before it
+ * steady  SERVERS TOPIC                              a record every 2 ms until an empty line comes; prints the
+ *                                                    partition of each acknowledgement (for death.py)
+ * consume SERVERS TOPIC SECONDS                      from the beginning
+ * </pre>
+ */
+public class Load
+{
+    static double now()
+    {
+        return System.nanoTime() / 1e9;
+    }
+
+    static String rate(long bytes, double begin)
+    {
+        return "{\"bytes\": " + bytes + ", \"mb_per_second\": " + bytes / 1e6 / (now() - begin) + "}";
+    }
+
+    static String create(Properties settings, String topic, int partitions, List<String> configs) throws Exception
+    {
+        Map<String, String> map = new HashMap<>();
+        configs.forEach(config -> map.put(config.split("=")[0], config.split("=")[1]));
+        settings.put("default.api.timeout.ms", "600000");
+        settings.put("request.timeout.ms", "300000");
+        try (Admin admin = Admin.create(settings)) {
+            while (admin.describeCluster().nodes().get().size() < 3) {
+                Thread.sleep(200);
+            }
+            // Kafka refuses to make 10,000 partitions in one step.
+            int first = Math.min(partitions, 5000);
+            admin.createTopics(List.of(new NewTopic(topic, first, (short)3).configs(map))).all().get();
+            if (first < partitions) {
+                admin.createPartitions(Map.of(topic, NewPartitions.increaseTo(partitions))).all().get();
+            }
+        }
+        // The topic is ready when each partition has taken a record.
+        settings.put("delivery.timeout.ms", "600000");
+        settings.put("max.block.ms", "600000");
+        settings.put("batch.size", "100");
+        try (Writer writer = new Writer(settings, topic, 1)) {
+            writer.partitions = partitions;
+            while (writer.sent < partitions) {
+                writer.send();
+            }
+            writer.flush();
+        }
+        return "{}";
+    }
+
+    static String alter(Properties settings, String topic, String[] config) throws Exception
+    {
+        try (Admin admin = Admin.create(settings)) {
+            var change = new AlterConfigOp(new ConfigEntry(config[0], config[1]), AlterConfigOp.OpType.SET);
+            admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.TOPIC, topic), List.of(change)))
+                .all()
+                .get();
+        }
+        return "{}";
+    }
+
+    static class Writer implements AutoCloseable
+    {
+        final KafkaProducer<byte[], byte[]> producer;
+        final AtomicReference<Exception> failure = new AtomicReference<>();
+        final String topic;
+        final byte[] value;
+        int partitions;
+        long sent;
+
+        Writer(Properties settings, String topic, int size)
+        {
+            this.producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
+            this.topic = topic;
+            this.value = new byte[size];
+            this.partitions = producer.partitionsFor(topic).size();
+            new Random(1).nextBytes(value);
+        }
+
+        Future<RecordMetadata> send(Callback told)
+        {
+            return producer.send(new ProducerRecord<>(topic, (int)(sent++ % partitions), null, value), told);
+        }
+
+        Future<RecordMetadata> send()
+        {
+            return send((where, error) -> failure.compareAndSet(null, error));
+        }
+
+        void flush() throws Exception
+        {
+            producer.flush();
+            if (failure.get() != null) {
+                throw failure.get();
+            }
+        }
+
+        public void close()
+        {
+            producer.close();
+        }
+    }
+
+    static String produce(Properties settings, String topic, double seconds, int size, String batch) throws Exception
+    {
+        settings.put("batch.size", batch);
+        try (Writer writer = new Writer(settings, topic, size)) {
+            writer.send().get(); // the time to get a producer id does not count
+            double begin = now();
+            while (now() < begin + seconds) {
+                writer.send();
+            }
+            writer.flush();
+            return rate((writer.sent - 1) * size, begin);
+        }
+    }
+
+    static String latency(Properties settings, String topic, double seconds, int size) throws Exception
+    {
+        List<Double> times = new ArrayList<>();
+        settings.put("linger.ms", "0");
+        try (Writer writer = new Writer(settings, topic, size)) {
+            writer.send().get();
+            for (double begin = now(), at = begin; at < begin + seconds; at = now()) {
+                writer.send().get();
+                times.add((now() - at) * 1e6);
+            }
+        }
+        Collections.sort(times);
+        return "{\"p50\": " + times.get(times.size() / 2) + ", \"p99\": " + times.get(times.size() * 99 / 100) + "}";
+    }
+
+    static String steady(Properties settings, String topic, Scanner in) throws Exception
+    {
+        try (Writer writer = new Writer(settings, topic, 100)) {
+            while (System.in.available() == 0 && !System.out.checkError()) {
+                writer.send((where, error) -> System.out.println(error == null ? where.partition() : error));
+                Thread.sleep(2);
+            }
+        }
+        in.nextLine();
+        return "{}";
+    }
+
+    static String consume(Properties settings, String topic, double seconds)
+    {
+        try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+            var all =
+                consumer.partitionsFor(topic).stream().map(p -> new TopicPartition(topic, p.partition())).toList();
+            long left = consumer.endOffsets(all).values().stream().mapToLong(end -> end).sum();
+            long bytes = 0;
+            consumer.assign(all);
+            all.forEach(partition -> consumer.seek(partition, 0));
+            double begin = now();
+            while (left > 0 && (bytes == 0 || now() < begin + seconds)) {
+                for (var record : consumer.poll(Duration.ofMillis(100))) {
+                    bytes += record.value().length;
+                    left--;
+                }
+            }
+            return rate(bytes, begin);
+        }
+    }
+
+    public static void main(String[] arguments) throws Exception
+    {
+        for (Scanner in = new Scanner(System.in); in.hasNextLine();) {
+            String[] w = in.nextLine().split(" ");
+            Properties settings = new Properties();
+            settings.put("bootstrap.servers", w[1]);
+            System.out.println(switch (w[0]) {
+                case "create" -> create(settings, w[2], Integer.parseInt(w[3]), List.of(w).subList(4, w.length));
+                case "alter" -> alter(settings, w[2], w[3].split("="));
+                case "produce" -> produce(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]), w[5]);
+                case "latency" -> latency(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "steady" -> steady(settings, w[2], in);
+                case "consume" -> consume(settings, w[2], Double.parseDouble(w[3]));
+                default -> throw new IllegalArgumentException("no such command: " + w[0]);
+            });
+        }
+    }
+}

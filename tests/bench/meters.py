@@ -1,0 +1,19 @@
+"""The processor time of other processes."""
+import os
+import time
+
+
+def cpu_seconds(pids):
+    ticks = 0
+    for pid in pids:
+        with open("/proc/%d/stat" % pid) as f:
+            fields = f.read().rsplit(")", 1)[1].split()
+        ticks += int(fields[11]) + int(fields[12])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def idle_percent(pids, seconds):
+    """Waits, and returns how much of a core each process has used on average."""
+    begin, cpu = time.monotonic(), cpu_seconds(pids)
+    time.sleep(seconds)
+    return 100.0 * (cpu_seconds(pids) - cpu) / (time.monotonic() - begin) / len(pids)
