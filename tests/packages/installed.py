@@ -98,7 +98,7 @@ def remove_and_purge():
     check(not CONF.exists() and sh("find /etc -name '*cairnd*'") == "", "purging has left files in /etc")
     check(sh("cairn consume --topic kept") == "before", "the record is gone")
     sh("apt-get purge -y cairn libcairn0 libcairn-dev")
-    check(sh("find /usr -name '*cairn*'") == "", "purging has left files in /usr")
+    check(sh("find /usr -name '*cairn*' ! -name Pitcairn") == "", "purging has left files in /usr")
 
 
 for step in (first_page, after_installation, library, production_cluster, upgrade, remove_and_purge):
