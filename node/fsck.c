@@ -98,7 +98,11 @@ static void on_group(void *data, struct wal_group *g)
     wal_group_info(g, &i);
     group = group_of_log(i.group);
     kind = group == METADATA_GROUP ? "metadata" : metadata_is_coordinator(group) ? "coordinator" : "partition";
-    if (i.damaged && !i.tombstone) {
+    if (i.damaged && !i.tombstone && group_log_is_sealed(i.group)) {
+        add_finding(f, DAMAGED, f->shard_dir,
+                    json_sprintf("a part of the index of once.by of group %llu is damaged", (unsigned long long)group),
+                    "The replica goes on, and copies this part from another one.");
+    } else if (i.damaged && !i.tombstone) {
         add_finding(f, DAMAGED, f->shard_dir,
                     json_sprintf("%s of group %llu (%s) is damaged", group == i.group ? "the replica" : "a snapshot",
                                  (unsigned long long)group, kind),

@@ -6,11 +6,16 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands.h"
 #include "client/cli/json.h"
+#include "client/cli/times.h"
 
 struct create_args {
     uint32_t partitions;
     uint32_t replication;
     struct arg_list configs;
+    const char *once_by;
+    const char *window;
+    const char *partitioner;
+    bool refuse;
     bool validate_only;
     bool if_missing;
 };
@@ -22,6 +27,13 @@ static const struct arg create_table[] = {
     {"replicas", 0, ARG_U32, offsetof(struct create_args, replication), "N", "the same as --replication"},
     {"config", 'c', ARG_LIST, offsetof(struct create_args, configs), "NAME=VALUE",
      "a setting of the topic; may be repeated"},
+    {"once-by", 0, ARG_TEXT, offsetof(struct create_args, once_by), "WHAT",
+     "header:NAME or key: write only the first record with each value"},
+    {"window", 0, ARG_TEXT, offsetof(struct create_args, window), "TIME", "remember these values for so long (7d)"},
+    {"refuse", 0, ARG_FLAG, offsetof(struct create_args, refuse), NULL,
+     "answer a repeat with an error, not with success"},
+    {"partitioner", 0, ARG_TEXT, offsetof(struct create_args, partitioner), "HASH",
+     "with --once-by, all producers must use it: murmur2, crc32 or fnv1a (murmur2)"},
     {"if-missing", 0, ARG_FLAG, offsetof(struct create_args, if_missing), NULL,
      "do nothing if the topic exists already"},
     {"validate-only", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL,
@@ -44,10 +56,41 @@ static int configs_parse(const struct command *command, const struct arg_list *l
     return EXIT_OK;
 }
 
+#define ONCE_SETTINGS 4
+
+/* Adds the settings that --once-by and its options stand for. One of them points to @window. */
+static int once_parse(const struct command *command, const struct create_args *a, struct cairn_setting *settings,
+                      size_t *count, char window[24])
+{
+    int64_t ms;
+
+    if (a->once_by == NULL) {
+        return a->window == NULL && a->partitioner == NULL && !a->refuse
+                   ? EXIT_OK
+                   : cli_usage(command, "--window, --refuse and --partitioner need --once-by");
+    }
+    settings[(*count)++] = (struct cairn_setting){.name = "once.by", .value = a->once_by};
+    if (a->window != NULL) {
+        if (!duration_parse(a->window, &ms)) {
+            return cli_usage(command, "--window: \"%s\" is not a time such as 90s, 15m, 12h or 7d", a->window);
+        }
+        snprintf(window, 24, "%lld", (long long)ms);
+        settings[(*count)++] = (struct cairn_setting){.name = "once.window.ms", .value = window};
+    }
+    if (a->refuse) {
+        settings[(*count)++] = (struct cairn_setting){.name = "once.repeat", .value = "refuse"};
+    }
+    if (a->partitioner != NULL) {
+        settings[(*count)++] = (struct cairn_setting){.name = "once.partitioner", .value = a->partitioner};
+    }
+    return EXIT_OK;
+}
+
 static int run_create(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct create_args a = {0};
-    struct cairn_setting settings[ARG_LIST_MAX];
+    struct cairn_setting settings[ARG_LIST_MAX + ONCE_SETTINGS];
+    char window[24];
     char names[ARG_LIST_MAX][64];
     struct cairn_topic_spec spec = {.configs = settings};
     struct cairn_error error;
@@ -57,12 +100,13 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
         return rv;
     }
     rv = configs_parse(command, &a.configs, settings, names);
+    spec.config_count = a.configs.count;
+    rv = rv != EXIT_OK ? rv : once_parse(command, &a, settings, &spec.config_count, window);
     if (rv != EXIT_OK) {
         return rv;
     }
     spec.partitions = a.partitions;
     spec.replication = a.replication;
-    spec.config_count = a.configs.count;
     spec.validate_only = a.validate_only;
     rv = cairn_admin_create_topic(cli->client, &spec, cli_left_ms(cli), &error);
     if (rv != 0 && !(rv == CAIRN_ERR_TOPIC_EXISTS && a.if_missing)) {
@@ -150,6 +194,27 @@ static const char *time_text(int64_t time_ms, char out[32])
     return out;
 }
 
+static bool has_once(const struct cairn_topic_info *info)
+{
+    for (size_t i = 0; i < info->config_count; i++) {
+        if (strcmp(info->configs[i].name, "once.by") == 0) {
+            return strcmp(info->configs[i].value, "none") != 0;
+        }
+    }
+    return false;
+}
+
+static void describe_once(const struct cairn_topic_info *info)
+{
+    char disk[HUMAN_SIZE];
+    char memory[HUMAN_SIZE];
+
+    printf("Window: %lld values (%s on disk, %s in memory); %lld repeats dropped%s\n", (long long)info->once.values,
+           human_bytes((double)info->once.disk_bytes, disk), human_bytes((double)info->once.memory_bytes, memory),
+           (long long)info->once.dropped,
+           info->once.partitions < info->partition_count ? "; without the partitions that did not answer" : "");
+}
+
 static void describe_text(struct cli *cli, const struct cairn_topic_info *info, const struct cairn_offsets *offsets)
 {
     static const char *const titles[] = {"PARTITION", "LEADER", "EPOCH", "REPLICAS", "PREFERRED",
@@ -162,6 +227,9 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
            info->replication);
     for (size_t i = 0; i < info->config_count; i++) {
         printf("  %s=%s\n", info->configs[i].name, info->configs[i].value);
+    }
+    if (has_once(info)) {
+        describe_once(info);
     }
     for (uint32_t i = 0; i < info->partition_count; i++) {
         const struct cairn_partition_info *p = &info->partitions[i];
@@ -366,7 +434,8 @@ const struct command command_topic_create = {
     .summary = "Create a topic",
     .operands = "NAME",
     .examples = "  cairn topic create orders\n"
-                "  cairn topic create orders --partitions 6 --replication 3 --config retention.ms=86400000\n",
+                "  cairn topic create orders --partitions 6 --replication 3 --config retention.ms=86400000\n"
+                "  cairn topic create charges --once-by header:payment-id --window 7d\n",
     .args = create_table,
     .run = run_create,
 };

@@ -178,6 +178,13 @@ static struct cairn_topic_info *topic_info_build(Cairn__Native__DescribeTopicRes
                                                       .adding_count = in->n_adding,
                                                       .removing = in->removing,
                                                       .removing_count = in->n_removing};
+        if (kept != NULL) {
+            info->once.partitions++;
+            info->once.values += kept->once_values;
+            info->once.disk_bytes += kept->once_disk_bytes;
+            info->once.memory_bytes += kept->once_memory_bytes;
+            info->once.dropped += kept->once_dropped;
+        }
     }
     info->partitions = partitions;
     configs = admin_memory_take(&m, t->n_configs * sizeof *configs);

@@ -226,6 +226,7 @@ struct cluster_log_end {
     /* the leader's wall clock when it appended the first record at or after @offset; -1: there is no such record */
     int64_t time_ms;
     int64_t bytes; /* of the record batches that are kept */
+    struct once_figures once;
     /* Nodes whose replica votes and is level, as the leader sees it. Filled in also if there is an error, such as
      * ERR_UNKNOWN_TOPIC for the coordinators' groups. */
     uint32_t level[METADATA_REPLICAS_MAX];

@@ -80,6 +80,10 @@ static void respond(struct cluster *c, const struct ends_batch *b)
         ends[i].high_watermark = lag->high_watermark;
         ends[i].time_ms = lag->time_ms;
         ends[i].bytes = lag->bytes;
+        ends[i].once_values = lag->once.values;
+        ends[i].once_disk_bytes = lag->once.disk_bytes;
+        ends[i].once_memory_bytes = lag->once.memory_bytes;
+        ends[i].once_dropped = lag->once.dropped;
         ends[i].level = (uint32_t *)(uintptr_t)lag->level; /* only read */
         ends[i].n_level = lag->n_level;
         pointers[i] = &ends[i];
@@ -131,6 +135,7 @@ static void finish_batch(struct ends_batch *b)
         end->high_watermark = lag->high_watermark;
         end->time_ms = lag->time_ms;
         end->bytes = lag->bytes;
+        end->once = lag->once;
         take_level(end, lag->level, lag->n_level);
     }
     if (b->peer != 0 && !c->closing) {
@@ -242,6 +247,8 @@ static void answered(struct cluster *c, uint32_t node, const Cairn__Cluster__Log
                 end->high_watermark = told->high_watermark;
                 end->time_ms = told->time_ms;
                 end->bytes = told->bytes;
+                end->once = (struct once_figures){told->once_values, told->once_disk_bytes, told->once_memory_bytes,
+                                                  told->once_dropped};
                 take_level(end, told->level, told->n_level);
             }
         }

@@ -364,7 +364,8 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
         snprintf(text, ERRMSG_SIZE, "no topic has this id");
         return ERR_UNKNOWN_TOPIC;
     }
-    rv = check_more(c, t, total, text);
+    rv = metadata_check_growth(t, text);
+    rv = rv != 0 ? rv : check_more(c, t, total, text);
     if (rv != 0) {
         return rv;
     }

@@ -253,7 +253,7 @@ static void configured(struct shard_op *shard_op)
 static bool settings_equal(const struct partition_settings *a, const struct partition_settings *b)
 {
     return a->message_max_bytes == b->message_max_bytes && a->retention.ms == b->retention.ms &&
-           a->retention.bytes == b->retention.bytes &&
+           a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
            memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -264,6 +264,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .message_max_bytes = (uint32_t)strtoul(metadata_topic_config(t, "max.message.bytes"), NULL, 10),
         .retention = {.ms = rules.retention_ms, .bytes = rules.retention_bytes},
         .compaction = rules.compaction,
+        .once = rules.once,
     };
 }
 

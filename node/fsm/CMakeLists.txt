@@ -13,3 +13,4 @@ cairn_room(cairn_fsm
     LIBS cairn_native_proto cairn_kafka_proto cairn_record cairn_base PkgConfig::PROTOBUF_C PkgConfig::XXHASH)
 target_sources(cairn_fsm PRIVATE access/access_decide.c access/access_state.c)
 target_link_libraries(cairn_fsm PUBLIC cairn_access)
+target_sources(cairn_fsm PRIVATE partition/once_file.c partition/once_rule.c partition/once_set.c partition/once_state.c)

@@ -19,6 +19,16 @@ static const struct size_family topic_families[] = {
      offsetof(struct partition_size, high_watermark), 1},
 };
 
+/* Only for topics with once.by. */
+static const struct size_family once_families[] = {
+    {"cairn_topic_once_values", "Values in the windows of the topic's partitions that this node leads.",
+     offsetof(struct partition_size, once.values), 1},
+    {"cairn_topic_once_disk_bytes", "Their size on disk.", offsetof(struct partition_size, once.disk_bytes), 1},
+    {"cairn_topic_once_memory_bytes", "Their size in memory.", offsetof(struct partition_size, once.memory_bytes), 1},
+    {"cairn_topic_once_dropped_records", "Repeats that these partitions have dropped since they were created.",
+     offsetof(struct partition_size, once.dropped), 1},
+};
+
 static const struct size_family partition_families[] = {
     {"cairn_partition_bytes", "Size of the partition's records, as each replica stores them.",
      offsetof(struct partition_size, bytes), 1},
@@ -60,16 +70,26 @@ static void sample(struct metrics *m, const struct size_family *f, const struct 
     }
 }
 
+static void by_topic(struct metrics *m, const struct size_family *f, bool once_only)
+{
+    metrics_family(&m->text, f->name, METRICS_GAUGE, f->help);
+    list_for_each (pos, metadata_fsm_topics(service_metadata(m->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (!once_only || t->rules.once.window_ms != 0) {
+            sample(m, f, t, 0, t->n_partitions, 1);
+        }
+    }
+}
+
 void metrics_partitions(struct metrics *m)
 {
     const struct list *topics = metadata_fsm_topics(service_metadata(m->service));
 
     for (size_t f = 0; f < sizeof topic_families / sizeof topic_families[0]; f++) {
-        metrics_family(&m->text, topic_families[f].name, METRICS_GAUGE, topic_families[f].help);
-        list_for_each (pos, topics) {
-            const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-            sample(m, &topic_families[f], t, 0, t->n_partitions, 1);
-        }
+        by_topic(m, &topic_families[f], false);
+    }
+    for (size_t f = 0; f < sizeof once_families / sizeof once_families[0]; f++) {
+        by_topic(m, &once_families[f], true);
     }
     for (size_t f = 0; f < sizeof partition_families / sizeof partition_families[0]; f++) {
         metrics_family(&m->text, partition_families[f].name, METRICS_GAUGE, partition_families[f].help);

@@ -71,6 +71,12 @@ static const struct doc docs[] = {
     {"min.insync.replicas", NULL,
      "How many replicas must have a record before it is acknowledged. Cairn ignores this value and always needs a "
      "majority."},
+    {"once.by", NULL,
+     "With \"key\" or \"header:NAME\", only the first of the records that have the same value there is written."},
+    {"once.partitioner", NULL,
+     "With once.by: the hash that gives a key its partition. Records in other partitions are refused."},
+    {"once.repeat", NULL, "With once.by: \"drop\" answers a repeat with success, \"refuse\" with an error."},
+    {"once.window.ms", NULL, "With once.by: for how long a value is remembered."},
     {"preallocate", "log.preallocate", "Whether a new file gets its full size at once." NO_EFFECT},
     {"remote.copy.lag.bytes", "log.remote.copy.lag.bytes",
      "How many bytes may wait to be copied to remote storage." NO_EFFECT},
@@ -87,7 +93,8 @@ static const struct doc docs[] = {
      "With \"id\", each key must name a schema of the subject TOPIC-key. With \"full\", it must also fit that schema."},
     {"confluent.key.schema.validation", NULL, "\"true\" is the same as schema.validation.key=id."},
     {"schema.validation.value", NULL,
-     "With \"id\", each value must name a schema of the subject TOPIC-value. With \"full\", it must also fit that schema."},
+     "With \"id\", each value must name a schema of the subject TOPIC-value. With \"full\", it must also fit that "
+     "schema."},
     {"confluent.value.schema.validation", NULL, "\"true\" is the same as schema.validation.value=id."},
     {"segment.bytes", "log.segment.bytes",
      "How many bytes of the newest records are not compacted. Unless the topic sets it, Cairn takes 4 MiB."},

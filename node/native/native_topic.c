@@ -235,6 +235,10 @@ static void add_kept(Cairn__Native__TopicInfo *info, const struct cluster_log_en
         kept[i].high_watermark = end->high_watermark;
         kept[i].bytes = end->bytes;
         kept[i].oldest_ms = end->time_ms;
+        kept[i].once_values = end->once.values;
+        kept[i].once_disk_bytes = end->once.disk_bytes;
+        kept[i].once_memory_bytes = end->once.memory_bytes;
+        kept[i].once_dropped = end->once.dropped;
         info->partitions[i]->kept = &kept[i];
     }
 }

@@ -40,6 +40,7 @@ struct service {
     bool ending;
     uint32_t fetch_rotor;
     struct timer sweep;
+    uint64_t once_logged_ms[16]; /* when a client may be named again, by a hash of its connection */
     int64_t producer_next; /* [next, end): ids that are left of the current block */
     int64_t producer_end;
     bool allocating;

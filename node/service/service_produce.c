@@ -1,9 +1,14 @@
 /* Produce: each part goes to its partition's shard. The request is answered when all parts are back, or at the time
  * limit. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
+#include "node/shard/once.h"
+
+#define SENDER_SIZE 192
+#define ONCE_LOG_MS 1000 /* between two lines about a client */
 
 struct service_produce *service_produce_new(uint32_t parts)
 {
@@ -21,8 +26,10 @@ void service_produce_free(struct service_produce *p)
     for (uint32_t i = 0; i < p->n; i++) {
         buf_release(p->parts[i].op.buf);
         buf_release(p->parts[i].op.inspection.recoded);
+        once_finish(&p->parts[i].op);
         service_validation_free(p->parts[i].validation);
     }
+    free(p->sender);
     free(p->transaction);
     free(p);
 }
@@ -103,11 +110,39 @@ static void release_one(struct service_produce *p)
     }
 }
 
+/* The context may be gone when the shard answers. */
+static void note_sender(struct service_produce *p, const struct service_context *ctx)
+{
+    char quoted[SENDER_SIZE / 2];
+
+    if (p->sender == NULL && (p->sender = malloc(SENDER_SIZE)) != NULL) {
+        snprintf(p->sender, SENDER_SIZE, "client=%s address=%s",
+                 log_quote(quoted, sizeof quoted, ctx->client == NULL ? "" : ctx->client), ctx->address);
+    }
+}
+
+/* Operators must be able to find the producer that uses another hash. */
+static void log_sender(struct service *s, const struct service_produce_part *part)
+{
+    const struct metadata_topic *t = s->ending ? NULL : metadata_fsm_topic(service_metadata(s), &part->topic_id);
+    uint64_t *next_ms = &s->once_logged_ms[part->op.inspection.client % (sizeof s->once_logged_ms / sizeof *next_ms)];
+    char quoted[ERRMSG_SIZE];
+
+    if (t != NULL && part->request->sender != NULL && env_now_ms(s->env) >= *next_ms) {
+        *next_ms = env_now_ms(s->env) + ONCE_LOG_MS;
+        log_event(s->env->logger, LOG_WARN, "once_record_refused", "topic=%s partition=%u %s text=%s", t->name,
+                  part->partition, part->request->sender, log_quote(quoted, sizeof quoted, part->op.text));
+    }
+}
+
 static void part_done(struct shard_op *op)
 {
     struct service_produce_part *part = container_of(op, struct service_produce_part, op.op);
     if (service_validation_doubts(part->request->service, part)) {
         return;
+    }
+    if (part->op.breaks_once) {
+        log_sender(part->request->service, part);
     }
     part->completed = !part->request->answered; /* a part that was answered as "unknown" stays unknown */
     if (part->op.error == ERR_NOT_LEADER || part->op.error == ERR_UNKNOWN_TOPIC) {
@@ -127,6 +162,10 @@ static int find_partition(struct service *s, const struct service_context *ctx, 
     }
     service_quota_use(s, ctx, QUOTA_PRODUCE, part->op.size);
     part->op.rules = metadata_fsm_rules(service_metadata(s), t);
+    part->op.partition = part->partition;
+    if (part->op.rules.once.window_ms != 0) {
+        note_sender(part->request, ctx);
+    }
     return service_find_group(s, &part->topic_id, part->partition, &part->op.group);
 }
 

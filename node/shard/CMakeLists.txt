@@ -4,3 +4,4 @@ cairn_room(cairn_shard
             partition_retention.c partition_transaction.c shard_news.c state_copy.c
             compactor.c replay.c partition_seek.c
     LIBS cairn_fsm cairn_group)
+target_sources(cairn_shard PRIVATE once.c once_judge.c once_merge.c once_search.c)

@@ -110,11 +110,17 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
             compactor_consider(p);
         }
         partition_retention_applied(p);
+        rv = once_applied(p, entry);
     }
     if (rv == 0 && (!list_empty(&p->parked) || !list_empty(&p->duplicates) || !list_empty(&p->waiting))) {
         replica_mark_dirty(r);
     }
     return rv;
+}
+
+static int on_restoring(struct replica *r, const void *fsm)
+{
+    return once_restoring(partition_of(r), fsm);
 }
 
 static void on_restored(struct replica *r)
@@ -161,6 +167,7 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
     if (!r->leading || !before->leading || before->term != r->term) {
         partition_fsm_drop_inflight(p->fsm);
     }
+    once_leadership(p, before);
     if (r->ready && !before->ready) {
         partition_fsm_begin_leading(p->fsm);
     }
@@ -172,6 +179,7 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
 static void on_wake(struct replica *r)
 {
     struct partition *p = partition_of(r);
+    once_wake(p);
     partition_wake_duplicates(p);
     partition_wake_waiting(p);
     partition_wake_fetches(p);
@@ -233,6 +241,7 @@ static void partition_free(struct replica *r)
     struct partition *p = partition_of(r);
     compactor_forget(p);
     batch_index_close(&p->index);
+    once_free(p);
     partition_fsm_free(p->fsm);
     free(p);
 }
@@ -244,6 +253,7 @@ const struct replica_kind partition_kind = {
     .new = partition_new,
     .free = partition_free,
     .apply = on_apply,
+    .restoring = on_restoring,
     .restored = on_restored,
     .outline = on_outline,
     .outlined = on_outlined,

@@ -36,6 +36,7 @@ struct partition_where {
  * ERR_UNKNOWN_TOPIC no such replica here, ERR_NO_SPACE, ERR_INVALID_RECORD, ERR_INVALID_TIMESTAMP, ERR_BATCH_TOO_BIG,
  * ERR_OUT_OF_ORDER_SEQUENCE, ERR_PRODUCER_FENCED, ERR_DUPLICATE_SEQUENCE, those of struct verify if the batch begins a
  * transaction, ERR_TRANSACTION_STATE a transaction of this producer is open, and the batch does not belong to it,
+ * with once.by ERR_REPEATED and ERR_TRANSACTION_BUSY,
  * ERR_UNKNOWN_OUTCOME: may or may not be committed (the same batch sent again never doubles it). */
 struct partition_produce {
     struct shard_op op;
@@ -44,6 +45,7 @@ struct partition_produce {
     uint8_t *data;
     uint32_t size;
     struct metadata_topic_rules rules; /* of its topic */
+    uint32_t partition;                /* its number in the topic */
     uint64_t deadline_ms; /* a batch that still waits for room then ends with ERR_UNKNOWN_OUTCOME. 0: never */
     void (*waits)(struct partition_produce *produce, bool waiting); /* on the hub, before op.done; may be NULL */
     /* The transactional id, borrowed until op.done. NULL: the batch belongs to no transaction. */
@@ -56,11 +58,13 @@ struct partition_produce {
     int64_t base_offset;
     int64_t append_time_ms; /* LogAppendTime: the time that the records got; -1: none, or the batch is a repetition */
     int32_t bad_record;     /* the record, counted from 0, for which the batch was refused; -1: none was named */
+    bool breaks_once;       /* it was refused because it lacks what once.by demands */
     struct partition_where where;
     /* the partition's */
     struct group_proposal proposal;
     struct inspection inspection;
     bool inspecting;
+    struct once_batch *once; /* NULL at first; once_finish() frees it */
     struct group_barrier barrier;
     /* in the batches of struct inspected_batches, or in one of the partition's lists: waiting, duplicates, verifying */
     struct list link;
@@ -207,6 +211,7 @@ struct partition_settings {
     uint32_t message_max_bytes; /* never 0 */
     struct retention_limits retention;
     struct compaction_rules compaction;
+    struct once_rule once;
 };
 struct partition_configure {
     struct shard_op op;

@@ -83,6 +83,7 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     lag->log_start = partition_fsm_log_start(p->fsm);
     lag->high_watermark = partition_fsm_high_watermark(p->fsm);
     lag->bytes = batch_index_bytes(&p->index);
+    lag->once = once_figures(p);
     from = lag->offset < lag->log_start ? lag->log_start : lag->offset;
     if (from >= lag->high_watermark) {
         finish(lag, 0);
@@ -124,6 +125,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
             }
             size->log_start = partition_fsm_log_start(p->fsm);
             size->high_watermark = partition_fsm_high_watermark(p->fsm);
+            size->once = once_figures(p);
             size->oldest_ms = batch_index_oldest_ms(&p->index);
         }
     }

@@ -3,6 +3,7 @@
 #ifndef CAIRN_SHARD_PARTITION_LAG_H
 #define CAIRN_SHARD_PARTITION_LAG_H
 
+#include "node/fsm/partition/once_rule.h"
 #include "node/shard/partition_seek.h"
 #include "node/shard/shard.h"
 
@@ -17,6 +18,7 @@ struct partition_lag {
     int64_t high_watermark;
     int64_t bytes;   /* of the record batches that are kept */
     int64_t time_ms; /* when the batch with the first record at or after @offset was appended; -1: there is none */
+    struct once_figures once;
     /* Nodes whose replica is a voter and level. Also for the coordinators' groups, which have no offsets and so an error. */
     uint32_t level[CORE_MEMBERS_MAX];
     uint64_t level_replicas[CORE_MEMBERS_MAX]; /* their ids */
@@ -33,6 +35,7 @@ struct partition_size {
     int64_t log_start;
     int64_t oldest_ms; /* when the oldest batch was appended; -1: there is none */
     int64_t high_watermark;
+    struct once_figures once;
     struct group_health health;
 };
 /* All partitions that the shard leads. The caller frees the array. NULL: there are none, or no memory. */

@@ -104,7 +104,7 @@ static bool look_at(struct partition_list_offsets *list, const struct entry *ent
     }
     list->batch_offset = batch.base_offset;
     list->batch_time = batch_time_max(&batch, entry);
-    if (!is_candidate(list)) {
+    if (batch.count == 0 || !is_candidate(list)) {
         if (list->time_ms != TIME_NEWEST) {
             list->position = record_batch_offset_next(&batch);
         }

@@ -25,6 +25,7 @@ static void finish(struct partition_produce *produce, int error)
     }
     produce->error = error;
     produce->base_offset = error == 0 ? produce->base_offset : -1;
+    once_finish(produce);
     partition_fill_end(p, &produce->where, error, produce->term);
     buf_release(produce->buf);
     buf_release(produce->inspection.recoded);
@@ -151,6 +152,7 @@ static int propose(struct partition *p, struct partition_produce *produce, const
         return rv;
     }
     rv = partition_fsm_inflight(p->fsm, batch, produce->base_offset);
+    rv = rv != 0 || produce->once == NULL ? rv : once_proposed(p, produce);
     if (rv != 0) {
         /* The batch is proposed, but not recorded as in flight. The next batch would get the same offsets. */
         group_fail(p->replica.group, rv, "out of memory for in-flight producer state");
@@ -197,7 +199,7 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
         return;
     }
     produce->term = p->replica.term;
-    if (partition_awaits_verification(p, produce)) {
+    if (once_holds(p, produce, confirmed) || partition_awaits_verification(p, produce)) {
         return;
     }
     verdict = partition_fsm_judge(p->fsm, &batch, &produce->base_offset);
@@ -210,9 +212,8 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
         if (must_verify(p, produce, &batch, &rv)) {
             return;
         }
-        if (rv == 0) {
-            rv = propose(p, produce, &batch);
-        }
+        rv = rv != 0 || produce->once == NULL ? rv : once_take_verdict(produce, &batch);
+        rv = rv != 0 ? rv : propose(p, produce, &batch);
         if (rv != 0) {
             finish(produce, rv);
         }
@@ -254,12 +255,12 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
                                                       : ERR_DUPLICATE_SEQUENCE);
 }
 
-void partition_produce_verified(struct partition *p, struct partition_produce *produce, int error)
+void partition_produce_again(struct partition *p, struct partition_produce *produce, int error, bool confirmed)
 {
     if (error != 0) {
         finish(produce, error);
     } else {
-        judged(p, produce, false);
+        judged(p, produce, confirmed);
     }
 }
 

@@ -157,7 +157,7 @@ static void conclude(struct partition *p, struct partition_produce *first, const
         }
     }
     while ((pos = list_pop_front(&ready)) != NULL) {
-        partition_produce_verified(p, list_entry(pos, struct partition_produce, link), rv);
+        partition_produce_again(p, list_entry(pos, struct partition_produce, link), rv, false);
         rv = 0; /* the others are judged by themselves, and find a gap if this one was refused */
     }
 }
@@ -204,7 +204,7 @@ void partition_end_verifying(struct partition *p, int error)
         marker_finish(take_lingering(p), ERR_NOT_LEADER);
     }
     while ((pos = list_pop_front(&p->verifying)) != NULL) {
-        partition_produce_verified(p, list_entry(pos, struct partition_produce, link), error);
+        partition_produce_again(p, list_entry(pos, struct partition_produce, link), error, false);
     }
 }
 

@@ -67,7 +67,8 @@ static int on_encode(void *data, bool begin, size_t bytes)
 static int on_restore(void *data, bool begin, const uint8_t *bytes, size_t size, bool *done)
 {
     struct replica *r = data;
-    return state_copy_restore(&r->copy, r->kind->fsm, begin, bytes, size, done);
+    int rv = state_copy_restore(&r->copy, r->kind->fsm, begin, bytes, size, done);
+    return rv == 0 && bytes != NULL && *done && r->kind->restoring != NULL ? r->kind->restoring(r, r->copy.fsm) : rv;
 }
 
 static void on_restored(void *data, uint64_t index)

@@ -52,6 +52,8 @@ struct replica_kind {
     /* Apply a committed entry. If this replica proposed it, @own is the proposal, which ends with status 0 directly
      * after this call: store the state machine's reply with it. Otherwise @own is NULL. An error stops the replica. */
     int (*apply)(struct replica *r, const struct entry *entry, struct group_proposal *own);
+    /* @fsm was restored from a snapshot, and may replace the present state. May be NULL. */
+    int (*restoring)(struct replica *r, const void *fsm);
     /* @r->fsm is another state, restored from a snapshot: the one before it is the kind's to free. The replica does not
      * lead. It did not see the commands between the two states. */
     void (*restored)(struct replica *r);

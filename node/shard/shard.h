@@ -140,6 +140,10 @@ struct shard_stats {
     uint64_t produced_bytes;
     uint64_t fetched_bytes;
     uint64_t duplicates;
+    uint64_t once_refused; /* batches */
+    uint64_t once_invalid;
+    uint64_t once_reads; /* blocks */
+    uint64_t once_merges;
     uint64_t produces_waited; /* batches that had to wait because too much was uncommitted */
     uint32_t consumer_groups; /* groups whose coordinator is here, and that have members or joins under way */
     uint32_t consumer_group_members;

@@ -8,6 +8,7 @@
 #include "node/shard/coordinator_replica.h"
 #include "node/shard/inspect.h"
 #include "node/shard/log_space.h"
+#include "node/shard/once.h"
 #include "node/shard/partition.h"
 #include "node/shard/replay.h"
 #include "node/shard/replica.h"
@@ -45,6 +46,7 @@ struct partition {
     uint32_t readers_at;
     struct replay_rate growth;          /* of index.bytes */
     struct partition_settings settings; /* zeroed: not known yet */
+    struct once *once;                  /* NULL: its topic never had once.by */
     struct group_proposal retention_proposal;
     struct list compaction_link; /* in compactor.waiting */
     struct list held_link;       /* in compactor.held */
@@ -149,11 +151,11 @@ void partition_wake_fetches(struct partition *p);
 
 /* Whether an earlier batch of the same producer is being verified. Then @produce waits behind it. */
 bool partition_awaits_verification(struct partition *p, struct partition_produce *produce);
-/* The batch begins a transaction: ask the transaction's coordinator. partition_produce_verified() follows. Errors:
+/* The batch begins a transaction: ask the transaction's coordinator. partition_produce_again() follows. Errors:
  * ERR_NOMEM, ERR_TRANSACTION_STATE. */
 int partition_verify(struct partition *p, struct partition_produce *produce) MUST_USE;
-/* @error 0: judge the batch again; its transaction is open now, or it waited behind the batch that began it. */
-void partition_produce_verified(struct partition *p, struct partition_produce *produce, int error);
+/* A batch has waited: end it with @error, or judge it again. @confirmed: a barrier has followed its arrival. */
+void partition_produce_again(struct partition *p, struct partition_produce *produce, int error, bool confirmed);
 void partition_end_verifying(struct partition *p, int error);
 void partition_abandon_transactions(struct partition *p); /* simulation: free without callbacks */
 

@@ -39,6 +39,7 @@
     X(ERR_OUT_OF_ORDER_SEQUENCE, 28, false, "sequence number out of order")                                            \
     X(ERR_PRODUCER_FENCED, 29, false, "a newer producer epoch has been seen for this producer id")                     \
     X(ERR_DUPLICATE_SEQUENCE, 30, false, "the sequence number is older than all that the partition remembers")         \
+    X(ERR_REPEATED, 85, false, "the topic already has a record with this value of once.by")                            \
     X(ERR_CLUSTER_MISMATCH, 31, false, "the other side belongs to another cluster")                                    \
     X(ERR_NODE_MISMATCH, 32, false, "the node id is not the expected one")                                             \
     X(ERR_NOT_FORMED, 33, true, "the cluster is not formed yet")                                                       \

@@ -133,6 +133,14 @@
     X(MOVE_REMOVES_LIVING, "a living replica is removed while a dead one stays")                                       \
     X(LEARNER_COUNTS, "the copy on a learner counts for the majority")                                                 \
     X(TWO_CHANGES_AT_ONCE, "one entry promotes a learner and removes a voter")                                         \
+    /* values that are written once */                                                                                 \
+    X(ONCE_APPLIED_ONLY, "values are judged against applied records only")                                             \
+    X(ONCE_ABORTED_KEPT, "the value of an aborted transaction is kept")                                                \
+    X(ONCE_SEQUENCE_GAP, "a batch of repeats leaves a gap in its producer's sequence")                                 \
+    X(ONCE_INSTALL_FORGETS, "a snapshot is installed without the files that it names")                                 \
+    X(ONCE_OPEN_COUNTS, "a value counts before its transaction is committed")                                          \
+    X(ONCE_REFUSES_EARLY, "a repeat is refused while the first record is under way")                                   \
+    X(ONCE_FILE_EXPIRES_EARLY, "a file leaves the window with its oldest value")                                       \
     /* nodes that leave or die */                                                                                      \
     X(REMOVED_NODE_RETURNS, "a node that was removed is admitted again")                                               \
     X(HEAL_FORGETS_REPLICA, "healing takes a missing node for dead, and forgets its replicas at once")                 \

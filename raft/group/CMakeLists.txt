@@ -3,3 +3,4 @@ cairn_room(cairn_group
             rebuild.c relay.c stand.c state_log.c table.c turn.c wheel.c window.c words.c
             extract.c force.c install_extract.c repair.c
     LIBS cairn_core cairn_wal cairn_transport cairn_env)
+target_sources(cairn_group PRIVATE sealed.c sealed_fetch.c)

@@ -81,19 +81,24 @@ static struct entry *next_entry(struct group *g, uint64_t index, uint64_t commit
     return entry_acquire(entry);
 }
 
+void group_apply_took(struct group *g, size_t bytes)
+{
+    g->apply_bytes += bytes;
+}
+
 bool group_apply(struct group *g, uint32_t *budget)
 {
     uint64_t commit = core_commit(g->core);
-    size_t bytes = 0;
     uint32_t n = 0;
 
     if (snapshots_hold_state(g) || core_installing(g->core)) {
         return true; /* snapshots_turn() or install_check() goes on */
     }
+    g->apply_bytes = 0;
     while (g->applied < commit && g->fail_err == 0) {
         bool read_before = g->ahead_n > 0;
         struct entry *entry;
-        if (*budget == 0 || n == GROUP_APPLY_ENTRIES || bytes > GROUP_APPLY_BYTES) {
+        if (*budget == 0 || n == GROUP_APPLY_ENTRIES || g->apply_bytes > GROUP_APPLY_BYTES) {
             return false;
         }
         entry = next_entry(g, g->applied + 1, commit);
@@ -122,7 +127,7 @@ bool group_apply(struct group *g, uint32_t *budget)
             g->host->stats.entries_applied++;
             proposals_applied(g, entry);
         }
-        bytes += entry->length;
+        g->apply_bytes += entry->length;
         n++;
         (*budget)--;
         entry_release(entry);

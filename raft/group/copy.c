@@ -265,6 +265,7 @@ static void on_timer(struct timer *timer)
         next_ms = peer != NULL ? COPY_PACE_MS : next_ms;
         if (peer != NULL && goes_on(peer)) {
             install_feed_extract(peer);
+            sealed_feed(peer);
         }
         while (peer != NULL && feed_next(peer)) {
         }

@@ -213,6 +213,7 @@ void group_delete(struct group *g, void (*done)(void *data), void *data)
 
 void group_delete_snapshots(struct group_host *host, uint64_t group)
 {
+    sealed_delete_all(host, group);
     side_log_delete(host, group | GROUP_STATE_LOG);
     side_log_delete(host, group | GROUP_EXTRACT_LOG);
 }

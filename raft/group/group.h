@@ -28,10 +28,17 @@ struct group_host;
 
 /* The log that holds a group's snapshots is another group of the shard log: its id has this bit as well. */
 #define GROUP_STATE_LOG (UINT64_C(1) << 63)
-/* The group to which a group of the shard log belongs. The two highest bits tell which of its logs it is. */
+#define GROUP_ID_BITS 48
+/* The group to which a group of the shard log belongs. The higher bits tell which of its logs it is. */
 static inline uint64_t group_of_log(uint64_t log)
 {
-    return log & (UINT64_MAX >> 2);
+    return log & ((UINT64_C(1) << GROUP_ID_BITS) - 1);
+}
+
+/* A sealed file (sealed.h) has that bit, and a number of ten bits above the group's id. */
+static inline bool group_log_is_sealed(uint64_t log)
+{
+    return (log >> GROUP_ID_BITS & 0x3ff) != 0;
 }
 
 /* Whether all nodes know the messages that repair entries. If not, a replica with a rotten entry is stopped. */
@@ -121,6 +128,7 @@ struct group_host_stats {
     uint64_t cuts;              /* logs that begin after a newer snapshot */
     uint64_t installs;          /* snapshots received from leaders that replaced the log */
     uint64_t extracts_copied;   /* from leaders */
+    uint64_t files_copied;      /* sealed ones, from other members */
     uint64_t installs_dropped;  /* offers of a snapshot that this replica could not take */
     uint64_t sends_dropped;     /* no link, a full queue, or an entry that was replaced in the meantime */
     uint64_t entry_bytes_in;    /* entries from leaders, with their headers */
@@ -190,6 +198,11 @@ int group_state_part(struct group *g, const uint8_t *bytes, size_t size, bool la
 /* A part of the outline, at most GROUP_OUTLINE_BYTES. Only inside outline(). */
 int group_outline_part(struct group *g, const uint8_t *bytes, size_t size) MUST_USE;
 #define GROUP_OUTLINE_BYTES (16u << 10)
+
+uint32_t group_snapshot_bytes(const struct group *g); /* group_snapshot_limits.min_bytes, never 0 */
+
+/* Inside apply(): the entry was as much work as one with @bytes more. The work of a turn is limited. */
+void group_apply_took(struct group *g, size_t bytes);
 
 /* Stop this replica (I6). The state machine calls this inside apply() for an entry that it does not understand. */
 void group_fail(struct group *g, int err, const char *text);

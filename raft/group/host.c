@@ -157,7 +157,9 @@ static void on_corrupt(void *data, const struct wal_read *read)
 {
     struct group *g = group_host_find(data, group_of_log(read->group));
 
-    if (g != NULL) {
+    if (g != NULL && group_log_is_sealed(read->group)) {
+        sealed_rotted(g, read->group);
+    } else if (g != NULL) {
         group_suspect(g, read);
     }
 }
@@ -401,6 +403,10 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
     }
     if (size > 0 && header[0] == RELAY_FORMAT) {
         relay_receive(g, node, header, size, entries, n);
+        return;
+    }
+    if (size > 0 && header[0] == SEALED_FORMAT) {
+        sealed_receive(g, node, header, size, entries, n);
         return;
     }
     if (install_is_message(header, size)) {

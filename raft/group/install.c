@@ -194,10 +194,12 @@ static void take_extract(struct group *g, const struct state_message *m, struct 
     }
 }
 
-/* The core takes the offer, unless it is outdated. Then the state waits for the next one. */
+/* The core takes the offer, unless it is outdated or sealed files are lacking. Then the state waits for the next one.
+ */
 static void pass_on(struct group *g, const struct core_message *offer)
 {
-    int rv = core_receive(g->core, offer, NULL);
+    bool waits = g->install != NULL && g->install->step == STORED && sealed_delays_install(g, offer->from);
+    int rv = waits ? 0 : core_receive(g->core, offer, NULL);
 
     if (rv == ERR_MALFORMED) {
         g->host->stats.malformed++;

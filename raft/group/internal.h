@@ -7,6 +7,7 @@
 #include "raft/group/extract.h"
 #include "raft/group/group.h"
 #include "raft/group/limits.h"
+#include "raft/group/sealed_internal.h"
 #include "raft/group/table.h"
 
 enum group_state {
@@ -67,7 +68,8 @@ struct group_peer {
     bool copied; /* a bulk copy to it has ended */
     struct group_copy copy;
     uint64_t extract_next;  /* it has asked for the extract from this index on, and waits for the throttle; 0: no */
-    uint64_t extract_bytes; /* about so much of the extract is still to be sent to it */
+    uint64_t extract_bytes; /* about so much of the extract, or of sealed files, is still to be sent to it */
+    struct sealed_wish wish;
     struct group_window *window; /* NULL: none yet */
     struct list wait_link;       /* of window.waiting */
     struct group *group;
@@ -99,6 +101,7 @@ struct group_io {
     void (*done)(struct group_io *io, int status);
     struct group_peer *peer;
     struct relay_piece piece; /* if it reads for a leader */
+    struct sealed_read sealed; /* if it is of such a file */
 };
 
 /* A snapshot in the state log: @parts entries from @first on have the state, and its head follows them. */
@@ -243,6 +246,7 @@ struct group {
     uint64_t needed; /* the owner needs no entries below this one */
     struct group_snapshots snapshots;
     struct group_extracts extracts;
+    struct group_sealed *sealed;   /* NULL: the owner has no such files */
     struct group_install *install; /* a snapshot that the leader offers; NULL: none */
     struct group_repair *repair;   /* NULL: nothing has rotted */
     int64_t time_ms; /* newest entry time known */
@@ -258,6 +262,7 @@ struct group {
     struct list writes;
     struct list ios;
     struct group_load *load;
+    size_t apply_bytes; /* in this round */
     bool apply_reading;
     struct entry **ahead; /* entries that were read but not applied yet */
     uint32_t ahead_n;
@@ -413,7 +418,9 @@ int state_log_take_outline(const struct entry *entry, uint64_t *after, const uin
 /* A summary has the ladder. It is a STATE_PART outside of any state, so programs that do not know it pass over it. */
 int state_log_put_summary(struct group *g) MUST_USE;
 int state_log_take_summary(struct group *g, const struct entry *entry) MUST_USE; /* Errors: ERR_NOMEM */
-void side_log_delete(struct group_host *host, uint64_t log); /* a state log or an extract log */
+void side_log_delete(struct group_host *host, uint64_t log); /* a state log, an extract log or a sealed file */
+/* An entry with a copy of @data. NULL: out of memory. */
+struct entry *side_log_entry(struct group *g, uint8_t kind, const uint8_t *data, size_t size);
 /* A part has been written. Nobody waits for it. */
 void state_log_written(struct wal_write *write);
 

@@ -52,6 +52,10 @@
 #define INSTALL_HOLD_MS 5000
 #define INSTALL_HOLD_BYTES (64u << 20)
 
+#define SEALED_RESERVE_PERCENT 60 /* of the log's reserve: what was committed must be able to leave memory */
+#define SEALED_PATIENCE_MS 500    /* if no piece of a file comes for this long, the next member is asked */
+#define SEALED_PIECE_PACES 8      /* a piece takes a round trip, so it has the bytes of several messages of a copy */
+
 /* Terms by which a message may be ahead of its replica's own: more than years of elections. Only a liar's is higher, and one
  * message with the highest term there is would end all elections for good. */
 #define GROUP_TERM_REACH (1u << 20)

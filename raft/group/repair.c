@@ -452,5 +452,7 @@ bool group_is_rotten(const struct group *g, uint64_t index)
 
 uint32_t group_rotten(const struct group *g)
 {
-    return g->repair == NULL ? 0 : g->repair->n + (g->repair->state_log != 0);
+    uint32_t files = g->install == NULL && sealed_lacks(g);
+
+    return g->repair == NULL ? files : files + g->repair->n + (g->repair->state_log != 0);
 }

@@ -76,6 +76,7 @@ void snapshots_free(struct group *g)
 {
     snapshots_stop(g);
     free(g->extracts.now.note);
+    sealed_free(g);
     free(g->snapshots.ladder);
     g->snapshots.ladder = NULL;
     g->snapshots.n = g->snapshots.capacity = 0;
@@ -92,6 +93,11 @@ static uint32_t host_least_bytes(const struct group_host *host)
 static uint32_t least_bytes(const struct group *g)
 {
     return host_least_bytes(g->host);
+}
+
+uint32_t group_snapshot_bytes(const struct group *g)
+{
+    return least_bytes(g);
 }
 
 uint32_t snapshots_part_bytes(const struct group *g)

@@ -26,7 +26,7 @@ uint64_t state_log_last(const struct group *g)
     return info.last_index;
 }
 
-static struct entry *entry_of(struct group *g, uint8_t kind, const uint8_t *data, size_t size)
+struct entry *side_log_entry(struct group *g, uint8_t kind, const uint8_t *data, size_t size)
 {
     struct buf *buf = buf_new(g->host->params.pool, size);
     struct entry *entry;
@@ -37,6 +37,13 @@ static struct entry *entry_of(struct group *g, uint8_t kind, const uint8_t *data
     memcpy(buf->data, data, size);
     entry = entry_new(kind, buf, buf->data, (uint32_t)size);
     buf_release(buf);
+    return entry;
+}
+
+static struct entry *entry_of(struct group *g, uint8_t kind, const uint8_t *data, size_t size)
+{
+    struct entry *entry = side_log_entry(g, kind, data, size);
+
     if (entry != NULL) {
         entry->group = g->id | GROUP_STATE_LOG;
         entry->index = state_log_last(g) + 1;

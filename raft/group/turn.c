@@ -88,6 +88,9 @@ void group_timer(struct group *g)
     }
     feed_check(g);
     stand_due(g);
+    if (g->sealed != NULL) {
+        sealed_fetch(g);
+    }
     if (g->repair != NULL) {
         repair_timer(g);
     }

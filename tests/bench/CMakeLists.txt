@@ -7,6 +7,7 @@ endfunction()
 
 cairn_bench(record_bench LIBS cairn_record)
 cairn_bench(limits_bench LIBS cairn_env)
+cairn_bench(once_fill LIBS cairn_shard m)
 cairn_bench(sparse_log LIBS cairn_shard)
 cairn_bench(wal_bench LIBS cairn_wal)
 cairn_bench(txn_bench LIBS cairn_client)

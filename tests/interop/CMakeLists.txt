@@ -10,6 +10,8 @@ if(TARGET cairnd AND NOT CAIRN_SANITIZE)
         set_tests_properties(interop_${name} PROPERTIES LABELS interop TIMEOUT 1500 SKIP_RETURN_CODE 77
                              ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
     endforeach()
+    add_test(NAME interop_once COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/once.py --build-dir ${CMAKE_BINARY_DIR} rules files)
+    set_tests_properties(interop_once PROPERTIES LABELS "interop;slow" TIMEOUT 900)
     add_test(NAME interop_security
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/security.py --build-dir ${CMAKE_BINARY_DIR} librdkafka)
     set_tests_properties(interop_security PROPERTIES LABELS "interop;slow" TIMEOUT 900 SKIP_RETURN_CODE 77)

@@ -20,6 +20,7 @@ if(TARGET cairn_node)
                 client_locksmith.c fleet_bank.c teller_channel.c teller_reader.c
                 real_client_keeper.c oracle_keys.c
         LIBS cairn_sim_env cairn_sim_tls cairn_node cairn_client_engine)
+    target_sources(cairn_sim_cluster PRIVATE charges.c client_payer.c fleet_once.c)
     add_executable(cairn-sim cairn_sim.c)
     target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 
@@ -44,6 +45,8 @@ if(TARGET cairn_node)
     set_tests_properties(sim_cluster PROPERTIES PROCESSORS 2 COST 1000) # the longest test begins first
     add_test(NAME sim_light COMMAND ${run} --seeds ${seeds} --seconds 8 --extra=--light)
     set_tests_properties(sim_light PROPERTIES LABELS sim TIMEOUT 1200)
+    add_test(NAME sim_once COMMAND ${run} --seeds ${seeds} --least 10 --time-limit 4 --extra=--once)
+    set_tests_properties(sim_once PROPERTIES LABELS sim TIMEOUT 1200)
     foreach(clients old new)
         add_test(NAME sim_bank_${clients} COMMAND ${run} --seeds ${seeds} --least 10 --time-limit 3 "--extra=--bank ${clients}")
         set_tests_properties(sim_bank_${clients} PROPERTIES LABELS sim TIMEOUT 1200)

@@ -13,18 +13,20 @@
 
 static int usage(void)
 {
-    fprintf(stderr,
-            "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
-            "[--trace] [--mutant NAME]\n"
-            "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
-            "       cairn-sim --mutants\n"
-            "S: at least %d\n"
-            "LIST: "
+    fprintf(
+        stderr,
+        "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
+        "[--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N --once [--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
+        "       cairn-sim --mutants\n"
+        "S: at least %d\n"
+        "LIST: "
 #define X(name, many) #name ","
-            SIM_SWARM_KINDS(X)
+        SIM_SWARM_KINDS(X)
 #undef X
-                CLUSTER_FAULTS "\n",
-            ORACLE_NODES_MAX, FLEET_SECONDS_MIN);
+            CLUSTER_FAULTS "\n",
+        ORACLE_NODES_MAX, FLEET_SECONDS_MIN);
     return 2;
 }
 
@@ -34,6 +36,7 @@ int main(int argc, char **argv)
     struct fleet_result r;
     const char *bank = NULL;
     bool seeded = false;
+    bool once = false;
     int rv;
 
     for (int i = 1; i < argc; i++) {
@@ -44,6 +47,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--light") == 0) {
             params.light = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--once") == 0) {
+            once = true;
             continue;
         }
         if (strcmp(argv[i], "--moves") == 0) {
@@ -88,7 +95,9 @@ int main(int argc, char **argv)
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_CHUNK_MAX);
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_MAX);
     (void)mallopt(M_TOP_PAD, HEAP_CHUNK_MAX);
-    if (bank != NULL) {
+    if (once) {
+        fleet_run_once(&params, &r);
+    } else if (bank != NULL) {
         fleet_run_bank(&params, strcmp(bank, "old") == 0, &r);
     } else {
         fleet_run(&params, &r);

@@ -33,6 +33,7 @@ struct workload {
     uint32_t request_timeout_ms;
     uint32_t delivery_timeout_ms; /* after this time a producer gives up and raises its epoch; 0: never */
     uint32_t fetch_max_bytes;
+    struct charges *charges; /* only with --once */
     enum teller_habit habit;
     /* Only with --bank: the teller takes its next step now. True: a fault strikes it. */
     bool (*on_step)(struct workload *w, const struct teller *t);

@@ -53,6 +53,8 @@ struct fleet_result {
 
 /* Runs to the end. If a rule is violated, prints it and ends the program with status 1. */
 void fleet_run(const struct fleet_params *params, struct fleet_result *result);
+/* The same for a short run with a topic that has once.by (fleet_once.c). */
+void fleet_run_once(const struct fleet_params *params, struct fleet_result *result);
 /* The same for a short run with transactions only (fleet_bank.c). @old: by clients that keep their epoch. */
 void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_result *result);
 

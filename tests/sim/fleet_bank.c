@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "node/service/service_internal.h"
-#include "tests/sim/fleet_internal.h"
+#include "tests/sim/fleet_bank.h"
 #include "tests/sim/teller.h"
 
 #define NODES 3
@@ -16,21 +16,6 @@
 #define CUT_MAX_NS (2500 * SIM_MS)
 #define DOWN_MAX_NS (200 * SIM_MS)
 #define LIMIT_NS (30 * SIM_S) /* for each phase */
-
-enum strike { STRIKE_HAND_OVER, STRIKE_THERE_AND_BACK, STRIKE_LINK, STRIKE_ISOLATE, STRIKE_KILL, STRIKES };
-
-struct bank {
-    struct fleet fleet;
-    struct cluster_proposal coordinators;
-    enum strike kinds[2]; /* of this run */
-    unsigned percent;     /* of the steps are struck */
-    /* the last strike */
-    uint64_t group;
-    unsigned from; /* nodes, from 1 */
-    unsigned to;
-    unsigned cut_steps; /* until the network heals; 0: it is whole */
-    uint64_t cut_until_ns;
-};
 
 static void within(struct bank *b, uint64_t ns, void (*fn)(struct sim_world *world, void *data), void *data)
 {
@@ -102,7 +87,7 @@ static void cut(struct bank *b, unsigned from, unsigned to, uint64_t ns)
     sim_world_at(c->world, b->cut_until_ns, mend, b);
 }
 
-static void strike(struct bank *b, enum strike kind)
+void bank_strike(struct bank *b, enum strike kind)
 {
     struct fleet *c = &b->fleet;
     unsigned third = 1 + 2 + 3 - b->from - b->to;
@@ -152,7 +137,7 @@ static bool overtake_offsets(struct bank *b, struct node *node, const struct tel
     b->group = group;
     b->from = leader;
     b->to = 1 + 2 + 3 - leader - t->group_node;
-    strike(b, STRIKE_LINK);
+    bank_strike(b, STRIKE_LINK);
     c->workload.no_offsets = true;
     return true;
 }
@@ -189,7 +174,7 @@ static bool on_step(struct workload *w, const struct teller *t)
     if (t->step == STEP_OFFSETS && b->to == t->group_node) {
         b->to = 1 + 2 + 3 - b->from - b->to; /* so that a cut link delays the verification of these offsets */
     }
-    strike(b, b->kinds[fleet_draw(c, 0, 1)]);
+    bank_strike(b, b->kinds[fleet_draw(c, 0, 1)]);
     return true;
 }
 
@@ -236,11 +221,9 @@ static bool is_idle(void *data)
     return client_teller.idle(((struct fleet *)data)->machines[0].clients[0]);
 }
 
-static void run(struct bank *b)
+void bank_form(struct bank *b)
 {
     struct fleet *c = &b->fleet;
-    struct fleet_machine *m;
-    char text[300];
 
     for (unsigned i = 0; i < NODES; i++) {
         fleet_node_init(c, i);
@@ -250,7 +233,13 @@ static void run(struct bank *b)
         oracle_violation(c->oracle, "bank: the cluster does not form");
     }
     (void)sim_node_call(c->nodes[0].machine, create_coordinators, b);
-    m = fleet_machine_add(c, "c0");
+}
+
+static void run(struct fleet *c)
+{
+    struct fleet_machine *m = fleet_machine_add(c, "c0");
+    char text[300];
+
     m->kinds[m->n++] = &client_teller;
     fleet_machine_start(m);
     if (!sim_world_run_until_true(c->world, is_healed, c, LIMIT_NS)) {
@@ -260,12 +249,9 @@ static void run(struct bank *b)
         client_teller.describe(m->clients[0], text, sizeof text);
         oracle_violation(c->oracle, "bank: a transaction hangs or is torn: %s", text);
     }
-    for (unsigned i = 0; i < NODES; i++) {
-        sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
-    }
 }
 
-void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_result *result)
+struct bank *bank_new(const struct fleet_params *params)
 {
     struct bank *b = calloc(1, sizeof *b);
     struct fleet *c = &b->fleet;
@@ -289,10 +275,17 @@ void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_re
     c->world = sim_world_new(params->seed, &sim);
     c->oracle = oracle_new(c->world, params->seed, NODES);
     oracle_set_trace(c->oracle, params->trace);
-    c->workload = (struct workload){
-        .oracle = c->oracle, .world = c->world, .n_nodes = NODES, .replication = NODES, .on_step = on_step};
-    c->workload.habit = !old ? HABIT_VERSION_2 : params->seed % 3 == 0 ? HABIT_JAVA_3 : HABIT_LIBRDKAFKA;
-    run(b);
+    c->workload = (struct workload){.oracle = c->oracle, .world = c->world, .n_nodes = NODES, .replication = NODES};
+    return b;
+}
+
+void bank_end(struct bank *b, struct fleet_result *result)
+{
+    struct fleet *c = &b->fleet;
+
+    for (unsigned i = 0; i < NODES; i++) {
+        sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
+    }
     *result = (struct fleet_result){.hash = sim_world_hash(c->world),
                                     .events = sim_world_events(c->world),
                                     .virtual_ns = sim_world_now(c->world),
@@ -303,4 +296,15 @@ void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_re
     sim_world_free(c->world);
     oracle_free(c->oracle);
     free(b);
+}
+
+void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_result *result)
+{
+    struct bank *b = bank_new(params);
+
+    b->fleet.workload.on_step = on_step;
+    b->fleet.workload.habit = !old ? HABIT_VERSION_2 : params->seed % 3 == 0 ? HABIT_JAVA_3 : HABIT_LIBRDKAFKA;
+    bank_form(b);
+    run(&b->fleet);
+    bank_end(b, result);
 }

@@ -92,6 +92,12 @@
     X(extracts)                                                                                                        \
     X(relayed_bytes)                                                                                                   \
     X(extracts_copied)                                                                                                 \
+    X(once_dropped) /* records */                                                                                      \
+    X(once_refused) /* batches */                                                                                      \
+    X(once_again)   /* values that were written again after their window */                                            \
+    X(once_reads)                                                                                                      \
+    X(once_merges)                                                                                                     \
+    X(files_copied) /* sealed ones */                                                                                  \
     X(tombstones_gone)                                                                                                 \
     X(index_reads)                                                                                                     \
     X(starts_by_index)                                                                                                 \

@@ -194,9 +194,12 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct node *node)
         o->counts.carried_bytes += wal.bytes_carried;
         o->counts.disk_reads += wal.cache_misses;
         o->counts.duplicates += shard->stats.duplicates;
+        o->counts.once_reads += shard->stats.once_reads;
+        o->counts.once_merges += shard->stats.once_merges;
         o->counts.reopened += host.reopened;
         o->counts.states_saved += host.snapshots;
         o->counts.logs_cut += host.cuts;
+        o->counts.files_copied += host.files_copied;
         o->counts.extracts_copied += host.extracts_copied;
         o->counts.relayed_bytes += host.relayed_bytes;
         o->counts.index_reads += wal.pages_read;

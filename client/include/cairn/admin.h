@@ -85,6 +85,14 @@ struct cairn_topic_info {
     const struct cairn_partition_info *partitions; /* NULL in a list */
     const struct cairn_setting *configs;           /* only those that were set; NULL in a list */
     size_t config_count;
+    /* With the config once.by: sums over the partitions whose leaders have answered. Sizes are those of one replica. */
+    struct {
+        uint32_t partitions;
+        int64_t values; /* in the window */
+        int64_t disk_bytes;
+        int64_t memory_bytes;
+        int64_t dropped; /* repeats, since the topic was created */
+    } once;
 };
 
 struct cairn_topic_list {

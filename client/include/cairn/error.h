@@ -57,6 +57,7 @@ enum cairn_code {
     CAIRN_ERR_INVALID_CONFIG = 24,
     CAIRN_ERR_OFFSET_OUT_OF_RANGE = 25,
     CAIRN_ERR_INVALID_RECORD = 26,
+    CAIRN_ERR_REPEATED = 85, /* the topic has once.repeat=refuse, and a value of this batch was written before */
     CAIRN_ERR_BATCH_TOO_BIG = 27,
     CAIRN_ERR_OUT_OF_ORDER_SEQUENCE = 28,
     CAIRN_ERR_PRODUCER_FENCED = 29,

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "node/fsm/partition/compaction.h"
+#include "node/fsm/partition/once_rule.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
 #include "proto/base/list.h"
@@ -137,6 +138,7 @@ enum metadata_validation { VALIDATION_NONE, VALIDATION_ID, VALIDATION_FULL };
 struct metadata_topic_rules {
     bool compacts; /* each record needs a key */
     struct compaction_rules compaction;
+    struct once_rule once; /* complete only from metadata_fsm_rules() */
     bool deletes;  /* old records may be deleted */
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */
@@ -260,6 +262,9 @@ int metadata_check_topic_name(const char *name, char *text) MUST_USE;
 /* Returns ERR_INVALID_TOPIC and writes the reason to @text. */
 int metadata_names_collide(const char *name, const char *other, char *text) MUST_USE;
 int metadata_check_config(const char *key, const char *value, char *text) MUST_USE;
+
+/* Whether the configs of @t allow more partitions. Returns 0, or ERR_INVALID_PARTITIONS with @text. */
+int metadata_check_growth(const struct metadata_topic *t, char *text) MUST_USE;
 
 /* Rewrite @value in place in the form that the state machine stores: no blanks around words, booleans in lower case. */
 void metadata_tidy_config(const char *key, char *value);

@@ -419,6 +419,10 @@ static struct topic_item *topic_of(const struct metadata_fsm *m, const ProtobufC
 static bool partitions_fit(const struct metadata_fsm *m, const struct metadata_topic *t,
                            const Cairn__Command__CreatePartitions *c, struct metadata_reply *reply)
 {
+    reply->error = metadata_check_growth(t, reply->text);
+    if (reply->error != 0) {
+        return false;
+    }
     if (c->first != t->n_partitions) {
         metadata_refuse(reply, ERR_INVALID_PARTITIONS, "the topic has %u partitions now, not %u", t->n_partitions, c->first);
         return false;

@@ -42,6 +42,10 @@ static const struct topic_config_key keys[] = {
     {"min.cleanable.dirty.ratio", "0.5", TOPIC_CONFIG_DOUBLE, 0, 1, NULL, 2},
     {"min.compaction.lag.ms", "0", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
     {"min.insync.replicas", "1", TOPIC_CONFIG_INT, 1, INT32_MAX, NULL, 2},
+    {"once.by", "none", TOPIC_CONFIG_STRING, 0, 0, "none|key|header:NAME", 7},
+    {"once.partitioner", "murmur2", TOPIC_CONFIG_STRING, 0, 0, "murmur2|crc32|fnv1a", 7},
+    {"once.repeat", "drop", TOPIC_CONFIG_STRING, 0, 0, "drop|refuse", 7},
+    {"once.window.ms", "604800000", TOPIC_CONFIG_LONG, 1000, ONCE_WINDOW_MAX_MS, NULL, 7},
     {"preallocate", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 2},
     {"remote.copy.lag.bytes", "-1", TOPIC_CONFIG_LONG, -1, ANY, NULL, 3},
     {"remote.copy.lag.ms", "0", TOPIC_CONFIG_LONG, -1, ANY, NULL, 3},
@@ -188,7 +192,8 @@ static bool value_allowed(const struct topic_config_key *k, const char *value)
         return k->words == NULL || list_allowed(k->words, value);
     case TOPIC_CONFIG_STRING:
     default:
-        return k->words == NULL || one_of(k->words, value, strlen(value));
+        return k->words == NULL || one_of(k->words, value, strlen(value)) ||
+               (strcmp(k->key, "once.by") == 0 && once_rule_header(value) != NULL);
     }
 }
 
@@ -344,6 +349,38 @@ static struct compaction_rules compaction_rules(const struct metadata_topic *t)
     };
 }
 
+static struct once_rule once_rule(const struct metadata_topic *t)
+{
+    const char *by = metadata_topic_config(t, "once.by");
+    const char *header = once_rule_header(by);
+    struct once_rule rule = {0};
+
+    if (header == NULL && strcmp(by, "key") != 0) {
+        return rule;
+    }
+    rule.window_ms = config_number(t, "once.window.ms");
+    rule.refuses = strcmp(metadata_topic_config(t, "once.repeat"), "refuse") == 0;
+    snprintf(rule.header, sizeof rule.header, "%s", header == NULL ? "" : header);
+    for (uint8_t i = 0; i < ONCE_PARTITIONERS; i++) {
+        if (strcmp(metadata_topic_config(t, "once.partitioner"), once_partitioner_names[i]) == 0) {
+            rule.partitioner = i;
+        }
+    }
+    return rule;
+}
+
+int metadata_check_growth(const struct metadata_topic *t, char *text)
+{
+    if (t->rules.once.window_ms == 0) {
+        return 0;
+    }
+    snprintf(text, ERRMSG_SIZE,
+             "topic \"%.100s\" has once.by: with more partitions keys would move, and their repeats would be written. "
+             "Create a new topic",
+             t->name);
+    return ERR_INVALID_PARTITIONS;
+}
+
 void topic_rules_derive(struct metadata_topic *t)
 {
     int64_t difference = config_number(t, "message.timestamp.difference.max.ms"); /* Kafka's older key for both */
@@ -352,6 +389,7 @@ void topic_rules_derive(struct metadata_topic *t)
     t->rules = (struct metadata_topic_rules){
         .compacts = topic_config_list_has(policy, "compact"),
         .compaction = compaction_rules(t),
+        .once = once_rule(t),
         .deletes = deletes,
         .retention_ms = deletes ? config_number(t, "retention.ms") : -1,
         .retention_bytes = deletes ? config_number(t, "retention.bytes") : -1,
@@ -368,6 +406,8 @@ void topic_rules_derive(struct metadata_topic *t)
 struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, const struct metadata_topic *t)
 {
     struct metadata_topic_rules rules = t->rules;
+    rules.once.as_of = metadata_fsm_index(m);
+    rules.once.partitions = rules.once.window_ms == 0 ? 0 : t->n_partitions;
     if (!rules.compacts || metadata_fsm_version(m) < COMPACTION_METADATA_VERSION) {
         rules.compaction = (struct compaction_rules){0};
     }

@@ -36,6 +36,7 @@ void partition_fsm_free(struct partition_fsm *p)
     epochs_close(&p->epochs);
     producers_free(p->applied);
     producers_free(p->inflight);
+    once_state_free(p->once);
     refusals_free(p->refused);
     transactions_free(p->transactions);
     free(p);
@@ -88,6 +89,9 @@ static int apply_batch(struct partition_fsm *p, const struct entry *entry)
     } else if (h.producer_id >= 0) {
         rv = apply_producer(p, &h, entry->time_ms);
     }
+    if (rv == 0 && p->once != NULL) {
+        rv = once_apply_batch(p->once, entry);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -137,6 +141,9 @@ static int apply_command(struct partition_fsm *p, const struct entry *entry)
     if (c->version <= PARTITION_COMMAND_VERSION && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM) {
         apply_trim(p, c->trim);
     } else if (c->version <= PARTITION_COMMAND_VERSION &&
+               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE) {
+        rv = once_apply_command(&p->once, c->once);
+    } else if (c->version <= PARTITION_COMMAND_VERSION &&
                c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN) {
         rv = apply_begin(p, c->begin);
     } else if (c->version <= PARTITION_COMMAND_VERSION &&
@@ -149,7 +156,7 @@ static int apply_command(struct partition_fsm *p, const struct entry *entry)
     return rv;
 }
 
-static struct entry *command_entry(const Cairn__Command__PartitionCommand *c)
+struct entry *partition_command_entry(const Cairn__Command__PartitionCommand *c)
 {
     size_t size = cairn__command__partition_command__get_packed_size(c);
     struct buf *buf = buf_new(NULL, size);
@@ -177,7 +184,7 @@ struct entry *partition_fsm_trim_entry(int64_t offset)
     c.version = 1;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM;
     c.trim = &trim;
-    return command_entry(&c);
+    return partition_command_entry(&c);
 }
 
 struct entry *partition_fsm_begin_entry(const struct transaction *begun)
@@ -191,7 +198,7 @@ struct entry *partition_fsm_begin_entry(const struct transaction *begun)
     c.version = 2;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN;
     c.begin = &begin;
-    return command_entry(&c);
+    return partition_command_entry(&c);
 }
 
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks)
@@ -213,7 +220,7 @@ struct entry *partition_fsm_compact_entry(const struct compaction_marks *marks)
     c.version = 3;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT;
     c.compact = &compact;
-    return command_entry(&c);
+    return partition_command_entry(&c);
 }
 
 const struct compaction_marks *partition_fsm_marks(const struct partition_fsm *p)
@@ -270,6 +277,11 @@ bool partition_fsm_transaction(const struct partition_fsm *p, int64_t producer_i
     return transactions_find(p->transactions, producer_id, out);
 }
 
+bool partition_fsm_transaction_changes(const struct partition_fsm *p, int64_t producer_id)
+{
+    return transactions_has_inflight(p->transactions, producer_id);
+}
+
 int partition_fsm_began(struct partition_fsm *p, const struct transaction *begun)
 {
     return transactions_inflight(p->transactions, begun->producer_id, begun);
@@ -305,6 +317,7 @@ uint32_t partition_fsm_digest(const struct partition_fsm *p)
 {
     int64_t words[4] = {p->log_start, p->high_watermark, p->bytes, p->time_ms};
     uint32_t crc = epochs_digest(&p->epochs, crc32c(0, words, sizeof words));
+    crc = once_digest(p->once, crc);
     crc = p->marks.end == 0 ? crc : crc32c(crc, &p->marks, sizeof p->marks);
     return transactions_digest(p->transactions, producers_digest(p->applied, crc));
 }

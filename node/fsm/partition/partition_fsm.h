@@ -21,7 +21,7 @@ struct aborted_transaction;
 
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
 #define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* by entry time; longer than any delivery timeout */
-#define PARTITION_COMMAND_VERSION 3                       /* newest command version that this program knows */
+#define PARTITION_COMMAND_VERSION 4                       /* newest command version that this program knows */
 /* commands on partitions are proposed only when every node knows at least this version */
 #define PARTITION_COMMAND_METADATA_VERSION 2
 #define PARTITION_TRANSACTIONS_METADATA_VERSION 5 /* likewise, for everything that belongs to transactions */
@@ -117,6 +117,8 @@ int partition_fsm_epoch_end(const struct partition_fsm *p, uint64_t asked, uint6
 
 /* What the producer has open, with everything in flight. False: nothing. */
 bool partition_fsm_transaction(const struct partition_fsm *p, int64_t producer_id, struct transaction *out);
+/* Whether a beginning or a marker of the producer is in flight. */
+bool partition_fsm_transaction_changes(const struct partition_fsm *p, int64_t producer_id);
 /* Make the command that begins a transaction. The caller proposes it directly before the transaction's first batch, and
  * then calls partition_fsm_began(). NULL: out of memory. */
 struct entry *partition_fsm_begin_entry(const struct transaction *begun);

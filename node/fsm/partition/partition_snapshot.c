@@ -97,7 +97,7 @@ static int put_aborted(const struct aborted_transaction *from, struct snapshot *
     return snapshot_put(s, &item.base);
 }
 
-enum { STEP_HEAD, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
+enum { STEP_HEAD, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
 
 /* The transactions, after the producers. Without any, the snapshot is as older programs know it. */
 static int encode_transactions(const struct partition_fsm *p, struct snapshot *s)
@@ -131,9 +131,14 @@ static int encode(const void *fsm, struct snapshot *s)
     if (s->step == STEP_HEAD) {
         rv = put_head(p, s);
         if (rv == 0) {
-            s->step = STEP_PRODUCERS;
+            s->step = p->once != NULL ? STEP_ONCE : STEP_PRODUCERS;
             s->at = MUTANT(SNAPSHOT_WITHOUT_PRODUCERS) ? NULL : producers_oldest(p->applied);
         }
+        return rv;
+    }
+    if (s->step == STEP_ONCE) {
+        rv = once_encode(p->once, s);
+        s->step = rv == 0 && s->inner == NULL ? STEP_PRODUCERS : STEP_ONCE;
         return rv;
     }
     if (s->step == STEP_PRODUCERS && producer == NULL) {
@@ -236,6 +241,8 @@ static int take_item(struct partition_fsm *p, const Cairn__State__PartitionItem 
     switch (item->kind_case) {
     case CAIRN__STATE__PARTITION_ITEM__KIND_HEAD:
         return take_head(p, item->head);
+    case CAIRN__STATE__PARTITION_ITEM__KIND_ONCE:
+        return once_restore(&p->once, item->once);
     case CAIRN__STATE__PARTITION_ITEM__KIND_PRODUCER:
         return take_producer(p, item->producer);
     case CAIRN__STATE__PARTITION_ITEM__KIND_OPEN_TRANSACTION:

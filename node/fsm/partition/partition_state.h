@@ -3,6 +3,7 @@
 #define CAIRN_FSM_PARTITION_STATE_H
 
 #include "node/fsm/partition/epochs.h"
+#include "node/fsm/partition/once_state.h"
 #include "node/fsm/partition/partition_fsm.h"
 #include "node/fsm/partition/producers.h"
 #include "node/fsm/partition/refusals.h"
@@ -17,6 +18,7 @@ struct partition_fsm {
     int64_t time_ms;     /* of the newest applied entry */
     struct compaction_marks marks;
     struct epochs epochs;
+    struct once_state *once; /* NULL: it never had a rule */
     struct producers *applied;
     /* producers with batches in flight: a copy of their applied state, plus those batches */
     struct producers *inflight;
@@ -26,6 +28,8 @@ struct partition_fsm {
      * since */
     int64_t trusted_from;
 };
+
+struct entry *partition_command_entry(const Cairn__Command__PartitionCommand *c); /* NULL: out of memory */
 
 /* The marks as a message, and back. Errors: ERR_MALFORMED. */
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks);

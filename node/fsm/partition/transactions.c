@@ -264,6 +264,11 @@ int transactions_inflight(struct transactions *t, int64_t producer_id, const str
     return 0;
 }
 
+bool transactions_has_inflight(const struct transactions *t, int64_t producer_id)
+{
+    return find_flight(t, producer_id) != NULL;
+}
+
 void transactions_landed(struct transactions *t, int64_t producer_id)
 {
     struct flight *f = find_flight(t, producer_id);

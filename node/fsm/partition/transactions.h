@@ -57,6 +57,7 @@ bool transactions_find(const struct transactions *t, int64_t producer_id, struct
 /* The leader has proposed a beginning, or a marker (@begun NULL). transactions_landed() follows when it is applied.
  * Errors: ERR_NOMEM, nothing was changed. */
 int transactions_inflight(struct transactions *t, int64_t producer_id, const struct transaction *begun) MUST_USE;
+bool transactions_has_inflight(const struct transactions *t, int64_t producer_id);
 void transactions_landed(struct transactions *t, int64_t producer_id);
 void transactions_drop_inflight(struct transactions *t);
 
