@@ -9,6 +9,7 @@
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/fleet_internal.h"
+#include "tests/sim/oracle_internal.h"
 
 #define SPOTS_MAX 6
 #define LIMIT_S 90
@@ -189,6 +190,7 @@ static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bo
         x->print += equal ? 0 : i;
         spots[n] = (struct spot){.node = &c->nodes[p->replicas[i].node - 1],
                                  .index = x->now.first + (place + i) % (x->now.end - x->now.first)};
+        oracle_get_replica(c->oracle, spots[n].node->i, p->group)->rotted_extract = x->now.end;
         n += rot_spot(c, &spots[n], groups[i], restart);
         wal_cache_shrink(groups[i]->host->wal, 0);
     }

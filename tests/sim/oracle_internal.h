@@ -100,7 +100,7 @@ struct seen_replica {
     uint64_t stored;
     uint64_t base; /* its log begins after this entry */
     uint64_t extract; /* names the one that was checked last */
-    uint64_t extract_session;
+    uint64_t rotted_extract; /* the end of the one that fleet_repair.c has damaged, and checks itself */
     struct seen_gone gone;
     bool leads;
     uint64_t vote;         /* the replica id that it voted for in @term, as it is in memory; 0: none */

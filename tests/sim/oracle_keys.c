@@ -228,11 +228,8 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
         oracle_violation(o, "compaction: tombstones before offset %" PRId64 " may go, but node %" PRIu64
                          " has cleaned only up to %" PRId64, partition_fsm_marks(p->fsm)->cleaned, r->key.node + 1, from);
     }
-    /* After a start the same extract is read again, unless it was made to rot: fleet_repair.c compares its bytes. */
-    if (x->index != 0 && !o->rotten[r->key.node] &&
-        (r->extract != x->end || (r->extract_session != r->session && o->counts.extracts_rotted == 0))) {
-        r->extract = x->end;
-        r->extract_session = r->session;
+    if (x->index != 0 && r->extract != x->end + r->session && !o->rotten[r->key.node] && x->end != r->rotted_extract) {
+        r->extract = x->end + r->session;
         check_extract(o, g);
     }
 }
