@@ -7,6 +7,7 @@ set(client_engine
     src/engine/meta.c src/engine/producer.c src/engine/producer_answer.c src/engine/producer_send.c
     src/engine/transaction.c)
 set(client_api
+    src/admin_queues.c src/queue.c src/queue_turn.c
     src/admin_clients.c src/driver_conn.c src/driver_tls.c
     src/admin_config.c src/admin_report.c src/admin_result.c src/admin_survey.c
     src/admin_call.c src/admin_drain.c src/admin_groups.c src/admin_move.c src/admin_offsets.c src/admin_registry.c src/admin_status.c src/admin_topics.c src/admin_transactions.c src/client.c src/consumer.c
@@ -45,6 +46,7 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/cairn.pc DESTINATION ${CMAKE_INSTALL_L
 
 add_executable(cairn_cli
     cli/authority.c cli/cmd_cert.c cli/cmd_client.c cli/cmd_try.c
+    cli/cmd_dead.c cli/cmd_retries.c cli/queue_print.c
     cli/cmd_check.c cli/cmd_config.c cli/cmd_moves.c cli/cmd_rebalance.c cli/confirm.c cli/moves.c cli/plan_document.c
     cli/cmd_report.c cli/times.c cli/survey.c
     cli/args.c cli/bench.c cli/bench_consume.c cli/bench_produce.c cli/cmd_cluster.c cli/coded.c cli/cmd_consume.c

@@ -6,6 +6,7 @@
 #include "client/cli/commands.h"
 #include "client/cli/group_print.h"
 #include "client/cli/json.h"
+#include "client/cli/queue_print.h"
 
 /* As the option group.protocol of clients calls it. */
 static const char *protocol_name(bool managed)
@@ -99,6 +100,14 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
     printf("Group %s: %s, %zu member%s%s%s, generation %d, coordinator node %u\n", d->name, d->state, d->member_count,
            d->member_count == 1 ? "" : "s", d->protocol[0] != '\0' ? ", " : "", d->protocol, d->generation,
            d->coordinator_node);
+    if (d->managed && strcmp(d->protocol_type, "share") == 0) {
+        for (size_t i = 0; i < d->member_count; i++) {
+            printf("Member %s (%s) shares %zu partitions\n", d->members[i].id, d->members[i].client_id,
+                   d->members[i].partition_count);
+        }
+        table_free(t);
+        return;
+    }
     if (d->managed) {
         printf("The coordinator assigns (group.protocol=consumer). Members with the classic protocol: %zu\n",
                d->classic_count);
@@ -129,6 +138,7 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
 
 static int run_describe(struct cli *cli, const struct command *command, int argc, char **argv)
 {
+    Cairn__Native__DescribeQueuesResponse *queues = NULL;
     struct cairn_group_description *d = NULL;
     struct cairn_group_lag *lag = NULL;
     struct cairn_error error;
@@ -143,13 +153,19 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
         cairn_admin_group_lag(cli->client, name, cli_left_ms(cli), &lag, &error) != 0) {
         rv = cli_fail(&error);
     } else {
+        if (admin_describe_queues(cli->client, name, cli_left_ms(cli) / 2 + 1, &queues, &error) != 0 &&
+            error.code != CAIRN_ERR_VERSION && error.code != CAIRN_ERR_UNKNOWN_CALL) {
+            fprintf(stderr, "cairn: %s\n", error.text);
+        }
         if (cli->json) {
-            json_print(document_group(admin_answer_of(d), admin_answer_of(lag)));
+            json_print(queues_add_json(document_group(admin_answer_of(d), admin_answer_of(lag)), queues));
         } else {
             describe_text(cli, d, lag);
+            queues_print(cli, queues);
         }
         rv = lag_end(lag);
     }
+    cairn__native__describe_queues_response__free_unpacked(queues, NULL);
     cairn_group_description_free(d);
     cairn_group_lag_free(lag);
     return rv;

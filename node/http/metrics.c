@@ -70,7 +70,6 @@ static void render(struct metrics *m)
     }
     metrics_partitions(m);
     metrics_lag(m);
-    m->complete = metrics_text_end(&m->text);
 }
 
 static bool is_cancelled(const struct metrics *m)
@@ -84,15 +83,27 @@ static void finish(struct metrics *m)
     m->done(m);
 }
 
-/* Runs last, because the names in @lag are valid only until it returns. */
+static void on_queues(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
+{
+    struct metrics *m = data;
+
+    metrics_queues(m, queues, n);
+    m->complete = metrics_text_end(&m->text);
+    finish(m);
+}
+
+/* The names in @lag are valid only until it returns. */
 static void on_lag(struct service_lag *lag)
 {
     struct metrics *m = container_of(lag, struct metrics, lag);
-    if (!is_cancelled(m)) {
-        render(m);
+    if (is_cancelled(m)) {
+        service_lag_close(lag);
+        finish(m);
+        return;
     }
+    render(m);
     service_lag_close(lag);
-    finish(m);
+    service_describe_queues(m->service, &m->ctx, NULL, on_queues, m);
 }
 
 static void surveyed(struct service_survey *survey)

@@ -8,6 +8,7 @@
 
 #include "node/http/metrics_text.h"
 #include "node/service/service_group.h"
+#include "node/service/service_queue.h"
 #include "node/service/service_survey.h"
 
 struct metrics {
@@ -37,6 +38,7 @@ bool metrics_by_partition(const struct metrics *m, const char *topic);
 void metrics_health(struct metrics *m);
 void metrics_requests(struct metrics *m);
 void metrics_lag(struct metrics *m);
+void metrics_queues(struct metrics *m, Cairn__Native__QueueStatus **queues, size_t n);
 void metrics_partitions(struct metrics *m);
 
 /* ---- the tables: one row per counter ----------------------------------------------------------------------------- */

@@ -13,6 +13,7 @@
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/sasl_authenticate.h"
+#include "proto/kafka/messages/share_fetch.h"
 
 /* ---- before this node's metadata is current ---------------------------------------------------------------------- */
 
@@ -72,6 +73,7 @@ void kafka_session_init(struct kafka_session *session, struct service *service, 
     session->ctx.age = service_next_age(service);
     list_init(&session->under_way);
     list_init(&session->fetches);
+    share_client_init(&session->shares);
     list_init(&session->start.link);
     session->start.holds = service_has_started;
     session->start.done = started;
@@ -215,7 +217,7 @@ static bool fetch_must_wait(const struct kafka_session *session)
  * wait behind a slow one, no further request is served until they have left. */
 static bool must_wait(const struct kafka_session *session, int16_t key, enum kafka_effect effect)
 {
-    if (key == KAFKA_API_FETCH && fetch_must_wait(session)) {
+    if ((key == KAFKA_API_FETCH || key == KAFKA_API_SHARE_FETCH) && fetch_must_wait(session)) {
         return true;
     }
     return session->waiting_bytes > KAFKA_OUT_MAX_BYTES || session->changes > 0 ||
@@ -228,6 +230,7 @@ static bool must_wait(const struct kafka_session *session, int16_t key, enum kaf
  * otherwise ask and be answered without a pause. */
 static void end_fetch_waits(struct kafka_session *session, int16_t key)
 {
+    share_client_hurry(&session->shares);
     if (key == KAFKA_API_FETCH) {
         return;
     }
@@ -395,6 +398,7 @@ bool kafka_session_close(struct kafka_session *session)
     service_quota_leave(&session->who);
     drop_held(session);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
+    share_client_close(&session->shares);
     list_for_each_safe (pos, &session->fetches) {
         /* may remove this fetch from the list, but no other */
         service_fetch_cancel(list_entry(pos, struct service_fetch, link));

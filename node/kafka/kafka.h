@@ -9,6 +9,7 @@
 #include "node/kafka/kafka_reader.h"
 #include "node/service/service_answer.h"
 #include "node/service/service_login.h"
+#include "node/service/service_share_client.h"
 
 #define KAFKA_REQUEST_MAX_BYTES (100u << 20) /* per request; Kafka's socket.request.max.bytes */
 /* answers queued for a client that does not read; beyond it, fetches that are under way are answered without records */
@@ -72,6 +73,7 @@ struct kafka_session {
     size_t out_bytes;           /* size of the answers that the socket has not taken yet; updated by the connection */
     struct list under_way; /* struct kafka_request, in the order of their frames */
     struct list fetches;   /* struct service_fetch: waiting or under way */
+    struct share_client shares;
 };
 
 void kafka_session_init(struct kafka_session *session, struct service *service, const struct kafka_settings *settings,

@@ -13,6 +13,7 @@ static const struct {
     uint32_t since;
 } features[] = {
     {"group.version", 1, 6},
+    {"share.version", 2, 7},
     {"transaction.version", 2, TXN_VERSION_2_SINCE},
 };
 #define FEATURES (sizeof features / sizeof features[0])

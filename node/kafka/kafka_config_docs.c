@@ -28,7 +28,7 @@ static const struct doc docs[] = {
     {"delete.retention.ms", "log.cleaner.delete.retention.ms",
      "How long the marker of a deleted key is kept in a compacted topic, in milliseconds."},
     {"errors.deadletterqueue.group.enable", NULL,
-     "Whether share groups may write the records that they reject to this topic." NO_EFFECT},
+     "Whether nodes may use this topic for the dead letters or the retries of a group."},
     {"file.delete.delay.ms", "log.segment.delete.delay.ms",
      "How long a deleted file stays on the disk, in milliseconds." NO_EFFECT},
     {"flush.messages", "log.flush.interval.messages",

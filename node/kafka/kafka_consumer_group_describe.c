@@ -1,7 +1,11 @@
-/* ConsumerGroupDescribe (KIP-848). For a classic group it answers "not found"; tools then ask DescribeGroups. */
+/* ConsumerGroupDescribe (KIP-848) and ShareGroupDescribe (KIP-932). For a group of another type they answer "not
+ * found"; tools then ask DescribeGroups. */
+#include <assert.h>
+
 #include "node/kafka/kafka_group.h"
 #include "proto/kafka/kafka_consumer.h"
 #include "proto/kafka/messages/consumer_group_describe.h"
+#include "proto/kafka/messages/share_group_describe.h"
 
 /* Topics that were deleted are left out. */
 static bool fill_set(struct kafka_request *r, const struct blob *set,
@@ -60,9 +64,35 @@ static bool sees_topics(struct kafka_request *r, const struct blob *set)
     return true;
 }
 
+static_assert(sizeof(struct kafka_share_group_describe_response_group) ==
+                  sizeof(struct kafka_consumer_group_describe_response_group),
+              "the two answers differ only in their members");
+
+static bool shorten_members(struct kafka_request *r, struct kafka_consumer_group_describe_response_group *group)
+{
+    struct kafka_share_group_describe_response_member *to = kafka_alloc(r, (size_t)group->members_count, sizeof *to);
+
+    for (int32_t i = 0; to != NULL && i < group->members_count; i++) {
+        const struct kafka_consumer_group_describe_response_member *from = &group->members[i];
+        to[i] = (struct kafka_share_group_describe_response_member){
+            .member_id = from->member_id,
+            .rack_id = from->rack_id,
+            .member_epoch = from->member_epoch,
+            .client_id = from->client_id,
+            .client_host = from->client_host,
+            .subscribed_topic_names = from->subscribed_topic_names,
+            .subscribed_topic_names_count = from->subscribed_topic_names_count,
+            .assignment = {(void *)from->assignment.topic_partitions, from->assignment.topic_partitions_count},
+        };
+    }
+    group->members = (void *)to;
+    return to != NULL;
+}
+
 static bool fill(struct kafka_request *r, const struct coordinator_describe *d,
                  struct kafka_consumer_group_describe_response_group *out)
 {
+    bool share = consumer_is_share(d->managed, d->protocol_type);
     int error = d->request.error;
     bool ok;
 
@@ -72,9 +102,12 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *d,
         const struct managed_member *m = &d->members[i].info.managed;
         error = sees_topics(r, m->assigned) && sees_topics(r, m->target) ? 0 : ERR_TOPIC_FORBIDDEN;
     }
-    if (error != 0 || !d->managed) {
+    if (error != 0 || !d->managed || share != (r->header.key == KAFKA_API_SHARE_GROUP_DESCRIBE)) {
         out->error_code = kafka_group_error(error != 0 ? error : ERR_GROUP_NOT_FOUND);
-        out->error_message = kafka_string(error != 0 ? err_text(error) : "this is a classic group: ask DescribeGroups");
+        out->error_message = kafka_string(error != 0   ? err_text(error)
+                                          : share      ? "this is a share group: ask ShareGroupDescribe"
+                                          : d->managed ? "this is a consumer group: ask ConsumerGroupDescribe"
+                                                       : "this is a classic group: ask DescribeGroups");
         return true;
     }
     out->group_state = kafka_string(coordinator_state_name(d->state));
@@ -87,7 +120,7 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *d,
     for (uint32_t i = 0; ok && i < d->n_members; i++) {
         ok = fill_member(r, &d->members[i], &out->members[out->members_count++]);
     }
-    return ok;
+    return ok && (!share || shorten_members(r, out));
 }
 
 static void described(struct service_groups *g)
@@ -112,4 +145,9 @@ int kafka_consumer_group_describe(struct kafka_request *r)
     return rv != 0
                ? rv
                : kafka_group_describe(r, m.group_ids, m.group_ids_count, m.include_authorized_operations, described);
+}
+
+int kafka_share_group_describe(struct kafka_request *r)
+{
+    return kafka_consumer_group_describe(r); /* the requests are the same */
 }

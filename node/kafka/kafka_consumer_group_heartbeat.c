@@ -1,6 +1,9 @@
-/* ConsumerGroupHeartbeat (KIP-848). */
+/* ConsumerGroupHeartbeat (KIP-848) and ShareGroupHeartbeat (KIP-932). */
+#include <assert.h>
+
 #include "node/kafka/kafka_group.h"
 #include "proto/kafka/messages/consumer_group_heartbeat.h"
+#include "proto/kafka/messages/share_group_heartbeat.h"
 
 static bool fill_assignment(struct kafka_request *r, const struct blob *set,
                             struct kafka_consumer_group_heartbeat_response_assignment *out)
@@ -80,39 +83,69 @@ static bool read_names(struct kafka_request *r, const struct kafka_consumer_grou
     return ok;
 }
 
-int kafka_consumer_group_heartbeat(struct kafka_request *r)
+static int begin(struct kafka_request *r, const struct kafka_consumer_group_heartbeat_request *m, enum share_beat share)
 {
-    struct kafka_consumer_group_heartbeat_request m;
     struct coordinator_beat *beat;
     struct service_groups *g;
     bool ok;
-    int rv = kafka_consumer_group_heartbeat_request_decode(&r->message, r->version, &r->arena, &m);
+    int rv;
 
-    if (rv != 0) {
-        return rv;
-    }
     g = kafka_group_calls(r, 1, COORDINATOR_BEAT);
     if (g == NULL) {
         return ERR_NOMEM;
     }
     beat = &g->calls[0].op.u.beat;
-    ok = m.subscribed_topic_names_count < 0 || read_names(r, &m, beat);
-    beat->group = kafka_group_text(r, m.group_id, &ok);
-    if (r->version > 0 || m.member_epoch != 0 || m.member_id.length > 0) { /* else the node chooses it: KIP-1082 */
-        beat->member = kafka_group_text(r, m.member_id, &ok);
+    ok = m->subscribed_topic_names_count < 0 || read_names(r, m, beat);
+    beat->group = kafka_group_text(r, m->group_id, &ok);
+    if (r->version > 0 || m->member_epoch != 0 || m->member_id.length > 0) { /* else the node chooses it: KIP-1082 */
+        beat->member = kafka_group_text(r, m->member_id, &ok);
     }
-    beat->epoch = m.member_epoch;
+    beat->share = share;
+    beat->epoch = m->member_epoch;
     beat->client_id = kafka_group_text(r, r->header.client_id, &ok);
     beat->client_host = kafka_group_host(r, &ok);
-    beat->instance = kafka_group_optional(r, m.instance_id, &ok);
-    beat->rack = m.rack_id.length == 0 ? NULL : kafka_group_optional(r, m.rack_id, &ok);
-    beat->assignor = kafka_group_optional(r, m.server_assignor, &ok);
-    beat->regex = kafka_group_optional(r, m.subscribed_topic_regex, &ok);
-    beat->rebalance_timeout_ms = m.rebalance_timeout_ms;
-    beat->owned_given = m.topic_partitions_count >= 0;
-    rv = ok ? read_owned(r, &m, &beat->owned) : ERR_NOMEM;
+    beat->instance = kafka_group_optional(r, m->instance_id, &ok);
+    beat->rack = m->rack_id.length == 0 ? NULL : kafka_group_optional(r, m->rack_id, &ok);
+    beat->assignor = kafka_group_optional(r, m->server_assignor, &ok);
+    beat->regex = kafka_group_optional(r, m->subscribed_topic_regex, &ok);
+    beat->rebalance_timeout_ms = m->rebalance_timeout_ms;
+    beat->owned_given = m->topic_partitions_count >= 0;
+    rv = ok ? read_owned(r, m, &beat->owned) : ERR_NOMEM;
     if (rv == 0) {
         kafka_group_ask(r, g, beaten);
     }
     return rv;
+}
+
+int kafka_consumer_group_heartbeat(struct kafka_request *r)
+{
+    struct kafka_consumer_group_heartbeat_request m;
+    int rv = kafka_consumer_group_heartbeat_request_decode(&r->message, r->version, &r->arena, &m);
+    return rv != 0 ? rv : begin(r, &m, SHARE_NO);
+}
+
+static_assert(sizeof(struct kafka_share_group_heartbeat_response) ==
+                  sizeof(struct kafka_consumer_group_heartbeat_response),
+              "the two answers have the same fields");
+
+/* A member of a share group owns no partition, so it never has one to give up. */
+int kafka_share_group_heartbeat(struct kafka_request *r)
+{
+    struct kafka_consumer_group_heartbeat_request full;
+    struct kafka_share_group_heartbeat_request m;
+    int rv = kafka_share_group_heartbeat_request_decode(&r->message, r->version, &r->arena, &m);
+
+    if (rv != 0) {
+        return rv;
+    }
+    kafka_consumer_group_heartbeat_request_init(&full);
+    full.group_id = m.group_id;
+    full.member_id = m.member_id;
+    full.member_epoch = m.member_epoch;
+    full.rack_id = m.rack_id;
+    full.subscribed_topic_names = m.subscribed_topic_names;
+    full.subscribed_topic_names_count = m.subscribed_topic_names_count;
+    full.rebalance_timeout_ms = 0;
+    full.topic_partitions_count = 0;
+    return begin(r, &full, SHARE_MEMBER);
 }

@@ -1,47 +1,62 @@
-/* The configs of a consumer group. Config KEY of group NAME is the cluster's config group.NAME.KEY. */
+/* The configs of a group. Config KEY of group NAME is the cluster's config group.NAME.KEY. */
 #include <string.h>
 
+#include "node/fsm/queue/queue_rules.h"
 #include "node/kafka/kafka_config.h"
 
-static const struct {
-    enum cluster_config own;
-    enum cluster_config fallback;
-} keys[] = {
-    {CLUSTER_CONFIG_GROUP_HEARTBEAT_MS, CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS},
-    {CLUSTER_CONFIG_GROUP_SESSION_MS, CLUSTER_CONFIG_GROUPS_SESSION_MS},
-};
-#define KEYS (sizeof keys / sizeof keys[0])
+#define PREFIX "group.*."
+
+static bool is_of_groups(enum cluster_config id)
+{
+    return strncmp(cluster_config_rows[id].rule.key, PREFIX, strlen(PREFIX)) == 0;
+}
+
+static bool describe(struct kafka_request *r, enum cluster_config id, const char *group, struct kafka_config *out)
+{
+    const struct metadata_fsm *m = service_metadata(r->service);
+    const struct topic_config_key *rule = &cluster_config_rows[id].rule;
+    const char *own = cluster_config_named(m, id, group);
+    char room[CLUSTER_CONFIG_KEY_SIZE];
+
+    out->name = rule->key + strlen(PREFIX);
+    out->source = own != NULL ? KAFKA_SOURCE_GROUP : KAFKA_SOURCE_DEFAULT;
+    out->type = rule->type == TOPIC_CONFIG_LONG ? TOPIC_CONFIG_INT : rule->type;
+    if (queue_is_config(id)) {
+        out->value_default = rule->value_default;
+        out->value = kafka_text(r, kafka_string(queue_config(m, id, group, room)));
+    } else {
+        enum cluster_config fallback = id == CLUSTER_CONFIG_GROUP_SESSION_MS ? CLUSTER_CONFIG_GROUPS_SESSION_MS
+                                                                             : CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS;
+        out->broker_name = cluster_config_rows[fallback].rule.key;
+        out->value_default = cluster_config_text(m, fallback);
+        out->value = own != NULL ? own : out->value_default;
+    }
+    return out->value != NULL;
+}
 
 struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, uint32_t *n)
 {
-    const struct metadata_fsm *m = service_metadata(r->service);
-    struct kafka_config *configs = kafka_alloc(r, KEYS, sizeof *configs);
+    struct kafka_config *configs = kafka_alloc(r, CLUSTER_CONFIGS, sizeof *configs);
     const char *name = kafka_text(r, group);
+    bool ok = configs != NULL && name != NULL;
 
-    if (configs == NULL || name == NULL) {
-        return NULL;
+    *n = 0;
+    for (enum cluster_config id = 0; ok && id < CLUSTER_CONFIGS; id++) {
+        if (is_of_groups(id) &&
+            (!queue_is_config(id) || metadata_fsm_version(service_metadata(r->service)) >= QUEUE_METADATA_VERSION)) {
+            ok = describe(r, id, name, &configs[(*n)++]);
+        }
     }
-    for (*n = 0; *n < KEYS; ++*n) {
-        const char *own = cluster_config_named(m, keys[*n].own, name);
-        const char *fallback = cluster_config_text(m, keys[*n].fallback);
-        configs[*n] = (struct kafka_config){
-            .name = cluster_config_rows[keys[*n].own].rule.key + strlen("group.*."),
-            .value = own != NULL ? own : fallback,
-            .value_default = fallback,
-            .broker_name = cluster_config_rows[keys[*n].fallback].rule.key,
-            .source = own != NULL ? KAFKA_SOURCE_GROUP : KAFKA_SOURCE_DEFAULT,
-            .type = TOPIC_CONFIG_INT,
-        };
-    }
-    return configs;
+    return ok ? configs : NULL;
 }
 
 bool kafka_group_of_config(const struct metadata_fsm *m, const char *key, char group[CLUSTER_CONFIG_KEY_SIZE])
 {
     enum cluster_config id = cluster_config_find(key, group);
-    for (size_t i = 0; i < KEYS; i++) {
-        if (cluster_config_named(m, keys[i].own, group) != NULL) {
-            return keys[i].own == id;
+
+    for (enum cluster_config first = 0; first < CLUSTER_CONFIGS; first++) {
+        if (is_of_groups(first) && cluster_config_named(m, first, group) != NULL) {
+            return first == id;
         }
     }
     return false;

@@ -5,12 +5,12 @@
 #include "node/kafka/kafka_group.h"
 #include "proto/kafka/messages/list_groups.h"
 
-static const char *const types[] = {"Classic", "Consumer"}; /* by whether the group is managed */
+static const char *const types[] = {"Classic", "Consumer", "Share"};
 
 struct list_state {
     struct service_list_groups list;
     struct kafka_request *request;
-    bool wanted[2]; /* of the types */
+    bool wanted[3]; /* of the types */
 };
 
 static void free_state(struct kafka_request *r)
@@ -63,11 +63,13 @@ static bool fill(struct kafka_request *r, const struct service_groups *g, struct
         const struct coordinator_list *list = &g->calls[i].op.u.list;
         for (uint32_t k = 0; service_group_error(&g->calls[i]) == 0 && k < list->n_groups; k++) {
             struct kafka_list_groups_response_group *out = &response->groups[response->groups_count];
-            response->groups_count += state->wanted[list->groups[k].managed];
+            int type =
+                list->groups[k].managed + consumer_is_share(list->groups[k].managed, list->groups[k].protocol_type);
+            response->groups_count += state->wanted[type];
             out->group_id = kafka_group_string(list->groups[k].id);
             out->protocol_type = kafka_group_string(list->groups[k].protocol_type);
             out->group_state = kafka_string(coordinator_state_name(list->groups[k].state));
-            out->group_type = kafka_string(types[list->groups[k].managed]);
+            out->group_type = kafka_string(types[type]);
         }
     }
     return true;
@@ -102,6 +104,7 @@ int kafka_list_groups(struct kafka_request *r)
     }
     state->wanted[0] = wants(&m, types[0]);
     state->wanted[1] = wants(&m, types[1]);
+    state->wanted[2] = wants(&m, types[2]);
     state->request = r;
     state->list.states = states_of(&m);
     state->list.done = listed;

@@ -58,6 +58,13 @@
     X(LIST_TRANSACTIONS, list_transactions, READS)                                                                     \
     X(CONSUMER_GROUP_HEARTBEAT, consumer_group_heartbeat, CHANGES)                                                     \
     X(CONSUMER_GROUP_DESCRIBE, consumer_group_describe, DESCRIBES)                                                     \
-    X(LIST_CONFIG_RESOURCES, list_config_resources, READS)
+    X(LIST_CONFIG_RESOURCES, list_config_resources, READS)                                                             \
+    X(SHARE_GROUP_HEARTBEAT, share_group_heartbeat, CHANGES)                                                           \
+    X(SHARE_GROUP_DESCRIBE, share_group_describe, DESCRIBES)                                                           \
+    X(SHARE_FETCH, share_fetch, CHANGES)                                                                               \
+    X(SHARE_ACKNOWLEDGE, share_acknowledge, CHANGES)                                                                   \
+    X(DESCRIBE_SHARE_GROUP_OFFSETS, describe_share_group_offsets, DESCRIBES)                                           \
+    X(ALTER_SHARE_GROUP_OFFSETS, alter_share_group_offsets, CHANGES)                                                   \
+    X(DELETE_SHARE_GROUP_OFFSETS, delete_share_group_offsets, CHANGES)
 
 #endif

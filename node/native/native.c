@@ -39,6 +39,7 @@ void native_session_init(struct native_session *session, struct service *service
     session->out_bytes = 0;
     list_init(&session->under_way);
     list_init(&session->fetches);
+    share_client_init(&session->shares);
 }
 
 static const struct native_handler *find_handler(uint16_t call)
@@ -101,6 +102,7 @@ bool native_session_close(struct native_session *session)
     session->closed = true;
     service_quota_leave(&session->who);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
+    share_client_close(&session->shares);
     list_for_each_safe(pos, &session->fetches)
     {
         /* may remove this fetch from the list, but no other */

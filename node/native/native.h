@@ -10,6 +10,7 @@
 
 #include "node/service/service_answer.h"
 #include "node/service/service_login.h"
+#include "node/service/service_share_client.h"
 #include "proto/native/frame.h"
 
 /* Metadata requests of a client that may wait at the same time, because all would be answered at once */
@@ -45,6 +46,7 @@ struct native_session {
     size_t out_bytes;      /* answers that the socket has not taken yet; updated by the connection */
     struct list under_way; /* struct native_request */
     struct list fetches;   /* struct service_fetch: waiting or under way */
+    struct share_client shares;
 };
 
 void native_session_init(struct native_session *session, struct service *service, const char *listener);

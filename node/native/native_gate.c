@@ -13,6 +13,7 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     const Cairn__Native__ClusterConfigRequest *config = message;
     const Cairn__Native__UpgradeClusterRequest *upgrade = message;
     const Cairn__Native__DrainNodeRequest *drain = message;
+    const Cairn__Native__DeadLettersRequest *letters = message;
     const Cairn__Native__ChangeNodeRequest *node = message;
     const Cairn__Native__CommitOffsetsRequest *commit = message;
 
@@ -23,6 +24,8 @@ static const struct service_call *row_of(const struct native_handler *handler, c
         return !upgrade->finalize ? &service_call_inspect_cluster : handler->row;
     case CALL_CHANGE_NODE:
         return node->change == 0 ? &service_call_list_nodes : handler->row;
+    case CALL_DEAD_LETTERS:
+        return letters->action == 0 ? &service_call_list_dead_letters : handler->row;
     case CALL_DRAIN_NODE:
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
     case CALL_COMMIT_OFFSETS:
@@ -133,7 +136,8 @@ static int pass(struct native_session *session, const struct native_handler *han
     if (rv != 0) {
         return rv == ERR_CLOSED ? rv : refuse(session, call->frame, rv, errmsg);
     }
-    ms = may_wait && handler->call == CALL_FETCH ? service_throttle_ms(session->service, &session->ctx) : 0;
+    ms = may_wait && (handler->row->flags & SERVICE_FETCHES) != 0 ? service_throttle_ms(session->service, &session->ctx)
+                                                                  : 0;
     if (ms > 0) {
         return park(session, handler, call->frame, service_never, ms < THROTTLE_MAX_MS ? ms : THROTTLE_MAX_MS);
     }

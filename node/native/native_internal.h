@@ -8,6 +8,7 @@
 #include "node/service/service_view.h"
 #include "proto/native/calls.h"
 #include "proto/native/native.pb-c.h"
+#include "proto/native/queue.pb-c.h"
 
 /* Kept for each request until its answer. Handlers embed it as their first field. */
 struct native_request {

@@ -36,6 +36,7 @@ struct service *service_new(struct env *env, struct control *control, const char
     service_init_lags(s);
     service_init_groups(s);
     service_init_txns(s);
+    service_init_queues(s);
     return s;
 }
 
@@ -47,6 +48,7 @@ void service_free(struct service *s)
     env_timer_stop(s->env, &s->sweep);
     env_timer_stop(s->env, &s->lag_timer);
     service_free_produce(s);
+    service_free_queues(s);
     service_guard_free(s->guard);
     free(s);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/fsm/queue/queue_rules.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_lockout.h"
 #include "proto/tls/tls_name.h"
@@ -59,8 +60,13 @@ static int veto_listener(struct service_config *c, const struct metadata_setting
 static int veto(struct service_config *c, const struct metadata_setting *change)
 {
     char name[CLUSTER_CONFIG_KEY_SIZE];
+    enum cluster_config id = cluster_config_find(change->key, name);
 
-    switch (cluster_config_find(change->key, name)) {
+    if (queue_is_config(id) && change->value[0] != '\0') {
+        int rv = queue_config_check(service_metadata(c->service), id, change->value, c->text);
+        return rv != 0 ? rv : veto_group(c, change, name);
+    }
+    switch (id) {
     case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
         return change->value[0] != '\0' ? tls_rules_check(change->value, c->text) : 0;
     case CLUSTER_CONFIG_LISTENER_TLS:

@@ -251,6 +251,10 @@ static void call_done(struct shard_op *op)
         service_managed_look_up(s, call);
         return;
     }
+    if (call->op.verb == COORDINATOR_DELETE && call->op.u.del.has_queues && !call->op.u.del.cleared) {
+        service_clear_queues(s, call);
+        return;
+    }
     after(call->request, &call->op);
     release_one(call->request);
 }

@@ -154,6 +154,8 @@ struct service_lag {
     const struct service_context *ctx;
     struct service_list_groups list;
     struct service_groups *fetch;
+    uint32_t looked; /* so many of its groups have their offsets */
+    uint32_t shares; /* of these, so many have queues */
     struct cluster_log_ends ends;
     struct service_lag_part *parts; /* of all groups */
 };

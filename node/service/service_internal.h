@@ -65,6 +65,15 @@ struct service {
     uint64_t contracts_sweep_ms;
     uint64_t validation_turns[SERVICE_VALIDATION_TURNS];
     struct service_txns txns;
+    struct {
+        struct queue_book *book; /* as the shards have it; NULL: nobody has used queues */
+        uint64_t revision;       /* of the metadata at the last tick */
+        struct list tasks;       /* struct queue_task */
+        struct share_session *sessions;
+        uint32_t holders;   /* sessions so far */
+        uint32_t questions; /* of operators, under way */
+        size_t carrying_bytes;
+    } queues;
 };
 
 /* Every verb begins with this call. A door that has not said which rights the request needs gets no further. */
@@ -127,6 +136,11 @@ struct verifier service_verifier(struct service *s);
 void service_init_txns(struct service *s);
 void service_end_txns(struct service *s);
 void service_abandon_txns(struct service *s);
+void service_init_queues(struct service *s);
+void service_queues_tick(struct service *s);
+void service_free_queues(struct service *s);
+/* Remove the queues of the share group that @call deletes. service_group_resume() follows. */
+void service_clear_queues(struct service *s, struct service_group_call *call);
 void service_init_waits(struct service *s);
 void service_init_lags(struct service *s);
 void service_end_lags(struct service *s);

@@ -6,6 +6,7 @@
 #include <uthash.h>
 
 #include "node/service/service_internal.h"
+#include "node/service/service_queue.h"
 
 #define PAUSE_MS 1 /* between two requests for all groups: the loop looks after everything else */
 
@@ -32,7 +33,7 @@ static void measure(struct service_lag_part *part, const struct cluster_log_end 
     }
     part->log_start = end->log_start;
     part->end_offset = end->high_watermark;
-    part->lag = from < end->high_watermark ? end->high_watermark - from : 0;
+    part->lag = part->lag > 0 ? part->lag : from < end->high_watermark ? end->high_watermark - from : 0;
     part->lag_ms = part->lag > 0 && end->time_ms >= 0 && wall_ms > end->time_ms ? wall_ms - end->time_ms : 0;
 }
 
@@ -66,6 +67,7 @@ static void take_part(struct service_lag *l, uint32_t at, const struct coordinat
     part->topic = from->topic;
     part->partition = from->partition;
     part->offset = from->offset;
+    part->lag = from->unfinished;
     end->offset = from->offset;
     if (service_find_group(l->service, &from->topic, (uint32_t)from->partition, &end->group) != 0) {
         end->group = UINT64_MAX; /* the partition was deleted just now: no group has this id */
@@ -244,6 +246,55 @@ static void fetched(struct service_groups *fetch)
     cluster_log_ends(l->service->cluster, &l->ends);
 }
 
+static void ask_queues(struct service_groups *fetch);
+
+static void take_queues(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
+{
+    struct service_lag *l = data;
+    struct coordinator_fetch *f = &l->fetch->calls[l->looked++].op.u.fetch;
+    struct coordinator_part *parts = realloc(f->parts, (f->n_parts + n + 1) * sizeof *parts);
+
+    f->parts = parts != NULL ? parts : f->parts;
+    f->request.error = parts == NULL ? ERR_NOMEM : error;
+    for (size_t i = 0; parts != NULL && i < n; i++) {
+        const Cairn__Native__QueueStatus *q = queues[i];
+        const struct metadata_partition *p =
+            metadata_fsm_partition_of_group(service_metadata(l->service), q->raft_group);
+        if (p != NULL && q->kind == (f->share ? QUEUE_SHARE : QUEUE_FAILED)) {
+            f->parts[f->n_parts++] = (struct coordinator_part){.topic = p->topic->id,
+                                                               .partition = (int32_t)p->partition,
+                                                               .offset = q->start_offset,
+                                                               .unfinished = q->lag};
+        }
+    }
+    ask_queues(l->fetch);
+}
+
+static bool has_retries(const struct service *s, const char *group)
+{
+    return s->queues.book != NULL && service_queue_rules(s, group)->retries;
+}
+
+/* The offsets of a share group are in its partitions, and so are the failed records of an ordinary group. Metrics do
+ * not ask: there each leader tells of its own queues. */
+static void ask_queues(struct service_groups *fetch)
+{
+    struct service_lag *l = fetch->data;
+
+    for (; l->looked < fetch->n; l->looked++) {
+        struct coordinator_fetch *f = &fetch->calls[l->looked].op.u.fetch;
+        if (f->request.error != 0 || l->service->ending || !(f->share || has_retries(l->service, f->group))) {
+            continue;
+        }
+        if (l->ctx->who != &service_identity_node && l->shares++ < SERVICE_GROUPS_MAX) {
+            service_describe_queues(l->service, l->ctx, f->group, take_queues, l);
+            return;
+        }
+        f->request.error = f->share ? ERR_GROUP_NOT_FOUND : 0;
+    }
+    fetched(fetch);
+}
+
 static void fetch(struct service_lag *l)
 {
     l->fetch = service_groups_new(l->n_groups);
@@ -261,7 +312,8 @@ static void fetch(struct service_lag *l)
         op->u.fetch.all = true;
         op->u.fetch.unchecked = true;
     }
-    l->fetch->done = fetched;
+    l->looked = l->shares = 0;
+    l->fetch->done = ask_queues;
     l->fetch->data = l;
     service_groups(l->service, l->ctx, l->fetch);
 }

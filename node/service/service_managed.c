@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/queue/queue_rules.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_schema.h"
 #include "node/service/topic_regex.h"
@@ -33,7 +33,8 @@ int service_managed_prepare(struct service *s, struct service_group_call *call)
     if (call->op.verb != COORDINATOR_BEAT) {
         return 0;
     }
-    rv = metadata_fsm_require(m, CONSUMER_MANAGED_METADATA_VERSION, NULL, NULL);
+    rv = metadata_fsm_require(m, b->share != SHARE_NO ? QUEUE_METADATA_VERSION : CONSUMER_MANAGED_METADATA_VERSION,
+                              NULL, NULL);
     if (rv == ERR_NOT_FORMED) {
         b->text = "the new group protocol waits until every seed node has started once";
         return ERR_NOT_COORDINATOR;
@@ -57,6 +58,12 @@ int service_managed_prepare(struct service *s, struct service_group_call *call)
     b->session_timeout_ms = choose(m, session, b->session_timeout_ms, CLUSTER_CONFIG_GROUPS_SESSION_MS);
     b->interval_ms = choose(m, cluster_config_named(m, CLUSTER_CONFIG_GROUP_HEARTBEAT_MS, b->group), b->interval_ms,
                             CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS);
+    if (b->share != SHARE_NO) {
+        char room[CLUSTER_CONFIG_KEY_SIZE];
+        b->own_session = false;
+        b->session_timeout_ms = atoi(queue_config(m, CLUSTER_CONFIG_QUEUE_SESSION_MS, b->group, room));
+        b->interval_ms = atoi(queue_config(m, CLUSTER_CONFIG_QUEUE_HEARTBEAT_MS, b->group, room));
+    }
     if (b->interval_ms > b->session_timeout_ms / 3) { /* so no pair of values can end a healthy member's session */
         b->interval_ms = b->session_timeout_ms / 3;
     }

@@ -243,6 +243,7 @@ static void on_timer(struct timer *timer)
         if (service_has_transactions(s)) {
             service_txn_sweep(s);
         }
+        service_queues_tick(s); /* an idle node wakes once for both */
     }
     env_timer_start(s->env, timer, list_empty(&s->txns.waiting) ? SERVICE_TXN_SWEEP_MS : SERVICE_TXN_RETRY_MS);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/shard/queue_op.h"
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
 
@@ -111,6 +112,7 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
         }
         partition_retention_applied(p);
         rv = once_applied(p, entry);
+        partition_queues_applied(p);
     }
     if (rv == 0 && (!list_empty(&p->parked) || !list_empty(&p->duplicates) || !list_empty(&p->waiting))) {
         replica_mark_dirty(r);
@@ -126,6 +128,7 @@ static int on_restoring(struct replica *r, const void *fsm)
 static void on_restored(struct replica *r)
 {
     struct partition *p = partition_of(r);
+    partition_queues_resign(p);
     partition_fsm_free(p->fsm);
     p->fsm = r->fsm;
     memset(p->readers_next, 0, sizeof p->readers_next);
@@ -173,6 +176,7 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
     }
     if (!r->leading || before->term != r->term) {
         partition_end_verifying(p, ERR_NOT_LEADER);
+        partition_queues_resign(p);
     }
 }
 
@@ -183,6 +187,7 @@ static void on_wake(struct replica *r)
     partition_wake_duplicates(p);
     partition_wake_waiting(p);
     partition_wake_fetches(p);
+    partition_queues_wake(p);
     partition_retention_wake(p);
 }
 
@@ -193,6 +198,7 @@ static void on_end_waiting(struct replica *r, int error)
     partition_end_waiting(p, error);
     partition_end_inspected(p, error);
     partition_end_verifying(p, error);
+    partition_queues_end(p, error);
     while ((pos = list_pop_front(&p->duplicates)) != NULL) {
         struct partition_produce *produce = list_entry(pos, struct partition_produce, link);
         produce->error = ERR_UNKNOWN_OUTCOME;
@@ -240,6 +246,7 @@ static void partition_free(struct replica *r)
 {
     struct partition *p = partition_of(r);
     compactor_forget(p);
+    partition_queues_free(p);
     batch_index_close(&p->index);
     once_free(p);
     partition_fsm_free(p->fsm);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/shard/queue_op.h"
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
 
@@ -130,6 +131,7 @@ static int propose(struct partition *p, struct partition_produce *produce, const
                  full);
         rv = ERR_NO_SPACE;
     }
+    rv = rv != 0 ? rv : partition_queues_accept(p, produce->text);
     if (rv != 0) {
         return rv;
     }

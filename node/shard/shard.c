@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/shard/queue_op.h"
 #include "node/shard/shard_internal.h"
 
 /* ---- messages between shards ------------------------------------------------------------------------------------- */
@@ -194,10 +195,17 @@ void shards_submit_to(struct shards *set, uint32_t id, struct shard_op *op)
     env_post(shard->env, &op->message);
 }
 
+void shard_run_own(struct shard *shard, struct shard_op *op, void (*run)(struct shard *shard, struct shard_op *op))
+{
+    op->shard = shard;
+    op->run = NULL; /* the hub's requests always have one */
+    run(shard, op);
+}
+
 void shard_op_complete(struct shard_op *op)
 {
     struct shard *shard = op->shard;
-    if (shard_is_hub(shard)) {
+    if (shard_is_hub(shard) || op->run == NULL) {
         op->done(op);
         return;
     }
@@ -366,6 +374,7 @@ static void shard_free(struct shard *shard)
     compactor_close(&shard->compactor);
     inspect_close(&shard->inspect);
     partition_drop_inspected(shard);
+    shard_queues_free(shard);
     free(shard);
 }
 

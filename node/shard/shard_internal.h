@@ -38,6 +38,8 @@
 struct partition {
     struct replica replica;
     struct partition_fsm *fsm;
+    struct queue_office *office;        /* NULL: it has not served queues */
+    bool queues_known;                  /* it has looked whether the rules give it one */
     struct batch_index index;           /* of the applied batches */
     struct {
         int64_t offset;
@@ -97,6 +99,7 @@ struct shard {
     struct inspect inspect;
     struct compactor compactor;
     struct replay replay;
+    struct shard_queues *queues;         /* NULL: the hub has sent no rules */
     struct inspected_batches *inspected; /* by group and client */
     enum log_space_state log_space; /* as the last log line said */
     bool log_still;                 /* a write does not end */
@@ -130,6 +133,9 @@ static inline bool shard_is_hub(const struct shard *shard)
 {
     return shard->id == 0;
 }
+
+/* A request of the shard to itself: op->done runs on its own thread, perhaps inside the call. */
+void shard_run_own(struct shard *shard, struct shard_op *op, void (*run)(struct shard *shard, struct shard_op *op));
 
 void partition_fill_where(const struct partition *p, struct partition_where *where);
 /* The same at the end of a request. Without an error, the leader of @term has answered, even if it has lost its

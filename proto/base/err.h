@@ -65,6 +65,12 @@
     X(ERR_INVALID_SESSION_TIMEOUT, 53, false, "the session timeout is outside the allowed range")                      \
     X(ERR_SUBSCRIBED, 54, false, "the consumer group is subscribed to the topic")                                      \
     X(ERR_OFFSET_METADATA_TOO_BIG, 55, false, "the metadata of a committed offset is larger than the limit")           \
+    X(ERR_RECORD_NOT_HELD, 71, false, "the member does not hold the record: its lock has ended")                       \
+    X(ERR_SESSION_NOT_FOUND, 72, true, "this node has no share session of the member")                                 \
+    X(ERR_SESSION_EPOCH, 73, true, "not the next epoch of the share session")                                          \
+    X(ERR_SESSION_LIMIT, 74, true, "the node or the connection has too many share sessions")                           \
+    X(ERR_QUEUE_FULL, 75, true, "too many failed records of the group wait, try again later")                          \
+    X(ERR_TOO_MANY_QUEUES, 76, false, "the partition has 256 share groups: delete one")                                \
     X(ERR_FENCED_MEMBER_EPOCH, 80, false, "the consumer group went on without this member: join again")                \
     X(ERR_STALE_MEMBER_EPOCH, 81, false, "not the member's current epoch")                                             \
     X(ERR_UNRELEASED_INSTANCE, 82, false, "another member still uses this group.instance.id")                          \

@@ -141,6 +141,14 @@
     X(ONCE_OPEN_COUNTS, "a value counts before its transaction is committed")                                          \
     X(ONCE_REFUSES_EARLY, "a repeat is refused while the first record is under way")                                   \
     X(ONCE_FILE_EXPIRES_EARLY, "a file leaves the window with its oldest value")                                       \
+    /* queues */                                                                                                       \
+    X(MOVE_UNDER_NEW_NUMBER, "a new leader repeats a move under a new number")                                         \
+    X(KEY_FORGOTTEN_AT_FAILOVER, "a new leader hands out the next record of a key that waits")                         \
+    X(DEAD_LETTER_NOT_DONE, "a record is not marked done when its dead letter is written")                             \
+    X(ATTEMPTS_FORGOTTEN, "a new leader forgets how often records have failed")                                        \
+    X(SNAPSHOT_WITHOUT_WAITING, "a snapshot lacks the records that wait for their next attempt")                       \
+    X(FAILURE_RETRIED_TWICE, "a failure that is reported twice is retried twice")                                      \
+    X(RETRY_WITHOUT_DELAY, "a released record comes back at once")                                                     \
     /* nodes that leave or die */                                                                                      \
     X(REMOVED_NODE_RETURNS, "a node that was removed is admitted again")                                               \
     X(HEAL_FORGETS_REPLICA, "healing takes a missing node for dead, and forgets its replicas at once")                 \

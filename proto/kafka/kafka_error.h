@@ -137,7 +137,11 @@
     X(DUPLICATE_VOTER, 126, false)                                                                                     \
     X(VOTER_NOT_FOUND, 127, false)                                                                                     \
     X(INVALID_REGULAR_EXPRESSION, 128, false)                                                                          \
-    X(REBOOTSTRAP_REQUIRED, 129, false)
+    X(REBOOTSTRAP_REQUIRED, 129, false)                                                                                \
+    X(STREAMS_INVALID_TOPOLOGY, 130, false)                                                                            \
+    X(STREAMS_INVALID_TOPOLOGY_EPOCH, 131, false)                                                                      \
+    X(STREAMS_TOPOLOGY_FENCED, 132, false)                                                                             \
+    X(SHARE_SESSION_LIMIT_REACHED, 133, true)
 
 enum kafka_error {
 #define X(name, code, retriable) KAFKA_ERROR_##name = code,

@@ -171,7 +171,7 @@ def check_names(root, site):
     """Yields (page, name) for each name that the programs do not know."""
     sources = "".join(p.read_text(encoding="utf-8") for room in ("node", "raft", "client", "proto")
                       for p in sorted((root / room).rglob("*")) if p.suffix in (".c", ".h", ".def"))
-    known = set(re.findall(r'"([a-z]+(?:[._][a-z]+)+)"', sources)) | KAFKAS
+    known = set(re.findall(r'"(?:group\.\*\.)?([a-z]+(?:[._][a-z]+)+)"', sources)) | KAFKAS
     # Tables of metrics leave the prefix out.
     known |= {"cairn_" + name for name in known}
     for page in sorted(site.rglob("*.md")):

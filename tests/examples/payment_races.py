@@ -65,17 +65,18 @@ def adapter_killed_between_charge_and_result(s):
 
 
 def two_adapters_with_one_payment(s):
+    s.cairn("config", "set", "group.adapter-eu.share.record.lock.duration.ms=1500")
     payment = held(s, "two")
     conflicts = s.until(lambda: s.status("gateway-eu"), "the gateway answers")["conflicts"]
     s.processes["old"] = old = s.processes.pop("adapter-eu")
-    s.once.add("old")
     s.ports["old"] = s.ports.pop("adapter-eu")
     old.send_signal(signal.SIGSTOP)
     s.serve("adapter-eu")
     s.until(lambda: s.status("gateway-eu").get("conflicts", 0) > conflicts, "the second adapter has got a 409")
     old.send_signal(signal.SIGCONT)
     finish(s, payment, ["adapter"])
-    s.until(lambda: "old" not in s.processes, "the first adapter is fenced")
+    s.kill("old")
+    s.cairn("config", "set", "group.adapter-eu.share.record.lock.duration.ms=30000")
 
 
 def expired_key(s):
@@ -128,11 +129,11 @@ def dead_letter_that_was_charged_after_all(s):
     s.kill("reconcile-eu")
     payment = s.pay("undead", charge="book-500", search="500 " * 20, webhook="never")
     await_state(s, payment, "dead")
-    s.await_event(payment, "payment.requested", "api", topic="payments.dead-letters")
+    s.await_event(payment, "payment.requested", "api", topic="dlq.adapter-eu")
     s.serve("reconcile-eu")
     await_state(s, payment, "charged")
     s.script(payment, search="")
-    s.run("payments", "redrive", f"--payment={payment}")
+    s.cairn("dead", "redrive", "adapter-eu", "--key=undead")
     finish(s, payment, ["reconcile", "adapter"])
     s.restart("reconcile-eu", settlement_ms=NEVER_MS)
 
@@ -148,11 +149,15 @@ def outage_makes_no_dead_letters(s):
         equal(s.sources(payment, "payment.dead"), [])
 
 
+def members(s):
+    return {member["id"] for member in json.loads(s.cairn("group", "describe", "adapter-eu", "--json"))["members"]}
+
+
 def unknown_outcome_in_a_rebalance(s):
     payment = held(s, "rebalance")
+    before = members(s)
     s.serve("another", *s.commands["adapter-eu"], instance=2)
-    s.until(lambda: len(json.loads(s.cairn("group", "describe", "adapter-eu", "--json"))["members"]) == 2,
-            "it has joined")
+    s.until(lambda: members(s) - before, "it has joined")
     finish(s, payment, ["adapter"])
     s.processes["node1"].send_signal(signal.SIGSTOP)
     status, answer = s.http("api", "/payments",
@@ -178,7 +183,7 @@ def bad_records_stop_nobody(s):
         ("forged", 0, {"payment_id": "forged", "customer": "c", "merchant": "m", "amount": 5, "currency": "EUR"})])
     s.await_event("forged", "reconciliation.mismatch", "reconcile", topic="payments.alerts")
     s.await_groups("adapter-eu", "ledger", *system.CONSUMERS)
-    assert "no JSON" in s.cairn("consume", "--topic", "payments.dead-letters")
+    assert "no JSON" in s.cairn("dead", "show", "adapter-eu")
 
 
 with TestStage() as stage:

@@ -12,7 +12,7 @@ cairn_test(test_checker_verify SOURCES checker/test_verify.c checker/verify.c ch
 set(examples ${CMAKE_CURRENT_BINARY_DIR}/examples)
 set(first_example ${CMAKE_SOURCE_DIR}/tests/unit/client/first_example.awk)
 file(MAKE_DIRECTORY ${examples})
-foreach(name access admin cairn client consumer error group group_admin operate options producer)
+foreach(name access admin cairn client consumer error group group_admin operate options producer queue)
     set(header ${CMAKE_SOURCE_DIR}/client/include/cairn/${name}.h)
     add_custom_command(OUTPUT ${examples}/${name}.c
         COMMAND awk -f ${first_example} ${header} > ${examples}/${name}.c
@@ -27,7 +27,8 @@ foreach(name consumer event_loop exactly_once forward group_consumer producer wo
     list(APPEND example_programs example_${name})
 endforeach()
 add_executable(transactions examples/transactions.c)
-list(APPEND example_programs transactions)
+add_executable(failures examples/failures.c)
+list(APPEND example_programs failures transactions)
 foreach(program ${example_programs})
     target_compile_options(${program} PRIVATE -Wall -Wextra -Werror)
     target_link_libraries(${program} PRIVATE cairn_client Threads::Threads)
@@ -43,6 +44,7 @@ if(TARGET cairnd)
     endif()
     foreach(name cluster_configs monitoring rebalance stalled_moves throttled_table
                  locks certificates safe_defaults
+                 queues
                  kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
                  start_orders start_deaths grow grow_from_one rolling_restart wiped_disk recreate group_failover bad_input schema_limits config_errors examples exactly_once command
                  command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)

@@ -31,6 +31,7 @@ INPUTS.update(dict.fromkeys(("user create", "user alter", "user verifier"), b"se
 # Commands that must run before each run of an example. They fail if there is nothing to do.
 BEFORE = {"user create": "user delete billing", "user alter": "user create billing", "user delete": "user create billing",
           "acl revoke": "acl allow billing --read payments-*", "acl check": "acl allow billing --read payments-*"}
+BEFORE.update({"dead " + verb: "group retries billing on" for verb in ("list", "show", "redrive", "discard")})
 OFFLINE = ("user verifier",)  # they ask no cluster
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind

@@ -93,6 +93,10 @@ def headers(env, cluster):
         member.runs_on()
         check(member.end(signal.SIGTERM) == 0, "header_group does not end well")
     run(env, cluster, "header_group_admin", says="orders 0: 0 records behind")
+    subprocess.run([os.path.join(env.build_dir, "client", "cairn"), "-b", cluster.bootstrap(), "config", "set",
+                    "group.printers.share.auto.offset.reset=earliest"], check=True)
+    with Example(env, cluster, "header_queue") as member:
+        member.expect("hello")
     run(env, cluster, "header_access", says="billing may read")
     run(env, cluster, "header_operate", says="moves.concurrency=")
 

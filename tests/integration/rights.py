@@ -84,6 +84,8 @@ class Scene:
                       mechanism=1, iterations=4096, salt=b"salt", salted_password=salted)
         self.must("alter_access", remove=None, credentials=[], quotas=[], admins={"user": "root"},
                   acls=[rule for user in users for rule in user.rules()])
+        cluster.cairn("config set errors.deadletterqueue.topic.name.prefix=secret-dead.")
+        cluster.cairn("group retries %s on" % GROUP)
         cluster.cairn("acl allow spare --read x")
         cluster.cairn("quota set --user spare --produce 1M")
         cluster.cairn("config set authentication=optional authorization=enforce --force")

@@ -24,6 +24,7 @@ import members  # noqa: E402
 import monitoring  # noqa: E402
 import moves  # noqa: E402
 import operating  # noqa: E402
+import queues  # noqa: E402
 import retention  # noqa: E402
 import schemas  # noqa: E402
 import rights  # noqa: E402
@@ -39,6 +40,7 @@ for module in (faults, formation, members, topics, groups, bad_input, configurat
                balance, compaction, monitoring, operating, schemas, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(trial.TESTS)
+TESTS.update(queues.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
 
 

@@ -139,29 +139,29 @@ def connect(cluster, folder):
         under_faults(cluster, program, feed, "lines", str, "connect-offset")
 
 
-def franz_go(cluster, folder):
+def franz_go(cluster, folder, tests="TestTxn"):
     module = json.loads(subprocess.check_output(["go", "mod", "download", "-json", FRANZ_GO], cwd=folder))
     environment = {"KGO_TEST_RECORDS": "20000", "KGO_LOG_LEVEL": "none", **os.environ, "KGO_SEEDS": cluster.kafka_bootstrap()}
-    done = subprocess.run(["go", "test", "-vet=off", "-count=1", "-v", "-run", "TestTxn", "./pkg/kgo"], cwd=module["Dir"], env=environment)
+    done = subprocess.run(["go", "test", "-vet=off", "-count=1", "-v", "-run", tests, "./pkg/kgo"], cwd=module["Dir"], env=environment)
     check(done.returncode == 0, "its tests have failed")
 
 
 TESTS = {"streams": streams, "connect": connect, "franz-go": franz_go}
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def main(description, tests):
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", default="build/release")
-    parser.add_argument("--only", action="append", choices=TESTS)
+    parser.add_argument("--only", action="append", choices=tests)
     args = parser.parse_args()
     status = 0
-    for name in args.only or TESTS:
+    for name in args.only or tests:
         try:
             with Cluster(os.path.join(os.path.abspath(args.build_dir), "node", "cairnd")) as cluster, \
                     tempfile.TemporaryDirectory() as folder:
                 cluster.start()
                 cluster.wait_formed(3)
-                TESTS[name](cluster, folder)
+                tests[name](cluster, folder)
             say("ok " + name)
         except TestFailure as e:
             say("FAILED %s: %s" % (name, e))
@@ -170,4 +170,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(__doc__, TESTS))

@@ -17,7 +17,7 @@ if(TARGET cairn_node)
                 client_pedant.c client_prober.c client_expiring.c client_mover.c client_committer.c client_schemas.c client_teller.c oracle.c oracle_life.c oracle_log.c oracle_promises.c oracle_records.c oracle_state.c oracle_topics.c oracle_retention.c
                 real_client.c real_client_consumer.c real_client_driver.c real_client_group.c real_client_member.c
                 real_client_oracle.c real_client_producer.c real_client_saver.c transfers.c
-                client_locksmith.c fleet_bank.c teller_channel.c teller_reader.c
+                clerk_oracle.c client_clerk.c client_locksmith.c fleet_bank.c teller_channel.c teller_reader.c
                 real_client_keeper.c oracle_keys.c
         LIBS cairn_sim_env cairn_sim_tls cairn_node cairn_client_engine)
     target_sources(cairn_sim_cluster PRIVATE charges.c client_payer.c fleet_once.c)
@@ -51,6 +51,8 @@ if(TARGET cairn_node)
         add_test(NAME sim_bank_${clients} COMMAND ${run} --seeds ${seeds} --least 10 --time-limit 3 "--extra=--bank ${clients}")
         set_tests_properties(sim_bank_${clients} PROPERTIES LABELS sim TIMEOUT 1200)
     endforeach()
+    add_test(NAME sim_queues COMMAND ${run} --seeds ${seeds} --least 10 --time-limit 5 "--extra=--queues faults")
+    set_tests_properties(sim_queues PROPERTIES LABELS sim TIMEOUT 1200)
     add_test(NAME sim_cluster_too_short COMMAND cairn-sim --seed 1 --seconds 6)
     set_tests_properties(sim_cluster_too_short PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "usage: cairn-sim")
 

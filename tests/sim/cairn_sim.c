@@ -19,6 +19,7 @@ static int usage(void)
         "[--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --once [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N --queues faults|outage [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
         "S: at least %d\n"
         "LIST: "
@@ -35,6 +36,7 @@ int main(int argc, char **argv)
     struct fleet_params params = {.seconds = 30};
     struct fleet_result r;
     const char *bank = NULL;
+    const char *queues = NULL;
     bool seeded = false;
     bool once = false;
     int rv;
@@ -78,6 +80,8 @@ int main(int argc, char **argv)
             params.faults = value;
         } else if (strcmp(argv[i], "--bank") == 0 && (strcmp(value, "old") == 0 || strcmp(value, "new") == 0)) {
             bank = value;
+        } else if (strcmp(argv[i], "--queues") == 0 && (strcmp(value, "faults") == 0 || strcmp(value, "outage") == 0)) {
+            queues = value;
         } else if (strcmp(argv[i], "--mutant") == 0) {
             rv = mutants_choose(value);
             if (rv != 0) {
@@ -99,6 +103,8 @@ int main(int argc, char **argv)
         fleet_run_once(&params, &r);
     } else if (bank != NULL) {
         fleet_run_bank(&params, strcmp(bank, "old") == 0, &r);
+    } else if (queues != NULL) {
+        fleet_run_queues(&params, strcmp(queues, "outage") == 0, &r);
     } else {
         fleet_run(&params, &r);
     }

@@ -38,6 +38,9 @@ struct workload {
     /* Only with --bank: the teller takes its next step now. True: a fault strikes it. */
     bool (*on_step)(struct workload *w, const struct teller *t);
     bool no_offsets;        /* the teller's further transactions leave its consumer group alone */
+    /* Only with --queues: this partition changes now, so a fault may strike it. */
+    void (*on_change)(struct workload *w, uint64_t group);
+    uint64_t outage_ns;     /* until then all attempts fail */
     uint64_t healed_ns;     /* 0: faults go on */
     bool stop;              /* send no new batches, create no new topics */
 };
@@ -71,6 +74,7 @@ extern const struct client_kind client_expiring;     /* writes to a topic that k
 extern const struct client_kind client_committer;    /* commits offsets without being a member of the group */
 extern const struct client_kind client_schemas;      /* registers schemas */
 extern const struct client_kind client_teller;       /* transactions, through Kafka's protocol */
+extern const struct client_kind client_clerk;        /* queues */
 extern const struct client_kind client_real_saver;   /* transactions, with libcairn */
 extern const struct client_kind client_real_keeper;  /* a compacted topic */
 extern const struct client_kind client_prober;   /* asks leaders that were deposed */

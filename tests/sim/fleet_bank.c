@@ -1,5 +1,6 @@
-/* cairn-sim --bank: a short run with three nodes and the teller alone. Faults do not come by the clock here. They strike
- * the leaders that the teller's next step needs, and end some steps later. */
+/* cairn-sim --bank: a short run with three nodes and the teller alone. Faults do not come by the clock here. They
+ * strike the leaders that the teller's next step needs, and end some steps later. --queues is the same with the clerk.
+ */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -178,6 +179,24 @@ static bool on_step(struct workload *w, const struct teller *t)
     return true;
 }
 
+static void on_change(struct workload *w, uint64_t group)
+{
+    struct bank *b = container_of(w, struct bank, fleet.workload);
+    struct fleet *c = &b->fleet;
+    struct node *node = c->nodes[fleet_draw(c, 0, NODES - 1)].node;
+    unsigned leader = node == NULL ? 0 : cluster_leader_of(node_cluster(node), group, NULL);
+
+    if (w->healed_ns != 0 || leader == 0 || b->cut_steps > 0 || sim_world_now(c->world) < b->calm_until_ns ||
+        fleet_draw(c, 0, 99) >= b->percent) {
+        return;
+    }
+    b->calm_until_ns = sim_world_now(c->world) + 5 * STEP_NS;
+    b->group = group;
+    b->from = leader;
+    b->to = (leader + (unsigned)fleet_draw(c, 0, 1)) % NODES + 1;
+    bank_strike(b, b->kinds[fleet_draw(c, 0, 1)]);
+}
+
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
 static bool is_formed(void *data)
@@ -218,7 +237,9 @@ static bool is_healed(void *data)
 
 static bool is_idle(void *data)
 {
-    return client_teller.idle(((struct fleet *)data)->machines[0].clients[0]);
+    const struct fleet_machine *m = &((struct fleet *)data)->machines[0];
+
+    return m->clients[0] != NULL && m->kinds[0]->idle(m->clients[0]);
 }
 
 void bank_form(struct bank *b)
@@ -235,19 +256,19 @@ void bank_form(struct bank *b)
     (void)sim_node_call(c->nodes[0].machine, create_coordinators, b);
 }
 
-static void run(struct fleet *c)
+static void run(struct fleet *c, const struct client_kind *client)
 {
     struct fleet_machine *m = fleet_machine_add(c, "c0");
     char text[300];
 
-    m->kinds[m->n++] = &client_teller;
+    m->kinds[m->n++] = client;
     fleet_machine_start(m);
     if (!sim_world_run_until_true(c->world, is_healed, c, LIMIT_NS)) {
         c->workload.healed_ns = sim_world_now(c->world);
     }
-    if (!sim_world_run_until_true(c->world, is_idle, c, LIMIT_NS)) {
-        client_teller.describe(m->clients[0], text, sizeof text);
-        oracle_violation(c->oracle, "bank: a transaction hangs or is torn: %s", text);
+    if (!sim_world_run_until_true(c->world, is_idle, c, LIMIT_NS + 2 * c->workload.outage_ns)) {
+        client->describe(m->clients[0], text, sizeof text);
+        oracle_violation(c->oracle, "bank: the work of the %s hangs or is torn: %s", client->name, text);
     }
 }
 
@@ -305,6 +326,22 @@ void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_re
     b->fleet.workload.on_step = on_step;
     b->fleet.workload.habit = !old ? HABIT_VERSION_2 : params->seed % 3 == 0 ? HABIT_JAVA_3 : HABIT_LIBRDKAFKA;
     bank_form(b);
-    run(&b->fleet);
+    run(&b->fleet, &client_teller);
+    bank_end(b, result);
+}
+
+void fleet_run_queues(const struct fleet_params *params, bool outage, struct fleet_result *result)
+{
+    struct bank *b = bank_new(params);
+    struct fleet *c = &b->fleet;
+
+    c->config.shards = params->seed % 3 == 0 ? 2 : 1;
+    c->config.cache_bytes = params->seed % 5 == 0 ? 4096 : c->config.cache_bytes; /* so records come from the disk */
+    c->workload.on_change = on_change;
+    c->workload.request_timeout_ms = 1000;
+    c->workload.outage_ns = outage ? sim_world_now(c->world) + 3660 * SIM_S : 0;
+    c->workload.healed_ns = outage;
+    bank_form(b);
+    run(c, &client_clerk);
     bank_end(b, result);
 }

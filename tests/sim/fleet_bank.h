@@ -1,4 +1,4 @@
-/* Short runs with three nodes, whose faults are aimed at the leader of one group: --bank and --once. */
+/* Short runs with three nodes, whose faults are aimed at the leader of one group: --bank, --queues and --once. */
 #ifndef CAIRN_SIM_FLEET_BANK_H
 #define CAIRN_SIM_FLEET_BANK_H
 
@@ -17,6 +17,7 @@ struct bank {
     unsigned to;
     unsigned cut_steps; /* until the network heals; 0: it is whole */
     uint64_t cut_until_ns;
+    uint64_t calm_until_ns; /* --queues: no strike before */
 };
 
 struct bank *bank_new(const struct fleet_params *params);

@@ -31,6 +31,8 @@
     X(txn_aborts)                                                                                                      \
     X(txn_late) /* requests in abandoned connections */                                                                \
     X(txn_successors)                                                                                                  \
+    X(queue_attempts)                                                                                                  \
+    X(queue_moves) /* records */                                                                                       \
     X(txn_zombies)                                                                                                     \
     X(txn_strikes) /* faults that were aimed at a step */                                                              \
     X(acked_records)                                                                                                   \

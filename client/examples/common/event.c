@@ -25,13 +25,13 @@ void header_text(const struct cairn_record *record, const char *name, char *out,
     }
 }
 
-struct event *event_new(const struct cairn_records *records, const struct cairn_record *record)
+struct event *event_new(const char *topic, int32_t partition, const struct cairn_record *record)
 {
     struct event *e = must(calloc(1, sizeof *e));
     struct trace given;
 
-    e->topic = must(strdup(cairn_records_topic(records)));
-    e->partition = cairn_records_partition(records);
+    e->topic = must(strdup(topic));
+    e->partition = partition;
     e->record = record;
     e->offset = record->offset;
     e->key = copy(record->key, record->key_size);

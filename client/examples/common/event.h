@@ -29,7 +29,7 @@ struct event {
 };
 
 /* Copies the record, so the event can outlive the poll. */
-struct event *event_new(const struct cairn_records *records, const struct cairn_record *record);
+struct event *event_new(const char *topic, int32_t partition, const struct cairn_record *record);
 void event_free(struct event *event);
 /* The value of a new event, from this program and with the present time. The caller frees it. */
 char *event_text(const char *type, int version, const char *correlation_id, json_t *data);

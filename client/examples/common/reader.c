@@ -41,15 +41,13 @@ static void read_batch(struct reader *r, uint32_t wait_ms)
         }
         r->in_batch = true;
         for (; cairn_records_next(records, &record); count++) {
-            struct event *event = event_new(records, &record);
+            struct event *event = event_new(cairn_records_topic(records), cairn_records_partition(records), &record);
 
             if (event->json == NULL) {
                 say("%s/%d offset %lld is not an event", event->topic, event->partition, (long long)event->offset);
             }
             r->handle(event);
-            if (r->commit != COMMIT_WHEN_DONE) {
-                event_free(event);
-            }
+            event_free(event);
         }
     }
     end_batch(r);
@@ -84,37 +82,9 @@ static void on_rebalance(void *arg, struct cairn_consumer *consumer, enum cairn_
         die("the group took the partitions away during a transaction");
     }
     end_batch(r);
-    if (what != CAIRN_REBALANCE_ASSIGNED) {
-        r->epoch++; /* the default assignors take all partitions at once */
-        return;
+    for (size_t i = 0; what == CAIRN_REBALANCE_ASSIGNED && r->assigned != NULL && i < count; i++) {
+        r->assigned(partitions[i].topic, partitions[i].partition);
     }
-    for (size_t i = 0; i < count; i++) {
-        if (r->paused) {
-            cairn_consumer_pause(consumer, partitions[i].topic, partitions[i].partition);
-        }
-        if (r->assigned != NULL) {
-            r->assigned(partitions[i].topic, partitions[i].partition);
-        }
-    }
-}
-
-void reader_pause(struct reader *r, bool paused)
-{
-    struct cairn_topic_partition *partitions;
-    size_t count;
-
-    if (r->paused == paused) {
-        return;
-    }
-    r->paused = paused;
-    cairn_consumer_assignment(r->consumer, NULL, 0, &count);
-    partitions = must(calloc(count + 1, sizeof *partitions));
-    cairn_consumer_assignment(r->consumer, partitions, count, &count);
-    for (size_t i = 0; i < count; i++) {
-        (paused ? cairn_consumer_pause : cairn_consumer_resume)(r->consumer, partitions[i].topic,
-                                                                partitions[i].partition);
-    }
-    free(partitions);
 }
 
 static void open_consumer(struct reader *r)
@@ -125,10 +95,7 @@ static void open_consumer(struct reader *r)
         "group_instance_id", r->group != NULL ? setting("instance") : "", /* a restart needs no rebalance */
         "session_timeout_ms", "10000",
         "heartbeat_interval_ms", "1000",
-        "done_by", r->commit == COMMIT_WHEN_DONE ? "record" : "poll",
-        "auto_commit", r->commit == COMMIT_WHEN_DONE ? "true" : "false",
-        "auto_commit_interval_ms", "250",
-        "finish_timeout_ms", "5000",
+        "auto_commit", "false",
         "fetch_max_bytes", "262144",
         "prefetch_max_bytes", "262144", /* one fetch ahead, so that records collect on the node between batches */
         NULL});

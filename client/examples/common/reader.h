@@ -7,7 +7,6 @@
 enum reader_commit {
     COMMIT_AFTER_BATCH,    /* at least once: after @end, and when all that the batch has published is durable */
     COMMIT_IN_TRANSACTION, /* exactly once: together with what the batch has published */
-    COMMIT_WHEN_DONE       /* @handle owns the event, and calls cairn_consumer_done() later: see payments/jobs.c */
 };
 
 struct reader {
@@ -25,16 +24,13 @@ struct reader {
 
     /* Set by the reader. */
     struct cairn_consumer *consumer;
-    unsigned epoch; /* grows when the group takes the partitions away */
     int fd;
-    bool paused, in_batch;
+    bool in_batch;
 };
 
 /* Reads on the loop from now on. @reader must stay valid. Without a group, this first catches up. */
 void reader_start(struct reader *reader);
 /* Without a group: handles what is in the log now, and stops. Returns true if it began at the start. */
 bool reader_replay(struct reader *reader);
-/* A paused reader gets no records. It still polls, so it stays in its group. */
-void reader_pause(struct reader *reader, bool paused);
 
 #endif

@@ -5,8 +5,7 @@ import time
 
 from stage import EXAMPLES, PYTHON
 
-TOPICS = {"payments.requests": 3, "payments.results": 3, "payments.alerts": 1, "payments.subscriptions": 1,
-          "payments.dead-letters": 1}
+TOPICS = {"payments.requests": 3, "payments.results": 3, "payments.alerts": 1, "payments.subscriptions": 1}
 CONSUMERS = ["email", "push", "fraud", "webhooks", "audit", "dashboard"]
 IN_PYTHON = ["email", "fraud", "webhooks"]
 
@@ -21,6 +20,15 @@ def shorten_waits(stage, seconds):
         stage.env.update(CAIRN_LATE_MS="400", CAIRN_SETTLEMENT_MS="500")
 
 
+def allow_retries(stage, group):
+    """With short delays, because somebody is watching. A real system would keep the defaults."""
+    first_ms = int(stage.env.get("CAIRN_RETRY_MS", 100))
+    stage.cairn("group", "retries", group, "on", "--order=key", "--attempts=16", f"--first-delay={first_ms}ms",
+                f"--longest-delay={20 * first_ms}ms")
+    stage.cairn("config", "set", f"group.{group}.share.auto.offset.reset=earliest",
+                f"group.{group}.share.isolation.level=read_committed")
+
+
 def start_core(stage, gateways, **gateway_options):
     """What moves and books money."""
     stage.start("ledger", "payments", "ledger")
@@ -29,12 +37,15 @@ def start_core(stage, gateways, **gateway_options):
     for name in gateways:
         stage.serve(f"gateway-{name}", "gateway", "serve", books=f"gateway-{name}.db",
                     webhook_url=stage.url("api") + "/webhooks", **gateway_options)
+        allow_retries(stage, f"adapter-{name}")
         for service in ("adapter", "reconcile"):
             stage.serve(f"{service}-{name}", "payments", service, gateway=name, url=stage.url(f"gateway-{name}"))
 
 
 def start_consumer(stage, name, python=False):
     options = {"url": stage.url("merchants")} if name == "webhooks" else {}
+    if name == "webhooks":
+        allow_retries(stage, name)
     if python and name in IN_PYTHON:
         stage.start(name, PYTHON, EXAMPLES / f"payments/python/{name}_service.py", **options)
     else:

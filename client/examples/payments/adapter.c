@@ -60,8 +60,10 @@ static void try_again(struct job *job, const struct reply *reply)
 {
     if (reply->status == 409 || reply->status == 429 || throttle_in_outage()) {
         /* This is not the payment's fault, so it can wait for any time. */
-        job_again(job, reply->retry_after_ms > 0 ? reply->retry_after_ms : setting_number("retry-ms"));
-    } else if (!job_retry(job, reply)) {
+        job_wait(job, reply->retry_after_ms > 0 ? reply->retry_after_ms : setting_number("retry-ms"));
+    } else if (!job->last) {
+        job_failed(job, "the gateway has failed", reply->retry_after_ms);
+    } else {
         give_up(job, "the gateway keeps failing for this payment; its outcome is not known");
     }
 }
@@ -77,10 +79,10 @@ static void on_sent(void *arg, const struct reply *reply)
         give_up(job, text_of(reply->body, "error"));
     } else if (reply->status == 422) { /* this record is wrong, but the first payment with its id is not dead */
         job_dead(job, "the payment id was used with another amount");
+    } else if (reply->status == 500 && job->key_number < job->attempt) { /* each attempt may go one key further */
+        job->step = ++job->key_failures >= KEY_FAILURES_MAX ? STEP_SEARCH : STEP_SEND;
+        job_wait(job, 0);
     } else {
-        if (reply->status == 500 && ++job->key_failures >= KEY_FAILURES_MAX) {
-            job->step = STEP_SEARCH;
-        }
         try_again(job, reply);
     }
 }
@@ -139,10 +141,10 @@ static void on_charge_searched(void *arg, const struct reply *reply)
         try_again(job, reply);
     } else if (same(status, "pending")) {
         say("%s: the refund waits for the outcome of the charge", job->event->correlation_id);
-        job_again(job, 10 * setting_number("retry-ms"));
+        job_wait(job, 10 * setting_number("retry-ms"));
     } else if (same(status, "succeeded")) {
         job->step = STEP_SEND;
-        job_again(job, 0);
+        job_wait(job, 0);
     } else {
         give_up(job, "nothing was charged, so there is nothing to refund");
     }

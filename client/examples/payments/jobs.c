@@ -1,122 +1,44 @@
 #include "client/examples/payments/jobs.h"
 
 #include <stdlib.h>
-#include <string.h>
-#include <uthash.h>
 #include <utlist.h>
 
 #include "client/examples/common/loop.h"
 #include "client/examples/common/program.h"
-#include "client/examples/common/reader.h"
 #include "client/examples/payments/payment.h"
 
-#define JOBS_MAX 1000 /* the rest waits in the log, not in memory */
-
-/* The jobs of one key. Only the first one is ready, running, or waiting for its next attempt. */
-struct lane {
-    char *key;
-    struct job *jobs;
-    struct lane *prev, *next; /* in @ready */
-    UT_hash_handle hh;
-};
-
 static struct worker worker;
-static struct reader reader;
-static struct lane *lanes, *ready;
-static size_t job_count, ready_count;
-static bool paused_by_worker, running;
-
-static void mark_done(const struct event *event)
-{
-    /* This fails only if the partition has another owner now, who reads the record again. */
-    (void)cairn_consumer_done(reader.consumer, event->topic, event->partition, event->offset);
-}
-
-static void make_ready(void *arg)
-{
-    struct lane *lane = arg;
-
-    DL_PREPEND(ready, lane); /* its job has waited already, and holds the commits back */
-    ready_count++;
-    jobs_run();
-}
+static struct cairn_queue *queue;
+static int queue_fd;
+static struct job *ready;
+static size_t ready_count;
 
 void jobs_run(void)
 {
-    if (running) {
-        return; /* a job has ended within the loop below, which goes on */
-    }
-    running = true;
     while (ready != NULL && worker.has_room()) {
-        struct lane *lane = ready;
+        struct job *job = ready;
 
-        DL_DELETE(ready, lane);
+        DL_DELETE(ready, job);
         ready_count--;
-        if (lane->jobs->epoch == reader.epoch) {
-            worker.run(lane->jobs);
-        } else {
-            job_done(lane->jobs); /* it is left to the partition's next owner */
-        }
+        worker.run(job);
     }
-    running = false;
 }
 
-void jobs_pause(bool paused)
+size_t jobs_ready(void)
 {
-    paused_by_worker = paused;
-    reader_pause(&reader, paused || job_count >= (reader.paused ? JOBS_MAX / 2 : JOBS_MAX));
+    return ready_count;
 }
 
-static void on_event(struct event *event)
+static void job_free(struct job *job)
 {
-    struct lane *lane;
-    struct job *job;
-
-    if (!worker.wants(event)) {
-        mark_done(event);
-        event_free(event);
-        return;
-    }
-    if (broken("commit")) {
-        mark_done(event); /* the mistake: a crash now loses the record */
-    }
-    HASH_FIND_STR(lanes, event->key, lane);
-    if (lane == NULL) {
-        lane = must(calloc(1, sizeof *lane));
-        lane->key = must(strdup(event->key));
-        HASH_ADD_KEYPTR(hh, lanes, lane->key, strlen(lane->key), lane);
-    }
-    job = must(malloc(sizeof *job));
-    *job = (struct job){.event = event, .epoch = reader.epoch, .lane = lane};
-    DL_APPEND(lane->jobs, job);
-    job_count++;
-    jobs_pause(paused_by_worker);
-    if (lane->jobs == job) {
-        DL_APPEND(ready, lane);
-        ready_count++;
-        jobs_run();
-    }
+    event_free(job->event);
+    free(job);
 }
 
 void job_done(struct job *job)
 {
-    struct lane *lane = job->lane;
-
-    if (job->epoch == reader.epoch) { /* otherwise we may have the same record again, as another job */
-        mark_done(job->event);
-    }
-    DL_DELETE(lane->jobs, job);
-    event_free(job->event);
-    free(job);
-    job_count--;
-    jobs_pause(paused_by_worker);
-    if (lane->jobs != NULL) {
-        make_ready(lane);
-    } else {
-        HASH_DEL(lanes, lane);
-        free(lane->key);
-        free(lane);
-    }
+    cairn_job_accept(job->held);
+    job_free(job);
 }
 
 void job_written(void *job, int code)
@@ -127,24 +49,75 @@ void job_written(void *job, int code)
     job_done(job);
 }
 
-void job_again(struct job *job, int64_t delay_ms)
+void job_failed(struct job *job, const char *reason, int64_t delay_ms)
 {
-    loop_after(delay_ms, make_ready, job->lane);
+    cairn_job_release(job->held, reason, delay_ms > 0 ? (uint32_t)delay_ms : 0);
+    job_free(job);
 }
 
-size_t jobs_ready(void)
+void job_dead(struct job *job, const char *reason)
 {
-    return ready_count;
+    cairn_job_reject(job->held, reason);
+    job_free(job);
 }
 
-const char *jobs_group(void)
+static void go_on(void *arg)
 {
-    return worker.group;
+    struct job *job = arg;
+
+    DL_PREPEND(ready, job);
+    ready_count++;
+    jobs_run();
+}
+
+void job_wait(struct job *job, int64_t delay_ms)
+{
+    loop_after(delay_ms, go_on, job);
+}
+
+static void add(struct cairn_job *held)
+{
+    struct job *job = must(malloc(sizeof *job));
+
+    *job = (struct job){.attempt = (int)held->attempt, .last = held->last, .held = held};
+    job->event = event_new(held->topic, held->partition, &held->record);
+    if (!worker.wants(job->event)) {
+        job_done(job);
+        return;
+    }
+    if (broken("commit")) { /* the mistake: a crash now loses the record */
+        cairn_job_accept(held);
+        job->held = NULL;
+    }
+    DL_APPEND(ready, job);
+    ready_count++;
+}
+
+static void take(void *arg)
+{
+    struct cairn_error error;
+    struct cairn_job *held;
+
+    for (;;) {
+        cluster_check(cairn_queue_take(queue, 0, &held, &error), &error);
+        if (held == NULL) {
+            break;
+        }
+        add(held);
+    }
+    jobs_run();
 }
 
 void jobs_start(const struct worker *w)
 {
+    /* The rest waits in the log. Jobs wait here while a gateway is away, so their locks are renewed for up to a week.
+     */
+    struct cairn_options *options = options_of((const char *[]){"max_jobs", "400", "max_hold_ms", "604800000", NULL});
+    struct cairn_error error;
+
     worker = *w;
-    reader = (struct reader){.topics = {w->topic}, .group = w->group, .commit = COMMIT_WHEN_DONE, .handle = on_event};
-    reader_start(&reader);
+    cluster_check(cairn_queue_open(cluster(), w->group, &w->topic, 1, options, &queue, &error), &error);
+    cairn_options_free(options);
+    queue_fd = cairn_queue_fd(queue);
+    loop_watch(&queue_fd, take, NULL);
 }

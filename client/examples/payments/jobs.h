@@ -1,18 +1,20 @@
-/* Works on many records at once, but on one at a time for each key. Jobs end in any order. libcairn commits only below
- * the lowest offset that is not done, and lets jobs finish before a rebalance. A program has one set of jobs. */
+/* Works on many records at once, as a member of a share group. The cluster hands out one record of a key at a time,
+ * counts the attempts, waits between them and keeps the dead letters: see README.md for the group's settings. A program
+ * has one set of jobs. */
 #ifndef EXAMPLES_JOBS_H
 #define EXAMPLES_JOBS_H
 
 #include "client/examples/common/http.h"
 #include "client/examples/common/writer.h"
 
+/* One attempt at a record. */
 struct job {
     struct event *event;
-    int failures;
+    int attempt; /* from 1 */
+    bool last;
     int step, key_number, key_failures; /* for the worker; 0 at first */
     /* private */
-    unsigned epoch;
-    struct lane *lane;
+    struct cairn_job *held;
     struct job *prev, *next;
 };
 
@@ -20,34 +22,23 @@ struct worker {
     const char *group, *topic;
     bool (*wants)(const struct event *event);
     bool (*has_room)(void);
-    /* Must lead to one of job_done, job_written, job_again, job_retry and job_dead, at once or later. */
+    /* Must lead to one of the functions job_...(), at once or later. */
     void (*run)(struct job *job);
 };
-
-/* ---- jobs.c */
 
 void jobs_start(const struct worker *worker);
 /* Runs jobs while the worker has room. Call it when there is more room. */
 void jobs_run(void);
-/* Pauses or resumes all partitions. */
-void jobs_pause(bool paused);
 /* How many jobs only wait for room. */
 size_t jobs_ready(void);
-const char *jobs_group(void);
+
 void job_done(struct job *job);
 /* A written_fn: the job is done when the record with its result is durable. */
 void job_written(void *job, int code);
-/* Runs the job again after a pause. Later jobs with its key wait, and others go on. */
-void job_again(struct job *job, int64_t delay_ms);
-
-/* ---- retry.c */
-
-/* Counts a failure, and runs the job again after a growing pause. Returns false instead if it has failed too often. */
-bool job_retry(struct job *job, const struct reply *reply);
-
-/* ---- dead_letters.c */
-
-/* Copies the job's record to the dead letters. Then the job is done. */
+/* The cluster tries again later, and not before @delay_ms. After the last attempt, the record is a dead letter. */
+void job_failed(struct job *job, const char *reason, int64_t delay_ms);
 void job_dead(struct job *job, const char *reason);
+/* Nothing has failed: the same attempt goes on after a pause. */
+void job_wait(struct job *job, int64_t delay_ms);
 
 #endif

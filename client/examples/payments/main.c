@@ -14,7 +14,6 @@ static const struct command commands[] = {
     {"audit", audit_start, "copy all requests, results and alerts to audit.jsonl"},
     {"dashboard", dashboard_start, "keep revenue and conversion in PostgreSQL"},
     {"subscriptions", subscriptions_start, "ask for the payment of each subscription and month"},
-    {"redrive", redrive_start, "send the dead letters of one payment back to their topics"},
     {0},
 };
 
@@ -27,14 +26,13 @@ static struct setting settings[] = {
     {"gateway-secret", NULL, "api: the gateways sign their webhooks with it"},
     {"webhook-secret", NULL, "webhooks: each merchant's secret is made from it"},
     {"timeout-ms", "3000", "how long an HTTP call may take"},
-    {"retry-ms", "100", "the pause after a first failure; it doubles with each further one"},
+    {"retry-ms", "100", "adapter: the pause when the gateway is busy and names none"},
     {"key-ms", "60000", "adapter: how long the gateway remembers a key"},
     {"calls-max", "200", "adapter: the most calls at once"},
     {"settlement-ms", "5000", "reconcile: skip what is younger than this"},
     {"group", "fraud", "fraud: the consumer group, and the name of its database"},
     {"per-minute", "20", "fraud: more payments of a customer than this are suspicious"},
     {"postgres", NULL, "dashboard: a connection string for libpq"},
-    {"payment", NULL, "redrive: the payment id"},
     {"break", "", "build in a mistake: key, commit, ledger or reconcile"},
     {0},
 };

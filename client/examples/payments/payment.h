@@ -15,7 +15,6 @@
 #define TOPIC_ALERTS "payments.alerts"
 /* subscription.changed */
 #define TOPIC_SUBSCRIPTIONS "payments.subscriptions"
-#define TOPIC_DEAD_LETTERS "payments.dead-letters"
 
 bool payment_valid(const json_t *payment);
 /* Returns what follows "payment." in the type, or "" if this is not a valid event of a payment. */
@@ -33,7 +32,6 @@ void api_start(void);
 void adapter_start(void);
 void ledger_start(void);
 void reconcile_start(void);
-void redrive_start(void);
 void email_start(void);
 void push_start(void);
 void audit_start(void);

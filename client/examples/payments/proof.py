@@ -32,9 +32,9 @@ def rows(path, table):
     return [dict(row, file=path) for row in db.execute(f"SELECT * FROM {table}")]
 
 
-def read_topic(name):
+def read_topic(name, prefix="payments."):
     """(partition, offset) -> the event, with the record's headers."""
-    out = subprocess.check_output(["cairn", "consume", "--topic", f"payments.{name}", "--json", "--timeout=60s"])
+    out = subprocess.check_output(["cairn", "consume", "--topic", prefix + name, "--json", "--timeout=60s"])
     return {(r["partition"], r["offset"]): dict(json.loads(r["value"]),
                                                 headers={h["key"]: h["value"] for h in r.get("headers", [])})
             for r in map(json.loads, out.splitlines())}
@@ -56,12 +56,14 @@ def read_wishes():
 
 def check_dead_letters(log):
     """Returns (group, event id) of all of them."""
-    for letter in log["dead-letters"].values():
+    topics = subprocess.check_output(["cairn", "topic", "list", "--timeout=60s"], text=True).split()
+    letters = [letter for name in topics if name.startswith("dlq.") for letter in read_topic(name, "").values()]
+    for letter in letters:
         h = letter["headers"]
-        original = log[h["dead.topic"].split(".")[1]].get((int(h["dead.partition"]), int(h["dead.offset"])), {})
-        require(h["dead.reason"] and original.get("id") == letter["id"], "dead letter without reason or origin",
+        original = log[h["original_topic"].split(".")[1]].get((int(h["original_partition"]), int(h["original_offset"])), {})
+        require(h["failure_reason"] and original.get("id") == letter["id"], "dead letter without reason or origin",
                 letter["id"])
-    return {(letter["headers"]["dead.group"].split("-")[0], letter["id"]) for letter in log["dead-letters"].values()}
+    return {(letter["headers"]["group"].split("-")[0], letter["id"]) for letter in letters}
 
 
 def check_payments(payments, refunds, books, log, dead):
@@ -162,7 +164,7 @@ def main():
     arguments = parser.parse_args()
     payments, refunds = read_wishes()
     books = [entry for path in glob.glob("gateway-*.db") for entry in rows(path, "entries")]
-    log = {name: read_topic(name) for name in ("requests", "results", "alerts", "dead-letters")}
+    log = {name: read_topic(name) for name in ("requests", "results", "alerts")}
     require(payments and books, "there is nothing to prove", os.getcwd())
     dead = check_dead_letters(log)
     facts = check_payments(payments, refunds, books, log, dead)

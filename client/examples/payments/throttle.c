@@ -48,7 +48,6 @@ static void on_probe(void *arg, const struct reply *reply)
     say("the gateway is back");
     outage = false;
     silences = 0;
-    jobs_pause(false);
     jobs_run();
 }
 
@@ -107,7 +106,6 @@ void throttle_end(const struct reply *reply, bool limited)
     if (silences >= OUTAGE_SILENCES && !outage) {
         say("the gateway is away: pausing");
         outage = true;
-        jobs_pause(true);
         loop_after(PROBE_EVERY_MS, probe, NULL);
     }
     if (reply->status == 429) {

@@ -17,8 +17,8 @@ static void on_reply(void *arg, const struct reply *reply)
     if (reply->status / 100 == 2) {
         journal_add(json_pack("{ss}", "id", job->event->id)); /* needs no sync: to lose it only causes a repeat */
         job_done(job);
-    } else if (!job_retry(job, reply)) {
-        job_dead(job, "the merchant does not accept the webhook");
+    } else {
+        job_failed(job, "the merchant does not accept the webhook", reply->retry_after_ms);
     }
     jobs_run();
 }

@@ -24,5 +24,6 @@
 #include <cairn/operate.h>
 #include <cairn/options.h>
 #include <cairn/producer.h>
+#include <cairn/queue.h>
 
 #endif

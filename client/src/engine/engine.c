@@ -49,6 +49,7 @@ int engine_init(struct engine *engine, struct client_io *io, const struct engine
     list_init(&engine->calls);
     list_init(&engine->producers);
     list_init(&engine->consumers);
+    list_init(&engine->tasks);
     list_init(&engine->events);
     meta_init(&engine->meta);
     return 0;
@@ -95,6 +96,10 @@ void engine_turn(struct engine *engine, uint64_t now_ns)
     }
     list_for_each_safe (pos, &engine->consumers) {
         consumer_turn(list_entry(pos, struct consumer, link));
+    }
+    list_for_each (pos, &engine->tasks) {
+        struct engine_task *task = list_entry(pos, struct engine_task, link);
+        task->turn(task);
     }
     meta_turn(engine);
     calls_turn(engine);

@@ -53,6 +53,12 @@ struct engine_config {
     size_t pool_keep_bytes; /* how many bytes of freed buffers are kept for reuse */
 };
 
+/* A part of the library that needs a turn with each of the engine's. */
+struct engine_task {
+    struct list link;
+    void (*turn)(struct engine_task *task);
+};
+
 struct engine {
     struct client_io *io; /* borrowed */
     struct engine_config config;
@@ -68,6 +74,7 @@ struct engine {
     struct list calls;     /* engine_call, in no order */
     struct list producers; /* producer */
     struct list consumers; /* consumer */
+    struct list tasks;     /* engine_task */
     struct meta meta;
     bool cluster_known;
     uint8_t cluster_id[16];

@@ -224,7 +224,7 @@ static void expire_group(struct consumer_groups *f, struct saved_item *item, int
             reply->count++;
         }
     }
-    if (item->group.n_offsets == 0) {
+    if (item->group.n_offsets == 0 && !consumer_is_share(item->group.managed, item->group.protocol_type)) {
         groups_remove_item(f, item);
     }
 }

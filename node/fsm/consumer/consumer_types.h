@@ -24,6 +24,13 @@ void blob_release(struct blob *blob);
 bool blob_is(const struct blob *blob, const char *text); /* NULL never equals a text */
 bool blob_equal(const struct blob *a, const struct blob *b);
 
+/* A share group (KIP-932) is a managed group whose members read the same partitions. */
+#define CONSUMER_TYPE_SHARE "share"
+static inline bool consumer_is_share(bool managed, const struct blob *protocol_type)
+{
+    return managed && blob_is(protocol_type, CONSUMER_TYPE_SHARE);
+}
+
 struct consumer_protocol {
     struct blob *name;
     struct blob *metadata;

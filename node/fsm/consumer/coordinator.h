@@ -153,6 +153,14 @@ struct coordinator_heartbeat {
     int32_t generation;
 };
 
+enum share_beat {
+    SHARE_NO,
+    SHARE_MEMBER,
+    /* An operator wants to change the offsets of a share group; the epoch is -1. Errors: ERR_NON_EMPTY_GROUP. */
+    SHARE_CHECK_EMPTY,
+    SHARE_MAKE_EMPTY /* also creates the group */
+};
+
 /* ConsumerGroupHeartbeat (KIP-848). It makes the group a managed one. Errors: ERR_UNKNOWN_MEMBER and
  * ERR_FENCED_MEMBER_EPOCH (drop all partitions and join again), ERR_FENCED_INSTANCE, ERR_UNRELEASED_INSTANCE,
  * ERR_UNSUPPORTED_ASSIGNOR, ERR_INVALID_REGEX, ERR_INVALID_SESSION_TIMEOUT, ERR_GROUP_NOT_FOUND (a classic group that
@@ -160,6 +168,7 @@ struct coordinator_heartbeat {
 struct coordinator_beat {
     struct coordinator_request request;
     const char *group;
+    enum share_beat share; /* a name belongs to a share group or to another one: ERR_GROUP_NOT_FOUND */
     const char *member; /* the client chooses it */
     int32_t epoch;      /* 0: join; -1: leave; CONSUMER_EPOCH_AWAY */
     const char *client_id;
@@ -204,6 +213,7 @@ struct coordinator_part {
     int32_t partition;
     int32_t leader_epoch;
     int64_t offset;       /* fetch: -1: nothing committed */
+    int64_t unfinished;   /* of a share group, for its lag; 0: all from @offset on */
     const void *metadata; /* commit; NULL is stored as empty */
     uint32_t metadata_size;
     struct blob *metadata_out; /* fetch; NULL: nothing committed */
@@ -252,6 +262,7 @@ struct coordinator_fetch {
     struct coordinator_part *parts;
     uint32_t n_parts;
     bool known; /* answer: the group exists */
+    bool share; /* answer: it is a share group, so it has no offsets here */
     /* answer when both @all and @unchecked are set: the subscription of each member of a consumer group */
     struct blob **subscriptions;
     uint32_t n_subscriptions;
@@ -271,6 +282,10 @@ struct coordinator_forget {
 struct coordinator_delete {
     struct coordinator_request request;
     const char *group;
+    /* An empty share group is answered with ERR_BUSY and @has_queues. The caller removes them from their partitions,
+     * and asks again with @cleared. So a deletion that fails can be repeated. */
+    bool has_queues;
+    bool cleared;
 };
 
 /* DescribeGroups, one group. Errors: ERR_GROUP_NOT_FOUND (state DEAD), ERR_NOMEM, ERR_NOT_COORDINATOR. */

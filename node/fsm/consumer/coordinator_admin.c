@@ -82,7 +82,8 @@ void coordinator_describe(struct coordinator *c, uint64_t now_ms, struct coordin
         d->generation = saved->generation;
         d->protocol_type = blob_acquire(saved->protocol_type);
         d->managed = saved->managed;
-        d->protocol = saved->managed ? blob_text(TARGETS_UNIFORM) : blob_acquire(c->none);
+        d->protocol = saved->managed ? blob_text(managed_is_share(c, NULL, d->group) ? TARGETS_SIMPLE : TARGETS_UNIFORM)
+                                     : blob_acquire(c->none);
         d->leader = blob_acquire(c->none);
     }
     coordinator_answer(c, g, &d->request, rv);
@@ -144,6 +145,9 @@ void coordinator_delete(struct coordinator *c, uint64_t now_ms, struct coordinat
         rv = ERR_NON_EMPTY_GROUP;
     } else if (rv == 0 && g != NULL && g->dirty) {
         rv = ERR_BUSY; /* it would be applied before the save that empties the group */
+    } else if (rv == 0 && managed_is_share(c, g, d->group) && !d->cleared) {
+        d->has_queues = true;
+        rv = ERR_BUSY;
     }
     if (rv == 0) {
         del.group = (char *)(uintptr_t)d->group;

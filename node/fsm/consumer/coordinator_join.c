@@ -361,6 +361,9 @@ void coordinator_join(struct coordinator *c, uint64_t now_ms, struct coordinator
     if (rv == 0 && g == NULL) {
         rv = ERR_UNKNOWN_MEMBER;
     }
+    if (rv == 0 && managed_is_share(c, g, j->group)) {
+        rv = ERR_INCONSISTENT_PROTOCOL;
+    }
     if (rv == 0 && g->managed && g->n_members > 0) {
         rv = managed_prepare_join(g, j);
     }

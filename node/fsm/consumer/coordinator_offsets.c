@@ -23,6 +23,9 @@ static int check_commit(struct coordinator *c, struct live_group *g, const struc
     bool anonymous = r->generation < 0 && r->member[0] == '\0' && r->instance == NULL;
     int rv;
     *simple = r->generation < 0 && (g == NULL || g->state == COORDINATOR_EMPTY || (r->pends && anonymous));
+    if (managed_is_share(c, g, r->group)) {
+        return ERR_GROUP_NOT_FOUND; /* its partitions know how far it is */
+    }
     if (*simple && r->pends) {
         return 0;
     }
@@ -241,7 +244,8 @@ static void fill_part(struct coordinator_part *part, const struct consumer_offse
 /* Fills them in whatever state the group is in: a group that never completes a rebalance also has lag. */
 static int fill_subscriptions(const struct live_group *g, struct coordinator_fetch *f)
 {
-    if (g == NULL || !f->all || !f->unchecked || g->n_members == 0 || !blob_is(g->protocol_type, "consumer")) {
+    if (g == NULL || !f->all || !f->unchecked || g->n_members == 0 ||
+        !(f->share || blob_is(g->protocol_type, "consumer"))) {
         return 0;
     }
     f->subscriptions = calloc(g->n_members, sizeof f->subscriptions[0]);
@@ -265,6 +269,7 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
     struct live_group *g;
     HASH_FIND(hh, c->groups, f->group, strlen(f->group), g);
     f->known = saved != NULL || g != NULL;
+    f->share = managed_is_share(c, g, f->group);
     f->by_members = saved != NULL && blob_is(saved->protocol_type, "consumer");
     if (fill_subscriptions(g, f) != 0) {
         coordinator_answer(c, NULL, &f->request, ERR_NOMEM);

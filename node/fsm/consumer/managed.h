@@ -37,13 +37,15 @@ int managed_available(const struct live_member *m, struct blob **out) MUST_USE;
 int managed_reconcile(struct live_member *m, const struct claim *claim) MUST_USE;
 /* Restart the member's session. While it @owes the group something, its rebalance timeout runs as well. */
 void managed_touch(struct coordinator *c, struct live_member *m, bool owes);
+/* Whether the group @id is a share group. @g may be NULL. */
+bool managed_is_share(const struct coordinator *c, const struct live_group *g, const char *id);
 enum coordinator_state managed_state(const struct live_group *g);
 const char *managed_assignor(const struct live_group *g);
 
 /* ---- managed_classic.c ------------------------------------------------------------------------------------------- */
 
 /* Errors (the group stays classic): ERR_GROUP_NOT_FOUND its members are no plain consumers; ERR_NOMEM. */
-int managed_upgrade(struct coordinator *c, struct live_group *g) MUST_USE;
+int managed_upgrade(struct coordinator *c, struct live_group *g, bool share) MUST_USE;
 /* True: only classic members were left, and the group is classic again. */
 bool managed_try_downgrade(struct coordinator *c, struct live_group *g);
 /* The requests of classic members. managed_join() answers; the others return the error to answer with. */

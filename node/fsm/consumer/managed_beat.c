@@ -198,7 +198,7 @@ static int open_group(struct coordinator *c, struct coordinator_beat *b, struct 
         return refuse(b, ERR_GROUP_NOT_FOUND,
                       "this is a classic group, and group.consumer.migration.policy keeps it so");
     }
-    rv = managed_upgrade(c, v->group);
+    rv = managed_upgrade(c, v->group, b->share != SHARE_NO);
     if (rv == ERR_GROUP_NOT_FOUND) {
         return refuse(b, rv, "this is a classic group whose members are not plain consumers: use another group id");
     }
@@ -277,6 +277,27 @@ static int stay(struct coordinator *c, struct coordinator_beat *b, struct visit 
     return rv == 0 ? step(c, b, v) : rv;
 }
 
+static int check_type(struct coordinator *c, struct coordinator_beat *b, const struct live_group *g)
+{
+    bool share = managed_is_share(c, g, b->group);
+
+    if (g == NULL && consumer_groups_find(c->fsm, b->group) == NULL) {
+        return b->share == SHARE_CHECK_EMPTY ? ERR_GROUP_NOT_FOUND : 0;
+    }
+    if (share != (b->share != SHARE_NO)) {
+        return refuse(b, ERR_GROUP_NOT_FOUND,
+                      share ? "this is a share group: use another group id, or delete the group"
+                            : "this is not a share group: use another group id, or delete the group");
+    }
+    return 0;
+}
+
+static int make_empty(struct coordinator *c, struct coordinator_beat *b, struct visit *v)
+{
+    int rv = coordinator_get(c, b->group, b->request.host, &v->group);
+    return rv != 0 ? rv : v->group->n_members > 0 ? ERR_NON_EMPTY_GROUP : managed_upgrade(c, v->group, true);
+}
+
 void coordinator_beat(struct coordinator *c, uint64_t now_ms, struct coordinator_beat *b)
 {
     struct visit v = {0};
@@ -293,8 +314,11 @@ void coordinator_beat(struct coordinator *c, uint64_t now_ms, struct coordinator
         rv = ERR_INVALID_SESSION_TIMEOUT;
     }
     rv = rv == 0 ? coordinator_find(c, b->group, &v.group) : rv;
-    rv = rv == 0 ? find_member(b, &v) : rv;
-    if (rv == 0 && b->epoch < 0) {
+    rv = rv == 0 ? check_type(c, b, v.group) : rv;
+    rv = rv == 0 && b->share <= SHARE_MEMBER ? find_member(b, &v) : rv;
+    if (rv == 0 && b->share > SHARE_MEMBER) {
+        rv = make_empty(c, b, &v);
+    } else if (rv == 0 && b->epoch < 0) {
         leave(c, b, v.member);
     } else if (rv == 0) {
         rv = stay(c, b, &v);

@@ -49,9 +49,9 @@ static int adopt_all(struct live_group *g)
     return 0;
 }
 
-int managed_upgrade(struct coordinator *c, struct live_group *g)
+int managed_upgrade(struct coordinator *c, struct live_group *g, bool share)
 {
-    struct blob *type = blob_text("consumer");
+    struct blob *type = blob_text(share ? CONSUMER_TYPE_SHARE : "consumer");
     int rv = type == NULL ? ERR_NOMEM : adopt_all(g);
 
     if (rv != 0) {

@@ -64,10 +64,24 @@ void managed_touch(struct coordinator *c, struct live_member *m, bool owes)
     group_touch(c, m);
 }
 
+static bool shares(const struct live_group *g)
+{
+    return consumer_is_share(g->managed, g->protocol_type);
+}
+
+bool managed_is_share(const struct coordinator *c, const struct live_group *g, const char *id)
+{
+    const struct saved_group *saved = g != NULL ? NULL : consumer_groups_find(c->fsm, id);
+    return g != NULL ? shares(g) : saved != NULL && consumer_is_share(saved->managed, saved->protocol_type);
+}
+
 enum coordinator_state managed_state(const struct live_group *g)
 {
     if (!g->managed || g->n_members == 0) {
         return g->state;
+    }
+    if (shares(g)) {
+        return COORDINATOR_STABLE; /* no member ever waits for another */
     }
     if (g->replan) {
         return COORDINATOR_ASSIGNING;
@@ -91,7 +105,7 @@ const char *managed_assignor(const struct live_group *g)
         const struct blob *name = list_entry(pos, struct live_member, link)->info.managed.assignor;
         votes += blob_is(name, TARGETS_RANGE) - blob_is(name, TARGETS_UNIFORM);
     }
-    return votes > 0 ? TARGETS_RANGE : TARGETS_UNIFORM;
+    return shares(g) ? TARGETS_SIMPLE : votes > 0 ? TARGETS_RANGE : TARGETS_UNIFORM;
 }
 
 /* A new coordinator computes the targets that the group has already. Then the epoch stays, and no member notices. */
@@ -139,7 +153,8 @@ int managed_plan(struct coordinator *c, struct live_group *g)
         const struct live_member *m = list_entry(pos, struct live_member, link);
         targets[n++] = (struct target){.topics = &m->topics, .before = m->info.managed.target};
     }
-    rv = targets_compute(strcmp(managed_assignor(g), TARGETS_RANGE) == 0, targets, n);
+    rv = shares(g) ? targets_share(targets, n)
+                   : targets_compute(strcmp(managed_assignor(g), TARGETS_RANGE) == 0, targets, n);
     if (rv == 0) {
         take_targets(c, g, targets);
     }
@@ -170,7 +185,7 @@ int managed_available(const struct live_member *member, struct blob **out)
     size_t n = 0;
     int rv;
 
-    if (blob_equal(m->assigned, m->target)) {
+    if (blob_equal(m->assigned, m->target) || shares(member->group)) {
         *out = blob_acquire(m->target);
         return 0;
     }

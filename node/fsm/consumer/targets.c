@@ -18,6 +18,7 @@ struct topic {
     uint32_t *owners;  /* by partition: a member's index, or NOBODY */
     uint32_t *readers; /* the members that subscribe to it */
     uint32_t n_readers;
+    uint32_t n_served; /* simple: readers that have their partitions */
     bool was_owned;
     struct topic *next_pattern; /* range: the topics whose owners others copy */
     UT_hash_handle hh;
@@ -275,5 +276,49 @@ int targets_compute(bool range, struct target *members, uint32_t n)
     rv = rv == 0 ? hand_out(&p) : rv;
     HASH_CLEAR(hh, p.topics);
     arena_close(&p.arena);
+    return rv;
+}
+
+/* ---- share groups ------------------------------------------------------------------------------------------------ */
+
+/* @parts has room for *@left, which is what the group may still get. */
+static int share_out(struct plan *p, struct target *member, struct part *parts, uint32_t *left)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < topic_table_count(member->topics); i++) {
+        struct topic *t = find_topic(p, &topic_table_at(member->topics, i)->id);
+        uint32_t teams = (t->n_readers + TARGETS_SHARERS - 1) / TARGETS_SHARERS;
+        teams = teams < t->n_partitions ? teams : t->n_partitions;
+        for (uint32_t k = t->n_served++ % teams; k < t->n_partitions; k += teams) {
+            if (n == *left) {
+                return ERR_TOO_BIG;
+            }
+            parts[n++] = part_make(&t->id, (int32_t)k);
+        }
+    }
+    *left -= n;
+    return part_set_new(parts, n, &member->after);
+}
+
+int targets_share(struct target *members, uint32_t n)
+{
+    uint32_t left = CONSUMER_PARTITIONS_MAX;
+    struct part *parts = malloc(left * sizeof *parts);
+    struct plan p = {.members = members, .n_members = n};
+    int rv = parts == NULL ? ERR_NOMEM : 0;
+
+    arena_init(&p.arena, SIZE_MAX / 2);
+    for (uint32_t m = 0; m < n; m++) {
+        for (uint32_t i = 0; rv == 0 && i < topic_table_count(members[m].topics); i++) {
+            rv = count_reader(&p, topic_table_at(members[m].topics, i));
+        }
+    }
+    for (uint32_t m = 0; rv == 0 && m < n; m++) {
+        rv = share_out(&p, &members[m], parts, &left);
+    }
+    HASH_CLEAR(hh, p.topics);
+    arena_close(&p.arena);
+    free(parts);
     return rv;
 }

@@ -17,6 +17,7 @@ struct partition_fsm *partition_fsm_new(void)
         return NULL;
     }
     epochs_init(&p->epochs);
+    queues_init(&p->queues);
     p->applied = producers_new();
     p->inflight = producers_new();
     p->refused = refusals_new();
@@ -34,6 +35,7 @@ void partition_fsm_free(struct partition_fsm *p)
         return;
     }
     epochs_close(&p->epochs);
+    queues_close(&p->queues);
     producers_free(p->applied);
     producers_free(p->inflight);
     once_state_free(p->once);
@@ -144,6 +146,9 @@ static int apply_command(struct partition_fsm *p, const struct entry *entry)
                c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE) {
         rv = once_apply_command(&p->once, c->once);
     } else if (c->version <= PARTITION_COMMAND_VERSION &&
+               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE) {
+        rv = queues_apply(&p->queues, c->queue, entry->time_ms, p->high_watermark);
+    } else if (c->version <= PARTITION_COMMAND_VERSION &&
                c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN) {
         rv = apply_begin(p, c->begin);
     } else if (c->version <= PARTITION_COMMAND_VERSION &&
@@ -201,6 +206,21 @@ struct entry *partition_fsm_begin_entry(const struct transaction *begun)
     return partition_command_entry(&c);
 }
 
+struct queues *partition_fsm_queues(struct partition_fsm *p)
+{
+    return &p->queues;
+}
+
+struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+
+    c.version = 4;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
+    c.queue = command;
+    return partition_command_entry(&c);
+}
+
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks)
 {
     Cairn__Command__PartitionCompact m = CAIRN__COMMAND__PARTITION_COMPACT__INIT;
@@ -235,6 +255,7 @@ int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry)
     producers_advance(p->applied, entry->time_ms);
     if (rv == 0 && entry->kind == ENTRY_BATCH) {
         rv = apply_batch(p, entry);
+        rv = rv != 0 ? rv : queues_apply_batch(&p->queues, entry);
     } else if (rv == 0 && entry->kind == ENTRY_COMMAND) {
         rv = apply_command(p, entry);
     }
@@ -318,6 +339,7 @@ uint32_t partition_fsm_digest(const struct partition_fsm *p)
     int64_t words[4] = {p->log_start, p->high_watermark, p->bytes, p->time_ms};
     uint32_t crc = epochs_digest(&p->epochs, crc32c(0, words, sizeof words));
     crc = once_digest(p->once, crc);
+    crc = queues_digest(&p->queues, crc);
     crc = p->marks.end == 0 ? crc : crc32c(crc, &p->marks, sizeof p->marks);
     return transactions_digest(p->transactions, producers_digest(p->applied, crc));
 }

@@ -132,6 +132,11 @@ int partition_fsm_aborted(const struct partition_fsm *p, int64_t begin, int64_t 
  * of memory. */
 struct entry *partition_fsm_trim_entry(int64_t offset);
 
+/* What groups have not finished (node/fsm/queue), and the command that changes it. NULL: out of memory. */
+struct Cairn__Command__QueueCommand;
+struct queues *partition_fsm_queues(struct partition_fsm *p);
+struct entry *partition_fsm_queue_entry(struct Cairn__Command__QueueCommand *command);
+
 /* How far the partition may be compacted, and the command that changes it. NULL: out of memory. */
 const struct compaction_marks *partition_fsm_marks(const struct partition_fsm *p);
 struct entry *partition_fsm_compact_entry(const struct compaction_marks *marks);

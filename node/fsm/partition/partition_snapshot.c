@@ -97,7 +97,7 @@ static int put_aborted(const struct aborted_transaction *from, struct snapshot *
     return snapshot_put(s, &item.base);
 }
 
-enum { STEP_HEAD, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
+enum { STEP_HEAD, STEP_QUEUES, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
 
 /* The transactions, after the producers. Without any, the snapshot is as older programs know it. */
 static int encode_transactions(const struct partition_fsm *p, struct snapshot *s)
@@ -130,7 +130,13 @@ static int encode(const void *fsm, struct snapshot *s)
 
     if (s->step == STEP_HEAD) {
         rv = put_head(p, s);
-        if (rv == 0) {
+        s->step = rv == 0 ? STEP_QUEUES : STEP_HEAD;
+        return rv;
+    }
+    if (s->step == STEP_QUEUES) {
+        bool done;
+        rv = queues_encode(&p->queues, s, &done);
+        if (done) {
             s->step = p->once != NULL ? STEP_ONCE : STEP_PRODUCERS;
             s->at = MUTANT(SNAPSHOT_WITHOUT_PRODUCERS) ? NULL : producers_oldest(p->applied);
         }
@@ -243,6 +249,8 @@ static int take_item(struct partition_fsm *p, const Cairn__State__PartitionItem 
         return take_head(p, item->head);
     case CAIRN__STATE__PARTITION_ITEM__KIND_ONCE:
         return once_restore(&p->once, item->once);
+    case CAIRN__STATE__PARTITION_ITEM__KIND_QUEUE:
+        return queues_apply(&p->queues, item->queue, 0, p->high_watermark);
     case CAIRN__STATE__PARTITION_ITEM__KIND_PRODUCER:
         return take_producer(p, item->producer);
     case CAIRN__STATE__PARTITION_ITEM__KIND_OPEN_TRANSACTION:

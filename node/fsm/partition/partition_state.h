@@ -8,6 +8,7 @@
 #include "node/fsm/partition/producers.h"
 #include "node/fsm/partition/refusals.h"
 #include "node/fsm/partition/transactions.h"
+#include "node/fsm/queue/queue.h"
 #include "proto/native/command.pb-c.h"
 
 struct partition_fsm {
@@ -19,6 +20,7 @@ struct partition_fsm {
     struct compaction_marks marks;
     struct epochs epochs;
     struct once_state *once; /* NULL: it never had a rule */
+    struct queues queues;
     struct producers *applied;
     /* producers with batches in flight: a copy of their applied state, plus those batches */
     struct producers *inflight;

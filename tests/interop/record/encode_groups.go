@@ -33,6 +33,8 @@ func fill(v reflect.Value) {
 		v.SetString(fmt.Sprint("text ", count))
 	case reflect.Bool:
 		v.SetBool(true)
+	case reflect.Uint8:
+		v.SetUint(uint64(count))
 	default:
 		v.SetInt(count)
 	}
@@ -40,8 +42,9 @@ func fill(v reflect.Value) {
 
 func main() {
 	fmt.Println("# Made by tests/interop/record/encode_groups.go.")
-	for _, key := range []kmsg.Key{kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe} {
-		for version := int16(0); version <= 1; version++ {
+	// key, oldest and newest version
+	for _, api := range [][3]int16{{68, 0, 1}, {69, 0, 1}, {76, 1, 1}, {77, 1, 1}, {78, 1, 2}, {79, 1, 2}, {90, 0, 1}, {91, 0, 0}, {92, 0, 0}} {
+		for key, version := kmsg.Key(api[0]), api[1]; version <= api[2]; version++ {
 			request, response := key.Request(), key.Response()
 			fill(reflect.ValueOf(request).Elem())
 			fill(reflect.ValueOf(response).Elem())

@@ -1,5 +1,6 @@
 """What the services in Python share. It is plain confluent-kafka: nothing here knows that the cluster is Cairn. They use
-the groups and files of the services in C, so either can go on where the other has stopped."""
+the groups and files of the services in C, so either can go on where the other has stopped. Only webhooks
+cannot: in C it is a share group."""
 import argparse
 import fcntl
 import json

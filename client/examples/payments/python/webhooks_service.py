@@ -1,18 +1,16 @@
-"""Tells merchants the results of their payments, with a signature: at least once, and in order for each customer."""
-import collections
+"""Tells merchants the results of their payments, with a signature: at least once.
+
+This is an ordinary group, which any Kafka client can be. It reports a failure, and the cluster brings the record back later.
+Unlike in the share group of webhooks.c, later results of the same customer do not wait for it."""
 import concurrent.futures
 import hmac
 import http.client
 import os
-import random
 import time
 import urllib.parse
 import urllib.request
 
 from events import RESULTS, Journal, Writer, batches, parser_for
-
-ATTEMPTS = 10
-BATCH_S = 120  # retries end after this time, well before the group would give up on this member
 
 parser = parser_for("webhooks", __doc__)
 parser.add_argument("--url", required=True, help="of the merchants")
@@ -31,37 +29,22 @@ def post(merchant, body):
     urllib.request.urlopen(request, timeout=3).close()
 
 
-def deliver(record, event, deadline):
-    """Returns None, or why it has given up."""
-    reason = "other webhooks have used up the time"
-    for attempt in range(ATTEMPTS):
-        if time.monotonic() > deadline:
-            break
-        try:
-            return post(event["data"]["merchant"], record.value())
-        except (OSError, http.client.HTTPException) as error:
-            reason = f"the merchant does not accept the webhook: {error}"
-            time.sleep(0.1 * 2 ** min(attempt, 6) * random.uniform(1, 1.5))
-    return reason
-
-
-def dead_letter(record, reason):
-    facts = {"reason": reason, "group": arguments.group, "topic": record.topic(), "partition": record.partition(),
-             "offset": record.offset()}
-    writer.write("payments.dead-letters", record.key(), record.value(),
-                 (record.headers() or []) + [(f"dead.{name}", str(value)) for name, value in facts.items()])
+def deliver(record, event):
+    """Returns None, or why it has failed."""
+    try:
+        return post(event["data"]["merchant"], record.value())
+    except (OSError, http.client.HTTPException) as error:
+        return f"the merchant does not accept the webhook: {error}"
 
 
 with concurrent.futures.ThreadPoolExecutor(16) as pool:
-    for batch in batches(arguments, ["payments.results"]):
-        lanes, end = collections.defaultdict(dict), time.monotonic() + BATCH_S
-        for record, event in batch:
-            if event["type"] in RESULTS and event["id"] not in delivered.ids:
-                lanes[record.key()].setdefault(event["id"], (record, event))
-        for outcomes in pool.map(lambda lane: [(*job, deliver(*job, end)) for job in lane.values()], lanes.values()):
-            for record, event, reason in outcomes:
-                if reason:
-                    dead_letter(record, reason)
-                else:
-                    delivered.add(id=event["id"])
+    for batch in batches(arguments, ["payments.results", f"{arguments.group}.retry"]):
+        jobs = {event["id"]: (record, event) for record, event in batch
+                if event["type"] in RESULTS and event["id"] not in delivered.ids}.values()
+        for (record, event), reason in zip(jobs, pool.map(lambda job: deliver(*job), jobs)):
+            if reason:
+                failure = [("failed_at", f"{record.topic()}/{record.partition()}/{record.offset()}"), ("failure_reason", reason)]
+                writer.write(f"{arguments.group}.failed", record.key(), record.value(), (record.headers() or []) + failure)
+            else:
+                delivered.add(id=event["id"])
         delivered.sync()

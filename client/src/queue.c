@@ -1,0 +1,287 @@
+/* The public calls of <cairn/queue.h>. */
+#include "client/src/queue.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "client/src/admin_queues.h"
+#include "client/src/consumer.h"
+#include "client/src/producer.h"
+
+void queue_changed(struct cairn_queue *q)
+{
+    bool readable = !list_empty(&q->ready) || q->trouble.code != 0 || !q->wanted;
+
+    if (readable != q->readable) {
+        q->readable = readable;
+        (void)(readable ? eventfd_write(q->ready_fd, 1) : eventfd_read(q->ready_fd, &(eventfd_t){0}));
+    }
+    uv_cond_broadcast(&q->changed);
+}
+
+/* Locked. False: the time is up. */
+static bool await_change(struct cairn_queue *q, uint64_t deadline_ns)
+{
+    uint64_t now_ns = driver_now_ns();
+    return now_ns < deadline_ns && uv_cond_timedwait(&q->changed, &q->mutex, deadline_ns - now_ns) == 0;
+}
+
+/* ---- open and close ---------------------------------------------------------------------------------------------- */
+
+static void queue_delete(struct cairn_queue *q)
+{
+    for (size_t i = 0; i < q->topic_count; i++) {
+        free(q->topics[i]);
+    }
+    if (q->ready_fd >= 0) {
+        close(q->ready_fd);
+    }
+    uv_cond_destroy(&q->changed);
+    uv_mutex_destroy(&q->mutex);
+    free(q->group);
+    free(q);
+}
+
+static struct cairn_queue *queue_new(struct cairn_client *client, size_t topics)
+{
+    struct cairn_queue *q = calloc(1, sizeof *q + (topics + 1) * sizeof *q->topics);
+
+    if (q == NULL || uv_mutex_init(&q->mutex) != 0) {
+        free(q);
+        return NULL;
+    }
+    if (uv_cond_init(&q->changed) != 0) {
+        uv_mutex_destroy(&q->mutex);
+        free(q);
+        return NULL;
+    }
+    q->client = client;
+    q->topics = (char **)(q + 1);
+    q->wanted = true;
+    q->max_jobs = 100;
+    q->max_hold_ms = 300000;
+    q->ready_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    list_init(&q->ready);
+    return q;
+}
+
+static int add_topic(struct cairn_queue *q, const char *name, const char *suffix, struct cairn_error *error)
+{
+    if (name == NULL || name[0] == '\0' || strlen(name) + strlen(suffix) > CLIENT_TOPIC_NAME_MAX) {
+        return error_set(error, ERR_INVALID, "open queue: the name of a topic has 1 to %d bytes",
+                         CLIENT_TOPIC_NAME_MAX);
+    }
+    if (asprintf(&q->topics[q->topic_count], "%s%s", name, suffix) < 0) {
+        return error_set(error, ERR_NOMEM, "open queue: out of memory");
+    }
+    q->topic_count++;
+    return 0;
+}
+
+static int ask_rules(struct cairn_queue *q, struct cairn_error *error)
+{
+    Cairn__Native__DescribeQueuesResponse *rules;
+    int rv = admin_describe_queues(q->client, q->group, q->client->request_timeout_ms, &rules, error);
+
+    if (rv == 0) {
+        q->attempts = rules->attempts;
+        rv = rules->dead_topic[0] != '\0' ? add_topic(q, q->group, ".retry", error) : 0;
+        cairn__native__describe_queues_response__free_unpacked(rules, NULL);
+    }
+    return rv;
+}
+
+static int configure(struct cairn_queue *q, const char *group, const struct cairn_options *options,
+                     struct cairn_error *error)
+{
+    const struct option_field fields[] = {
+        {"max_jobs", OPTION_U32, &q->max_jobs, 1, 10000, NULL},
+        {"max_hold_ms", OPTION_U32, &q->max_hold_ms, 0, UINT32_MAX, NULL},
+    };
+
+    q->group = strdup(group);
+    if (q->group == NULL || q->ready_fd < 0) {
+        return error_set(error, ERR_NOMEM, "open queue: out of memory or descriptors");
+    }
+    return options_apply(options, fields, sizeof fields / sizeof fields[0], error);
+}
+
+int cairn_queue_open(struct cairn_client *client, const char *group, const char *const *topics, size_t count,
+                     const struct cairn_options *options, struct cairn_queue **out, struct cairn_error *error)
+{
+    struct cairn_queue *q;
+    int rv = client_check_waits(client, "open queue", error);
+
+    rv = rv != 0 ? rv : ARGUMENTS("open queue", error, {"group", group}, {"topics", topics}, {"out", out});
+    q = rv != 0 ? NULL : queue_new(client, count);
+    if (q == NULL) {
+        return rv != 0 ? rv : error_set(error, ERR_NOMEM, "open queue: out of memory");
+    }
+    rv = configure(q, group, options, error);
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        rv = add_topic(q, topics[i], "", error);
+    }
+    rv = rv != 0 ? rv : ask_rules(q, error);
+    if (rv != 0) {
+        queue_delete(q);
+        return rv;
+    }
+    driver_run(&client->driver, queue_start, q);
+    client->users++;
+    *out = q;
+    return 0;
+}
+
+int cairn_queue_close(struct cairn_queue *q, uint32_t timeout_ms)
+{
+    uint64_t deadline_ns = driver_now_ns() + timeout_ms * NS_PER_MS;
+    int rv = q == NULL ? 0 : client_check_waits(q->client, "close queue", NULL);
+
+    if (q == NULL || rv != 0) {
+        return rv;
+    }
+    uv_mutex_lock(&q->mutex);
+    q->closing = q->due = true;
+    driver_wake(&q->client->driver);
+    while (!q->closed && await_change(q, deadline_ns)) {
+    }
+    uv_mutex_unlock(&q->mutex);
+    driver_run(&q->client->driver, queue_stop, q);
+    q->client->users--;
+    queue_delete(q);
+    return 0;
+}
+
+/* ---- jobs -------------------------------------------------------------------------------------------------------- */
+
+int cairn_queue_take(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_job **job, struct cairn_error *error)
+{
+    uint64_t deadline_ns = driver_now_ns() + timeout_ms * NS_PER_MS;
+    int rv = client_check_waits(CLIENT_OF(q), "take a job", error);
+
+    rv = rv != 0 ? rv : ARGUMENTS("take a job", error, {"job", job});
+    if (rv != 0) {
+        return rv;
+    }
+    *job = NULL;
+    uv_mutex_lock(&q->mutex);
+    q->wanted = true;
+    while (list_empty(&q->ready) && q->trouble.code == 0 && await_change(q, deadline_ns)) {
+    }
+    if (q->trouble.code != 0) {
+        rv = error_set(error, (int)q->trouble.code, "%s", q->trouble.text);
+        q->trouble.code = 0;
+    } else if (!list_empty(&q->ready)) {
+        *job = &list_entry(list_pop_front(&q->ready), struct job, link)->shown;
+    }
+    queue_changed(q);
+    uv_mutex_unlock(&q->mutex);
+    return rv;
+}
+
+int cairn_queue_fd(struct cairn_queue *q)
+{
+    return q != NULL ? q->ready_fd : -1;
+}
+
+static void end(struct cairn_job *shown, uint32_t type, const char *reason, uint32_t delay_ms)
+{
+    struct job *job = (struct job *)shown;
+    struct cairn_queue *q = job != NULL ? job->queue : NULL;
+
+    if (client_check(CLIENT_OF(q), "end a job", NULL) != 0) {
+        return;
+    }
+    uv_mutex_lock(&q->mutex);
+    job->ack.type = type;
+    job->ack.delay_ms = delay_ms;
+    job->ack.reason = reason != NULL ? strndup(reason, JOB_REASON_MAX) : NULL;
+    q->unsettled++;
+    q->due = true;
+    driver_wake(&q->client->driver);
+    uv_mutex_unlock(&q->mutex);
+}
+
+void cairn_job_accept(struct cairn_job *job)
+{
+    end(job, JOB_ACCEPT, NULL, 0);
+}
+
+void cairn_job_release(struct cairn_job *job, const char *reason, uint32_t delay_ms)
+{
+    end(job, JOB_RELEASE, reason, delay_ms);
+}
+
+void cairn_job_reject(struct cairn_job *job, const char *reason)
+{
+    end(job, JOB_REJECT, reason, 0);
+}
+
+int cairn_queue_flush(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_error *error)
+{
+    uint64_t deadline_ns = driver_now_ns() + timeout_ms * NS_PER_MS;
+    int rv = client_check_waits(CLIENT_OF(q), "flush the queue", error);
+
+    if (rv != 0) {
+        return rv;
+    }
+    uv_mutex_lock(&q->mutex);
+    while (q->unsettled > 0 && await_change(q, deadline_ns)) {
+    }
+    rv = q->ack_error == 0 && q->unsettled > 0 ? ERR_TIMEOUT : q->ack_error;
+    q->ack_error = 0;
+    uv_mutex_unlock(&q->mutex);
+    return rv == 0 ? 0 : error_set(error, rv, "flush the queue: some records may come again: %s", err_text(rv));
+}
+
+/* ---- ordinary groups --------------------------------------------------------------------------------------------- */
+
+static int send_failure(struct cairn_consumer *c, struct cairn_producer *p, const struct cairn_record *record,
+                        const char *reason, bool final, struct cairn_error *error)
+{
+    char topic[CLIENT_TOPIC_NAME_MAX + 16];
+    char place[CLIENT_TOPIC_NAME_MAX + 48];
+    int length =
+        snprintf(place, sizeof place, "%s/%d/%" PRId64, c->records.topic, c->records.partition, record->offset);
+    const struct cairn_header headers[] = {
+        {"failed_at", place, (size_t)length}, {"failure_reason", reason, strlen(reason)}, {"failure_final", "true", 4}};
+    const struct cairn_message message = {
+        .topic = topic,
+        .partition = record->key != NULL ? CAIRN_PARTITION_ANY : 0, /* a repeated report must find the first */
+        .key = record->key,
+        .key_size = record->key_size,
+        .value = record->value,
+        .value_size = record->value_size,
+        .headers = headers,
+        .header_count = final ? 3 : 2,
+        .headers_from = record,
+    };
+
+    snprintf(topic, sizeof topic, "%s.failed", c->config.group.id);
+    return cairn_producer_send(p, &message, error);
+}
+
+int cairn_consumer_fail(struct cairn_consumer *c, struct cairn_producer *p, const struct cairn_record *record,
+                        const char *reason, bool final, uint32_t timeout_ms, struct cairn_error *error)
+{
+    static const char what[] = "report a failed record";
+    int rv = ARGUMENTS(what, error, {"consumer", c}, {"producer", p}, {"record", record}, {"reason", reason});
+
+    if (rv != 0 || c->engine->group == NULL) {
+        return rv != 0 ? rv : error_set(error, ERR_INVALID, "%s: the consumer needs the option group_id", what);
+    }
+    if (!producer_has_transactions(p->engine)) {
+        rv = send_failure(c, p, record, reason, final, error);
+        rv = rv != 0 ? rv : cairn_producer_flush(p, timeout_ms, error);
+        return rv != 0 ? rv : cairn_consumer_commit(c, NULL, 0, timeout_ms, error);
+    }
+    rv = cairn_producer_begin(p, timeout_ms, error);
+    /* The transaction may be open already. If it is in any other state, the send says so. */
+    rv = rv != 0 && rv != ERR_TRANSACTION_STATE ? rv : send_failure(c, p, record, reason, final, error);
+    rv = rv != 0 ? rv : cairn_producer_send_offsets(p, c, timeout_ms, error);
+    return rv != 0 ? rv : cairn_producer_commit(p, timeout_ms, error);
+}

@@ -1,0 +1,196 @@
+#include "node/fsm/queue/letter.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+enum field {
+    REASON,
+    TOPIC,
+    PARTITION,
+    OFFSET,
+    ATTEMPTS,
+    GROUP,
+    FIRST,
+    LAST,
+    KAFKA, /* the first six again, in dead letters (KIP-1191) */
+    OMITTED = KAFKA + FIRST,
+    FAILED_AT, /* programs write these two */
+    FINAL,
+    FIELDS
+};
+static const char *const names[FIELDS] = {
+    "failure_reason",
+    "original_topic",
+    "original_partition",
+    "original_offset",
+    "attempts",
+    "group",
+    "first_failure_ms",
+    "last_failure_ms",
+    "__dlq.errors.message",
+    "__dlq.errors.topic",
+    "__dlq.errors.partition",
+    "__dlq.errors.offset",
+    "__dlq.errors.delivery.count",
+    "__dlq.errors.group",
+    "record_omitted",
+    "failed_at",
+    "failure_final",
+};
+#define NUMBER_SIZE 24
+#define FIXED_BYTES 1100 /* at most for names, numbers and lengths, and the name of the group twice */
+
+static bool equals(const uint8_t *bytes, int32_t length, const char *text)
+{
+    return length > 0 && (size_t)length == strlen(text) && memcmp(bytes, text, (size_t)length) == 0;
+}
+
+/* FIELDS: the header is the program's own. */
+static enum field field_of(const struct record_header *h)
+{
+    enum field f = 0;
+    while (f < FIELDS && !equals(h->key, h->key_length, names[f])) {
+        f++;
+    }
+    return f;
+}
+
+static char *copy_text(const struct record_header *h, char *out, size_t size)
+{
+    size_t length = h->value_length <= 0 ? 0 : (size_t)h->value_length < size ? (size_t)h->value_length : size - 1;
+
+    if (length > 0) {
+        memcpy(out, h->value, length);
+    }
+    out[length] = '\0';
+    return out;
+}
+
+static int64_t parse_number(const char *text, int64_t max)
+{
+    long long n = strtoll(text, NULL, 10);
+    return n < 0 ? 0 : n > max ? max : n;
+}
+
+static int64_t number_of(const struct record_header *h, int64_t max)
+{
+    char text[NUMBER_SIZE];
+    return parse_number(copy_text(h, text, sizeof text), max);
+}
+
+/* topic/partition/offset */
+static void read_place(const struct record_header *h, struct letter_place *out)
+{
+    char text[QUEUE_NAME_SIZE + 2 * NUMBER_SIZE];
+    const char *partition = strchr(copy_text(h, text, sizeof text), '/');
+    const char *offset = partition == NULL ? NULL : strchr(partition + 1, '/');
+
+    if (offset != NULL) {
+        snprintf(out->topic, sizeof out->topic, "%.*s", (int)(partition - text), text);
+        out->partition = (int32_t)parse_number(partition + 1, INT32_MAX);
+        out->offset = parse_number(offset + 1, INT64_MAX);
+    }
+}
+
+void letter_read(const struct queue *q, const struct record *record, struct letter *out)
+{
+    struct record_header found[FIELDS + 1] = {0};
+    struct record rest = *record;
+    struct record_header h;
+
+    while (record_header_next(&rest, &h)) {
+        found[field_of(&h)] = h; /* the last one counts: programs add theirs to those that the record came with */
+    }
+    *out = (struct letter){.original = {.partition = (int32_t)q->partition, .offset = record->offset}};
+    strcpy(out->original.topic, q->topic);
+    copy_text(&found[REASON], out->reason, sizeof out->reason);
+    out->final = found[FINAL].key != NULL;
+    out->bare = letter_record_bytes(record) > LETTER_RECORD_MAX_BYTES || record->header_count > LETTER_HEADERS_MAX;
+    if (q->kind == QUEUE_FAILED && found[FAILED_AT].value_length > 0) {
+        uint64_t seed =
+            XXH3_64bits_withSeed(record->key, record->key_length > 0 ? (size_t)record->key_length : 0, q->epoch);
+        out->failure = XXH3_64bits_withSeed(found[FAILED_AT].value, (size_t)found[FAILED_AT].value_length, seed);
+        read_place(&found[FAILED_AT], &out->original);
+    }
+    /* Programs pass headers on to their results. The failures of another group are not those of this one. */
+    out->ours = equals(found[GROUP].value, found[GROUP].value_length, q->group) && found[TOPIC].key != NULL;
+    if (out->ours) {
+        copy_text(&found[TOPIC], out->original.topic, sizeof out->original.topic);
+        out->original.partition = (int32_t)number_of(&found[PARTITION], INT32_MAX);
+        out->original.offset = number_of(&found[OFFSET], INT64_MAX);
+        out->attempts = (uint32_t)number_of(&found[ATTEMPTS], INT16_MAX);
+        out->first_ms = number_of(&found[FIRST], RECORD_TIMESTAMP_MAX);
+        out->last_ms = number_of(&found[LAST], RECORD_TIMESTAMP_MAX);
+        out->bare = out->bare || found[OMITTED].key != NULL;
+    }
+}
+
+void letter_update(struct letter *l, const struct queue *q, const struct queue_item *item)
+{
+    l->attempts = item->attempts; /* 0 for a letter that is redriven: it gets all attempts again */
+    if (item->attempts > 0) {
+        l->first_ms = l->first_ms != 0 ? l->first_ms : item->first_ms;
+        l->last_ms = item->last_ms;
+    }
+    if (q->kind == QUEUE_SHARE) {
+        snprintf(l->reason, sizeof l->reason, "%s", item->reason != NULL ? item->reason : "");
+    }
+}
+
+size_t letter_record_bytes(const struct record *record)
+{
+    return (size_t)(record->key_length + 1) + (size_t)(record->value_length + 1) +
+           (size_t)(record->headers_end - record->headers);
+}
+
+size_t letter_size_max(const struct letter *l, const struct record *record)
+{
+    return (l->bare ? 0 : letter_record_bytes(record)) + 2 * (strlen(l->reason) + strlen(l->original.topic)) +
+           FIXED_BYTES;
+}
+
+static struct record_header header(unsigned field, const char *text)
+{
+    return (struct record_header){(const uint8_t *)names[field], (const uint8_t *)text, (int32_t)strlen(names[field]),
+                                  (int32_t)strlen(text)};
+}
+
+int letter_write(const struct letter *l, const struct queue *q, const struct record *record, int64_t time_ms,
+                 struct record_builder *batch)
+{
+    const int64_t numbers[KAFKA] = {[PARTITION] = l->original.partition,
+                                    [OFFSET] = l->original.offset,
+                                    [ATTEMPTS] = l->attempts,
+                                    [FIRST] = l->first_ms,
+                                    [LAST] = l->last_ms};
+    const char *texts[KAFKA] = {[REASON] = l->reason, [TOPIC] = l->original.topic, [GROUP] = q->group};
+    struct record r = l->bare ? (struct record){.key_length = -1, .value_length = -1} : *record;
+    struct record_header *headers = calloc((size_t)r.header_count + FIELDS, sizeof *headers);
+    char digits[KAFKA][NUMBER_SIZE];
+    int32_t n = 0;
+    int rv;
+
+    if (headers == NULL) {
+        return ERR_NOMEM;
+    }
+    while (!l->bare && record_header_next(&r, &headers[n])) {
+        n += field_of(&headers[n]) == FIELDS;
+    }
+    for (unsigned f = 0; f < KAFKA; f++) {
+        snprintf(digits[f], NUMBER_SIZE, "%" PRId64, numbers[f]);
+        texts[f] = texts[f] != NULL ? texts[f] : digits[f];
+        headers[n++] = header(f, texts[f]);
+    }
+    for (unsigned f = KAFKA; q->buries && f < OMITTED; f++) {
+        headers[n++] = header(f, texts[f - KAFKA]);
+    }
+    if (l->bare) {
+        headers[n++] = header(OMITTED, "true");
+    }
+    rv = record_builder_append(batch, r.key, r.key_length, r.value, r.value_length, headers, n, time_ms);
+    free(headers);
+    return rv;
+}

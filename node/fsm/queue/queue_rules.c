@@ -1,0 +1,235 @@
+#include "node/fsm/queue/queue_rules.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define START_INVALID (-3)
+
+uint32_t queue_backoff_ms(const struct queue_rules *rules, uint32_t attempts)
+{
+    uint64_t ms = (uint64_t)rules->backoff_ms << (attempts <= 32 ? attempts - 1 : 31);
+    return ms < rules->backoff_max_ms ? (uint32_t)ms : rules->backoff_max_ms;
+}
+
+/* A record that kills its member uses up the attempts of all that came with it. So they part in time (KIP-932). */
+uint32_t queue_company(const struct queue_rules *rules, uint32_t attempts, uint32_t wanted)
+{
+    uint32_t half = (rules->attempts + 1) / 2;
+    uint32_t fewer;
+
+    if (attempts < half) {
+        return UINT32_MAX;
+    }
+    fewer = attempts + 1 >= rules->attempts || attempts - half >= 31 ? 1 : wanted >> (attempts - half + 1);
+    return fewer > 0 ? fewer : 1;
+}
+
+/* ---- configs ----------------------------------------------------------------------------------------------------- */
+
+/* ISO 8601 after the P: 1DT2H3M4.5S. */
+static int64_t parse_duration(const char *text)
+{
+    static const char units[] = "DTHMS";
+    static const double unit_ms[] = {86400000, 0, 3600000, 60000, 1000};
+    bool complete = false;
+    double ms = 0;
+
+    for (size_t i = 0; units[i] != '\0' && *text != '\0'; i++) {
+        size_t digits = strspn(text, "0123456789.");
+        if (toupper((unsigned char)text[digits]) == units[i] && (digits == 0) == (units[i] == 'T')) {
+            ms += strtod(text, NULL) * unit_ms[i];
+            text += digits + 1;
+            complete = digits > 0;
+        } else if (units[i] == 'T') {
+            break;
+        }
+    }
+    return complete && *text == '\0' && ms < 1e15 ? (int64_t)ms : START_INVALID;
+}
+
+static int64_t parse_start(const char *text)
+{
+    static const char prefix[] = "by_duration:P";
+
+    if (strncmp(text, prefix, sizeof prefix - 1) == 0) {
+        return parse_duration(text + sizeof prefix - 1);
+    }
+    return strcmp(text, "latest") == 0     ? QUEUE_START_LATEST
+           : strcmp(text, "earliest") == 0 ? QUEUE_START_EARLIEST
+                                           : START_INVALID;
+}
+
+int queue_config_check(const struct metadata_fsm *m, enum cluster_config id, const char *value, char *text)
+{
+    const char *prefix = cluster_config_text(m, CLUSTER_CONFIG_DEAD_PREFIX);
+
+    if (id == CLUSTER_CONFIG_QUEUE_START && parse_start(value) == START_INVALID) {
+        snprintf(text, ERRMSG_SIZE, "share.auto.offset.reset is latest, earliest, or like by_duration:PT1H");
+        return ERR_INVALID_CONFIG;
+    }
+    if (id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC) {
+        return 0;
+    }
+    if (strncmp(value, prefix, strlen(prefix)) != 0 || strncmp(value, "__", 2) == 0) {
+        snprintf(text, ERRMSG_SIZE, "the name of a topic for dead letters begins with \"%.64s\", and never with \"__\"",
+                 prefix);
+        return ERR_INVALID_CONFIG;
+    }
+    return metadata_check_topic_name(value, text) == 0 ? 0 : ERR_INVALID_CONFIG;
+}
+
+/* The configs that one group has set. */
+struct own {
+    char group[QUEUE_NAME_SIZE];
+    const char *values[CLUSTER_CONFIGS];
+};
+
+static const char *text_of(const struct metadata_fsm *m, const struct own *own, enum cluster_config id, char *room)
+{
+    const char *enable = own->values[CLUSTER_CONFIG_QUEUE_RETRIES];
+    bool retries = enable != NULL && strcmp(enable, "true") == 0;
+
+    if (own->values[id] != NULL) {
+        return own->values[id];
+    }
+    if (retries && id == CLUSTER_CONFIG_QUEUE_DEAD_TOPIC) {
+        snprintf(room, CLUSTER_CONFIG_KEY_SIZE, "%s%s", cluster_config_text(m, CLUSTER_CONFIG_DEAD_PREFIX), own->group);
+        return room;
+    }
+    return retries && id == CLUSTER_CONFIG_QUEUE_ATTEMPTS     ? "24"
+           : retries && id == CLUSTER_CONFIG_QUEUE_BACKOFF_MS ? "1000"
+                                                              : cluster_config_rows[id].rule.value_default;
+}
+
+const char *queue_config(const struct metadata_fsm *m, enum cluster_config id, const char *group,
+                         char room[CLUSTER_CONFIG_KEY_SIZE])
+{
+    struct own own = {0};
+
+    snprintf(own.group, sizeof own.group, "%s", group);
+    own.values[id] = cluster_config_named(m, id, group);
+    own.values[CLUSTER_CONFIG_QUEUE_RETRIES] = cluster_config_named(m, CLUSTER_CONFIG_QUEUE_RETRIES, group);
+    return text_of(m, &own, id, room);
+}
+
+/* ---- the book ---------------------------------------------------------------------------------------------------- */
+
+/* The node reads and writes these topics with its own rights, so their owners must allow it. False: out of memory. */
+static bool find_topic(const struct metadata_fsm *m, const char *name, const char *suffix, struct queue_topic *out)
+{
+    const struct metadata_topic *t;
+
+    snprintf(out->name, sizeof out->name, "%s%s", name, suffix);
+    t = metadata_fsm_topic_named(m, out->name);
+    if (t == NULL || strcmp(metadata_topic_config(t, "errors.deadletterqueue.group.enable"), "true") != 0) {
+        return true;
+    }
+    out->groups = calloc(t->n_partitions, sizeof *out->groups);
+    for (; out->groups != NULL && out->n < t->n_partitions; out->n++) {
+        out->groups[out->n] = t->partitions[out->n].group;
+    }
+    return out->groups != NULL;
+}
+
+static bool derive(const struct metadata_fsm *m, const struct own *own, struct queue_rules *r)
+{
+    char room[CLUSTER_CONFIG_KEY_SIZE];
+
+#define TEXT(id) text_of(m, own, CLUSTER_CONFIG_QUEUE_##id, room)
+#define NUMBER(id) (uint32_t) strtoul(TEXT(id), NULL, 10)
+    strcpy(r->group, own->group);
+    r->attempts = NUMBER(ATTEMPTS);
+    r->backoff_ms = NUMBER(BACKOFF_MS);
+    r->backoff_max_ms = NUMBER(BACKOFF_MAX_MS);
+    r->lock_ms = NUMBER(LOCK_MS);
+    r->locks_max = NUMBER(LOCKS);
+    r->unfinished_max = NUMBER(UNFINISHED);
+    r->start = parse_start(TEXT(START));
+    r->ordered = strcmp(TEXT(ORDER), "key") == 0;
+    r->committed = strcmp(TEXT(ISOLATION), "read_committed") == 0;
+    r->renews = strcmp(TEXT(RENEWS), "true") == 0;
+    r->copies = strcmp(TEXT(DEAD_COPIES), "true") == 0;
+    r->retries = strcmp(TEXT(RETRIES), "true") == 0;
+    return find_topic(m, TEXT(DEAD_TOPIC), "", &r->dead) && find_topic(m, r->group, ".retry", &r->retry) &&
+           (!r->retries || find_topic(m, r->group, ".failed", &r->failed));
+#undef NUMBER
+#undef TEXT
+}
+
+/* Returns how many of @owns it has filled. The first stays empty. */
+static uint32_t gather(const struct metadata_setting *set, uint32_t n_set, struct own *owns)
+{
+    uint32_t n = 1;
+
+    for (uint32_t i = 0; i < n_set; i++) {
+        char name[CLUSTER_CONFIG_KEY_SIZE];
+        enum cluster_config id = cluster_config_find(set[i].key, name);
+        uint32_t at = 1;
+        if (!queue_is_config(id) || strlen(name) >= QUEUE_NAME_SIZE) {
+            continue;
+        }
+        while (at < n && strcmp(owns[at].group, name) != 0) {
+            at++;
+        }
+        n += at == n;
+        strcpy(owns[at].group, name);
+        owns[at].values[id] = set[i].value;
+    }
+    return n;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(a, b); /* the name is the first field */
+}
+
+struct queue_book *queue_book_new(const struct metadata_fsm *m)
+{
+    uint32_t n_set;
+    const struct metadata_setting *set = cluster_config_settings(m, &n_set);
+    struct own *owns = calloc(n_set + 1, sizeof *owns);
+    uint32_t n = owns == NULL ? 0 : gather(set, n_set, owns);
+    struct queue_book *book = n == 0 ? NULL : calloc(1, sizeof *book + n * sizeof book->rules[0]);
+
+    if (book != NULL) {
+        book->refs = 1;
+        book->revision = metadata_fsm_revision(m);
+        book->n = n;
+        qsort(owns, n, sizeof *owns, by_name);
+    }
+    for (uint32_t i = 0; book != NULL && i < n; i++) {
+        if (!derive(m, &owns[i], &book->rules[i])) {
+            queue_book_release(book);
+            book = NULL;
+        }
+    }
+    free(owns);
+    return book;
+}
+
+struct queue_book *queue_book_acquire(struct queue_book *book)
+{
+    book->refs++;
+    return book;
+}
+
+void queue_book_release(struct queue_book *book)
+{
+    if (book == NULL || --book->refs > 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < book->n; i++) {
+        free(book->rules[i].failed.groups);
+        free(book->rules[i].retry.groups);
+        free(book->rules[i].dead.groups);
+    }
+    free(book);
+}
+
+const struct queue_rules *queue_book_find(const struct queue_book *book, const char *group)
+{
+    const struct queue_rules *found = bsearch(group, book->rules, book->n, sizeof book->rules[0], by_name);
+    return found != NULL ? found : &book->rules[0];
+}

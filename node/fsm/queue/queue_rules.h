@@ -1,0 +1,64 @@
+/* What the configs of groups mean for their queues. The hub derives a book of rules from the metadata, and shares it
+ * with the shards. A book never changes, so any thread may read it. */
+#ifndef CAIRN_FSM_QUEUE_RULES_H
+#define CAIRN_FSM_QUEUE_RULES_H
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/queue/queue.h"
+
+#define QUEUE_DELAY_MAX_MS 604800000u
+#define QUEUE_START_LATEST (-1)
+#define QUEUE_START_EARLIEST (-2)
+
+struct queue_topic {
+    char name[CLUSTER_CONFIG_KEY_SIZE]; /* "": the group has none */
+    uint64_t *groups;                   /* the Raft group of each partition */
+    uint32_t n;                         /* 0: the topic does not exist, or does not allow this use */
+};
+#define QUEUE_TOPIC_UNUSABLE "the topic %.150s must exist, and have errors.deadletterqueue.group.enable=true"
+
+struct queue_rules {
+    char group[QUEUE_NAME_SIZE];
+    uint32_t attempts;
+    uint32_t backoff_ms;
+    uint32_t backoff_max_ms;
+    uint32_t lock_ms;
+    uint32_t locks_max;
+    uint32_t unfinished_max;
+    int64_t start; /* of a new queue: QUEUE_START_..., or so many ms ago */
+    bool ordered;
+    bool committed; /* members get committed records only */
+    bool renews;
+    bool copies; /* dead letters have key, value and headers */
+    bool retries;
+    struct queue_topic failed, retry, dead;
+};
+
+struct queue_book {
+    _Atomic uint32_t refs;
+    uint64_t revision; /* of the metadata */
+    uint32_t n;
+    struct queue_rules rules[]; /* by name; the first has the name "", and is for groups without configs */
+};
+
+struct queue_book *queue_book_new(const struct metadata_fsm *m) MUST_USE; /* NULL: out of memory */
+struct queue_book *queue_book_acquire(struct queue_book *book);
+void queue_book_release(struct queue_book *book);                                            /* NULL is allowed */
+const struct queue_rules *queue_book_find(const struct queue_book *book, const char *group); /* never NULL */
+
+/* The delay after so many failed @attempts, which are at least 1. */
+uint32_t queue_backoff_ms(const struct queue_rules *rules, uint32_t attempts);
+/* How many records a fetch of @wanted may have if one of them has failed so often. */
+uint32_t queue_company(const struct queue_rules *rules, uint32_t attempts, uint32_t wanted);
+
+static inline bool queue_is_config(enum cluster_config id)
+{
+    return id >= CLUSTER_CONFIG_QUEUE_RETRIES && id <= CLUSTER_CONFIG_QUEUE_DEAD_COPIES;
+}
+/* The value that counts for @group: its own, that of retries.enable, or the default. It may be written to @room. */
+const char *queue_config(const struct metadata_fsm *m, enum cluster_config id, const char *group,
+                         char room[CLUSTER_CONFIG_KEY_SIZE]);
+/* What the row of a config cannot check. Errors, with @text: ERR_INVALID_CONFIG. */
+int queue_config_check(const struct metadata_fsm *m, enum cluster_config id, const char *value, char *text) MUST_USE;
+
+#endif

@@ -1,0 +1,254 @@
+"""The rules of share groups, retries and dead letters, one by one, on a node with two shards. The simulator and
+tests/interop/queues.py add the faults."""
+import json
+import os
+import struct
+import subprocess
+
+import native
+import wire
+from cluster import check, say, wait_until
+from locked import Http, Locked
+
+ACCEPT, RELEASE, REJECT, RENEW = 1, 2, 3, 4
+LIMIT_S = 60
+
+
+def equal(have, want):
+    check(have == want, "%.600r instead of %.600r" % (have, want))
+
+
+class Scene:
+    """A topic and a group, both with the name of the case."""
+
+    def __init__(self, env, cluster, name):
+        self.env, self.cluster, self.name, self.node = env, cluster, name, cluster.nodes[1]
+        self.native, self.kafka = wire.Native(self.node), wire.Kafka(self.node)
+        self.cairn("topic create @ --partitions 1 -c max.message.bytes=4000000")
+        self.topic_id = self.id_of(name)
+        self.set("share.auto.offset.reset=earliest", "share.record.lock.duration.ms=3600000")
+        wait_until("there is a coordinator", lambda: not self.native.ask("find_coordinator", groups=name).errors(), LIMIT_S)
+
+    def cairn(self, line, *more, **options):
+        return self.cluster.cairn(line.replace("@", self.name), *more, **options)
+
+    def id_of(self, topic):
+        return self.native.ask("describe_topic", name=topic).all("topic_id")[0]
+
+    def set(self, *settings):
+        self.cairn("config set " + " ".join("group.@." + s for s in settings))
+
+    def write(self, keys, topic="@", value="v", **headers):
+        lines = ({"key": key, "value": value, "headers": [{"key": k, "value": v} for k, v in headers.items()]} for key in keys)
+        self.cairn("produce --json --topic %s -X linger_ms=1000" % topic, stdin="\n".join(map(json.dumps, lines)))
+
+    def read(self, topic, count):
+        def complete():
+            records = [json.loads(line) for line in self.cairn("consume --json --topic " + topic).splitlines()]
+            return len(records) >= count and records
+        records = wait_until("%s has %d records" % (topic, count), complete, LIMIT_S)
+        equal(len(records), count)
+        return [{**r, **{h["key"]: h["value"] for h in r["headers"]}} for r in records]
+
+    def await_count(self, field, count):
+        wait_until("%s is %d" % (field, count),
+                   lambda: sum(self.native.ask("describe_queues", group=self.name).all(field)) == count, LIMIT_S)
+
+    def ask(self, api, **values):
+        return self.kafka.ask(api, **{"group_id": self.name, "topic_name": self.name, "member_id": "m", **values})
+
+    def begin(self, topic):
+        """Writes a record in a transaction. The next call aborts it."""
+        who = {"transactional_id": self.name, "timeout_ms": 600000, "topic_id": self.id_of(topic)}
+        def passed(call, **values):
+            return wait_until(call, lambda: not (a := self.native.ask(call, **who, **values)).errors() and [dict(a)], LIMIT_S)[0]
+        p = passed("init_transactions", producer_id=-1, producer_epoch=-1)
+        batch = bytearray(wire.batch())
+        batch[22], batch[43:57] = 0x10, struct.pack(">qhi", p.get("producer_id", 0), p.get("producer_epoch", 0), 0)
+        batch[17:21] = struct.pack(">I", native.crc32c(batch[21:]))
+        passed("produce", size=len(batch), records=bytes(batch), adds=1)
+
+
+class Member(wire.Kafka):
+    def __init__(self, s, name="m"):
+        super().__init__(s.node)
+        self.values = {"group_id": s.name, "member_id": name, "topic_id": s.topic_id, "share_session_epoch": 0,
+                       "acknowledgement_batches": [], "forgotten_topics_data": [], "share_acquire_mode": 1}
+
+    def send(self, api, **values):
+        self.last = self.ask(api, **{**self.values, **values})
+        self.values["share_session_epoch"] += self.last.all("error_code")[0] == 0
+        return self.last
+
+    def gets(self, wanted, max_records=100, **values):
+        """@wanted: offset -> attempt."""
+        a = self.send("share_fetch", max_records=max_records, max_wait_ms=50000 if wanted else 0, **values)
+        ranges = zip(a.all("first_offset"), a.all("last_offset"), a.all("delivery_count"))
+        equal((a.errors(), {o: count for first, last, count in ranges for o in range(first, last + 1)}), ([], wanted))
+
+    def says(self, first, *kinds, errors=()):
+        batch = {"first_offset": first, "last_offset": first + len(kinds) - 1, "acknowledge_types": list(kinds)}
+        equal(self.send("share_acknowledge", acknowledgement_batches=batch).errors(), list(errors))
+
+
+def sessions_and_locks(s):
+    s.write("abcde")
+    one, two = Member(s), Member(s, "other")
+    equal(one.send("share_fetch", share_session_epoch=3).errors(), [122])
+    one.gets({0: 1, 1: 1}, 2)
+    equal(one.send("share_fetch", share_session_epoch=9).errors(), [123])
+    equal(one.send("share_fetch", is_renew_ack=1).errors(), [42])
+    two.gets({2: 1, 3: 1, 4: 1}, 1, share_acquire_mode=0)
+    one.says(1, ACCEPT, ACCEPT, errors=[121])
+    one.says(0, 9, errors=[42])
+    one.says(0, RENEW, RELEASE)
+    one.gets({1: 2})
+    equal(one.last.all("records")[0][57:61], b"\0\0\0\1")  # alone, without its batch
+    two.close()
+    one.gets({2: 2, 3: 2, 4: 2})
+    one.says(0, ACCEPT, REJECT, 0)
+    s.set("share.record.lock.duration.ms=100")
+    one.says(3, RENEW, RENEW)
+    for wanted in {3: 3, 4: 3}, {3: 4, 4: 4}, {3: 5}, {4: 5}:
+        one.gets(wanted)
+    s.await_count("start_offset", 5)
+    equal([one.send("share_fetch", member_id=str(i), share_session_epoch=0).errors() for i in range(64)][-2:], [[], [133]])
+
+
+def order_and_limits(s):
+    s.cairn("group retries @ on --order key --first-delay 60m --longest-delay 60m")
+    s.set("share.partition.max.unfinished.records=6", "share.partition.max.record.locks=3")
+    s.write(["hot", "hot", None, None, "b", "b"])
+    m = Member(s)
+    m.gets({0: 1, 2: 1, 3: 1})
+    m.gets({})
+    m.says(0, RELEASE)
+    m.gets({4: 1})
+    m.says(2, ACCEPT, ACCEPT, REJECT)
+    m.gets({5: 1})
+    m.says(5, ACCEPT)
+    s.await_count("dead", 1)
+    s.write(["hot"] * 4 + ["c"])
+    m.gets({})
+    s.node.kill()
+    s.cluster.begin()
+    s.native, s.kafka = wire.Native(s.node), wire.Kafka(s.node)
+    wait_until("a member joins", lambda: not s.ask("share_group_heartbeat", subscribed_topic_names=s.name).errors(), LIMIT_S)
+    wait_until("the key is named", lambda: 'key "hot" has 6' in s.cairn("group describe @", None), LIMIT_S)
+    check('key="hot"} 6' in repr(Http(s.node).ask("", method="GET", target="/metrics")), "no metric names the key")
+    s.cairn("group lag @", says="7 records behind")
+    m = Member(s)
+    m.gets({})
+    equal(s.ask("delete_records", name=s.name, offset=10, timeout_ms=60000).errors(), [])
+    m.gets({10: 1})
+    s.await_count("lost", 6)
+
+
+def compaction(s):
+    s.set("share.order=key")
+    s.write("kkk")
+    m = Member(s)
+    m.gets({0: 1})
+    def compacted():
+        s.cairn("topic alter @ -c cleanup.policy=compact -c segment.ms=1 -c max.compaction.lag.ms=1")
+        return s.cairn("consume --topic @") == "v\n"
+    wait_until("the topic is compacted", compacted, LIMIT_S, 0.1)
+    m.says(0, ACCEPT)
+    m.gets({2: 1})
+    s.await_count("lost", 1)
+
+
+def offsets_and_types(s):
+    s.cairn("produce --json --topic @", stdin='{"value": "old", "timestamp_ms": 1000}\n{"value": "new"}')
+    s.cairn("config set group.@.share.auto.offset.reset=by_duration:P1H", 1)
+    s.cairn("config set group.@.errors.deadletterqueue.topic.name=letters", 1, "dlq.")
+    s.set("share.auto.offset.reset=by_duration:PT1H")
+    equal(s.ask("share_group_heartbeat", subscribed_topic_names=s.name).all("partitions"), [0])
+    equal(s.ask("share_group_describe", group_ids=s.name).all("assignor_name", "member_id"), [b"simple", b"m"])
+    check(s.name.encode() in s.ask("list_groups", types_filter="share").all("group_id"), "it is not listed")
+    m = Member(s)
+    m.gets({1: 1})
+    equal(s.ask("alter_share_group_offsets").errors(), [68])
+    equal(s.ask("share_group_heartbeat", member_epoch=-1).errors(), [])
+    equal(s.ask("offset_commit", name=s.name, topic_id=s.topic_id, member_id="").errors(), [69])
+    equal(s.ask("alter_share_group_offsets", start_offset=0).errors(), [])
+    m.says(1, ACCEPT, errors=[121])
+    equal(s.ask("describe_share_group_offsets", topics=None).all("start_offset", "lag"), [0, 2])
+    s.cairn("group delete @")
+    equal(s.ask("describe_share_group_offsets").all("start_offset"), [-1])
+    s.set("share.auto.offset.reset=latest")
+    m.gets({})
+
+
+def dead_letters(s):
+    s.cairn("group retries @ on")
+    s.cairn("topic delete dlq.@")
+    s.write("ab", trace="t")
+    s.write("c", value="x" * 900000)  # it travels in pieces
+    m = Member(s)
+    for offset in range(3):
+        m.gets({offset: 1}, 1)
+    m.says(0, REJECT, REJECT, REJECT)
+    check(b"must exist" in wait_until("it says why", lambda: s.native.ask("describe_queues", group=s.name).all("problem"))[0], "why")
+    s.cairn("group retries @ on")
+    letter = s.read("dlq.@", 3)[1]
+    equal([letter[k] for k in ("key", "value", "trace", "group", "original_topic", "attempts", "__dlq.errors.offset")],
+          ["b", "v", "t", s.name, s.name, "1", "1"])
+    for line, says in [("list @ --until 1h", "0 dead"), ("list @ --reason other", "0 dead"), ("show @ --key a", "trace: t"),
+                       ("redrive @ --since 1h --dry-run", "3 dead"), ("discard @ --letter 0/1 --yes", "1 dead"),
+                       ("redrive @ --reason rejected", "2 dead"), ("redrive @", "0 dead"), ("list @", "0 dead")]:
+        s.cairn("dead " + line, says=says)
+    equal([(r["key"], len(r["value"]), r["attempts"]) for r in s.read("@.retry", 2)], [("a", 1, "0"), ("c", 900000, "0")])
+
+
+def only_committed(s):
+    s.cairn("group retries @ on --first-delay 1ms")
+    s.begin(s.name)
+    s.write("a")
+    m = Member(s)
+    m.gets({0: 1, 1: 1})
+    m.says(0, REJECT, REJECT)
+    s.set("share.isolation.level=read_committed")
+    s.begin(s.name)
+    s.write("b")
+    m.gets({})
+    s.begin(s.name + ".failed")
+    m.gets({4: 1})
+    s.write("c", "@.failed", failed_at="t/0/0")
+    s.begin(s.name)
+    s.await_count("leaving", 0)
+    equal([r["key"] for r in s.read("dlq.@", 1) + s.read("@.retry", 1)], ["a", "c"])
+
+
+def too_many_failures(s):
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    s.set("share.partition.max.unfinished.records=2")
+    s.write("aab", "@.failed", failed_at="t/0/0")
+    s.await_count("delayed", 2)
+    s.await_count("lag", 2)
+    equal(s.kafka.ask("produce", 9, name=s.name + ".failed", acks=-1, records=wire.batch()).errors(), [19])
+
+
+def work(s):
+    for value in "ab":
+        s.write("k", value=value)
+    for group in "shared", "plain":
+        s.cairn("group retries %s on --order key --attempts 3 --first-delay 1ms" % group)
+    s.cairn("config set group.shared.share.auto.offset.reset=earliest")
+    subprocess.run([os.path.join(s.env.examples, "failures"), s.cluster.bootstrap()], check=True, timeout=3 * LIMIT_S)
+    equal([(r["value"], r["attempts"], r["original_topic"], r["failure_reason"]) for r in s.read("dlq.shared", 1) + s.read("dlq.plain", 2)],
+          [("a", "3", "work", "still away"), ("b", "1", "work", "no luck"), ("a", "3", "work", "no luck")])
+
+
+def queues(env):
+    with Locked(env.build_dir) as cluster:
+        cluster.shards, cluster.config["retention.check.interval.ms"] = 2, 1000
+        cluster.begin()
+        for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
+                     order_and_limits):
+            case(Scene(env, cluster, case.__name__))
+            say("ok " + case.__name__)
+        equal(cluster.nodes[1].term(), 0)
+
+
+TESTS = {"queues": queues}
