@@ -3,7 +3,8 @@
 
     tests/bench/death.py                      20 times kill -9, a line for each client that is installed
     tests/bench/death.py --fault crash        SIGABRT
-    tests/bench/death.py --fault power        SIGSTOP: the node falls silent, and its connections stay open
+    tests/bench/death.py --fault power        SIGSTOP: the node falls silent, and its connections stay open. Add
+                                              --only libcairn: Kafka's clients wait for their own timeouts
     tests/bench/death.py --fault hand-over    SIGTERM: the node hands over what it leads
     tests/bench/death.py --kills 5 --partitions 3000
                                               with that many other partitions on the same nodes
