@@ -9,7 +9,7 @@ set(client_engine
 set(client_api
     src/admin_queues.c src/queue.c src/queue_turn.c
     src/admin_clients.c src/driver_conn.c src/driver_tls.c
-    src/admin_config.c src/admin_report.c src/admin_result.c src/admin_survey.c
+    src/admin_config.c src/admin_report.c src/admin_result.c src/admin_search.c src/admin_survey.c
     src/admin_call.c src/admin_drain.c src/admin_groups.c src/admin_move.c src/admin_offsets.c src/admin_registry.c src/admin_status.c src/admin_topics.c src/admin_transactions.c src/client.c src/consumer.c
     src/consumer_group.c src/consumer_wait.c src/driver_uv.c src/error.c src/event.c src/fork_guard.c src/options.c src/admin_nodes.c
     src/producer.c src/records.c src/admin_recover.c src/transaction.c)
@@ -48,7 +48,7 @@ add_executable(cairn_cli
     cli/authority.c cli/cmd_cert.c cli/cmd_client.c cli/cmd_try.c
     cli/cmd_dead.c cli/cmd_retries.c cli/queue_print.c
     cli/cmd_check.c cli/cmd_config.c cli/cmd_moves.c cli/cmd_rebalance.c cli/confirm.c cli/moves.c cli/plan_document.c
-    cli/cmd_report.c cli/times.c cli/survey.c
+    cli/cmd_report.c cli/search.c cli/times.c cli/survey.c
     cli/args.c cli/bench.c cli/bench_consume.c cli/bench_produce.c cli/cmd_cluster.c cli/coded.c cli/cmd_consume.c
     cli/cmd_group.c cli/cmd_members.c cli/cmd_node.c cli/cmd_partition.c cli/cmd_produce.c cli/cmd_reset.c cli/cmd_schema.c cli/cmd_schema_copy.c cli/cmd_topic.c cli/cmd_txn.c cli/group_print.c cli/help.c cli/json.c cli/lines.c
     cli/main.c cli/output.c cli/record_out.c cli/record_print.c cli/record_read.c cli/registry.c cli/cmd_recover.c cli/stop.c cli/ui.c)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/http/http.h"
+#include "node/native/native_inside.h"
 #include "node/node_metrics.h"
 
 #define POOL_KEEP_MAX_BYTES (256u << 20) /* freed buffers kept for reuse; at most a third of the memory */
@@ -17,6 +18,7 @@ struct node {
     struct control *control;
     struct service *service;
     struct http *http; /* NULL: metrics are off */
+    struct native_inside inside;
     unsigned stopping; /* parts that are still closing */
     char addresses[METADATA_LISTENERS_MAX][ENV_ADDRESS_MAX];
     void (*closed)(void *data);
@@ -53,7 +55,10 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
                                    .address = params->http_listen,
                                    .more = node_more_metrics,
                                    .more_data = n,
-                                   .files = params->http_files};
+                                   .files = params->http_files,
+                                   .hosts = params->http_hosts,
+                                   .listeners = cluster->listeners,
+                                   .n_listeners = cluster->n_listeners};
         int rv = http_open(&http, &n->http, errmsg);
         cluster->tls.addresses[PORT_HTTP] = rv == 0 ? http_address(n->http) : NULL;
         return rv;
@@ -118,6 +123,10 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
         env_fatal(n->env, "out of memory"); /* the shards already run, so there is no way back */
     }
     service_secure(n->service, &params->security);
+    native_inside_init(&n->inside, n->service);
+    if ((params->console || n->http != NULL) && service_console_start(n->service, &n->inside.door) != 0) {
+        env_fatal(n->env, "out of memory");
+    }
     if (n->http != NULL && http_serve(n->http, n->service) != 0) {
         env_fatal(n->env, "the metrics port cannot be served: no memory, no thread, or another program has just taken it");
     }
@@ -172,11 +181,12 @@ static void part_closed(void *data)
 static void handed_over(void *data)
 {
     struct node *n = data;
-    n->stopping = n->http == NULL ? 2 : 3;
+    n->stopping = n->http == NULL ? 3 : 4;
     if (n->http != NULL) {
         http_close(n->http, part_closed, n);
     }
     conns_close(n->conns, part_closed, n);
+    native_inside_close(&n->inside, part_closed, n);
     service_end(n->service);
     control_close(n->control, part_closed, n);
 }

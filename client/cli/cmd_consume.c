@@ -8,6 +8,7 @@
 #include "client/cli/output.h"
 #include "client/cli/record_out.h"
 #include "client/cli/record_print.h"
+#include "client/cli/search.h"
 
 #define FOLLOW_POLL_MS 200
 #define READ_POLL_MS 50          /* with an end: how often to check whether it is reached */
@@ -30,6 +31,7 @@ struct consume_args {
     const char *format;
     bool schema;
     struct arg_list options;
+    struct search_args search;
 };
 
 static const struct arg consume_table[] = {
@@ -44,6 +46,24 @@ static const struct arg consume_table[] = {
     {"group", 'g', ARG_TEXT, offsetof(struct consume_args, group), "NAME",
      "read as a member of this consumer group: begin at its committed offsets, and commit"},
     {"count", 'n', ARG_U64, offsetof(struct consume_args, count), "N", "stop after N records"},
+    {"key", 0, ARG_LIST, offsetof(struct consume_args, search.keys), "KEY",
+     "only records with this key; if repeated, with one of them"},
+    {"key-contains", 0, ARG_LIST, offsetof(struct consume_args, search.key_parts), "TEXT",
+     "only records whose key contains this"},
+    {"value-contains", 0, ARG_LIST, offsetof(struct consume_args, search.value_parts), "TEXT",
+     "only records whose value contains this"},
+    {"header", 0, ARG_LIST, offsetof(struct consume_args, search.headers), "NAME[=VALUE]",
+     "only records with this header"},
+    {"field", 0, ARG_LIST, offsetof(struct consume_args, search.fields), "PATH[=VALUE]",
+     "only JSON values with this field, such as items.0.price=5; also with !=, <, <=, > or >="},
+    {"since", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME",
+     "only records of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: 90s, 15m, 12h, 7d"},
+    {"until", 0, ARG_TEXT, offsetof(struct consume_args, search.until), "TIME", "only records of this time or earlier"},
+    {"before", 0, ARG_TEXT, offsetof(struct consume_args, search.before), "OFFSET", "only records before this offset"},
+    {"newest-first", 0, ARG_FLAG, offsetof(struct consume_args, search.newest_first), NULL,
+     "begin with the newest record"},
+    {"cursor", 0, ARG_TEXT, offsetof(struct consume_args, search.cursor_file), "FILE",
+     "keep in this file how far the search has looked, and go on from there"},
     {"uncommitted", 0, ARG_FLAG, offsetof(struct consume_args, uncommitted), NULL,
      "also print the records of transactions that are open or were aborted"},
     {"format", 'F', ARG_TEXT, offsetof(struct consume_args, format), "TEXT",
@@ -80,7 +100,7 @@ struct consume {
 static int parse_from(const struct consume_args *a, const struct command *command, int64_t *from)
 {
     if (a->from == NULL) {
-        *from = a->follow && a->group == NULL ? CAIRN_OFFSET_LATEST : CAIRN_OFFSET_EARLIEST;
+        *from = a->follow && a->group == NULL && a->search.since == NULL ? CAIRN_OFFSET_LATEST : CAIRN_OFFSET_EARLIEST;
     } else if (strcmp(a->from, "earliest") == 0) {
         *from = CAIRN_OFFSET_EARLIEST;
     } else if (strcmp(a->from, "latest") == 0) {
@@ -198,10 +218,28 @@ static bool consume_done(struct consume *c)
     return true;
 }
 
-/* Print the records of one poll. False: standard output cannot be written any more, or a signal came. */
+/* False: standard output cannot be written any more, or a signal came. */
+static bool print_one(void *data, int32_t partition, struct cairn_record *record)
+{
+    struct consume *c = data;
+    const char *format = c->args->format != NULL ? c->args->format : "%v\\n";
+
+    if (c->coded != NULL) {
+        coded_read(c->coded, CODED_KEY, &record->key, &record->key_size);
+        coded_read(c->coded, CODED_VALUE, &record->value, &record->value_size);
+    }
+    if (c->cli->json) {
+        record_print_json(c->out.stream, c->args->topic, partition, record);
+    } else {
+        record_print(c->out.stream, format, c->args->topic, partition, record);
+    }
+    c->records++;
+    return record_out_mark(&c->out, partition, record->offset);
+}
+
+/* Print the records of one poll. Returns like print_one(). */
 static bool records_print(struct consume *c, struct cairn_records *records)
 {
-    const char *format = c->args->format != NULL ? c->args->format : "%v\\n";
     int32_t partition = cairn_records_partition(records);
     bool ends = c->ends != NULL && !c->args->follow;
     int64_t end = ends ? end_of(c, (uint32_t)partition) : 0;
@@ -212,17 +250,7 @@ static bool records_print(struct consume *c, struct cairn_records *records)
         if (ends && end >= 0 && record.offset >= end) {
             continue; /* it is newer than the end that was found */
         }
-        if (c->coded != NULL) {
-            coded_read(c->coded, CODED_KEY, &record.key, &record.key_size);
-            coded_read(c->coded, CODED_VALUE, &record.value, &record.value_size);
-        }
-        if (c->cli->json) {
-            record_print_json(c->out.stream, c->args->topic, partition, &record);
-        } else {
-            record_print(c->out.stream, format, c->args->topic, partition, &record);
-        }
-        c->records++;
-        ok = record_out_mark(&c->out, partition, record.offset);
+        ok = print_one(c, partition, &record);
     }
     if (ok && (c->args->follow || c->args->group != NULL)) {
         ok = record_out_flush(&c->out); /* these records must be written before the next poll commits them */
@@ -435,6 +463,30 @@ static int consume_begin(struct consume *c, const struct command *command, int64
     return rv;
 }
 
+static int consume_search(struct consume *c, int64_t from)
+{
+    const struct consume_args *a = c->args;
+    struct search s = {
+        .cli = c->cli, .args = &a->search, .count = a->count, .out = &c->out, .print = print_one, .data = c};
+    uint32_t partitions[ARG_LIST_MAX];
+
+    if (a->group != NULL) {
+        return cli_usage(c->cli->command,
+                         "a search cannot be used with --group: the group would skip the other records");
+    }
+    cairn__native__search_request__init(&s.request);
+    for (size_t i = 0; i < a->partitions.count; i++) {
+        partitions[s.request.n_partition++] = (uint32_t)strtoul(a->partitions.items[i], NULL, 10);
+    }
+    s.request.partition = partitions;
+    s.request.topic = (char *)(uintptr_t)a->topic;
+    s.request.from_offset = from == CAIRN_OFFSET_LATEST ? -1 : from == CAIRN_OFFSET_EARLIEST ? 0 : from;
+    s.request.follow = a->follow;
+    s.request.uncommitted = a->uncommitted;
+    s.request.schema = a->schema;
+    return search_run(&s);
+}
+
 static int run_consume(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct consume_args a = {.count = UINT64_MAX};
@@ -474,8 +526,12 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     c.partition_count = info->partition_count;
     cairn_topic_info_free(info);
     rv = partitions_check(&c, command);
-    rv = rv == EXIT_OK ? consume_begin(&c, command, from) : rv;
-    rv = rv == EXIT_OK ? consume_loop(&c) : rv;
+    if (rv == EXIT_OK && search_wanted(&a.search)) {
+        rv = consume_search(&c, from);
+    } else if (rv == EXIT_OK) {
+        rv = consume_begin(&c, command, from);
+        rv = rv == EXIT_OK ? consume_loop(&c) : rv;
+    }
     (void)record_out_flush(&c.out);
     (void)cairn_client_on_event(cli->client, NULL, NULL);
     cairn_consumer_close(c.consumer);
@@ -494,9 +550,11 @@ const struct command command_consume = {
                 "  cairn consume --topic orders --group billing --follow\n"
                 "  cairn consume --topic orders --group billing --option group_protocol=consumer\n"
                 "  cairn consume --topic orders --schema\n"
+                "  cairn consume --topic orders --key cus_8 --field 'amount>100' --since 2h --newest-first\n"
                 "  cairn consume --topic orders --partition 2 --from 1000 --count 10 --json\n",
     .notes = "A batch of records that is damaged is skipped: an error names it, and the command ends with 1. "
-             "With -X on_damaged=retry, the command ends at this batch.",
+             "With -X on_damaged=retry, the command ends at this batch. With a condition, the nodes search, and send "
+             "only the records that meet all conditions.",
     .args = consume_table,
     .run = run_consume,
 };

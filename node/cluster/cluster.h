@@ -193,6 +193,7 @@ enum cluster_subject {
     CLUSTER_ASK_CENSUS,
     CLUSTER_ASK_AUDIT,
     CLUSTER_ASK_QUEUES,
+    CLUSTER_ASK_CALL,
     CLUSTER_SUBJECTS
 };
 
@@ -236,6 +237,7 @@ struct cluster_log_end {
 struct cluster_log_ends {
     struct cluster_log_end *ends; /* owned by the caller */
     uint32_t n;
+    bool rough; /* times may be estimated, to spare the disks */
     void (*done)(struct cluster_log_ends *ask);
     uint32_t pending;
     uint64_t deadline_ms;

@@ -22,6 +22,7 @@ struct ends_batch {
     uint32_t next;
     uint32_t under_way;
     bool pumping;
+    bool rough;
     struct ends_op ops[];
 };
 
@@ -195,6 +196,7 @@ static void batch_add(struct ends_batch *b, uint64_t group, int64_t offset, uint
     op->place = place;
     op->lag.group = group;
     op->lag.offset = offset;
+    op->lag.rough = b->rough;
     op->lag.error = ERR_LEADER_NOT_READY;
     op->lag.op.run = partition_lag_run;
     op->lag.op.done = op_done;
@@ -213,6 +215,7 @@ static void serve(struct cluster *c, uint32_t node, const Cairn__Cluster__LogEnd
     c->log_ends.serving++;
     b->peer = node;
     b->id = m->id;
+    b->rough = m->rough;
     for (size_t i = 0; i < m->n_ends; i++) {
         batch_add(b, m->ends[i]->group, m->ends[i]->offset, 0);
     }
@@ -290,6 +293,7 @@ static int send_call(struct cluster *c, struct ends_call *call)
         pointers[i] = &ends[i];
     }
     m.id = call->id;
+    m.rough = call->ask->rough;
     m.ends = pointers;
     m.n_ends = call->n;
     size = cairn__cluster__log_ends__get_packed_size(&m);
@@ -337,6 +341,7 @@ static void ask_shards(struct cluster *c, struct cluster_log_ends *ask)
         return;
     }
     b->ask = ask;
+    b->rough = ask->rough;
     for (uint32_t i = 0; i < ask->n; i++) {
         if (cluster_leader_of(c, ask->ends[i].group, NULL) == c->node) {
             batch_add(b, ask->ends[i].group, ask->ends[i].offset, i);

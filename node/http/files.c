@@ -45,10 +45,7 @@ struct MHD_Response *http_file_response(const struct http_file *file, struct MHD
                                         unsigned *status)
 {
     const char *const headers[][2] = {
-        {"Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"},
-        {"X-Content-Type-Options", "nosniff"},
         {"Referrer-Policy", "same-origin"},
-        {"Cross-Origin-Resource-Policy", "same-origin"},
         {MHD_HTTP_HEADER_CACHE_CONTROL, "no-cache"}, /* browsers ask each time, and so notice an upgrade */
         {MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ACCEPT},
         {MHD_HTTP_HEADER_ETAG, file->etag},

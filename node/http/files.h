@@ -24,7 +24,7 @@ extern const struct http_file http_built_in_files[];
 /* The file that a request for @target gets, or NULL if the request is for something else. @files may be NULL. */
 const struct http_file *http_file_find(const struct http_file *files, struct MHD_Connection *connection,
                                        const char *target);
-/* The answer, with all headers but the type, and its @status. The caller owns it. NULL: out of memory. */
+/* The answer, with the headers for caches, and its @status. The caller owns it. NULL: out of memory. */
 struct MHD_Response *http_file_response(const struct http_file *file, struct MHD_Connection *connection,
                                         unsigned *status);
 

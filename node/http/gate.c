@@ -2,6 +2,9 @@
 
 #include <microhttpd.h>
 
+#include "node/service/service_console.h"
+#include "proto/auth/host.h"
+
 static void finish(struct http_gate *gate, int error, const char *text)
 {
     gate->done(gate,
@@ -31,13 +34,30 @@ static void logged_in(struct service_login_step *step)
     }
 }
 
+/* Returns why, or NULL. Nobody is asked for a password that others could read on its way. */
+static const char *console_refuses(struct http_gate *gate)
+{
+    bool near = host_is_loopback(gate->ctx->address);
+
+    if (!service_has_users(gate->service)) {
+        return near ? NULL
+                    : "until the cluster has users, the console answers only on the node's own machine: use an SSH "
+                      "tunnel, or: cairn user create NAME --admin";
+    }
+    gate->ctx->listener = SERVICE_CONSOLE_LISTENER;
+    return near || gate->who->encrypted ? NULL : "from another machine, the console needs https: see /docs/tls";
+}
+
 static void started(struct service_wait *start, int error)
 {
     struct http_gate *gate = container_of(start, struct http_gate, start);
     const char *names[SERVICE_MECHANISMS_MAX];
+    const char *why;
 
     if (error != 0) {
         finish(gate, error, "this node cannot reach the majority of the cluster, try again");
+    } else if (gate->console && (why = console_refuses(gate)) != NULL) {
+        finish(gate, ERR_FORBIDDEN, why);
     } else if (gate->authorization == NULL || service_mechanisms(gate->service, gate->ctx, names) == 0) {
         admit(gate);
     } else {

@@ -10,9 +10,10 @@
 /* The caller embeds it, zeroed. All that it points to is borrowed until @done. */
 struct http_gate {
     struct service *service;
-    const struct service_context *ctx;
+    struct service_context *ctx;
     struct service_identity *who; /* that of the context */
     const char *authorization;    /* the value of this header; NULL: there is none */
+    bool console;                 /* the rules of the console count: it may set another listener in @ctx */
     /* Runs once, perhaps inside the call. @status 0: serve the request. Otherwise answer with it and with @text. */
     void (*done)(struct http_gate *gate, unsigned status, const char *text);
     /* private */

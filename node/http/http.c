@@ -1,325 +1,53 @@
 #include "node/http/http.h"
 
 #include <assert.h>
-#include <stdatomic.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <microhttpd.h>
+#include <sys/param.h>
 
 #include "node/http/files.h"
-#include "node/http/gate.h"
-#include "node/http/metrics.h"
-#include "node/http/relay.h"
-#include "node/registry/rest.h"
-#include "node/service/service_drain.h"
-#include "node/service/service_view.h"
-
-#define STOPPING (1u << 31) /* a bit of http.accepted */
-
-#define READY_TIMEOUT_MS 2000u
-
-struct http {
-    struct http_params params;
-    struct service *service; /* set before the daemon starts */
-    struct env_listener *listener;
-    struct relays relays;
-    struct MHD_Daemon *daemon;
-    char address[ENV_ADDRESS_MAX];
-    /* Number of requests given to the hub since the start, and the STOPPING bit. Once that is set, no more requests are
-     * given to the hub, so it knows how many it has to answer. Used by both threads. */
-    _Atomic uint32_t accepted;
-    uint64_t body_bytes; /* of all requests and answers; used by the library's thread only */
-    /* used by the hub only */
-    uint32_t answered;
-    uint32_t awaited; /* value of @answered when all requests are answered; set only while closing */
-    bool closing;
-    struct list collecting; /* struct http_collection */
-    void (*closed)(void *data);
-    void *closed_data;
-};
-
-enum http_topic { HTTP_REGISTRY, HTTP_METRICS, HTTP_HEALTH, HTTP_READY };
-
-/* One request. The library's thread allocates and frees it. The hub owns it from the message until
- * MHD_resume_connection(). */
-struct http_request {
-    struct env_message message;
-    struct http *http;
-    struct MHD_Connection *connection;
-    uint64_t relay;
-    char peer[SERVICE_PEER_SIZE];
-    char *target; /* as the client has sent it */
-    char *body;
-    size_t body_size;
-    size_t body_capacity;
-    size_t answer_bytes; /* that are counted in http.body_bytes */
-    bool received; /* the library has told of this request */
-    bool begun;    /* the hub has it, or had it */
-    /* the answer */
-    const struct http_file *file; /* NULL: the hub answers */
-    enum http_topic about;
-    struct metrics_text text;
-    bool complete; /* false: there is no answer */
-    struct service_context ctx;
-    struct service_identity who;
-    struct http_gate gate;
-    struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
-};
-
-/* Asks whether this node is ready. It may outlive nothing: the node waits for its answer. */
-struct http_check {
-    struct service_drain drain;
-    struct http_request *request;
-};
-
-/* Collects one answer on the hub. If the node closes meanwhile, it may outlive its request. */
-struct http_collection {
-    struct metrics metrics;
-    struct http_request *request; /* NULL: the request was already refused */
-    struct list link;             /* in http.collecting while there is a request */
-};
+#include "node/http/http_internal.h"
+#include "node/http/origin.h"
 
 static const char text_method[] = "use GET or HEAD\n";
 static const char text_too_large[] = "the request is too large: a schema may have 1 MiB\n";
 static const char text_unavailable[] = "this node cannot answer now\n";
 
-/* ---- hub -------------------------------------------------------------------------------------------------------- */
-
-/* After this, the request belongs to the library's thread again. */
-static void answer(struct http_request *r)
-{
-    r->http->answered++;
-    MHD_resume_connection(r->connection);
-}
-
-static void on_relays_closed(struct relays *relays)
-{
-    struct http *h = container_of(relays, struct http, relays);
-    void (*closed)(void *data) = h->closed;
-    void *closed_data = h->closed_data;
-    free(h);
-    closed(closed_data);
-}
-
-static void close_if_answered(struct http *h)
-{
-    if (!h->closing || h->answered < h->awaited) {
-        return;
-    }
-    env_listener_close(h->params.env, h->listener);
-    MHD_stop_daemon(h->daemon); /* waits for the library's thread, which never waits for the hub */
-    relays_close(&h->relays, on_relays_closed);
-}
-
-static void on_collected(struct metrics *m)
-{
-    struct http_collection *c = container_of(m, struct http_collection, metrics);
-    struct http_request *r = c->request;
-    if (r == NULL) {
-        metrics_text_close(&m->text);
-    } else {
-        r->text = m->text;
-        r->complete = m->complete;
-        list_remove(&c->link);
-        answer(r);
-    }
-    free(c);
-}
-
-static void on_called(struct rest_call *call)
-{
-    struct http_request *r = container_of(call, struct http_request, call);
-    struct http *h = r->http;
-    char *text = call->answer;
-    call->answer = NULL; /* it stays for the library's thread */
-    rest_close(call);
-    call->answer = text;
-    r->complete = text != NULL;
-    answer(r);
-    close_if_answered(h);
-}
-
-static void ask_registry(struct http_request *r)
-{
-    r->call.target = r->target;
-    r->call.body = r->body_size > 0 ? r->body : "";
-    r->call.body_size = r->body_size;
-    r->call.done = on_called;
-    rest_serve(r->http->service, &r->ctx, &r->call);
-}
-
-static void answer_text(struct http_request *r, unsigned status, char *text)
-{
-    struct http *h = r->http;
-    r->call.status = status;
-    r->call.answer = text;
-    r->call.answer_size = text == NULL ? 0 : strlen(text);
-    r->complete = text != NULL;
-    answer(r);
-    close_if_answered(h);
-}
-
-static void on_checked(struct service_drain *d)
-{
-    struct http_check *check = container_of(d, struct http_check, drain);
-    struct http_request *r = check->request;
-    char text[ERRMSG_SIZE];
-    bool ready = d->error == 0 && d->behind == 0;
-
-    if (ready) {
-        snprintf(text, sizeof text, "ready\n");
-    } else if (d->error != 0) {
-        snprintf(text, sizeof text, "not ready: the metadata group has no leader that this node can reach\n");
-    } else {
-        snprintf(text, sizeof text, "not ready: %u of %u replicas still lack records\n", d->behind, d->replicas);
-    }
-    free(check);
-    answer_text(r, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, strdup(text));
-}
-
-static void check_ready(struct http_request *r)
-{
-    struct http_check *check = calloc(1, sizeof *check);
-    if (check == NULL) {
-        answer_text(r, 0, NULL);
-        return;
-    }
-    check->request = r;
-    check->drain.node = service_self(r->http->service);
-    check->drain.timeout_ms = READY_TIMEOUT_MS;
-    check->drain.done = on_checked;
-    service_drain(r->http->service, &r->ctx, &check->drain);
-}
-
-/* Copy what the connection knows of its client, because the request may outlive it. False: it has ended. */
-static bool identify(struct http_request *r)
-{
-    const struct service_context *ctx = relay_context(&r->http->relays, r->relay);
-    if (ctx == NULL) {
-        return false;
-    }
-    r->who = *ctx->who;
-    snprintf(r->peer, sizeof r->peer, "%s", ctx->address);
-    r->ctx = *ctx;
-    r->ctx.who = &r->who;
-    r->ctx.address = r->peer;
-    return true;
-}
-
-/* The value of the parameter "partitions". Names of topics need no escapes, but Prometheus escapes a '*'. */
-static void find_partitions_of(const char *target, struct metrics *m)
-{
-    const char *value = strstr(target, "partitions=");
-    if (value != NULL) {
-        value += strlen("partitions=");
-        snprintf(m->partitions_of, sizeof m->partitions_of, "%.*s", (int)strcspn(value, "&"), value);
-        MHD_http_unescape(m->partitions_of);
-    }
-}
-
-static void serve(struct http_request *r)
-{
-    struct http *h = r->http;
-    struct http_collection *c;
-    if (!h->closing && r->about != HTTP_METRICS) {
-        switch (r->about) {
-        case HTTP_HEALTH: /* the hub's loop runs */
-            answer_text(r, MHD_HTTP_OK, strdup("ok\n"));
-            return;
-        case HTTP_READY:
-            check_ready(r);
-            return;
-        default:
-            ask_registry(r);
-            return;
-        }
-    }
-    c = h->closing ? NULL : calloc(1, sizeof *c);
-    if (c == NULL) {
-        answer(r);
-        close_if_answered(h);
-        return;
-    }
-    c->request = r;
-    list_push_back(&h->collecting, &c->link);
-    c->metrics.service = h->service;
-    c->metrics.more = h->params.more;
-    c->metrics.more_data = h->params.more_data;
-    c->metrics.done = on_collected;
-    find_partitions_of(r->target, &c->metrics);
-    metrics_collect(&c->metrics);
-}
-
-static void on_gate(struct http_gate *gate, unsigned status, const char *text)
-{
-    struct http_request *r = container_of(gate, struct http_request, gate);
-    char line[2 * ERRMSG_SIZE];
-
-    if (status == 0) {
-        serve(r);
-        return;
-    }
-    if (r->about == HTTP_REGISTRY) { /* none of the texts that it gets here needs an escape */
-        snprintf(line, sizeof line, "{\"error_code\":%u01,\"message\":\"%s\"}", status, text);
-    } else {
-        snprintf(line, sizeof line, "%s\n", text);
-    }
-    answer_text(r, status, strdup(line));
-}
-
-static void on_message(struct env_message *message)
-{
-    struct http_request *r = container_of(message, struct http_request, message);
-
-    if (!identify(r)) {
-        answer_text(r, 0, NULL);
-        return;
-    }
-    r->ctx.call = r->about == HTTP_REGISTRY  ? &service_call_registry
-                  : r->about == HTTP_METRICS ? &service_call_metrics
-                                             : &service_call_health;
-    if (r->http->closing) {
-        serve(r);
-        return;
-    }
-    r->gate.service = r->http->service;
-    r->gate.ctx = &r->ctx;
-    r->gate.who = &r->who;
-    r->gate.done = on_gate;
-    http_gate_pass(&r->gate);
-}
-
-void http_close(struct http *h, void (*closed)(void *data), void *data)
-{
-    struct list *pos;
-    h->closed = closed;
-    h->closed_data = data;
-    h->closing = true;
-    h->awaited = atomic_fetch_or(&h->accepted, STOPPING);
-    while ((pos = list_pop_front(&h->collecting)) != NULL) {
-        struct http_collection *c = list_entry(pos, struct http_collection, link);
-        metrics_cancel(&c->metrics);
-        answer(c->request);
-        c->request = NULL;
-    }
-    close_if_answered(h);
-}
-
 /* ---- the library's thread --------------------------------------------------------------------------------------- */
+
+/* Browsers must not guess a type, give an answer to another site, or keep it. */
+static bool protect(struct MHD_Response *response)
+{
+    static const char *const headers[][2] = {
+        {"Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"},
+        {"X-Content-Type-Options", "nosniff"},
+        {"Cross-Origin-Resource-Policy", "same-origin"},
+        {"Cross-Origin-Opener-Policy", "same-origin"},
+        {MHD_HTTP_HEADER_CACHE_CONTROL, "no-store"},
+    };
+    bool ok = true;
+    for (size_t i = 0; ok && i < sizeof headers / sizeof headers[0]; i++) {
+        ok = MHD_get_response_header(response, headers[i][0]) != NULL ||
+             MHD_add_response_header(response, headers[i][0], headers[i][1]) == MHD_YES;
+    }
+    return ok;
+}
 
 /* Takes over @response. NULL: out of memory, and the connection is closed. */
 static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, struct MHD_Response *response,
                                const char *type)
 {
+    /* The console has a form of its own. After Basic, the browser would ask, and send the password by itself. */
+    const char *scheme = strcmp(type, "application/json") == 0 ? "Bearer realm=\"cairn\"" : "Basic realm=\"cairn\"";
     enum MHD_Result rv = MHD_NO;
     if (response == NULL) {
         return MHD_NO;
     }
-    if (MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type) == MHD_YES &&
+    if (protect(response) && MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type) == MHD_YES &&
         (status != MHD_HTTP_UNAUTHORIZED ||
-         MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"cairn\"") == MHD_YES) &&
+         MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, scheme) == MHD_YES) &&
         (status != MHD_HTTP_METHOD_NOT_ALLOWED ||
          MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, "GET, HEAD") == MHD_YES)) {
         rv = MHD_queue_response(connection, status, response);
@@ -360,21 +88,84 @@ static enum MHD_Result respond_call(struct http_request *r)
         call->answer = NULL;
     }
     return respond(r->connection, call->status, response,
-                   r->about == HTTP_REGISTRY ? "application/vnd.schemaregistry.v1+json" : "text/plain; charset=utf-8");
+                   r->gate.console             ? "application/json"
+                   : r->about == HTTP_REGISTRY ? "application/vnd.schemaregistry.v1+json"
+                                               : "text/plain; charset=utf-8");
 }
 
-/* Send the request to the hub. */
-static enum MHD_Result begin(struct http *h, struct http_request *r)
+/* Send the request to the hub. False: the node is closing. */
+static bool send_to_hub(struct http_request *r)
 {
-    if (atomic_fetch_add(&h->accepted, 1) & STOPPING) {
-        return respond_text(r->connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
+    if (atomic_fetch_add(&r->http->accepted, 1) & STOPPING) {
+        return false;
     }
     r->begun = true;
     r->gate.authorization = MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
-    r->message.run = on_message;
+    r->message.run = http_on_hub;
     MHD_suspend_connection(r->connection);
-    env_post(h->params.env, &r->message);
-    return MHD_YES;
+    env_post(r->http->params.env, &r->message);
+    return true;
+}
+
+static enum MHD_Result begin(struct http_request *r)
+{
+    return send_to_hub(r) ? MHD_YES : respond_text(r->connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
+}
+
+/* False: out of memory. One large record may exceed the limit, but then nothing else is added. */
+static bool take_piece(struct http_request *r)
+{
+    r->piece = r->http->body_bytes < HTTP_BODIES_MAX_BYTES
+                   ? api_answer(r->api)
+                   : api_refusal(ERR_BUSY, "other clients do not take their answers, and a change may have been made");
+    r->piece_sent = 0;
+    r->answer_bytes = r->piece.size;
+    r->http->body_bytes += r->answer_bytes;
+    return r->piece.text != NULL;
+}
+
+/* The next step of a search begins only when the client has taken the last one. */
+static ssize_t read_api(void *cls, uint64_t position, char *out, size_t room)
+{
+    struct http_request *r = cls;
+    size_t size;
+
+    if (r->piece.text == NULL && (!r->complete || !take_piece(r))) {
+        return MHD_CONTENT_READER_END_WITH_ERROR;
+    }
+    size = MIN(room, r->piece.size - r->piece_sent);
+    memcpy(out, r->piece.text + r->piece_sent, size);
+    r->piece_sent += size;
+    if (size > 0 || !r->piece.more) {
+        return size > 0 ? (ssize_t)size : MHD_CONTENT_READER_END_OF_STREAM;
+    }
+    free(r->piece.text);
+    r->piece.text = NULL;
+    r->http->body_bytes -= r->answer_bytes;
+    r->answer_bytes = 0;
+    r->streams = true;
+    return send_to_hub(r) ? 0 : MHD_CONTENT_READER_END_WITH_ERROR;
+}
+
+static enum MHD_Result respond_api(struct http_request *r)
+{
+    struct MHD_Response *response;
+    char total[24];
+
+    if (r->api == NULL) {
+        r->api = api_new(r->call.method, r->target, r->body, r->body_size);
+        return r->api != NULL ? begin(r) : MHD_NO;
+    }
+    if (!take_piece(r)) {
+        return MHD_NO;
+    }
+    response = MHD_create_response_from_callback(r->piece.more ? MHD_SIZE_UNKNOWN : r->piece.size, RELAY_BUFFER_BYTES,
+                                                 read_api, r, NULL);
+    if (response != NULL && r->piece.total >= 0) {
+        snprintf(total, sizeof total, "%" PRId64, r->piece.total);
+        (void)MHD_add_response_header(response, "X-Total-Count", total);
+    }
+    return respond(r->connection, r->piece.status, response, r->piece.type);
 }
 
 /* The library unescapes the path, and then a '/' inside a subject's name looks like any other. So keep the original. */
@@ -415,6 +206,11 @@ static bool reserve(struct http_request *r, size_t size)
     return true;
 }
 
+static bool is_below(const char *target, const char *prefix)
+{
+    return strncmp(target, prefix, strlen(prefix)) == 0;
+}
+
 static enum http_topic topic_of(const char *target)
 {
     static const char *const paths[] = {[HTTP_METRICS] = "/metrics", [HTTP_HEALTH] = "/health", [HTTP_READY] = "/ready"};
@@ -424,7 +220,7 @@ static enum http_topic topic_of(const char *target)
             return t;
         }
     }
-    return HTTP_REGISTRY;
+    return is_below(target, API_PREFIX) && !is_below(target, API_REGISTRY_PREFIX "/") ? HTTP_API : HTTP_REGISTRY;
 }
 
 /* The headers are there. An answer now spares the client from sending the rest. */
@@ -432,10 +228,22 @@ static enum MHD_Result receive(struct http_request *r, const char *method)
 {
     const char *length = MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH);
     bool reads = strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
+    const char *why;
     r->received = true;
     r->about = topic_of(r->target);
     r->file = reads ? http_file_find(r->http->params.files, r->connection, r->target) : NULL;
-    if (r->about != HTTP_REGISTRY && !reads) {
+    r->gate.console = is_below(r->target, API_PREFIX);
+    why = origin_refuses(r->connection, r->http->hosts, method,
+                         r->file != NULL   ? ORIGIN_FILE
+                         : r->gate.console ? ORIGIN_API
+                                           : ORIGIN_OTHER);
+    if (why != NULL) {
+        struct api_answer a = api_refusal(ERR_FORBIDDEN, why);
+        r->piece.text = a.text;
+        return respond(r->connection, a.status, MHD_create_response_from_buffer(a.size, a.text, MHD_RESPMEM_MUST_COPY),
+                       a.type);
+    }
+    if (r->about != HTTP_REGISTRY && r->about != HTTP_API && !reads) {
         return respond_text(r->connection, MHD_HTTP_METHOD_NOT_ALLOWED, text_method);
     }
     if (length != NULL && strtoull(length, NULL, 10) > REST_BODY_MAX_BYTES) {
@@ -476,11 +284,14 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
         return respond(connection, status, response, r->file->type);
     }
     if (!r->begun) {
-        return begin(cls, r);
+        return begin(r);
     }
     /* The hub has finished, and the connection was resumed. */
     if (!r->complete) {
         return respond_text(connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
+    }
+    if (r->about == HTTP_API && r->call.answer == NULL) {
+        return respond_api(r);
     }
     return r->about == HTTP_METRICS && r->call.answer == NULL ? respond_metrics(r) : respond_call(r);
 }
@@ -492,6 +303,8 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **co
     if (r != NULL) {
         metrics_text_close(&r->text);
         r->http->body_bytes -= r->body_capacity + r->answer_bytes;
+        api_free(r->api);
+        free(r->piece.text);
         free(r->call.answer);
         free(r->body);
         free(r->target);
@@ -515,6 +328,11 @@ int http_open(const struct http_params *params, struct http **out, char *errmsg)
     }
     h->params = *params;
     h->params.address = NULL;
+    snprintf(h->hosts, sizeof h->hosts, "localhost,%s,%s", params->address, params->hosts != NULL ? params->hosts : "");
+    for (uint32_t i = 0; i < params->n_listeners; i++) {
+        size_t at = strlen(h->hosts);
+        snprintf(h->hosts + at, sizeof h->hosts - at, ",%s", params->listeners[i].address);
+    }
     list_init(&h->collecting);
     snprintf(h->address, sizeof h->address, "%s", env_listener_address(params->env, h->listener));
     *out = h;

@@ -1,5 +1,5 @@
-/* The HTTP front door: GET /metrics, for monitoring, and the schema registry. libmicrohttpd speaks HTTP on one thread
- * of its own, which touches nothing of the node: it sends each request to the hub as a message, and suspends the
+/* The HTTP front door: the console and its API, GET /metrics, and the schema registry. libmicrohttpd speaks HTTP on one
+ * thread of its own, which touches nothing of the node: it sends each request to the hub as a message, and suspends the
  * connection until the hub has the answer.
  *
  * Real environments only: the simulator has no such threads. Hub thread. */
@@ -15,7 +15,7 @@ struct http_file;
 #define HTTP_CONNECTIONS_MAX 256u
 #define HTTP_CONNECTIONS_HOST_MAX 192u           /* from one address, so that one host cannot keep all scrapers out */
 #define HTTP_IDLE_TIMEOUT_S 5u                   /* for a connection that sends no request and waits for no answer */
-#define HTTP_BODIES_MAX_BYTES (64u << 20)        /* of all requests and answers of the registry */
+#define HTTP_BODIES_MAX_BYTES (64u << 20)        /* of all requests and answers but the metrics */
 #define HTTP_CONNECTION_MEMORY_BYTES (16u << 10) /* request line and headers; larger ones are refused */
 
 struct http_params {
@@ -24,6 +24,10 @@ struct http_params {
     const char *address;                                 /* host:port to listen on; port 0: any free port */
     void (*more)(void *data, struct metrics_text *text); /* writes the metric families of other rooms; may be NULL */
     void *more_data;
+    /* The names by which browsers may come, besides that in @address. Read inside http_open(). */
+    const char *hosts; /* with commas between them; may be NULL */
+    const struct cluster_listener *listeners;
+    uint32_t n_listeners;
     const struct http_file *files; /* in static storage; may be NULL */
 };
 

@@ -28,6 +28,7 @@ struct relay {
     struct env_conn *inner; /* to the library; NULL until the client has entered */
     int inner_fd;
     bool inner_ended;
+    bool outer_ended;
     unsigned closing; /* sockets that are not closed yet; 0: the relay is open */
     struct service_client entry;
     struct service_identity who;
@@ -94,6 +95,7 @@ static void outer_read(struct env_conn *socket, void *data, ssize_t n)
     if (n < 0 || r->inner == NULL) {
         relay_close(r);
     } else if (n == 0) {
+        r->outer_ended = true;
         shutdown(r->inner_fd, SHUT_WR); /* the client may still wait for its answer */
     } else {
         r->request.busy = true;
@@ -191,6 +193,13 @@ const struct service_context *relay_context(struct relays *all, uint64_t id)
         }
     }
     return NULL;
+}
+
+bool relay_listens(struct relays *all, uint64_t id)
+{
+    struct service_context *ctx = (void *)(uintptr_t)relay_context(all, id);
+
+    return ctx != NULL && !container_of(ctx, struct relay, ctx)->outer_ended;
 }
 
 static const struct tls_context *outer_context(void *data)

@@ -32,5 +32,6 @@ void relays_close(struct relays *all, void (*closed)(struct relays *all)); /* @c
 uint64_t relay_id(struct MHD_Connection *connection); /* on the library's thread */
 /* Who is at the other end of this connection, and where. NULL: it has ended. */
 const struct service_context *relay_context(struct relays *all, uint64_t id);
+bool relay_listens(struct relays *all, uint64_t id); /* its client has not closed its side */
 
 #endif

@@ -8,6 +8,8 @@
 #include "node/native/native_internal.h"
 #include "node/service/service_quota.h"
 #include "proto/native/census.pb-c.h"
+#include "proto/native/console.pb-c.h"
+#include "proto/native/merge.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/recover.pb-c.h"
 
@@ -265,38 +267,12 @@ static int check_size(const struct native_request *request, size_t size)
     return session->out_bytes > FRAME_MESSAGE_MAX || buf_pool_is_short(session->pool) ? ERR_BUSY : 0;
 }
 
-/* The first error of a part of @message, such as a partition. Parts have it in their field "error". 0: there is none.
- */
-static int first_error(const ProtobufCMessage *message)
-{
-    const char *base = (const char *)message;
-    uint32_t error = 0;
-
-    for (unsigned i = 0; i < message->descriptor->n_fields && error == 0; i++) {
-        const ProtobufCFieldDescriptor *f = &message->descriptor->fields[i];
-        bool has_parts = f->type == PROTOBUF_C_TYPE_MESSAGE && f->label == PROTOBUF_C_LABEL_REPEATED;
-        const ProtobufCFieldDescriptor *code =
-            has_parts ? protobuf_c_message_descriptor_get_field_by_name(f->descriptor, "error") : NULL;
-        const char *const *parts = NULL;
-        size_t n = 0;
-
-        if (code != NULL && code->type == PROTOBUF_C_TYPE_UINT32) {
-            memcpy(&parts, base + f->offset, sizeof parts);
-            memcpy(&n, base + f->quantifier_offset, sizeof n);
-        }
-        for (size_t k = 0; k < n && error == 0; k++) {
-            memcpy(&error, parts[k] + code->offset, sizeof error);
-        }
-    }
-    return (int)error;
-}
-
 void native_answer(struct native_request *request, int status, const ProtobufCMessage *message,
                    struct service_fetch *fetch)
 {
     struct native_session *session = request->session;
     int refused = session->closed ? 0 : check_size(request, protobuf_c_message_get_packed_size(message));
-    int error = status != 0 ? status : first_error(message);
+    int error = status != 0 ? status : message_first_error(message);
     struct service_answer *r;
 
     if (request->audit != NULL) {

@@ -118,7 +118,7 @@ static struct contract_term *read_term(const struct contract *c, struct cursor *
 }
 
 /* Two workers may parse the same schema. The first result stays. */
-static int check_bytes(struct contract_term *term, const struct schema_record *record, struct schema_fault *fault)
+static int parse_term(struct contract_term *term)
 {
     char errmsg[ERRMSG_SIZE];
     struct schema *none = NULL;
@@ -127,14 +127,43 @@ static int check_bytes(struct contract_term *term, const struct schema_record *r
     if (term->parsed == NULL) {
         int rv = schema_sources_parse_stored(&term->sources, term->schema, &s, errmsg);
         if (rv != 0) {
-            fault->what = "this node cannot parse the schema";
             return rv;
         }
         if (!atomic_compare_exchange_strong(&term->parsed, &none, s)) {
             schema_free(s);
         }
     }
+    return 0;
+}
+
+static int check_bytes(struct contract_term *term, const struct schema_record *record, struct schema_fault *fault)
+{
+    int rv = parse_term(term);
+
+    if (rv != 0) {
+        fault->what = "this node cannot parse the schema";
+        return rv;
+    }
     return schema_check(term->parsed, record, fault);
+}
+
+int contract_decode(struct contract *c, const struct record *record, bool key, char **out, size_t *size)
+{
+    int32_t length = key ? record->key_length : record->value_length;
+    struct contract_term *term;
+    struct cursor payload;
+    size_t left;
+    uint32_t id;
+    int rv;
+
+    if (length <= 0) {
+        return ERR_NOT_FOUND;
+    }
+    cursor_init(&payload, key ? record->key : record->value, (size_t)length);
+    term = read_term(c, &payload, &id);
+    left = cursor_left(&payload);
+    rv = term == NULL || cursor_failed(&payload) ? ERR_NOT_FOUND : parse_term(term);
+    return rv != 0 ? rv : schema_decode(term->parsed, cursor_bytes(&payload, left), left, out, size);
 }
 
 int contract_check(struct contract *c, const struct record *record, bool key, bool full, char *text, size_t size)

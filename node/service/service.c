@@ -47,6 +47,7 @@ void service_free(struct service *s)
     }
     env_timer_stop(s->env, &s->sweep);
     env_timer_stop(s->env, &s->lag_timer);
+    service_free_console(s);
     service_free_produce(s);
     service_free_queues(s);
     service_guard_free(s->guard);
@@ -57,6 +58,7 @@ void service_end(struct service *s)
 {
     s->ending = true;
     service_guard_end(s->guard);
+    service_end_console(s);
     service_end_waits(s);
     service_end_lags(s);
     service_end_produce(s);

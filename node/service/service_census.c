@@ -7,6 +7,7 @@
 
 #include "node/service/service_internal.h"
 #include "node/service/service_lockout.h"
+#include "proto/native/merge.h"
 
 #define ADDRESSES_SIZE ((METADATA_LISTENERS_MAX + 1) * ENV_ADDRESS_MAX)
 
@@ -69,14 +70,6 @@ static void join_equal(Cairn__Native__NodeCensus *m, size_t bytes_max)
     }
 }
 
-static uint8_t *pack(const ProtobufCMessage *m, size_t *size)
-{
-    uint8_t *bytes = malloc(protobuf_c_message_get_packed_size(m) + 1);
-
-    *size = bytes != NULL ? protobuf_c_message_pack(m, bytes) : 0;
-    return bytes;
-}
-
 /* The caller frees the result. NULL: out of memory. */
 static uint8_t *answer(struct service *s, const Cairn__Native__CensusQuestion *q, size_t *size)
 {
@@ -115,7 +108,7 @@ static uint8_t *answer(struct service *s, const Cairn__Native__CensusQuestion *q
             }
         }
         join_equal(&m, MIN(q->bytes_max, SERVICE_CENSUS_MAX_BYTES));
-        bytes = pack(&m.base, size);
+        bytes = message_pack(&m, size);
     }
     free(m.clients);
     free(rows);
@@ -190,7 +183,7 @@ static void ask_node(struct service *s, struct census *c, const struct metadata_
     bool self = node->node == cluster_self(s->cluster);
     size_t n = (size_t)snprintf(part->addresses, ADDRESSES_SIZE, "%s", node->peer_address);
     size_t size = 0;
-    uint8_t *bytes = pack(&q->base, &size);
+    uint8_t *bytes = message_pack(q, &size);
 
     for (uint32_t i = 0; i < node->n_listeners && n < ADDRESSES_SIZE; i++) {
         n += (size_t)snprintf(part->addresses + n, ADDRESSES_SIZE - n, ",%s", node->listeners[i].value);

@@ -142,6 +142,7 @@ struct service_lag_group {
 struct service_lag {
     struct service *service;
     bool all;                         /* report every group that this node coordinates; the answer allocates @groups */
+    bool rough;                       /* @lag_ms may be estimated, to spare the disks */
     struct service_lag_group *groups; /* belongs to the caller, unless @all is set */
     uint32_t n_groups;
     /* of the whole request: ERR_NOMEM, or, with @all, ERR_LEADER_NOT_READY if some internal groups could not be

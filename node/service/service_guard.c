@@ -7,6 +7,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_check.h"
+#include "node/service/service_console.h"
 #include "proto/auth/jwt.h"
 
 #define KEYS_FILE_MAX_BYTES (256u << 10)
@@ -52,6 +53,7 @@ enum guard_authentication guard_authentication(const struct service *s, const ch
     const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener,
                                           CLUSTER_CONFIG_AUTHENTICATION);
     value = cluster_listener_guarded(s->cluster, listener) ? "required" : value;
+    value = strcmp(listener, SERVICE_CONSOLE_LISTENER) == 0 ? "required" : value;
     return strcmp(value, "off") == 0        ? AUTHENTICATION_OFF
            : strcmp(value, "optional") == 0 ? AUTHENTICATION_OPTIONAL
                                             : AUTHENTICATION_REQUIRED;
@@ -61,6 +63,7 @@ enum guard_authorization guard_authorization(const struct service *s, const char
 {
     const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHORIZATION, listener,
                                           CLUSTER_CONFIG_AUTHORIZATION);
+    value = strcmp(listener, SERVICE_CONSOLE_LISTENER) == 0 ? "enforce" : value;
     return strcmp(value, "off") == 0      ? AUTHORIZATION_OFF
            : strcmp(value, "report") == 0 ? AUTHORIZATION_REPORT
                                           : AUTHORIZATION_ENFORCE;
@@ -79,6 +82,14 @@ bool guard_is_first_admin(const struct service *s, const char *user)
 
     return user[0] != '\0' && strcmp(user, s->guard->params.admin) == 0 && a->tables[ACCESS_ADMINS].n == 0 &&
            access_credential(a, user, SCRAM_SHA_256) == NULL && access_credential(a, user, SCRAM_SHA_512) == NULL;
+}
+
+bool service_has_users(const struct service *s)
+{
+    const struct access *a = service_access_state(s);
+
+    return a->tables[ACCESS_CREDENTIALS].n + a->tables[ACCESS_ADMINS].n > 0 || s->guard->params.admin[0] != '\0' ||
+           s->guard->params.oauth_keys_file != NULL;
 }
 
 bool guard_verifier(const struct service *s, const char *user, enum scram_hash hash, struct scram_verifier *v)

@@ -24,6 +24,7 @@ struct service {
     struct control *control; /* chooses nodes for topics */
     const char *version;
     struct service_guard *guard; /* service_guard.h */
+    struct console *console;     /* console_internal.h; NULL in simulations */
     uint64_t started_ms;
     struct check_hook *check_hooks;
     struct service_reporter *reporter; /* NULL: none */
@@ -143,6 +144,8 @@ void service_free_queues(struct service *s);
 void service_clear_queues(struct service *s, struct service_group_call *call);
 void service_init_waits(struct service *s);
 void service_init_lags(struct service *s);
+void service_end_console(struct service *s);
+void service_free_console(struct service *s);
 void service_end_lags(struct service *s);
 void service_abandon_lags(struct service *s);
 void service_end_waits(struct service *s);

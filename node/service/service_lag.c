@@ -286,7 +286,7 @@ static void ask_queues(struct service_groups *fetch)
         if (f->request.error != 0 || l->service->ending || !(f->share || has_retries(l->service, f->group))) {
             continue;
         }
-        if (l->ctx->who != &service_identity_node && l->shares++ < SERVICE_GROUPS_MAX) {
+        if ((l->rough || l->ctx->who != &service_identity_node) && l->shares++ < SERVICE_GROUPS_MAX) {
             service_describe_queues(l->service, l->ctx, f->group, take_queues, l);
             return;
         }
@@ -391,7 +391,7 @@ void service_lag(struct service *s, const struct service_context *ctx, struct se
     l->error = 0;
     l->fetch = NULL;
     l->parts = NULL;
-    l->ends = (struct cluster_log_ends){0};
+    l->ends = (struct cluster_log_ends){.rough = l->rough};
     l->list = (struct service_list_groups){.done = listed};
     if (!l->all) {
         fetch(l);

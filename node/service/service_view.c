@@ -93,6 +93,9 @@ const char *service_address(const struct service *s, const struct service_contex
 {
     const struct metadata_node *n = metadata_fsm_node(service_metadata(s), node);
     const char *address = n == NULL ? NULL : metadata_node_listener(n, ctx->listener);
+    if (address == NULL && n != NULL && n->n_listeners > 0 && ctx->who->one_request) {
+        return n->listeners[0].value; /* nodes do not advertise their HTTP ports */
+    }
     return address == NULL ? "" : address;
 }
 

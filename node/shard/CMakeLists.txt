@@ -1,5 +1,5 @@
 cairn_room(cairn_shard
-    SOURCES shard.c log_space.c replica.c inspect.c partition.c partition_produce.c partition_fetch.c
+    SOURCES shard.c log_space.c replica.c inspect.c partition.c partition_look.c partition_produce.c partition_fetch.c
             partition_list_offsets.c partition_admin.c coordinator_replica.c txn_coordinator.c partition_lag.c
             partition_retention.c partition_transaction.c shard_news.c state_copy.c
             compactor.c replay.c partition_seek.c

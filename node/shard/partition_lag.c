@@ -4,6 +4,10 @@
 
 #include "node/shard/shard_internal.h"
 
+#define ROUGH_READ_MS 50     /* rough lags may read once in this time, ... */
+#define ROUGH_BURST_MS 10000 /* ... and may save that up for so long */
+#define ROUGH_SHARE 20       /* they do not read if the index knows the age within a twentieth */
+
 static void finish(struct partition_lag *lag, int error)
 {
     lag->error = error;
@@ -67,6 +71,28 @@ static void find_level(struct shard *shard, struct partition_lag *lag)
     }
 }
 
+/* Takes the time of the record at @from from the index. False: read it. */
+static bool estimate(struct shard *shard, const struct partition *p, int64_t from, struct partition_lag *lag)
+{
+    const struct batch_part *part = batch_index_part(&p->index, p->fsm, from);
+    uint64_t now_ms = env_now_ms(shard->env);
+    int64_t span_ms, end;
+
+    if (part == NULL) {
+        return false;
+    }
+    span_ms = part->last_ms - part->appended_ms;
+    if (span_ms > (env_wall_ms(shard->env) - part->last_ms) / ROUGH_SHARE &&
+        shard->lag_paid_ms < now_ms + ROUGH_BURST_MS) {
+        shard->lag_paid_ms = (shard->lag_paid_ms > now_ms ? shard->lag_paid_ms : now_ms) + ROUGH_READ_MS;
+        return false;
+    }
+    end = part + 1 < p->index.parts + p->index.n ? part[1].base_offset : lag->high_watermark;
+    lag->time_ms =
+        part->last_ms - (int64_t)((double)span_ms * (double)(end - 1 - from) / (double)(end - part->base_offset));
+    return true;
+}
+
 void partition_lag_run(struct shard *shard, struct shard_op *op)
 {
     struct partition_lag *lag = container_of(op, struct partition_lag, op);
@@ -91,6 +117,10 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     }
     if (from == lag->log_start) {
         lag->time_ms = batch_index_oldest_ms(&p->index); /* without a read */
+        finish(lag, 0);
+        return;
+    }
+    if (lag->rough && estimate(shard, p, from, lag)) {
         finish(lag, 0);
         return;
     }

@@ -12,6 +12,7 @@ struct partition_lag {
     struct shard_op op;
     uint64_t group;
     int64_t offset;
+    bool rough; /* @time_ms may be estimated, to spare the disk */
     /* results */
     int error;
     int64_t log_start;

@@ -111,6 +111,10 @@ static void barrier_done(struct group_barrier *barrier, int status)
 static void proposal_done(struct group_proposal *proposal, int status)
 {
     struct partition_produce *produce = container_of(proposal, struct partition_produce, proposal);
+    struct partition *p = status == 0 ? partition_find(produce->op.shard, produce->group) : NULL;
+    if (p != NULL) {
+        p->produced_bytes += produce->size;
+    }
     produce->op.shard->stats.produced_batches += status == 0;
     produce->op.shard->stats.produced_bytes += status == 0 ? produce->size : 0;
     finish(produce, status);

@@ -47,6 +47,8 @@ struct partition {
     } readers_next[PARTITION_READERS];  /* where the last fetches ended: the next ones go on there */
     uint32_t readers_at;
     struct replay_rate growth;          /* of index.bytes */
+    uint64_t produced_bytes;            /* since the last sample (partition_look.h), ... */
+    uint64_t sampled_bytes;             /* ... and between the last two */
     struct partition_settings settings; /* zeroed: not known yet */
     struct once *once;                  /* NULL: its topic never had once.by */
     struct group_proposal retention_proposal;
@@ -92,6 +94,7 @@ struct shard {
     struct list dirty[REPLICA_KINDS]; /* struct replica: their waiting requests may be able to continue */
     struct list readers;              /* struct partition_fetch: they wait for their turn to read */
     uint64_t reading_bytes;
+    uint64_t lag_paid_ms; /* when the reads for rough lags no longer count against their rate */
     uint64_t asked_ms; /* the hub's: when it sent the loop what it knows of the nodes; 0: the loop has answered */
     struct env_hook hook; /* runs after the group host's: continues waiting requests */
     struct wal_recovery recovery;

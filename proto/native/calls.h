@@ -57,6 +57,10 @@
     X(COMMIT_TRANSACTION_OFFSETS, commit_transaction_offsets, 32, 1, 1)                                                \
     X(LIST_TRANSACTIONS, list_transactions, 33, 1, 1)                                                                  \
     X(CLUSTER_CONFIG, cluster_config, 34, 1, 1)                                                                        \
+    X(SEARCH, search, 46, 1, 1)                                                                                        \
+    X(SCAN, scan, 47, 1, 1)                                                                                            \
+    X(ACTIVITY, activity, 48, 1, 1)                                                                                    \
+    X(HISTORY, history, 49, 1, 1)                                                                                      \
     X(SURVEY, survey, 35, 1, 1)                                                                                        \
     X(REPORT, report, 36, 1, 1)                                                                                        \
     X(LIST_CLIENTS, list_clients, 50, 1, 1)

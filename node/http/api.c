@@ -1,0 +1,318 @@
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <microhttpd.h>
+
+#include "node/http/api_internal.h"
+#include "node/service/service_rights.h"
+#include "node/service/service_view.h"
+#include "proto/api/record_json.h"
+
+#define NAME_SIZE 32
+#define STALLS_MAX 12 /* about 3 s, in which a partition finds a new leader if it can */
+#define JSON_FLAGS (JSON_COMPACT | JSON_REAL_PRECISION(15))
+
+json_t *api_fail(struct api_call *c, int error, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(c->text, sizeof c->text, format, args);
+    va_end(args);
+    c->error = error;
+    return NULL;
+}
+
+/* ---- the request ---- */
+
+bool api_takes(const struct api_route *route, const char *name)
+{
+    for (const char *word = route->takes; word != NULL; word = strchr(word, ' ')) {
+        word += *word == ' ';
+        if (strcspn(word, " ") == strlen(name) && strncmp(word, name, strlen(name)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool path_fits(const char *pattern, const char *path)
+{
+    while (*pattern != '\0') {
+        if (*pattern == '{' && strcspn(path, "/") > 0) {
+            pattern += strcspn(pattern, "/");
+            path += strcspn(path, "/");
+        } else if (*pattern++ != *path++) {
+            return false;
+        }
+    }
+    return *path == '\0';
+}
+
+static bool may_set(struct api_call *c, const char *name)
+{
+    if (!api_takes(c->route, name)) {
+        api_fail(c, ERR_INVALID, "\"%.40s\" is not known here: " API_PREFIX "openapi.json lists the parameters", name);
+    }
+    return c->error == 0;
+}
+
+static void read_query(struct api_call *c, char *query, bool trusted)
+{
+    for (char *plus = query; plus != NULL && (plus = strchr(plus, '+')) != NULL;) {
+        *plus = ' ';
+    }
+    for (char *value; c->error == 0 && (value = strsep(&query, "&")) != NULL;) {
+        const char *name = strsep(&value, "=");
+        bool pages = c->route->paged && (strcmp(name, "skip") == 0 || strcmp(name, "limit") == 0);
+
+        if (name[0] != '\0' && (trusted || pages || may_set(c, name))) {
+            size_t size = value != NULL ? MHD_http_unescape(value) : strlen("true");
+            c->error =
+                message_read_text(pages ? &c->page : c->request, name, value != NULL ? value : "true", size, c->text);
+        }
+    }
+}
+
+/* Browsers drop the names "." and ".." from a path. So any name may have a ':' before it, which does not count. */
+static void read_path(struct api_call *c, char *path)
+{
+    const char *field = strchr(c->route->path, '{');
+    char name[NAME_SIZE];
+
+    if (field != NULL && c->error == 0) {
+        path += field - c->route->path;
+        path[strcspn(path, "/")] = '\0';
+        path += *path == ':';
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(field + 1, "}"), field + 1);
+        c->error = message_read_text(c->request, name, path, MHD_http_unescape(path), c->text);
+    }
+}
+
+static void read_body(struct api_call *c, const char *body, size_t size)
+{
+    json_error_t error = {.text = "it has more than 1 MiB"};
+    json_t *object = size <= API_BODY_MAX_BYTES ? json_loadb(body, size, JSON_ALLOW_NUL, &error) : NULL;
+    const char *name;
+    json_t *value;
+
+    if (!json_is_object(object)) {
+        api_fail(c, ERR_INVALID, "the body must be a JSON object: %s", object == NULL ? error.text : "it is a list");
+    }
+    json_object_foreach (object, name, value) {
+        (void)may_set(c, name);
+    }
+    c->error = c->error != 0 ? c->error : message_read_json(c->request, object, c->text);
+    json_decref(object);
+}
+
+static void read_target(struct api_call *c, const char *method, char *query)
+{
+    const struct api_route *route = api_routes;
+    char *path = strsep(&query, "?");
+    char fixed[ERRMSG_SIZE];
+
+    while (route->method != NULL && (strcmp(route->method, method) != 0 || !path_fits(route->path, path))) {
+        route++;
+    }
+    c->route = route;
+    if (route->method == NULL) {
+        api_fail(c, ERR_NOT_FOUND, "there is no such address, or not with this method: see " API_PREFIX "openapi.json");
+        return;
+    }
+    c->request = message_new(route->request);
+    c->error = c->request == NULL ? ERR_NOMEM : 0;
+    snprintf(fixed, sizeof fixed, "%s", route->fixed != NULL ? route->fixed : "");
+    read_query(c, fixed, true);
+    read_path(c, path);
+    read_query(c, query, false);
+}
+
+struct api_call *api_new(const char *method, const char *target, const char *body, size_t size)
+{
+    char *copy = strdup(target + strlen(API_PREFIX));
+    struct api_call *c = copy != NULL ? calloc(1, sizeof *c) : NULL;
+
+    if (c != NULL) {
+        c->total = -1;
+        cairn__native__activity_request__init(&c->page);
+        read_target(c, method, copy);
+    }
+    if (c != NULL && c->error == 0 && size > 0) {
+        read_body(c, body, size);
+    }
+    free(copy);
+    return c;
+}
+
+static void drop_parts(struct api_call *c)
+{
+    while (c->n_parts > 0) {
+        message_free(c->parts[--c->n_parts].answer);
+    }
+}
+
+void api_free(struct api_call *c)
+{
+    if (c != NULL) {
+        drop_parts(c);
+        message_free(c->request);
+        free(c);
+    }
+}
+
+/* ---- on the hub ---- */
+
+static void release(struct api_call *c)
+{
+    if (--c->pending == 0) {
+        c->done(c->data);
+    }
+}
+
+static void part_done(struct service_pass *part)
+{
+    release(part->data);
+}
+
+void api_ask(struct api_call *c, uint32_t node, uint16_t call, const void *request,
+             const ProtobufCMessageDescriptor *kind)
+{
+    if (c->n_parts == API_PARTS_MAX) {
+        api_fail(c, ERR_TOO_BIG, "the cluster has too many nodes for this request");
+        return;
+    }
+    c->parts[c->n_parts] =
+        (struct service_pass){.node = node, .call = call, .kind = kind, .done = part_done, .data = c};
+    c->pending++;
+    service_pass(c->service, c->ctx, &c->parts[c->n_parts++], request);
+}
+
+void api_run(struct api_call *c, struct service *s, const struct service_context *ctx, void (*done)(void *data),
+             void *data)
+{
+    c->service = s;
+    c->ctx = ctx;
+    c->done = done;
+    c->data = data;
+    c->pending = 1; /* answers may come inside the calls */
+    if (c->error == 0 && c->route->ask != NULL) {
+        c->route->ask(c);
+    } else if (c->error == 0) {
+        api_ask(c, service_self(s), c->route->call, c->request, c->route->response);
+    }
+    release(c);
+}
+
+/* ---- the answer ---- */
+
+static unsigned status_of(int error)
+{
+    switch (error) {
+    case ERR_AUTHENTICATION:
+        return MHD_HTTP_UNAUTHORIZED;
+    case ERR_NOT_FOUND:
+    case ERR_UNKNOWN_TOPIC:
+    case ERR_GROUP_NOT_FOUND:
+        return MHD_HTTP_NOT_FOUND;
+    case ERR_TOPIC_EXISTS:
+    case ERR_NON_EMPTY_GROUP:
+    case ERR_UNKNOWN_MEMBER:
+        return MHD_HTTP_CONFLICT;
+    default:
+        return service_is_refusal(error) ? MHD_HTTP_FORBIDDEN
+               : err_retriable(error)    ? MHD_HTTP_SERVICE_UNAVAILABLE
+                                         : MHD_HTTP_BAD_REQUEST;
+    }
+}
+
+static json_t *error_json(int error, const char *text)
+{
+    json_t *words = text[0] != '\0' ? json_string(text) : NULL; /* NULL also if it quotes bytes that are not UTF-8 */
+
+    return json_pack("{s:s, s:o}", "error", err_name(error), "text",
+                     words != NULL ? words : json_string(err_text(error)));
+}
+
+/* Takes over @json. */
+static struct api_answer answer_of(unsigned status, json_t *json, int64_t total)
+{
+    struct api_answer a = {status, "application/json", json_dumps(json, JSON_FLAGS), .total = total};
+
+    if (a.text != NULL) {
+        a.size = strlen(a.text) + 1;
+        a.text[a.size - 1] = '\n';
+    }
+    json_decref(json);
+    return a;
+}
+
+struct api_answer api_refusal(int error, const char *text)
+{
+    return answer_of(status_of(error), error_json(error, text), -1);
+}
+
+static void write_line(FILE *out, json_t *json)
+{
+    json_dumpf(json, out, JSON_FLAGS);
+    fputc('\n', out);
+    json_decref(json);
+}
+
+/* Write one step of a search, and make the request that of the next one. */
+static struct api_answer answer_lines(struct api_call *c)
+{
+    const Cairn__Native__SearchResponse *step = c->parts[0].answer;
+    const Cairn__Native__SearchProgress *p = step->progress;
+    Cairn__Native__SearchRequest *m = c->request;
+    struct api_answer a = {MHD_HTTP_OK, "application/x-ndjson", .total = -1};
+    FILE *out = open_memstream(&a.text, &a.size);
+    bool failed;
+
+    if (out == NULL) {
+        return a;
+    }
+    for (size_t i = 0; i < step->n_records; i++) {
+        record_json(out, m->topic, step->records[i]);
+    }
+    if (m->progress) {
+        write_line(out, json_pack("{s:o}", "progress", message_json(p)));
+    }
+    a.more = !p->done && (m->limit == 0 || m->limit > step->n_records);
+    m->limit -= m->limit > 0 ? (uint32_t)step->n_records : 0;
+    c->error = message_read_text(m, "cursor", p->cursor, strlen(p->cursor), c->text);
+    c->stalls = p->stalled && !m->follow ? c->stalls + 1 : 0;
+    if (c->stalls == STALLS_MAX) {
+        api_fail(c, ERR_LEADER_NOT_READY,
+                 "the search is not complete: %zu of the partitions cannot be read, such as partition %u",
+                 p->n_unreachable, p->unreachable[0]);
+    }
+    failed = ferror(out);
+    if (fclose(out) != 0 || failed) {
+        free(a.text);
+        a.text = NULL;
+    }
+    return a;
+}
+
+struct api_answer api_answer(struct api_call *c)
+{
+    struct api_answer a;
+    json_t *json = NULL;
+
+    if (c->error == 0 && c->parts[0].error != 0) {
+        api_fail(c, c->parts[0].error, "%s", c->parts[0].text);
+    }
+    if (c->error == 0 && c->route->lines) {
+        a = answer_lines(c);
+    } else {
+        if (c->error == 0) {
+            json = c->route->answer != NULL ? c->route->answer(c) : message_json(c->parts[0].answer);
+        }
+        a = json != NULL ? answer_of(MHD_HTTP_OK, json, c->total)
+                         : api_refusal(c->error != 0 ? c->error : ERR_NOMEM, c->text);
+    }
+    drop_parts(c);
+    return a;
+}

@@ -1,0 +1,246 @@
+/* Makes one document from the answers of the nodes. The library's thread. */
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/http/api_internal.h"
+#include "node/service/history.h"
+#include "proto/api/planner.h"
+
+static void *page(struct api_call *c, void *message, const char *list)
+{
+    c->total = (int64_t)message_page(message, list, c->page.skip, c->page.limit);
+    return message;
+}
+
+/* Whether every part has an answer, and no item of them an error. */
+static bool is_whole(struct api_call *c)
+{
+    for (const struct service_pass *p = c->parts; p < c->parts + c->n_parts && c->error == 0; p++) {
+        if (p->error != 0) {
+            api_fail(c, p->error, "%s", p->text);
+        } else {
+            c->error = message_first_error(p->answer);
+        }
+    }
+    return c->error == 0;
+}
+
+json_t *api_whole(struct api_call *c)
+{
+    return is_whole(c) ? message_json(c->parts[0].answer) : NULL;
+}
+
+/* ---- topics ---- */
+
+json_t *api_topics(struct api_call *c)
+{
+    return message_json(page(c, c->parts[0].answer, "topics"));
+}
+
+json_t *api_topic(struct api_call *c)
+{
+    Cairn__Native__TopicInfo *t = ((Cairn__Native__DescribeTopicResponse *)c->parts[0].answer)->topic;
+
+    c->error = (int)t->error;
+    return c->error == 0 ? message_json(page(c, t, "partitions")) : NULL;
+}
+
+static int by_partition(const void *a, const void *b)
+{
+    const Cairn__Native__ListOffsetsResult *x = a, *y = b;
+
+    return (int)x->partition - (int)y->partition;
+}
+
+json_t *api_offsets(struct api_call *c)
+{
+    bool ok = is_whole(c);
+
+    for (uint32_t i = 1; ok && i < c->n_parts; i++) {
+        ok = message_move(c->parts[0].answer, c->parts[i].answer, "partitions");
+    }
+    message_sort(c->parts[0].answer, "partitions", by_partition, false);
+    return ok ? message_json(c->parts[0].answer) : NULL;
+}
+
+/* ---- groups ---- */
+
+json_t *api_groups(struct api_call *c)
+{
+    void *all = message_new(c->route->response);
+    bool ok = all != NULL;
+    json_t *json;
+
+    for (uint32_t i = 0; ok && i < c->n_parts; i++) {
+        ok = merge_groups(all, c->parts[i].node, c->parts[i].answer);
+    }
+    json = ok ? message_json(page(c, all, "groups")) : NULL;
+    message_free(all);
+    return json;
+}
+
+/* It is the last part. NULL: the request has failed. */
+static Cairn__Native__GroupLagResponse *page_of_lag(struct api_call *c)
+{
+    Cairn__Native__GroupLagResponse *lag = c->parts[c->n_parts - 1].answer;
+
+    if (!is_whole(c) || lag->n_groups != 1) {
+        return NULL;
+    }
+    merge_sort_lag(lag->groups[0]);
+    page(c, lag->groups[0], "partitions");
+    return lag;
+}
+
+json_t *api_lag(struct api_call *c)
+{
+    const Cairn__Native__GroupLagResponse *lag = page_of_lag(c);
+
+    return lag != NULL ? message_json(lag->groups[0]) : NULL;
+}
+
+json_t *api_group(struct api_call *c)
+{
+    const Cairn__Native__DescribeGroupsResponse *described = c->parts[0].answer;
+    const Cairn__Native__GroupLagResponse *lag = page_of_lag(c);
+
+    return lag != NULL && described->n_groups == 1 ? document_group(described, lag) : NULL;
+}
+
+/* ---- surveys ---- */
+
+static bool merge_surveys(struct api_call *c)
+{
+    Cairn__Native__SurveyResponse *whole = c->parts[0].answer;
+    char why[2 * ERRMSG_SIZE];
+    bool ok = true;
+
+    merge_survey_begin(whole);
+    for (const struct service_pass *p = c->parts + 1; p < c->parts + c->n_parts; p++) {
+        snprintf(why, sizeof why, "Node %u could not be asked: %s", p->node, p->text);
+        for (size_t i = 0; ok && i < whole->n_nodes; i++) {
+            ok = whole->nodes[i]->node != p->node || merge_survey(whole, whole->nodes[i], p->answer, why);
+        }
+    }
+    return ok;
+}
+
+json_t *api_survey(struct api_call *c)
+{
+    return merge_surveys(c) ? message_json(page(c, c->parts[0].answer, "partitions")) : NULL;
+}
+
+json_t *api_check(struct api_call *c)
+{
+    return merge_surveys(c) ? document_check(c->parts[0].answer) : NULL;
+}
+
+json_t *api_plan(struct api_call *c)
+{
+    const Cairn__Native__SurveyResponse *whole = c->parts[0].answer;
+
+    if (whole->stale) {
+        return api_fail(c, ERR_LEADER_NOT_READY, "the metadata group has no quorum, so nothing can move");
+    }
+    return merge_surveys(c) ? document_plan(whole, PLAN_ALL, 0) : NULL;
+}
+
+/* ---- activity ---- */
+
+/* Both lists are sorted by name. They differ while a topic is created or deleted. */
+static void add_topics(Cairn__Native__ActivityResponse *all, const Cairn__Native__ActivityResponse *part)
+{
+    for (size_t i = 0, k = 0; i < all->n_topics && k < part->n_topics;) {
+        Cairn__Native__TopicActivity *t = all->topics[i];
+        const Cairn__Native__TopicActivity *more = part->topics[k];
+        int order = strcmp(t->name, more->name);
+
+        if (order == 0) {
+            t->measured += more->measured;
+            t->bytes += more->bytes;
+            t->records += more->records;
+            t->newest_ms = MAX(t->newest_ms, more->newest_ms);
+            t->bytes_per_s = MIN(t->bytes_per_s, more->bytes_per_s) < 0 ? -1 : t->bytes_per_s + more->bytes_per_s;
+        }
+        i += order <= 0;
+        k += order >= 0;
+    }
+}
+
+json_t *api_activity(struct api_call *c)
+{
+    const Cairn__Native__ActivityRequest *m = c->request;
+    Cairn__Native__ActivityResponse *all = c->parts[0].answer;
+
+    for (uint32_t i = 1; i < c->n_parts; i++) {
+        Cairn__Native__ActivityResponse *part = c->parts[i].answer;
+
+        all->nodes_silent += part == NULL || part->nodes_silent > 0;
+        if (part == NULL) {
+            continue;
+        }
+        add_topics(all, part);
+        all->total += m->of_groups ? part->total : 0;
+        if (!message_move(all, part, "groups")) {
+            return NULL;
+        }
+    }
+    for (size_t i = 0; i < all->n_topics; i++) {
+        Cairn__Native__TopicActivity *t = all->topics[i];
+        if (t->measured != t->partitions) {
+            t->bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
+        }
+    }
+    message_sort(all, "groups", service_by_lag, true);
+    message_page(all, "groups", m->skip, service_page_size(m));
+    return message_json(all);
+}
+
+/* ---- history ---- */
+
+static float value_of(const Cairn__Native__HistoryResponse *h, size_t series, size_t at)
+{
+    return h != NULL && series < h->n_series && at < h->series[series]->n_values ? h->series[series]->values[at] : NAN;
+}
+
+/* Only its coordinator knows a group. All other values need every node. */
+static void add_series(const struct api_call *c, size_t series, Cairn__Native__Series *s)
+{
+    bool is_rate = strcmp(s->figure, history_figure_names[HISTORY_WRITTEN]) == 0 ||
+                   strcmp(s->figure, history_figure_names[HISTORY_READ]) == 0;
+    uint32_t needed = !is_rate && s->name[0] != '\0' ? 1 : c->n_parts;
+
+    for (size_t at = 0; at < s->n_values; at++) {
+        uint32_t known = 0;
+        float all = 0;
+
+        for (uint32_t i = 0; i < c->n_parts; i++) {
+            float value = value_of(c->parts[i].answer, series, at);
+            if (!isnan(value)) {
+                all = is_rate ? all + value : MAX(all, value);
+                known++;
+            }
+        }
+        s->values[at] = known >= needed ? all : NAN;
+        s->partial[at] = known > 0 && known < needed ? all : NAN;
+        s->n_partial = isnan(s->partial[at]) ? s->n_partial : s->n_values;
+    }
+}
+
+json_t *api_history(struct api_call *c)
+{
+    Cairn__Native__HistoryResponse *all = c->parts[0].answer;
+
+    for (size_t i = 0; i < all->n_series; i++) {
+        Cairn__Native__Series *s = all->series[i];
+
+        s->partial = calloc(s->n_values, sizeof *s->partial);
+        if (s->partial == NULL) {
+            return NULL;
+        }
+        add_series(c, i, s);
+    }
+    return message_json(all);
+}

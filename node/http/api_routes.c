@@ -1,0 +1,77 @@
+/* The addresses of the API. A GET changes nothing, because its row does not take the fields that would. */
+#include "node/http/api_internal.h"
+#include "proto/native/queue.pb-c.h"
+
+#define KIND(name) &cairn__native__##name##__descriptor
+#define NATIVE(NAME, name) .call = CALL_##NAME, .request = KIND(name##_request), .response = KIND(name##_response)
+#define LONG "long_answer=true"
+#define PATIENT "timeout_ms=10000"
+#define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run"
+#define SEARCH_FIELDS                                                                                                  \
+    "key key_contains value_contains header field since_ms until_ms partition from_offset before_offset oldest_first " \
+    "follow uncommitted schema cut_bytes limit cursor progress"
+
+/* clang-format off */
+const struct api_route api_routes[] = {
+    {"GET", "openapi.json", "This description", NATIVE(HELLO, hello), .answer = api_describe, .shown = KIND(any_document)},
+
+    {"GET", "status", "The cluster as this node sees it", NATIVE(CLUSTER_STATUS, cluster_status)},
+    {"GET", "check", "What is wrong, and what to do", NATIVE(SURVEY, survey), .fixed = "findings=true",
+     .command = "cluster check", .ask = api_ask_survey, .answer = api_check, .shown = KIND(check_document)},
+    {"GET", "survey", "Disks, findings, and partitions with their moves", NATIVE(SURVEY, survey),
+     .takes = "findings moving partitions", .paged = true, .ask = api_ask_survey, .answer = api_survey},
+    {"GET", "history", "Rates, latency and lag of the last hour or day", NATIVE(HISTORY, history),
+     .takes = "topic group day points", .ask = api_ask_history, .answer = api_history},
+    {"GET", "activity/topics", "Topics with rate, size, retention and newest record", NATIVE(ACTIVITY, activity),
+     .takes = "name contains skip limit", .ask = api_ask_all, .answer = api_activity},
+    {"GET", "activity/groups", "Groups, the furthest behind first", NATIVE(ACTIVITY, activity), .fixed = "of_groups=true",
+     .takes = "name contains reads skip limit", .ask = api_ask_all, .answer = api_activity},
+
+    {"GET", "topics", "The topics", NATIVE(LIST_TOPICS, list_topics), .fixed = LONG, .command = "topic list",
+     .paged = true, .answer = api_topics},
+    {"POST", "topics", "Create a topic", NATIVE(CREATE_TOPIC, create_topic), .fixed = PATIENT,
+     .takes = "name partitions replication configs validate_only"},
+    {"GET", "topics/{name}", "A topic with its partitions", NATIVE(DESCRIBE_TOPIC, describe_topic), .fixed = LONG,
+     .command = "topic describe NAME", .paged = true, .answer = api_topic},
+    {"DELETE", "topics/{name}", "Delete a topic with its records", NATIVE(DELETE_TOPIC, delete_topic), .fixed = PATIENT},
+    {"POST", "topics/{name}/configs", "Change configs; an empty value resets one", NATIVE(ALTER_TOPIC, alter_topic),
+     .fixed = PATIENT, .takes = "configs"},
+    {"POST", "topics/{name}/partitions", "Raise the number of partitions", CALL_CREATE_PARTITIONS,
+     KIND(create_partitions_request), KIND(alter_topic_response), .fixed = PATIENT, .takes = "partitions"},
+    {"GET", "topics/{topic}/offsets", "The offset of a time in each partition", CALL_LIST_OFFSETS, KIND(offsets_question),
+     KIND(list_offsets_response), .takes = "timestamp_ms", .ask = api_ask_offsets, .answer = api_offsets},
+    {"GET", "topics/{topic}/records", "Search records, the newest first", NATIVE(SEARCH, search), .takes = SEARCH_FIELDS,
+     .command = "consume --topic NAME --newest-first", .lines = true},
+    {"POST", "topics/{topic}/search", "Search records, with a cursor that is too long for an address",
+     NATIVE(SEARCH, search), .takes = SEARCH_FIELDS, .lines = true},
+
+    {"GET", "groups", "The consumer groups", NATIVE(LIST_GROUPS, list_groups), .fixed = LONG, .command = "group list",
+     .paged = true, .ask = api_ask_all, .answer = api_groups},
+    {"GET", "groups/{groups}", "A group with its members and offsets", NATIVE(DESCRIBE_GROUPS, describe_groups),
+     .fixed = LONG, .command = "group describe NAME", .paged = true, .ask = api_ask_group, .answer = api_group,
+     .shown = KIND(group_document)},
+    {"DELETE", "groups/{groups}", "Delete a group that has no members", NATIVE(DELETE_GROUPS, delete_groups),
+     .ask = api_ask_coordinator, .answer = api_whole},
+    {"GET", "groups/{groups}/lag", "How far a group is behind", NATIVE(GROUP_LAG, group_lag), .fixed = LONG,
+     .command = "group lag NAME", .paged = true, .ask = api_ask_coordinator, .answer = api_lag, .shown = KIND(group_lag)},
+    {"POST", "groups/{group}/offsets", "Set offsets of a group that has no members", NATIVE(COMMIT_OFFSETS, commit_offsets),
+     .fixed = "generation=-1", .takes = "offsets", .ask = api_ask_coordinator},
+    {"POST", "groups/{group}/dead/list", "Some dead letters; go on from `next`", NATIVE(DEAD_LETTERS, dead_letters),
+     .takes = LETTER_FIELDS},
+    {"POST", "groups/{group}/dead/redrive", "Give them to the group again", NATIVE(DEAD_LETTERS, dead_letters),
+     .fixed = "action=1", .takes = LETTER_FIELDS},
+    {"POST", "groups/{group}/dead/discard", "Give them up", NATIVE(DEAD_LETTERS, dead_letters), .fixed = "action=2",
+     .takes = LETTER_FIELDS},
+
+    {"GET", "nodes", "The nodes", NATIVE(CHANGE_NODE, change_node), .fixed = "timeout_ms=3000", .command = "node list"},
+    {"GET", "nodes/{node}/drain", "What would happen if the node stopped", NATIVE(DRAIN_NODE, drain_node),
+     .fixed = "timeout_ms=3000"},
+    {"POST", "nodes/{node}/drain", "Let the node lead nothing", NATIVE(DRAIN_NODE, drain_node), .fixed = "change=1"},
+    {"DELETE", "nodes/{node}/drain", "Let the node lead again", NATIVE(DRAIN_NODE, drain_node), .fixed = "change=2"},
+    {"GET", "rebalance", "The moves that would make the nodes even", NATIVE(SURVEY, survey), .fixed = "partitions=true",
+     .command = "rebalance plan", .ask = api_ask_survey, .answer = api_plan, .shown = KIND(any_document)},
+    {"POST", "moves", "Begin moves, or only try them", NATIVE(MOVE_PARTITIONS, move_partitions), .fixed = PATIENT,
+     .takes = "goals trials"},
+    {0},
+};
+/* clang-format on */

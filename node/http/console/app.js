@@ -1,0 +1,68 @@
+// The frame around the pages, and the login.
+import {get, session, utf8} from './api.js'
+import {closeChange, paintChange} from './change.js'
+import {group, groups} from './groups.js'
+import {html, show} from './html.js'
+import {nodes} from './nodes.js'
+import {overview} from './overview.js'
+import {button, field, note} from './parts.js'
+import {schemas, subjectPage} from './schemas.js'
+import {topic} from './topic.js'
+import {topics} from './topics.js'
+import {isLoading, on, place, redraw, start} from './view.js'
+
+// [address, title, the list, one of its items]
+const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
+  ['nodes', 'Nodes', nodes], ['schemas', 'Schemas', schemas, subjectPage]]
+const main = document.querySelector('main')
+let shown, isChecking
+
+async function logIn({user, password}) {
+  session.user = user || 'with a token'
+  session.authorization = user ? 'Basic ' + btoa(String.fromCharCode(...utf8(`${user}:${password}`))) : 'Bearer ' + password
+  isChecking = true
+  session.refused = await get('status').then(() => null, error => error)
+  isChecking = false
+  redraw()
+}
+
+const login = () => html`<form class="login" data-submit="${on(logIn)}"><h1>Log in</h1>
+  <p class="soft">This cluster has users. You may do what its rules allow you. For a token, leave the user empty.</p>
+  <div class="fields">${field('User', 'user', '', html`autocomplete="username"`)}
+  ${field('Password or token', 'password', '', html`type="password" required autocomplete="current-password"`)}</div>
+  <div role="alert">${note(session.user && !isChecking && session.refused.message + '.', 'bad')}</div>
+  <button class="go apart">Log in</button></form>`
+
+const frame = current => html`<a class="logo" href="#/"><img src="icon.svg" width="20" height="20" alt="">Cairn</a>
+  <nav aria-label="Main">${PAGES.map(([address, title]) =>
+    html`<a href="#/${address}" ${title === current && html`aria-current="page"`}>${title}</a>`)}</nav>
+  <a class="sp soft" href="docs" target="_blank">Docs</a>
+  ${session.user && !session.refused && button(html`Log out <span class="wide">${session.user}</span>`, () => location.reload())}`
+
+function paint() {
+  const {path, q} = place(), [address, escaped = '', tab] = path.split('/')
+  const [, title, list, one] = PAGES.find(page => page[0] === address) ?? PAGES[0]
+  const id = escaped.replace(/[^\w.%~-]/g, encodeURIComponent) // a link from elsewhere must not steer our requests
+  const name = new URLSearchParams('n=' + id).get('n'), now = session.refused ? 'login' : '/' + path
+  const isNew = shown !== undefined && now !== shown
+  if (isNew) main.replaceChildren()
+  shown = now
+  document.title = `${name || title} · Cairn`
+  show(document.querySelector('header'), frame(title))
+  show(main, session.refused ? login() : one && id ? one({id, name, tab, q}) : list({q}))
+  main.setAttribute('aria-busy', isLoading())
+  paintChange()
+  if (isNew) {
+    closeChange()
+    scrollTo(0, 0)
+    ;(session.refused ? main.querySelector('input') : main).focus({preventScroll: true})
+  }
+}
+
+addEventListener('keydown', event => {
+  if (event.key === '/' && !event.target.matches('input, select') && main.querySelector('input')) {
+    event.preventDefault()
+    main.querySelector('input').focus()
+  }
+})
+start(paint)

@@ -1,0 +1,65 @@
+// Every change goes through this dialog. It shows what will happen, and then does exactly that.
+import {html, show} from './html.js'
+import {button, facts, field, note} from './parts.js'
+import {draw, on, redraw, refresh, toast} from './view.js'
+
+const TYPING_MS = 300
+const dialog = document.querySelector('dialog')
+let current = null
+
+// preview(values) returns {facts, command, run}, and perhaps `warning`, `obstacle`, or `confirm`: the name that must be
+// typed, because data would be lost. run() returns a sentence that says what was done.
+export function change({title, verb, values = {}, fields = () => '', preview}) {
+  current = {title, verb, values, fields, preview}
+  dialog.replaceChildren()
+  draw()
+  dialog.showModal()
+  look(current)
+}
+
+async function look(c) {
+  const {values} = c
+  const plan = await c.preview(values).catch(error => ({obstacle: error.message + '.'}))
+  if (values === c.values) c.plan = plan
+  redraw()
+}
+
+function edit(c, {typed, ...values}) {
+  c.typed = typed
+  if (Object.keys(values).some(name => values[name] !== String(c.values[name] ?? ''))) {
+    clearTimeout(c.timer)
+    Object.assign(c, {values, plan: null, typed: null, error: null, timer: setTimeout(look, TYPING_MS, c)})
+  }
+}
+
+const isReady = ({plan, running, typed}) => plan?.run && !plan.obstacle && !running && (!plan.confirm || typed === plan.confirm)
+
+async function run(c) {
+  if (!isReady(c)) return
+  c.running = true
+  try {
+    toast(await c.plan.run())
+    if (c === current) dialog.close()
+  } catch (error) {
+    Object.assign(c, {running: false, plan: null, typed: null, error: error.message + '.'})
+    if (!dialog.open) toast(c.error)
+    look(c)
+  }
+  refresh()
+  redraw()
+}
+
+const outlook = plan => html`${plan.facts && facts(plan.facts)}${note(plan.obstacle || plan.warning)}
+  ${plan.command && html`<p class="apart soft">The same in a terminal: <code>${plan.command}</code></p>`}`
+
+export function paintChange() {
+  const c = current, plan = c?.plan
+  show(dialog, c && html`<form data-input="${on(values => edit(c, values))}" data-submit="${on(() => run(c))}">
+    <h2 id="change-title">${c.title}</h2><div class="fields">${c.fields(c.values)}</div>
+    <div aria-live="polite">${plan ? outlook(plan) : html`<p class="apart soft">Finding out what would happen…</p>`}${note(c.error, 'bad')}</div>
+    <div class="apart">${plan?.confirm && !plan.obstacle && field(html`<span>To go on, type <b>${plan.confirm}</b></span>`, 'typed')}</div>
+    <div class="row">${button(c.running ? 'Close' : 'Cancel', () => dialog.close(), 'sp')}
+      <button class="go ${plan?.confirm && 'risk'}" ${!isReady(c) && 'disabled'}>${c.running ? 'Working…' : c.verb}</button></div></form>`)
+}
+
+export const closeChange = () => dialog.close()

@@ -1,0 +1,114 @@
+// The records of a topic that a group has given up on, with redrive and discard.
+import {post, textOf} from './api.js'
+import {change} from './change.js'
+import {count, many, sum, time, word, zone} from './format.js'
+import {html} from './html.js'
+import {PAGE, actions, bones, button, empty, field, loaded, note, same, table} from './parts.js'
+import {brief} from './record.js'
+import {keep, linkWith, on, redraw, use} from './view.js'
+
+const PREFIX = 'dlq.' // of the topics that have them, unless a group names another
+
+const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more})
+const command = (verb, {group, ...filter}) => [`cairn dead ${verb} ${word(group)}`,
+  ...Object.entries(filter).map(([name, value]) => value && `--${name} ${word(value)}`)].filter(Boolean).join(' ')
+
+// The letters that match now, as one range for each partition. Those that come after the preview are left alone.
+async function rangesOf(filter, verb) {
+  const ranges = new Map()
+  for (let from = {}; from;) {
+    const {letters, next} = await ask(filter, verb, {from, dry_run: true})
+    for (const {partition, offset} of letters) {
+      const range = ranges.get(partition) ?? {partition, offset, letters: 0}
+      ranges.set(partition, {...range, end_offset: offset + 1, letters: range.letters + 1})
+    }
+    from = next
+  }
+  return [...ranges.values()]
+}
+
+const settle = (verb, filter, one) => change({
+  title: `${verb} ${one ? 'a dead letter' : 'dead letters'} of ${filter.group}`,
+  verb,
+  async preview() {
+    const action = verb.toLowerCase(), discards = action === 'discard'
+    const ranges = one ? [{partition: one.partition, offset: one.offset, end_offset: one.offset + 1, letters: 1}] : await rangesOf(filter, action)
+    return {
+      facts: [[discards ? 'Never processed' : 'Read again', many(sum(ranges, r => r.letters), 'record')],
+        ['Affected', `Only the group ${filter.group}${discards ? '' : `, which reads them from ${filter.group}.retry`}`]],
+      obstacle: !ranges.length && 'No letter is left for that.',
+      confirm: discards && filter.group,
+      command: command(action, one ? {group: filter.group, letter: `${one.partition}/${one.offset}`} : filter),
+      async run() {
+        let done = 0
+        for (const {letters: _, ...range} of ranges) {
+          for (let from = range; from?.partition === range.partition;) {
+            const {letters, next} = await ask(filter, action, {from})
+            done += letters.length
+            from = next
+          }
+        }
+        return `${discards ? 'Discarded' : 'Sent again'}: ${many(done, 'letter')}.`
+      },
+    }
+  },
+})
+
+// Like a search, the list goes on until it has a page, or has seen all letters.
+class Letters {
+  constructor(filter) {
+    this.filter = filter
+    this.ask()
+  }
+
+  async ask(from = {}) {
+    const run = this.run = {}, found = []
+    Object.assign(this, {loading: true, error: null})
+    try {
+      while (from && found.length < PAGE && run === this.run) {
+        const {letters, next} = await ask(this.filter, 'list', {from, max_letters: PAGE - found.length, max_value_bytes: 200})
+        found.push(...letters)
+        from = next
+      }
+    } catch (error) {
+      this.error = error.code !== 'NOT_FOUND' && error
+    }
+    if (run === this.run) Object.assign(this, {found, next: from, loading: false})
+    redraw()
+  }
+
+  stop() { this.run = null }
+}
+
+function list(filter) {
+  const state = keep('dead ' + JSON.stringify(filter), () => new Letters(filter)), {found, next, error} = state
+  if (error) return note(error.message + '.', 'bad')
+  if (!found?.length) return state.loading ? bones : empty('No dead letters', `None of this topic waits here for the group ${filter.group}.`)
+  return html`<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, the oldest first.${next && ' More may follow.'}</p>
+    ${next && button('Next', () => state.ask(next))}${button('Redrive all…', () => settle('Redrive', filter), 'sp go')}
+    ${button('Discard all…', () => settle('Discard', filter))}</div>${table('Dead letters', [
+      [`Last failure, ${zone}`, 'mono wide', l => time(l.last_failure_ms)],
+      ['Original', 'mono', l => html`<a href="#/topics/${encodeURIComponent(filter.topic)}?partition=${l.original_partition}&from_offset=${
+        l.original_offset}&oldest_first=true">${l.original_partition}/${l.original_offset}</a>`],
+      ['Attempts', 'n wide', l => count(l.attempts)],
+      ['Reason', '', l => textOf(l, 'reason')],
+      ['Key', 'mono key wide', l => brief(l, 'key')],
+      ['Value', 'mono rest wide', l => brief(l.value_size < 0 ? {value: null} : l, 'value')],
+      actions(l => button('Redrive…', () => settle('Redrive', filter, l))),
+    ], found)}`
+}
+
+export function deadLetters({id, name, q}) {
+  const owners = use(`activity/topics?contains=${PREFIX}&limit=200`), readers = use(`activity/groups?reads=${id}&limit=200`)
+  const reading = readers.data?.groups.map(g => g.name) ?? []
+  const owning = owners.data?.topics.filter(t => t.name.startsWith(PREFIX)).map(t => t.name.slice(PREFIX.length)) ?? []
+  const groups = [...owning.filter(g => reading.includes(g)), ...owning.filter(g => !reading.includes(g))]
+  const filter = {group: q.group ?? groups[0], topic: name, reason: q.reason, key: q.key}
+  return html`<form data-submit="${on(values => { location.hash = linkWith(values) })}"><div class="fields">
+    ${field('Group', 'group', filter.group)}${field('Reason contains', 'reason', q.reason)}${field('Key is', 'key', q.key)}</div>
+    <div class="row apart"><button>Show</button>${groups.length > 1 && html`<span class="soft">Groups that keep dead letters:</span>${
+      groups.slice(0, 12).map(group => html`<a href="${linkWith({group})}">${group}</a>`)}`}</div></form>
+    ${loaded(owners, () => filter.group ? list(filter)
+      : empty('No group keeps dead letters', 'To let the nodes retry what fails in a group:', 'cairn group retries billing on'))}
+    ${same(command('list', {...filter, group: filter.group ?? 'GROUP'}))}`
+}

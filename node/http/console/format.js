@@ -1,0 +1,41 @@
+// Figures for people. What is not known is "not known", never 0. Times are times, never "2 hours ago".
+import {html} from './html.js'
+
+export const unknown = html`<span class="soft">not known</span>`
+const known = format => value => value == null ? unknown : format(value)
+const short = n => String(n >= 100 ? Math.round(n) : +n.toFixed(1))
+
+function scaled(n) {
+  const step = Math.max(0, Math.min(5, Math.floor(Math.log10(n / 0.9995) / 3)))
+  return `${short(n / 1000 ** step)}\xa0${['B', 'kB', 'MB', 'GB', 'TB', 'PB'][step]}`
+}
+
+export const plain = known(String)
+export const count = known(n => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ','))
+export const bytes = known(scaled)
+export const rate = known(n => scaled(n) + '/s')
+export const seconds = known(s => s < 120 ? `${short(s)} s` : s < 7200 ? `${short(s / 60)} min`
+  : s < 172800 ? `${short(s / 3600)} h` : `${short(s / 86400)} days`)
+export const many = (n, thing) => `${count(n)} ${thing}${n === 1 ? '' : 's'}`
+export const sum = (items, of) => items.reduce((all, item) => all + of(item), 0)
+
+export const zone = 'UTC' + new Date().toTimeString().slice(12, 17).replace('+0000', '').replace(/\d\d$/, ':$&')
+export const exactTime = known(ms => ms < 0 ? 'no time'
+  : new Date(ms - new Date(ms).getTimezoneOffset() * 60000).toJSON()?.replace('T', ' ').slice(0, -1) ?? String(ms))
+export const time = known(ms => exactTime(ms).slice(0, 19))
+export const clock = ms => exactTime(ms).slice(11, 16)
+
+// A word of a command, safe to paste into a shell.
+export const word = text => /^[\w.:=,/@+-]+$/.test(text) ? text : `'${String(text).replaceAll("'", "'\\''")}'`
+
+// Indents JSON without parsing its numbers, which would round the large ones. Other text stays as it is.
+export function pretty(text) {
+  let depth = 0
+  const line = () => '\n' + '  '.repeat(Math.min(depth, 16))
+  try { JSON.parse(text) } catch { return text }
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, token => {
+    if (token === '{' || token === '[') return depth++, token + line()
+    if (token === '}' || token === ']') return depth--, line() + token
+    return token === ',' ? ',' + line() : token === ':' ? ': ' : token.trim()
+  })
+}

@@ -1,0 +1,94 @@
+// Nodes with their disks and leaders; drain and rebalance.
+import {get, post, remove} from './api.js'
+import {change} from './change.js'
+import {bar} from './chart.js'
+import {bytes, count, many, seconds, unknown} from './format.js'
+import {html} from './html.js'
+import {actions, button, dot, head, loaded, none, note, pager, paging, same, table} from './parts.js'
+import {use} from './view.js'
+
+const DISK_WARNS = 0.8
+const MOVES_AT_ONCE = 500
+
+export const useSurvey = (more = '') => use(`survey?moving=true&${paging()}&${more}`)
+export const stateOf = n => !n.alive ? dot('error', 'down') : n.leaving ? dot('warning', 'leaving')
+  : n.drained ? dot('warning', 'drained') : dot('ok', 'alive')
+
+export function diskOf(survey, {node}) {
+  const n = survey.data?.nodes.find(n => n.node === node), share = n?.log_bytes / n?.log_bytes_max
+  return {share, warns: share >= DISK_WARNS, text: n?.answered ? `${bytes(n.log_bytes)} of ${bytes(n.log_bytes_max)}` : unknown}
+}
+
+export const moves = ({data, total}) => html`<div>${total > 0 && html`<h2>What moves</h2>${table('Moves', [
+  ['Partition', '', p => `${p.topic}/${p.partition}`],
+  ['From', '', p => p.origin.join(', ')],
+  ['To', '', p => p.replicas.join(', ')],
+  ['State', 'rest', p => p.why ? dot('warning', p.why) : p.move],
+  ['Left', 'n', p => bytes(p.led ? p.left_bytes : null)],
+  ['Time left', 'n wide', p => seconds(p.bytes_per_s ? p.left_bytes / p.bytes_per_s : null)],
+], data.partitions)}${pager(total)}`}</div>`
+
+const drain = ({node, drained}) => change({
+  title: drained ? `Let node ${node} lead again` : `Drain node ${node}`,
+  verb: drained ? 'Undrain' : 'Drain',
+  async preview() {
+    const path = `nodes/${node}/drain`, d = await get(path)
+    return {
+      facts: [['Leaders', drained ? 'Those that prefer it return by themselves' : `${count(d.leading)} go to other nodes`],
+        ['Bytes moved', `None: it keeps its ${many(d.replicas, 'replica')}`],
+        ['Clients', 'They turn to the new leaders by themselves'],
+        !drained && ['If it then stops', d.stopping + d.single ? `${many(d.stopping + d.single, 'partition')} stop too` : 'All partitions go on']],
+      warning: !drained && d.stopping + d.single > 0 && `These need this node: ${d.names.join(' ')}${d.single_names}`,
+      command: `cairn node ${drained ? 'undrain' : 'drain'} ${node}`,
+      run: () => (drained ? remove : post)(path).then(() => `Node ${node} ${drained ? 'may lead again' : 'hands over what it leads'}.`),
+    }
+  },
+})
+
+// A partition that has changed since the plan was shown stays where it is.
+async function begin(moves) {
+  const goals = moves.map(m => ({topic: m.topic, partition: m.partition, nodes: m.to, if_group: m.id, if_revision: m.revision}))
+  const refused = []
+  while (goals.length) refused.push(...(await post('moves', {goals: goals.splice(0, MOVES_AT_ONCE)})).results.filter(r => r.error))
+  if (refused.length) throw new Error(`${count(refused.length)} of ${many(moves.length, 'move')} did not begin: ${refused[0].text}`)
+  return `Begun: ${many(moves.length, 'move')}.`
+}
+
+const rebalance = () => change({
+  title: 'Make the nodes even',
+  verb: 'Begin the moves',
+  async preview() {
+    const plan = await get('rebalance'), topics = [...new Set(plan.moves.map(m => m.topic))]
+    const leftOut = plan.left_out > 0 && `Left out, because they move or lack a replica: ${many(plan.left_out, 'partition')}.`
+    return {
+      facts: [['Moves', count(plan.moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in about ${seconds(plan.seconds)}`],
+        topics.length && ['Topics', topics.slice(0, 8).join(', ') + (topics.length > 8 ? ` and ${topics.length - 8} more` : '')],
+        ...plan.nodes.map(({node, before: a, after: b}) => [`Node ${node}`,
+          `${a.replicas} → ${b.replicas} replicas, ${a.leaders} → ${b.leaders} leaders, ${bytes(a.bytes)} → ${bytes(b.bytes)}`])],
+      obstacle: !plan.moves.length && `No move would make them more even. ${leftOut || ''}`,
+      warning: leftOut,
+      command: 'cairn rebalance apply',
+      run: () => begin(plan.moves),
+    }
+  },
+})
+
+export function nodes() {
+  const list = use('nodes'), survey = useSurvey()
+  const sentence = all => `${all.filter(n => n.alive).length} of ${many(all.length, 'node')} alive.` +
+    (!survey.data ? '' : survey.total ? ` On the move: ${many(survey.total, 'partition')}.` : ' Nothing moves.')
+  return html`${head('Nodes', list, sentence, button('Rebalance…', rebalance))}
+    ${note(survey.data?.stale && 'No majority of the nodes answers. This list may be old, and nothing can be changed.', 'bad')}
+    <div class="apart">${loaded(list, all => table('Nodes', [
+      ['Node', '', n => html`<b>${n.node}</b>`],
+      ['State', '', stateOf],
+      ['Address', 'mono wide', n => n.address],
+      ['Rack', 'wide', n => n.rack || none('none')],
+      ['Leads', 'n', n => count(n.leaders)],
+      ['Replicas', 'n wide', n => count(n.replicas)],
+      ['Disk', 'n', n => diskOf(survey, n).text],
+      ['Used', 'wide', n => bar(diskOf(survey, n).share, diskOf(survey, n).warns)],
+      ['Version', 'n wide', n => n.version],
+      actions(n => button(html`${n.drained ? 'Undrain' : 'Drain'}<span class="unseen"> node ${n.node}</span>…`, () => drain(n))),
+    ], all))}</div>${moves(survey)}${same('cairn node list')}`
+}

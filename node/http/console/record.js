@@ -1,0 +1,71 @@
+// One record: its readable form, and beside it the bytes as they are.
+import {bytesOf, hex, search, textOf} from './api.js'
+import {bytes, count, exactTime, pretty, zone} from './format.js'
+import {html} from './html.js'
+import {bones, button, facts, none, note} from './parts.js'
+import {save} from './search.js'
+import {keep, redraw, toast} from './view.js'
+
+const TEXT_BYTES = 32768 // of a longer value, the page shows so much
+const DUMP_BYTES = 1024
+const HEADERS_MAX = 100
+
+export const brief = (item, name) => item[name] === null ? none('null') : item[name] === '' ? none('empty')
+  : item[name]?.replaceAll('\n', '↵') ?? html`${none('not UTF-8')} ${Array.from(bytesOf(item, name).slice(0, 64), hex).join(' ')}`
+
+async function read({topic, partition, offset}, how) {
+  let line
+  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, ...how}, null, lines => { line ??= lines[0] })
+  if (!line) throw new Error('Retention or compaction has removed this record')
+  return JSON.parse(line)
+}
+
+function dump(all) {
+  const lines = []
+  for (let at = 0; at < Math.min(all.length, DUMP_BYTES); at += 8) {
+    const row = [...all.slice(at, at + 8)], letters = row.map(b => b >= 32 && b < 127 ? String.fromCharCode(b) : '·')
+    lines.push(`${at.toString(16).padStart(4, '0')}  ${row.map(hex).join(' ').padEnd(23)}  ${letters.join('')}`)
+  }
+  return lines.join('\n')
+}
+
+function side(title, name, {raw, readable}) {
+  const all = bytesOf(raw, name), size = raw.cut?.[name + '_bytes'] ?? all?.length
+  if (!all?.length) return html`<h3>${title}</h3><p class="mono">${brief(raw, name)}</p>`
+  const remarks = [bytes(size), readable[name] == null ? 'not UTF-8' : readable[name] !== raw[name] && 'read with its schema',
+    readable.cut?.[name + '_bytes'] > TEXT_BYTES && `the first ${bytes(TEXT_BYTES)} are shown`]
+  return html`<h3>${title} ${none(remarks.filter(Boolean).join(', '))}</h3><pre tabindex="0">${pretty(textOf(readable, name))}</pre>
+    <details ${name === 'value' && 'open'}><summary>${size > DUMP_BYTES ? `Its first ${count(DUMP_BYTES)} bytes` : 'Its bytes'}</summary>
+    <pre tabindex="0" class="soft">${dump(all)}</pre></details>`
+}
+
+function headers({headers = [], cut}) {
+  const shown = headers.slice(0, HEADERS_MAX), more = (cut?.headers ?? headers.length) - shown.length
+  return shown.length + more > 0 && html`<h3>Headers</h3>
+    <div class="mono">${shown.length > 0 && facts(shown.map(h => [brief(h, 'key'), brief(h, 'value')]))}</div>
+    ${more > 0 && none(`${count(more)} are not shown. An export has them.`)}`
+}
+
+async function copy(row) {
+  await navigator.clipboard.writeText(textOf(await read(row, {schema: true}), 'value'))
+  toast('Copied the value.')
+}
+const download = async row => save(`${row.topic}-${row.partition}-${row.offset}.bin`, [bytesOf(await read(row), 'value') ?? ''])
+
+function load(row) {
+  const state = {loading: true}
+  Promise.all([false, true].map(schema => read(row, {schema, cut_bytes: TEXT_BYTES})))
+    .then(([raw, readable]) => ({raw, readable}), error => ({error}))
+    .then(result => redraw(Object.assign(state, result, {loading: false})))
+  return state
+}
+
+export function record(row, close) {
+  const state = keep(`record ${row.topic} ${row.partition} ${row.offset}`, () => load(row))
+  const attempt = action => () => action(row).catch(error => toast(error.message + '.'))
+  return html`<section class="panel pad" tabindex="-1" aria-label="Record"><h2>Partition ${row.partition}, offset ${row.offset}</h2>
+    <p class="soft">${exactTime(row.timestamp_ms)} ${zone}</p>
+    <div class="row apart">${button('Copy the value', attempt(copy))}${button('Save its bytes', attempt(download))}${button('Close', close, 'sp')}</div>
+    ${note(state.error?.message, 'bad')}
+    ${state.raw ? [side('Key', 'key', state), headers(state.raw), side('Value', 'value', state)] : state.loading && bones}</section>`
+}

@@ -1,0 +1,91 @@
+// The records of a topic. The conditions stand in the address, so a search can be sent to somebody.
+import {query} from './api.js'
+import {count, exactTime, many, time, word, zone} from './format.js'
+import {html} from './html.js'
+import {bones, button, empty, field, note, same, table, toggle} from './parts.js'
+import {brief, record} from './record.js'
+import {Export, Search} from './search.js'
+import {draw, keep, linkWith, on} from './view.js'
+
+const TIME = html`type="datetime-local" step="1"`, NUMBER = html`type="number" min="0"`
+// [field of the request, label, option of the command, attributes]. The first three are always in sight.
+const CONDITIONS = [['key', 'Key is', 'key'], ['value_contains', 'Value contains', 'value-contains'],
+  ['field', 'JSON field', 'field', html`placeholder="amount&gt;100"`], ['key_contains', 'Key contains', 'key-contains'],
+  ['header', 'Header', 'header', html`placeholder="name=value"`], ['since_ms', `Since, ${zone}`, 'since', TIME],
+  ['until_ms', `Until, ${zone}`, 'until', TIME], ['partition', 'Partition', 'partition', NUMBER],
+  ['from_offset', 'From offset', 'from', NUMBER], ['before_offset', 'Before offset', 'before', html`type="number" min="1"`]]
+let round = 0 // pressing Search begins anew, also with the same conditions
+
+const command = (name, q) => [`cairn consume --topic ${word(name)} --schema`,
+  ...CONDITIONS.map(([key, , option, kind]) => q[key] && `--${option} ${word(kind === TIME ? new Date(+q[key]).toJSON() : q[key])}`),
+  q.follow ? '--follow' : !q.oldest_first && '--newest-first'].filter(Boolean).join(' ')
+
+function submit(values) {
+  for (const key of ['since_ms', 'until_ms']) values[key] &&= Math.max(1, +new Date(values[key]))
+  round++
+  location.hash = linkWith(values)
+}
+
+function form(q, exportAll) {
+  const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? time(+q[key]).replace(' ', 'T') : q[key], kind)
+  const flip = (text, key) => toggle(text, q[key], () => { location.hash = linkWith({follow: null, oldest_first: null, [key]: q[key] ? null : true}) })
+  const more = CONDITIONS.slice(3)
+  return html`<form role="search" data-submit="${on(submit)}"><div class="fields">${CONDITIONS.slice(0, 3).map(input)}</div>
+    <details ${more.some(([key]) => q[key]) && 'open'}><summary>Header, time, partition, offset</summary><div class="fields">${more.map(input)}</div></details>
+    <div class="row apart"><button class="go">Search</button>${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
+      ${button('Export', exportAll, 'sp')}</div></form>`
+}
+
+function howFar({progress: p, request, running, found, rows}, verb) {
+  if (!p) return running ? 'Looking…' : 'Nothing was looked through.'
+  const reach = p.time_ms == null ? '' : `, ${request.oldest_first || request.follow ? 'up' : 'back'} to ${time(p.time_ms)}`
+  const records = many(p.total, request.follow ? 'new record' : 'record') + (p.unreachable.length ? ' in reach' : '')
+  return html`<b>${count(found)} ${verb}${found > rows?.length && `, the last ${rows.length} shown`}.</b>
+    Looked through ${p.done ? 'all' : count(p.looked) + ' of'} ${records}${reach}${p.key_partition && ", so far in the key's own partition"}.`
+}
+
+const goOn = run => !run.progress?.done && (run.running ? button('Stop', () => run.stop()) : button('Look further', () => run.go()))
+
+function status(run, verb) {
+  const lost = run.progress?.unreachable ?? []
+  return html`<div class="row apart progress"><p role="status" aria-busy="${String(!!run.running)}">${howFar(run, verb)}</p>${goOn(run)}</div>
+    ${note(lost.length ? `Not looked through, because no leader answers: ${many(lost.length, 'partition')} (${lost.slice(0, 12).join(', ')}).`
+      : run.error && run.error.message + '.', 'bad')}`
+}
+
+function choose(search, row) {
+  const from = document.querySelector('tr.on button')
+  search.chosen = row
+  draw()
+  ;(row ? document.querySelector('.two > section') : from)?.focus()
+}
+
+function results(search, name) {
+  const {shown, chosen, progress} = search
+  if (!shown.length) {
+    return search.loading ? bones : progress?.done && (search.hasConditions ? empty('No record matches', 'Every record that could match was looked at.')
+      : empty('No records yet', 'To write one:', `echo hello | cairn produce --topic ${word(name)}`))
+  }
+  return html`<div class="${chosen && 'two'}">${table('Records', [
+    [`Time, ${zone}`, 'mono', r => html`<button type="button" class="plain"><span class="wide">${
+      exactTime(r.timestamp_ms).slice(0, -12)}</span>${exactTime(r.timestamp_ms).slice(-12)}</button>`],
+    ['Partition', 'n mono wide', r => r.partition],
+    ['Offset', 'n mono wide', r => r.offset],
+    ['Key', 'mono key', r => brief(r, 'key')],
+    ['Value', 'mono rest', r => brief(r, 'value')],
+  ], shown, r => html`class="${r === chosen && 'on'}" data-click="${on(() => choose(search, r))}"`)}
+  ${chosen && record(chosen, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
+}
+
+export function records({id, name, q}) {
+  const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
+  const request = {...Object.fromEntries(given), schema: true, oldest_first: !!q.oldest_first}, key = `${id} ${query(q)} ${round}`
+  const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow), {hasConditions: given.length > 0}))
+  const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
+    const run = new Export(id, request)
+    run.go()
+    return run
+  })
+  return html`${form(q, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
+    ${status(search, 'found')}<div>${results(search, name)}</div>${same(command(name, q))}`
+}

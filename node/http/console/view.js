@@ -1,0 +1,94 @@
+// A page is a function that returns markup. It runs again whenever something that it uses has changed.
+import {page, query} from './api.js'
+
+export const EVERY_MS = 2000
+const ANSWER_MS = 15000
+
+const used = new Map()
+let actions = [], painter, due = false
+
+export function redraw() {
+  if (!due) requestAnimationFrame(draw)
+  due = true
+}
+
+export function draw() {
+  due = false
+  actions = []
+  used.forEach(entry => { entry.shown = false })
+  painter()
+  for (const [key, entry] of used) {
+    if (!entry.shown) {
+      entry.value.stop?.()
+      used.delete(key)
+    }
+  }
+}
+
+// State that lives as long as the page shows it. Then its stop() is called.
+export function keep(key, make) {
+  if (!used.has(key)) used.set(key, {value: make()})
+  used.get(key).shown = true
+  return used.get(key).value
+}
+
+// An answer of the API that is asked for again and again. After an error it keeps its last data.
+class Answer {
+  constructor(path, every, body) {
+    Object.assign(this, {path, every, body})
+    this.ask()
+  }
+
+  async ask() {
+    this.stop()
+    if (document.hidden) return
+    const asking = this.asking = new AbortController()
+    this.timer = setTimeout(() => asking.abort(), ANSWER_MS)
+    const result = await page(this.path, this.body, asking.signal).then(r => ({...r, error: null, at: Date.now()}), error => ({error}))
+    if (asking !== this.asking) return
+    clearTimeout(this.timer)
+    Object.assign(this, result, {asking: null, timer: setTimeout(() => this.ask(), result.error ? EVERY_MS : this.every)})
+    redraw()
+  }
+
+  stop() {
+    clearTimeout(this.timer)
+    this.asking?.abort()
+    this.asking = null
+  }
+}
+
+export const use = (path, every = EVERY_MS, body) => keep(path + JSON.stringify(body), () => new Answer(path, every, body))
+export const refresh = () => used.forEach(entry => entry.value.ask?.())
+export const isLoading = () => [...used.values()].some(({value, shown}) =>
+  shown && (value instanceof Answer ? !value.data && !value.error : value.loading))
+
+// For the attributes data-click, data-input and data-submit. The action gets the values of its form.
+export const on = action => actions.push(action) - 1
+
+// The address is #/PAGE/NAME/TAB?PARAMETERS.
+export function place() {
+  const [path, parameters] = location.hash.slice(2).split('?')
+  return {path, q: Object.fromEntries(new URLSearchParams(parameters))}
+}
+export const linkWith = changes => `#/${place().path}?${query({...place().q, ...changes})}`
+
+// It stays until the next click, so that nobody misses it.
+export const toast = text => { document.querySelector('.toast').textContent = text }
+
+export function start(paint) {
+  painter = paint
+  for (const type of ['click', 'input', 'submit']) {
+    document.addEventListener(type, event => {
+      const element = event.target.closest(`[data-${type}]`), form = element?.closest('form')
+      if (type === 'click') toast('')
+      if (!element) return
+      if (type === 'submit') event.preventDefault()
+      actions[element.dataset[type]](form ? Object.fromEntries(new FormData(form)) : {})
+      draw()
+    })
+  }
+  document.addEventListener('visibilitychange', refresh)
+  addEventListener('hashchange', draw)
+  draw()
+}

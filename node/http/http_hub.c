@@ -1,0 +1,282 @@
+/* The hub's part of a request. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/http/http_internal.h"
+#include "node/http/metrics.h"
+#include "node/service/service_console.h"
+#include "node/service/service_drain.h"
+#include "node/service/service_view.h"
+
+#define READY_TIMEOUT_MS 2000u
+
+/* Asks whether this node is ready. It may outlive nothing: the node waits for its answer. */
+struct http_check {
+    struct service_drain drain;
+    struct http_request *request;
+};
+
+/* Collects one answer on the hub. If the node closes meanwhile, it may outlive its request. */
+struct http_collection {
+    struct metrics metrics;
+    struct http_request *request; /* NULL: the request was already refused */
+    struct list link;             /* in http.collecting while there is a request */
+};
+
+/* After this, the request belongs to the library's thread again. */
+static void answer(struct http_request *r)
+{
+    r->http->answered++;
+    MHD_resume_connection(r->connection);
+}
+
+static void on_relays_closed(struct relays *relays)
+{
+    struct http *h = container_of(relays, struct http, relays);
+    void (*closed)(void *data) = h->closed;
+    void *closed_data = h->closed_data;
+    free(h);
+    closed(closed_data);
+}
+
+static void close_if_answered(struct http *h)
+{
+    if (!h->closing || h->answered < h->awaited) {
+        return;
+    }
+    env_listener_close(h->params.env, h->listener);
+    MHD_stop_daemon(h->daemon); /* waits for the library's thread, which never waits for the hub */
+    relays_close(&h->relays, on_relays_closed);
+}
+
+static void on_collected(struct metrics *m)
+{
+    struct http_collection *c = container_of(m, struct http_collection, metrics);
+    struct http_request *r = c->request;
+    if (r == NULL) {
+        metrics_text_close(&m->text);
+    } else {
+        r->text = m->text;
+        r->complete = m->complete;
+        list_remove(&c->link);
+        answer(r);
+    }
+    free(c);
+}
+
+static void on_called(struct rest_call *call)
+{
+    struct http_request *r = container_of(call, struct http_request, call);
+    struct http *h = r->http;
+    char *text = call->answer;
+    call->answer = NULL; /* it stays for the library's thread */
+    rest_close(call);
+    call->answer = text;
+    r->complete = text != NULL;
+    answer(r);
+    close_if_answered(h);
+}
+
+static void ask_registry(struct http_request *r)
+{
+    r->call.target = r->target + (r->gate.console ? strlen(API_REGISTRY_PREFIX) : 0);
+    r->call.body = r->body_size > 0 ? r->body : "";
+    r->call.body_size = r->body_size;
+    r->call.done = on_called;
+    rest_serve(r->http->service, &r->ctx, &r->call);
+}
+
+static void answer_text(struct http_request *r, unsigned status, char *text)
+{
+    struct http *h = r->http;
+    r->call.status = status;
+    r->call.answer = text;
+    r->call.answer_size = text == NULL ? 0 : strlen(text);
+    r->complete = text != NULL;
+    answer(r);
+    close_if_answered(h);
+}
+
+static void on_checked(struct service_drain *d)
+{
+    struct http_check *check = container_of(d, struct http_check, drain);
+    struct http_request *r = check->request;
+    char text[ERRMSG_SIZE];
+    bool ready = d->error == 0 && d->behind == 0;
+
+    if (ready) {
+        snprintf(text, sizeof text, "ready\n");
+    } else if (d->error != 0) {
+        snprintf(text, sizeof text, "not ready: the metadata group has no leader that this node can reach\n");
+    } else {
+        snprintf(text, sizeof text, "not ready: %u of %u replicas still lack records\n", d->behind, d->replicas);
+    }
+    free(check);
+    answer_text(r, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, strdup(text));
+}
+
+static void check_ready(struct http_request *r)
+{
+    struct http_check *check = calloc(1, sizeof *check);
+    if (check == NULL) {
+        answer_text(r, 0, NULL);
+        return;
+    }
+    check->request = r;
+    check->drain.node = service_self(r->http->service);
+    check->drain.timeout_ms = READY_TIMEOUT_MS;
+    check->drain.done = on_checked;
+    service_drain(r->http->service, &r->ctx, &check->drain);
+}
+
+/* Copy what the connection knows of its client, because the request may outlive it. False: it has ended. */
+static bool identify(struct http_request *r)
+{
+    const struct service_context *ctx = relay_context(&r->http->relays, r->relay);
+    if (ctx == NULL) {
+        return false;
+    }
+    r->who = *ctx->who;
+    snprintf(r->peer, sizeof r->peer, "%s", ctx->address);
+    r->ctx = *ctx;
+    r->ctx.who = &r->who;
+    r->ctx.address = r->peer;
+    return true;
+}
+
+/* The value of the parameter "partitions". Names of topics need no escapes, but Prometheus escapes a '*'. */
+static void find_partitions_of(const char *target, struct metrics *m)
+{
+    const char *value = strstr(target, "partitions=");
+    if (value != NULL) {
+        value += strlen("partitions=");
+        snprintf(m->partitions_of, sizeof m->partitions_of, "%.*s", (int)strcspn(value, "&"), value);
+        MHD_http_unescape(m->partitions_of);
+    }
+}
+
+static void on_api_done(void *data)
+{
+    struct http_request *r = data;
+    struct http *h = r->http;
+
+    r->complete = true;
+    answer(r);
+    close_if_answered(h);
+}
+
+/* A search may run for hours. It ends when its client has left, or would have to log in by now. */
+static void run_api(struct http_request *r)
+{
+    struct http *h = r->http;
+
+    if (h->closing || (r->streams && !relay_listens(&h->relays, r->relay))) {
+        answer_text(r, 0, NULL);
+        return;
+    }
+    r->ctx.listener = service_has_users(h->service) ? SERVICE_CONSOLE_LISTENER : r->ctx.listener;
+    api_run(r->api, h->service, &r->ctx, on_api_done, r);
+}
+
+static void serve(struct http_request *r)
+{
+    struct http *h = r->http;
+    struct http_collection *c;
+    if (!h->closing && r->about != HTTP_METRICS) {
+        switch (r->about) {
+        case HTTP_HEALTH: /* the hub's loop runs */
+            answer_text(r, MHD_HTTP_OK, strdup("ok\n"));
+            return;
+        case HTTP_API: /* only now is it worth reading */
+            on_api_done(r);
+            return;
+        case HTTP_READY:
+            check_ready(r);
+            return;
+        default:
+            ask_registry(r);
+            return;
+        }
+    }
+    c = h->closing ? NULL : calloc(1, sizeof *c);
+    if (c == NULL) {
+        answer(r);
+        close_if_answered(h);
+        return;
+    }
+    c->request = r;
+    list_push_back(&h->collecting, &c->link);
+    c->metrics.service = h->service;
+    c->metrics.more = h->params.more;
+    c->metrics.more_data = h->params.more_data;
+    c->metrics.done = on_collected;
+    find_partitions_of(r->target, &c->metrics);
+    metrics_collect(&c->metrics);
+}
+
+static void on_gate(struct http_gate *gate, unsigned status, const char *text)
+{
+    struct http_request *r = container_of(gate, struct http_request, gate);
+    char line[2 * ERRMSG_SIZE];
+
+    if (status == 0) {
+        serve(r);
+        return;
+    }
+    if (gate->console) { /* none of the texts that it gets here needs an escape */
+        snprintf(line, sizeof line, "{\"error\":\"%s\",\"text\":\"%s\"}\n",
+                 err_name(status == MHD_HTTP_UNAUTHORIZED ? ERR_AUTHENTICATION
+                          : status == MHD_HTTP_FORBIDDEN  ? ERR_FORBIDDEN
+                                                          : ERR_LEADER_NOT_READY),
+                 text);
+    } else if (r->about == HTTP_REGISTRY) {
+        snprintf(line, sizeof line, "{\"error_code\":%u01,\"message\":\"%s\"}", status, text);
+    } else {
+        snprintf(line, sizeof line, "%s\n", text);
+    }
+    answer_text(r, status, strdup(line));
+}
+
+void http_on_hub(struct env_message *message)
+{
+    struct http_request *r = container_of(message, struct http_request, message);
+
+    if (r->api != NULL) {
+        run_api(r);
+        return;
+    }
+    if (!identify(r)) {
+        answer_text(r, 0, NULL);
+        return;
+    }
+    r->ctx.call = r->about == HTTP_REGISTRY  ? &service_call_registry
+                  : r->about == HTTP_METRICS ? &service_call_metrics
+                  : r->about == HTTP_API     ? &service_call_console
+                                             : &service_call_health;
+    if (r->http->closing) {
+        serve(r);
+        return;
+    }
+    r->gate.service = r->http->service;
+    r->gate.ctx = &r->ctx;
+    r->gate.who = &r->who;
+    r->gate.done = on_gate;
+    http_gate_pass(&r->gate);
+}
+
+void http_close(struct http *h, void (*closed)(void *data), void *data)
+{
+    struct list *pos;
+    h->closed = closed;
+    h->closed_data = data;
+    h->closing = true;
+    h->awaited = atomic_fetch_or(&h->accepted, STOPPING);
+    while ((pos = list_pop_front(&h->collecting)) != NULL) {
+        struct http_collection *c = list_entry(pos, struct http_collection, link);
+        metrics_cancel(&c->metrics);
+        answer(c->request);
+        c->request = NULL;
+    }
+    close_if_answered(h);
+}

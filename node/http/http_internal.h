@@ -1,0 +1,71 @@
+/* What the library's thread (http.c) and the hub (http_hub.c) share. */
+#ifndef CAIRN_HTTP_INTERNAL_H
+#define CAIRN_HTTP_INTERNAL_H
+
+#include <stdatomic.h>
+
+#include "node/http/api.h"
+#include "node/http/gate.h"
+#include "node/http/http.h"
+#include "node/http/relay.h"
+#include "node/registry/rest.h"
+
+#define STOPPING (UINT64_C(1) << 63) /* a bit of http.accepted */
+
+struct http {
+    struct http_params params;
+    struct service *service; /* set before the daemon starts */
+    struct env_listener *listener;
+    struct relays relays;
+    struct MHD_Daemon *daemon;
+    char address[ENV_ADDRESS_MAX];
+    char hosts[(METADATA_LISTENERS_MAX + 4) * ENV_ADDRESS_MAX]; /* for origin_refuses() */
+    /* Number of requests given to the hub since the start, and the STOPPING bit. Once that is set, no more requests are
+     * given to the hub, so it knows how many it has to answer. Used by both threads. */
+    _Atomic uint64_t accepted;
+    uint64_t body_bytes; /* of all requests and answers; used by the library's thread only */
+    /* used by the hub only */
+    uint64_t answered;
+    uint64_t awaited; /* value of @answered when all requests are answered; set only while closing */
+    bool closing;
+    struct list collecting; /* struct http_collection */
+    void (*closed)(void *data);
+    void *closed_data;
+};
+
+enum http_topic { HTTP_REGISTRY, HTTP_METRICS, HTTP_HEALTH, HTTP_READY, HTTP_API };
+
+/* One request. The library's thread allocates and frees it. The hub owns it from the message until
+ * MHD_resume_connection(). */
+struct http_request {
+    struct env_message message;
+    struct http *http;
+    struct MHD_Connection *connection;
+    uint64_t relay;
+    char peer[SERVICE_PEER_SIZE];
+    char *target; /* as the client has sent it */
+    char *body;
+    size_t body_size;
+    size_t body_capacity;
+    size_t answer_bytes; /* that are counted in http.body_bytes */
+    bool received;       /* the library has told of this request */
+    bool begun;          /* the hub has it, or had it */
+    /* the answer */
+    const struct http_file *file; /* NULL: the hub answers */
+    enum http_topic about;
+    struct metrics_text text;
+    bool complete; /* false: there is no answer */
+    struct service_context ctx;
+    struct service_identity who;
+    struct http_gate gate;
+    /* A request of the API goes to the hub once for the gate, and then once for each answer. */
+    struct api_call *api;
+    struct api_answer piece;
+    size_t piece_sent;
+    bool streams;          /* its first lines are on their way */
+    struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
+};
+
+void http_on_hub(struct env_message *message); /* that of a request */
+
+#endif

@@ -1,0 +1,68 @@
+/* What the console needs: searches, figures of now and of the last day, and calls that go to other nodes in a client's
+ * name. proto/native/console.proto explains the messages.
+ *
+ * Hub thread. Every callback runs once, perhaps inside the call. */
+#ifndef CAIRN_SERVICE_CONSOLE_H
+#define CAIRN_SERVICE_CONSOLE_H
+
+#include "node/service/service.h"
+#include "proto/native/console.pb-c.h"
+
+#define SERVICE_CONSOLE_VERSION 7 /* the cluster version from which on nodes pass calls to each other */
+#define SERVICE_PAGE_DEFAULT 50u
+#define SERVICE_PAGE_MAX 1000u
+/* No real listener can have this name. Here clients must log in and the rules count, whatever the configs say. */
+#define SERVICE_CONSOLE_LISTENER "(console)"
+
+/* Whether anybody can log in: there is a user, a first administrator, or an issuer of tokens. */
+bool service_has_users(const struct service *s);
+
+/* Serves a native call that has no connection. @ctx and the bytes are borrowed, there and in @answer. */
+typedef void (*service_answer_cb)(void *data, int status, const uint8_t *bytes, size_t size);
+struct service_door {
+    void (*serve)(struct service_door *door, const struct service_context *ctx, uint16_t call, const uint8_t *bytes,
+                  size_t size, service_answer_cb answer, void *data);
+};
+/* Begin to keep the history, and to serve all that follows. Not in simulations. Errors: ERR_NOMEM. */
+int service_console_start(struct service *s, struct service_door *door) MUST_USE;
+
+/* Have any node serve a native call as if the client had sent it there. The caller embeds this, zeroed. */
+struct service_pass {
+    uint32_t node; /* may be this one; 0: it is not known */
+    uint16_t call;
+    const ProtobufCMessageDescriptor *kind; /* of the answer */
+    void (*done)(struct service_pass *p);
+    void *data;
+    /* Results. Errors: the call's; ERR_LEADER_NOT_READY the node is down; ERR_UNKNOWN_OUTCOME; ERR_VERSION. */
+    int error;
+    char text[ERRMSG_SIZE];
+    void *answer; /* NULL with an error; the caller frees it with message_free() */
+    /* used by the service */
+    struct service *service;
+    struct cluster_ask ask;
+    uint8_t *bytes;
+    size_t size;
+    size_t filled;
+    size_t link_bytes;
+};
+void service_pass(struct service *s, const struct service_context *ctx, struct service_pass *p, const void *request);
+
+/* A request of console.proto. The caller embeds this, zeroed; @ctx and @request are borrowed until @done. */
+struct service_question {
+    struct service *service;
+    const struct service_context *ctx;
+    const void *request;
+    void *answer; /* an empty one from message_new(), which the verb fills */
+    void (*done)(struct service_question *q, int error);
+    char text[ERRMSG_SIZE]; /* with an error; may be empty */
+};
+void service_search(struct service_question *q);
+void service_scan(struct service_question *q);
+void service_activity(struct service_question *q);
+void service_history(struct service_question *q);
+
+/* Any thread. */
+uint32_t service_page_size(const Cairn__Native__ActivityRequest *m);
+int service_by_lag(const void *a, const void *b); /* the order of GroupActivity */
+
+#endif

@@ -1,0 +1,102 @@
+"""Debian's Chromium, driven by selenium, and used by keyboard alone."""
+import os
+import shutil
+import subprocess
+import sys
+
+from scene import check, wait_until
+
+AXE = "axe-core@4.14.1"
+FLAGS = ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-component-update",
+         "disable-sync", "disable-software-rasterizer", "disable-dev-shm-usage", "no-proxy-server", "host-resolver-rules=MAP evil.test 127.0.0.1")
+
+try:
+    from selenium import webdriver
+    from selenium.webdriver.chrome.service import Service
+    from selenium.webdriver.common.keys import Keys
+except ImportError:
+    print("SKIPPED: python3-selenium is missing: ./deploy/install-deps --tests")
+    sys.exit(77)
+
+
+def axe_source(build_dir):
+    home = os.path.join(build_dir, "tests/console")
+    path = os.path.join(home, "node_modules/axe-core/axe.min.js")
+    if not os.path.exists(path):
+        if not shutil.which("npm"):
+            print("SKIPPED: npm is missing, which brings axe-core")
+            sys.exit(77)
+        subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", home, AXE], check=True)
+    with open(path) as f:
+        return f.read()
+
+
+class Browser(webdriver.Chrome):
+    def __init__(self, scene):
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        for flag in FLAGS + (("no-sandbox",) if os.geteuid() == 0 else ()):
+            options.add_argument("--" + flag)
+        options.set_capability("goog:loggingPrefs", {"browser": "SEVERE"})
+        super().__init__(service=Service(shutil.which("chromedriver")), options=options)
+        self.set_script_timeout(200)
+        self.home = "http://127.0.0.1:%d" % scene.port()
+        self.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": scene.dir})
+        self.execute_cdp_cmd("Browser.grantPermissions", {"permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"]})
+        self.dress("light", 1280)
+        self.get(self.home)
+
+    def js(self, expression, *arguments):
+        return self.execute_script("return " + expression, *arguments)
+
+    def dress(self, scheme, width):
+        self.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
+        self.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                             {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False})
+
+    def visit(self, page, wait=True):
+        """Returns the milliseconds until the page has all its answers, and is drawn."""
+        return self.js("""(async (page, wait) => {
+            const frame = () => new Promise(done => requestAnimationFrame(() => setTimeout(done))), begin = performance.now()
+            const changed = new Promise(done => addEventListener('hashchange', done, {once: true})), old = location.hash
+            location.hash = '#/' + page
+            if (location.hash !== old) await changed
+            do await frame(); while (wait && document.querySelector('main').ariaBusy !== 'false')
+            return performance.now() - begin
+        })(...arguments)""", page, wait)
+
+    def text(self, selector="body"):
+        return " ".join(self.js("document.querySelector(arguments[0])?.innerText ?? ''", selector).split())
+
+    def shows(self, *texts, where="body"):
+        try:
+            wait_until("the page shows %r" % (texts,), lambda: all(map(self.text(where).__contains__, texts)), 90, 0.2)
+        except Exception:
+            print("it shows: %.1500s" % self.text(where), self.get_log("browser")[-5:])
+            raise
+
+    def keys(self, *keys):
+        self.switch_to.active_element.send_keys(*keys)
+
+    def reach(self, label):
+        """Presses Tab until the control whose label contains this has the focus."""
+        for _ in range(120):
+            if label in self.js("(e => e.matches('a, button, input, select, summary') ? (e.labels?.[0] ?? e).textContent : '')"
+                                "(document.activeElement)"):
+                return
+            for kind in "rawKeyDown", "keyUp":
+                self.execute_cdp_cmd("Input.dispatchKeyEvent", {"type": kind, "key": "Tab", "windowsVirtualKeyCode": 9})
+        check(False, "the keyboard does not reach %r on: %.600s" % (label, self.text()))
+
+    def press(self, label):
+        self.reach(label)
+        self.keys(Keys.ENTER)
+
+    def fill(self, label, text, enter=False):
+        self.reach(label)
+        self.keys(text + Keys.ENTER * enter)
+
+    def check_log(self):
+        """No script has failed, and none has met the content security policy."""
+        errors = [line for line in self.get_log("browser") if line["source"] != "network"]
+        check(not errors and not self.js("window.hit"), "the browser's log: %s" % errors)

@@ -1,0 +1,270 @@
+#!/usr/bin/python3
+"""The console in Chromium. Without --all, each page is judged in one look only, and few pages in the special states."""
+import argparse
+import base64
+import http.server
+import itertools
+import json
+import os
+import pathlib
+import threading
+
+from browser import Browser, Keys, axe_source
+from scene import HOSTILE, LARGE, MARKUP, PASSWORD, Scene, check, same, say, wait_until
+
+LOOKS = [("light", 1280), ("dark", 1280), ("dark", 400), ("light", 400)]
+LISTS = {"": "All partitions accept writes", "topics": "30 days", "groups": MARKUP, "nodes": "3 of 3", "schemas": "payments-value"}
+TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
+        "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/settings": "retention.ms"}
+PAGES = {**LISTS, **TABS, "groups/billing": "2,400 records behind", "schemas/payments-value": '"Payment"'}
+ATTACK = """(async home => {
+    const read = [], note = r => r.ok && read.push(r.url), ignore = () => {}
+    for (const mode of ['cors', 'no-cors']) {
+        for (const path of ['/api/v1/topics', '/api/v1/topics/orders/records', '/subjects', '/metrics'])
+            await fetch(home + path, {mode}).then(note, ignore)
+        for (const [path, body] of [['/api/v1/topics', '{"name":"evil"}'], ['/api/v1/nodes/1/drain', '{}'],
+                                    ['/subjects/evil/versions', JSON.stringify({schema: '"int"'})]])
+            await fetch(home + path, {mode, method: 'POST', body, headers: {'Content-Type': 'application/json'}}).then(note, ignore)
+    }
+    await fetch(home + '/api/v1/topics/orders', {method: 'DELETE'}).then(note, ignore)
+    const load = (tag, more) => new Promise(done => document.body.append(Object.assign(document.createElement(tag), more,
+        {onload: () => done(true), onerror: () => done(false)})))
+    if (await load('script', {src: home + '/api/v1/topics'})) read.push('a script')
+    await load('iframe', {src: home + '/'})
+    return read
+})(arguments[0])"""
+
+
+class EmptyPage(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\n\r\n<body>hostile</body>")
+
+
+class Tour:
+    def __init__(self, scene, browser, args, axe):
+        self.s, self.b, self.args, self.axe = scene, browser, args, axe
+        self.looks = itertools.cycle(LOOKS)
+        self.judged = 0
+        self.faults = []
+
+    def judge(self, name):
+        b = self.b
+        if not b.js("!!window.axe"):
+            b.execute_script(self.axe)
+        for look in LOOKS if self.args.all else [next(self.looks)]:
+            b.dress(*look)
+            faults = b.js("axe.run({resultTypes: ['violations']}).then(r => r.violations.map(v => v.id + ' ' + v.nodes[0].html.slice(0, 150)))")
+            faults += ["it is wider than the window"] * b.js("document.documentElement.scrollWidth > innerWidth")
+            for fault in faults:
+                self.faults.append("%s %s: %s" % (name, look, fault))
+                say(self.faults[-1])
+            self.judged += 1
+            if self.args.screenshots:
+                shot = b.execute_cdp_cmd("Page.captureScreenshot", {"optimizeForSpeed": True})["data"]
+                (self.args.screenshots / ("%s-%s-%d.png" % (name.replace("/", "-"), *look))).write_bytes(base64.b64decode(shot))
+        b.dress(*LOOKS[0])
+        b.check_log()
+
+    def walk(self, state, pages):
+        for page, text in list(pages.items())[:None if self.args.all or state == "full" else 1]:
+            self.b.visit(page, wait=state != "loading")
+            self.b.shows(text, "The same in a terminal: cairn ")
+            check(not any(word in self.b.text() for word in ("undefined", "NaN", "[object")), "%s: %s" % (page, self.b.text()))
+            self.judge("%s-%s" % (state, page or "overview"))
+
+    def empty(self):
+        self.walk("empty", {"topics": "No topics yet", "": "ready for its first topic", "groups": "No groups",
+                            "nodes": "Nothing moves", "schemas": "No schema"})
+        self.b.visit("topics")
+        self.b.press("Create")
+        self.b.fill("Name", "new")
+        self.b.shows("cairn topic create new --partitions 6")
+        same("after the preview", self.s.api("topics"), [])
+        self.b.keys(Keys.ENTER)
+        self.b.shows("Created new")
+        self.walk("empty", {page.replace("orders", "new"): "0 records" for page in TABS})
+
+    def fill(self):
+        self.b.get("about:blank")
+        self.s.fill()
+        self.s.fail_some()
+        self.s.await_samples()
+        self.b.get(self.b.home)
+
+    def full(self):
+        self.walk("full", PAGES)
+
+    def loading(self):
+        self.b.visit("topics/none")
+        self.b.js("void (window.fetch = () => new Promise(() => {}))")
+        self.walk("loading", dict.fromkeys(PAGES, "Asking the cluster"))
+        self.b.refresh()
+
+    def saved(self, name):
+        path = pathlib.Path(self.s.dir, name)
+        return wait_until(name + " is saved", lambda: path.exists() and path.read_bytes().decode(), 90, 0.2)
+
+    def search(self):
+        b = self.b
+        b.visit("topics/orders")
+        b.fill("JSON field", "amount>=980", enter=True)
+        b.shows("50 found", "of 3,000 records, back to", "--field 'amount>=980'")
+        b.press("Export")
+        same("the export", self.saved("orders.jsonl"), self.s.run("consume -t orders --field amount>=980 --newest-first --json"))
+        b.press("Look further")
+        b.shows("60 found. Looked through all 3,000")
+        b.visit("topics/new")
+        b.press("Follow")
+        b.shows("0 new records")
+        self.s.write("new", [{"value": "first"}])
+        b.shows("1 found")
+        b.press("Stop")
+        self.s.write("new", [{"value": "meanwhile"}])
+        b.press("Look further")
+        b.shows("2 found", "meanwhile")
+        b.visit("topics/payments?field=amount%3D7")
+        b.shows("1 found")
+        b.press(":")
+        b.shows('"id": "pay_7"', "read with its schema", "00 00 00 00 01 0a 70 61")
+        b.press("Copy")
+        b.shows("Copied")
+        same("the copy", json.loads(b.js("navigator.clipboard.readText()")), {"id": "pay_7", "amount": 7})
+        self.judge("record")
+
+    def hostile_records(self):
+        b = self.b
+        b.visit("topics/hostile?oldest_first=true")
+        b.shows("%d found" % len(HOSTILE), "not UTF-8 ff fe")
+        for i, text in enumerate((MARKUP + " " + MARKUP, "63 61 66 e9 20 ed a0 80", "a‹00›b‹1B›[2Jc‹0D› ‹7F›‹202E›evil", "10 MB, the first",
+                                  "Key null Value empty", "Key empty Value null", "12345678901234567890", "20 kB", "1,000 are not shown")):
+            b.js("document.querySelectorAll('tbody button')[arguments[0]].click()", i)
+            b.shows("offset %d" % i, text, where="section")
+            same("elements from a record", b.js("document.querySelectorAll('main img, main script').length"), 0)
+            if i == 0:
+                self.judge("hostile")
+            elif i == 3:
+                b.press("Save its bytes")
+                same("the large value", self.saved("hostile-0-3.bin"), LARGE)
+        for group in "..", "caf%E9":
+            b.visit("groups/" + group)
+            b.shows("2,400 records behind")
+        b.check_log()
+
+    def hostile_page(self):
+        """Another port of the same host, another site, and a site whose name points to the node."""
+        def state():
+            return [t["name"] for t in self.s.api("topics")], self.s.api("/subjects"), self.s.api("nodes")[0]["drained"]
+        b, before = self.b, state()
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), EmptyPage)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for page, home in (("127.0.0.1:%d" % server.server_port, b.home), ("evil.test:%d" % server.server_port, b.home),
+                           ("evil.test:%d" % self.s.port(), "")):
+            b.get("http://" + page)
+            same("what %s has read" % page, b.js(ATTACK, home), [])
+            b.switch_to.frame(0)
+            same("the console in a frame", b.js("document.querySelectorAll('.console').length"), 0)
+        server.shutdown()
+        same("after the attacks", state(), before)
+        b.get_log("browser")
+        b.get(b.home)
+
+    def confirm(self, name, done):
+        check(self.b.js("document.querySelector('dialog .go').disabled"), "data can be lost without typing the name")
+        self.b.fill("To go on", name, enter=True)
+        self.b.shows(done)
+
+    def changes(self):
+        b, s = self.b, self.s
+        b.visit("groups/billing")
+        b.press("Reset offsets")
+        b.shows("Read again 600 records Skipped 0 records")
+        b.fill("Go on at", Keys.DOWN)
+        b.shows("Read again 0 records Skipped 2,400 records")
+        self.judge("reset")
+        self.confirm("billing", "has read everything")
+        b.visit("topics/orders/settings")
+        b.press("retention.ms")
+        b.fill("Value", "1")
+        b.shows("Up to 3,000 records", "billing", "To go on")
+        b.keys(Keys.ESCAPE)
+        same("after a preview", s.api("topics/orders")["configs"], {})
+        b.visit("topics/payments/settings")
+        b.press("Delete the topic")
+        b.shows("Records lost 20")
+        self.confirm("payments", "Deleted payments")
+        s.api("topics/payments", status=404)
+
+    def nodes(self):
+        b, s = self.b, self.s
+        s.api("moves", "POST", {"goals": [{"topic": "new", "partition": i, "nodes": [1, 2, 3]} for i in range(6)]})
+        wait_until("there is a plan", lambda: s.api("rebalance")["moves"] and not s.api("survey?moving")["partitions"], 90, 0.3)
+        b.visit("nodes")
+        b.press("Rebalance")
+        b.shows("Bytes moved 0 B")
+        self.judge("rebalance")
+        b.press("Begin the moves")
+        b.shows("Begun")
+        b.press("Drain node 2")
+        b.shows("go to other nodes")
+        b.press("Drain")
+        b.shows("drained", where="table")
+
+    def dead_letters(self):
+        b = self.b
+        b.visit("topics/orders/dead?reason=timeout")
+        b.shows("2 dead letters")
+        b.press("Redrive all")
+        b.shows("Read again 2 records")
+        b.press("Redrive")
+        b.shows("Sent again: 2 letters", "No dead letters")
+        wait_until("they are back", lambda: sorted(r["key"] for r in self.s.read("billing.retry")) == ["cus_0", "cus_1"], 90, 0.5)
+        b.visit("topics/orders/dead")
+        b.press("Discard all")
+        b.shows("Never processed 1 record")
+        self.confirm("billing", "Discarded: 1 letter")
+        same("the letters of another topic", "payments" in self.s.run("dead list billing"), True)
+
+    def login(self):
+        self.s.cairn("user create root --admin")
+        self.b.shows("This cluster has users")
+        self.b.fill("User", "root")
+        self.b.fill("Password", PASSWORD[:-1], enter=True)
+        self.b.shows("password is wrong")
+        self.judge("login")
+        self.b.keys(PASSWORD[-1], Keys.ENTER)
+        self.b.shows("Log out root")
+
+    def no_majority(self):
+        for node in 2, 3:
+            self.s.nodes[node].kill()
+        self.walk("minority", {**dict.fromkeys(PAGES, "not known"), "": "No majority", "nodes": "No majority",
+                               **dict.fromkeys(TABS, "have a leader that answers")})
+
+
+def main():
+    steps = "empty fill full loading search hostile_records hostile_page changes nodes dead_letters login no_majority".split()
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build_dir")
+    parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")
+    parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIR")
+    parser.add_argument("--without", nargs="*", choices=steps[2:], default=[])
+    args = parser.parse_args()
+    size = sum(f.stat().st_size for f in (pathlib.Path(__file__).resolve().parents[2] / "node/http/console").iterdir())
+    check(size < 100000, "the console has %d bytes" % size)
+    axe = axe_source(args.build_dir)
+    if args.screenshots:
+        os.makedirs(args.screenshots, exist_ok=True)
+    with Scene(args.build_dir) as s:
+        s.begin()
+        with Browser(s) as b:
+            tour = Tour(s, b, args, axe)
+            for step in steps:
+                if step not in args.without:
+                    say(step)
+                    getattr(tour, step)()
+    same("faults", tour.faults, [])
+    say("ok: %d bytes, %d views judged" % (size, tour.judged))
+
+
+if __name__ == "__main__":
+    main()
