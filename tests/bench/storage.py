@@ -10,6 +10,7 @@
     storage.py steady --minutes 10   the produce rate of each minute, beside retention, compaction, scrub and a cold reader
 """
 import argparse
+import concurrent.futures
 import contextlib
 import glob
 import json
@@ -96,15 +97,14 @@ def beside(*works, pause_s=0):
     def repeat(work):
         while not stop.wait(pause_s):
             work()
-    threads = [threading.Thread(target=repeat, args=(work,)) for work in works]
-    for thread in threads:
-        thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join()
+    with concurrent.futures.ThreadPoolExecutor(len(works)) as pool:
+        running = [pool.submit(repeat, work) for work in works]
+        try:
+            yield
+        finally:
+            stop.set()
+    for work in running:
+        work.result()  # without it, the figures would mean nothing
 
 
 def table_lines(keys):
@@ -118,15 +118,17 @@ def through(args):
     with nodes(args, 1, config) as b:
         for what, config, shares in (("by time", by_time, [1]), ("by bytes, unequal rates", by_bytes, [0.7, 0.2, 0.08, 0.02])):
             before, carried = b.metric("log_flushed_bytes_total"), b.metric("log_carried_bytes_total")
-            loads = []
-            for i, share in enumerate(shares):
+            for i in range(len(shares)):
                 b.topic("t%d" % i, 6, config)
-                loads.append(b.start("bench produce --topic t%d --rate %d --records %d" % (
-                    i, args.rate * share, args.gib / 2 * MIB * share)))
-            done = [result(load) for load in loads]
+            # Short rounds keep the shares, also on a machine that is too slow for the rate.
+            rounds = max(1, int(args.gib * 4)) if len(shares) > 1 else 1
+            begin, done = time.monotonic(), []
+            for _ in range(rounds):
+                done += map(result, [b.start("bench produce --topic t%d --rate %d --records %d" % (
+                    i, args.rate * share, args.gib / 2 * MIB * share / rounds)) for i, share in enumerate(shares)])
             produced = sum(d["bytes"] for d in done)
             print("%s: %.1f GiB at %.0f MB/s, %d batches refused, %.3f bytes written per byte, %.3f of them by the cleaner" % (
-                what, produced / 1024 / MIB, produced / 1e6 / max(d["seconds"] for d in done),
+                what, produced / 1024 / MIB, produced / 1e6 / (time.monotonic() - begin),
                 b.metric("log_full_refusals_total"), (b.metric("log_flushed_bytes_total") - before) / produced,
                 (b.metric("log_carried_bytes_total") - carried) / produced), flush=True)
             b.cluster.delete_topic("t0")
@@ -257,7 +259,7 @@ def copy(args):
         *sources, victim = b.cluster.nodes.values()
         b.topic("old", args.partitions)
         b.topic("load", 6, "retention.bytes=%d" % (16 * MIB))
-        b.run("bench produce --topic old --records %d" % (args.gib * MIB))
+        print("written at %.0f MB/s" % b.run("bench produce --topic old --records %d" % (args.gib * MIB))["mb_per_second"])
         size = b.bytes_of("old")
         before, during, after = [], [], []
         for _ in range(2):
