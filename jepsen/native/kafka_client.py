@@ -5,7 +5,7 @@
 import os
 import sys
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 UNKNOWN_OUTCOME, REFUSED = 18, 1
 TIMEOUT_S = 5
@@ -18,8 +18,9 @@ COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500, "socket.t
 
 
 def places(words):
-    """TOPIC PARTITION OFFSET ..."""
-    return [TopicPartition(topic, int(partition), OFFSET_BEGINNING if int(offset) < 0 else int(offset))
+    """TOPIC PARTITION OFFSET ... Every log here begins at 0. With OFFSET_BEGINNING, librdkafka seems to look the offset up twice
+    now and then, and goes back to it after it has read on (REPORT.md)."""
+    return [TopicPartition(topic, int(partition), max(int(offset), 0))
             for topic, partition, offset in zip(words[::3], words[1::3], words[2::3])]
 
 
