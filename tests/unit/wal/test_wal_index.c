@@ -157,11 +157,10 @@ static void old_scattered_files_are_sorted_once(void **state)
     fx_free(&fx);
 }
 
-/* Sorting, dropping files, writing tables of contents and saving the index all run here. */
 static void assert_owned(void *data, const char *name)
 {
     const struct wal *wal = data;
-    bool owned = strcmp(name, WAL_INDEX_NAME) == 0 || strncmp(name, "pages-", 6) == 0;
+    bool owned = strcmp(name, WAL_INDEX_NAME) == 0 || strcmp(name, "witness") == 0 || strncmp(name, "pages-", 6) == 0;
     char path[ENV_PATH_MAX];
 
     for (uint32_t i = 0; i < wal->n_slots + wal->n_ready + wal->preparing; i++) { /* a ready one may be taken just now */
@@ -178,6 +177,7 @@ static void assert_owned(void *data, const char *name)
     }
 }
 
+/* Sorting, dropping files, writing tables of contents and saving the index all run here. */
 static void power_may_fail_at_any_step_of_the_cleaner(void **state)
 {
     struct fx fx;
