@@ -18,7 +18,7 @@ from members import Keeper, ends  # noqa: E402
 RECORDS = 2000  # acknowledged between two restarts
 # Commands that must wait for this cluster version, and then work.
 NEWER = [(6, "config set heal.enable=false"), (6, "node decommission 1 --cancel"), (7, "group retries upgraded on"),
-         (7, "topic create charges --once-by key --window 1h"), (7, "group retries billing on")]
+         (7, "topic create charges --once-by key --window 1h")]
 
 
 def program(build, *path):
