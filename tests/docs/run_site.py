@@ -172,9 +172,9 @@ def check_names(root, site):
     sources = "".join(p.read_text(encoding="utf-8") for room in ("node", "raft", "client", "proto")
                       for p in sorted((root / room).rglob("*")) if p.suffix in (".c", ".h", ".def"))
     known = set(re.findall(r'"(?:group\.\*\.)?([a-z]+(?:[._][a-z]+)+)"', sources)) | KAFKAS
-    protos = "".join(p.read_text(encoding="utf-8") for p in (root / "proto/native").glob("*.proto"))
+    protos = "".join(p.read_text(encoding="utf-8") for p in (root / "proto").rglob("*.proto"))
     # The API takes its parameters from the fields of messages, and the audit log its calls from a table.
-    known |= set(re.findall(r"^  (?:\w+ )+(\w+) = \d+;", protos, re.M))
+    known |= set(re.findall(r"(\w+) = \d+\b", protos))
     known |= set(re.findall(r"^X\(([a-z_]+),", sources, re.M))
     # Tables of metrics leave the prefix out.
     known |= {"cairn_" + name for name in known}
