@@ -4,8 +4,10 @@
 
 #include "node/kafka/kafka_internal.h"
 #include "proto/kafka/messages/fetch.h"
+#include "proto/record/record_marker.h"
 
 #define IDS_VERSION_MIN 13 /* from this version on, topics are named by id */
+#define OLDEST_VERSION 4   /* that of kafka-python 2.0 */
 #define READ_COMMITTED 1   /* isolation level */
 
 /* The response field for a part's result, and the leader epoch that the client sent. */
@@ -77,6 +79,34 @@ static bool fill_aborted(struct kafka_request *r, const struct partition_fetch *
     return out->aborted_transactions != NULL;
 }
 
+static bool has_only_empty_batches(const struct partition_fetch *op)
+{
+    return op->n > 0 && op->bytes == op->n * RECORD_BATCH_HEADER_SIZE;
+}
+
+/* Repeats and compaction leave empty batches, and kafka-python 2.0 crashes if it gets nothing else. So one control
+ * batch stands for their offsets. This client would show even a control record, so that lies just before the offset
+ * that was asked for, where all clients skip it. False: out of memory. */
+static bool replace_empty_batches(struct partition_fetch *op)
+{
+    int64_t end = op->position - op->offset < INT32_MAX ? op->position : op->offset + INT32_MAX - 1;
+    struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
+
+    if (buf == NULL) {
+        return false;
+    }
+    while (op->n > 0) {
+        entry_release(op->entries[--op->n]);
+    }
+    op->bytes =
+        (uint32_t)record_marker_build(&(struct record_marker){.producer_id = -1, .producer_epoch = -1}, buf->data);
+    record_batch_set_range(buf->data, op->bytes, op->offset - 1, end);
+    op->entries[0] = entry_new(ENTRY_BATCH, buf, buf->data, op->bytes);
+    op->n = op->entries[0] != NULL;
+    buf_release(buf);
+    return op->n > 0;
+}
+
 static bool fill_part(struct kafka_request *r, struct state *s, struct service_fetch_part *part,
                       const struct place *place)
 {
@@ -96,6 +126,9 @@ static bool fill_part(struct kafka_request *r, struct state *s, struct service_f
     if (code != 0) {
         partition_fetch_release(&part->op);
         return fill_failure(r, s, part, out, code);
+    }
+    if (r->version == OLDEST_VERSION && has_only_empty_batches(&part->op) && !replace_empty_batches(&part->op)) {
+        return false;
     }
     out->high_watermark = part->op.where.high_watermark;
     out->last_stable_offset = part->op.where.last_stable;
@@ -249,6 +282,10 @@ int kafka_fetch(struct kafka_request *r)
     f->n = s->n_parts; /* the other partitions already have their answer */
     f->max_wait_ms = s->m.max_wait_ms > 0 && s->m.min_bytes > 0 && !s->failed ? (uint32_t)s->m.max_wait_ms : 0;
     f->min_bytes = s->m.min_bytes > 0 ? (uint32_t)s->m.min_bytes : 0;
+    if (r->version == OLDEST_VERSION && f->min_bytes <= RECORD_BATCH_HEADER_SIZE) {
+        /* Read on after a lone empty batch: kafka-python 2.0 does not step over one that ends at offset 0. */
+        f->min_bytes = RECORD_BATCH_HEADER_SIZE + 1;
+    }
     r->ctx.bytes_max = s->m.max_bytes > 0 ? (uint32_t)s->m.max_bytes : 1;
     f->data = r;
     f->done = fetched;

@@ -17,6 +17,7 @@ import sys
 import zlib
 
 import confluent_kafka as kafka
+from kafka import KafkaConsumer, TopicPartition
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "../integration")]
@@ -134,10 +135,30 @@ def transactions(shop, payer):
     check(shop.expect("held", [1, 2]) == ["1 holder", "2 python"], "the wrong producer has won")
 
 
+def old_consumer(shop, payer):
+    """kafka-python 2.0 gets past empty batches: a single one, and more than a fetch holds."""
+    def read(begin, end):
+        place, found = TopicPartition("old", 0), []
+        reader.assign([place])
+        reader.seek(place, begin)
+        wait_until("kafka-python is at offset %d" % end,
+                   lambda: found.extend(reader.poll(50).get(place, [])) or reader.position(place) == end, LIMIT_S)
+        return [record.offset for record in found]
+
+    reader = KafkaConsumer(bootstrap_servers=shop.cluster.kafka_bootstrap(), max_partition_fetch_bytes=4096, fetch_max_wait_ms=10)
+    shop.run("topic create old -p 1" + ONCE)
+    payer.pay("old", [1])
+    payer.pay("old", [1])
+    check(read(1, 2) == [], "kafka-python shows a record for a repeat")
+    Payer(shop.cluster, enable_idempotence=False, batch_num_messages=1).pay("old", [1] * 300 + [2, 2])
+    check(read(0, 304) == [0, 302], "kafka-python reads other records")
+    reader.close()
+
+
 def rules(args):
     with RottingCluster(args.cairnd, nodes=1, shards=2, config={"http.listen": "127.0.0.1:0"}) as cluster:
         shop = Shop(args, cluster)
-        for part in (drops, refusals, transactions):
+        for part in (drops, refusals, transactions, old_consumer):
             part(shop, Payer(cluster))
 
 
