@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/topic_config.h"
 #include "node/service/service_internal.h"
 
 #define LEADER_POLL_MS 10 /* how often to check, while a new topic's leaders are awaited */
@@ -164,6 +165,35 @@ static int add_configs(Cairn__Command__CreateTopic *c, const struct service_topi
     return 0;
 }
 
+/* The value of @key once the request is done. @old NULL: a new topic. */
+static const char *config_after(const struct service_topic *t, const struct metadata_topic *old, const char *key)
+{
+    const char *value = old != NULL ? metadata_topic_config(old, key) : "";
+
+    for (uint32_t i = 0; i < t->n_configs; i++) {
+        if (strcmp(t->configs[i].key, key) == 0) {
+            value = t->configs[i].value;
+        }
+    }
+    return value[0] != '\0' ? value : metadata_config_default(key);
+}
+
+static int check_keeps_failures(struct service_topic *t, const struct metadata_topic *old)
+{
+    const char *name = old != NULL ? old->name : t->name != NULL ? t->name : "";
+    bool compacts = topic_config_list_has(config_after(t, old, "cleanup.policy"), "compact");
+    bool once = strcmp(config_after(t, old, "once.by"), "none") != 0;
+
+    if (!(compacts || once) || strcmp(config_after(t, old, "errors.deadletterqueue.group.enable"), "true") != 0) {
+        return 0;
+    }
+    snprintf(t->text, sizeof t->text,
+             "topic \"%.80s\" needs %s: a topic for retries or dead letters "
+             "(errors.deadletterqueue.group.enable=true) must keep every record of a key",
+             name, compacts ? "cleanup.policy=delete" : "once.by=none");
+    return ERR_INVALID_CONFIG;
+}
+
 /* Normalise the configs in place and check them; nobody checks them later. When a topic is altered, an empty value
  * resets a config to its default. This is allowed for any key, because a client may know keys that this version does
  * not. */
@@ -192,7 +222,11 @@ int service_topic_check_configs(struct service_topic *t, bool alter)
             return rv;
         }
     }
-    return 0;
+    if (!alter) {
+        return check_keeps_failures(t, NULL);
+    }
+    return check_keeps_failures(t, t->name != NULL && t->name[0] != '\0' ? metadata_fsm_topic_named(m, t->name)
+                                                                         : metadata_fsm_topic(m, &t->topic_id));
 }
 
 uint32_t service_topic_command_version(const struct service_topic *t)

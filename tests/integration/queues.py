@@ -229,6 +229,25 @@ def too_many_failures(s):
     equal(s.kafka.ask("produce", 9, name=s.name + ".failed", acks=-1, records=wire.batch()).errors(), [19])
 
 
+def repeated_reports(s):
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    earlier = {"group": s.name, "original_topic": "t", "attempts": "1"}
+    for report in {}, {"failure_reason": "a repeat"}, {"value": "w"}, earlier, earlier, {**earlier, "attempts": "2"}:
+        s.write("k", "@.failed", failed_at="t/0/0", failure_final="1", **report)
+    equal([(r["value"], r["attempts"]) for r in s.read("dlq.@", 4)], [("v", "1"), ("w", "1"), ("v", "2"), ("v", "3")])
+
+
+def harmful_configs(s):
+    s.cairn("topic create @.retry --partitions 1 -c cleanup.policy=compact")
+    s.cairn("group retries @ on", 1, "needs cleanup.policy=delete")
+    s.cairn("topic alter @.retry -c cleanup.policy=delete")
+    s.cairn("group retries @ on")
+    for command in "alter @.failed", "alter @.retry", "alter dlq.@", "create dlq.new -c errors.deadletterqueue.group.enable=true":
+        s.cairn("topic %s -c cleanup.policy=compact,delete" % command, 1, "needs cleanup.policy=delete")
+        s.cairn("topic %s -c once.by=key" % command, 1, "needs once.by=none")
+    s.cairn("topic alter dlq.@ -c cleanup.policy=compact -c errors.deadletterqueue.group.enable=false")
+
+
 def work(s):
     for value in "ab":
         s.write("k", value=value)
@@ -245,7 +264,7 @@ def queues(env):
         cluster.shards, cluster.config["retention.check.interval.ms"] = 2, 1000
         cluster.begin()
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
-                     order_and_limits):
+                     repeated_reports, harmful_configs, order_and_limits):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)

@@ -95,6 +95,23 @@ static void read_place(const struct record_header *h, struct letter_place *out)
     }
 }
 
+static uint64_t mix(uint64_t hash, const uint8_t *bytes, int32_t length)
+{
+    return XXH3_64bits_withSeed(bytes, length > 0 ? (size_t)length : 0, hash);
+}
+
+/* A place alone names no record: topics are created anew, and programs get it wrong. The reason is left out, because
+ * it may differ when a report is repeated. */
+static uint64_t identify(const struct queue *q, const struct record *record, const struct record_header *found)
+{
+    uint64_t hash = mix(mix(q->epoch, record->key, record->key_length), record->value, record->value_length);
+
+    for (unsigned f = TOPIC; f <= LAST; f++) {
+        hash = mix(hash, found[f].value, found[f].value_length);
+    }
+    return mix(hash, found[FAILED_AT].value, found[FAILED_AT].value_length);
+}
+
 void letter_read(const struct queue *q, const struct record *record, struct letter *out)
 {
     struct record_header found[FIELDS + 1] = {0};
@@ -110,9 +127,7 @@ void letter_read(const struct queue *q, const struct record *record, struct lett
     out->final = found[FINAL].key != NULL;
     out->bare = letter_record_bytes(record) > LETTER_RECORD_MAX_BYTES || record->header_count > LETTER_HEADERS_MAX;
     if (q->kind == QUEUE_FAILED && found[FAILED_AT].value_length > 0) {
-        uint64_t seed =
-            XXH3_64bits_withSeed(record->key, record->key_length > 0 ? (size_t)record->key_length : 0, q->epoch);
-        out->failure = XXH3_64bits_withSeed(found[FAILED_AT].value, (size_t)found[FAILED_AT].value_length, seed);
+        out->failure = identify(q, record, found);
         read_place(&found[FAILED_AT], &out->original);
     }
     /* Programs pass headers on to their results. The failures of another group are not those of this one. */

@@ -19,7 +19,7 @@ struct letter {
     bool ours;        /* it has the headers that a node has written for this group */
     bool final;       /* the program wants no further attempt */
     bool bare;        /* key, value and headers of the record are left out */
-    uint64_t failure; /* a hash of failed_at and the key; 0: it has no such header */
+    uint64_t failure; /* a hash of failed_at, key, value and earlier attempts; 0: it has no failed_at */
     struct letter_place original;
     uint32_t attempts;
     int64_t first_ms;
