@@ -90,11 +90,13 @@ bool compaction_plan(const struct batch_index *b, const struct partition_fsm *p,
 {
     const struct compaction_marks *marks = partition_fsm_marks(p);
     int64_t end = next_end(b, p, rules, facts);
+    /* After a recovery, the extract may be ahead of the marks. No replica could apply cleaned > end. */
+    int64_t cleaned = least(facts->cleaned_by_all, marks->end);
 
     *next = *marks;
     next->end = end > marks->end && end > partition_fsm_log_start(p) ? end : marks->end;
-    if (compaction_awaits_replicas(b, p) && facts->cleaned_by_all > marks->cleaned) {
-        next->cleaned = facts->cleaned_by_all;
+    if (compaction_awaits_replicas(b, p) && cleaned > marks->cleaned) {
+        next->cleaned = cleaned;
         next->cleaned_ms = facts->now_ms;
     } else if (facts->now_ms - marks->cleaned_ms >= rules->tombstone_ms) {
         next->expired = marks->cleaned;

@@ -238,6 +238,18 @@ static void a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over(void *
     assert_string_equal(after(log, 0), "b1c3");
 }
 
+static void an_extract_ahead_of_the_marks_gives_no_bad_command(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "ab");
+    append(log, "A");
+    assert_string_equal(after(log, 0), "b1A2");
+    log->facts.cleaned_by_all = 5;
+    plan(log);
+    assert_int_equal(partition_fsm_marks(log->fsm)->cleaned, 3);
+}
+
 static void open_and_aborted_transactions_replace_nothing(void **state)
 {
     struct aborted_transaction *aborted;
@@ -293,6 +305,7 @@ int main(void)
         TEST(the_newest_records_stay_until_a_segment_of_bytes_or_time_has_passed),
         TEST(the_lags_outrank_the_ratio),
         TEST(a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over),
+        TEST(an_extract_ahead_of_the_marks_gives_no_bad_command),
         TEST(open_and_aborted_transactions_replace_nothing),
         TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
         TEST(deleted_records_leave_the_extract),
