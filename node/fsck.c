@@ -78,8 +78,8 @@ static void on_damage(void *data, const struct wal_damage *d)
     json_t *finding = add_finding(f, DAMAGED, relative(f, d->path), json_sprintf("%s is damaged", d->what),
                                   d->derived ? "Nothing is lost: the log says the same. A start may take longer."
                                              : "The node writes the file's data again, and gets from other replicas "
-                                               "what it cannot read. Damage in a snapshot or in compacted records "
-                                               "costs the whole replica.");
+                                               "what it cannot read. Damage in a snapshot costs the whole replica, "
+                                               "and before cluster version 7 so does damage in compacted records.");
 
     for (uint32_t i = 0; i < d->n_groups; i++) {
         json_array_append_new(groups, json_integer((json_int_t)group_of_log(d->groups[i])));

@@ -2,9 +2,10 @@
  * 1. Ask the nodes what they have (copies.c). Refuse if a majority is whole.
  * 2. The metadata lists the chosen replica alone. So each other one is deleted, also if its node returns much later.
  * 3. The chosen replica makes itself the only member of its group.
- * 4. An ordinary move gives the partition as many replicas as it had.
- * If a step is lost before the third is done, the partition still has no majority, and the operator repeats the command.
- * For the metadata group itself, the third step includes the second, and members.c does the fourth. */
+ * 4. An ordinary move gives the partition as many replicas as it had, or as its topic has if only one was listed.
+ * If a step is lost before the third is done, the partition still has no majority, and the operator repeats the
+ * command. If only the fourth is lost, "cairn cluster check" warns. For the metadata group itself, the third step
+ * includes the second, and members.c does the fourth. */
 #include "node/control/recover.h"
 
 #include <stdarg.h>
@@ -333,6 +334,11 @@ static void survey_partition(struct cluster_barrier *barrier, int error)
         add_copy(r, p->replicas[i].node, p->replicas[i].replica);
         if (!p->replicas[i].removing && r->n_origin < METADATA_REPLICAS_MAX) {
             r->origin[r->n_origin++] = p->replicas[i].node;
+        }
+    }
+    if (p->n_replicas == 1) { /* perhaps by the second step of an earlier attempt */
+        while (r->n_origin < p->topic->replication) {
+            r->origin[r->n_origin++] = 0; /* no node is preferred */
         }
     }
     survey(r);

@@ -1,4 +1,7 @@
 /* Recovers a partition whose majority is lost for good, or tells what that would cost. */
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "node/native/native_internal.h"
 #include "node/service/service_recover.h"
 
@@ -30,6 +33,16 @@ static void recovered(struct control_recover *c)
     native_answer(&r->request, 0, &response.base, NULL);
 }
 
+static void audit_as_dry_run(struct native_request *request)
+{
+    char *detail;
+
+    if (request->audit != NULL && asprintf(&detail, "dry_run=1 %s", request->audit) >= 0) {
+        free(request->audit);
+        request->audit = detail;
+    }
+}
+
 int native_recover_partition(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__RecoverPartitionRequest *m = native_message(call);
@@ -37,6 +50,9 @@ int native_recover_partition(struct native_session *session, struct native_call 
 
     if (r == NULL) {
         return ERR_NOMEM;
+    }
+    if (!m->accept_data_loss) {
+        audit_as_dry_run(&r->request);
     }
     native_request_keep(&r->request, call);
     r->recover.topic = m->topic;

@@ -126,7 +126,12 @@ void check_metadata(struct check *c)
     for (uint32_t i = 0; i < n; i++) {
         alive += service_node_presumed_alive(c->service, voters[i]);
     }
-    if (c->survey->stale) {
+    if (c->survey->stale && alive == n) {
+        check_add(c, CHECK_ERROR, "metadata_no_quorum",
+                  "if this lasts while all nodes run: cairn partition recover --all --dry-run",
+                  "The metadata group does not answer, so topics and nodes cannot change: %s",
+                  n == 0 ? "this node has no usable copy of it" : "its voters are alive, but may be damaged");
+    } else if (c->survey->stale) {
         check_add(
             c, CHECK_ERROR, "metadata_no_quorum", fix,
             "The metadata group does not answer, so topics and nodes cannot change: %u of its %u voters are alive",

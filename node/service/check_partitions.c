@@ -68,7 +68,10 @@ static void check_places(struct check *c, const struct metadata_partition *p, ui
     for (uint32_t i = 0; i < n; i++) {
         nodes[i] = metadata_fsm_node(m, p->replicas[i].node);
     }
-    if (n == 1 && metadata_fsm_nodes(m) >= 3) {
+    if (p->n_replicas == 1 && p->topic->replication > 1 && !p->topic->partitions[0].moves) {
+        f = check_add(c, CHECK_WARNING, "replicas_missing", "cairn partition move TOPIC/PARTITION --replicas 3",
+                      "Partitions have one replica, although their topic has more");
+    } else if (n == 1 && metadata_fsm_nodes(m) >= 3) {
         f = check_add(c, CHECK_NOTE, "one_replica", more, "Partitions with one replica are lost with its disk");
     } else if (n == 2) {
         f = check_add(c, CHECK_NOTE, "two_replicas", more, "Partitions with two replicas stop when either node does");

@@ -96,6 +96,9 @@ static void read_done(struct wal_read *read, int status)
     }
     if (status != 0 || c->partition == NULL) {
         c->status = status == ERR_NOT_FOUND || status == 0 ? ERR_BUSY : partition_read_failed(c->partition, read, status);
+        if (c->status == ERR_NOT_LEADER || c->status == ERR_LEADER_NOT_READY) {
+            c->status = status; /* these only make a client try again */
+        }
         step_ends(&c->work);
         return;
     }

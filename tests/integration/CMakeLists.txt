@@ -54,7 +54,8 @@ if(TARGET cairnd)
                              ENVIRONMENT "CAIRN_TEST_SCALE=${scale};PYTHONDONTWRITEBYTECODE=1")
     endforeach()
     foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room
-                 compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged)
+                 compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged
+                 listed_alone rotten_before_compaction)
         add_test(NAME integration_${name}
                  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
         set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)

@@ -5,9 +5,10 @@ import random
 import re
 import subprocess
 
+import wire
 from cluster import Cluster, check, wait_until
 from command import Program
-from disks import LIMIT_S, RottingCluster, flip, wait_logged
+from disks import LIMIT_S, RottingCluster, flip, rot, wait_logged
 from operating import Operator
 
 KEYS = 2000
@@ -124,4 +125,27 @@ def rotten_table(env):
         wait_until("compaction goes on", lambda: len(table.read()) == 3, LIMIT_S, 0.2)
 
 
-TESTS = {"compaction": compaction, "rotten_table": rotten_table}
+def rotten_before_compaction(env):
+    """The only copy of a record rots before it is compacted. The log says so, and the manual's way out works."""
+    with RottingCluster(env.cairnd, nodes=1, config={"retention.check.interval.ms": "400", "cache.bytes": "1M"}) as cluster:
+        cluster.start()
+        cluster.wait_formed(1)
+        node, table, cairn = cluster.nodes[1], Table(env, cluster), Operator(env, cluster)
+        table.write([("a", "old"), ("a", "new")])
+        wait_until("it is compacted", lambda: len(table.read()) == 1, LIMIT_S, 0.2)
+        cairn.run("topic alter table --config min.compaction.lag.ms=9999999")
+        table.write([("b", "rotting")])
+        table.write([("c", "x" * 10000)] * 400)  # more than the cache holds
+        rot(node, "rotting")
+        cairn.run("topic alter table --config min.compaction.lag.ms=0")
+        wait_logged(node, "compaction_failed")
+        check(re.search("compaction_failed .* error=CORRUPT", node.log()), "the reason is the damage")
+        cairn.run("topic alter table --config cleanup.policy=compact,delete --config retention.ms=-1 --config retention.bytes=-1")
+        check(not wire.Kafka(node).ask("delete_records", name="table", offset=3, timeout_ms=60000).errors(), "deletion")
+        cairn.run("topic alter table --config cleanup.policy=compact")
+        table.values.update(a=None, b=None)
+        wait_until("compaction goes on", lambda: len(table.read()) == 1, LIMIT_S, 0.5)
+        wait_until("the finding is gone", lambda: "entries_rotten" not in cairn.run("cluster check", None), LIMIT_S, 0.5)
+
+
+TESTS = {"compaction": compaction, "rotten_table": rotten_table, "rotten_before_compaction": rotten_before_compaction}

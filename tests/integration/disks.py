@@ -102,6 +102,7 @@ def lost_majority(env):
         local.run("partition recover --all", 2, "add --accept-data-loss")
         local.run("partition recover --all --accept-data-loss", 2, "confirm with --yes")
         check("audit action=recover_partition" not in one.log(), "nothing happens without both")
+        check('detail="dry_run=1 topic=__cluster_metadata' in one.log(), "the audit log tells a look from a recovery")
         local.run("partition recover --all --accept-data-loss --yes", 0, "loses any records from offset 2 on")
         check(one.log().count("audit action=recover_partition") == 2, "an audit line for the metadata, and one for t")
         cairn.write("t", "new-2")
@@ -157,9 +158,28 @@ def only_copy_damaged(env):
             for spot in (0, 100):
                 flip(path, at // 4096 * 4096 + spot)
         node.start()
+        Local(env, node).run("cluster check", 1, "no usable copy")
         Local(env, node).run("partition recover --all --accept-data-loss --yes", 0, "Recovered __cluster_metadata/0")
         cairn.expect("a", "value-a0", "new")
         cairn.expect("b", "new")
+
+
+def listed_alone(env):
+    """An interrupted recovery leaves one replica listed. That is reported, and the next recovery brings back three."""
+    with Cluster(env.cairnd) as cluster:
+        cluster.start()
+        cluster.wait_formed(3)
+        cairn = Operator(env, cluster)
+        cluster.create_topic("t", 2)
+        cairn.run("--timeout 60s partition move t/1 --to 3 --wait")
+        cairn.run("--timeout 60s cluster check", None, "replicas_missing")
+        cluster.nodes[3].term()
+        recover = cairn.words("partition recover t/1 --empty --accept-data-loss --yes")
+        wait_until("it is recovered", lambda: b"Recovered" in subprocess.run(recover, capture_output=True).stdout, LIMIT_S, 0.3)
+        cluster.nodes[3].start()
+        wait_three(cairn, cluster.nodes[1])
+        codes = {f["code"] for f in cairn.json("--timeout 60s cluster check", None)["findings"]}
+        check(not codes & {"replicas_missing", "one_replica", "two_replicas"}, str(codes))
 
 
 def wait_leaderless(cairn, name):
@@ -213,6 +233,7 @@ def try_fsck(env, node):
     for spots, status, says in (([identity], 1, "from the other copy"), ([identity, copy], 3, "cannot start"),
                                 ([starts], 1, "starts"), ([(log, 30)], 1, "header of the file"),
                                 ([(log, 4096 + 30)], 1, "a checkpoint"), ([(log, at)], 1, "a record"),
+                                ([(log, at)], 1, "before cluster version 7"),
                                 ([(log, flush)], 1, "the replica of group"), ([(log, flush + 100)], 1, "list of groups"),
                                 ([(log, flush), (log, flush + 100)], 1, "All replicas")):
         for spot in spots:
@@ -275,4 +296,5 @@ def lost_disks(env):
         cairn.expect("t", "kept")
 
 
-TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks, leader_damaged)}
+TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks, leader_damaged,
+                                 listed_alone)}
