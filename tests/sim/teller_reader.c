@@ -157,6 +157,8 @@ static void on_fetched(struct teller *t, const void *response)
         return;
     }
     read_batches(t, p);
+    oracle_trace(t->w->oracle, "teller: account %u read to %" PRId64 ", stable %" PRId64 ", end %" PRId64, t->account,
+                 t->offset[t->account], p->last_stable_offset, p->high_watermark);
     t->at_end[t->account] = t->offset[t->account] == p->high_watermark;
     t->account = (t->account + 1) % TRANSFERS_ACCOUNTS;
 }
@@ -175,13 +177,13 @@ static void read_on(struct teller *t)
     kafka_fetch_request_partition_init(&p);
     p.partition = (int32_t)t->account;
     p.fetch_offset = t->offset[t->account];
-    p.partition_max_bytes = 4096;
+    p.partition_max_bytes = t->w->stop ? 65536 : 4096; /* in small pieces it may fall far behind a hasty saver */
     topic.topic = kafka_string(TRANSFERS_TOPIC);
     topic.partitions = &p;
     topic.partitions_count = 1;
     m.max_wait_ms = t->w->on_step != NULL ? 0 : 20;
     m.min_bytes = 1;
-    m.max_bytes = 4096;
+    m.max_bytes = p.partition_max_bytes;
     m.isolation_level = 1;
     m.topics = &topic;
     m.topics_count = 1;
