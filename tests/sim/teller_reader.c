@@ -160,7 +160,10 @@ static void on_fetched(struct teller *t, const void *response)
     oracle_trace(t->w->oracle, "teller: account %u read to %" PRId64 ", stable %" PRId64 ", end %" PRId64, t->account,
                  t->offset[t->account], p->last_stable_offset, p->high_watermark);
     t->at_end[t->account] = t->offset[t->account] == p->high_watermark;
-    t->account = (t->account + 1) % TRANSFERS_ACCOUNTS;
+    /* Another account may need another connection, and that may take a second. So in the end it reads one by one. */
+    if (!t->w->stop || t->offset[t->account] >= p->last_stable_offset) {
+        t->account = (t->account + 1) % TRANSFERS_ACCOUNTS;
+    }
 }
 
 static void read_on(struct teller *t)
@@ -177,13 +180,13 @@ static void read_on(struct teller *t)
     kafka_fetch_request_partition_init(&p);
     p.partition = (int32_t)t->account;
     p.fetch_offset = t->offset[t->account];
-    p.partition_max_bytes = t->w->stop ? 65536 : 4096; /* in small pieces it may fall far behind a hasty saver */
+    p.partition_max_bytes = 4096;
     topic.topic = kafka_string(TRANSFERS_TOPIC);
     topic.partitions = &p;
     topic.partitions_count = 1;
     m.max_wait_ms = t->w->on_step != NULL ? 0 : 20;
     m.min_bytes = 1;
-    m.max_bytes = p.partition_max_bytes;
+    m.max_bytes = 4096;
     m.isolation_level = 1;
     m.topics = &topic;
     m.topics_count = 1;
