@@ -216,11 +216,8 @@ static void add_hint(struct cluster *c, uint32_t node, struct hints *h, const st
 
 void leaders_tell_all(struct cluster *c, uint32_t node)
 {
-    struct hints *h;
-    if (c->leaders.own == 0 && c->leaders.full_shards == 0) {
-        return;
-    }
-    h = malloc(sizeof *h);
+    struct hints *h = malloc(sizeof *h);
+
     if (h == NULL) {
         return;
     }
@@ -230,9 +227,7 @@ void leaders_tell_all(struct cluster *c, uint32_t node)
             add_hint(c, node, h, l);
         }
     }
-    if (h->n > 0 || c->leaders.full_shards != 0) {
-        send_hints(c, node, h);
-    }
+    send_hints(c, node, h); /* also without hints: the peer may remember that this node was full */
     free(h);
 }
 
