@@ -142,7 +142,10 @@ static int take_failure(struct queue_item *item, const Cairn__Command__QueueRun 
     item->last_ms = (int64_t)((uint64_t)base_ms + (uint64_t)run->last_ms);
     item->first_ms = (int64_t)((uint64_t)item->last_ms - (uint64_t)run->failing_ms);
     free(item->reason);
-    item->reason = run->reason.len == 0 ? NULL : strndup((const char *)run->reason.data, run->reason.len);
+    item->reason = run->reason.len == 0 ? NULL : calloc(1, run->reason.len + 1);
+    if (item->reason != NULL) {
+        memcpy(item->reason, run->reason.data, run->reason.len);
+    }
     return item->reason == NULL && run->reason.len > 0 ? ERR_NOMEM : 0;
 }
 
