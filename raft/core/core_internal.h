@@ -95,7 +95,7 @@ struct core {
         uint64_t id;
         uint64_t at;      /* time of the last AppendEntries */
         uint64_t offered; /* index of the snapshot that it was last offered; 0: none, or refused since */
-    } sent[CORE_MEMBERS_MAX]; /* what each member was sent, in the order of config.members */
+    } sent[CORE_MEMBERS_MAX]; /* see core_sent_to() */
     struct core_change_record *changes; /* in the log above the snapshot, by rising index */
     uint32_t changes_n, changes_size;
     uint64_t change_applied; /* last change reported to libraft as RAFT_CONFIGURATION */

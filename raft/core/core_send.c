@@ -3,17 +3,24 @@
 
 #include "raft/core/core_internal.h"
 
+/* A member keeps its slot when its place in the configuration changes. Rule 23 must remember what it was offered. */
 struct core_sent *core_sent_to(struct core *core, uint64_t id)
 {
-    for (uint32_t i = 0; i < core->config.n; i++) {
-        if (core->config.members[i].id == id) {
-            if (core->sent[i].id != id) {
-                core->sent[i] = (struct core_sent){.id = id};
-            }
+    struct core_sent *slot = core->sent;
+
+    if (core_config_find(&core->config, id) == NULL) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < CORE_MEMBERS_MAX; i++) {
+        if (core->sent[i].id == id) {
             return &core->sent[i];
         }
     }
-    return NULL;
+    while (core_config_find(&core->config, slot->id) != NULL) { /* there is a slot for each member */
+        slot++;
+    }
+    *slot = (struct core_sent){.id = id};
+    return slot;
 }
 
 /* Rule 21: if one follower is slow while the others commit, libraft sends it an empty message with every submit. These
