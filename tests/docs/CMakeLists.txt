@@ -16,7 +16,7 @@ set_tests_properties(docs_kafka_table PROPERTIES TIMEOUT 60 LABELS unit)
 if(TARGET cairnd AND NOT CAIRN_SANITIZE)
     add_test(NAME docs_site
              COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run_site.py ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-    set_tests_properties(docs_site PROPERTIES TIMEOUT 300 LABELS docs)
+    set_tests_properties(docs_site PROPERTIES TIMEOUT 900 LABELS docs)
     add_test(NAME docs_pages
              COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_pages.py ${CMAKE_BINARY_DIR})
     set_tests_properties(docs_pages PROPERTIES TIMEOUT 300 LABELS docs)

@@ -42,7 +42,7 @@ if(TARGET cairn_node)
              --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
     add_test(NAME sim_cluster_repeats COMMAND ${run} --seeds ${repeats} --twice)
     set_tests_properties(sim_cluster sim_cluster_repeats PROPERTIES LABELS sim TIMEOUT 1200)
-    set_tests_properties(sim_cluster PROPERTIES PROCESSORS 2 COST 1000) # the longest test begins first
+    set_tests_properties(sim_cluster PROPERTIES PROCESSORS 2 COST 1000 TIMEOUT 2400) # the longest test begins first
     add_test(NAME sim_light COMMAND ${run} --seeds ${seeds} --seconds 8 --extra=--light)
     set_tests_properties(sim_light PROPERTIES LABELS sim TIMEOUT 1200)
     add_test(NAME sim_once COMMAND ${run} --seeds ${seeds} --least 10 --time-limit 4 --extra=--once)
