@@ -116,7 +116,8 @@ function(cairn_test name)
     if(NOT T_TIMEOUT)
         set(T_TIMEOUT 300) # seconds; sanitizers on a busy machine are slow, and time decides nothing
     endif()
-    set_tests_properties(${name} PROPERTIES TIMEOUT ${T_TIMEOUT} LABELS unit)
+    # These compute and do not wait, so each takes two of the places that tests/run gives to ctest.
+    set_tests_properties(${name} PROPERTIES TIMEOUT ${T_TIMEOUT} LABELS unit PROCESSORS 2)
 endfunction()
 
 # Rooms in the order of their arrows (DESIGN: a room may use only what stands before it).

@@ -7,7 +7,7 @@ cairn_test(test_client_closing SOURCES test_closing.c server.c world.c LIBS cair
 cairn_test(test_client_assignor SOURCES test_assignor.c world.c LIBS cairn_client_engine)
 foreach(name group group_storm)
     cairn_test(test_client_${name} SOURCES test_${name}.c members.c world_group.c world_group_answers.c server.c world.c
-        LIBS cairn_client_engine cairn_fsm TIMEOUT 240)
+        LIBS cairn_client_engine cairn_fsm TIMEOUT 600)
 endforeach()
 cairn_test(test_client_api SOURCES test_api.c server.c world.c LIBS cairn_client)
 target_compile_definitions(test_client_api PRIVATE

@@ -1,4 +1,5 @@
 /* Transports that talk to each other over loopback. */
+#include "raft/transport/internal.h"
 #include "tests/unit/transport/fixture.h"
 
 #include "proto/native/calls.h"
@@ -91,21 +92,31 @@ static void messages_and_entries_arrive_in_order(void **state)
     assert_true(transport_peer_silent_ms(b->t, 9) == UINT64_MAX);
 }
 
+/* Each is a frame too, and a slow machine sends some during any test. */
+static uint64_t pings_sent(const struct tnode *from, uint32_t to)
+{
+    const struct peer *peer = peer_find(from->t, to);
+
+    return peer->out[TRANSPORT_URGENT]->pings + peer->out[TRANSPORT_DATA]->pings;
+}
+
 static void five_thousand_messages_of_a_turn_are_one_frame(void **state)
 {
     struct fixture *f = *state;
     struct tnode *a, *b;
     struct transport_stats before, after;
     uint8_t header[90] = {1};
+    uint64_t pings;
 
     pair_open(f, &a, &b);
+    pings = pings_sent(a, 2);
     transport_stats(a->t, &before);
     for (uint64_t i = 0; i < 5000; i++) {
         assert_int_equal(transport_send(a->t, 2, TRANSPORT_URGENT, i, header, sizeof(header), NULL, 0), 0);
     }
     wait_received(b, 5000);
     transport_stats(a->t, &after);
-    assert_int_equal(after.frames_out - before.frames_out, 1);
+    assert_in_range(after.frames_out - before.frames_out, 1, 1 + pings_sent(a, 2) - pings);
     assert_int_equal(after.messages_out - before.messages_out, 5000);
 }
 
