@@ -146,6 +146,11 @@ static bool formed(void *data)
         if (c == NULL || !c->metadata.confirmed || metadata_fsm_nodes(c->metadata.fsm) != d->n) {
             return false;
         }
+        for (uint32_t k = 0; k < d->n; k++) {
+            if (!metadata_fsm_node_at(c->metadata.fsm, k)->told) {
+                return false; /* the cluster's version waits for it */
+            }
+        }
     }
     return true;
 }
