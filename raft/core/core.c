@@ -439,6 +439,15 @@ static uint64_t time_now(const struct core *core)
     return *core->now_ms > core->now ? *core->now_ms : core->now;
 }
 
+void core_retry_within(struct core *core, uint32_t ms)
+{
+    uint64_t due = time_now(core) + ms;
+
+    if (core->raft.state == RAFT_CANDIDATE && raft_timeout(&core->raft) > due) {
+        core->raft.election_timer_start -= raft_timeout(&core->raft) - due;
+    }
+}
+
 void core_wait_again(struct core *core)
 {
     if (core->raft.state == RAFT_FOLLOWER) {

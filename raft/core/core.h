@@ -208,6 +208,8 @@ int core_stand(struct core *core) MUST_USE;
 void core_keep_leader(struct core *core, bool keep);
 /* As if a follower had just heard from its leader. */
 void core_wait_again(struct core *core);
+/* A candidate tries again after @ms at the latest. For other roles, nothing changes. */
+void core_retry_within(struct core *core, uint32_t ms);
 /* The followers' nodes live: this leader does not step down at the next core_tick() because they answer late. */
 void core_keep_leading(struct core *core);
 /* core_tick() is not called for a while. When it is called again, this leader has until then heard from every follower

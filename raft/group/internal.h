@@ -364,6 +364,7 @@ void stand_after_vote(struct group *g, const struct core_message *m);          /
 /* The node of the leader has died or is silent. If this is not sure, the group only votes for others. */
 void stand_leader_gone(struct group *g, uint64_t leader, bool is_sure);
 void stand_leader_resigned(struct group *g, const struct word *word);
+void stand_node_returned(struct group *g); /* this candidate's requests to it may be lost */
 void stand_refused(struct group *g); /* a voter has said that its leader lives */
 
 /* sleep.c */

@@ -99,6 +99,10 @@ static void follow_change(struct group *g, const struct change *change)
         }
         return;
     }
+    if (core_role(g->core) == CORE_CANDIDATE && nodes_lives(g->host, change->node) && has_member_on(g, change->node)) {
+        stand_node_returned(g);
+        return;
+    }
     leader = core_config_find(core_config(g->core), core_leader(g->core));
     if (leader == NULL || group_address_node(leader->address) != change->node) {
         return;

@@ -201,6 +201,23 @@ static int compare_logs(const struct group *g, const struct core_vote *vote)
     return (vote->last_index > last) - (vote->last_index < last);
 }
 
+/* When a cut heals, two candidates get each other's requests at once, and each has voted for itself. One of them tries
+ * again soon: the one with the longer log, or else the first in the order. */
+static void break_tie(struct group *g, const struct core_message *m)
+{
+    int theirs = compare_logs(g, &m->vote);
+
+    if (theirs < 0 || (theirs == 0 && place(g->id, g->replica) < place(g->id, m->from))) {
+        core_retry_within(g->core, STAND_GAP_MS);
+    }
+}
+
+void stand_node_returned(struct group *g)
+{
+    core_retry_within(g->core, (rank(g, 0) + 1) * STAND_GAP_MS);
+    group_after(g);
+}
+
 void stand_after_vote(struct group *g, const struct core_message *m)
 {
     if (m->type != CORE_VOTE) {
@@ -209,6 +226,9 @@ void stand_after_vote(struct group *g, const struct core_message *m)
     g->host->voted_ms = g->host->now_ms;
     if (g->back_off_ms != 0) {
         lull_end(g); /* another replica misses the leader, too */
+    }
+    if (!m->vote.pre_vote && core_role(g->core) == CORE_CANDIDATE && m->term == core_term(g->core)) {
+        break_tie(g, m);
     }
     if (!m->vote.pre_vote || core_role(g->core) != CORE_FOLLOWER) {
         return;

@@ -216,6 +216,34 @@ static void a_refused_candidate_asks_seldom_but_delays_no_election(void **state)
     }
 }
 
+static bool first_two_are_linked(void *data)
+{
+    struct scene *s = data;
+    return transport_peer_up(s->members[1].transport, 2) && transport_peer_silent_ms(s->members[1].transport, 2) < 100 &&
+           transport_peer_up(s->members[2].transport, 1) && transport_peer_silent_ms(s->members[2].transport, 1) < 100;
+}
+
+/* After a short cut, the requests of both candidates arrive at once. After a long one, they are lost. */
+static void two_candidates_that_meet_again_wait_for_no_timeout(void **state)
+{
+    for (unsigned i = 0; i < 20; i++) {
+        struct scene *s = scene_new(130 + i, 1);
+        uint64_t begin;
+
+        (void)asleep(s);
+        sim_node_kill(s->machines[3], SIM_END_POWER);
+        sim_net_block(s->world, s->machines[1], s->machines[2], true);
+        sim_net_block(s->world, s->machines[2], s->machines[1], true);
+        sim_world_run_for(s->world, (i % 2 == 0 ? 4500 : 8000) * SIM_MS);
+        sim_net_heal(s->world);
+        assert_true(sim_world_run_until_true(s->world, first_two_are_linked, s, SCENE_LIMIT));
+        begin = sim_world_now(s->world);
+        scene_put(s, scene_leader(s, 3), 2, 100);
+        assert_in_range((sim_world_now(s->world) - begin) / SIM_MS, 0, 600);
+        scene_free(s);
+    }
+}
+
 static void put_batch(struct scene *s, struct mgroup *mg)
 {
     struct scene_act a = {.mg = mg, .size = 100, .is_batch = true};
@@ -373,6 +401,7 @@ int main(void)
         cmocka_unit_test(a_busy_leader_stays),
         cmocka_unit_test(a_node_that_cannot_reach_the_leader_does_not_replace_it),
         cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
+        cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
         cmocka_unit_test(a_learner_that_starts_again_hears_from_its_leader),
         cmocka_unit_test(a_sleeping_leader_that_is_cut_off_is_not_confirmed),
