@@ -50,6 +50,17 @@ static int write_both(struct identity *id, const uint8_t *data, size_t size)
     return rv != 0 ? rv : small_file_replace(id->env, id->dir, IDENTITY_FILE, data, size);
 }
 
+/* Another program has taken the spare file's space, too. One file must be good while the other one is overwritten. */
+static int overwrite_both(struct identity *id, const uint8_t *data, size_t size)
+{
+    struct identity stored = *id;
+    bool is_good = identity_read(&stored, IDENTITY_FILE) == 0;
+    int rv = is_good ? small_file_overwrite(id->env, id->dir, IDENTITY_COPY, data, size) : ERR_NO_SPACE;
+
+    rv = rv != 0 ? rv : small_file_overwrite(id->env, id->dir, IDENTITY_FILE, data, size);
+    return rv == ERR_NOT_FOUND ? ERR_NO_SPACE : rv;
+}
+
 static int write_file(struct identity *id, const uint8_t *data, size_t size)
 {
     char spare[PATH_MAX_BYTES];
@@ -58,6 +69,9 @@ static int write_file(struct identity *id, const uint8_t *data, size_t size)
     path_of(id, "spare", spare);
     if (rv == ERR_NO_SPACE && env_path_unlink(id->env, spare) == 0) {
         rv = write_both(id, data, size);
+    }
+    if (rv == ERR_NO_SPACE) {
+        rv = overwrite_both(id, data, size);
     }
     keep_spare(id);
     return rv;

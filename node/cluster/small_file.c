@@ -58,6 +58,25 @@ int small_file_replace(struct env *env, const char *dir, const char *name, const
     return rv != 0 ? rv : env_dir_sync(env, dir);
 }
 
+int small_file_overwrite(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size)
+{
+    struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = size};
+    char path[PATH_MAX_BYTES];
+    struct env_file *file;
+    int rv;
+
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    rv = env_file_open(env, path, ENV_OPEN_WRITE, &file);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = env_file_write(env, file, &iov, 1, 0, ENV_SYNC_NONE);
+    rv = rv != 0 ? rv : env_file_truncate(env, file, size);
+    rv = rv != 0 ? rv : env_file_sync(env, file);
+    env_file_close(env, file);
+    return rv != 0 ? rv : env_dir_sync(env, dir); /* a crash of the process may have left its name unsynced */
+}
+
 static int parse(const uint8_t *data, size_t size, uint32_t magic, const ProtobufCMessageDescriptor *kind,
                  ProtobufCMessage **out)
 {

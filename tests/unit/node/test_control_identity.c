@@ -22,6 +22,7 @@ struct fixture {
     char errmsg[ERRMSG_SIZE];
     void (*then)(struct fixture *f); /* with the directory open */
     int then_error;
+    uint64_t dies_at_op; /* the power fails at this operation of the opening; 0: never */
 };
 
 static void setup(struct fixture *f, uint64_t seed)
@@ -39,6 +40,9 @@ static void on_start(struct env *env, void *data)
 {
     struct fixture *f = data;
     f->params.env = env;
+    if (f->dies_at_op != 0) {
+        sim_node_kill_at_op(f->machine, f->dies_at_op, SIM_END_POWER);
+    }
     f->error = identity_open(&f->id, &f->params, f->errmsg);
     if (f->error == 0 && f->then != NULL) {
         f->then(f);
@@ -92,6 +96,31 @@ static void a_start_needs_no_space(void **state)
         assert_int_equal(f.id.boot, boot);
     }
     sim_world_free(f.world);
+}
+
+static void lose_spare(struct fixture *f)
+{
+    assert_int_equal(env_path_unlink(f->params.env, "/var/cairn/spare"), 0);
+    assert_int_equal(env_dir_sync(f->params.env, "/var/cairn"), 0);
+}
+
+static void a_start_needs_no_spare_file_and_may_die_anywhere(void **state)
+{
+    for (uint64_t ops = 1; ops < 40; ops++) {
+        struct fixture f;
+        uint64_t before;
+        setup(&f, ops);
+        life(&f, lose_spare, SIM_END_KILL);
+        sim_node_set_disk_size(f.machine, sim_node_disk_used(f.machine));
+        f.dies_at_op = ops;
+        life(&f, NULL, SIM_END_POWER);
+        before = f.error == 0 ? f.id.boot : 1;
+        f.dies_at_op = 0;
+        life(&f, NULL, SIM_END_POWER);
+        assert_int_equal(f.error, 0);
+        assert_true(f.id.boot > before);
+        sim_world_free(f.world);
+    }
 }
 
 static void another_node_id_or_shard_count_is_refused(void **state)
@@ -340,6 +369,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fresh_directory_gets_an_identity_that_lasts),
         cmocka_unit_test(a_start_needs_no_space),
+        cmocka_unit_test(a_start_needs_no_spare_file_and_may_die_anywhere),
         cmocka_unit_test(another_node_id_or_shard_count_is_refused),
         cmocka_unit_test(every_damaged_byte_is_noticed),
         cmocka_unit_test(logs_without_an_identity_are_refused),
