@@ -122,6 +122,7 @@ struct partition_fetch {
     uint32_t room_bytes;    /* of its batches, so many may be kept */
     uint64_t index_next;    /* the entry after the last batch that was kept */
     uint64_t turn_ms;       /* since when it waits for its turn to read */
+    uint64_t read_ns;       /* when the read under way began */
     struct partition_seek seek;
     struct wal_read read;
     struct group_barrier barrier;

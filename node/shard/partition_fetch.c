@@ -345,7 +345,7 @@ static void fetch_read_later(struct wal_read *read, int status)
     for (uint32_t i = 0; status == 0 && i < read->n; i++) {
         bytes += read->entries[i]->length;
     }
-    fetch->pause_ms = p == NULL ? 0 : replay_pause_ms(p, bytes);
+    fetch->pause_ms = p == NULL ? 0 : replay_pause_ms(p, bytes, (env_now_ns(fetch->op.shard->env) - fetch->read_ns) / 1000);
     fetch->op.shard->stats.replay_pauses += fetch->pause_ms > 0;
     fetch->op.shard->reading_bytes -= fetch->reading_bytes;
     partition_read_on(fetch->op.shard);
@@ -398,6 +398,7 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
     fetch->room_bytes = max_bytes > fetch->bytes ? max_bytes - fetch->bytes : 0;
     fetch->room_bytes = on_disk ? replay_piece(p, fetch->room_bytes) : fetch->room_bytes;
     fetch->read = (struct wal_read){.done = fetch_read_later};
+    fetch->read_ns = env_now_ns(shard->env);
     partition_seek_aim(&fetch->seek, fetch->room_bytes, &fetch->read);
     /* A read returns at least one batch, however little was requested. */
     fetch->reading_bytes = max_bytes > SHARD_READING_MIN_BYTES ? max_bytes : SHARD_READING_MIN_BYTES;

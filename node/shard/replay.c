@@ -1,11 +1,15 @@
 #include "node/shard/replay.h"
 
+#include <sys/param.h>
+
 #include "node/shard/shard_internal.h"
 
 #define SAMPLE_MS 200
 #define BUSY_ENTRIES_PER_S 100
 #define PIECE_BYTES (256u << 10) /* or what the partition grows by in a second */
 #define PAUSE_MAX_US 500000
+#define FAST_BYTES_PER_US 500 /* a read counts as what a disk of this speed gives in its time, */
+#define SLOW_FACTOR_MAX 4     /* but at most so many times its bytes */
 #define CATCH_UP 4 /* pauses let each reader be so many times as fast as its partition grows */
 
 static uint64_t per_second(struct replay_rate *rate, uint64_t count, uint64_t now_ms)
@@ -38,7 +42,12 @@ uint32_t replay_piece(struct partition *p, uint32_t bytes)
     return allowed_bytes_per_s(shard) != 0 && piece < bytes ? (uint32_t)piece : bytes;
 }
 
-uint32_t replay_pause_ms(struct partition *p, uint32_t bytes)
+static uint64_t cost_bytes(uint64_t bytes, uint64_t took_us)
+{
+    return MIN(MAX(bytes, took_us * FAST_BYTES_PER_US), SLOW_FACTOR_MAX * bytes);
+}
+
+uint32_t replay_pause_ms(struct partition *p, uint32_t bytes, uint64_t took_us)
 {
     struct shard *shard = p->replica.shard;
     uint64_t allowed = allowed_bytes_per_s(shard);
@@ -50,6 +59,6 @@ uint32_t replay_pause_ms(struct partition *p, uint32_t bytes)
         return 0;
     }
     owed_us = owed_us < PAUSE_MAX_US ? owed_us : PAUSE_MAX_US;
-    shard->replay.paid_us = now_us + owed_us + bytes * 1000000ull / allowed;
+    shard->replay.paid_us = now_us + owed_us + cost_bytes(bytes, took_us) * 1000000ull / allowed;
     return (uint32_t)((owed_us < most_us ? owed_us : most_us) / 1000);
 }

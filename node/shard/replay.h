@@ -1,7 +1,8 @@
 /* Consumers that are far behind yield to producers. Workers read for them, but the loop, the disk and the network are
  * shared. So while a shard is busy with new records, it reads old ones in small pieces, and delays the answers to keep
- * within a rate: log.replay.bytes.per.second, plus what is written. Each reader still gets several times what its
- * partition grows by, so all of them catch up. The shard's thread only. */
+ * within a rate: log.replay.bytes.per.second, plus what is written. A slow read shows that the disk or the processor
+ * has little to spare, so it counts for more than its bytes. Each reader still gets several times what its partition
+ * grows by, so all of them catch up. The shard's thread only. */
 #ifndef CAIRN_SHARD_REPLAY_H
 #define CAIRN_SHARD_REPLAY_H
 
@@ -26,7 +27,7 @@ struct partition;
 
 /* How much of @bytes a fetch may read from disk at once. */
 uint32_t replay_piece(struct partition *p, uint32_t bytes);
-/* It has read @bytes. Returns how long its answer should wait. */
-uint32_t replay_pause_ms(struct partition *p, uint32_t bytes);
+/* It has read @bytes in @took_us. Returns how long its answer should wait. */
+uint32_t replay_pause_ms(struct partition *p, uint32_t bytes, uint64_t took_us);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "raft/env/env_uv_impl.h"
 
+#define EXACT_READ_BYTES (128u << 10)
 #define FILE_MODE 0640
 #define PARTIAL_IOV_MAX 64 /* iovecs copied to continue after a short write */
 #define ZERO_IOV 16        /* chunks of zeros per call: 1 MiB */
@@ -77,6 +78,10 @@ static bool drop_direct(struct env_file *file)
 int env_uv_file_read(struct env_file *file, void *data, size_t size, uint64_t offset, size_t *n)
 {
     size_t done = 0;
+    /* This keeps the kernel from reading ahead. What follows a large batch mostly belongs to other partitions. */
+    if (size >= EXACT_READ_BYTES && !file->direct) {
+        (void)posix_fadvise(file->fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
+    }
     while (done < size) {
         ssize_t got = pread(file->fd, (char *)data + done, size - done, (off_t)(offset + done));
         if (got == 0) {

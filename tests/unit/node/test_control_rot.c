@@ -443,7 +443,7 @@ static void producers_wait_for_a_pass_and_lose_nothing(void **state)
     fleet_close(&cl);
 }
 
-static uint32_t piece_bytes, pause_ms;
+static uint32_t piece_bytes, pause_ms, read_us;
 
 static void read_twice(struct env *env, void *data)
 {
@@ -452,8 +452,8 @@ static void read_twice(struct env *env, void *data)
 
     shards->replay_bytes_per_s = 1u << 20;
     piece_bytes = replay_piece(quiet, 1u << 20);
-    assert_int_equal(replay_pause_ms(quiet, piece_bytes), 0);
-    pause_ms = replay_pause_ms(quiet, piece_bytes);
+    assert_int_equal(replay_pause_ms(quiet, piece_bytes, read_us), 0);
+    pause_ms = replay_pause_ms(quiet, piece_bytes, read_us);
 }
 
 static void old_readers_yield_only_while_producers_are_busy(void **state)
@@ -471,6 +471,10 @@ static void old_readers_yield_only_while_producers_are_busy(void **state)
     fleet_run(&cl, 1000);
     assert_true(sim_node_call(machine, read_twice, c));
     assert_true(piece_bytes == 1u << 20 && pause_ms == 0);
+    read_us = 1050; /* half as fast as a fast disk */
+    write_batches(100);
+    assert_true(sim_node_call(machine, read_twice, c));
+    assert_in_range(pause_ms, 300, 380);
     fleet_close(&cl);
 }
 
