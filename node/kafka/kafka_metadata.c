@@ -10,6 +10,7 @@
 /* longest wait for current metadata: a topic may have been created a moment ago on another node */
 #define READ_TIMEOUT_MS 1000
 #define CREATE_TIMEOUT_MS 10000 /* longest wait for a topic that is created here */
+#define NEWS_MS 5               /* a client may notice the death of a node so much earlier than this node does */
 
 struct creation {
     struct kafka_request *r;
@@ -280,15 +281,30 @@ static void stop_waiting(struct kafka_request *r)
     list_remove(&s->leaders.link);
 }
 
-static void await_leaders(struct state *s)
+static void await_leaders(struct service_wait *wait, int error)
 {
+    struct state *s = container_of(wait, struct state, leaders);
+
     s->leaders.holds = have_leaders;
     s->leaders.done = leaders_known;
-    list_init(&s->leaders.link);
-    s->r->cleanup = stop_waiting;
     if (have_leaders(s->r->service, &s->leaders) ||
         !service_await(s->r->service, &s->leaders, SERVICE_LEADER_TIMEOUT_MS)) {
         answer(s);
+    }
+}
+
+/* librdkafka asks as soon as a leader's connection ends. If the answer still names that leader, it asks again only
+ * after up to a second. */
+static void await_news(struct state *s)
+{
+    bool may_name_others = s->m.topics_count > 0 && metadata_fsm_nodes(service_metadata(s->r->service)) > 1;
+
+    s->leaders.holds = service_never;
+    s->leaders.done = await_leaders;
+    list_init(&s->leaders.link);
+    s->r->cleanup = stop_waiting;
+    if (!may_name_others || !service_await(s->r->service, &s->leaders, NEWS_MS)) {
+        await_leaders(&s->leaders, 0);
     }
 }
 
@@ -298,7 +314,7 @@ static void release_one(struct state *s)
 {
     s->pending--;
     if (s->pending == 0) {
-        await_leaders(s);
+        await_news(s);
     }
 }
 

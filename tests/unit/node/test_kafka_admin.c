@@ -289,6 +289,28 @@ static void a_refusal_waits_for_the_successor(void **state)
     assert_int_not_equal(p.current_leader.leader_id, old);
 }
 
+static void metadata_waits_for_the_news_of_a_death(void **state)
+{
+    unsigned old = k.at;
+    struct kafka_metadata_request m;
+    struct kafka_metadata_request_topic t;
+    struct kafka_metadata_response r;
+
+    kafka_door_close(&k);
+    kafka_door_open(&k, &d, old % 3 + 1);
+    door_run(&d, 3000);
+    kafka_metadata_request_init(&m);
+    kafka_metadata_request_topic_init(&t);
+    t.name = kafka_string("t");
+    m.topics = &t;
+    m.topics_count = 1;
+    kafka_door_send(&k, KAFKA_API_METADATA, 9, &m);
+    door_kill(&d, old);
+    assert_true(kafka_door_wait(&k, KAFKA_API_METADATA, 9, &r, 1000));
+    assert_in_range(r.topics[0].partitions[0].leader_id, 1, 3);
+    assert_int_not_equal(r.topics[0].partitions[0].leader_id, old);
+}
+
 static void deleted_records_are_gone_also_after_a_restart(void **state)
 {
     for (int i = 0; i < 5; i++) {
@@ -577,6 +599,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(epochs_end_where_the_next_begins, setup_three, teardown),
         cmocka_unit_test_setup_teardown(who_is_asked_in_error_names_the_leader, setup_three, teardown),
         cmocka_unit_test_setup_teardown(a_refusal_waits_for_the_successor, setup_three, teardown),
+        cmocka_unit_test_setup_teardown(metadata_waits_for_the_news_of_a_death, setup_three, teardown),
         TEST(deleted_records_are_gone_also_after_a_restart),
         TEST(producers_get_ids_and_epochs),
         TEST(configs_are_set_and_told),
