@@ -82,6 +82,7 @@ struct frame_reader {
     size_t end;         /* end of the bytes read */
     size_t frame_bytes; /* size of the frame at @begin if its header was decoded, else 0 */
     size_t first_bytes; /* memory that a frame larger than an ordinary buffer gets at once */
+    bool trusts;        /* the owner has asked for the frames, so each gets all its memory at once and is never moved */
     struct frame_header header;
     int err; /* sticky */
 };

@@ -148,6 +148,7 @@ bool frame_reader_next(struct frame_reader *r, struct frame *frame)
             return false;
         }
         r->frame_bytes = frame_size(&r->header);
+        r->first_bytes = r->trusts ? r->frame_bytes : r->first_bytes;
     }
     if (held < r->frame_bytes) {
         return false;

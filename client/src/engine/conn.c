@@ -27,6 +27,7 @@ int conn_open(struct engine *engine, const char *address, struct meta_node *node
     conn->state = CONN_CONNECTING;
     snprintf(conn->address, sizeof conn->address, "%s", address);
     frame_reader_init(&conn->reader, engine->pool, &conn_limits, 0);
+    conn->reader.trusts = true;
     list_init(&conn->queued);
     list_init(&conn->sending);
     list_init(&conn->awaiting);
