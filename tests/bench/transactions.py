@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what transactions cost: starts three nodes, and runs txn_bench. A round writes 180 MB to the disk."""
+"""Measures what transactions cost: starts three nodes, and runs txn_bench. A round writes 680 MB to the disk."""
 import argparse
 import os
 import subprocess
@@ -13,11 +13,11 @@ from cluster import Cluster  # noqa: E402
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", default="10")
+    parser.add_argument("--rounds", default="5")
     parser.add_argument("--build", type=os.path.abspath, default=os.path.join(HERE, "..", "..", "build", "release"))
     parser.add_argument("--cairnd", help="another build of the node")
     args = parser.parse_args()
-    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster:
+    with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd"), config={"log.max.bytes": "32G"}) as cluster:
         cluster.start()
         cluster.wait_formed()
         cluster.create_topic("bench", 3)

@@ -3,6 +3,7 @@
  *     txn_bench BOOTSTRAP TOPIC ROUNDS          the topic has three partitions
  *
  * Each round measures all ways one after the other, so that a busy machine slows them alike. */
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #define PARTITIONS 3
 #define ROUNDS_MAX 100
 #define REPEATS_MAX 200
+#define CROWD 4 /* producers side by side */
 
 /* @repeats times in each round: send @records, then commit them or wait for their acknowledgements. */
 struct way {
@@ -27,7 +29,7 @@ struct way {
 
 enum { SINGLE, SMALL, FLUSHED, STREAM, LARGE, WAYS };
 
-static struct cairn_error error;
+static _Thread_local struct cairn_error error;
 
 static void check(int rv)
 {
@@ -59,6 +61,39 @@ static void measure(struct way *w, struct cairn_producer *p, const char *topic)
     }
     check((w->transaction ? cairn_producer_commit : cairn_producer_flush)(p, TIMEOUT_MS, &error));
     w->us[w->n++] = now_us() - begin;
+}
+
+struct member {
+    pthread_t thread;
+    struct cairn_producer *producers[2]; /* without and with transactions */
+    const char *topic;
+    struct way way;
+};
+
+static void *member_run(void *data)
+{
+    struct member *m = data;
+
+    for (int i = 0; i < m->way.repeats; i++) {
+        measure(&m->way, m->producers[m->way.transaction], m->topic);
+    }
+    return NULL;
+}
+
+/* How long it takes until all members have gone the way. */
+static double crowd_us(struct member *crowd, const struct way *w)
+{
+    double begin = now_us();
+
+    for (struct member *m = crowd; m < crowd + CROWD; m++) {
+        m->way = *w;
+        m->way.n = 0;
+        check(pthread_create(&m->thread, NULL, member_run, m));
+    }
+    for (struct member *m = crowd; m < crowd + CROWD; m++) {
+        pthread_join(m->thread, NULL);
+    }
+    return now_us() - begin;
 }
 
 static int compare(const void *a, const void *b)
@@ -105,7 +140,9 @@ int main(int argc, char **argv)
         [LARGE] = {.transaction = true, .records = 1000, .record_bytes = 1024, .repeats = 20},
     };
     int rounds = argc == 4 ? atoi(argv[3]) : 0;
-    struct cairn_producer *producers[2]; /* without and with transactions */
+    static struct member crowd[CROWD];
+    double without_us = 0;
+    double with_us = 0;
     struct cairn_options *options;
     struct cairn_client *client;
 
@@ -114,20 +151,30 @@ int main(int argc, char **argv)
         return 2;
     }
     options = cairn_options_new();
-    cairn_options_set(options, "transactional_id", "bench");
     check(cairn_client_open(argv[1], NULL, &client, &error));
-    check(cairn_producer_open(client, NULL, &producers[0], &error));
-    check(cairn_producer_open(client, options, &producers[1], &error));
+    for (int i = 0; i < CROWD; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "bench-%d", i);
+        cairn_options_set(options, "transactional_id", id);
+        check(cairn_producer_open(client, NULL, &crowd[i].producers[0], &error));
+        check(cairn_producer_open(client, options, &crowd[i].producers[1], &error));
+        crowd[i].topic = argv[2];
+    }
     for (int round = 0; round < rounds; round++) {
         for (struct way *w = ways; w < ways + WAYS; w++) {
             for (int i = 0; i < w->repeats; i++) {
-                measure(w, producers[w->transaction], argv[2]);
+                measure(w, crowd[0].producers[w->transaction], argv[2]);
             }
         }
+        without_us += crowd_us(crowd, &ways[STREAM]);
+        with_us += crowd_us(crowd, &ways[LARGE]);
     }
     report(ways);
-    cairn_producer_close(producers[0], TIMEOUT_MS);
-    cairn_producer_close(producers[1], TIMEOUT_MS);
+    printf("the same with %d producers side by side                   transactions have %.0f %%\n", CROWD,
+           100 * without_us / with_us);
+    for (int i = 0; i < 2 * CROWD; i++) {
+        cairn_producer_close(crowd[i / 2].producers[i % 2], TIMEOUT_MS);
+    }
     cairn_client_close(client);
     cairn_options_free(options);
     return 0;
