@@ -90,7 +90,8 @@ bool compaction_plan(const struct batch_index *b, const struct partition_fsm *p,
 {
     const struct compaction_marks *marks = partition_fsm_marks(p);
     int64_t end = next_end(b, p, rules, facts);
-    /* After a recovery, the extract may be ahead of the marks. No replica could apply cleaned > end. */
+    /* A recovery may cut off the command that allowed the extract, which is then ahead of the marks. No replica could
+     * apply cleaned > end. */
     int64_t cleaned = least(facts->cleaned_by_all, marks->end);
 
     *next = *marks;
