@@ -8,120 +8,47 @@
 
 #define NODE_TIMEOUT_MS 2000 /* for the answer of each other node about its log */
 #define LOG_WARN_PERCENT 80
-#define LOG_WARN_S (7 * 86400)    /* a log that is full so soon */
-#define LOG_GROWS_S (365 * 86400) /* slower growth is not shown */
+#define LOG_WARN_S (7 * 86400) /* a log that is full so soon */
 
-/* How full the log of a node is. */
 struct node_log {
+    struct cairn_cluster_status *own; /* another node's answer, or NULL */
     bool known;
-    bool full;
-    unsigned percent; /* of the fullest shard */
-    uint64_t bytes;   /* of all shards */
-    uint64_t bytes_max;
-    uint64_t dead_bytes;
-    uint64_t full_in_s; /* the shard that is full first; 0: none grows */
+    Cairn__Native__NodeLog is;
 };
-
-static void log_judge(struct node_log *log, const struct cairn_cluster_status *s)
-{
-    log->known = true;
-    for (size_t i = 0; i < s->shard_count; i++) {
-        const struct cairn_shard_status *h = &s->shards[i];
-        log->bytes += h->log_bytes;
-        log->bytes_max += h->log_bytes_max;
-        log->dead_bytes += h->log_dead_bytes;
-        if (h->log_full_in_s < LOG_GROWS_S && (log->full_in_s == 0 || h->log_full_in_s < log->full_in_s)) {
-            log->full_in_s = h->log_full_in_s;
-        }
-        if (h->log_bytes_max > 0) {
-            double percent = (double)h->log_bytes * 100 / (double)h->log_bytes_max;
-            log->full = log->full || h->log_bytes > h->log_bytes_max;
-            log->percent = percent > log->percent ? (unsigned)percent : log->percent;
-        }
-    }
-}
 
 /* Asks each node, because a node knows only its own log. NULL: out of memory. */
 static struct node_log *logs_ask(struct cli *cli, const struct cairn_cluster_status *s)
 {
     struct node_log *logs = calloc(s->node_count + 1, sizeof *logs);
-    
+
     for (size_t i = 0; logs != NULL && i < s->node_count; i++) {
-        struct cairn_cluster_status *own;
         struct cairn_error ignored;
         uint32_t timeout_ms = cli_left_ms(cli) < NODE_TIMEOUT_MS ? cli_left_ms(cli) : NODE_TIMEOUT_MS;
-        if (s->nodes[i].node == s->node) {
-            log_judge(&logs[i], s);
-        } else if (s->nodes[i].alive &&
-                   cairn_admin_node_status(cli->client, &s->nodes[i], timeout_ms, &own, &ignored) == 0) {
-            log_judge(&logs[i], own);
-            cairn_cluster_status_free(own);
+        logs[i].known = s->nodes[i].node == s->node ||
+                        (s->nodes[i].alive &&
+                         cairn_admin_node_status(cli->client, &s->nodes[i], timeout_ms, &logs[i].own, &ignored) == 0);
+        if (logs[i].known) {
+            logs[i].is = document_log(admin_answer_of(logs[i].own != NULL ? logs[i].own : s));
         }
     }
     return logs;
 }
 
-static json_t *nodes_json(const struct cairn_cluster_status *s, const struct node_log *logs)
+static json_t *status_json(const struct cairn_cluster_status *s, const struct node_log *logs)
 {
-    json_t *nodes = json_array();
-
-    for (size_t i = 0; i < s->node_count; i++) {
-        const struct cairn_node_info *n = &s->nodes[i];
-        json_t *item = json_pack("{s:I, s:b, s:I}", "node", (json_int_t)n->node, "alive", n->alive, "clock_off_ms",
-                                 (json_int_t)n->clock_off_ms);
-
-        json_text_set(item, "address", n->address);
-        json_text_set(item, "rack", n->rack);
-        json_object_set_new(item, "log_percent", logs[i].known ? json_integer(logs[i].percent) : json_null());
-        json_object_set_new(item, "log_full", logs[i].known ? json_boolean(logs[i].full) : json_null());
-        json_object_set_new(item, "log_bytes", logs[i].known ? json_integer((json_int_t)logs[i].bytes) : json_null());
-        json_object_set_new(item, "log_bytes_max",
-                            logs[i].known ? json_integer((json_int_t)logs[i].bytes_max) : json_null());
-        json_object_set_new(item, "log_dead_bytes",
-                            logs[i].known ? json_integer((json_int_t)logs[i].dead_bytes) : json_null());
-        json_object_set_new(item, "log_full_in_s",
-                            logs[i].full_in_s > 0 ? json_integer((json_int_t)logs[i].full_in_s) : json_null());
-        json_array_append_new(nodes, item);
-    }
-    return nodes;
-}
-
-static json_t *shards_json(const struct cairn_cluster_status *s)
-{
-    json_t *shards = json_array();
-
-    for (size_t i = 0; i < s->shard_count; i++) {
-        const struct cairn_shard_status *h = &s->shards[i];
-        json_array_append_new(shards,
-                              json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "shard", (json_int_t)h->shard, "groups",
-                                        (json_int_t)h->groups, "leading", (json_int_t)h->leading, "log_bytes",
-                                        (json_int_t)h->log_bytes, "log_bytes_max", (json_int_t)h->log_bytes_max,
-                                        "groups_damaged", (json_int_t)h->groups_damaged, "scrub_pass_bytes",
-                                        (json_int_t)h->scrub_pass_bytes, "scrub_left_bytes",
-                                        (json_int_t)h->scrub_left_bytes));
-    }
-    return shards;
-}
-
-static void status_json(const struct cairn_cluster_status *s, const struct node_log *logs)
-{
-    json_t *voters = json_array();
+    Cairn__Native__ClusterStatusResponse **answers = calloc(s->node_count + 1, sizeof *answers);
     json_t *out;
-    char id[37];
 
-    for (size_t i = 0; i < s->metadata_voter_count; i++) {
-        json_array_append_new(voters, json_integer(s->metadata_voters[i]));
+    if (answers == NULL) {
+        return NULL;
     }
-    id_text(s->cluster_id, id);
-    out = json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:o, s:o, s:I, s:I, s:I, s:o}", "cluster_id", id, "node",
-                    (json_int_t)s->node, "node_version", s->node_version, "uptime_ms", (json_int_t)s->uptime_ms,
-                    "metadata_leader", (json_int_t)s->metadata_leader_node, "metadata_term",
-                    (json_int_t)s->metadata_term, "metadata_voters", voters, "nodes", nodes_json(s, logs), "topics",
-                    (json_int_t)s->topics, "partitions", (json_int_t)s->partitions, "partitions_without_leader",
-                    (json_int_t)s->partitions_without_leader, "shards", shards_json(s));
-    json_object_set_new(out, "cluster_version", json_integer(s->cluster_version));
-    json_object_set_new(out, "cluster_version_possible", json_integer(s->cluster_version_possible));
-    json_print(out);
+    answers[0] = admin_answer_of(s);
+    for (size_t i = 0; i < s->node_count; i++) {
+        answers[i + 1] = logs[i].own != NULL ? admin_answer_of(logs[i].own) : NULL;
+    }
+    out = document_status(answers, s->node_count + 1);
+    free(answers);
+    return out;
 }
 
 static bool is_voter(const struct cairn_cluster_status *s, uint32_t node)
@@ -140,37 +67,37 @@ static const char *log_text(struct cli *cli, const struct node_log *log, char ou
     if (!log->known) {
         return "-";
     }
-    snprintf(text, sizeof text, log->full ? "FULL" : "%u%%", log->percent);
-    return coloured(cli, log->full || log->percent >= LOG_WARN_PERCENT ? COLOUR_BAD : COLOUR_GOOD, text, out);
+    snprintf(text, sizeof text, log->is.log_full ? "FULL" : "%u%%", log->is.log_percent);
+    return coloured(cli, log->is.log_full || log->is.log_percent >= LOG_WARN_PERCENT ? COLOUR_BAD : COLOUR_GOOD, text, out);
 }
 
 /* When the log is full at today's rate: days, or hours for the last two. */
 static const char *full_in_text(struct cli *cli, const struct node_log *log, char out[128])
 {
     char text[32];
-    if (log->full_in_s == 0 || log->full) {
+    if (log->is.log_full_in_s <= 0 || log->is.log_full) {
         return "-";
     }
-    if (log->full_in_s < 2 * 86400) {
-        snprintf(text, sizeof text, "%llu h", (unsigned long long)log->full_in_s / 3600);
+    if (log->is.log_full_in_s < 2 * 86400) {
+        snprintf(text, sizeof text, "%llu h", (unsigned long long)log->is.log_full_in_s / 3600);
     } else {
-        snprintf(text, sizeof text, "%llu days", (unsigned long long)log->full_in_s / 86400);
+        snprintf(text, sizeof text, "%llu days", (unsigned long long)log->is.log_full_in_s / 86400);
     }
-    return coloured(cli, log->full_in_s < LOG_WARN_S ? COLOUR_BAD : COLOUR_GOOD, text, out);
+    return coloured(cli, log->is.log_full_in_s < LOG_WARN_S ? COLOUR_BAD : COLOUR_GOOD, text, out);
 }
 
 /* Prints problems that an operator must solve. */
 static void logs_text(const struct cairn_cluster_status *s, const struct node_log *logs)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        if (logs[i].full) {
+        if (logs[i].is.log_full) {
             printf(
                 "\nThe log of node %u is full: the node refuses new records. Delete topics or records, shorten their "
                 "retention,\nor raise log.max.bytes.\n",
                 s->nodes[i].node);
-        } else if (logs[i].percent >= LOG_WARN_PERCENT) {
+        } else if (logs[i].is.log_percent >= LOG_WARN_PERCENT) {
             printf("\nThe log of node %u is nearly full (%u%%): when it is full, the node refuses new records.\n",
-                   s->nodes[i].node, logs[i].percent);
+                   s->nodes[i].node, logs[i].is.log_percent);
         }
     }
 }
@@ -195,10 +122,10 @@ static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, co
                   n->node == s->metadata_leader_node ? "leader"
                   : is_voter(s, n->node)             ? "voter"
                                                      : "learner",
-                  log_text(cli, &logs[i], log), logs[i].known ? human_bytes((double)logs[i].bytes, bytes[0]) : "-",
-                  logs[i].known ? human_bytes((double)logs[i].bytes_max, bytes[1]) : "-",
+                  log_text(cli, &logs[i], log), logs[i].known ? human_bytes((double)logs[i].is.log_bytes, bytes[0]) : "-",
+                  logs[i].known ? human_bytes((double)logs[i].is.log_bytes_max, bytes[1]) : "-",
                   full_in_text(cli, &logs[i], full_in),
-                  logs[i].known ? human_bytes((double)logs[i].dead_bytes, bytes[2]) : "-");
+                  logs[i].known ? human_bytes((double)logs[i].is.log_dead_bytes, bytes[2]) : "-");
     }
     table_print(t, cli);
     table_free(t);
@@ -297,9 +224,12 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
         return EXIT_FAILED;
     }
     if (cli->json) {
-        status_json(status, logs);
+        json_print(status_json(status, logs));
     } else {
         status_text(cli, status, logs);
+    }
+    for (size_t i = 0; i < status->node_count; i++) {
+        cairn_cluster_status_free(logs[i].own);
     }
     free(logs);
     rv = EXIT_OK;

@@ -158,7 +158,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
             fprintf(stderr, "cairn: %s\n", error.text);
         }
         if (cli->json) {
-            json_print(queues_add_json(document_group(admin_answer_of(d), admin_answer_of(lag)), queues));
+            json_print(document_group(admin_answer_of(d), admin_answer_of(lag), queues));
         } else {
             describe_text(cli, d, lag);
             queues_print(cli, queues);

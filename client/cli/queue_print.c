@@ -44,18 +44,13 @@ static void print_notes(const Cairn__Native__QueueStatus *q)
     }
 }
 
-static bool has_queues(const Cairn__Native__DescribeQueuesResponse *m)
-{
-    return m != NULL && (m->n_queues > 0 || m->retries);
-}
-
 void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m)
 {
     static const char *const titles[] = {"QUEUE",   "PARTITION",  "START",   "LAG",  "LOCKED",
                                          "DELAYED", "BEHIND-KEY", "LEAVING", "DEAD", "LOST"};
     struct table *t;
 
-    if (!has_queues(m)) {
+    if (!document_has_queues(m)) {
         return;
     }
     retries_print(m);
@@ -78,12 +73,4 @@ void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResp
     for (size_t i = 0; i < m->n_queues; i++) {
         print_notes(m->queues[i]);
     }
-}
-
-json_t *queues_add_json(json_t *group, const Cairn__Native__DescribeQueuesResponse *m)
-{
-    if (has_queues(m)) {
-        json_object_update_new(group, message_json(m));
-    }
-    return group;
 }

@@ -10,8 +10,7 @@
 /* Any bytes as one line that does nothing to a terminal. Long ones are cut. */
 const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE]);
 void retries_print(const Cairn__Native__DescribeQueuesResponse *m);
-/* Both do nothing for a group without queues and retries, or if @m is NULL. */
+/* Does nothing for a group without queues and retries, or if @m is NULL. */
 void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m);
-json_t *queues_add_json(json_t *group, const Cairn__Native__DescribeQueuesResponse *m); /* returns @group */
 
 #endif

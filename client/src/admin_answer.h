@@ -7,7 +7,7 @@
 #include "proto/native/console.pb-c.h"
 
 /* The response that @result was made of, and belongs to. For lists of topics, groups and nodes, descriptions of topics
- * and groups, lags and surveys. */
+ * and groups, lags, surveys and the status. */
 void *admin_answer_of(const void *result);
 
 /* One step of a search. Free *@answer with message_free(); it has its progress. Errors: those of the call. */

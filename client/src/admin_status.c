@@ -1,20 +1,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/src/admin.h"
+#include "client/src/admin_result.h"
 #include "proto/native/native.pb-c.h"
 
 static size_t status_size(const Cairn__Native__ClusterStatusResponse *in)
 {
-    size_t size = ADMIN_ROUND(sizeof(struct cairn_cluster_status)) + ADMIN_ROUND(strlen(in->node_version) + 1) +
-                  ADMIN_ROUND(in->n_metadata_voters * sizeof(uint32_t)) +
-                  ADMIN_ROUND(in->n_nodes * sizeof(struct cairn_node_info)) +
-                  ADMIN_ROUND(in->n_shards * sizeof(struct cairn_shard_status));
-
-    for (size_t i = 0; i < in->n_nodes; i++) {
-        size += ADMIN_ROUND(strlen(in->nodes[i]->address) + 1) + ADMIN_ROUND(strlen(in->nodes[i]->rack) + 1);
-    }
-    return size;
+    return ADMIN_ROUND(sizeof(struct cairn_cluster_status)) + ADMIN_ROUND(in->n_nodes * sizeof(struct cairn_node_info)) +
+           ADMIN_ROUND(in->n_shards * sizeof(struct cairn_shard_status));
 }
 
 static const struct cairn_node_info *nodes_build(struct admin_memory *m, const Cairn__Native__ClusterStatusResponse *in)
@@ -23,8 +16,8 @@ static const struct cairn_node_info *nodes_build(struct admin_memory *m, const C
 
     for (size_t i = 0; i < in->n_nodes; i++) {
         nodes[i].node = in->nodes[i]->node;
-        nodes[i].address = admin_memory_text(m, in->nodes[i]->address);
-        nodes[i].rack = admin_memory_text(m, in->nodes[i]->rack);
+        nodes[i].address = in->nodes[i]->address;
+        nodes[i].rack = in->nodes[i]->rack;
         nodes[i].alive = in->nodes[i]->alive;
         nodes[i].clock_off_ms = in->nodes[i]->clock_off_ms;
     }
@@ -53,13 +46,13 @@ static const struct cairn_shard_status *shards_build(struct admin_memory *m,
     return shards;
 }
 
-static struct cairn_cluster_status *status_build(const Cairn__Native__ClusterStatusResponse *in)
+/* Takes over @in. */
+static struct cairn_cluster_status *status_build(Cairn__Native__ClusterStatusResponse *in)
 {
     struct admin_memory m;
     struct cairn_cluster_status *status;
-    uint32_t *voters;
 
-    if (!admin_memory_init(&m, status_size(in))) {
+    if (!admin_result_memory(&m, &in->base, status_size(in))) {
         return NULL;
     }
     status = admin_memory_take(&m, sizeof *status);
@@ -67,15 +60,11 @@ static struct cairn_cluster_status *status_build(const Cairn__Native__ClusterSta
         memcpy(status->cluster_id, in->cluster_id.data, CAIRN_ID_SIZE);
     }
     status->node = in->node;
-    status->node_version = admin_memory_text(&m, in->node_version);
+    status->node_version = in->node_version;
     status->uptime_ms = in->uptime_ms;
     status->metadata_leader_node = in->metadata_leader_node;
     status->metadata_term = in->metadata_term;
-    voters = admin_memory_take(&m, in->n_metadata_voters * sizeof *voters);
-    if (in->n_metadata_voters > 0) {
-        memcpy(voters, in->metadata_voters, in->n_metadata_voters * sizeof *voters);
-    }
-    status->metadata_voters = voters;
+    status->metadata_voters = in->metadata_voters;
     status->metadata_voter_count = in->n_metadata_voters;
     status->nodes = nodes_build(&m, in);
     status->node_count = in->n_nodes;
@@ -104,7 +93,6 @@ static int status_ask(struct admin_call *a, struct cairn_cluster_status **status
         return error_set(error, ERR_MALFORMED, "cluster status: the node's answer cannot be read");
     }
     *status = status_build(answer);
-    cairn__native__cluster_status_response__free_unpacked(answer, NULL);
     return *status != NULL ? 0 : error_set(error, ERR_NOMEM, "cluster status: out of memory");
 }
 
@@ -132,7 +120,7 @@ int cairn_admin_node_status(struct cairn_client *client, const struct cairn_node
 
 void cairn_cluster_status_free(struct cairn_cluster_status *status)
 {
-    free(status);
+    admin_result_free(status);
 }
 
 int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_ms, uint32_t *version,

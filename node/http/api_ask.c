@@ -63,12 +63,16 @@ void api_ask_coordinator(struct api_call *c)
 void api_ask_group(struct api_call *c)
 {
     Cairn__Native__GroupLagRequest lag = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
+    Cairn__Native__DescribeQueuesRequest queues = CAIRN__NATIVE__DESCRIBE_QUEUES_REQUEST__INIT;
 
     lag.groups = ((Cairn__Native__DescribeGroupsRequest *)c->request)->groups;
     lag.n_groups = 1;
     lag.long_answer = true;
     api_ask_coordinator(c);
     api_ask(c, c->parts[0].node, CALL_GROUP_LAG, &lag, &cairn__native__group_lag_response__descriptor);
+    queues.group = lag.groups[0];
+    api_ask(c, service_self(c->service), CALL_DESCRIBE_QUEUES, &queues,
+            &cairn__native__describe_queues_response__descriptor);
 }
 
 /* Ask the leader of partition @first for it, and for as many of its further partitions as a call takes. */

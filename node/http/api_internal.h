@@ -64,6 +64,7 @@ void api_ask_survey(struct api_call *c);
 
 /* api_merge.c */
 json_t *api_activity(struct api_call *c);
+json_t *api_status(struct api_call *c);
 json_t *api_check(struct api_call *c);
 json_t *api_group(struct api_call *c);
 json_t *api_groups(struct api_call *c);

@@ -14,10 +14,10 @@ static void *page(struct api_call *c, void *message, const char *list)
     return message;
 }
 
-/* Whether every part has an answer, and no item of them an error. */
-static bool is_whole(struct api_call *c)
+/* Whether the first @n parts have an answer, and no item of them an error. */
+static bool is_whole(struct api_call *c, uint32_t n)
 {
-    for (const struct service_pass *p = c->parts; p < c->parts + c->n_parts && c->error == 0; p++) {
+    for (const struct service_pass *p = c->parts; p < c->parts + n && c->error == 0; p++) {
         if (p->error != 0) {
             api_fail(c, p->error, "%s", p->text);
         } else {
@@ -29,7 +29,17 @@ static bool is_whole(struct api_call *c)
 
 json_t *api_whole(struct api_call *c)
 {
-    return is_whole(c) ? message_json(c->parts[0].answer) : NULL;
+    return is_whole(c, c->n_parts) ? message_json(c->parts[0].answer) : NULL;
+}
+
+json_t *api_status(struct api_call *c)
+{
+    Cairn__Native__ClusterStatusResponse *answers[API_PARTS_MAX] = {0};
+
+    for (uint32_t i = 0; i < c->n_parts; i++) {
+        answers[i] = c->parts[i].answer;
+    }
+    return document_status(answers, c->n_parts);
 }
 
 /* ---- topics ---- */
@@ -56,7 +66,7 @@ static int by_partition(const void *a, const void *b)
 
 json_t *api_offsets(struct api_call *c)
 {
-    bool ok = is_whole(c);
+    bool ok = is_whole(c, c->n_parts);
 
     for (uint32_t i = 1; ok && i < c->n_parts; i++) {
         ok = message_move(c->parts[0].answer, c->parts[i].answer, "partitions");
@@ -81,12 +91,12 @@ json_t *api_groups(struct api_call *c)
     return json;
 }
 
-/* It is the last part. NULL: the request has failed. */
-static Cairn__Native__GroupLagResponse *page_of_lag(struct api_call *c)
+/* NULL: the request has failed. */
+static Cairn__Native__GroupLagResponse *page_of_lag(struct api_call *c, uint32_t part)
 {
-    Cairn__Native__GroupLagResponse *lag = c->parts[c->n_parts - 1].answer;
+    Cairn__Native__GroupLagResponse *lag = c->parts[part].answer;
 
-    if (!is_whole(c) || lag->n_groups != 1) {
+    if (!is_whole(c, part + 1) || lag->n_groups != 1) {
         return NULL;
     }
     merge_sort_lag(lag->groups[0]);
@@ -96,7 +106,7 @@ static Cairn__Native__GroupLagResponse *page_of_lag(struct api_call *c)
 
 json_t *api_lag(struct api_call *c)
 {
-    const Cairn__Native__GroupLagResponse *lag = page_of_lag(c);
+    const Cairn__Native__GroupLagResponse *lag = page_of_lag(c, 0);
 
     return lag != NULL ? message_json(lag->groups[0]) : NULL;
 }
@@ -104,9 +114,9 @@ json_t *api_lag(struct api_call *c)
 json_t *api_group(struct api_call *c)
 {
     const Cairn__Native__DescribeGroupsResponse *described = c->parts[0].answer;
-    const Cairn__Native__GroupLagResponse *lag = page_of_lag(c);
+    const Cairn__Native__GroupLagResponse *lag = page_of_lag(c, 1);
 
-    return lag != NULL && described->n_groups == 1 ? document_group(described, lag) : NULL;
+    return lag != NULL && described->n_groups == 1 ? document_group(described, lag, c->parts[2].answer) : NULL;
 }
 
 /* ---- surveys ---- */

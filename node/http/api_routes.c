@@ -15,7 +15,8 @@
 const struct api_route api_routes[] = {
     {"GET", "openapi.json", "This description", NATIVE(HELLO, hello), .answer = api_describe, .shown = KIND(any_document)},
 
-    {"GET", "status", "The cluster as this node sees it", NATIVE(CLUSTER_STATUS, cluster_status)},
+    {"GET", "status", "The cluster as this node sees it", NATIVE(CLUSTER_STATUS, cluster_status),
+     .command = "cluster status", .ask = api_ask_all, .answer = api_status, .shown = KIND(status_document)},
     {"GET", "check", "What is wrong, and what to do", NATIVE(SURVEY, survey), .fixed = "findings=true",
      .command = "cluster check", .ask = api_ask_survey, .answer = api_check, .shown = KIND(check_document)},
     {"GET", "survey", "Disks, findings, and partitions with their moves", NATIVE(SURVEY, survey),

@@ -5,30 +5,13 @@
 
 #include "node/native/native_internal.h"
 #include "node/service/service_audit.h"
+#include "proto/native/merge.h"
 
 struct account {
     FILE *out;
     int error;      /* the first one of a part */
     bool effective; /* a part has no error, or an unknown outcome */
 };
-
-static size_t size_of(ProtobufCType type)
-{
-    switch (type) {
-    case PROTOBUF_C_TYPE_BYTES:
-        return sizeof(ProtobufCBinaryData);
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return sizeof(void *);
-    case PROTOBUF_C_TYPE_INT64:
-    case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_DOUBLE:
-        return 8;
-    default:
-        return 4;
-    }
-}
 
 /* Call @visit for each value in @m, which may be NULL. Messages are values, too. */
 static void walk(struct account *a, const ProtobufCMessage *m,
@@ -44,7 +27,7 @@ static void walk(struct account *a, const ProtobufCMessage *m,
             first = *(void *const *)first;
         }
         for (size_t k = 0; k < n; k++) {
-            visit(a, f, (const char *)first + k * size_of(f->type));
+            visit(a, f, (const char *)first + k * field_item_size(f));
         }
     }
 }
@@ -95,7 +78,7 @@ static void print(struct account *a, const ProtobufCFieldDescriptor *f, const vo
         fprintf(a->out, " %s=%.15g", f->name, *(const double *)value);
         break;
     default:
-        number = size_of(f->type) == 8 ? *(const int64_t *)value : *(const int32_t *)value;
+        number = field_item_size(f) == sizeof number ? *(const int64_t *)value : *(const int32_t *)value;
         if (number != 0 && strcmp(f->name, "timeout_ms") != 0) {
             fprintf(a->out, " %s=%lld", f->name, number);
         }

@@ -1,6 +1,7 @@
 #include "proto/api/documents.h"
 
 #define SEVERITY_NOTE 1
+#define LOG_GROWS_S (365 * 86400) /* slower growth is not shown */
 
 json_t *document_check(const Cairn__Native__SurveyResponse *survey)
 {
@@ -12,8 +13,57 @@ json_t *document_check(const Cairn__Native__SurveyResponse *survey)
     return message_json(&check);
 }
 
+Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *own)
+{
+    Cairn__Native__NodeLog log = CAIRN__NATIVE__NODE_LOG__INIT;
+    uint64_t full_in_s = LOG_GROWS_S;
+
+    for (size_t i = 0; i < own->n_shards; i++) {
+        const Cairn__Native__ShardStatus *h = own->shards[i];
+        log.log_bytes += h->log_bytes;
+        log.log_bytes_max += h->log_bytes_max;
+        log.log_dead_bytes += h->log_dead_bytes;
+        full_in_s = h->log_full_in_s < full_in_s ? h->log_full_in_s : full_in_s;
+        if (h->log_bytes_max > 0) {
+            uint32_t percent = (uint32_t)(h->log_bytes * 100 / h->log_bytes_max);
+            log.log_full = log.log_full || h->log_bytes > h->log_bytes_max;
+            log.log_percent = percent > log.log_percent ? percent : log.log_percent;
+        }
+    }
+    log.log_full_in_s = full_in_s > 0 && full_in_s < LOG_GROWS_S ? (int64_t)full_in_s : -1;
+    return log;
+}
+
+json_t *document_status(Cairn__Native__ClusterStatusResponse *const *answers, size_t n)
+{
+    Cairn__Native__StatusDocument status = CAIRN__NATIVE__STATUS_DOCUMENT__INIT;
+    json_t *out;
+
+    status.status = answers[0];
+    out = message_json(&status);
+    for (size_t i = 0; i < answers[0]->n_nodes; i++) {
+        Cairn__Native__NodeDocument node = CAIRN__NATIVE__NODE_DOCUMENT__INIT;
+        Cairn__Native__NodeLog log;
+
+        node.node = answers[0]->nodes[i];
+        for (size_t k = 0; k < n; k++) {
+            if (answers[k] != NULL && answers[k]->node == node.node->node) {
+                log = document_log(answers[k]);
+                node.log = &log;
+            }
+        }
+        json_array_append_new(json_object_get(out, "nodes"), message_json(&node));
+    }
+    return out;
+}
+
+bool document_has_queues(const Cairn__Native__DescribeQueuesResponse *queues)
+{
+    return queues != NULL && (queues->n_queues > 0 || queues->retries);
+}
+
 json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
-                       const Cairn__Native__GroupLagResponse *lag)
+                       const Cairn__Native__GroupLagResponse *lag, Cairn__Native__DescribeQueuesResponse *queues)
 {
     Cairn__Native__GroupDocument d = CAIRN__NATIVE__GROUP_DOCUMENT__INIT;
 
@@ -23,5 +73,6 @@ json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
     }
     d.offsets = lag->groups[0]->partitions;
     d.n_offsets = lag->groups[0]->n_partitions;
+    d.queues = document_has_queues(queues) ? queues : NULL;
     return message_json(&d);
 }

@@ -7,9 +7,14 @@
 #include "proto/native/console.pb-c.h"
 
 json_t *document_check(const Cairn__Native__SurveyResponse *survey);
-/* Both answers are about one group. */
+/* How full the log is of the node that gave this answer. */
+Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *own);
+/* @answers: first that of the node which speaks for the cluster, then those of other nodes, which may be NULL. */
+json_t *document_status(Cairn__Native__ClusterStatusResponse *const *answers, size_t n);
+bool document_has_queues(const Cairn__Native__DescribeQueuesResponse *queues); /* or retries. NULL is allowed */
+/* All answers are about one group. @queues may be NULL. */
 json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
-                       const Cairn__Native__GroupLagResponse *lag);
+                       const Cairn__Native__GroupLagResponse *lag, Cairn__Native__DescribeQueuesResponse *queues);
 /* The moves that make the nodes even. @s has all partitions. @goals: enum plan_goal. @throttle: bytes per second; 0:
  * that of each node. */
 json_t *document_plan(const Cairn__Native__SurveyResponse *s, unsigned goals, uint64_t throttle);

@@ -6,6 +6,7 @@
 #include "proto/base/uuid.h"
 #include "proto/kafka/kafka_consumer.h"
 #include "proto/native/console.pb-c.h"
+#include "proto/native/merge.h"
 
 #define ASSIGNMENT_MEMORY_BYTES (16u << 20)
 
@@ -14,6 +15,7 @@ enum form {
     HIDDEN,
     ONLY,       /* it stands for its whole message */
     INLINE,     /* its fields are those of its parent; null if it is absent */
+    EXTRA,      /* the same, but they are left out if it is absent */
     SECONDS,    /* from milliseconds */
     SEVERITY,   /* a word */
     PROTOCOL,   /* as the option group.protocol calls it */
@@ -42,11 +44,17 @@ static const struct shape shapes[] = {
     {OF(partition_info), "removing", NULL, HIDDEN},
     {OF(partition_info), "moves", NULL, HIDDEN},
     {OF(change_node_response), "nodes", "nodes", ONLY},
+    {OF(status_document), "status", NULL, INLINE},
+    {OF(cluster_status_response), "metadata_leader_node", "metadata_leader", PLAIN},
+    {OF(cluster_status_response), "nodes", NULL, HIDDEN},
+    {OF(node_document), "node", NULL, INLINE},
+    {OF(node_document), "log", NULL, INLINE},
     {OF(finding), "severity", "severity", SEVERITY},
     {OF(finding), "names", "examples", PLAIN},
     {OF(group_summary), "group", "name", PLAIN},
     {OF(group_summary), "managed", "group_protocol", PROTOCOL},
     {OF(group_document), "group", NULL, INLINE},
+    {OF(group_document), "queues", NULL, EXTRA},
     {OF(group_description), "group", "name", PLAIN},
     {OF(group_description), "protocol", "assignor", PLAIN},
     {OF(group_description), "coordinator_node", "coordinator", PLAIN},
@@ -73,24 +81,6 @@ static struct shape shape_of(const ProtobufCMessageDescriptor *kind, const Proto
         }
     }
     return (struct shape){.name = f->name, .form = strcmp(f->name, "error") == 0 ? ERROR_NAME : PLAIN};
-}
-
-size_t field_item_size(const ProtobufCFieldDescriptor *f)
-{
-    switch (f->type) {
-    case PROTOBUF_C_TYPE_BYTES:
-        return sizeof(ProtobufCBinaryData);
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return sizeof(void *);
-    case PROTOBUF_C_TYPE_INT64:
-    case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64:
-        return sizeof(uint64_t);
-    default:
-        return sizeof(uint32_t);
-    }
 }
 
 bool field_is_id(const ProtobufCFieldDescriptor *f)
@@ -184,6 +174,7 @@ static json_t *field_json(const char *message, const ProtobufCFieldDescriptor *f
 
     switch (form) {
     case HIDDEN:
+    case EXTRA:
         return NULL;
     case SECONDS:
         return *(const int64_t *)at < 0 ? json_null() : json_real((double)*(const int64_t *)at / 1000);
@@ -212,7 +203,7 @@ static void add_fields(json_t *out, const ProtobufCMessageDescriptor *kind, cons
 
         if (at == NULL) {
             json_object_set_new(out, shape.name, json_null());
-        } else if (shape.form == INLINE) {
+        } else if (shape.form == INLINE || (shape.form == EXTRA && *(char *const *)at != NULL)) {
             add_fields(out, f->descriptor, *(char *const *)at);
         } else if (single && f->type == PROTOBUF_C_TYPE_STRING) {
             json_text_set(out, shape.name, *(char *const *)at);
@@ -299,7 +290,7 @@ static json_t *properties_of(const ProtobufCMessageDescriptor *kind, bool reques
     for (const ProtobufCFieldDescriptor *f = kind->fields; f < kind->fields + kind->n_fields; f++) {
         struct shape shape = request ? (struct shape){.name = f->name} : shape_of(kind, f);
 
-        if (shape.form == INLINE) {
+        if (shape.form == INLINE || shape.form == EXTRA) {
             json_object_update_new(out, properties_of(f->descriptor, false));
         } else if (shape.form != HIDDEN) {
             json_object_set_new(out, shape.name, field_schema(f, shape.form, request));

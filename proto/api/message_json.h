@@ -22,7 +22,6 @@ int message_read_json(void *message, const json_t *object, char *errmsg) MUST_US
 int message_read_text(void *message, const char *name, const char *text, size_t size, char *errmsg) MUST_USE;
 
 /* For this room. */
-size_t field_item_size(const ProtobufCFieldDescriptor *f);
 bool field_is_id(const ProtobufCFieldDescriptor *f);
 bool field_is_map(const ProtobufCFieldDescriptor *f);
 

@@ -14,6 +14,7 @@ void message_free(void *message);                          /* NULL is allowed */
 uint8_t *message_pack(const void *message, size_t *size);  /* free() it. NULL: out of memory */
 /* The first error of an item of @message, such as a partition. Items have it in their field "error". 0: none has. */
 int message_first_error(const ProtobufCMessage *message);
+size_t field_item_size(const ProtobufCFieldDescriptor *f); /* of one value, in memory */
 
 /* These work on @list, the name of a repeated field of messages. */
 void *message_add(void *message, const char *list); /* a new item at its end. NULL: out of memory */

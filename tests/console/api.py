@@ -23,7 +23,7 @@ def fits(value, schema, where):
 
 
 def timeless(document):
-    return re.sub(r'"lag_seconds": [\d.]+', "", json.dumps(document))
+    return re.sub(r'"(lag_seconds|uptime_ms|log_\w+|scrub_\w+)": [\d.]+', "", json.dumps(document))
 
 
 def described_and_like_the_command(s):
@@ -38,10 +38,10 @@ def described_and_like_the_command(s):
         for node in s.nodes:
             fits(s.api(path, node=node), content["schema"], path)
         for command in re.findall("cairn (.*)", operation.get("description", "").replace("NAME", name)):
-            wait_until("%s is like: %s" % (path, command), lambda:
-                       timeless(s.api(path)) == timeless(json.loads(s.run(command, status=None))), 60, 0.5)
+            wait_until("%s is like: %s" % (path, command), lambda: timeless(json.loads(s.run(command, status=None))) in
+                       [timeless(s.api(path, node=node)) for node in s.nodes], 60, 0.5)
             compared += 1
-    same("commands that were compared", compared, 8)
+    same("commands that were compared", compared, 9)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")

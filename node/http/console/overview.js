@@ -14,7 +14,7 @@ const latency = ms => ms === 0 ? 'no writes' : `${+ms.toPrecision(2)} ms`
 function verdict(status, survey) {
   if (status.error) return 'The state of the cluster is not known'
   if (!status.data) return 'Overview'
-  const {metadata_leader_node: leader, partitions_without_leader: stopped, partitions} = status.data
+  const {metadata_leader: leader, partitions_without_leader: stopped, partitions} = status.data
   if (survey.data?.stale || (!leader && status.data.metadata_voters.length)) return 'No majority of the nodes answers'
   if (stopped) return `${many(stopped, 'partition')} cannot be written or read`
   if (!survey.data || survey.error) return 'Overview'
