@@ -71,6 +71,12 @@ static void wait_for_room(struct partition *p, struct partition_produce *produce
     tell_hub(produce, &produce->wait_begins, wait_begins);
 }
 
+/* Producers must not outrun the work that frees space. */
+static bool may_go_on(struct partition *p, const struct partition_produce *produce)
+{
+    return log_space_admits(p) && compactor_admits(p, produce->size);
+}
+
 static struct partition_produce *first_waiting(const struct partition *p)
 {
     return list_entry(p->waiting.next, struct partition_produce, link);
@@ -372,7 +378,7 @@ static void inspected(struct partition *p, struct partition_produce *produce)
         return;
     }
     correct_header(produce);
-    if (list_empty(&p->waiting) && compactor_admits(p, produce->size)) {
+    if (list_empty(&p->waiting) && may_go_on(p, produce)) {
         judged(p, produce, false);
     } else {
         wait_for_room(p, produce); /* after the others, to keep the order */
@@ -551,7 +557,7 @@ void partition_wake_waiting(struct partition *p)
     while (!list_empty(&p->waiting)) {
         struct partition_produce *produce = first_waiting(p);
         bool late = produce->deadline_ms != 0 && env_now_ms(p->replica.shard->env) >= produce->deadline_ms;
-        if (!late && !(group_has_room(p->replica.group, produce->size) && compactor_admits(p, produce->size))) {
+        if (!late && !(group_has_room(p->replica.group, produce->size) && may_go_on(p, produce))) {
             return;
         }
         end_wait(produce);

@@ -363,6 +363,7 @@ static int make_shard(struct shards *set, uint32_t id)
         }
     }
     compactor_init(&shard->compactor);
+    list_init(&shard->held_for_cleaner);
     inspect_init(&shard->inspect, shard->env, set->pool);
     set->shards[id] = shard;
     return 0;

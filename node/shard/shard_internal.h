@@ -53,7 +53,7 @@ struct partition {
     struct once *once;                  /* NULL: its topic never had once.by */
     struct group_proposal retention_proposal;
     struct list compaction_link; /* in compactor.waiting */
-    struct list held_link;       /* in compactor.held */
+    struct list held_link;       /* in compactor.held or shard.held_for_cleaner */
     int64_t overdue_bytes;       /* that producers have added since its pass is due */
     bool salvages;               /* an operator has accepted that the next pass leaves out what has rotted */
     uint8_t compaction_pause;    /* checks until it gets another pass */
@@ -105,6 +105,7 @@ struct shard {
     struct shard_queues *queues;         /* NULL: the hub has sent no rules */
     struct inspected_batches *inspected; /* by group and client */
     enum log_space_state log_space; /* as the last log line said */
+    struct list held_for_cleaner;   /* struct partition */
     bool log_still;                 /* a write does not end */
     bool told_full;                 /* the hub knows that this log is full or stands still */
     struct shard_retention retention;

@@ -187,6 +187,8 @@ struct wal_space {
     bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
 };
 void wal_space(const struct wal *wal, struct wal_space *space);
+/* Whether new records should wait: little room is left, and the cleaner is about to free much. */
+bool wal_cleaner_is_behind(const struct wal *wal);
 /* For how long the present write or sync has been running. 0: there is none. */
 uint64_t wal_flush_ms(const struct wal *wal);
 /* ERR_NO_SPACE if new records must be refused, because the log has reached its size limit or the disk is nearly full;

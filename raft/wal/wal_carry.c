@@ -216,6 +216,7 @@ static void carry_end(struct wal *wal)
         }
     }
     wal->carry.active = false;
+    wal->carry.ended_ms = env_now_ms(wal->env);
     wal->reclaim_due = true;
     env_wake(wal->env);
 }
@@ -226,6 +227,19 @@ static bool sorting_must_end(const struct wal *wal)
 
     wal_space(wal, &space);
     return space.used_bytes > space.limit_bytes / 8 * 7;
+}
+
+bool wal_cleaner_is_behind(const struct wal *wal)
+{
+    struct wal_space space;
+
+    wal_space(wal, &space);
+    if (space.used_bytes + wal->queue_bytes <= space.limit_bytes / 8 * 7 || space.used_bytes > space.limit_bytes ||
+        space.dead_bytes < space.limit_bytes / 5) {
+        return false;
+    }
+    return wal->carry.active ||
+           (wal->carry.ended_ms != 0 && env_now_ms(wal->env) < wal->carry.ended_ms + WAL_CARRY_GAP_MS);
 }
 
 void wal_carry_step(struct wal *wal)

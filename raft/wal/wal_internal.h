@@ -282,6 +282,7 @@ struct wal {
         uint32_t steps;    /* that wait for their reads or writes */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
+        uint64_t ended_ms; /* when the last files were done; 0: never */
         struct wal_walk walk;
     } carry;
     uint32_t n_copies;       /* queued or being written */

@@ -92,7 +92,7 @@ static void on_start(struct env *env, void *data)
         .cluster.log_file_bytes = node->cluster->log_file_bytes != 0 ? node->cluster->log_file_bytes : 1u << 20,
         .cluster.log_tuning = node->cluster->log_tuning,
         .cluster.snapshots = node->cluster->snapshots,
-        .cluster.log_max_bytes = 1u << 30,
+        .cluster.log_max_bytes = node->cluster->log_max_bytes != 0 ? node->cluster->log_max_bytes : 1u << 30,
         .cluster.log_reserve_bytes = 1u << 20,
         .cluster.cache_max_bytes = 4u << 20,
         .cluster.peer_receive_max_bytes = 64u << 20,

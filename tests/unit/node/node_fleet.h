@@ -38,6 +38,7 @@ struct fleet {
     uint32_t n;
     struct fleet_node nodes[CLUSTER_NODES_MAX];
     uint64_t log_file_bytes; /* 0: 1 MiB */
+    uint64_t log_max_bytes;  /* 0: 1 GiB */
     struct wal_tuning log_tuning;
     struct group_snapshot_limits snapshots;
     /* every cluster id for which a metadata leader was ever ready to serve */

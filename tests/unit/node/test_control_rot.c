@@ -32,6 +32,7 @@ static struct region regions[256];
 static size_t n_regions;
 static struct fleet cl;
 static uint64_t partition;
+static unsigned under_way; /* batches */
 
 static struct group *replica(uint32_t id, uint64_t group)
 {
@@ -45,6 +46,7 @@ static void produced(struct shard_op *op)
 {
     struct partition_produce *p = container_of(op, struct partition_produce, op);
     assert_int_equal(p->error, 0);
+    under_way--;
     free(p);
 }
 
@@ -65,6 +67,7 @@ static void produce(struct env *env, void *data)
     p->rules = metadata_fsm_rules(c->metadata, metadata_fsm_topic_named(c->metadata, "t"));
     p->op.run = partition_produce_run;
     p->op.done = produced;
+    under_way++;
     shards_submit(c->shards, partition, &p->op);
 }
 
@@ -443,6 +446,48 @@ static void producers_wait_for_a_pass_and_lose_nothing(void **state)
     fleet_close(&cl);
 }
 
+/* Each file gets batches that die soon, and some that live long. */
+static void produce_mixed(struct env *env, void *data)
+{
+    struct control *c = data;
+    const struct metadata_topic *t = metadata_fsm_topic_named(c->metadata, "t");
+
+    for (unsigned i = 0; i < 50; i++) {
+        bool lives_long = i % 4 == 0;
+        partition = t->partitions[lives_long].group;
+        partition_find(shards_at(c->shards, 0), partition)->settings.retention.bytes = lives_long ? 10 << 20 : 1 << 18;
+        produce(env, c);
+    }
+}
+
+static bool few_are_under_way(struct fleet *fleet, void *data)
+{
+    return under_way < 400;
+}
+
+static void producers_wait_for_the_cleaner_and_are_not_refused(void **state)
+{
+    bool waited = false;
+
+    fleet_init(&cl, 12, 1);
+    cl.log_file_bytes = 4 * FILE_BYTES;
+    cl.log_max_bytes = 24u << 20;
+    cl.snapshots.min_bytes = 32u << 10;
+    fleet_start(&cl, 1);
+    assert_true(fleet_run_until(&cl, fleet_settled, NULL, 20000));
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 2, 1), 0);
+    assert_true(fleet_run_until(&cl, fleet_matches, NULL, 5000));
+    sim_node_disk_knobs(cl.nodes[0].machine)->call_ns = 5 * SIM_MS; /* the cleaner needs many reads */
+    for (unsigned i = 0; i < 1000; i++) {
+        assert_true(sim_node_call(cl.nodes[0].machine, produce_mixed, cl.nodes[0].control));
+        waited = waited || !list_empty(&shards_at(cl.nodes[0].control->shards, 0)->held_for_cleaner);
+        assert_true(fleet_run_until(&cl, few_are_under_way, NULL, 5000));
+    }
+    fleet_run(&cl, 3000);
+    assert_true(waited && under_way == 0);
+    fleet_close(&cl);
+}
+
 static uint32_t piece_bytes, pause_ms, read_us;
 
 static void read_twice(struct env *env, void *data)
@@ -486,6 +531,7 @@ int main(void)
         cmocka_unit_test(rot_in_a_running_node_heals_in_place),
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
+        cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
         cmocka_unit_test(old_readers_yield_only_while_producers_are_busy),
         cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
