@@ -299,12 +299,15 @@ static bool is_implied(const struct cairn_access *all, const struct cairn_acl *r
     return false;
 }
 
+/* Anybody can put a line here, by trying. So dangerous ones are comments. */
 static void print_missing(const struct cairn_acl *rule)
 {
+    bool administers = strcmp(rule->resource, "cluster") == 0 && strncmp(rule->operation, "alter", 5) == 0;
     char text[RESOURCE_SIZE];
 
     fputs(rule->deny                                                ? "# a rule denies: "
           : strchr(rule->name, '*') != NULL || rule->user[0] == '-' ? "# odd name: "
+          : administers                                             ? "# makes an administrator: "
                                                                     : "",
           stdout);
     fputs("cairn acl allow", stdout);

@@ -21,7 +21,7 @@ static struct node_log *logs_ask(struct cli *cli, const struct cairn_cluster_sta
 {
     struct node_log *logs = calloc(s->node_count + 1, sizeof *logs);
 
-    for (size_t i = 0; logs != NULL && i < s->node_count; i++) {
+    for (size_t i = 0; logs != NULL && s->shard_count > 0 && i < s->node_count; i++) {
         struct cairn_error ignored;
         uint32_t timeout_ms = cli_left_ms(cli) < NODE_TIMEOUT_MS ? cli_left_ms(cli) : NODE_TIMEOUT_MS;
         logs[i].known = s->nodes[i].node == s->node ||
@@ -183,8 +183,13 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
     char up[HUMAN_SIZE];
 
     id_text(s->cluster_id, id);
-    printf("Cluster %s: %zu node%s, %u topic%s, %u partition%s", id, s->node_count, s->node_count == 1 ? "" : "s",
-           s->topics, s->topics == 1 ? "" : "s", s->partitions, s->partitions == 1 ? "" : "s");
+    printf("Cluster %s: %zu node%s", id, s->node_count, s->node_count == 1 ? "" : "s");
+    if (s->shard_count > 0) {
+        printf(", %u topic%s, %u partition%s", s->topics, s->topics == 1 ? "" : "s", s->partitions,
+               s->partitions == 1 ? "" : "s");
+    } else {
+        printf(". To see partitions and logs, you need the right --describe cluster.");
+    }
     if (s->partitions_without_leader > 0) {
         char text[64];
         snprintf(text, sizeof text, ", %u without a leader", s->partitions_without_leader);

@@ -34,7 +34,7 @@ static const char *take_line(struct cli *cli, char *line, bool is_private, struc
     if (name[0] == '#' || (name[0] == '\0' && value == NULL)) {
         return NULL;
     }
-    if (value == NULL) {
+    if (value == NULL || name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_.")] != '\0') {
         return "this is not NAME = VALUE";
     }
     if (!is_private && (strcmp(name, "password") == 0 || strcmp(name, "token") == 0)) {

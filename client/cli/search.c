@@ -122,12 +122,13 @@ static void tell_progress(const Cairn__Native__SearchProgress *p, const char *en
     fprintf(stderr, "Looked through %" PRIu64 " of %" PRIu64 " records.%s", p->looked, p->total, end);
 }
 
-/* Partitions get the time of --timeout to find a leader. With --follow the search waits on. */
+/* Partitions get the time of --timeout to find a leader. With --follow the search waits on. A search that has found
+ * enough does not wait, but those partitions may have records that would have come first. */
 static int judge_progress(struct search *s, const Cairn__Native__SearchProgress *p, uint64_t *good_ns)
 {
-    if (!p->stalled || p->n_unreachable == 0) {
+    if ((!p->stalled && s->count > 0) || p->n_unreachable == 0) {
         *good_ns = clock_ns();
-    } else if (clock_ns() - *good_ns > s->cli->timeout_ms * 1000000ull) {
+    } else if (s->count == 0 || clock_ns() - *good_ns > s->cli->timeout_ms * 1000000ull) {
         fprintf(stderr,
                 "cairn: the search is not complete: %zu of the partitions cannot be read, such as %s/%u. To see why: "
                 "cairn cluster check\n",

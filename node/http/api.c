@@ -283,7 +283,8 @@ static struct api_answer answer_lines(struct api_call *c)
     m->limit -= m->limit > 0 ? (uint32_t)step->n_records : 0;
     c->error = message_read_text(m, "cursor", p->cursor, strlen(p->cursor), c->text);
     c->stalls = p->stalled && !m->follow ? c->stalls + 1 : 0;
-    if (c->stalls == STALLS_MAX) {
+    if (c->stalls == STALLS_MAX || (!a.more && !m->progress && p->n_unreachable > 0)) {
+        a.more = true; /* the line with the error */
         api_fail(c, ERR_LEADER_NOT_READY,
                  "the search is not complete: %zu of the partitions cannot be read, such as partition %u",
                  p->n_unreachable, p->unreachable[0]);

@@ -6,6 +6,7 @@
 #include <zlib.h>
 
 #include "proto/base/base64.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/murmur2.h"
 #include "proto/native/merge.h"
 
@@ -64,10 +65,36 @@ static int begin(SearchCursor *c, const SearchRequest *s, const struct uuid *top
     return 0;
 }
 
+struct checksum {
+    ProtobufCBuffer buffer; /* first */
+    uint32_t sum;
+};
+
+static void checksum_add(ProtobufCBuffer *buffer, size_t size, const uint8_t *bytes)
+{
+    struct checksum *c = (struct checksum *)buffer;
+
+    c->sum = crc32c(c->sum, bytes, size);
+}
+
+/* Times do not count, because "since 2h" is another time whenever the search goes on. */
+static uint32_t checksum_of(const SearchRequest *s)
+{
+    struct checksum c = {.buffer.append = checksum_add};
+    SearchRequest conditions = *s;
+
+    conditions.cursor = NULL;
+    conditions.limit = conditions.cut_bytes = 0;
+    conditions.since_ms = conditions.until_ms = 0;
+    conditions.progress = false;
+    protobuf_c_message_pack_to_buffer(&conditions.base, &c.buffer);
+    return c.sum;
+}
+
 static bool is_valid(const SearchCursor *c, const SearchRequest *s, const struct uuid *topic, uint32_t partitions)
 {
     bool ok = c != NULL && c->topic_id.len == sizeof *topic && memcmp(c->topic_id.data, topic, sizeof *topic) == 0 &&
-              c->n_ranges <= 2 * (size_t)partitions && c->follow == s->follow;
+              c->n_ranges <= 2 * (size_t)partitions && c->conditions == checksum_of(s);
 
     for (size_t i = 0; ok && i < c->n_ranges; i++) {
         const SearchRange *r = c->ranges[i];
@@ -147,7 +174,7 @@ bool search_cursor_tell(SearchCursor *c, const SearchRequest *s, Cairn__Native__
         }
     }
     c->n_ranges = kept;
-    c->follow = s->follow;
+    c->conditions = checksum_of(s);
     out->done = kept == 0;
     bytes = message_pack(c, &size);
     out->cursor = bytes != NULL ? malloc(BASE64_SIZE(size)) : NULL;

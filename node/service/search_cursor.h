@@ -18,7 +18,7 @@ enum search_rank {
 };
 
 /* The cursor of @s, or a first one. The caller frees *@out with message_free(), also after an error.
- * Errors: ERR_INVALID it is no cursor of this topic; ERR_INVALID_PARTITIONS; ERR_NOMEM. */
+ * Errors: ERR_INVALID it is no cursor of this search; ERR_INVALID_PARTITIONS; ERR_NOMEM. */
 int search_cursor_open(const SearchRequest *s, const struct uuid *topic, uint32_t partitions,
                        SearchCursor **out) MUST_USE;
 /* The leader has told where the records of @range are. False: out of memory. */

@@ -126,6 +126,18 @@ static bool read_number(const char *text, size_t size, long double *out)
     return end == copy + size && strspn(copy, "0123456789+-.eE") == size;
 }
 
+/* For two numbers that are the same long double: longer integers may still differ. */
+static int compare_digits(struct text value, const char *wanted)
+{
+    size_t size = size_of(value);
+    bool are_integers = strlen(wanted) == size && strspn(wanted, "-0123456789") == size;
+
+    for (size_t i = 1; are_integers && i < size; i++) {
+        are_integers = isdigit((uint8_t)value.at[i]);
+    }
+    return !are_integers ? 0 : *wanted == '-' ? memcmp(wanted, value.at, size) : memcmp(value.at, wanted, size);
+}
+
 static bool field_holds(const char *condition, struct text json)
 {
     const char *sign = condition + strcspn(condition, OPERATORS);
@@ -149,7 +161,7 @@ static bool field_holds(const char *condition, struct text json)
                        read_number(wanted, strlen(wanted), &b);
         order = numbers ? (a > b) - (a < b) : compare_string(value, wanted, strlen(wanted));
     } else if (read_number(value.at, size_of(value), &a) && read_number(wanted, strlen(wanted), &b)) {
-        order = (a > b) - (a < b);
+        order = a < b || a > b ? (a > b) - (a < b) : compare_digits(value, wanted);
     } else if (*sign == '<' || *sign == '>') {
         return false;
     } else {
@@ -239,9 +251,9 @@ const char *search_fault(const SearchRequest *s)
     for (size_t i = 0; i < s->n_field; i++) {
         const char *sign = s->field[i] + strcspn(s->field[i], OPERATORS);
 
-        if (sign == s->field[i] || (*sign == '!' && sign[1] != '=')) {
+        if (sign == s->field[i] || sign[-1] == ' ' || (*sign == '!' && sign[1] != '=') || strncmp(sign, "==", 2) == 0) {
             return "a condition on a field is its path, such as items.0.price, perhaps with =, !=, <, <=, > or >= and "
-                   "a value";
+                   "a value, without spaces or quotes";
         }
     }
     if (s->since_ms < 0 || s->until_ms < 0 || s->from_offset < -1 || s->before_offset < 0) {

@@ -289,6 +289,14 @@ static void located(struct step *s)
         }
     }
     for (struct place *place = s->places; place < s->places + s->n_places; place++) {
+        if (place->locating != NULL && !place->locating->located && s->search.from_offset < 0) {
+            /* Its end at a later time would leave out what was written until then. */
+            snprintf(s->q->text, sizeof s->q->text,
+                     "the end of partition %u is not known now: try again, or name the other partitions",
+                     place->locating->partition);
+            finish(s, ERR_LEADER_NOT_READY);
+            return;
+        }
         if (place->locating != NULL) {
             *place = (struct place){0};
         }

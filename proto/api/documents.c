@@ -41,13 +41,16 @@ json_t *document_status(Cairn__Native__ClusterStatusResponse *const *answers, si
 
     status.status = answers[0];
     out = message_json(&status);
+    if (answers[0]->n_shards == 0) { /* the user may not describe the cluster */
+        json_object_update_new(out, json_pack("{s:n, s:n, s:n}", "topics", "partitions", "partitions_without_leader"));
+    }
     for (size_t i = 0; i < answers[0]->n_nodes; i++) {
         Cairn__Native__NodeDocument node = CAIRN__NATIVE__NODE_DOCUMENT__INIT;
         Cairn__Native__NodeLog log;
 
         node.node = answers[0]->nodes[i];
         for (size_t k = 0; k < n; k++) {
-            if (answers[k] != NULL && answers[k]->node == node.node->node) {
+            if (answers[k] != NULL && answers[k]->node == node.node->node && answers[k]->n_shards > 0) {
                 log = document_log(answers[k]);
                 node.log = &log;
             }

@@ -88,6 +88,8 @@ def nothing_is_missed(s):
     for partition in range(6):
         s.write("orders", [{"key": "cus_5", "value": "stray", "timestamp_ms": s.first_ms + 1}], "--partition %d" % partition)
     same("strays", len(s.search("orders", key="cus_5", until_ms=s.first_ms + 1)[0]), 6)
+    s.write("hostile", [{"value": '{"card":8949020000123456789%d}' % i} for i in range(3)])
+    same("long numbers", [len(s.search("hostile", field="card%s89490200001234567891" % sign)[0]) for sign in ("=", "!=", "<")], [1, 2, 1])
     s.run("topic create tiny --partitions 70 --replicas 1")
     s.run("produce --topic tiny -p 0 -X compression=zstd -X batch_size_bytes=900000 -X linger_ms=5000", stdin="\n".join(map(str, range(40000))))
     s.write("tiny", [{"key": str(i), "value": "x77"} for i in range(700)])
@@ -109,7 +111,8 @@ def bad_requests(s):
     cursor = s.search("orders", limit=1)[1][-1]["cursor"]
     for path in ("nodes?change=1&node=3", "nodes/1/drain?change=1", "nodes/x/drain", "topics?limit=-1", "topics/a%00b",
                  "history?" + "topic=a&" * 101, "topics/hostile/records?cursor=" + cursor,
-                 *("topics/orders/records?" + q for q in ("field==1", "partition=6", "cursor=%FF", "%FF=1", "key=a&" * 17))):
+                 *("topics/orders/records?" + q for q in ("field==1", "field=a==1", "field=a%20>1", "key=a&cursor=" + cursor,
+                                                          "oldest_first&cursor=" + cursor, "partition=6", "cursor=%FF", "%FF=1", "key=a&" * 17))):
         check(s.api(path, status=400)["text"], path)
     for path in "nothing", "topics/none", "topics/none/records", "topics/none/offsets", "groups/none":
         s.api(path, status=404)
@@ -141,6 +144,9 @@ def a_node_stops(s):
         stream.close()
     found, (*_, progress, end) = s.search("tiny", value_contains="x")
     check(progress["unreachable"] and not progress["done"] and "not complete" in end["text"], "it hides a gap: %s" % end)
+    check("not complete" in s.text("topics/tiny/records?limit=1").splitlines()[-1], "a limit hides the gap")
+    s.run("consume --topic tiny --newest-first -n 1", status=1)
+    check("is not known now" in s.api("topics/tiny/records?follow&from_offset=-1", status=503)["text"], "it follows with a gap")
     same("the size", s.api("activity/topics?name=tiny")["topics"][0]["bytes"], None)
     s.nodes[3].start()
     s.wait_formed()
@@ -189,6 +195,8 @@ def who_may(s):
                      "nodes", "registry/subjects/payments-value/versions/1"):
             s.api(path, node=node, status=403)
     s.api("topics/orders", "DELETE", status=403)
+    status = s.api("status")
+    same("what it may not know", (status["partitions_without_leader"], status["nodes"][0]["log_full"]), (None, None))
     with s.open("topics/orders/records?follow&from_offset=-1&progress") as stream:
         s.cairn("user delete ann")
         same("a search of a user who is gone", json.loads(stream.readlines()[-1])["error"] in ("AUTHENTICATION", "TOPIC_FORBIDDEN"), True)
