@@ -53,6 +53,9 @@ static void step_ends(struct env_work *work)
     if (c->status == 0 && c->partition != NULL) {
         c->status = group_extract_add(c->partition->replica.group, c->ticket, c->read.entries, c->n_kept);
     }
+    for (uint32_t i = 0; i < c->n_kept; i++) {
+        c->written_bytes += c->read.entries[i]->length;
+    }
     drop_entries(c);
     c->busy = false;
     env_wake(shard_of(c)->env);
@@ -156,6 +159,7 @@ static void begin(struct compactor *c, struct partition *p)
     c->partition = p;
     c->status = 0;
     c->singly_end = 0;
+    c->written_bytes = 0;
     c->extract = (struct compactor_range){first == 0 ? extract->end : p->index.parts[0].index, extract->end};
     c->log.begin = c->learn_next = first < p->index.n ? p->index.parts[first].index : UINT64_MAX;
 }
@@ -218,6 +222,28 @@ static void go_on(struct compactor *c)
     }
 }
 
+/* A pass writes at most so many bytes of batches. */
+static int64_t copy_bytes(const struct partition *p)
+{
+    return p != NULL && p->settings.compaction.segment_bytes != 0 ? batch_index_bytes(&p->index) : 0;
+}
+
+void compactor_measure(struct partition *p)
+{
+    struct compactor *c = &p->replica.shard->compactor;
+
+    if (copy_bytes(p) > copy_bytes(c->largest)) {
+        c->largest = p;
+    }
+}
+
+static void keep_room(struct compactor *c)
+{
+    int64_t bytes = copy_bytes(c->largest) - (c->pass != NULL ? c->written_bytes : 0);
+
+    wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
+}
+
 void compactor_turn(struct shard *shard)
 {
     struct compactor *c = &shard->compactor;
@@ -230,6 +256,7 @@ void compactor_turn(struct shard *shard)
         begin(c, list_entry(next, struct partition, compaction_link));
         env_wake(shard->env);
     }
+    keep_room(c);
     while ((c->credit_bytes > 0 || (c->pass == NULL && list_empty(&c->waiting))) &&
            (next = list_pop_front(&c->held)) != NULL) {
         partition_wake_waiting(list_entry(next, struct partition, held_link));
@@ -276,6 +303,7 @@ void compactor_forget(struct partition *p)
 
     list_remove(&p->compaction_link);
     list_remove(&p->held_link);
+    c->largest = c->largest == p ? NULL : c->largest;
     if (c->partition == p) {
         c->partition = NULL;
     }

@@ -25,6 +25,8 @@ struct compactor {
     struct list waiting;         /* struct partition */
     struct list held;            /* struct partition: their producers wait for @credit_bytes */
     int64_t credit_bytes;
+    struct partition *largest;   /* of those that are compacted; NULL: none */
+    int64_t written_bytes;       /* by @pass */
     struct partition *partition; /* of @pass; NULL: it was closed */
     struct compaction_pass *pass;
     uint64_t ticket;
@@ -50,6 +52,9 @@ void compactor_turn(struct shard *shard);
 /* Whether the leader may take a batch of @size bytes now. If not, partition_wake_waiting() follows after a step. So
  * producers cannot outrun compaction. */
 bool compactor_admits(struct partition *p, uint32_t size);
+/* Its size or its settings may have changed. Producers must leave room for a copy of the largest compacted partition:
+ * in a log that is too full for that, no pass could ever free space again. */
+void compactor_measure(struct partition *p);
 void compactor_consider(struct partition *p); /* it gets a pass, if one is due */
 void compactor_forget(struct partition *p);   /* it is being freed */
 

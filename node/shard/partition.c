@@ -110,6 +110,7 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
             trim_log(p, entry->index + 1);
             compactor_consider(p);
         }
+        compactor_measure(p);
         partition_retention_applied(p);
         rv = once_applied(p, entry);
         partition_queues_applied(p);

@@ -133,6 +133,7 @@ void partition_retention_wake(struct partition *p)
     if (p->retention_due) {
         p->retention_due = false;
         check(p);
+        compactor_measure(p);
         compactor_consider(p);
     }
 }

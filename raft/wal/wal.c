@@ -323,7 +323,13 @@ bool wal_has_last_room(const struct wal *wal)
 
 void wal_space(const struct wal *wal, struct wal_space *space)
 {
-    space_of(wal, wal->params.reserve_bytes, space);
+    space_of(wal, wal->params.reserve_bytes + wal->kept_bytes, space);
+    space->kept_bytes = wal->kept_bytes;
+}
+
+void wal_keep_room(struct wal *wal, uint64_t bytes)
+{
+    wal->kept_bytes = bytes > wal->params.reserve_bytes / 2 ? bytes - wal->params.reserve_bytes / 2 : 0;
 }
 
 static int accepts(const struct wal *wal, uint64_t reserve_bytes)
@@ -335,7 +341,7 @@ static int accepts(const struct wal *wal, uint64_t reserve_bytes)
 
 int wal_accepts(const struct wal *wal)
 {
-    return accepts(wal, wal->params.reserve_bytes);
+    return accepts(wal, wal->params.reserve_bytes + wal->kept_bytes);
 }
 
 int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)

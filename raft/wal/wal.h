@@ -184,9 +184,13 @@ struct wal_space {
     uint64_t used_bytes; /* of the log's files, without what is not written yet */
     uint64_t dead_bytes; /* of these: not needed any more */
     uint64_t limit_bytes;
+    uint64_t kept_bytes; /* by so much, wal_keep_room() has lowered the limit */
     bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
 };
 void wal_space(const struct wal *wal, struct wal_space *space);
+/* New records must leave room for a write of @bytes, which may also use half of the reserve. It replaces the last call.
+ */
+void wal_keep_room(struct wal *wal, uint64_t bytes);
 /* Whether new records should wait: little room is left, and the cleaner is about to free much. */
 bool wal_cleaner_is_behind(const struct wal *wal);
 /* For how long the present write or sync has been running. 0: there is none. */

@@ -11,7 +11,7 @@
  * cheaper: what dies meanwhile need not be carried. */
 static unsigned percent_worth(const struct wal_space *space)
 {
-    if (space->used_bytes > space->limit_bytes / 4 * 3) {
+    if (space->used_bytes > space->limit_bytes / 100 * WAL_CARRY_USED_PERCENT) {
         return WAL_CARRY_LIVE_PERCENT_FULL;
     }
     return space->dead_bytes > space->used_bytes / 3 ? WAL_CARRY_LIVE_PERCENT : 0;

@@ -267,6 +267,7 @@ struct wal {
     uint32_t n_ready;
     uint32_t ready_coming; /* files being renamed or filled */
     uint64_t disk_free; /* at the last check */
+    uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
     bool sampling;
     uint64_t switched_ns;
     uint64_t file_took_ns; /* how long it took to fill the file before the current one */

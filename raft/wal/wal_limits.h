@@ -45,7 +45,8 @@
 #define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
 #define WAL_CARRY_LIVE_PERCENT 25u      /* a file of which less is live is emptied, when a third of the log is dead */
-#define WAL_CARRY_LIVE_PERCENT_FULL 85u /* ... when three quarters of the space are in use */
+#define WAL_CARRY_LIVE_PERCENT_FULL 85u /* ... when the log is nearly full, */
+#define WAL_CARRY_USED_PERCENT 77u      /* ... which it is from here on */
 #define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */
 #define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */

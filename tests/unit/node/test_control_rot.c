@@ -32,7 +32,8 @@ static struct region regions[256];
 static size_t n_regions;
 static struct fleet cl;
 static uint64_t partition;
-static unsigned under_way; /* batches */
+static unsigned under_way, written; /* batches */
+static unsigned keys;               /* that records have by turns; 0: they have none */
 
 static struct group *replica(uint32_t id, uint64_t group)
 {
@@ -45,7 +46,8 @@ static struct group *replica(uint32_t id, uint64_t group)
 static void produced(struct shard_op *op)
 {
     struct partition_produce *p = container_of(op, struct partition_produce, op);
-    assert_int_equal(p->error, 0);
+    assert_true(p->error == 0 || (p->error == ERR_NO_SPACE && keys > 0));
+    written += p->error == 0;
     under_way--;
     free(p);
 }
@@ -55,12 +57,15 @@ static void produce(struct env *env, void *data)
     static const uint8_t value[3000];
     struct control *c = data;
     struct partition_produce *p = calloc(1, sizeof *p);
+    unsigned key = keys > 0 ? (written + under_way) % keys : 0;
     struct record_builder b;
     size_t size;
 
     p->buf = buf_new(NULL, 4000);
     record_builder_init(&b, p->buf->data, 4000);
-    assert_int_equal(record_builder_append(&b, NULL, -1, value, sizeof value, NULL, 0, env_wall_ms(env)), 0);
+    assert_int_equal(record_builder_append(&b, keys > 0 ? &key : NULL, keys > 0 ? (int32_t)sizeof key : -1, value,
+                                           sizeof value, NULL, 0, env_wall_ms(env)),
+                     0);
     assert_int_equal(record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, &p->data, &size), 0);
     p->size = (uint32_t)size;
     p->group = partition;
@@ -465,10 +470,8 @@ static bool few_are_under_way(struct fleet *fleet, void *data)
     return under_way < 400;
 }
 
-static void producers_wait_for_the_cleaner_and_are_not_refused(void **state)
+static void start_small_node(void)
 {
-    bool waited = false;
-
     fleet_init(&cl, 12, 1);
     cl.log_file_bytes = 4 * FILE_BYTES;
     cl.log_max_bytes = 24u << 20;
@@ -477,6 +480,13 @@ static void producers_wait_for_the_cleaner_and_are_not_refused(void **state)
     assert_true(fleet_run_until(&cl, fleet_settled, NULL, 20000));
     assert_int_equal(fleet_create_topic(&cl, 1, "t", 2, 1), 0);
     assert_true(fleet_run_until(&cl, fleet_matches, NULL, 5000));
+}
+
+static void producers_wait_for_the_cleaner_and_are_not_refused(void **state)
+{
+    bool waited = false;
+
+    start_small_node();
     sim_node_disk_knobs(cl.nodes[0].machine)->call_ns = 5 * SIM_MS; /* the cleaner needs many reads */
     for (unsigned i = 0; i < 1000; i++) {
         assert_true(sim_node_call(cl.nodes[0].machine, produce_mixed, cl.nodes[0].control));
@@ -485,6 +495,22 @@ static void producers_wait_for_the_cleaner_and_are_not_refused(void **state)
     }
     fleet_run(&cl, 3000);
     assert_true(waited && under_way == 0);
+    fleet_close(&cl);
+}
+
+/* The table has 9 MB, the log 24, and its reserve 1. */
+static void producers_leave_room_for_compaction(void **state)
+{
+    start_small_node();
+    partition = metadata_fsm_topic_named(cl.nodes[0].control->metadata, "t")->partitions[0].group;
+    assert_true(sim_node_call(cl.nodes[0].machine, compact, cl.nodes[0].control));
+    keys = 3000;
+    written = 0;
+    for (unsigned i = 0; i < 400 && written < 4 * keys; i++) {
+        write_batches(100);
+    }
+    assert_true(written >= 4 * keys);
+    keys = 0;
     fleet_close(&cl);
 }
 
@@ -532,6 +558,7 @@ int main(void)
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
         cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
+        cmocka_unit_test(producers_leave_room_for_compaction),
         cmocka_unit_test(old_readers_yield_only_while_producers_are_busy),
         cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
