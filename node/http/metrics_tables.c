@@ -40,6 +40,8 @@ const struct metrics_row metrics_shard_rows[] = {
     COUNTER(shard_stats, compactions, "compactions_total", "Passes of compaction over a partition."),
     COUNTER(shard_stats, compactions_failed, "compactions_failed_total", "Such passes that have failed."),
     COUNTER(shard_stats, compaction_holds, "compaction_holds_total", "Times that producers waited for such a pass."),
+    COUNTER(shard_stats, orphans_ended, "transactions_orphaned_total",
+            "Transactions that were ended here because a lost majority had left them open."),
     COUNTER(shard_stats, replay_pauses, "replay_pauses_total", "Reads of old records that yielded to producers."),
     COUNTER(shard_stats, produced_batches, "produced_batches_total", "Record batches accepted from producers."),
     COUNTER(shard_stats, produced_bytes, "produced_bytes_total", "Bytes of record batches accepted from producers."),

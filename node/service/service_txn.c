@@ -242,6 +242,7 @@ static void on_timer(struct timer *timer)
         s->txns.sweep_at_ms = now_ms + SERVICE_TXN_SWEEP_MS;
         if (service_has_transactions(s)) {
             service_txn_sweep(s);
+            service_txn_hunt(s);
         }
         service_queues_tick(s); /* an idle node wakes once for both */
     }

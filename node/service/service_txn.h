@@ -15,6 +15,7 @@
 #include "node/cluster/cluster.h"
 #include "node/service/service.h"
 #include "node/shard/txn_coordinator.h"
+#include "node/shard/txn_orphans.h"
 
 #define SERVICE_TXN_SWEEP_MS 500   /* how often the coordinators are asked what is due */
 #define SERVICE_TXN_RETRY_MS 20    /* until a question between nodes is asked again */
@@ -79,6 +80,7 @@ struct txn_question {
     int32_t coordinator_epoch;
     bool renew;
     bool chained; /* see struct partition_marker */
+    uint64_t coordinator; /* not 0: only ask this internal group for the fate of @producer_id and @number */
 };
 /* It is asked again until there is an answer, or until @timeout_ms (0: never give up). What @question points at is
  * borrowed until @done. */
@@ -87,7 +89,7 @@ struct txn_call {
     void (*done)(struct txn_call *call);
     void *data;
     int error;
-    int64_t number; /* of the verified transaction */
+    int64_t number; /* of the verified transaction, or an enum txn_fate */
     /* the service's */
     struct service *service;
     uint64_t deadline_ms;
@@ -99,6 +101,16 @@ void service_txn_ask(struct service *s, struct txn_call *call, uint32_t timeout_
 
 /* ---- inside of node/service ------------------------------------------------------------------------------------- */
 
+struct orphan_hunt {
+    bool busy;
+    uint64_t next_ms;
+    uint32_t shard;
+    uint32_t asked;               /* coordinators, ... */
+    struct txn_suspects suspects; /* ... about item @suspects.n; those before it follow */
+    struct txn_call call;
+    struct partition_marker marker;
+};
+
 struct service_txns {
     struct list waiting;  /* struct txn_call: asked again soon */
     struct list markings; /* struct marking: decided transactions */
@@ -106,12 +118,14 @@ struct service_txns {
     struct list verifies; /* struct verify */
     struct timer timer;
     uint64_t sweep_at_ms;
+    struct orphan_hunt hunt;
 };
 void service_txn_calls_tick(struct service *s);
 void service_txn_serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 /* Write the markers of a decided transaction. Takes over @txn. */
 void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew);
 void service_txn_sweep(struct service *s);
+void service_txn_hunt(struct service *s); /* for orphans, if it is time to */
 void service_txn_markings_abandon(struct service *s);
 void service_txn_calls_abandon(struct service *s);
 

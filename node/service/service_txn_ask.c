@@ -21,6 +21,7 @@ struct serving {
         struct txn_op verify;
         struct partition_marker marker;
         struct coordinator_op settle;
+        struct txn_inquiry inquiry;
     } op;
 };
 
@@ -69,6 +70,21 @@ static void settled(struct shard_op *op)
     int error = v->op.settle.u.request.error;
     coordinator_request_release(&v->op.settle.u.request);
     reply(v, error, 0);
+}
+
+static void inquired(struct shard_op *op)
+{
+    struct serving *v = container_of(op, struct serving, op.inquiry.op);
+    reply(v, v->op.inquiry.error, v->op.inquiry.fate);
+}
+
+static void begin_inquiry(struct serving *v, const struct txn_question *q)
+{
+    v->op.inquiry = (struct txn_inquiry){.op = {.run = txn_inquiry_run, .done = inquired},
+                                         .group = q->coordinator,
+                                         .producer_id = q->producer_id,
+                                         .number = q->number};
+    shards_submit(cluster_shards(v->service->cluster), q->coordinator, &v->op.inquiry.op);
 }
 
 static void begin_verify(struct serving *v, const struct txn_question *q, uint64_t *partition)
@@ -133,7 +149,9 @@ static int begin(struct serving *v, const struct txn_question *q, uint64_t *part
         return ERR_NOT_COORDINATOR; /* this node does not know the internal groups yet */
     }
     list_push_back(&v->service->txns.serving, &v->link);
-    if (!q->is_marker) {
+    if (q->coordinator != 0) {
+        begin_inquiry(v, q);
+    } else if (!q->is_marker) {
         begin_verify(v, q, partition);
     } else if (q->partition != 0) {
         begin_marker(v, q);
@@ -154,6 +172,12 @@ static bool read_question(const Cairn__Cluster__TransactionAsk *m, struct txn_qu
         q->producer_id = m->verify->producer_id;
         q->epoch = (int16_t)m->verify->epoch;
         return q->id[0] != '\0' && strlen(q->id) <= TXN_ID_MAX;
+    }
+    if (m->kind_case == CAIRN__CLUSTER__TRANSACTION_ASK__KIND_INQUIRY) {
+        q->coordinator = m->inquiry->coordinator;
+        q->producer_id = m->inquiry->producer_id;
+        q->number = m->inquiry->number;
+        return q->coordinator != 0 && q->number >= 0;
     }
     if (m->kind_case != CAIRN__CLUSTER__TRANSACTION_ASK__KIND_MARKER) {
         return false;
@@ -187,7 +211,7 @@ void service_txn_serve(void *data, uint32_t node, uint64_t id, const uint8_t *by
     v->id = id;
     v->message = cairn__cluster__transaction_ask__unpack(NULL, size, bytes);
     if (v->message != NULL && read_question(v->message, &q)) {
-        uint64_t *partition = q.is_marker ? NULL : &v->message->verify->partition;
+        uint64_t *partition = q.id == NULL ? NULL : &v->message->verify->partition;
         int rv = begin(v, &q, partition);
         if (rv == 0) {
             return;
@@ -263,11 +287,18 @@ static void ask_peer(struct txn_call *call, uint32_t node)
     Cairn__Cluster__TransactionAsk m = CAIRN__CLUSTER__TRANSACTION_ASK__INIT;
     Cairn__Cluster__TransactionVerify verify = CAIRN__CLUSTER__TRANSACTION_VERIFY__INIT;
     Cairn__Cluster__TransactionMarker marker = CAIRN__CLUSTER__TRANSACTION_MARKER__INIT;
+    Cairn__Cluster__TransactionInquiry inquiry = CAIRN__CLUSTER__TRANSACTION_INQUIRY__INIT;
     const struct txn_question *q = &call->question;
     uint8_t bytes[TXN_ID_MAX + CONSUMER_NAME_MAX + 100];
     size_t size;
 
-    if (q->is_marker) {
+    if (q->coordinator != 0) {
+        inquiry.coordinator = q->coordinator;
+        inquiry.producer_id = q->producer_id;
+        inquiry.number = q->number;
+        m.kind_case = CAIRN__CLUSTER__TRANSACTION_ASK__KIND_INQUIRY;
+        m.inquiry = &inquiry;
+    } else if (q->is_marker) {
         marker.partition = q->partition;
         marker.group = text(q->group);
         marker.producer_id = q->producer_id;
@@ -316,8 +347,9 @@ static void try(struct txn_call *call)
 {
     struct service *s = call->service;
     const struct txn_question *q = &call->question;
-    uint64_t group =
-        q->is_marker && q->partition != 0 ? q->partition : service_internal_group(s, q->is_marker ? q->group : q->id);
+    uint64_t group = q->coordinator != 0                 ? q->coordinator
+                     : q->is_marker && q->partition != 0 ? q->partition
+                                                         : service_internal_group(s, q->is_marker ? q->group : q->id);
     uint32_t node = group == 0 ? 0 : cluster_leader_of(s->cluster, group, NULL);
 
     if (q->is_marker && q->partition != 0 && metadata_fsm_group_deleted(service_metadata(s), q->partition)) {

@@ -85,6 +85,7 @@ struct partition_marker {
     struct record_marker marker; /* without its time */
     int64_t number;
     bool chained; /* transaction @number + 1 is open, with the marker's epoch and this partition */
+    bool orphan;  /* no coordinator sends it (txn_orphans.h) */
     int error;
     struct group_barrier barrier; /* the partition's */
 };

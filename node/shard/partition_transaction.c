@@ -1,5 +1,6 @@
 /* Transactions in a partition: batches that begin one are verified first, and markers end them. */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -349,6 +350,12 @@ static void marker_judge(struct partition_marker *m, bool confirmed)
     } else if (m->chained && first == NULL && p->lingering == NULL && ends_open(p, m)) {
         linger(p, m);
     } else if (ends_open(p, m)) {
+        if (m->orphan) {
+            m->op.shard->stats.orphans_ended++;
+            log_event(m->op.shard->env->logger, LOG_WARN, "transaction_orphaned",
+                      "group=%" PRIu64 " producer=%" PRId64 " outcome=%s", m->group, m->marker.producer_id,
+                      m->marker.commit ? "committed" : "aborted");
+        }
         rv = write_marker(p, m);
     } else if (!confirmed) {
         /* Nothing to end, or the marker comes a second time. But only the present leader knows that. */

@@ -135,6 +135,7 @@ struct shard_stats {
     uint64_t compactions;   /* passes */
     uint64_t compactions_failed;
     uint64_t compaction_holds; /* times that producers had to wait for it */
+    uint64_t orphans_ended;    /* txn_orphans.h */
     uint64_t replay_pauses;
     uint64_t produced_batches;
     uint64_t produced_bytes;

@@ -69,6 +69,7 @@ struct partition {
     /* struct partition_produce: batches that begin a transaction, and those of the same producer behind them */
     struct list verifying;
     struct list txn_writes; /* beginnings and ends of transactions that are under way */
+    int64_t suspect_end;    /* the high watermark at the last txn_suspects_run() */
     uint64_t tickets;       /* verifications so far */
     struct partition_marker *lingering; /* waits for its producer's next batch, ... */
     struct timer linger_timer;          /* ... but not longer than this */

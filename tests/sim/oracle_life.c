@@ -187,6 +187,10 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct node *node)
         if (wal.files_damaged > 0 && !o->rotten[i] && o->counts.entries_rotted == 0) {
             oracle_violation(o, "node %u has found a damaged file, though no disk has rotted", i + 1);
         }
+        if (shard->stats.orphans_ended > 0) {
+            oracle_violation(o, "node %u has ended a transaction that no coordinator knew, though no majority was lost",
+                             i + 1);
+        }
         o->counts.files_damaged += wal.files_damaged;
         o->counts.scrubs += wal.scrub_passes;
         o->counts.entries_repaired += host.entries_repaired;

@@ -293,6 +293,11 @@ int64_t partition_fsm_last_stable(const struct partition_fsm *p)
     return stable > p->log_start ? stable : p->log_start;
 }
 
+const struct transactions *partition_fsm_transactions(const struct partition_fsm *p)
+{
+    return p->transactions;
+}
+
 bool partition_fsm_transaction(const struct partition_fsm *p, int64_t producer_id, struct transaction *out)
 {
     return transactions_find(p->transactions, producer_id, out);

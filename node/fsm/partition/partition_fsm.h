@@ -17,6 +17,7 @@
 #include "proto/record/record_batch.h"
 
 struct transaction;
+struct transactions;
 struct aborted_transaction;
 
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
@@ -119,6 +120,7 @@ int partition_fsm_epoch_end(const struct partition_fsm *p, uint64_t asked, uint6
 bool partition_fsm_transaction(const struct partition_fsm *p, int64_t producer_id, struct transaction *out);
 /* Whether a beginning or a marker of the producer is in flight. */
 bool partition_fsm_transaction_changes(const struct partition_fsm *p, int64_t producer_id);
+const struct transactions *partition_fsm_transactions(const struct partition_fsm *p);
 /* Make the command that begins a transaction. The caller proposes it directly before the transaction's first batch, and
  * then calls partition_fsm_began(). NULL: out of memory. */
 struct entry *partition_fsm_begin_entry(const struct transaction *begun);

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "node/service/service_txn.h"
+#include "node/service/service_internal.h"
 #include "proto/kafka/messages/add_offsets_to_txn.h"
 #include "proto/kafka/messages/add_partitions_to_txn.h"
 #include "proto/kafka/messages/api_versions.h"
@@ -641,6 +641,46 @@ static unsigned coordinator_by(unsigned node)
 }
 
 /* The old coordinator would take the commit of the second transaction for a repetition of the first one's. */
+static void bypassed(struct shard_op *op)
+{
+    assert_int_equal(container_of(op, struct txn_op, op)->error, 0);
+    txn_free(container_of(op, struct txn_op, op)->txn);
+}
+
+/* Straight to the coordinator, so nobody writes markers. */
+static void bypass(struct env *env, void *data)
+{
+    static struct txn_op op;
+
+    op = (struct txn_op){.op = {.run = txn_op_run, .done = bypassed}, .request = *(struct txn_request *)data};
+    op.group = service_internal_group(node_service(d.nodes[0].node), ID);
+    shards_submit(cluster_shards(node_cluster(d.nodes[0].node)), op.group, &op.op);
+}
+
+static void a_transaction_whose_marker_was_lost_ends_as_it_was_decided(void **state)
+{
+    struct producer p = {-1, -1, {0, 0}};
+    int64_t stable;
+
+    assert_int_equal(init(&k, 3, &p), 0);
+    for (int number = 1; number <= 2; number++) {
+        struct txn_request r = {.verb = TXN_END, .id = ID, .producer_id = p.id, .epoch = p.epoch, .commit = number == 1};
+
+        assert_int_equal(add(&k, &p), 0);
+        assert_int_equal(write_in(&k, &p, 0), 0);
+        door_run(&d, 50000);
+        assert_false(is_stable(NULL)); /* it is only slow */
+        assert_true(sim_node_call(d.nodes[0].machine, bypass, &r));
+        door_run(&d, 100);
+        r = (struct txn_request){.verb = TXN_MARKED, .id = ID, .number = number};
+        assert_true(sim_node_call(d.nodes[0].machine, bypass, &r));
+        assert_false(is_stable(NULL));
+        door_run(&d, 35000);
+        assert_true(is_stable(NULL));
+        assert_int_equal(read_committed(0, &stable), 1);
+    }
+}
+
 static void a_deposed_coordinator_confirms_no_commit(void **state)
 {
     struct producer p = {-1, -1, {0, 0}};
@@ -818,6 +858,7 @@ int main(void)
         TEST(an_old_client_gets_a_new_epoch_after_an_abort),
         TEST(a_late_batch_opens_no_transaction),
         TEST(a_marker_that_comes_twice_does_not_end_the_next_transaction),
+        TEST(a_transaction_whose_marker_was_lost_ends_as_it_was_decided),
         TEST(late_offsets_of_an_older_connection_do_not_count),
         cmocka_unit_test_teardown(a_deposed_coordinator_confirms_no_commit, teardown),
         TEST(parts_add_themselves_and_each_end_raises_the_epoch),
