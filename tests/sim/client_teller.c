@@ -166,6 +166,11 @@ static void on_group_added(struct teller *t, const void *response)
     if (succeeded(t, TO_COORDINATOR, &t->coordinator_node, r == NULL ? NO_ANSWER : r->error_code)) {
         /* A group may be in a transaction that commits no offset for this partition. */
         transfers_present(&t->transfers)->has_offset = teller_random(t, 4) != 0;
+        if (t->w->on_step != NULL && !list_empty(&t->late) && teller_random(t, 2) == 0) {
+            transfers_present(&t->transfers)->has_offset = false; /* late offsets have their best chance now */
+            channels_deliver_late(t, true);
+            t->rest_ns = env_now_ns(t->env) + REST_MS * SIM_MS;
+        }
         go_to(t, STEP_OFFSETS);
     }
 }

@@ -25,22 +25,16 @@ static void within(struct bank *b, uint64_t ns, void (*fn)(struct sim_world *wor
 
 /* ---- faults ------------------------------------------------------------------------------------------------------ */
 
-static void hand_over_in_turn(struct env *env, void *data)
-{
-    struct bank *b = data;
-    struct shards *shards = cluster_shards(node_cluster(b->fleet.nodes[b->from - 1].node));
-    struct group *g = group_host_find(shard_host(shards_of_group(shards, b->group)), b->group);
-
-    oracle_counts(b->fleet.oracle)->transfers += g != NULL && group_transfer(g, b->to) == 0;
-}
-
 static void hand_over(struct sim_world *world, void *data)
 {
     struct bank *b = data;
     struct fleet_node *n = &b->fleet.nodes[b->from - 1];
 
-    if (n->node != NULL) {
-        (void)sim_node_call(n->machine, hand_over_in_turn, b);
+    if (n->node != NULL && !sim_node_paused(n->machine)) {
+        struct shards *shards = cluster_shards(node_cluster(n->node));
+        struct group *g = group_host_find(shard_host(shards_of_group(shards, b->group)), b->group);
+
+        oracle_counts(b->fleet.oracle)->transfers += g != NULL && group_transfer(g, b->to) == 0;
     }
 }
 
