@@ -43,7 +43,8 @@ class Node:
         self.faults = dict(offset=0, drift=0, since=0, error=0, no_sync=int(cluster.no_sync))
         self.set_faults()
         self.process = None
-        self.serves = False    # it runs, is not paused, and has answered since its start
+        self.answered = False  # since it was started or resumed
+        self.paused = False
         self.impaired = False  # a fault of its disk or of its links keeps it from working well
         self.rotten = False    # replicas that a flipped bit has damaged may not be replaced yet
         self.unexpected = cluster.unexpected
@@ -85,8 +86,13 @@ class Node:
                     self.rotten = False
                     self.cluster.note_health()
 
-    def _serve(self, serves):
-        self.serves = serves
+    @property
+    def serves(self):
+        """An answer may be noted after the node was paused again."""
+        return self.answered and not self.paused
+
+    def _serve(self, answered):
+        self.answered = answered
         self.cluster.note_health()
 
     def ask(self, *command, timeout="1s"):
@@ -130,11 +136,13 @@ class Node:
         self.kill()
 
     def pause(self):
+        self.paused = True
         self._serve(False)
         self.process.send_signal(signal.SIGSTOP)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
+        self.answered = self.paused = False
         threading.Thread(target=self._wait_ready, args=(self.process,), daemon=True).start()
 
     def close(self):
