@@ -25,6 +25,7 @@ struct relay_piece {
 struct group_relay {
     uint64_t bytes; /* of the piece that it waits for; 0: none */
     uint64_t prev_index;
+    uint64_t last; /* of the piece; the target may acknowledge it in parts */
     uint64_t asked_ms;
     uint64_t ends_ms;           /* then the leader sends again itself, ... */
     uint64_t least_bytes_per_s; /* ... or when the copy becomes slower than this */

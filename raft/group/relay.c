@@ -12,7 +12,7 @@
 
 #define MESSAGE_SIZE 64
 
-enum { ASK = 1, GIVE, DECLINE };
+enum { ASK = 1, GIVE, DECLINE, SHORTER };
 
 static int send_piece(struct group *g, uint8_t type, uint32_t node, const struct relay_piece *p,
                       struct entry *const *entries, size_t n)
@@ -56,7 +56,7 @@ static uint8_t decode(const uint8_t *header, size_t size, struct relay_piece *p)
     p->prev_index = cursor_u64(&c);
     p->prev_term = cursor_u64(&c);
     p->last_term = cursor_u64(&c);
-    if (cursor_failed(&c) || cursor_left(&c) != 0 || type > DECLINE || p->n == 0 || p->n > WAL_READ_ENTRIES_MAX ||
+    if (cursor_failed(&c) || cursor_left(&c) != 0 || type > SHORTER || p->n == 0 || p->n > WAL_READ_ENTRIES_MAX ||
         p->prev_index > UINT64_MAX - p->n || p->last_term == 0 || p->source == p->target) {
         return 0;
     }
@@ -124,6 +124,7 @@ bool relay_ask(struct group_peer *peer, uint64_t room)
         return false;
     }
     r->prev_index = p.prev_index;
+    r->last = p.prev_index + p.n;
     r->asked_ms = g->host->now_ms;
     if (r->ends_ms == 0) {
         r->ends_ms = g->host->now_ms + RELAY_SPELL_MS;
@@ -137,7 +138,7 @@ uint64_t relay_awaited_bytes(struct group_peer *peer)
     struct group_relay *r = &peer->copy.relay;
     uint64_t now_ms = peer->group->host->now_ms;
 
-    if (r->bytes > 0 && peer->acked > r->prev_index) {
+    if (r->bytes > 0 && peer->acked >= r->last) {
         peer->copy.sent_bytes += r->bytes;
         peer->window->trip_ms = now_ms - r->asked_ms;
         r->bytes = 0;
@@ -150,23 +151,29 @@ uint64_t relay_awaited_bytes(struct group_peer *peer)
     return r->bytes;
 }
 
-static void declined(struct group *g, const struct relay_piece *p)
+/* The source gives nothing, or fewer entries than it was asked for. */
+static void told(struct group *g, uint8_t type, const struct relay_piece *p)
 {
     struct group_peer *peer = group_peer(g, p->target);
 
     if (peer != NULL && peer->copy.relay.bytes > 0 && peer->copy.relay.prev_index == p->prev_index) {
-        pause_relay(peer);
-        rebuild_wait(peer);
+        peer->copy.relay.last = p->prev_index + p->n;
+        if (type == DECLINE) {
+            pause_relay(peer);
+        }
+        if (relay_awaited_bytes(peer) == 0) {
+            rebuild_wait(peer);
+        }
     }
 }
 
 /* ---- the source -------------------------------------------------------------------------------------------------- */
 
-static void decline(struct group *g, const struct relay_piece *p)
+static void tell_leader(struct group *g, uint8_t type, const struct relay_piece *p)
 {
     const struct group_peer *leader = group_peer(g, p->leader);
 
-    if (leader == NULL || send_piece(g, DECLINE, leader->node, p, NULL, 0) != 0) {
+    if (leader == NULL || send_piece(g, type, leader->node, p, NULL, 0) != 0) {
         g->host->stats.sends_dropped++;
     }
 }
@@ -180,8 +187,12 @@ static void give(struct group_io *io, int status)
         group_suspect(g, &io->read);
     }
     if (status != 0 || send_piece(g, GIVE, io->peer->node, &io->piece, io->read.entries, io->read.n) != 0) {
-        decline(g, &io->piece);
+        tell_leader(g, DECLINE, &io->piece);
         return;
+    }
+    if (io->read.n < io->piece.n) {
+        io->piece.n = io->read.n;
+        tell_leader(g, SHORTER, &io->piece);
     }
     for (uint32_t i = 0; i < io->read.n; i++) {
         g->host->stats.copied_bytes += entry_log_bytes(io->read.entries[i]->length);
@@ -202,7 +213,7 @@ static void asked(struct group *g, const struct relay_piece *p)
         io = io_start(g, p->prev_index + 1, p->n, give, target);
     }
     if (io == NULL) {
-        decline(g, p);
+        tell_leader(g, DECLINE, p);
         return;
     }
     io->piece = *p;
@@ -240,6 +251,6 @@ void relay_receive(struct group *g, uint32_t node, const uint8_t *header, size_t
     } else if (type == GIVE) {
         take(g, &p, entries, n);
     } else {
-        declined(g, &p);
+        told(g, type, &p);
     }
 }

@@ -14,7 +14,8 @@
  * When it answers, it gets entries again. */
 #define SILENT_MS 1000
 
-/* Until a leader knows where a follower's log matches, it sends one message of this size, or of one entry. */
+/* Until a follower has acknowledged an entry, it may refuse all. So it gets one message, of this size or of one
+ * entry. */
 #define TRIAL_BYTES 2048
 
 /* In a follower's answers: its log is full. libraft ignores this field, and older programs send 0. */
@@ -200,13 +201,6 @@ static void read_next(struct group_peer *peer, uint64_t room)
     window_reading(peer, bytes);
 }
 
-static bool is_on_trial(const struct group_peer *peer)
-{
-    uint64_t match;
-
-    return peer->again && core_match(peer->group->core, peer->replica, &match) == 0 && match < peer->acked;
-}
-
 bool feed_next(struct group_peer *peer)
 {
     struct group *g = peer->group;
@@ -219,11 +213,11 @@ bool feed_next(struct group_peer *peer)
     if (peer->reading || peer->sent >= peer->wanted || !is_fed(peer) || is_silent(peer)) {
         return false;
     }
-    if (peer->sent > peer->acked && (peer->way_bytes == 0 || is_on_trial(peer))) {
+    if (peer->sent > peer->acked && (peer->way_bytes == 0 || peer->again)) {
         return false; /* it was silent, or may refuse. Find out first whether it has what was sent */
     }
     allowed = copy_room(peer);
-    allowed = allowed > TRIAL_BYTES && is_on_trial(peer) ? TRIAL_BYTES : allowed;
+    allowed = allowed > TRIAL_BYTES && peer->again ? TRIAL_BYTES : allowed;
     room = allowed > 0 ? window_room(peer) : 0;
     room = room < allowed ? room : allowed;
     if (room == 0) {
