@@ -133,10 +133,11 @@ void clock_heard(void *data, uint32_t node)
     cluster_wake(c);
 }
 
-/* In the same turn, before any group stamps an entry. */
+/* In the same turn, before any group stamps an entry. A clock that was heard earlier counts when its node turns out to
+ * be a member. */
 void clock_turn(struct cluster *c)
 {
-    if (c->clock.heard) {
+    if (c->clock.heard || (!c->clock.agreed && has_others(c))) {
         c->clock.heard = false;
         clock_tick(c, env_now_ms(c->env));
     }
