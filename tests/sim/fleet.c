@@ -574,6 +574,24 @@ static void heal_rot(struct fleet *c, const struct fleet_node *rotten, uint64_t 
     verify(c, "v1");
 }
 
+/* A request for a move may arrive after the mover's last look, and leave a partition with too few replicas to heal. */
+static bool has_shrunk(const struct fleet *c, struct node *node)
+{
+    for (unsigned i = 0; i < c->workload.n_topics; i++) {
+        const struct metadata_topic *t;
+        char name[16];
+
+        client_topic_name(&c->workload, i, name);
+        t = metadata_fsm_topic_named(cluster_metadata(node_cluster(node)), name);
+        for (uint32_t k = 0; t != NULL && k < t->n_partitions; k++) {
+            if (t->partitions[k].n_replicas < c->workload.replication) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* At the very end, a bit flips in one log, in a place where later flushes prove that the log was whole. Only the
  * result of recovery counts. */
 static void rot(struct fleet *c)
@@ -592,7 +610,7 @@ static void rot(struct fleet *c)
         wait_replaced(c); /* damage from before counts, too: if a second disk loses data while a new replica still
                              copies it, the majority is gone */
     }
-    if (n->node == NULL || is_lost(n)) {
+    if (n->node == NULL || is_lost(n) || has_shrunk(c, n->node)) {
         return;
     }
     found = oracle_counts(c->oracle)->rot_found;
