@@ -68,7 +68,8 @@ static const char *log_text(struct cli *cli, const struct node_log *log, char ou
         return "-";
     }
     snprintf(text, sizeof text, log->is.log_full ? "FULL" : "%u%%", log->is.log_percent);
-    return coloured(cli, log->is.log_full || log->is.log_percent >= LOG_WARN_PERCENT ? COLOUR_BAD : COLOUR_GOOD, text, out);
+    return coloured(cli, log->is.log_full || log->is.log_percent >= LOG_WARN_PERCENT ? COLOUR_BAD : COLOUR_GOOD, text,
+                    out);
 }
 
 /* When the log is full at today's rate: days, or hours for the last two. */
@@ -122,7 +123,8 @@ static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, co
                   n->node == s->metadata_leader_node ? "leader"
                   : is_voter(s, n->node)             ? "voter"
                                                      : "learner",
-                  log_text(cli, &logs[i], log), logs[i].known ? human_bytes((double)logs[i].is.log_bytes, bytes[0]) : "-",
+                  log_text(cli, &logs[i], log),
+                  logs[i].known ? human_bytes((double)logs[i].is.log_bytes, bytes[0]) : "-",
                   logs[i].known ? human_bytes((double)logs[i].is.log_bytes_max, bytes[1]) : "-",
                   full_in_text(cli, &logs[i], full_in),
                   logs[i].known ? human_bytes((double)logs[i].is.log_dead_bytes, bytes[2]) : "-");

@@ -6,7 +6,8 @@
 
 static size_t status_size(const Cairn__Native__ClusterStatusResponse *in)
 {
-    return ADMIN_ROUND(sizeof(struct cairn_cluster_status)) + ADMIN_ROUND(in->n_nodes * sizeof(struct cairn_node_info)) +
+    return ADMIN_ROUND(sizeof(struct cairn_cluster_status)) +
+           ADMIN_ROUND(in->n_nodes * sizeof(struct cairn_node_info)) +
            ADMIN_ROUND(in->n_shards * sizeof(struct cairn_shard_status));
 }
 

@@ -1,6 +1,7 @@
-/* Ends orphans (node/shard/txn_orphans.h). A partition does not know the transactional id, so all coordinators are asked
- * about each transaction that stays open for long, one question at a time. If one of them does not answer, nothing is
- * ended. A transaction may have ended in the usual way meanwhile; the marker then finds nothing with its number. */
+/* Ends orphans (node/shard/txn_orphans.h). A partition does not know the transactional id, so all coordinators are
+ * asked about each transaction that stays open for long, one question at a time. If one of them does not answer,
+ * nothing is ended. A transaction may have ended in the usual way meanwhile; the marker then finds nothing with its
+ * number. */
 #include "node/service/service_internal.h"
 
 #define ROUND_MS 15000
@@ -71,7 +72,8 @@ static void next_suspect(struct shard_op *op)
     }
     open = &h->suspects.items[--h->suspects.n].open;
     h->asked = 0;
-    h->call = (struct txn_call){.question = {.producer_id = open->producer_id, .number = open->number}, .done = answered};
+    h->call =
+        (struct txn_call){.question = {.producer_id = open->producer_id, .number = open->number}, .done = answered};
     ask_next(h);
 }
 

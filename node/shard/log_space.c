@@ -129,7 +129,8 @@ int log_space_accepts(struct shard *shard, char *text)
     shard->stats.refused_full++;
     wal_space(shard->wal, &space);
     snprintf(text, ERRMSG_SIZE,
-             "the %s of node %" PRIu32 " is full (%" PRIu64 " of %" PRIu64 " MiB used%s): it takes no records until old "
+             "the %s of node %" PRIu32 " is full (%" PRIu64 " of %" PRIu64
+             " MiB used%s): it takes no records until old "
              "ones are deleted; shorten retention, delete topics or %s",
              space.by_disk ? "disk" : "log", shard->set->node, MIB(space.used_bytes), MIB(space.limit_bytes),
              space.kept_bytes > 0 ? "; compaction needs the rest" : "",

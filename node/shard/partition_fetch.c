@@ -345,7 +345,8 @@ static void fetch_read_later(struct wal_read *read, int status)
     for (uint32_t i = 0; status == 0 && i < read->n; i++) {
         bytes += read->entries[i]->length;
     }
-    fetch->pause_ms = p == NULL ? 0 : replay_pause_ms(p, bytes, (env_now_ns(fetch->op.shard->env) - fetch->read_ns) / 1000);
+    fetch->pause_ms =
+        p == NULL ? 0 : replay_pause_ms(p, bytes, (env_now_ns(fetch->op.shard->env) - fetch->read_ns) / 1000);
     fetch->op.shard->stats.replay_pauses += fetch->pause_ms > 0;
     fetch->op.shard->reading_bytes -= fetch->reading_bytes;
     partition_read_on(fetch->op.shard);

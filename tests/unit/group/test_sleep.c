@@ -219,7 +219,8 @@ static void a_refused_candidate_asks_seldom_but_delays_no_election(void **state)
 static bool first_two_are_linked(void *data)
 {
     struct scene *s = data;
-    return transport_peer_up(s->members[1].transport, 2) && transport_peer_silent_ms(s->members[1].transport, 2) < 100 &&
+    return transport_peer_up(s->members[1].transport, 2) &&
+           transport_peer_silent_ms(s->members[1].transport, 2) < 100 &&
            transport_peer_up(s->members[2].transport, 1) && transport_peer_silent_ms(s->members[2].transport, 1) < 100;
 }
 

@@ -664,7 +664,8 @@ static void a_transaction_whose_marker_was_lost_ends_as_it_was_decided(void **st
 
     assert_int_equal(init(&k, 3, &p), 0);
     for (int number = 1; number <= 2; number++) {
-        struct txn_request r = {.verb = TXN_END, .id = ID, .producer_id = p.id, .epoch = p.epoch, .commit = number == 1};
+        struct txn_request r = {
+            .verb = TXN_END, .id = ID, .producer_id = p.id, .epoch = p.epoch, .commit = number == 1};
 
         assert_int_equal(add(&k, &p), 0);
         assert_int_equal(write_in(&k, &p, 0), 0);
