@@ -11,6 +11,7 @@
 #include "raft/env/env_uv_impl.h"
 
 #define EXACT_READ_BYTES (128u << 10)
+#define WRITE_OUT (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER)
 #define FILE_MODE 0640
 #define PARTIAL_IOV_MAX 64 /* iovecs copied to continue after a short write */
 #define ZERO_IOV 16        /* chunks of zeros per call: 1 MiB */
@@ -220,6 +221,10 @@ static int zero_fill(struct env_file *file, uint64_t begin, uint64_t end)
             size += chunk;
         }
         rv = write_all(file, iov, n, begin, 0);
+        /* Piece by piece, or the log's syncs would wait behind the whole file. */
+        if (rv == 0 && sync_file_range(file->fd, (off_t)begin, (off_t)size, WRITE_OUT) != 0 && errno != ENOSYS) {
+            rv = err_from_errno(errno);
+        }
         begin += size;
     }
     free(zeros);
