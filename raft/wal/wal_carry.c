@@ -7,11 +7,16 @@
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
+static bool nearly_full(const struct wal_space *space)
+{
+    return space->used_bytes > space->limit_bytes / 100 * WAL_CARRY_USED_PERCENT;
+}
+
 /* The largest live part of a file, in percent, for which carrying is worth the work. While there is room, waiting is
  * cheaper: what dies meanwhile need not be carried. */
 static unsigned percent_worth(const struct wal_space *space)
 {
-    if (space->used_bytes > space->limit_bytes / 100 * WAL_CARRY_USED_PERCENT) {
+    if (nearly_full(space)) {
         return WAL_CARRY_LIVE_PERCENT_FULL;
     }
     return space->dead_bytes > space->used_bytes / 3 ? WAL_CARRY_LIVE_PERCENT : 0;
@@ -107,12 +112,20 @@ static void choose_rotten(struct wal *wal, const struct wal_space *space, uint64
     }
 }
 
+/* Files are chosen when one was closed or freed, and at each tick. A log that has just become nearly full cannot wait
+ * for that: the rest of the current file may be the room that the copies need. */
 static void choose(struct wal *wal)
 {
-    uint64_t now_ms = env_now_ms(wal->env);
     struct wal_space space;
+    uint64_t now_ms;
 
     wal_space(wal, &space);
+    if (!wal->carry_due && (wal->carry.nearly_full || !nearly_full(&space))) {
+        return;
+    }
+    now_ms = env_now_ms(wal->env);
+    wal->carry_due = false;
+    wal->carry.nearly_full = nearly_full(&space);
     wal->carry.walk = (struct wal_walk){0};
     wal->carry.sorting = false;
     choose_rotten(wal, &space, now_ms);
@@ -247,8 +260,7 @@ void wal_carry_step(struct wal *wal)
     if (wal->carry.steps > 0 || wal->closing) {
         return;
     }
-    if (!wal->carry.active && wal->carry_due && wal->n_copies == 0) {
-        wal->carry_due = false;
+    if (!wal->carry.active && wal->n_copies == 0) {
         choose(wal);
     }
     if (!wal->carry.active) {

@@ -280,6 +280,7 @@ struct wal {
     struct {
         bool active;
         bool sorting;
+        bool nearly_full;  /* the log, when files were last chosen */
         uint32_t steps;    /* that wait for their reads or writes */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;

@@ -137,6 +137,33 @@ static void the_cleaner_waits_while_there_is_room(void **state)
     assert_in_range(carried_percent("1121131141", 480), 1, 40);
 }
 
+/* In a log of few files, the end of the current file or the next tick would be too late. */
+static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
+{
+    struct wal_space space;
+    uint64_t i = 1;
+    struct fx fx;
+
+    fx_init(&fx, 42);
+    fx.params.file_size_bytes = 1u << 20;
+    fx.params.size_max_bytes = fx.params.reserve_bytes + (11u << 19);
+    fx_open(&fx);
+    fx_create(&fx, NOISE, 1, true);
+    fx_create(&fx, 1, 11, true);
+    do {
+        assert_int_equal(fx_stats(&fx).bytes_carried, 0);
+        fx_append(&fx, 1, i, 1, 1, 20000);
+        fx_append(&fx, NOISE, i++, 1, 1, 20000);
+        fx_trim(&fx, NOISE, i);
+        wal_space(fx.wal, &space);
+    } while (space.used_bytes <= space.limit_bytes / 100 * WAL_CARRY_USED_PERCENT);
+    for (uint64_t end = i + 10; i < end; i++) {
+        fx_append(&fx, 1, i, 1, 1, 100);
+    }
+    assert_true(fx_stats(&fx).bytes_carried > 0);
+    fx_free(&fx);
+}
+
 static void a_file_grows_for_a_larger_entry_and_is_counted(void **state)
 {
     struct fx fx;
@@ -408,6 +435,7 @@ int main(void)
         cmocka_unit_test(files_that_become_free_together_are_used_again),
         cmocka_unit_test(live_entries_are_carried_out_of_mostly_dead_files),
         cmocka_unit_test(the_cleaner_waits_while_there_is_room),
+        cmocka_unit_test(the_cleaner_begins_as_soon_as_the_log_is_nearly_full),
         cmocka_unit_test(a_file_grows_for_a_larger_entry_and_is_counted),
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
         cmocka_unit_test(deleted_groups_give_their_space_back),
