@@ -102,6 +102,10 @@ endfunction()
 if(CAIRN_TESTS)
     enable_testing()
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
+    find_program(MOLD mold) # it links the 200 test programs several times faster
+    if(MOLD)
+        add_link_options(-fuse-ld=mold)
+    endif()
 endif()
 
 # cairn_test(<name> SOURCES ... LIBS ... [TIMEOUT s]): one cmocka program, registered with ctest.
