@@ -155,7 +155,8 @@ static bool is_renewed(struct authorities *a, enum holder holder, const char *di
     snprintf(stem, sizeof stem, "%s/%s", dir, holders[holder]);
     ok = load(stem, "crt", &text) &&
          (text == NULL || tls_issued_by(text, &a->of[holder]) ||
-          fail("%s.crt still needs the old authority. Use --renew, or delete the directory if nobody uses it", stem));
+          fail("%s.crt still needs the old authority. Use --renew (for a client with --client NAME), or delete the "
+               "directory if nobody uses it", stem));
     free(text);
     return ok;
 }

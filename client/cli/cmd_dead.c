@@ -2,12 +2,15 @@
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "client/cli/commands.h"
 #include "client/cli/queue_print.h"
 #include "client/cli/times.h"
 
 #define VALUE_MAX_BYTES (512u << 10)
+#define POLL_MS 50
+#define KIND_DEAD 2              /* QueueStatus.kind */
 enum { LIST, REDRIVE, DISCARD }; /* DeadLettersRequest.action */
 
 struct dead_args {
@@ -143,6 +146,46 @@ static int go_through(struct cli *cli, struct search *s)
     return EXIT_OK;
 }
 
+/* How many redriven letters have not arrived yet. False: @error says why that is not known. */
+static bool count_leaving(struct cli *cli, const char *group, uint64_t *leaving, struct cairn_error *error)
+{
+    Cairn__Native__DescribeQueuesResponse *m;
+
+    if (admin_describe_queues(cli->client, group, cli_left_ms(cli), &m, error) != 0) {
+        return false;
+    }
+    *leaving = 0;
+    for (size_t i = 0; i < m->n_queues; i++) {
+        const Cairn__Native__QueueStatus *q = m->queues[i];
+        *leaving += q->kind != KIND_DEAD ? 0 : q->leaving + (q->leader_epoch == 0); /* a follower may be behind */
+    }
+    cairn__native__describe_queues_response__free_unpacked(m, NULL);
+    return true;
+}
+
+/* Until a letter has arrived, its only copy is in the topic of the dead letters. */
+static int await_arrival(struct cli *cli, const char *group)
+{
+    uint64_t least = UINT64_MAX;
+    struct cairn_error error;
+    uint64_t leaving;
+
+    cli_answered(cli);
+    while (count_leaving(cli, group, &leaving, &error) && cli_left_ms(cli) > 2 * POLL_MS && !cli_interrupted(cli)) {
+        if (leaving == 0) {
+            return EXIT_OK;
+        }
+        if (leaving < least) {
+            least = leaving;
+            cli_answered(cli);
+        }
+        usleep(POLL_MS * 1000);
+    }
+    fprintf(stderr, "cairn: letters may still be on their way. They arrive by themselves, so keep their topic until "
+                    "\"cairn group describe %s\" shows none as LEAVING\n", group);
+    return EXIT_FAILED;
+}
+
 static int search(struct cli *cli, struct search *s, uint32_t action)
 {
     static const char *const titles[] = {"LETTER", "LAST FAILURE", "ORIGIN", "ATTEMPTS", "KEY", "REASON"};
@@ -156,6 +199,9 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
         s->table = table_new(titles, "lllrll");
     }
     rv = go_through(cli, s);
+    if (rv == EXIT_OK && action == REDRIVE && !s->args.dry_run) {
+        rv = await_arrival(cli, s->request.group);
+    }
     cli_limit(0);
     if (s->table != NULL && s->count > 0) {
         table_print(s->table, cli);
@@ -219,7 +265,8 @@ const struct command command_dead_redrive = {
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
     .notes = "The cluster writes them to GROUP.retry, oldest first, and they get all attempts again. Each letter is "
-             "redriven once, so it is safe to repeat the command. Letters without a copy of their record stay.",
+             "redriven once, so it is safe to repeat the command. It ends when all have arrived. Letters without a "
+             "copy of their record stay.",
     .args = args + 1,
     .run = run,
 };

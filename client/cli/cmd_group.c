@@ -152,6 +152,11 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
     if (cairn_admin_describe_group(cli->client, name, cli_left_ms(cli), &d, &error) != 0 ||
         cairn_admin_group_lag(cli->client, name, cli_left_ms(cli), &lag, &error) != 0) {
         rv = cli_fail(&error);
+        /* Its failed records may wait, although it has neither members nor offsets. */
+        if (error.code == CAIRN_ERR_GROUP_NOT_FOUND && !cli->json &&
+            admin_describe_queues(cli->client, name, cli_left_ms(cli), &queues, &error) == 0) {
+            queues_print(cli, queues);
+        }
     } else {
         if (admin_describe_queues(cli->client, name, cli_left_ms(cli) / 2 + 1, &queues, &error) != 0 &&
             error.code != CAIRN_ERR_VERSION && error.code != CAIRN_ERR_UNKNOWN_CALL) {

@@ -168,7 +168,7 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     bool denied = false;
     int rv = cli_begin(cli, command, argc, argv, NULL, "user", &user.name);
 
-    if (rv >= 0 || (rv = expect_user(cli, user.name, true)) != EXIT_OK) {
+    if (rv >= 0) {
         return rv;
     }
     if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_ACLS, cli_left_ms(cli), &all, &error) != 0) {
@@ -188,13 +188,17 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
         }
     }
     remove.acls = allows;
-    rv = cairn_admin_change_access(cli->client, &remove, NULL, cli_left_ms(cli), NULL, &error);
+    /* A user who comes with a certificate or a token has nothing but its rules. */
+    rv = remove.acl_count > 0 ? EXIT_OK : expect_user(cli, user.name, true);
+    if (rv == EXIT_OK && cairn_admin_change_access(cli->client, &remove, NULL, cli_left_ms(cli), NULL, &error) != 0) {
+        rv = cli_fail(&error);
+    }
     free(allows);
     cairn_access_free(all);
-    if (rv == 0 && denied) {
+    if (rv == EXIT_OK && denied) {
         fprintf(stderr, "cairn: the rules that deny stay: see cairn acl list --user %s\n", user.name);
     }
-    return rv != 0 ? cli_fail(&error) : cli_done(cli, "user", user.name, "deleted");
+    return rv != EXIT_OK ? rv : cli_done(cli, "user", user.name, "deleted");
 }
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */

@@ -20,7 +20,8 @@ void retries_print(const Cairn__Native__DescribeQueuesResponse *m)
 {
     printf("Retries are %s: %u attempts, ", m->retries ? "on" : "off", m->attempts);
     if (m->backoff_ms > 0) {
-        printf("with delays from %g s to %g s, ", m->backoff_ms / 1000.0, m->backoff_max_ms / 1000.0);
+        uint32_t first_ms = m->backoff_ms < m->backoff_max_ms ? m->backoff_ms : m->backoff_max_ms;
+        printf("with delays from %g s to %g s, ", first_ms / 1000.0, m->backoff_max_ms / 1000.0);
     }
     printf("then %s%s.%s\n", m->dead_topic[0] != '\0' ? "a dead letter in " : "the record is dropped", m->dead_topic,
            m->ordered ? " The records of a key are in order." : "");

@@ -233,7 +233,7 @@ static int check(const struct control *c, const char *name, uint32_t partitions,
         return ERR_TOPIC_EXISTS;
     }
     if (other != NULL) {
-        return metadata_names_collide(name, other->name, text);
+        return metadata_names_collide(name, text);
     }
     if (partitions > METADATA_PARTITIONS_MAX) {
         snprintf(text, ERRMSG_SIZE, "%u partitions; allowed: 1 to %u", partitions, METADATA_PARTITIONS_MAX);

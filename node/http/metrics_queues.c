@@ -21,18 +21,21 @@ static const struct metrics_row rows[] = {
 };
 
 struct labels {
-    struct metrics_label all[4];
+    struct metrics_label all[5];
     char partition[12];
     char key[256];
 };
 
 static void label(struct labels *l, const Cairn__Native__QueueStatus *q)
 {
+    static const char *const kinds[] = {"share", "failed", "dead"}; /* a group may read its own dead letters */
+
     snprintf(l->partition, sizeof l->partition, "%u", q->partition);
     l->all[0] = (struct metrics_label){"group", q->group};
     l->all[1] = (struct metrics_label){"topic", q->topic};
     l->all[2] = (struct metrics_label){"partition", l->partition};
-    l->all[3] = (struct metrics_label){"key", l->key};
+    l->all[3] = (struct metrics_label){"kind", kinds[q->kind]};
+    l->all[4] = (struct metrics_label){"key", l->key};
 }
 
 /* As in a URL. Long keys are cut, so the offset tells them apart. */
@@ -58,7 +61,7 @@ void metrics_queues(struct metrics *m, Cairn__Native__QueueStatus **queues, size
         metrics_family(&m->text, row->name, row->type, row->help);
         for (size_t i = 0; i < n; i++) {
             label(&l, queues[i]);
-            metrics_row_sample(&m->text, row, queues[i], l.all, 3);
+            metrics_row_sample(&m->text, row, queues[i], l.all, 4);
         }
     }
     metrics_family(&m->text, "cairn_queue_key_records", METRICS_GAUGE,
@@ -67,7 +70,7 @@ void metrics_queues(struct metrics *m, Cairn__Native__QueueStatus **queues, size
         for (size_t k = 0; queues[i]->full && k < queues[i]->n_keys; k++) {
             label(&l, queues[i]);
             label_key(&l, queues[i]->keys[k]);
-            metrics_sample(&m->text, "cairn_queue_key_records", l.all, 4, queues[i]->keys[k]->records);
+            metrics_sample(&m->text, "cairn_queue_key_records", l.all, 5, queues[i]->keys[k]->records);
         }
     }
 }

@@ -15,6 +15,8 @@
 #include "proto/kafka/messages/sasl_authenticate.h"
 #include "proto/kafka/messages/share_fetch.h"
 
+#define DEBT_CHECK_MS 500
+
 /* ---- before this node's metadata is current ---------------------------------------------------------------------- */
 
 static void started(struct service_wait *start, int error)
@@ -46,8 +48,14 @@ static bool must_await_start(struct kafka_session *session, int16_t key)
 /* Only requests that use a quota wait, so that heartbeats in front of them are not delayed. */
 static bool must_await_quota(struct kafka_session *session, const struct kafka_handler *handler)
 {
-    uint64_t now_ms = session->throttled_until_ms == 0 ? 0 : service_deadline_ms(session->service, 0);
+    uint64_t now_ms;
 
+    /* A client that connects anew was never told to wait, so its debt would grow without a limit. */
+    if ((handler->row->flags & SERVICE_PRODUCES) != 0 &&
+        service_quota_owed_ms(session->service, &session->ctx, QUOTA_PRODUCE) == SERVICE_THROTTLE_MAX_MS) {
+        session->throttled_until_ms = service_deadline_ms(session->service, DEBT_CHECK_MS);
+    }
+    now_ms = session->throttled_until_ms == 0 ? 0 : service_deadline_ms(session->service, 0);
     if (now_ms >= session->throttled_until_ms ||
         (handler->row->flags & (SERVICE_PRODUCES | SERVICE_FETCHES | SERVICE_MUTATES)) == 0) {
         return false;

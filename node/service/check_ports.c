@@ -45,6 +45,21 @@ static void check_links(struct check *c)
     }
 }
 
+/* A new cluster on a network asks for a login by itself, but only an operator can write its rules. */
+static void check_rules(struct check *c)
+{
+    for (unsigned i = 0; i < PORT_PEERS; i++) {
+        const struct cluster_port *port = cluster_port(c->service->cluster, i);
+        if (port->exposed && guard_authentication(c->service, port->name) == AUTHENTICATION_REQUIRED &&
+            guard_authorization(c->service, port->name) != AUTHORIZATION_ENFORCE) {
+            check_add(c, CHECK_NOTE, "rules_off", "cairn config set authorization=enforce --dry-run",
+                      "Every user who can log in at node %u may do everything, like an administrator",
+                      cluster_self(c->service->cluster));
+            return;
+        }
+    }
+}
+
 void check_ports(struct check *c)
 {
     struct cluster *cluster = c->service->cluster;
@@ -55,6 +70,7 @@ void check_ports(struct check *c)
     check_certificate(c, TLS_PEER);
     check_certificate(c, TLS_SERVER);
     check_links(c);
+    check_rules(c);
     if (c->survey->distrust[0] != '\0') {
         check_add(c, CHECK_WARNING, "certificate_distrusted",
                   "give all nodes their files from the same cairn cluster cert --dir", "%s", c->survey->distrust);

@@ -55,6 +55,19 @@ static int veto_listener(struct service_config *c, const struct metadata_setting
     return ERR_INVALID_CONFIG;
 }
 
+/* Nodes write dead letters with their own rights. So whoever chooses the topic must have the right to write to it. */
+static int veto_dead_topic(struct service_config *c, const char *topic)
+{
+    int rv = service_has_right(c->service, c->ctx, ACL_ALTER_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME)
+                 ? 0
+                 : service_authorize_as(c->service, c->ctx, ACL_WRITE, ACL_TOPIC, topic);
+
+    if (rv != 0) {
+        snprintf(c->text, sizeof c->text, "this needs the right to write to topic %.200s", topic);
+    }
+    return rv;
+}
+
 /* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
  * c->text. */
 static int veto(struct service_config *c, const struct metadata_setting *change)
@@ -64,6 +77,7 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
 
     if (queue_is_config(id) && change->value[0] != '\0') {
         int rv = queue_config_check(service_metadata(c->service), id, change->value, c->text);
+        rv = rv != 0 || id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC ? rv : veto_dead_topic(c, change->value);
         return rv != 0 ? rv : veto_group(c, change, name);
     }
     switch (id) {

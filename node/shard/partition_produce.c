@@ -185,6 +185,10 @@ static bool must_verify(struct partition *p, struct partition_produce *produce, 
         *error = is_open ? ERR_TRANSACTION_STATE : 0;
         return false;
     }
+    if (produce->transaction == NULL) { /* then nobody has checked the right to use it */
+        *error = ERR_TRANSACTION_STATE;
+        return false;
+    }
     if (is_open && open.epoch == batch->producer_epoch) {
         return false;
     }

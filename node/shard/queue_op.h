@@ -33,10 +33,17 @@ struct queue_ack {
     const char *reason; /* NULL or "": none was given */
 };
 
+/* A record that has failed often allows only so many records in its fetch: queue_company(). */
+struct queue_party {
+    uint32_t taken;
+    uint32_t most; /* 0: no limit yet */
+};
+
 /* What the partitions of one fetch may still take together. They are on different threads. */
 struct queue_allowance {
     _Atomic int64_t records;
     _Atomic int64_t bytes;
+    _Atomic struct queue_party party;
     uint32_t records_max;
     bool whole_batches; /* the rest of a batch may exceed both */
 };

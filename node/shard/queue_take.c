@@ -1,4 +1,5 @@
 /* Hands records to a member, oldest first. It gets only those that are locked for it, not the rest of their batches. */
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -53,9 +54,27 @@ static bool completes_batch(const struct taking *t, int64_t offset)
     return t->op->allowance->whole_batches && t->entry != NULL && offset < record_batch_offset_next(&t->batch);
 }
 
+static bool has_place(struct queue_party party, uint32_t company)
+{
+    return party.taken < company && (party.most == 0 || party.taken < party.most);
+}
+
+static bool join_party(struct queue_allowance *a, uint32_t company)
+{
+    struct queue_party now = a->party;
+
+    while (has_place(now, company)) {
+        struct queue_party next = {now.taken + 1, now.most != 0 && now.most < company ? now.most : company};
+        if (atomic_compare_exchange_weak(&a->party, &now, next)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_spent(const struct queue_allowance *a)
 {
-    return a->records <= 0 || a->bytes <= 0;
+    return a->records <= 0 || a->bytes <= 0 || !has_place(a->party, UINT32_MAX);
 }
 
 static int choose(struct taking *t, struct queue_change *lost)
@@ -73,7 +92,7 @@ static int choose(struct taking *t, struct queue_change *lost)
         if (rv != 0 || op->n_taken >= t->most || passed == QUEUE_STEP_RECORDS || (is_spent(op->allowance) && !extra)) {
             break;
         }
-        if (op->n_taken >= company) {
+        if (!has_place(op->allowance->party, company)) {
             passed++; /* it comes first in a later fetch */
             continue;
         }
@@ -85,7 +104,7 @@ static int choose(struct taking *t, struct queue_change *lost)
             passed++;
             continue;
         }
-        if (op->allowance->records-- <= 0 && !extra) {
+        if ((op->allowance->records-- <= 0 && !extra) || !join_party(op->allowance, company)) {
             break; /* another shard was faster */
         }
         op->allowance->bytes -= (int64_t)letter_record_bytes(&reader.record);
@@ -95,7 +114,6 @@ static int choose(struct taking *t, struct queue_change *lost)
             t->batch = reader.iter.batch;
         }
         op->taken[op->n_taken++] = (struct queue_taken){item->offset, item->attempts + 1};
-        t->most = company < t->most ? company : t->most;
     }
     return rv != 0 ? rv : send_batch(t);
 }

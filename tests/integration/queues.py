@@ -2,10 +2,8 @@
 tests/interop/queues.py add the faults."""
 import json
 import os
-import struct
 import subprocess
 
-import native
 import wire
 from cluster import check, say, wait_until
 from locked import Http, Locked
@@ -59,14 +57,7 @@ class Scene:
 
     def begin(self, topic):
         """Writes a record in a transaction. The next call aborts it."""
-        who = {"transactional_id": self.name, "timeout_ms": 600000, "topic_id": self.id_of(topic)}
-        def passed(call, **values):
-            return wait_until(call, lambda: not (a := self.native.ask(call, **who, **values)).errors() and [dict(a)], LIMIT_S)[0]
-        p = passed("init_transactions", producer_id=-1, producer_epoch=-1)
-        batch = bytearray(wire.batch())
-        batch[22], batch[43:57] = 0x10, struct.pack(">qhi", p.get("producer_id", 0), p.get("producer_epoch", 0), 0)
-        batch[17:21] = struct.pack(">I", native.crc32c(batch[21:]))
-        passed("produce", size=len(batch), records=bytes(batch), adds=1)
+        self.native.begin_transaction(self.name, topic)
 
 
 class Member(wire.Kafka):
@@ -201,6 +192,37 @@ def dead_letters(s):
     equal([(r["key"], len(r["value"]), r["attempts"]) for r in s.read("@.retry", 2)], [("a", 1, "0"), ("c", 900000, "0")])
 
 
+def redrive_waits(s):
+    """When the command has ended, the topic of the letters may go."""
+    s.cairn("group retries @ on")
+    s.write(map(str, range(5000)), "@.failed", failed_at="t/0/0", failure_final="1", value="v" * 500)
+    s.await_count("dead", 5000)
+    s.cairn("group describe @", 1, "LEAVING")
+    s.cairn("dead redrive @", says="5000 dead")
+    s.cairn("topic delete dlq.@")
+    equal(len(s.cairn("consume --topic @.retry").splitlines()), 5000)
+
+
+def last_attempt_alone(s):
+    """Also without the records of other partitions, which would die with it."""
+    s.cairn("topic alter @ --partitions 4")
+    s.set("share.delivery.count.limit=2")
+    for partition in range(4):
+        s.cairn("produce --topic @ --partition %d" % partition)
+    partitions = [{"partition_index": p} for p in range(4)]
+    m, seen = Member(s), []
+    def take(attempt):
+        counts = m.send("share_fetch", max_records=100, max_wait_ms=100, partitions=partitions).all("delivery_count")
+        seen.append(counts)
+        return sum(each.count(attempt) for each in seen) == 4
+    wait_until("all are out", lambda: take(1), LIMIT_S)
+    m.close()
+    s.await_count("locked", 0)
+    m, seen = Member(s), []
+    wait_until("all are out again", lambda: take(2), LIMIT_S)
+    equal([counts for counts in seen if counts], [[2]] * 4)
+
+
 def only_committed(s):
     s.cairn("group retries @ on --first-delay 1ms")
     s.begin(s.name)
@@ -264,7 +286,7 @@ def queues(env):
         cluster.shards, cluster.config["retention.check.interval.ms"] = 2, 1000
         cluster.begin()
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
-                     repeated_reports, harmful_configs, order_and_limits):
+                     redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, order_and_limits):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)

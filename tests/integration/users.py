@@ -113,7 +113,26 @@ def tenants_of_the_registry(cluster):
     eve.close()
 
 
+def writes_by_detours(cluster):
+    """Neither a group's dead letters nor another producer's transaction lets a user write where it may not."""
+    cluster.cairn("topic create shared --partitions 1")
+    cluster.cairn("acl allow eve --write shared --write dlq.eve --alter-configs group:eve")
+    eve, alice = Kafka(cluster.nodes[1]), Native(cluster.nodes[1])
+    check(not eve.scram("eve", PASSWORD).errors() and not alice.scram("alice", PASSWORD).errors(), "log in")
+    for topic, errors in ("dlq.pay", [29]), ("dlq.eve", []):
+        answer = eve.ask("incremental_alter_configs", resource_type=32, resource_name="eve", config_operation=0,
+                         name="errors.deadletterqueue.topic.name", value=topic)
+        check(answer.errors() == errors, "dead letters to %s: %s" % (topic, answer))
+    wait_until("there is a coordinator", lambda: not alice.ask("find_coordinator", groups="alice").errors())
+    batch = alice.begin_transaction("alice", "shared")
+    answer = eve.ask("produce", 9, name="shared", acks=-1, transactional_id=None, records=batch)
+    check(answer.errors() == [48], "a batch without a transactional id joins a transaction: %s" % answer)
+
+
 def locks_that_would_not_hold(cluster):
+    cluster.cairn("acl allow guest --read pub")  # who comes with a token has nothing but rules
+    cluster.cairn("user delete guest")
+    cluster.cairn("user delete guest", 1, "there is no user")
     cluster.cairn("acl deny User:eve --read pub", 2, "without")
     cluster.cairn("acl deny 'ev*' --read pub", 2, "the whole name")
     for setting in "tls=required", "authentication=required", "authorization=enforce":
@@ -138,6 +157,7 @@ def logins(env):
         passwords(cluster)
         tokens(cluster, *issuers)
         tenants_of_the_registry(cluster)
+        writes_by_detours(cluster)
         locks_that_would_not_hold(cluster)
         found = subprocess.run(["grep", "-rlF", "-D", "skip", PASSWORD, "node1", "node1.log"], cwd=cluster.dir, capture_output=True)
         check(not found.stdout, "the password is in %s" % found.stdout)
@@ -274,6 +294,9 @@ def quotas(env):
         answer = client.ask("create_topics", topics=[{"name": "a"}, {"name": "b"}], num_partitions=2, replication_factor=1,
                             assignments=[], configs=[])
         check(answer.errors() == [89] and answer.all("throttle_time_ms")[0] > 0, "the second topic is over the quota")
+        cluster.cairn("quota set --client sly --produce 1000")
+        takes("a client writes 23 kB at 1 kB/s, and again on a new connection", 1.5, lambda: [
+            Kafka(node, "sly").ask("produce", 9, name="t", acks=1, records=wire.batch(bytes(23000))) for _ in range(2)])
         cluster.cairn("quota set --address '*' --new-connections 0.01")
         check([works(Native(node)) for _ in range(2)] == [True, False], "the second connection is over the quota")
         cluster.cairn("quota set --address '*' --new-connections none")

@@ -13,6 +13,7 @@ import struct
 import sys
 
 import native
+from cluster import wait_until
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
 sys.path.insert(0, os.path.join(ROOT, "proto/kafka"))
@@ -113,6 +114,22 @@ class Native(Door):
 
     def sasl(self, data, mechanism=None):
         return self.ask("authenticate", mechanism=mechanism, data=data)
+
+    def begin_transaction(self, name, topic):
+        """Writes a record in a new transaction, and leaves it open. Returns the producer's next batch."""
+        who = {"transactional_id": name, "timeout_ms": 600000, "topic_id": self.ask("describe_topic", name=topic).all("topic_id")[0]}
+
+        def passed(call, **values):
+            return wait_until(call, lambda: not (a := self.ask(call, **who, **values)).errors() and [dict(a)], 60)[0]
+
+        def numbered(sequence):
+            b = bytearray(batch())
+            b[22], b[43:57] = 0x10, struct.pack(">qhi", p.get("producer_id", 0), p.get("producer_epoch", 0), sequence)
+            b[17:21] = struct.pack(">I", native.crc32c(b[21:]))
+            return bytes(b)
+        p = passed("init_transactions", producer_id=-1, producer_epoch=-1)
+        passed("produce", size=len(numbered(0)), records=numbered(0), adds=1)
+        return numbered(1)
 
 
 class Kafka(Door):

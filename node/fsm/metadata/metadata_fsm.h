@@ -260,7 +260,7 @@ uint32_t metadata_config_version(const char *key, const char *value);
 /* Checks for proposers; they run again on apply. Return 0, or ERR_INVALID_TOPIC / ERR_INVALID_CONFIG with @text. */
 int metadata_check_topic_name(const char *name, char *text) MUST_USE;
 /* Returns ERR_INVALID_TOPIC and writes the reason to @text. */
-int metadata_names_collide(const char *name, const char *other, char *text) MUST_USE;
+int metadata_names_collide(const char *name, char *text) MUST_USE;
 int metadata_check_config(const char *key, const char *value, char *text) MUST_USE;
 
 /* Whether the configs of @t allow more partitions. Returns 0, or ERR_INVALID_PARTITIONS with @text. */

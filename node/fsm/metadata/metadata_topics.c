@@ -145,7 +145,7 @@ static bool name_is_free(const struct metadata_fsm *m, const char *name, uint32_
     }
     other = version >= METADATA_CONFIGS_TRUSTED_VERSION ? metadata_fsm_topic_like(m, name) : NULL;
     if (other != NULL) {
-        reply->error = metadata_names_collide(name, other->name, reply->text);
+        reply->error = metadata_names_collide(name, reply->text);
     }
     return other == NULL;
 }

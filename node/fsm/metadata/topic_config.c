@@ -125,10 +125,11 @@ int metadata_check_topic_name(const char *name, char *text)
     return 0;
 }
 
-int metadata_names_collide(const char *name, const char *other, char *text)
+int metadata_names_collide(const char *name, char *text)
 {
-    snprintf(text, ERRMSG_SIZE, "\"%.100s\" collides with topic \"%.100s\": names must differ in more than '.' and '_'", name,
-             other);
+    /* The user may have no right to know the other name. */
+    snprintf(text, ERRMSG_SIZE, "\"%.150s\" collides with another topic: names must differ in more than '.' and '_'",
+             name);
     return ERR_INVALID_TOPIC;
 }
 

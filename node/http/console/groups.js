@@ -105,6 +105,7 @@ const erase = ({id, name}) => change({
     return {
       facts: [['Offsets lost', count(g.offsets.filter(p => p.committed != null).length)],
         ['Unread records', count(g.offsets.some(p => p.lag == null) ? null : sum(g.offsets, p => p.lag))],
+        ['Not counted', 'Topics that you may not see'],
         ['If it returns', 'It reads all again, or skips to the end, as its auto.offset.reset says']],
       obstacle: running(g),
       confirm: name,

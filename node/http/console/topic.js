@@ -16,7 +16,7 @@ const figuresOf = async id => (await get('activity/topics?name=' + id)).topics[0
 
 async function readers(id) {
   const {groups, total, nodes_silent} = await get('activity/groups?limit=8&reads=' + id)
-  return ['Groups that read it', [...groups.map(g => textOf(g, 'name') + (g.lag ? ` (${count(g.lag)} unread)` : '')),
+  return ['Readers that you may see', [...groups.map(g => textOf(g, 'name') + (g.lag ? ` (${count(g.lag)} unread)` : '')),
     total > groups.length && `${total - groups.length} more`, nodes_silent && 'not all are known'].filter(Boolean).join(', ') || 'None']
 }
 
