@@ -6,9 +6,11 @@
 #include "proto/kafka/messages/fetch.h"
 #include "proto/record/record_marker.h"
 
-#define IDS_VERSION_MIN 13 /* from this version on, topics are named by id */
-#define OLDEST_VERSION 4   /* that of kafka-python 2.0 */
-#define READ_COMMITTED 1   /* isolation level */
+#define IDS_VERSION_MIN 13     /* from this version on, topics are named by id */
+#define EMPTY_VERSION_MIN 12   /* ... all clients step over empty batches */
+#define CONTROL_VERSION_MIN 11 /* ... all clients hide control records */
+#define OLDEST_VERSION 4       /* that of kafka-python 2.0 */
+#define READ_COMMITTED 1       /* isolation level */
 
 /* The response field for a part's result, and the leader epoch that the client sent. */
 struct place {
@@ -79,33 +81,63 @@ static bool fill_aborted(struct kafka_request *r, const struct partition_fetch *
     return out->aborted_transactions != NULL;
 }
 
-static bool has_only_empty_batches(const struct partition_fetch *op)
+/* ---- empty batches: repeats and compaction leave them, and several older clients crash or stall on them ----------- */
+
+static bool is_empty(const struct entry *batch)
 {
-    return op->n > 0 && op->bytes == op->n * RECORD_BATCH_HEADER_SIZE;
+    return batch->length == RECORD_BATCH_HEADER_SIZE;
 }
 
-/* Repeats and compaction leave empty batches, and kafka-python 2.0 crashes if it gets nothing else. So one control
- * batch stands for their offsets. This client would show even a control record, so that lies just before the offset
- * that was asked for, where all clients skip it. False: out of memory. */
-static bool replace_empty_batches(struct partition_fetch *op)
+/* A control batch that takes the client to the end of @op. NULL: out of memory. */
+static struct entry *stand_in(const struct kafka_request *r, const struct partition_fetch *op)
 {
+    const struct record_marker nothing = {.producer_id = -1, .producer_epoch = -1, .commit = true};
     int64_t end = op->position - op->offset < INT32_MAX ? op->position : op->offset + INT32_MAX - 1;
     struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
+    struct entry *entry;
+    size_t size;
 
     if (buf == NULL) {
-        return false;
+        return NULL;
     }
-    while (op->n > 0) {
-        entry_release(op->entries[--op->n]);
-    }
-    op->bytes =
-        (uint32_t)record_marker_build(&(struct record_marker){.producer_id = -1, .producer_epoch = -1}, buf->data);
-    record_batch_set_range(buf->data, op->bytes, op->offset - 1, end);
-    op->entries[0] = entry_new(ENTRY_BATCH, buf, buf->data, op->bytes);
-    op->n = op->entries[0] != NULL;
+    size = record_marker_build(&nothing, buf->data);
+    /* kafkajs goes by the record's offset. kafka-python 2.0 and kafka-go would show even a control record, so for them
+     * it lies just before the offset that was asked for, where all clients skip it. */
+    record_batch_set_range(buf->data, size, r->version >= CONTROL_VERSION_MIN ? end - 1 : op->offset - 1, end);
+    entry = entry_new(ENTRY_BATCH, buf, buf->data, (uint32_t)size);
     buf_release(buf);
+    return entry;
+}
+
+/* Beside records, they are left out. Otherwise the client must still learn where it goes on. False: out of memory. */
+static bool hide_empty_batches(const struct kafka_request *r, struct partition_fetch *op)
+{
+    uint32_t all = op->n;
+    struct entry *entry;
+
+    op->n = 0;
+    for (uint32_t i = 0; i < all; i++) {
+        if (is_empty(op->entries[i])) {
+            op->bytes -= op->entries[i]->length;
+            entry_release(op->entries[i]);
+        } else {
+            op->entries[op->n++] = op->entries[i];
+        }
+    }
+    if (op->n > 0 || all == 0) {
+        return true;
+    }
+    entry = stand_in(r, op);
+    /* Sarama goes on by one offset for each batch whose record it skips. */
+    while (entry != NULL && op->n < (r->version >= CONTROL_VERSION_MIN ? 1 : all)) {
+        op->entries[op->n++] = entry_acquire(entry);
+        op->bytes += entry->length;
+    }
+    entry_release(entry);
     return op->n > 0;
 }
+
+/* ---- a partition's answer ---------------------------------------------------------------------------------------- */
 
 static bool fill_part(struct kafka_request *r, struct state *s, struct service_fetch_part *part,
                       const struct place *place)
@@ -127,7 +159,7 @@ static bool fill_part(struct kafka_request *r, struct state *s, struct service_f
         partition_fetch_release(&part->op);
         return fill_failure(r, s, part, out, code);
     }
-    if (r->version == OLDEST_VERSION && has_only_empty_batches(&part->op) && !replace_empty_batches(&part->op)) {
+    if (r->version < EMPTY_VERSION_MIN && !hide_empty_batches(r, &part->op)) {
         return false;
     }
     out->high_watermark = part->op.where.high_watermark;

@@ -201,6 +201,25 @@ static bool must_verify(struct partition *p, struct partition_produce *produce, 
     return *error == 0;
 }
 
+static uint32_t message_max_bytes(const struct partition *p)
+{
+    return p->settings.message_max_bytes != 0 ? p->settings.message_max_bytes : PARTITION_MESSAGE_MAX_BYTES_DEFAULT;
+}
+
+/* A batch without its repeats is compressed anew. It may become somewhat larger, if its producer compressed better. */
+static int take_verdict(const struct partition *p, struct partition_produce *produce, struct record_batch_header *batch)
+{
+    int rv = once_take_verdict(produce, batch);
+
+    if (rv == 0 && produce->size / 2 > message_max_bytes(p)) {
+        snprintf(produce->text, sizeof produce->text,
+                 "without its repeats and compressed anew, the batch has %u bytes; max.message.bytes is %u",
+                 produce->size, message_max_bytes(p));
+        return ERR_BATCH_TOO_BIG;
+    }
+    return rv;
+}
+
 static void judged(struct partition *p, struct partition_produce *produce, bool confirmed)
 {
     struct record_batch_header batch;
@@ -228,7 +247,7 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
         if (must_verify(p, produce, &batch, &rv)) {
             return;
         }
-        rv = rv != 0 || produce->once == NULL ? rv : once_take_verdict(produce, &batch);
+        rv = rv != 0 || produce->once == NULL ? rv : take_verdict(p, produce, &batch);
         rv = rv != 0 ? rv : propose(p, produce, &batch);
         if (rv != 0) {
             finish(produce, rv);
@@ -289,11 +308,6 @@ static void correct_header(struct partition_produce *produce)
     if (!produce->rules.append_time && produce->inspection.batch.max_timestamp != timestamp_max) {
         record_batch_set_max_timestamp(produce->data, produce->size, timestamp_max);
     }
-}
-
-static uint32_t message_max_bytes(const struct partition *p)
-{
-    return p->settings.message_max_bytes != 0 ? p->settings.message_max_bytes : PARTITION_MESSAGE_MAX_BYTES_DEFAULT;
 }
 
 static int bad_time(struct partition_produce *produce, int32_t record, int64_t off_ms, const char *key, int64_t max_ms)

@@ -22,6 +22,7 @@ from kafka import KafkaConsumer, TopicPartition
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "../integration")]
 
+import wire  # noqa: E402
 from cluster import check, say, wait_until  # noqa: E402
 from disks import RottingCluster, flip  # noqa: E402
 from exactly_once import PROGRAMS, Java  # noqa: E402
@@ -30,6 +31,7 @@ from operating import Operator  # noqa: E402
 
 LIMIT_S = 120
 ONCE = " --once-by header:payment-id"
+CONTROL = 0x20
 INVALID = kafka.KafkaError.INVALID_RECORD
 
 
@@ -155,10 +157,28 @@ def old_consumer(shop, payer):
     reader.close()
 
 
+def no_empty_batches(shop, payer):
+    """kafka-go (Fetch 10) crashes on two empty batches in a row, and kafkajs (Fetch 11) stalls if it gets no record."""
+    def fetch(version, offset):
+        """The first and last offset, the attributes and the number of records of each batch."""
+        data, found = door.ask("fetch", version, topic="old", fetch_offset=offset, partition_max_bytes=1 << 20).all("records")[0], []
+        while data:
+            first, size, attributes, delta, count = struct.unpack(">qi9xhi30xi", data[:61])
+            found.append((first, first + delta, attributes & CONTROL, count))
+            data = data[12 + size:]
+        return found
+
+    with wire.Kafka(shop.cluster.nodes[1]) as door:
+        for version in 10, 11:
+            check(fetch(version, 298) == [(302, 302, 0, 1)], "Fetch %d has %s" % (version, fetch(version, 298)))
+        check(fetch(10, 303) == [(302, 303, CONTROL, 1)], "kafka-go would show a control record")
+        check(fetch(11, 303) == [(303, 303, CONTROL, 1)], "kafkajs would not go on")
+
+
 def rules(args):
     with RottingCluster(args.cairnd, nodes=1, shards=2, config={"http.listen": "127.0.0.1:0"}) as cluster:
         shop = Shop(args, cluster)
-        for part in (drops, refusals, transactions, old_consumer):
+        for part in (drops, refusals, transactions, old_consumer, no_empty_batches):
             part(shop, Payer(cluster))
 
 
