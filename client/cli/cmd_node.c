@@ -39,14 +39,14 @@ static bool can_stop(const struct cairn_drain_info *info)
 static int refuse(const struct cairn_drain_info *info, int64_t node)
 {
     if (info->leading > 0) {
-        fprintf(stderr, "cairn: node %lld still leads %u partitions after %d s: no other replica can take over\n",
-                (long long)node, info->leading, WAIT_S);
+        fprintf(stderr, "cairn: node %lld still leads %u partitions: no other replica has taken over\n",
+                (long long)node, info->leading);
     }
     if (info->stopping > 0) {
-        fprintf(
-            stderr,
-            "cairn: without node %lld, %u partitions would stop, because too few of their other replicas are level:",
-            (long long)node, info->stopping);
+        fprintf(stderr,
+                "cairn: without node %lld, %u partitions would stop, because too few of their other replicas are level "
+                "and on nodes that are not drained:",
+                (long long)node, info->stopping);
         for (size_t i = 0; i < info->name_count; i++) {
             fprintf(stderr, " %s", info->names[i]);
         }
@@ -183,8 +183,8 @@ static int run_undrain(struct cli *cli, const struct command *command, int argc,
             return rv;
         }
         if (!is_level(info)) {
-            fprintf(stderr, "cairn: %u of %u replicas on node %lld still lack records after %d s: it stays drained\n",
-                    info->behind, info->replicas, (long long)node, WAIT_S);
+            fprintf(stderr, "cairn: %u of %u replicas on node %lld still lack records: it stays drained\n",
+                    info->behind, info->replicas, (long long)node);
             cairn_drain_info_free(info);
             return EXIT_FAILED;
         }

@@ -50,8 +50,9 @@ static void give_back(struct control *c)
 {
     const struct leader *at = NULL;
     uint64_t group;
+    uint32_t most = CONTROL_BALANCE_BATCH + cluster_led(c->cluster) / CONTROL_BALANCE_SHARE;
     uint32_t n = 0;
-    while (n < CONTROL_BALANCE_BATCH && cluster_led_next(c->cluster, &at, &group)) {
+    while (n < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
         if (p != NULL && p->preferred_node != c->node && !p->moves && !shuns_leadership(c, p->preferred_node) &&

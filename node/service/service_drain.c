@@ -51,21 +51,37 @@ static void is_single(struct service_drain *d, const struct metadata_partition *
     d->single++;
 }
 
+/* Another drained node may have been told already that it can stop. */
+static bool stays(const struct service_drain *d, uint32_t node)
+{
+    const struct metadata_node *n = metadata_fsm_node(service_metadata(d->service), node);
+
+    return node != d->node && n != NULL && !n->drained && cluster_node_alive(d->service->cluster, node);
+}
+
+/* A replica that a move adds has no vote while it copies. Once it is level, it may get one at any time. */
 static void judge(struct service_drain *d, const struct metadata_partition *p, const struct cluster_log_end *end)
 {
+    const struct metadata_replica *own = metadata_replica_on(p, d->node);
     struct cluster *c = d->service->cluster;
+    bool added = own == NULL || own->adding;
+    uint32_t voters = 0;
     uint32_t others = 0;
     bool level = false;
 
     for (uint32_t i = 0; i < end->n_level; i++) {
+        const struct metadata_replica *r = metadata_replica_on(p, end->level[i]);
         level |= end->level[i] == d->node;
-        others += end->level[i] != d->node && cluster_node_alive(c, end->level[i]);
+        others += r != NULL && !r->adding && stays(d, r->node);
     }
-    d->leading += p->n_replicas > 1 && cluster_leader_of(c, p->group, NULL) == d->node;
-    d->behind += !level || !cluster_node_alive(c, d->node);
-    if (p->n_replicas == 1) {
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        voters += !p->replicas[i].adding || (level && &p->replicas[i] == own);
+    }
+    d->leading += voters > 1 && cluster_leader_of(c, p->group, NULL) == d->node;
+    d->behind += (!level && !(added && p->moves)) || !cluster_node_alive(c, d->node);
+    if (voters == 1 && !added) {
         is_single(d, p);
-    } else if (others < p->n_replicas / 2 + 1) {
+    } else if (others < voters / 2 + 1) {
         would_stop(d, p->topic->name, p->partition);
     }
 }
@@ -84,7 +100,7 @@ static void judge_metadata(struct service_drain *d)
             metadata_fsm_node(service_metadata(d->service), group_address_node(m->address));
         if (m->role == CORE_VOTER && node != NULL && node->metadata_replica == m->id) { /* else its disk is gone */
             votes |= node->node == d->node;
-            others += node->node != d->node && cluster_node_alive(d->service->cluster, node->node);
+            others += stays(d, node->node);
         }
     }
     d->leading += n > 1 && cluster_leader_of(d->service->cluster, METADATA_GROUP, NULL) == d->node;

@@ -155,6 +155,8 @@ def stalled_moves(env):
         load.wait_acknowledged(500)
         operator.run("partition move hot/0 --to 2")
         findings = wait_finding(operator, "move_stalled", "below the incoming rate")
+        operator.run("node undrain 2 --wait")  # a replica that is still being copied holds up no restart
+        operator.run("node drain 1 --dry-run", 0, "stop with it:")
         fix = next(f["fix"] for f in findings if "incoming rate" in f["text"])
         operator.run(fix[len("cairn "):])
         operator.run("rebalance status --wait")

@@ -146,6 +146,7 @@ def replace_disk(env):
             o.run("node undrain %d --wait" % number)
             say("node %d has everything again" % number)
         o.run("node drain 1 --wait")
+        o.run("node drain 2 --dry-run", 1, "would stop")  # node 1 was told that it can stop
         o.kill(1)
         o.finish()
 
