@@ -313,6 +313,19 @@ static void feed(struct group *g, struct group_peer *peer, const struct core_mes
 
 /* ---- what followers answer ---- */
 
+/* Every answer counts, also of a follower that is not being fed: it may never be fed again while it counts as full. */
+static void note_room(struct group *g, const struct core_message *m)
+{
+    struct group_peer *peer = m->type == CORE_APPEND_RESULT ? group_peer(g, m->from) : NULL;
+
+    if (peer != NULL && peer->full != (m->append_result.capacity == CAPACITY_FULL)) {
+        peer->full = !peer->full;
+        if (group_full_voter(g) != 0) {
+            group_wake(g); /* a late answer may find the leader asleep */
+        }
+    }
+}
+
 static struct group_peer *fed_by(struct group *g, const struct core_message *m)
 {
     struct group_peer *peer = m->type == CORE_APPEND_RESULT ? group_peer(g, m->from) : NULL;
@@ -335,10 +348,10 @@ void feed_answered(struct group *g, const struct core_message *m)
     struct group_peer *peer = fed_by(g, m);
     uint64_t match;
 
+    note_room(g, m);
     if (peer == NULL) {
         return;
     }
-    peer->full = m->append_result.capacity == CAPACITY_FULL;
     if (core_match(g->core, peer->replica, &match) != 0) {
         feed_stop(peer); /* it is no member any more */
         return;

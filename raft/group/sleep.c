@@ -30,7 +30,8 @@ static bool member_has_all(const struct group *g, const struct core_member *m)
            core_catch_up_status(g->core, m->id) != CORE_CATCH_UP_RUNNING;
 }
 
-/* Whether all members on living nodes have everything, and are most of the voters. */
+/* Whether all members on living nodes have everything, and are most of the voters. A leader that refuses records for
+ * their full logs needs its heartbeats: only the answers tell it that there is room again. */
 static bool members_may_sleep(const struct group *g)
 {
     const struct core_config *config = core_config(g->core);
@@ -45,7 +46,7 @@ static bool members_may_sleep(const struct group *g)
             return false;
         }
     }
-    return nodes_majority_lives(g);
+    return nodes_majority_lives(g) && group_full_voter(g) == 0;
 }
 
 static bool may_sleep(const struct group *g)

@@ -391,6 +391,42 @@ static void links_that_end_start_no_elections(void **state)
     scene_free(s);
 }
 
+static bool followers_are_full(void *data)
+{
+    return group_full_voter(((struct mgroup *)data)->g) != 0;
+}
+
+static bool followers_have_room(void *data)
+{
+    return !followers_are_full(data);
+}
+
+/* The logs of the followers of @mg keep @bytes free. */
+static void keep_room(struct scene *s, const struct mgroup *mg, uint64_t bytes)
+{
+    for (uint32_t i = 1; i <= SCENE_NODES; i++) {
+        if (i != mg->member->node) {
+            wal_keep_room(s->members[i].wal, bytes);
+        }
+    }
+}
+
+/* A leader that refuses records gets no work, so nothing else would wake it. */
+static void an_idle_leader_learns_that_its_followers_have_room_again(void **state)
+{
+    struct scene *s = scene_new(2, 1);
+    struct mgroup *mg = asleep(s);
+
+    keep_room(s, mg, UINT64_C(1) << 40);
+    scene_put(s, mg, 2, 100);
+    sim_world_run_for(s->world, SETTLE);
+    assert_true(followers_are_full(mg));
+    keep_room(s, mg, 0);
+    assert_true(sim_world_run_until_true(s->world, followers_have_room, mg, SCENE_LIMIT));
+    wait_asleep(s);
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -407,6 +443,7 @@ int main(void)
         cmocka_unit_test(a_learner_that_starts_again_hears_from_its_leader),
         cmocka_unit_test(a_sleeping_leader_that_is_cut_off_is_not_confirmed),
         cmocka_unit_test(links_that_end_start_no_elections),
+        cmocka_unit_test(an_idle_leader_learns_that_its_followers_have_room_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
