@@ -75,11 +75,14 @@ static void on_damage(void *data, const struct wal_damage *d)
 {
     struct fsck *f = data;
     json_t *groups = json_array();
-    json_t *finding = add_finding(f, DAMAGED, relative(f, d->path), json_sprintf("%s is damaged", d->what),
-                                  d->derived ? "Nothing is lost: the log says the same. A start may take longer."
-                                             : "The node writes the file's data again, and gets from other replicas "
-                                               "what it cannot read. Damage in a snapshot costs the whole replica, "
-                                               "and before cluster version 7 so does damage in compacted records.");
+    const char *effect =
+        d->derived ? "Nothing is lost: the log says the same. A start may take longer."
+                   : "The node writes the file's data again, and gets from other replicas what it cannot read. "
+                     "If none has a good copy, readers wait at the damage. If the damage then lies after the replica's "
+                     "newest snapshot, the replica stops, and \"cairn partition recover\" gives up all from there on. "
+                     "Damage in a snapshot costs the whole replica, and before cluster version 7 so does damage in "
+                     "compacted records.";
+    json_t *finding = add_finding(f, DAMAGED, relative(f, d->path), json_sprintf("%s is damaged", d->what), effect);
 
     for (uint32_t i = 0; i < d->n_groups; i++) {
         json_array_append_new(groups, json_integer((json_int_t)group_of_log(d->groups[i])));
@@ -203,7 +206,7 @@ static void print_text(const struct fsck *f, const json_t *report)
         printf("\n  %s\n", text(item, "effect"));
     }
     printf("\n%s\n", f->verdict == WHOLE     ? "No damage."
-                     : f->verdict == DAMAGED ? "Damaged. The node can start. Check the disk."
+                     : f->verdict == DAMAGED ? "Damaged. The node can start, with the effects above. Check the disk."
                                              : "The node cannot start with this directory.");
 }
 

@@ -434,6 +434,7 @@ static inline uint64_t entry_log_bytes(uint32_t length)
 /* snapshot.c */
 int ladder_add(struct group_snapshots *s, const struct group_snapshot *snapshot) MUST_USE; /* Errors: ERR_NOMEM */
 void ladder_drop(struct group_snapshots *s, uint32_t n); /* the first @n */
+uint64_t snapshots_newest_index(const struct group *g); /* the last entry that a snapshot covers; 0: none */
 void snapshots_turn(struct group *g);
 void snapshots_sweep(struct group_host *host); /* at the end of a turn */
 bool snapshots_hold_state(const struct group *g); /* it is being encoded: nothing may be applied */
@@ -476,6 +477,7 @@ void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_
                     size_t n);
 void repair_timer(struct group *g);
 bool repair_is_stuck(const struct group *g);                     /* its extract has rotted, and no member helps */
+bool repair_needs_snapshot(const struct group *g);               /* without one, a start needs a rotten entry */
 void repair_avoid(const struct group *g, struct wal_read *read); /* let it end before an entry that is rotten */
 
 /* persist.c */

@@ -93,8 +93,11 @@ static int open_core(struct group *g)
 
     wal_group_info(g->wal, &info);
     if (load->n > 0) {
-        g->time_ms = load->entries[load->n - 1]->time_ms;
-        if (load->entries[load->n - 1]->kind != ENTRY_CHANGE) {
+        const struct entry *last = load->entries[load->n - 1];
+        if (last->index == info.last_index) {
+            g->time_ms = last->time_ms;
+        }
+        if (last->kind != ENTRY_CHANGE) {
             n_changes--;
         }
     }
@@ -214,7 +217,8 @@ void load_entries(struct group *g)
         wal_group_run(g->wal, first, &run);
         bytes += (run.last + 1 - first) * entry_log_bytes(run.length);
         measure(g, first, &run, bytes, &rung);
-        if (run.is_change || run.last == info.last_index) {
+        /* A snapshot has the time of the last entry that it covers. That entry may have rotted. */
+        if (run.is_change || (run.last == info.last_index && run.last > g->applied)) {
             rv = want(load, run.last);
             if (rv != 0) {
                 goto err;

@@ -323,6 +323,22 @@ bool repair_is_stuck(const struct group *g)
     return extract_rounds(g) > REPAIR_ROUNDS && !install_mends(g);
 }
 
+/* Nobody has given a copy in the first round, and a start would have to apply the entry again. */
+static bool endangers_start(const struct group *g, const struct rotten *r)
+{
+    return r->rounds > 1 && r->index <= g->applied && r->index > snapshots_newest_index(g);
+}
+
+bool repair_needs_snapshot(const struct group *g)
+{
+    for (uint32_t i = 0; g->repair != NULL && i < g->repair->n; i++) {
+        if (endangers_start(g, &g->repair->rotten[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void next_round(struct group *g, struct rotten *r)
 {
     if (allowed(g) == GROUP_REPAIRS_NO || (r->rounds >= REPAIR_ROUNDS && must_give_up(g, r))) {
@@ -336,6 +352,9 @@ static void next_round(struct group *g, struct rotten *r)
         group_free_space(g); /* a snapshot can take its place */
     }
     ask(g, r);
+    if (endangers_start(g, r)) {
+        group_dirty(g);
+    }
 }
 
 void repair_timer(struct group *g)

@@ -58,6 +58,11 @@ static struct group_snapshot newest(const struct group_snapshots *s)
     return s->n > 0 ? s->ladder[s->n - 1] : (struct group_snapshot){0};
 }
 
+uint64_t snapshots_newest_index(const struct group *g)
+{
+    return newest(&g->snapshots).index;
+}
+
 static void encoding_ends(struct group *g)
 {
     if (g->host->encoding == g) {
@@ -371,8 +376,9 @@ static void cut(struct group *g)
 
 static bool is_wanted(const struct group *g)
 {
-    return g->snapshots.taking == NULL && g->install == NULL && (due(g) || frees(g) || helps(g) || follows_extract(g)) &&
-           may_take(g) && g->applied <= core_stored(g->core);
+    return g->snapshots.taking == NULL && g->install == NULL &&
+           (due(g) || frees(g) || helps(g) || follows_extract(g) || repair_needs_snapshot(g)) && may_take(g) &&
+           g->applied <= core_stored(g->core);
 }
 
 /* Groups encode their states one after the other: large ones would keep the loop from other work. */

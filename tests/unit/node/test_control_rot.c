@@ -392,6 +392,63 @@ static void two_replicas_leap_over_an_entry_that_the_third_has_cut_off(void **st
     fleet_close(&cl);
 }
 
+static void flip_entry(uint32_t id, uint64_t group, uint64_t index)
+{
+    const struct wal_index *log = &replica(id, group)->wal->index;
+    const struct wal_item *item = wal_index_at(log, index);
+    char path[ENV_PATH_MAX];
+
+    assert_true(wal_group_length(replica(id, group)->wal, index) > 8);
+    assert_true(index > snapshots_newest_index(replica(id, group)));
+    wal_cache_shrink(log->wal, 0);
+    wal_path(log->wal, "wal", log->wal->slots[item->file]->sequence, path);
+    assert_true(sim_node_flip_bit(fleet_node(&cl, id)->machine, path, item->position + WAL_ENTRY_OVERHEAD + 8, 0));
+}
+
+/* A command of the metadata rots on all nodes, and so does a partition's last batch, or the one before it. */
+static void rot_that_was_found_and_has_no_copy_stops_no_start(void **state)
+{
+    for (uint64_t back = 0; back < 2; back++) {
+        uint64_t index, command;
+        unsigned before;
+        build();
+        for (index = snapshots_newest_index(replica(1, partition));
+             index == snapshots_newest_index(replica(1, partition));) {
+            write_batches(1);
+        }
+        create("a");
+        fleet_run(&cl, 2000);
+        write_batches(3);
+        fleet_run(&cl, 1000);
+        index = replica(1, partition)->applied - back;
+        command = replica(1, METADATA_GROUP)->applied;
+        while (wal_group_kind(replica(1, METADATA_GROUP)->wal, command) != ENTRY_COMMAND) {
+            command--;
+        }
+        for (uint32_t id = 1; id <= 3; id++) {
+            flip_entry(id, partition, index);
+            flip_entry(id, METADATA_GROUP, command);
+        }
+        fleet_run(&cl, 8000);
+        for (uint32_t id = 1; id <= 3; id++) {
+            assert_true(group_is_rotten(replica(id, partition), index));
+            fleet_kill(&cl, id, SIM_END_POWER);
+        }
+        for (uint32_t id = 1; id <= 3; id++) {
+            fleet_start(&cl, id);
+        }
+        fleet_run(&cl, 10000);
+        for (uint32_t id = 1; id <= 3; id++) {
+            assert_true(replica(id, partition) != NULL && replica(id, partition)->fail_err == 0);
+        }
+        create("c");
+        before = written;
+        write_batches(1);
+        assert_int_equal(written, before + 1);
+        fleet_close(&cl);
+    }
+}
+
 static void damage(struct env *env, void *group)
 {
     group_damaged(group, "a snapshot is corrupt");
@@ -556,6 +613,7 @@ int main(void)
         cmocka_unit_test(rot_before_a_start_heals),
         cmocka_unit_test(rot_in_a_running_node_heals_in_place),
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
+        cmocka_unit_test(rot_that_was_found_and_has_no_copy_stops_no_start),
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
         cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
         cmocka_unit_test(producers_leave_room_for_compaction),
