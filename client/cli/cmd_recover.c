@@ -71,12 +71,28 @@ static void loss_text(const char *topic, const struct cairn_recovery *r, char *o
                                  ? "any compacted batches that have rotted, with their keys, and "
                                  : "";
         if (c->node == r->node && c->end_offset >= 0) {
-            snprintf(out, size, "%sany records from offset %lld on; new records get their offsets", rotten,
-                     (long long)c->end_offset);
+            snprintf(out, size, "%sany records from offset %lld on, damaged or not; new records get their offsets",
+                     rotten, (long long)c->end_offset);
         } else if (c->node == r->node) {
             snprintf(out, size, "%sany %s after %s", rotten, what,
                      c->time_ms > 0 ? time_text(c->time_ms, time) : "the end of this copy");
         }
+    }
+}
+
+/* Undamaged records are deleted if the metadata no longer knows their partition. */
+static void add_lost_topics(const struct cairn_recovery *r, char *loss, size_t size)
+{
+    size_t used = strlen(loss);
+
+    snprintf(loss + used, size - used,
+             ". Topics and partitions that were created later are DELETED WITH ALL THEIR RECORDS, on all nodes");
+    used = strlen(loss);
+    if (r->lost_topic_count > 0) {
+        snprintf(loss + used, size - used, ". There may be more such topics than the %u that this copy names: %s",
+                 r->lost_topic_count, r->lost_topics);
+    } else {
+        snprintf(loss + used, size - used, ". This copy cannot tell whether there are any");
     }
 }
 
@@ -100,9 +116,12 @@ static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
 static void add_plan(struct run *run, const char *topic, uint32_t partition, const struct cairn_recovery *r)
 {
     json_t *copies = json_array();
-    char loss[240];
+    char loss[1024];
 
     loss_text(topic, r, loss, sizeof loss);
+    if (strcmp(topic, METADATA) == 0) {
+        add_lost_topics(r, loss, sizeof loss);
+    }
     for (size_t i = 0; i < r->copy_count; i++) {
         const struct cairn_copy *c = &r->copies[i];
         json_array_append_new(copies, json_pack("{s:I, s:s, s:I, s:I, s:I}", "node", (json_int_t)c->node, "state",

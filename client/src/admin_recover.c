@@ -37,12 +37,16 @@ int cairn_admin_recover_partition(struct cairn_client *client, const char *topic
         return error_set(error, ERR_NOMEM, "%s: out of memory", what);
     }
     copies = (void *)(*recovery + 1);
+    **recovery = (struct cairn_recovery){copies, in->n_copies, in->has_majority, in->node, in->empty, 0, ""};
     for (size_t i = 0; i < in->n_copies; i++) {
         const Cairn__Native__PartitionCopy *c = in->copies[i];
         unsigned state = (unsigned)c->state <= CAIRN_COPY_WHOLE ? (unsigned)c->state : CAIRN_COPY_UNREACHABLE;
         copies[i] = (struct cairn_copy){c->node, (enum cairn_copy_state)state, c->last, c->end_offset, c->time_ms};
+        if (c->node == in->node) {
+            (*recovery)->lost_topic_count = c->lost_topics;
+            (*recovery)->lost_topics = c->lost_names;
+        }
     }
-    **recovery = (struct cairn_recovery){copies, in->n_copies, in->has_majority, in->node, in->empty};
     return 0;
 }
 

@@ -1,11 +1,14 @@
 /* This node's part in a recovery (recover.c): it tells what it has of a group, and goes on alone with it. */
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/control/recover.h"
 #include "proto/native/recover.pb-c.h"
 #include "proto/record/record_batch.h"
 
-#define ANSWER_BYTES_MAX 512
+#define ANSWER_BYTES_MAX (512 + RECOVER_NAMES_SIZE)
 
 struct copy_op {
     struct control *control;
@@ -14,6 +17,8 @@ struct copy_op {
     uint64_t id;
     struct shard_op look;
     struct group_remains remains;
+    uint32_t lost_topics;
+    char lost_names[RECOVER_NAMES_SIZE];
     struct replica_force force;
 };
 
@@ -39,12 +44,33 @@ static void examined(struct group_remains *remains)
     shard_op_complete(&container_of(remains, struct copy_op, remains)->look);
 }
 
+/* A topic goes, with all its records, if the command that created it is dropped. */
+static void note_lost_topic(struct group_remains *remains, const struct entry *entry)
+{
+    struct copy_op *op = container_of(remains, struct copy_op, remains);
+    size_t used = strlen(op->lost_names);
+    Cairn__Command__MetadataCommand *command =
+        entry->kind == ENTRY_COMMAND && entry->length > 0
+            ? cairn__command__metadata_command__unpack(NULL, entry->length, entry->data)
+            : NULL;
+
+    if (command != NULL && command->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CREATE_TOPIC) {
+        const char *name = command->create_topic->name;
+        op->lost_topics++;
+        if (used + 1 + strlen(name) < sizeof op->lost_names) {
+            snprintf(op->lost_names + used, sizeof op->lost_names - used, "%s%s", used > 0 ? " " : "", name);
+        }
+    }
+    cairn__command__metadata_command__free_unpacked(command, NULL);
+}
+
 static void look_run(struct shard *shard, struct shard_op *look)
 {
     struct group_remains *r = &container_of(look, struct copy_op, look)->remains;
     bool has_records = r->group != METADATA_GROUP && !metadata_is_coordinator(r->group);
 
     r->done = examined;
+    r->dropped = r->group == METADATA_GROUP ? note_lost_topic : NULL;
     group_examine(shard_host(shard), r, has_records ? ENTRY_BATCH : ENTRY_COMMAND);
 }
 
@@ -71,6 +97,8 @@ static void looked(struct shard_op *look)
             m.end_offset = record_batch_offset_next(&batch);
         }
     }
+    m.lost_topics = op->lost_topics;
+    m.lost_names = op->lost_names;
     m.voters = voters;
     for (uint32_t i = 0; i < r->config.n; i++) {
         if (r->config.members[i].role == CORE_VOTER) {

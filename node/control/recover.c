@@ -46,6 +46,8 @@ static int take_answer(struct recover_copy *copy, int error, const uint8_t *byte
     copy->told = *m;
     copy->told.base = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&cairn__native__partition_copy__descriptor);
     copy->told.node = copy->ask.node;
+    snprintf(copy->lost_names, sizeof copy->lost_names, "%s", m->lost_names);
+    copy->told.lost_names = copy->lost_names;
     copy->told.voters = copy->voters;
     copy->told.n_voters = m->n_voters < CORE_MEMBERS_MAX ? m->n_voters : CORE_MEMBERS_MAX;
     for (size_t i = 0; i < copy->told.n_voters; i++) {

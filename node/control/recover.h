@@ -7,10 +7,12 @@
 
 #define RECOVER_METADATA_NAME "__cluster_metadata"
 #define RECOVER_COPIES_MAX 32
+#define RECOVER_NAMES_SIZE 512
 
 struct recover_copy {
     Cairn__Native__PartitionCopy told;
     uint64_t voters[CORE_MEMBERS_MAX];
+    char lost_names[RECOVER_NAMES_SIZE];
     uint64_t listed; /* the replica that the metadata has on this node; 0: any counts */
     struct control_recover *recover;
     struct cluster_ask ask;

@@ -86,6 +86,25 @@ static void read_newest(struct group_remains *r)
     read_on(r, r->group, last_of_kind(r->host, r->group, r->last, r->kind), 1, on_newest);
 }
 
+/* After a read has failed, entries are read one by one until the damaged one is passed. */
+static void on_dropped(struct group_remains *r, int status)
+{
+    struct wal_group_info info;
+    const struct wal_group *log = find_log(r->host, r->group, &info);
+    bool passes = status != 0 && r->read.n_max == 1;
+    uint64_t next = r->read.first + (status == 0 ? r->read.n : passes);
+    uint32_t n = status == 0 ? r->read.n_max : passes ? WAL_READ_ENTRIES_MAX : 1;
+
+    for (uint32_t i = 0; status == 0 && i < r->read.n; i++) {
+        r->dropped(r, r->read.entries[i]);
+    }
+    if (log == NULL || next > info.last_index) {
+        read_newest(r);
+        return;
+    }
+    read_on(r, r->group, next, status == 0 && next >= wal_cached_first(log) ? WAL_READ_ENTRIES_MAX : n, on_dropped);
+}
+
 /* A damaged replica can go on with the entries before the first one that it cannot apply. The host remembers how far
  * they were read, so that a question that took too long can be repeated. */
 static void on_entries(struct group_remains *r, int status)
@@ -103,7 +122,11 @@ static void on_entries(struct group_remains *r, int status)
     if (next > r->last || next >= wal_cached_first(log) || (status != 0 && r->read.n_max == 1)) {
         r->last = status != 0 ? next - 1 : r->last;
         r->last_term = wal_group_term(log, r->last);
-        read_newest(r);
+        if (r->dropped != NULL && r->last < info.last_index) {
+            read_on(r, r->group, r->last + 1, 1, on_dropped);
+        } else {
+            read_newest(r);
+        }
         return;
     }
     read_on(r, r->group, next, status == 0 ? r->read.n_max : 1, on_entries);
@@ -136,7 +159,8 @@ void group_examine(struct group_host *host, struct group_remains *r, enum entry_
     uint64_t state_log = r->group | GROUP_STATE_LOG;
     struct wal_group_info info;
 
-    *r = (struct group_remains){.group = r->group, .done = r->done, .host = host, .kind = (uint8_t)kind};
+    *r = (struct group_remains){
+        .group = r->group, .done = r->done, .dropped = r->dropped, .host = host, .kind = (uint8_t)kind};
     host->outstanding++;
     if (find_log(host, r->group, &info) == NULL) {
         examined(r, ERR_NOT_FOUND);

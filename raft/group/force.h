@@ -5,10 +5,12 @@
 
 #include "raft/group/group.h"
 
-/* What a replica has, also a damaged one. The caller embeds it, and sets @group and @done. */
+/* What a replica has, also a damaged one. The caller embeds it, and sets @group, @done and @dropped. */
 struct group_remains {
     uint64_t group;
     void (*done)(struct group_remains *r);
+    /* Is shown each entry after @last that can still be read. May be NULL. */
+    void (*dropped)(struct group_remains *r, const struct entry *entry);
     /* results */
     int error; /* ERR_NOT_FOUND there is no replica; ERR_BUSY it is starting; ERR_SHUTDOWN, ERR_NOMEM */
     uint64_t replica;

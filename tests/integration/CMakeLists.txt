@@ -55,7 +55,7 @@ if(TARGET cairnd)
     endforeach()
     foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room
                  compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged
-                 listed_alone rotten_before_compaction)
+                 listed_alone rotten_before_compaction metadata_damaged)
         add_test(NAME integration_${name}
                  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
         set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)

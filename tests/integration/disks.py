@@ -164,6 +164,27 @@ def only_copy_damaged(env):
         cairn.expect("b", "new")
 
 
+def metadata_damaged(env):
+    """The only copy of the metadata is damaged. The recovery says which topics it deletes, before it does."""
+    with RottingCluster(env.cairnd, nodes=1) as cluster:
+        cluster.start()
+        cluster.wait_formed(1)
+        node = cluster.nodes[1]
+        for topic in ("earlier", "rotten-one", "later", "rotten-two", "latest"):
+            cluster.create_topic(topic, 1, 1)
+        node.term()
+        rot(node, "rotten-one")
+        rot(node, "rotten-two")
+        node.start()
+        wait_logged(node, "metadata_replica_given_up")
+        local = Local(env, node)
+        said = local.run("partition recover --all --dry-run")
+        check("DELETED WITH ALL THEIR RECORDS" in said and "the 2 that this copy names: later latest." in said, said)
+        local.run("partition recover --all --accept-data-loss --yes", 0, "Recovered __cluster_metadata/0")
+        topics = local.run("topic list")
+        check("earlier" in topics and "late" not in topics, topics)
+
+
 def listed_alone(env):
     """An interrupted recovery leaves one replica listed. That is reported, and the next recovery brings back three."""
     with Cluster(env.cairnd) as cluster:
@@ -297,4 +318,4 @@ def lost_disks(env):
 
 
 TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks, leader_damaged,
-                                 listed_alone)}
+                                 listed_alone, metadata_damaged)}

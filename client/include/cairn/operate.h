@@ -52,6 +52,9 @@ struct cairn_recovery {
     bool has_majority; /* there is nothing to recover */
     uint32_t node;     /* where the partition goes on, */
     bool empty;        /* ... without any records */
+    /* Only for damaged metadata: the topics that are known to be created after the damage. There can be more. */
+    uint32_t lost_topic_count;
+    const char *lost_topics; /* the names of the first ones, with blanks between them; never NULL */
 };
 
 enum cairn_recover_flag {
