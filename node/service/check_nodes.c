@@ -13,7 +13,8 @@
 void check_logs(struct check *c)
 {
     static const char fix[] =
-        "cairn topic alter TOPIC --config retention.ms=MS, or add a node and: cairn rebalance apply";
+        "cairn topic alter TOPIC --config retention.ms=MS (a compacted topic obeys only with "
+        "cleanup.policy=compact,delete, and then loses keys), or add a node and: cairn rebalance apply";
     uint32_t self = service_self(c->service);
     uint64_t full_in_s = UINT64_MAX;
     uint64_t percent = 0;

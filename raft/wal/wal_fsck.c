@@ -65,6 +65,17 @@ static void check_side_file(void *data, const char *name)
     wal_image_close(&image);
 }
 
+static void check_witness(struct fsck *f)
+{
+    char path[2 * ENV_PATH_MAX];
+    struct wal_damage damage = {.path = path, .what = "the note of how far the log has come", .derived = true};
+
+    snprintf(path, sizeof(path), "%s/witness", f->wal->dir);
+    if (wal_witness_is_damaged(f->wal)) {
+        f->found(f->data, &damage);
+    }
+}
+
 int wal_fsck(struct wal *wal, void (*found)(void *data, const struct wal_damage *damage), void *data,
              uint64_t *bytes_read)
 {
@@ -76,6 +87,7 @@ int wal_fsck(struct wal *wal, void (*found)(void *data, const struct wal_damage 
             check_log_file(&f, wal->slots[s]);
         }
     }
+    check_witness(&f);
     rv = env_dir_list(wal->env, wal->dir, check_side_file, &f);
     *bytes_read = f.bytes_read;
     return rv;

@@ -415,6 +415,7 @@ void wal_file_rotten(struct wal *wal, struct wal_file *file, const char *what, u
 /* wal_witness.c */
 bool wal_witness_write(
     struct wal *wal); /* on a worker. False: it has not begun, because there is no need or no memory */
+bool wal_witness_is_damaged(struct wal *wal); /* a missing or empty one is not */
 /* At a start: whether the log @uuid once went on after flush @flush of its newest file. */
 bool wal_witness_saw_more(struct wal *wal, const struct uuid *uuid, uint64_t file_sequence, uint64_t flush);
 

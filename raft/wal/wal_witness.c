@@ -2,6 +2,7 @@
  * come: once a second, and at a stop. No acknowledgement waits for it. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/crc32c.h"
 #include "raft/wal/wal_internal.h"
@@ -74,17 +75,37 @@ bool wal_witness_write(struct wal *wal)
     return true;
 }
 
-bool wal_witness_saw_more(struct wal *wal, const struct uuid *uuid, uint64_t file_sequence, uint64_t flush)
+/* Errors: ERR_NOT_FOUND none was written yet; ERR_CORRUPT; those of the file. */
+static int read_witness(struct wal *wal, struct wal_disk_witness *w)
 {
-    struct wal_disk_witness w = {0};
+    static const struct wal_disk_witness unwritten;
     struct env_file *file;
     size_t n;
     int rv = open_file(wal, ENV_OPEN_READ, &file);
 
+    *w = unwritten;
     if (rv == 0) {
-        rv = env_file_read(wal->env, file, &w, sizeof(w), 0, &n);
+        rv = env_file_read(wal->env, file, w, sizeof(*w), 0, &n);
         env_file_close(wal->env, file);
     }
-    return rv == 0 && w.magic == WAL_WITNESS_MAGIC && w.crc == crc_of(&w) && uuid_equal(&w.uuid, uuid) &&
+    if (rv == 0 && (w->magic != WAL_WITNESS_MAGIC || w->crc != crc_of(w))) {
+        rv = memcmp(w, &unwritten, sizeof(*w)) == 0 ? ERR_NOT_FOUND : ERR_CORRUPT;
+    }
+    return rv;
+}
+
+bool wal_witness_is_damaged(struct wal *wal)
+{
+    struct wal_disk_witness w;
+    int rv = read_witness(wal, &w);
+
+    return rv != 0 && rv != ERR_NOT_FOUND;
+}
+
+bool wal_witness_saw_more(struct wal *wal, const struct uuid *uuid, uint64_t file_sequence, uint64_t flush)
+{
+    struct wal_disk_witness w;
+
+    return read_witness(wal, &w) == 0 && uuid_equal(&w.uuid, uuid) &&
            (w.file > file_sequence || (w.file == file_sequence && w.flush > flush));
 }

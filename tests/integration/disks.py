@@ -251,7 +251,9 @@ def try_fsck(env, node):
     ((log, at),) = places(node, "value-1")
     flush = at // 4096 * 4096
     identity, copy, starts = ((os.path.join(node.data_dir, n), 20) for n in ("identity", "identity.copy", "starts"))
+    witness = (os.path.join(node.data_dir, "shard-0", "witness"), 20)
     for spots, status, says in (([identity], 1, "from the other copy"), ([identity, copy], 3, "cannot start"),
+                                ([witness], 1, "witness"),
                                 ([starts], 1, "starts"), ([(log, 30)], 1, "header of the file"),
                                 ([(log, 4096 + 30)], 1, "a checkpoint"), ([(log, at)], 1, "a record"),
                                 ([(log, at)], 1, "before cluster version 7"), ([(log, at)], 1, "the replica stops"),
@@ -278,6 +280,8 @@ def rot_everywhere(env):
             cairn.write("t", value)
             wait_until("all have it", lambda: all(list(places(node, value)) for node in nodes), LIMIT_S)
         check("is running" in fsck(env, nodes[0], 2), "fsck leaves a running node alone")
+        witness = os.path.join(nodes[0].data_dir, "shard-0", "witness")
+        wait_until("there is a witness", lambda: os.path.exists(witness) and os.path.getsize(witness) > 0, LIMIT_S)
         cluster.power_cut()
         try_fsck(env, nodes[0])
         for times, first in ((1, 0), (2, 3)):  # while they are down; while they run, and nobody reads
