@@ -174,7 +174,7 @@ static const char *new_value(struct alteration *a, const struct metadata_topic *
         if (value != NULL) {
             metadata_tidy_config(key, value);
         }
-        return value;
+        return value == NULL ? NULL : topic_config_from_kafka(key, value);
     case DELETE:
         return "";
     case APPEND:
@@ -185,9 +185,11 @@ static const char *new_value(struct alteration *a, const struct metadata_topic *
         }
         value = kafka_text(r, c->value);
         if (value != NULL) {
+            const char *list = topic_config_to_kafka(key, metadata_topic_config(t, key));
             metadata_tidy_config(key, value);
+            value = list_changed(r, list, value, c->operation == APPEND);
         }
-        return value == NULL ? NULL : list_changed(r, metadata_topic_config(t, key), value, c->operation == APPEND);
+        return value == NULL ? NULL : topic_config_from_kafka(key, value);
     default:
         refuse(a, KAFKA_ERROR_INVALID_REQUEST, "operations are set, delete, append and subtract");
         return NULL;

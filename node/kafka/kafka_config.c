@@ -59,7 +59,7 @@ struct kafka_config *kafka_topic_configs(struct kafka_request *r, const struct m
         const char *set = t == NULL ? NULL : metadata_topic_config_set(t, keys[i].key);
         /* copied, because the value is valid only until the next apply and the answer may be sent later */
         if (set != NULL) {
-            set = kafka_text(r, kafka_string(set));
+            set = kafka_text(r, kafka_string(topic_config_to_kafka(keys[i].key, set)));
             if (set == NULL) {
                 return NULL;
             }

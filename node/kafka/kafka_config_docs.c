@@ -19,7 +19,7 @@ static const struct doc docs[] = {
     /* topics */
     {"cleanup.policy", "log.cleanup.policy",
      "What happens to old records: \"delete\" removes them by age and size, \"compact\" keeps the newest of each "
-     "key."},
+     "key. An empty list keeps all records."},
     {"compression.gzip.level", NULL, "The compression level for gzip, if the node compresses records." NO_EFFECT},
     {"compression.lz4.level", NULL, "The compression level for lz4, if the node compresses records." NO_EFFECT},
     {"compression.zstd.level", NULL, "The compression level for zstd, if the node compresses records." NO_EFFECT},

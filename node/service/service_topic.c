@@ -156,7 +156,7 @@ static int add_configs(Cairn__Command__CreateTopic *c, const struct service_topi
         }
         cairn__command__setting__init(setting);
         setting->key = strdup(t->configs[i].key);
-        setting->value = strdup(t->configs[i].value);
+        setting->value = strdup(topic_config_from_kafka(t->configs[i].key, t->configs[i].value));
         c->configs[c->n_configs++] = setting;
         if (setting->key == NULL || setting->value == NULL) {
             return ERR_NOMEM;
@@ -194,12 +194,32 @@ static int check_keeps_failures(struct service_topic *t, const struct metadata_t
     return ERR_INVALID_CONFIG;
 }
 
+/* Only if the request names one of the two: a topic may have got such values before they were compared. */
+static int check_lags(struct service_topic *t, const struct metadata_topic *old)
+{
+    long long min_ms = strtoll(config_after(t, old, "min.compaction.lag.ms"), NULL, 10);
+    long long max_ms = strtoll(config_after(t, old, "max.compaction.lag.ms"), NULL, 10);
+    bool named = false;
+
+    for (uint32_t i = 0; i < t->n_configs; i++) {
+        named |= strstr(t->configs[i].key, ".compaction.lag.ms") != NULL;
+    }
+    if (!named || min_ms <= max_ms || metadata_fsm_version(service_metadata(t->service)) < METADATA_POLICIES_VERSION) {
+        return 0;
+    }
+    snprintf(t->text, sizeof t->text, "max.compaction.lag.ms=%lld must not be less than min.compaction.lag.ms=%lld",
+             max_ms, min_ms);
+    return ERR_INVALID_CONFIG;
+}
+
 /* Normalise the configs in place and check them; nobody checks them later. When a topic is altered, an empty value
  * resets a config to its default. This is allowed for any key, because a client may know keys that this version does
  * not. */
 int service_topic_check_configs(struct service_topic *t, bool alter)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_topic *old = NULL;
+    int rv;
 
     if (t->n_configs > METADATA_CONFIGS_MAX) {
         snprintf(t->text, sizeof t->text, "a topic has at most %d configs", METADATA_CONFIGS_MAX);
@@ -207,26 +227,28 @@ int service_topic_check_configs(struct service_topic *t, bool alter)
     }
     for (uint32_t i = 0; i < t->n_configs; i++) {
         const struct metadata_setting *c = &t->configs[i];
-        int rv;
+        const char *value;
         metadata_tidy_config(c->key, c->value);
         if (alter && c->value[0] == '\0') {
             continue;
         }
-        rv = metadata_check_config(c->key, c->value, t->text);
+        value = topic_config_from_kafka(c->key, c->value);
+        rv = metadata_check_config(c->key, value, t->text);
         if (rv == 0) {
             char what[ERRMSG_SIZE];
-            snprintf(what, sizeof what, "topic config %.64s=%.40s", c->key, c->value);
-            rv = metadata_fsm_require(m, metadata_config_version(c->key, c->value), what, t->text);
+            snprintf(what, sizeof what, "topic config %.64s=%.40s", c->key, value);
+            rv = metadata_fsm_require(m, metadata_config_version(c->key, value), what, t->text);
         }
         if (rv != 0) {
             return rv;
         }
     }
-    if (!alter) {
-        return check_keeps_failures(t, NULL);
+    if (alter) {
+        old = t->name != NULL && t->name[0] != '\0' ? metadata_fsm_topic_named(m, t->name)
+                                                    : metadata_fsm_topic(m, &t->topic_id);
     }
-    return check_keeps_failures(t, t->name != NULL && t->name[0] != '\0' ? metadata_fsm_topic_named(m, t->name)
-                                                                         : metadata_fsm_topic(m, &t->topic_id));
+    rv = check_keeps_failures(t, old);
+    return rv != 0 ? rv : check_lags(t, old);
 }
 
 uint32_t service_topic_command_version(const struct service_topic *t)

@@ -38,6 +38,8 @@
 /* From this cluster version on, nodes are removed, get new disks and are healed, and the metadata group loses voters.
  */
 #define METADATA_NODES_VERSION 6
+/* From this cluster version on, cleanup.policy may be "none", and the two lags of compaction must fit each other. */
+#define METADATA_POLICIES_VERSION 7
 /* The cluster's version rises up to this one by itself, as soon as all nodes know it. Older programs do this, so it
  * must stay. Newer versions need an operator. */
 #define METADATA_AUTOMATIC_VERSION 2

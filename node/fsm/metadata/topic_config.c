@@ -12,9 +12,10 @@
 
 #define LONG_MAX_TEXT "9223372036854775807"
 #define ANY INT64_MAX
+#define NO_POLICY "none" /* stands alone */
 
 static const struct topic_config_key keys[] = {
-    {"cleanup.policy", "delete", TOPIC_CONFIG_LIST, 0, 0, "compact|delete", 2},
+    {"cleanup.policy", "delete", TOPIC_CONFIG_LIST, 0, 0, "compact|delete|none", 2},
     {"compression.gzip.level", "-1", TOPIC_CONFIG_INT, -1, 9, NULL, 3},
     {"compression.lz4.level", "9", TOPIC_CONFIG_INT, 1, 17, NULL, 3},
     {"compression.type", "producer", TOPIC_CONFIG_STRING, 0, 0, "producer|uncompressed|gzip|snappy|lz4|zstd", 2},
@@ -190,7 +191,8 @@ static bool value_allowed(const struct topic_config_key *k, const char *value)
     case TOPIC_CONFIG_BOOLEAN:
         return one_of(k->words != NULL ? k->words : "true|false", value, strlen(value));
     case TOPIC_CONFIG_LIST:
-        return k->words == NULL || list_allowed(k->words, value);
+        return k->words == NULL || (list_allowed(k->words, value) &&
+                                    (!topic_config_list_has(value, NO_POLICY) || strcmp(value, NO_POLICY) == 0));
     case TOPIC_CONFIG_STRING:
     default:
         return k->words == NULL || one_of(k->words, value, strlen(value)) ||
@@ -201,6 +203,9 @@ static bool value_allowed(const struct topic_config_key *k, const char *value)
 /* The command version since which nodes act on @value. */
 static uint32_t since(const struct topic_config_key *k, const char *value)
 {
+    if (strcmp(k->key, "cleanup.policy") == 0 && strcmp(value, NO_POLICY) == 0) {
+        return METADATA_POLICIES_VERSION;
+    }
     return strcmp(k->key, "message.timestamp.type") == 0 && strcmp(value, "LogAppendTime") == 0 ? 4 : k->since;
 }
 
@@ -295,6 +300,16 @@ void metadata_tidy_config(const char *key, char *value)
     for (char *c = value; k != NULL && k->type == TOPIC_CONFIG_BOOLEAN && *c != '\0'; c++) {
         *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
     }
+}
+
+const char *topic_config_from_kafka(const char *key, const char *value)
+{
+    return strcmp(key, "cleanup.policy") == 0 && value[0] == '\0' ? NO_POLICY : value;
+}
+
+const char *topic_config_to_kafka(const char *key, const char *value)
+{
+    return strcmp(key, "cleanup.policy") == 0 && strcmp(value, NO_POLICY) == 0 ? "" : value;
 }
 
 bool topic_config_list_has(const char *list, const char *word)

@@ -44,6 +44,11 @@ int topic_config_check(uint32_t version, const char *key, const char *value, cha
 int topic_config_check_value(const struct topic_config_key *k, const char *kind, const char *key, const char *value,
                              char *text) MUST_USE;
 
+/* In Kafka, an empty cleanup.policy keeps all records. In commands an empty value resets a config, so there this policy
+ * is called "none". Both return @value or a static text. */
+const char *topic_config_from_kafka(const char *key, const char *value);
+const char *topic_config_to_kafka(const char *key, const char *value);
+
 struct metadata_topic;
 /* Set t->rules after a change of the configs. */
 void topic_rules_derive(struct metadata_topic *t);

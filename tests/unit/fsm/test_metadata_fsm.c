@@ -584,6 +584,8 @@ static void configs_are_kafkas_and_what_we_do_not_keep_is_refused(void **state)
         {"retention.ms", "99999999999999999999", ERR_INVALID_CONFIG},
         {"cleanup.policy", "compact,delete", 0},
         {"cleanup.policy", "compact,", ERR_INVALID_CONFIG},
+        {"cleanup.policy", "none", 0},
+        {"cleanup.policy", "none,delete", ERR_INVALID_CONFIG},
         {"cleanup.policy", "shred", ERR_INVALID_CONFIG},
         {"compression.type", "zstd", 0},
         {"compression.type", "zstd,lz4", ERR_INVALID_CONFIG},
@@ -607,6 +609,7 @@ static void configs_are_kafkas_and_what_we_do_not_keep_is_refused(void **state)
     assert_int_equal(metadata_config_version("compression.gzip.level", "1"), 3);
     assert_int_equal(metadata_config_version("message.timestamp.type", "CreateTime"), 2);
     assert_int_equal(metadata_config_version("message.timestamp.type", "LogAppendTime"), 4);
+    assert_int_equal(metadata_config_version("cleanup.policy", "none"), 7);
 }
 
 static void alter(struct fixture *w, uint32_t version, unsigned id, const char *key, const char *value)
@@ -694,6 +697,10 @@ static void rules_follow_the_configs(void **state)
     assert_true(!t->rules.deletes && t->rules.compacts);
     alter(w, 0, 10, "cleanup.policy", "delete,compact");
     assert_true(t->rules.deletes && t->rules.compacts);
+    alter(w, 0, 10, "cleanup.policy", "none"); /* older nodes judge such a command, and refuse it */
+    assert_true(t->rules.deletes && t->rules.compacts);
+    alter(w, METADATA_CONFIGS_TRUSTED_VERSION, 10, "cleanup.policy", "none");
+    assert_true(!t->rules.deletes && !t->rules.compacts);
     alter(w, 0, 10, "cleanup.policy", "");
     assert_true(t->rules.deletes && !t->rules.compacts);
 }

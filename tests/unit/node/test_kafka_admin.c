@@ -453,10 +453,27 @@ static void values_are_taken_as_people_write_them(void **state)
     assert_config("cleanup.policy", "compact,delete", 1);
     assert_int_equal(set_config("compression.zstd.level", "19", SET), 0);
     assert_config("compression.zstd.level", "19", 1);
-    /* An empty list is refused. It does not mean the default, which is "delete". */
-    assert_int_equal(set_config("cleanup.policy", " ", SET), KAFKA_ERROR_INVALID_CONFIG);
-    assert_int_equal(set_config("cleanup.policy", "compact,delete", SUBTRACT), KAFKA_ERROR_INVALID_CONFIG);
-    assert_config("cleanup.policy", "compact,delete", 1);
+}
+
+/* It does not mean the default, which is "delete". */
+static void an_empty_policy_stays_empty(void **state)
+{
+    assert_int_equal(set_config("cleanup.policy", " ", SET), 0);
+    assert_config("cleanup.policy", "", 1);
+    assert_int_equal(set_config("cleanup.policy", "compact", APPEND), 0);
+    assert_config("cleanup.policy", "compact", 1);
+    assert_int_equal(set_config("cleanup.policy", "compact", SUBTRACT), 0);
+    assert_config("cleanup.policy", "", 1);
+    assert_int_equal(set_config("cleanup.policy", NULL, DELETE), 0);
+    assert_config("cleanup.policy", "delete", 5);
+}
+
+static void the_lags_of_compaction_must_fit_each_other(void **state)
+{
+    assert_int_equal(set_config("min.compaction.lag.ms", "100", SET), 0);
+    assert_int_equal(set_config("max.compaction.lag.ms", "99", SET), KAFKA_ERROR_INVALID_CONFIG);
+    assert_int_equal(set_config("max.compaction.lag.ms", "100", SET), 0);
+    assert_int_equal(set_config("min.compaction.lag.ms", "101", SET), KAFKA_ERROR_INVALID_CONFIG);
 }
 
 static void names_that_share_their_metrics_collide(void **state)
@@ -605,6 +622,8 @@ int main(void)
         TEST(configs_are_set_and_told),
         TEST(deleting_what_is_not_set_succeeds),
         TEST(values_are_taken_as_people_write_them),
+        TEST(an_empty_policy_stays_empty),
+        TEST(the_lags_of_compaction_must_fit_each_other),
         TEST(names_that_share_their_metrics_collide),
         TEST(a_compacted_topic_wants_keys_and_keeps_its_records),
         TEST(no_keys_are_all_keys),

@@ -69,6 +69,9 @@ static void the_oldest_records_go_by_size(void **state)
     assert_int_equal(set_config("retention.bytes", "0", SET), 0);
     door_run(&d, CHECKED_MS);
     assert_int_equal(log_start(), 15); /* such a topic keeps its records */
+    assert_int_equal(set_config("cleanup.policy", "", SET), 0);
+    door_run(&d, CHECKED_MS);
+    assert_int_equal(log_start(), 15); /* ... and so does one without a policy */
 }
 
 /* A partition that grows quickly is not left alone until the next check. */
