@@ -655,7 +655,7 @@ static void a_command_is_judged_by_the_rules_of_its_version(void **state)
 
     create_as(w, METADATA_CONFIGS_TRUSTED_VERSION, "a_b", 11, 1, NULL);
     assert_int_equal(w->reply.error, ERR_INVALID_TOPIC);
-    assert_non_null(strstr(w->reply.text, "a.b"));
+    assert_non_null(strstr(w->reply.text, "collides"));
     create(w, "a_b", 11, 1, NULL); /* older nodes allow it */
     assert_int_equal(w->reply.error, 0);
     delete_topic(w, 10);
