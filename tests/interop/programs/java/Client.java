@@ -329,6 +329,13 @@ public final class Client {
         }
     }
 
+    /** The class that reads this file has different names in different versions. */
+    static String version() throws java.io.IOException {
+        Properties found = new Properties();
+        found.load(Admin.class.getResourceAsStream("/kafka/kafka-version.properties"));
+        return found.getProperty("version");
+    }
+
     public static void main(String[] args) {
         Map<String, String> a = new HashMap<>();
         for (int i = 1; i < args.length; i++) {
@@ -353,7 +360,7 @@ public final class Client {
                 case "admin" -> admin(a);
                 case "transfer" -> transfer(a);
                 case "read" -> read(a);
-                default -> say("\"version\":" + quote(org.apache.kafka.common.utils.AppInfoParser.getVersion()));
+                default -> say("\"version\":" + quote(version()));
             }
         } catch (Exception e) {
             say("\"failed\":" + quote(e.toString()));
