@@ -117,6 +117,10 @@ bool cluster_node_missed(const struct cluster *c, uint32_t node);
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
 /* A log of @node is full, so it can lead no partition that takes records. */
 bool cluster_node_full(const struct cluster *c, uint32_t node);
+/* The metadata of @node is not current (cluster_is_current()), so it refuses clients. Older programs do not tell it. */
+bool cluster_node_starting(const struct cluster *c, uint32_t node);
+/* The other nodes that have been connected and not starting for at least @ms. Needs no metadata. Returns how many. */
+uint32_t cluster_serving_peers(const struct cluster *c, uint32_t ms, uint32_t nodes[METADATA_MEMBERS_MAX]);
 /* The node that leads @group, as far as this node has heard. 0: none is known. @term may be NULL. */
 uint32_t cluster_leader_of(const struct cluster *c, uint64_t group, uint64_t *term);
 void cluster_leader_forget(struct cluster *c, uint64_t group); /* for deleted groups */

@@ -32,12 +32,14 @@ struct cluster_peer {
     bool in_cluster;   /* its hello named our cluster */
     bool member;       /* known to be one (cluster_peers_is_member) */
     bool full;         /* it has said that one of its logs is full */
+    bool starting;     /* it has said that its metadata is not current */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
     bool refuses_us;   /* it will always refuse this node, because of a wiped or restored disk */
     bool ignored;      /* it has told what it leads before it was known as a member */
     bool met;          /* greeted since its link came up */
     uint64_t up_ms;    /* when its link came up */
     uint64_t heard_ms; /* last hello */
+    uint64_t current_ms;                   /* when it stopped being @starting */
     uint32_t missed[METADATA_MEMBERS_MAX]; /* nodes that it does not hear; 0: none */
     uint64_t missed_ms;                    /* when it said so */
     UT_hash_handle hh;
@@ -308,6 +310,9 @@ void leaders_init(struct cluster *c);
 void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t node);
 void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, size_t size);
 void leaders_tell_all(struct cluster *c, uint32_t node);
+/* An empty message with what each one tells: whether this node is fit to lead. */
+Cairn__Cluster__Leaders leaders_message(const struct cluster *c);
+void leaders_tell_fitness(struct cluster *c); /* it has changed: tells all peers */
 /* The log of a local shard is full, or has room again. Tells all peers. */
 void leaders_note_full(struct cluster *c, uint32_t shard, bool full);
 void leaders_turn(struct cluster *c);

@@ -137,7 +137,9 @@ void cluster_leader_forget(struct cluster *c, uint64_t group)
 
 void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, size_t size)
 {
+    struct cluster_peer *p = cluster_peers_find(c, node);
     Cairn__Cluster__Leaders *m;
+
     if (!cluster_is_formed(c)) {
         return;
     }
@@ -145,8 +147,10 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
     if (m == NULL) {
         return;
     }
-    if (cluster_peers_find(c, node) != NULL) {
-        cluster_peers_find(c, node)->full = m->full;
+    if (p != NULL) {
+        p->full = m->full;
+        p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
+        p->starting = m->starting;
     }
     missed_receive(c, node, m);
     if (m->again) {
@@ -175,16 +179,24 @@ struct hints {
     size_t n;
 };
 
+Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
+{
+    Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
+
+    m.full = c->leaders.full_shards != 0;
+    m.starting = !c->metadata.current;
+    return m;
+}
+
 /* Send to one node, or to all connected ones (@node 0). */
 static void send_hints(struct cluster *c, uint32_t node, struct hints *h)
 {
-    Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
+    Cairn__Cluster__Leaders m = leaders_message(c);
     uint8_t *message;
     size_t size;
 
     m.hints = h->pointers;
     m.n_hints = h->n;
-    m.full = c->leaders.full_shards != 0;
     h->n = 0;
     size = cairn__cluster__leaders__get_packed_size(&m);
     message = malloc(size);
@@ -231,15 +243,38 @@ void leaders_tell_all(struct cluster *c, uint32_t node)
     free(h);
 }
 
-void leaders_note_full(struct cluster *c, uint32_t shard, bool full)
+void leaders_tell_fitness(struct cluster *c)
 {
     struct hints *h = malloc(sizeof *h);
-    c->leaders.full_shards = full ? c->leaders.full_shards | 1ull << shard : c->leaders.full_shards & ~(1ull << shard);
     if (h != NULL) { /* otherwise peers are told within a minute */
         h->n = 0;
         send_hints(c, 0, h);
         free(h);
     }
+}
+
+void leaders_note_full(struct cluster *c, uint32_t shard, bool full)
+{
+    c->leaders.full_shards = full ? c->leaders.full_shards | 1ull << shard : c->leaders.full_shards & ~(1ull << shard);
+    leaders_tell_fitness(c);
+}
+
+bool cluster_node_starting(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+    return node == c->node ? !c->metadata.current : p != NULL && p->starting;
+}
+
+uint32_t cluster_serving_peers(const struct cluster *c, uint32_t ms, uint32_t nodes[METADATA_MEMBERS_MAX])
+{
+    uint32_t n = 0;
+
+    for (const struct cluster_peer *p = c->peers; p != NULL && n < METADATA_MEMBERS_MAX; p = p->hh.next) {
+        if (!p->starting && env_now_ms(c->env) - p->current_ms >= ms && cluster_node_up_for(c, p->node, ms)) {
+            nodes[n++] = p->node;
+        }
+    }
+    return n;
 }
 
 bool cluster_node_full(const struct cluster *c, uint32_t node)
@@ -282,11 +317,10 @@ static void drop_deleted(struct cluster *c)
 
 static void ask_again(struct cluster *c, struct cluster_peer *p)
 {
-    Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
+    Cairn__Cluster__Leaders m = leaders_message(c);
     uint8_t message[32];
 
     m.again = true;
-    m.full = c->leaders.full_shards != 0;
     p->ignored = transport_control(c->transport, p->node, CALL_PEER_LEADERS, message,
                                    cairn__cluster__leaders__pack(&m, message)) != 0;
 }

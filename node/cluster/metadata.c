@@ -310,6 +310,7 @@ void metadata_tick(struct cluster *c, uint64_t now_ms)
         }
     } else if (m->confirmed && !m->current) {
         m->current = true;
+        leaders_tell_fitness(c);
         log_event(c->env->logger, LOG_INFO, "metadata_current", "node=%u index=%llu", c->node,
                   (unsigned long long)metadata_fsm_index(m->fsm));
     }

@@ -3,7 +3,7 @@
 
 void missed_tick(struct cluster *c, uint64_t now_ms)
 {
-    Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
+    Cairn__Cluster__Leaders m = leaders_message(c);
     uint32_t missed[METADATA_MEMBERS_MAX];
     uint8_t message[8 * METADATA_MEMBERS_MAX]; /* a node id takes up to 5 bytes */
 
@@ -13,7 +13,6 @@ void missed_tick(struct cluster *c, uint64_t now_ms)
     }
     c->missed_ms = now_ms + CLUSTER_MISSED_MS;
     m.missed = missed;
-    m.full = c->leaders.full_shards != 0; /* each of these messages tells it */
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata.fsm) && m.n_missed < METADATA_MEMBERS_MAX; i++) {
         uint32_t node = metadata_fsm_node_at(c->metadata.fsm, i)->node;
         if (!cluster_node_alive(c, node)) {

@@ -147,7 +147,7 @@ void cluster_peers_members(const struct cluster *c, struct member_messages *out)
 
 void cluster_peers_tell_members(struct cluster *c, uint32_t node)
 {
-    Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
+    Cairn__Cluster__Leaders m = leaders_message(c);
     struct member_messages members;
     uint8_t *message = NULL;
     size_t size;
@@ -155,7 +155,6 @@ void cluster_peers_tell_members(struct cluster *c, uint32_t node)
     cluster_peers_members(c, &members);
     m.members = members.pointers;
     m.n_members = members.n;
-    m.full = c->leaders.full_shards != 0; /* each of these messages tells it */
     if (m.n_members > 0) {
         size = cairn__cluster__leaders__get_packed_size(&m);
         message = malloc(size);

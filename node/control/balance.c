@@ -39,11 +39,13 @@ static void transfer(struct control *c, const struct metadata_partition *p, uint
     shards_submit(c->shards, p->group, &op->transfer.op);
 }
 
-/* A node that gets no leaderships, and gives away those that it wins: its log is full, it is drained, or it leaves. */
+/* A node that gets no leaderships, and gives away those that it wins: its log is full, it still refuses clients, it is
+ * drained, or it leaves. */
 static bool shuns_leadership(const struct control *c, uint32_t node)
 {
     const struct metadata_node *n = metadata_fsm_node(c->metadata, node);
-    return cluster_node_full(c->cluster, node) || (n != NULL && (n->drained || n->leaving));
+    return cluster_node_full(c->cluster, node) || cluster_node_starting(c->cluster, node) ||
+           (n != NULL && (n->drained || n->leaving));
 }
 
 static void give_back(struct control *c)
@@ -115,6 +117,28 @@ static void leave(struct control *c)
     }
 }
 
+/* This node refuses clients, and its metadata may be empty. So it offers its groups to each node that serves clients,
+ * and a group takes the first one where it has a voter. While all nodes start together, there is no such node. */
+static void leave_starting(struct control *c)
+{
+    uint32_t nodes[METADATA_MEMBERS_MAX];
+    uint32_t n = cluster_serving_peers(c->cluster, CONTROL_SERVING_MS, nodes);
+    uint64_t first;
+
+    if (n == 0 || cluster_led(c->cluster) == 0 || cluster_leads_metadata(c->cluster)) {
+        return; /* the leader of the metadata is current in a moment */
+    }
+    first = env_random(c->env) % n; /* a replica that cannot take over must not be chosen each time */
+    for (uint32_t i = 0; i < n; i++) {
+        shards_hand_over(c->shards, nodes[(first + i) % n]);
+    }
+    if (!c->balance.starting_told) {
+        c->balance.starting_told = true;
+        log_event(c->env->logger, LOG_WARN, "leaders_left", "node=%u groups=%u why=metadata_not_current", c->node,
+                  cluster_led(c->cluster));
+    }
+}
+
 static bool leads_metadata_with_others(const struct control *c)
 {
     struct group *g = cluster_metadata_group(c->cluster);
@@ -156,7 +180,7 @@ void control_hand_over(struct control *c, uint32_t limit_ms, void (*done)(void *
     c->balance.handed_over_data = data;
     log_event(c->env->logger, LOG_INFO, "hand_over", "node=%u groups=%u limit_ms=%u", c->node, cluster_led(c->cluster),
               limit_ms);
-    shards_hand_over(c->shards);
+    shards_hand_over(c->shards, 0);
 }
 
 static void hand_over_tick(struct control *c, uint64_t now_ms)
@@ -170,7 +194,7 @@ static void hand_over_tick(struct control *c, uint64_t now_ms)
     if (leads && now_ms < c->balance.hand_over_limit_ms) {
         if (now_ms >= c->balance.hand_over_again_ms) {
             c->balance.hand_over_again_ms = now_ms + CONTROL_HAND_OVER_AGAIN_MS;
-            shards_hand_over(c->shards);
+            shards_hand_over(c->shards, 0);
         }
         return;
     }
@@ -187,7 +211,11 @@ void balance_tick(struct control *c, uint64_t now_ms)
     }
     if (now_ms >= c->balance.leave_ms && shuns_leadership(c, c->node)) {
         c->balance.leave_ms = now_ms + CONTROL_LEAVE_MS;
-        leave(c);
+        if (cluster_is_current(c->cluster)) {
+            leave(c);
+        } else {
+            leave_starting(c);
+        }
     }
     if (now_ms < c->balance.next_ms) {
         return;

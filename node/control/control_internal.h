@@ -136,6 +136,7 @@ struct balance {
     uint64_t next_ms;
     struct list transfers; /* struct balance_op under way */
     uint64_t leave_ms; /* time of the next round, while this node should lead nothing */
+    bool starting_told; /* the log says that this node gives leaderships away until it is current */
     bool handing_over;
     uint64_t hand_over_limit_ms;
     uint64_t hand_over_again_ms;

@@ -22,6 +22,7 @@
 #define CONTROL_BALANCE_UP_MS 10000 /* how long a node must be up before it gets leaderships back */
 #define CONTROL_LEAVE_MS 500        /* between two rounds of giving leadership away, if this node should lead nothing */
 #define CONTROL_LEAVE_BATCH 256     /* leaderships given away in a round */
+#define CONTROL_SERVING_MS 1000     /* a node that still starts hands over to those that have served for so long */
 #define CONTROL_HAND_OVER_AGAIN_MS 500
 #define CONTROL_FORGET_MS 5000 /* how often to look for offsets of deleted topics, if anything has changed */
 /* replicas of each internal group of the coordinators, or one per node if there are fewer nodes */

@@ -106,8 +106,9 @@ void shards_node_died(struct shards *set, uint32_t node, bool is_sure);
 /* What is known of the other nodes (group_host_nodes()). Returns false if the loop of a shard stands still. Hub thread.
  */
 bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t n, bool by_nodes);
-/* Hand every leadership that this node has to another replica (SIGTERM). Hub thread; fire and forget. */
-void shards_hand_over(struct shards *set);
+/* Hand every leadership that this node has to the voter on @node, where there is one (0: to any voter). A group that
+ * is handing over already is left alone. Hub thread; fire and forget. */
+void shards_hand_over(struct shards *set, uint32_t node);
 
 /* The parts of a shard, for the files of this room and for the owner of the metadata group (shard 0). */
 struct env *shard_env(struct shard *shard);

@@ -26,10 +26,11 @@ static void tell_all(struct shards *set, void (*run)(struct env_message *message
 
 static void hand_over_group(void *data, struct group *g)
 {
+    const struct news *news = data;
     struct group_info info;
     group_info(g, &info);
     if (info.leading) {
-        int rv = group_transfer(g, 0);
+        int rv = group_transfer(g, news->node);
         if (rv != 0) { /* best effort: a group that is not handed over elects a new leader */
             return;
         }
@@ -39,13 +40,13 @@ static void hand_over_group(void *data, struct group *g)
 static void hand_over(struct env_message *message)
 {
     struct news *news = container_of(message, struct news, message);
-    group_host_each(news->shard->host, hand_over_group, NULL);
+    group_host_each(news->shard->host, hand_over_group, news);
     free(news);
 }
 
-void shards_hand_over(struct shards *set)
+void shards_hand_over(struct shards *set, uint32_t node)
 {
-    tell_all(set, hand_over, 0, false);
+    tell_all(set, hand_over, node, false);
 }
 
 static void node_died(struct env_message *message)

@@ -8,7 +8,7 @@ endif()
 
 add_library(cairn_test_control STATIC node_fleet.c)
 target_link_libraries(cairn_test_control PUBLIC cairn_flags cairn_control cairn_sim_env)
-foreach(part calls formation topics moves members identity rot)
+foreach(part calls formation leaders topics moves members identity rot)
     cairn_test(test_control_${part} SOURCES test_control_${part}.c LIBS cairn_test_control TIMEOUT 300)
     set_tests_properties(test_control_${part} PROPERTIES LABELS sim)
 endforeach()
