@@ -356,6 +356,7 @@ void group_take_message(struct group *g, struct core_message *m, struct entry **
     }
     last = core_last(g->core);
     feed_refused(g, m);
+    words_remind(g, m);
     if (m->type == CORE_APPEND) {
         g->asks = 0;
     }

@@ -279,7 +279,8 @@ enum word_type {
     WORD_ASLEEP,      /* the sender has the same log, and sleeps */
     WORD_ASK_CLEANED,
     WORD_CLEANED, /* @last is the sender's group_cleaned() */
-    WORD_LED      /* to a candidate: the sender has a leader that lives. Older programs ignore it */
+    WORD_LED,     /* to a candidate: the sender has a leader that lives. Older programs ignore it, and the next */
+    WORD_ACKED    /* the receiver has acknowledged the committed entry @last, which is of @term (0: not known) */
 };
 struct word {
     uint8_t type;
@@ -382,6 +383,7 @@ bool word_is_message(const uint8_t *header, size_t size);
 void word_receive(struct group_host *host, uint32_t node, uint64_t group, const uint8_t *header, size_t size);
 void word_say(struct group *g, enum word_type type, const struct core_member *to);
 void words_led(struct group *g, uint64_t candidate);
+void words_remind(struct group *g, const struct core_message *m); /* call it with each message for the core */
 void words_stopped_leading(struct group *g); /* tells all others */
 /* The timer of this replica is due. If it follows a leader whose node lives, it asks there, and waits again. */
 bool words_ask_leader(struct group *g);

@@ -4,6 +4,8 @@
  * timer says. So a replica that stops leading tells all others, and any node answers for its replicas that do not work.
  * These words may only be lost together with the link that carries them, and then the followers wake and ask. */
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
@@ -74,6 +76,48 @@ void words_led(struct group *g, uint64_t candidate)
     }
 }
 
+/* A follower refuses an entry that it has acknowledged. Either the refusal is late, or the follower has lost entries.
+ * The leader cannot tell which. So it only says what was acknowledged, and the follower looks at its log. */
+void words_remind(struct group *g, const struct core_message *m)
+{
+    struct word word = {.type = WORD_ACKED, .from = g->replica, .to = m->from};
+    const struct group_peer *peer;
+    uint64_t match;
+
+    if (m->type != CORE_APPEND_RESULT || m->append_result.rejected == 0 || m->term != core_term(g->core) ||
+        core_match(g->core, m->from, &match) != 0 || m->append_result.rejected > match) {
+        return;
+    }
+    word.last = match < core_commit(g->core) ? match : core_commit(g->core);
+    word.term = core_term_at(g->core, word.last);
+    peer = group_peer(g, m->from);
+    if (peer != NULL && peer->node != 0) {
+        g->host->stats.sends_dropped += say(g->host, peer->node, g->id, &word) != 0;
+    }
+}
+
+/* An acknowledged entry was durable here, and no leader replaces a committed one. So the word stays true however late
+ * it comes, and a replica without this entry has amnesia (I6). Only an operator's recovery takes committed entries
+ * away, and after it the replica follows none of its old leaders. */
+static void reminded(struct group *g, uint32_t node, const struct word *word)
+{
+    char text[ERRMSG_SIZE];
+    uint64_t term;
+
+    if (core_failed(g->core) || core_leader(g->core) != word->from) {
+        return;
+    }
+    term = core_term_at(g->core, word->last); /* also 0 if a snapshot covers the entry */
+    if (word->last <= core_last(g->core) && (term == 0 || word->term == 0 || term == word->term)) {
+        return;
+    }
+    snprintf(text, sizeof(text),
+             "node %" PRIu32 " knows that this replica has acknowledged entry %" PRIu64 ", but it is gone: the disk "
+             "was restored from a snapshot, or has lost synced writes; see: cairn node replace --help",
+             node, word->last);
+    group_damaged(g, text);
+}
+
 void words_stopped_leading(struct group *g)
 {
     const struct core_config *config = core_config(g->core);
@@ -129,6 +173,8 @@ void word_receive(struct group_host *host, uint32_t node, uint64_t group, const 
         stand_leader_resigned(g, &word);
     } else if (word.type == WORD_LED) {
         stand_refused(g);
+    } else if (word.type == WORD_ACKED) {
+        reminded(g, node, &word);
     } else if (word.type == WORD_SLEEP) {
         sleep_asked(g, &word);
     } else if (word.type == WORD_ASLEEP) {

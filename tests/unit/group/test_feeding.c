@@ -214,6 +214,94 @@ static void a_follower_whose_disk_is_full_waits_and_catches_up(void **state)
     scene_free(s);
 }
 
+static bool has_failed(void *data)
+{
+    return ((struct mgroup *)data)->failed != 0;
+}
+
+/* With @tail, the copy has entries that were never committed, and more than the real log. */
+static void restore_old_copy(bool tail)
+{
+    static struct scene_act acts[20];
+    struct scene *s = scene_new(24, 1);
+    struct mgroup *mg = scene_leader(s, 0);
+    uint32_t victim = mg->member->node;
+    struct scene_act a = {.mg = &s->members[victim].groups[0]};
+
+    scene_put(s, mg, 1, 100);
+    sim_net_partition(s->world, 1u << (victim - 1));
+    for (unsigned i = 0; i < 20 && tail; i++) {
+        begin(s, &acts[i], mg, 100);
+    }
+    mg = scene_leader(s, victim);
+    sim_node_kill(s->machines[victim], SIM_END_KILL);
+    sim_node_copy_disk(s->machines[victim]);
+    sim_net_heal(s->world);
+    scene_start(s, victim);
+    scene_put(s, mg, 2, 100);
+    sim_world_run_for(s->world, 5 * SIM_S);
+    assert_int_equal(a.mg->n, mg->n);
+
+    sim_node_kill(s->machines[victim], SIM_END_KILL);
+    sim_node_put_back_copy(s->machines[victim]);
+    scene_start(s, victim);
+    assert_true(sim_world_run_until_true(s->world, has_failed, a.mg, SCENE_LIMIT));
+    assert_int_equal(a.mg->failed, ERR_CORRUPT);
+    scene_put(s, mg, 3, 100);
+
+    sim_world_run_for(s->world, 5 * SIM_S);
+    sim_node_kill(s->machines[victim], SIM_END_POWER);
+    scene_start(s, victim);
+    sim_world_run_for(s->world, SIM_S);
+    assert_int_equal(s->refused[victim], ERR_CORRUPT); /* it never votes again */
+    scene_free(s);
+}
+
+static void a_follower_that_has_lost_acknowledged_entries_stops(void **state)
+{
+    restore_old_copy(false);
+    restore_old_copy(true);
+}
+
+/* The leader gets a refusal of its first entry from the replica on node @value. */
+static void refuse_late(struct env *env, void *data)
+{
+    struct scene_act *a = data;
+    struct core_message m = {.type = CORE_APPEND_RESULT,
+                             .from = member_replica(0, (uint32_t)a->value),
+                             .to = member_replica(0, a->mg->member->node),
+                             .term = a->mg->term,
+                             .append_result = {.rejected = 1}};
+    uint8_t header[CORE_MESSAGE_ENCODED_MAX];
+    size_t size;
+
+    assert_int_equal(core_message_encode(&m, header, sizeof(header), &size), 0);
+    group_host_receive(a->mg->member->host, (uint32_t)a->value, group_id(a->mg->g), header, size, NULL, 0);
+}
+
+static void late_refusals_stop_nobody(void **state)
+{
+    struct scene *s = scene_new(25, 1);
+    struct mgroup *mg = scene_leader(s, 0);
+    struct scene_act a = {.mg = mg, .value = mg->member->node % SCENE_NODES + 1};
+
+    sim_net_slow(s->world, s->machines[mg->member->node], s->machines[a.value], 100 * SIM_MS); /* it is behind */
+    for (uint64_t i = 1; i <= 20; i++) {
+        scene_put(s, mg, i, 100);
+        assert_true(sim_node_call(s->machines[mg->member->node], refuse_late, &a));
+        sim_world_run_for(s->world, 30 * SIM_MS);
+        if (i % 5 == 0) {
+            sim_node_kill(s->machines[a.value], SIM_END_POWER);
+            scene_start(s, (uint32_t)a.value);
+            sim_world_run_for(s->world, 2 * SIM_S);
+        }
+    }
+    sim_world_run_for(s->world, 5 * SIM_S);
+    assert_int_equal(s->members[a.value].groups[0].failed, 0);
+    assert_int_equal(s->members[a.value].groups[0].n, mg->n);
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -223,6 +311,8 @@ int main(void)
         cmocka_unit_test(a_replica_that_is_gone_is_asked_and_not_fed),
         cmocka_unit_test(a_replica_that_is_gone_does_not_hold_up_others),
         cmocka_unit_test(a_follower_whose_disk_is_full_waits_and_catches_up),
+        cmocka_unit_test(a_follower_that_has_lost_acknowledged_entries_stops),
+        cmocka_unit_test(late_refusals_stop_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
