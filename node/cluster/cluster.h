@@ -113,6 +113,8 @@ bool cluster_node_alive(const struct cluster *c, uint32_t node); /* heard from r
 bool cluster_node_presumed_alive(const struct cluster *c, uint32_t node);
 /* On the leader of the metadata group: neither this node nor most living nodes hear @node. */
 bool cluster_node_missed(const struct cluster *c, uint32_t node);
+/* @node and another node do not reach each other, although a third one hears both. */
+bool cluster_node_link_cut(const struct cluster *c, uint32_t node);
 /* alive, and connected for at least @ms */
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
 /* A log of @node is full, so it can lead no partition that takes records. */

@@ -33,6 +33,7 @@ struct cluster_peer {
     bool member;       /* known to be one (cluster_peers_is_member) */
     bool full;         /* it has said that one of its logs is full */
     bool starting;     /* it has said that its metadata is not current */
+    bool link_cut;     /* it has said that its link to a living node is cut */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
     bool refuses_us;   /* it will always refuse this node, because of a wiped or restored disk */
     bool ignored;      /* it has told what it leads before it was known as a member */
@@ -77,6 +78,14 @@ struct member_messages {
 void cluster_peers_members(const struct cluster *c, struct member_messages *out);
 
 /* ---- missed.c: which nodes the others do not hear -------------------------------------------------------------- */
+
+/* What peers say about the links of this node. */
+struct link_cut {
+    uint32_t apart;    /* the node that the newest report has named */
+    uint64_t first_ms; /* the first report of the present series */
+    uint64_t last_ms;  /* the newest one; 0: none */
+    bool is_cut;       /* the reports have lasted */
+};
 
 void missed_tick(struct cluster *c, uint64_t now_ms);
 void missed_receive(struct cluster *c, uint32_t node, const Cairn__Cluster__Leaders *m);
@@ -390,6 +399,7 @@ struct cluster {
     struct cluster_peer *peers;
     bool peers_changed;
     uint64_t missed_ms; /* when to tell next which nodes this one does not hear */
+    struct link_cut link_cut;
     struct starts starts;
     struct ports ports;
     struct certificates certificates;

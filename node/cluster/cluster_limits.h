@@ -7,7 +7,9 @@
 #define CLUSTER_CLOCK_TOLERANCE_MS 10000 /* clocks that differ by less agree */
 #define CLUSTER_CLOCK_OFF_MS 3000        /* a clock is off for so long before the log says so */
 #define CLUSTER_CLOCK_TELL_MS 60000      /* and this often again */
-#define CLUSTER_MISSED_MS 1000           /* how often the metadata leader is told which nodes are not heard */
+#define CLUSTER_MISSED_MS 1000           /* how often peers are told which nodes are not heard */
+#define CLUSTER_LINK_CUT_MS 4000         /* a link is cut when peers have reported it for so long, */
+#define CLUSTER_LINK_CUT_GAP_MS 1500     /* without such a pause: two short breaks must not count as one */
 #define CLUSTER_GUESTS_MAX 32            /* nodes that may be joining at the same time, before they are registered */
 #define CLUSTER_GUEST_MS 60000           /* how long they are remembered */
 #define CLUSTER_STARTS_RETRY_MS 10000    /* the disk had no room for the file of known starts */

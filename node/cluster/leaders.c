@@ -149,6 +149,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
     }
     if (p != NULL) {
         p->full = m->full;
+        p->link_cut = m->link_cut;
         p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
         p->starting = m->starting;
     }
@@ -184,6 +185,7 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
     Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
 
     m.full = c->leaders.full_shards != 0;
+    m.link_cut = c->link_cut.is_cut;
     m.starting = !c->metadata.current;
     return m;
 }

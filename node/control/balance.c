@@ -22,7 +22,7 @@ static void transferred(struct shard_op *shard_op)
     free(op);
 }
 
-static void transfer(struct control *c, const struct metadata_partition *p, uint32_t node)
+static void transfer(struct control *c, const struct metadata_partition *p, uint32_t node, bool if_level)
 {
     const struct metadata_replica *heir = metadata_replica_on(p, node);
     struct balance_op *op = heir != NULL ? calloc(1, sizeof *op) : NULL;
@@ -33,19 +33,34 @@ static void transfer(struct control *c, const struct metadata_partition *p, uint
     op->transfer.group = p->group;
     op->transfer.replica = heir->replica;
     op->transfer.node = node;
+    op->transfer.if_level = if_level;
     op->transfer.op.run = replica_transfer_run;
     op->transfer.op.done = transferred;
     list_push_back(&c->balance.transfers, &op->link);
     shards_submit(c->shards, p->group, &op->transfer.op);
 }
 
-/* A node that gets no leaderships, and gives away those that it wins: its log is full, it still refuses clients, it is
- * drained, or it leaves. */
-static bool shuns_leadership(const struct control *c, uint32_t node)
+/* Only a node that is FIT gets its leaderships back. The others give theirs to nodes that are fitter. */
+enum fitness {
+    UNFIT,    /* its log is full, it still refuses clients, it is drained, or it leaves */
+    LINK_CUT, /* the node at the other end cannot name it to clients as a leader */
+    FIT
+};
+
+static enum fitness fitness(const struct control *c, uint32_t node)
 {
     const struct metadata_node *n = metadata_fsm_node(c->metadata, node);
-    return cluster_node_full(c->cluster, node) || cluster_node_starting(c->cluster, node) ||
-           (n != NULL && (n->drained || n->leaving));
+
+    if (cluster_node_full(c->cluster, node) || cluster_node_starting(c->cluster, node) ||
+        (n != NULL && (n->drained || n->leaving))) {
+        return UNFIT;
+    }
+    return cluster_node_link_cut(c->cluster, node) ? LINK_CUT : FIT;
+}
+
+static bool is_fitter(const struct control *c, uint32_t node)
+{
+    return cluster_node_alive(c->cluster, node) && fitness(c, node) > fitness(c, c->node);
 }
 
 static void give_back(struct control *c)
@@ -57,9 +72,9 @@ static void give_back(struct control *c)
     while (n < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
-        if (p != NULL && p->preferred_node != c->node && !p->moves && !shuns_leadership(c, p->preferred_node) &&
+        if (p != NULL && p->preferred_node != c->node && !p->moves && fitness(c, p->preferred_node) == FIT &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
-            transfer(c, p, p->preferred_node);
+            transfer(c, p, p->preferred_node, false);
             n++;
         }
     }
@@ -73,21 +88,21 @@ static uint32_t successor(const struct control *c, const struct metadata_partiti
 {
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[(i + p->partition) % p->n_replicas];
-        if (r->node != c->node && !r->adding && cluster_node_alive(c->cluster, r->node) && !shuns_leadership(c, r->node)) {
+        if (!r->adding && is_fitter(c, r->node)) {
             return r->node;
         }
     }
     return 0;
 }
 
-static void leave_metadata(struct control *c)
+static void leave_metadata(struct control *c, bool if_level)
 {
     struct group *g = cluster_metadata_group(c->cluster);
     const struct core_config *config = group_config(g);
     for (uint32_t i = 0; i < config->n; i++) {
         uint32_t node = group_address_node(config->members[i].address);
-        if (config->members[i].role == CORE_VOTER && node != c->node && cluster_node_alive(c->cluster, node) &&
-            members_is_listed(c, &config->members[i]) && !shuns_leadership(c, node) && group_transfer(g, node) == 0) {
+        if (config->members[i].role == CORE_VOTER && is_fitter(c, node) && members_is_listed(c, &config->members[i]) &&
+            (!if_level || group_is_level(g, config->members[i].id)) && group_transfer(g, node) == 0) {
             return;
         }
     }
@@ -96,24 +111,25 @@ static void leave_metadata(struct control *c)
 /* This node should lead nothing: others take over where they can. */
 static void leave(struct control *c)
 {
+    bool is_cut = fitness(c, c->node) == LINK_CUT; /* its groups work, so they must not wait for a successor */
     const struct leader *at = NULL;
     uint64_t group;
     uint32_t n = 0;
     if (cluster_leads_metadata(c->cluster) && !cluster_node_full(c->cluster, c->node)) {
-        leave_metadata(c); /* a full log still takes what the metadata group writes */
+        leave_metadata(c, is_cut); /* a full log still takes what the metadata group writes */
     }
     while (n < CONTROL_LEAVE_BATCH && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
         uint32_t node = p == NULL ? 0 : successor(c, p);
         if (node != 0) {
-            transfer(c, p, node);
+            transfer(c, p, node, is_cut);
             n++;
         }
     }
     if (n > 0) {
         log_event(c->env->logger, LOG_WARN, "leaders_left", "node=%u groups=%u why=%s", c->node, n,
-                  cluster_node_full(c->cluster, c->node) ? "log_full" : "drained");
+                  is_cut ? "link_cut" : cluster_node_full(c->cluster, c->node) ? "log_full" : "drained");
     }
 }
 
@@ -209,7 +225,7 @@ void balance_tick(struct control *c, uint64_t now_ms)
         hand_over_tick(c, now_ms);
         return;
     }
-    if (now_ms >= c->balance.leave_ms && shuns_leadership(c, c->node)) {
+    if (now_ms >= c->balance.leave_ms && fitness(c, c->node) != FIT) {
         c->balance.leave_ms = now_ms + CONTROL_LEAVE_MS;
         if (cluster_is_current(c->cluster)) {
             leave(c);

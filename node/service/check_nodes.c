@@ -48,6 +48,10 @@ static void check_node(struct check *c, const struct metadata_node *n)
         check_add(c, CHECK_WARNING, "node_down", fix, "Node %u is down, or node %u cannot reach it", n->node,
                   service_self(c->service));
     }
+    if (cluster_node_link_cut(c->service->cluster, n->node)) {
+        check_add(c, CHECK_WARNING, "link_cut", "mend the network; the line link_cut in its log names the other node",
+                  "Node %u and another running node do not reach each other", n->node);
+    }
     if (control_node_waits(c->service->control, n, why, fix)) {
         check_add(c, CHECK_WARNING, "node_not_emptied", fix, "Node %u cannot be emptied: %s", n->node, why);
     }

@@ -116,7 +116,8 @@ void check_partitions(struct check *c)
             check_concerns(check_add(c, CHECK_ERROR, "leaderless",
                                      "start their nodes: cairn partition list --leaderless; if replicas are lost or "
                                      "damaged: cairn partition recover TOPIC/PARTITION --dry-run",
-                                     "Partitions have no leader, so nobody can write or read them"),
+                                     "Partitions have no leader that node %u reaches, so it can name none to clients",
+                                     service_self(c->service)),
                            p);
             survey_partition(c->survey, p, &part);
             check_move(c, &part);

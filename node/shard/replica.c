@@ -410,7 +410,8 @@ void replica_transfer_run(struct shard *shard, struct shard_op *op)
     const struct core_member *heir = config != NULL ? core_config_find(config, transfer->replica) : NULL;
     bool found = transfer->replica == 0 ? g != NULL : heir != NULL && heir->role == CORE_VOTER;
 
-    /* A hand-over to a replica that is gone would stop the group until its time limit. */
+    found = found && (!transfer->if_level || group_is_level(g, transfer->replica));
+    /* A hand-over to a replica that is gone or behind would stop the group until its time limit. */
     transfer->error = found ? group_transfer(g, transfer->node) : ERR_NOT_FOUND;
     shard_op_complete(op);
 }

@@ -133,6 +133,7 @@ struct replica_transfer {
     uint64_t group;
     uint32_t node;
     uint64_t replica; /* not 0: only if this one is a voter, and not just its predecessor on @node */
+    bool if_level;    /* only if @replica is level */
     int error;
 };
 void replica_transfer_run(struct shard *shard, struct shard_op *op);

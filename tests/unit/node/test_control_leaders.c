@@ -89,10 +89,71 @@ static void a_node_that_refuses_clients_does_not_lead(void **state)
     fleet_close(&cl);
 }
 
+/* What clients are told by each node. */
+static bool all_reach_all_leaders(struct fleet *cl, void *data)
+{
+    for (uint32_t id = 1; id <= cl->n; id++) {
+        const struct cluster *c = cluster_of(cl, id);
+        for (uint32_t i = 0; i <= PARTITIONS; i++) {
+            uint64_t group = i < PARTITIONS ? partition(cl, i)->group : METADATA_GROUP;
+            if (!cluster_node_alive(c, cluster_leader_of(c, group, NULL))) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool a_leader_is_out_of_reach(struct fleet *cl, void *data)
+{
+    return !all_reach_all_leaders(cl, data);
+}
+
+static void leaders_move_away_from_a_cut_link(void **state)
+{
+    for (uint32_t nodes = 3; nodes <= 5; nodes += 2) {
+        struct fleet cl;
+        uint32_t a;
+        uint32_t b;
+
+        form(&cl, 51, nodes);
+        a = fleet_metadata_leader(&cl)->id;
+        b = a % nodes + 1;
+        sim_net_block(cl.world, fleet_node(&cl, a)->machine, fleet_node(&cl, b)->machine, true);
+        sim_net_block(cl.world, fleet_node(&cl, b)->machine, fleet_node(&cl, a)->machine, true);
+        fleet_run(&cl, 10000);
+        assert_false(fleet_run_until(&cl, a_leader_is_out_of_reach, NULL, 30000));
+        sim_net_heal(cl.world);
+        assert_true(fleet_run_until(&cl, preferred_nodes_lead, NULL, LIMIT_MS));
+        fleet_close(&cl);
+    }
+}
+
+static bool a_link_counts_as_cut(struct fleet *cl, void *data)
+{
+    return cluster_node_link_cut(cluster_of(cl, 1), 1) || cluster_node_link_cut(cluster_of(cl, 2), 2);
+}
+
+static void a_node_that_dies_and_returns_cuts_no_link(void **state)
+{
+    struct fleet cl;
+
+    form(&cl, 52, 3);
+    for (unsigned i = 0; i < 4; i++) {
+        fleet_kill(&cl, 3, i % 2 == 0 ? SIM_END_POWER : SIM_END_KILL);
+        assert_false(fleet_run_until(&cl, a_link_counts_as_cut, NULL, 10000));
+        fleet_start(&cl, 3);
+        assert_false(fleet_run_until(&cl, a_link_counts_as_cut, NULL, 10000));
+    }
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_that_refuses_clients_does_not_lead),
+        cmocka_unit_test(leaders_move_away_from_a_cut_link),
+        cmocka_unit_test(a_node_that_dies_and_returns_cuts_no_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -350,6 +350,21 @@ static void healing_waits_if_many_nodes_or_a_rack_are_missing(void **state)
     two_are_missing(&cl, 6, "a whole rack");
 }
 
+static void drain(struct fleet *cl, uint32_t id)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__DrainNode body = CAIRN__COMMAND__DRAIN_NODE__INIT;
+    struct asked a = {.proposal.done = answered};
+
+    body.node = id;
+    body.drained = true;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_DRAIN_NODE;
+    command.drain_node = &body;
+    cluster_propose(leader(cl)->cluster, &command, &a.proposal);
+    assert_true(fleet_run_until(cl, is_answered, &a, 20000));
+    assert_int_equal(a.error, 0);
+}
+
 static void one_broken_link_makes_no_node_missing(void **state)
 {
     struct fleet cl;
@@ -358,6 +373,11 @@ static void one_broken_link_makes_no_node_missing(void **state)
     cluster_seeds(&cl, 3);
     begin(&cl, 4);
     set(&cl, "heal.after.ms", "5000");
+    for (uint32_t id = 1; id <= 3; id++) {
+        if (id != leader(&cl)->node) {
+            drain(&cl, id); /* otherwise a voter that hears node 4 would take over */
+        }
+    }
     sim_net_block(cl.world, fleet_node(&cl, 4)->machine, fleet_metadata_leader(&cl)->machine, true);
     fleet_run(&cl, 30000);
     assert_false(cluster_node_alive(leader(&cl)->cluster, 4));
