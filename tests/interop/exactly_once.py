@@ -98,11 +98,17 @@ def under_faults(cluster, program, feed, topic, result, state):
     program.kill()
     program.start()
     work()
-    expected = collections.Counter(map(result, range(next(numbers))))
-    wait_until("all results are there", lambda: not expected - collections.Counter(read()), LIMIT_S, 1)
-    extra = collections.Counter(read()) - expected
+    last = next(numbers)
+    feed([last])
+    expected = collections.Counter(map(result, range(last + 1)))
+
+    def is_complete():
+        feed(list(itertools.islice(numbers, PIECE)))  # Connect's file source keeps its last lines until more follow
+        return not expected - collections.Counter(read())
+    wait_until("all results are there", is_complete, LIMIT_S, 1)
+    extra = collections.Counter(read()) - collections.Counter(map(result, range(next(numbers))))
     check(not extra, "these are wrong, or there twice: %s" % list(extra)[:10])
-    say("%d results, each once; %d more were aborted" % (len(expected), len(read("--uncommitted")) - len(expected)))
+    say("%d results, each once" % len(expected))
 
 
 def streams(cluster, folder):
