@@ -18,6 +18,7 @@ class ClientError(Exception):
 
 class Client:
     def __init__(self, kind, cluster, build, group=None):
+        self.kind = kind
         if kind == "kafka":
             command = [sys.executable, "-B", os.path.join(HERE, "native", "kafka_client.py"), cluster.bootstrap(KAFKA)]
         else:
@@ -31,7 +32,7 @@ class Client:
         try:
             self.process.stdin.write(" ".join(map(str, words)) + "\n")
             if not select.select([self.process.stdout], [], [], ANSWER_LIMIT_S)[0]:
-                raise ClientError("no answer in %d s" % ANSWER_LIMIT_S)
+                raise ClientError("the client of kind %s gives no answer in %d s" % (self.kind, ANSWER_LIMIT_S))
             answer = self.process.stdout.readline().split()
         except OSError as e:
             raise ClientError(str(e)) from e

@@ -55,9 +55,10 @@ def write_op(op):
 
 # ---- reading ----
 
-TOKEN = re.compile(r'[\s,]*([\[\]{}()]|"(?:[^"\\]|\\.)*"|[^\s,\[\]{}()"]+)')
+TOKEN = re.compile(r'[\s,]*(#\{|[\[\]{}()]|"(?:[^"\\]|\\.)*"|[^\s,\[\]{}()"]+)')
 WORDS = {"nil": None, "true": True, "false": False}
-CLOSING = {"[": "]", "(": ")", "{": "}"}
+CLOSING = {"[": "]", "(": ")", "{": "}", "#{": "}"}
+TYPES = ("invoke", "ok", "fail", "info")
 ESCAPES = {"n": "\n", "t": "\t", "r": "\r"}
 
 
@@ -75,20 +76,20 @@ def _atom(token):
 
 
 def read(text):
-    """The value of one EDN text: numbers, strings, keywords, vectors, lists and maps."""
+    """The value of one EDN text: numbers, strings, keywords, vectors, lists, sets (as lists) and maps."""
     stack, done = [], []
-    items, closing = done, None
+    items, opening = done, None
     for token in TOKEN.findall(text):
         if token in CLOSING:
-            stack.append((items, closing))
-            items, closing = [], CLOSING[token]
+            stack.append((items, opening))
+            items, opening = [], token
         elif token in ("]", "}", ")"):
-            if token != closing:
-                raise ValueError("EDN: %s where %s was expected" % (token, closing))
-            value = dict(zip(items[::2], items[1::2])) if token == "}" else items
-            items, closing = stack.pop()
+            if token != CLOSING.get(opening):
+                raise ValueError("EDN: %s where %s was expected" % (token, CLOSING.get(opening)))
+            value = dict(zip(items[::2], items[1::2])) if opening == "{" else items
+            items, opening = stack.pop()
             items.append(value)
-        else:
+        elif token[0] != "#":  # a tag says nothing here
             items.append(_atom(token))
     if stack or len(done) != 1:
         raise ValueError("EDN: not one whole value")
@@ -103,8 +104,20 @@ def read_op(line):
 
 
 def load(path):
+    """Operations without an index are numbered by their place. Raises OSError, and ValueError with the line."""
+    ops = []
     with open(path, encoding="utf-8") as f:
-        return [read_op(line) for line in f if line.strip()]
+        for number, line in enumerate(f, 1):
+            try:
+                ops += [read_op(line)] if line.strip() else []
+                if ops and (ops[-1].type not in TYPES or ops[-1].process is None or ops[-1].f is None):
+                    raise ValueError("an operation needs :process, :f, and one of the types " + ", ".join(TYPES))
+            except (ValueError, AttributeError, TypeError) as e:
+                raise ValueError("line %d: %s" % (number, e)) from e
+    if len({op.index for op in ops} - {-1}) < len(ops):
+        for i, op in enumerate(ops):
+            op.index = i
+    return ops
 
 
 # ---- recording ----

@@ -4,6 +4,7 @@ all processes, removes the mounts and interfaces, and frees the loop devices. So
 import ctypes
 import fcntl
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -64,6 +65,9 @@ class Folder:
             raise SystemExit("jepsen: another run uses %s" % self.path)
         shutil.rmtree(self.disks, ignore_errors=True)
         os.makedirs(self.disks)
+        for name in os.listdir(self.path):  # an earlier run's verdict must not stand beside this run's history
+            if name in ("report.html", "verdict.json") or re.fullmatch(r"(clients|n\d+)\.log", name):
+                os.remove(os.path.join(self.path, name))
         for name in os.listdir(above):
             self._clean(os.path.join(above, name))
 

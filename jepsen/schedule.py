@@ -65,8 +65,10 @@ class Schedule(threading.Thread):
 
     def run(self):
         try:
-            while self.names and not self.over.wait(self.pause()):
+            pause_s = min(self.pause(), PAUSE_S)  # short runs need a fault too
+            while self.names and not self.over.wait(pause_s):
                 self.strike(self.rng.choice(self.names))
+                pause_s = self.pause()
         except Exception as e:  # noqa: BLE001: the runner reports it
             self.error = e
 
@@ -75,10 +77,13 @@ class Schedule(threading.Thread):
             return self.rng.uniform(0, SOON_S)
         return self.rng.expovariate(1 / LATE_S)
 
-    def strike(self, name):
-        fault = FAULTS[name]
+    def check_nodes(self):
         for node in self.cluster.nodes:
             node.check_alive()
+
+    def strike(self, name):
+        fault = FAULTS[name]
+        self.check_nodes()
         nodes = [] if fault in NO_TARGETS else [node for node in self.targets() if node.alive()]
         record = self.cluster.recorder.add
         record("nemesis", "invoke", name, [node.name for node in nodes])
@@ -89,13 +94,14 @@ class Schedule(threading.Thread):
         record("nemesis", "info", "end", name)
 
     def finish(self, limit_s=60):
-        """Ends the last fault, and waits until all nodes serve."""
+        """Ends the last fault, and waits until all nodes serve. Returns the names of those that do not."""
         self.over.set()
         self.join()
         if self.error is not None:
             raise self.error
         deadline = time.monotonic() + limit_s
+        self.check_nodes()
         while not all(node.serves for node in self.cluster.nodes) and time.monotonic() < deadline:
-            for node in self.cluster.nodes:
-                node.check_alive()
             time.sleep(0.5)
+            self.check_nodes()
+        return [node.name for node in self.cluster.nodes if not node.serves]

@@ -401,6 +401,7 @@ class Worker(threading.Thread):
         last, left = {}, {}
         while time.monotonic() < deadline:
             self.open()
+            self.more = {"final": True}
             last = last or self.send(keys.all())
             left = last
             if last and self.assign(keys.all()):

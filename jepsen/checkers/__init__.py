@@ -8,6 +8,7 @@ CHECKERS = {
     "duplicate": log.duplicate,
     "lost-write": log.lost_write,
     "unseen": log.unseen,
+    "vanished": log.vanished,
     "unwritten": log.unwritten,
     "G1a": log.aborted_read,
     "precommitted-read": log.precommitted_read,
@@ -21,9 +22,11 @@ CHECKERS = {
     "nonmonotonic-send": order.nonmonotonic_send,
     "G1c": cycles.cycle,
     "stale-end": service.stale_end,
+    "send-back": service.send_back,
     "group-skip": service.group_skip,
     "group-twice": service.group_twice,
     "offset-back": service.offset_back,
+    "offset-ahead": service.offset_ahead,
     "unavailable": service.unavailable,
 }
 

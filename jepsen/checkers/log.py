@@ -45,6 +45,15 @@ def unseen(facts):
             yield found("key %s: value %s was acknowledged, and nobody ever polled it" % (key, value), op, key=key)
 
 
+def vanished(facts):
+    """A value that was polled once, and that the last reads (:final true) did not find any more."""
+    last = [op for op in facts.done if op.more.get("final")]
+    found_last = {(key, value) for op in last for key, records in facts.polls.get(op.index, {}).items() for _, value in records}
+    for (key, value), reader in facts.polled.items() if last else ():
+        if (key, value) not in found_last:
+            yield found("key %s: value %s was polled, but is gone at the end" % (key, value), reader, last[-1], key=key)
+
+
 def aborted_read(facts):
     """G1a: a polled value whose send certainly did not happen."""
     for (key, value), reader in facts.polled.items():

@@ -25,14 +25,31 @@ class Highest:
         return self.best[i - 1] if i else None
 
 
-def stale_end(facts):
-    """After an acknowledgement at offset n, a client is told an end offset at or below n."""
+def _acknowledged(facts):
+    """{key: Highest}"""
     acknowledged = {}
     for op in facts.done:
         if op.type == "ok":
             for key, offset, _ in sends(op):
                 if offset is not None:
                     acknowledged.setdefault(key, Highest()).add(op.time, offset, op)
+    return acknowledged
+
+
+def send_back(facts):
+    """After an acknowledgement at offset n, another client begins a send, which gets an offset below n."""
+    acknowledged = _acknowledged(facts)
+    for op in facts.done:
+        for key, offset, _ in sends(op) if op.type == "ok" else ():
+            known = offset is not None and acknowledged[key].before(facts.begin[op.index].time)
+            if known and offset < known[0] and known[1].process != op.process:
+                yield found("key %s: a send got offset %s, after offset %s was acknowledged" % (key, offset, known[0]),
+                            known[1], op, key=key)
+
+
+def stale_end(facts):
+    """After an acknowledgement at offset n, a client is told an end offset at or below n."""
+    acknowledged = _acknowledged(facts)
     for op in facts.done:
         if op.f == "end-offsets" and op.type == "ok":
             for key, end in op.value.items():
@@ -54,7 +71,7 @@ def _committed(facts):
 def _same_place(facts, key, low, high):
     """Both offsets lie in one gap between two records. Some clients commit the offset before a marker, some the one after it."""
     offsets = facts.logs[key].values if key in facts.logs else ()
-    return low - 1 in offsets and high <= min((offset for offset in offsets if offset >= low), default=-1)
+    return low - 1 in offsets and high <= min((offset for offset in offsets if offset >= low), default=low + 1)
 
 
 def offset_back(facts):
@@ -67,6 +84,26 @@ def offset_back(facts):
             yield found("group %s, key %s: offset %s is committed after offset %s" % (group, key, offset, before[0]),
                         before[1], op, key=key)
         known.add(op.time, offset, op)
+
+
+def offset_ahead(facts):
+    """A group's offset has passed a record, although nobody has tried to commit that, except in aborted transactions."""
+    tried, positions = {}, {}
+    for op in sorted(facts.done, key=lambda op: facts.begin[op.index].time):
+        offsets = list(op.value.items()) if op.f == "commit" else []
+        if op.type != "fail":
+            own = positions.setdefault(op.process, {})
+            own.update({key: records[-1][0] + 1 for key, records in facts.polls.get(op.index, {}).items()})
+            if op.f == "txn":  # libcairn commits its own positions
+                offsets = [*op.more.get("offsets", {}).items(), *own.items()]
+        for key, offset in offsets:
+            tried.setdefault((op.more.get("group"), key), Highest()).add(facts.begin[op.index].time, offset, op)
+    for op in facts.done:
+        for key, offset in op.value.items() if op.f == "committed" and op.type == "ok" else ():
+            most, witness = tried.get((op.more.get("group"), key), Highest()).before(op.time) or (0, None)
+            if offset > most and key in facts.logs and any(most <= at < offset for at in facts.logs[key].values):
+                yield found("group %s, key %s: offset %s is committed, but nobody has tried more than %s" %
+                            (op.more.get("group"), key, offset, most), witness, op, key=key)
 
 
 def group_skip(facts):

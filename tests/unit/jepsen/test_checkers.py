@@ -3,7 +3,9 @@
 import collections
 import pathlib
 import random
+import subprocess
 import sys
+import tempfile
 import time
 import unittest
 
@@ -72,6 +74,17 @@ class Checkers(unittest.TestCase):
         for records in poll.value[0][1].values():
             del records[1]
         self.assertEqual({"int-poll-skip": 1}, {name: len(bad) for name, bad in checkers.check(checkers.Facts(ops)).items() if bad})
+
+    def test_files(self):
+        """The exit status of jepsen/check. What proves nothing is not called right."""
+        send = "{:process 0 :type :%s :f :send :value [[:send 1 [0 10]]]}\n"
+        poll = "#jepsen.history.Op{:process 1 :type :ok :f :poll :value [[:poll {1 [[%d 10]]}]] :sub-via #{:assign}}\n"
+        for status, text in ((0, send % "ok" + poll % 0), (1, send % "ok" + poll % 1), (2, ""), (2, "{:hello 1}"), (2, "7"),
+                             (2, send % "okay"), (2, send % "fail"), (2, send % "ok" + poll[:30])):
+            with self.subTest(text), tempfile.NamedTemporaryFile("w") as f:
+                print(text, file=f, flush=True)
+                done = subprocess.run([sys.executable, "-B", HERE.parents[2] / "jepsen/check", f.name], capture_output=True)
+                self.assertEqual(status, done.returncode, done.stderr)
 
     def test_writes_what_it_reads(self):
         for _, ops in cases():
