@@ -81,7 +81,7 @@ static bool fill_aborted(struct kafka_request *r, const struct partition_fetch *
     return out->aborted_transactions != NULL;
 }
 
-/* ---- empty batches: repeats and compaction leave them, and several older clients crash or stall on them ----------- */
+/* ---- empty batches: repeats and compaction leave them, and older clients crash or stall on them ------------------ */
 
 static bool is_empty(const struct entry *batch)
 {
