@@ -206,10 +206,12 @@ int state_log_put_summary(struct group *g)
 
 int state_log_take_summary(struct group *g, const struct entry *entry)
 {
+    struct wal_group_info states;
     struct wal_group_info info;
     struct cursor c;
     int rv = 0;
 
+    wal_group_info(g->snapshots.log, &states);
     wal_group_info(g->wal, &info);
     cursor_init(&c, entry->data, entry->length);
     while (cursor_left(&c) >= RUNG_SIZE && rv == 0) {
@@ -219,7 +221,9 @@ int state_log_take_summary(struct group *g, const struct entry *entry)
         at.head = cursor_u64(&c);
         at.parts = cursor_u32(&c);
         at.bytes = cursor_u64(&c);
-        if (at.index + 1 == info.first_index || at.term == wal_group_term(g->wal, at.index)) {
+        /* A later snapshot of the same index may have taken its place. Then its parts are gone. */
+        if (at.first >= states.first_index &&
+            (at.index + 1 == info.first_index || at.term == wal_group_term(g->wal, at.index))) {
             rv = ladder_add(&g->snapshots, &at);
         }
     }
