@@ -327,6 +327,9 @@ uint64_t copy_room(struct group_peer *peer)
     uint64_t left_bytes = copy_left_bytes(peer, peer->sent);
 
     if (rate == 0 || !lacks_much(peer, left_bytes)) {
+        if (relay_awaited_bytes(peer) > 0) {
+            return 0; /* the rest of a relayed piece is still on its way */
+        }
         peer->copied |= peer->copy.on;
         copy_end(peer);
         return UINT64_MAX;
