@@ -417,8 +417,9 @@ void install_check(struct group *g)
     if (in->step == INSTALLING) {
         replace_state(g);
     } else if (in->leaps ? g->applied >= in->head.at.index
-                         : !needs(g, &in->offer) && core_term(g->core) == in->offer.term) {
-        install_stop(g); /* the entries have come after all */
+                         : !needs(g, &in->offer) &&
+                               (core_term(g->core) == in->offer.term || g->applied >= in->offer.install.last_index)) {
+        install_stop(g); /* the entries have come after all, perhaps from the next leader */
     }
 }
 
