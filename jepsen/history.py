@@ -103,17 +103,20 @@ def read_op(line):
     return Op(**fixed, **{k.replace("-", "_"): v for k, v in m.items()})
 
 
+def _read_checked(line, number):
+    try:
+        op = read_op(line)
+    except (ValueError, AttributeError, TypeError) as e:
+        raise ValueError("line %d: %s" % (number, e)) from e
+    if op.type not in TYPES or op.process is None or op.f is None:
+        raise ValueError("line %d: an operation needs :process, :f, and one of the types %s" % (number, ", ".join(TYPES)))
+    return op
+
+
 def load(path):
-    """Operations without an index are numbered by their place. Raises OSError, and ValueError with the line."""
-    ops = []
+    """If an index is missing or occurs twice, all operations are numbered by their place. Raises OSError and ValueError."""
     with open(path, encoding="utf-8") as f:
-        for number, line in enumerate(f, 1):
-            try:
-                ops += [read_op(line)] if line.strip() else []
-                if ops and (ops[-1].type not in TYPES or ops[-1].process is None or ops[-1].f is None):
-                    raise ValueError("an operation needs :process, :f, and one of the types " + ", ".join(TYPES))
-            except (ValueError, AttributeError, TypeError) as e:
-                raise ValueError("line %d: %s" % (number, e)) from e
+        ops = [_read_checked(line, number) for number, line in enumerate(f, 1) if line.strip()]
     if len({op.index for op in ops} - {-1}) < len(ops):
         for i, op in enumerate(ops):
             op.index = i
