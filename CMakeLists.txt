@@ -102,7 +102,7 @@ endfunction()
 if(CAIRN_TESTS)
     enable_testing()
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
-    find_program(MOLD mold) # it links the 200 test programs several times faster
+    find_program(MOLD mold) # a faster linker, for the many test programs
     if(MOLD)
         add_link_options(-fuse-ld=mold)
     endif()
