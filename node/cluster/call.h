@@ -1,17 +1,22 @@
-/* A call to the leader of the metadata group. Shared by propose.c (its life) and propose_peers.c (calls between
- * nodes). */
+/* A call to the leader of the metadata group. Shared by propose.c (its life), propose_peers.c (calls between
+ * nodes) and spread.c (the wait for the other nodes). */
 #ifndef CAIRN_CONTROL_CALL_H
 #define CAIRN_CONTROL_CALL_H
 
 #include "node/cluster/cluster_internal.h"
 
-enum call_kind { CALL_KIND_PROPOSE, CALL_KIND_BARRIER };
+enum call_kind {
+    CALL_KIND_PROPOSE,
+    CALL_KIND_BARRIER,
+    CALL_KIND_APPLY /* a peer waits until this node has applied an entry */
+};
 
 enum call_state {
-    CALL_WAITING,  /* waits for a leader, or for the next attempt */
-    CALL_LOCAL,    /* passed to the local group */
-    CALL_SENT,     /* sent to the leader's node */
-    CALL_APPLYING, /* answered; waits until this node has applied the entry */
+    CALL_WAITING,   /* waits for a leader, or for the next attempt */
+    CALL_LOCAL,     /* passed to the local group */
+    CALL_SENT,      /* sent to the leader's node */
+    CALL_APPLYING,  /* answered; waits until this node has applied the entry */
+    CALL_SPREADING, /* applied; waits until the other nodes have applied it */
     CALL_FINISHED
 };
 
@@ -34,6 +39,7 @@ struct cluster_call {
     uint64_t index;
     struct group_proposal group_proposal;
     struct group_barrier group_barrier;
+    struct cluster_ask ask;        /* while SPREADING */
     bool describe;                 /* the answer to the peer must contain the group's members */
     struct cluster_quorum *quorum; /* where to store the members from the answer; NULL: not requested */
     /* what waits for the answer: one of these two, or a peer */
@@ -55,5 +61,8 @@ int call_try_local(struct cluster_call *call) MUST_USE;
 int call_try_remote(struct cluster_call *call, uint32_t node) MUST_USE;
 /* Answer the peer that sent the call. */
 void call_respond(struct cluster_call *call);
+/* This node has applied the command. Answer when the other living nodes have, or after a short time. */
+void call_spread(struct cluster_call *call);
+void call_spread_serve(void *cluster, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 
 #endif

@@ -155,6 +155,7 @@ struct cluster_proposal {
     void (*done)(struct cluster_proposal *p, int error, const struct metadata_reply *reply);
     uint32_t timeout_ms;
     const char *user; /* who asked for it; the command carries this name. NULL: this node by itself */
+    bool everywhere;  /* @done also waits until the other living nodes have applied it, but for 2 s at most */
     void *impl[24];
 };
 void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command, struct cluster_proposal *p);
@@ -200,6 +201,7 @@ enum cluster_subject {
     CLUSTER_ASK_AUDIT,
     CLUSTER_ASK_QUEUES,
     CLUSTER_ASK_CALL,
+    CLUSTER_ASK_APPLY,
     CLUSTER_SUBJECTS
 };
 

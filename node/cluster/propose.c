@@ -25,6 +25,7 @@ void cluster_calls_init(struct cluster *c)
     list_init(&c->calls.failed);
     /* random, so that late answers to calls from before a restart match no call */
     c->calls.id_next = env_random(c->env);
+    cluster_on_ask(c, CLUSTER_ASK_APPLY, call_spread_serve, c);
 }
 
 uint64_t cluster_calls_new_id(struct cluster *c)
@@ -47,6 +48,7 @@ struct cluster_call *call_new(struct cluster *c, enum call_kind kind, uint32_t t
     call->kind = kind;
     call->state = CALL_WAITING;
     call->waiting_for = ERR_LEADER_NOT_READY;
+    list_init(&call->ask.link);
     call->deadline_ms = env_now_ms(c->env) + (timeout_ms > 0 ? timeout_ms : CLUSTER_CALL_TIMEOUT_MS);
     c->calls.n++;
     list_push_back(&c->calls.active, &call->link);
@@ -68,6 +70,7 @@ void call_finish(struct cluster_call *call, int error)
     struct cluster *c = call->cluster;
     call->error = error;
     call->state = CALL_FINISHED;
+    list_remove(&call->ask.link);
     list_remove(&call->link);
     list_push_back(&c->calls.finished, &call->link);
     cluster_wake(c);
@@ -83,12 +86,15 @@ void call_wait_again(struct cluster_call *call, int why)
 /* The command is committed at call->index. Answer when this node has applied that entry. */
 void call_answered(struct cluster_call *call)
 {
-    if (call->remote_node != 0 || (call->has_reply && call->reply.error != 0) ||
-        metadata_fsm_index(call->cluster->metadata.fsm) >= call->index) {
-        call_finish(call, call->has_reply ? call->reply.error : 0);
-        return;
+    int error = call->has_reply ? call->reply.error : 0;
+
+    if (call->remote_node == 0 && error == 0 && metadata_fsm_index(call->cluster->metadata.fsm) < call->index) {
+        call->state = CALL_APPLYING;
+    } else if (error == 0 && call->proposal != NULL && call->proposal->everywhere) {
+        call_spread(call);
+    } else {
+        call_finish(call, error);
     }
-    call->state = CALL_APPLYING;
 }
 
 /* ---- attempts on the local group ----------------------------------------------------------------------------- */
@@ -220,7 +226,9 @@ static void report(struct cluster_call *call)
     struct cluster_barrier *barrier = call->barrier;
     struct metadata_reply none = {0};
 
-    if (call->remote_node != 0) {
+    if (call->kind == CALL_KIND_APPLY) {
+        cluster_answer(call->cluster, call->remote_node, call->remote_id, NULL, 0);
+    } else if (call->remote_node != 0) {
         call_respond(call);
     } else if (proposal != NULL) {
         none.error = call->error;
@@ -251,10 +259,15 @@ static void report_finished(struct cluster *c)
     }
 }
 
+static bool call_is_committed(const struct cluster_call *call)
+{
+    return call->state == CALL_APPLYING || call->state == CALL_SPREADING;
+}
+
 /* End a call at its time limit. True: its owner was answered, and may have made new calls or closed this node. */
 static bool expire(struct cluster_call *call)
 {
-    if (call->state == CALL_APPLYING) {
+    if (call_is_committed(call)) {
         /* The command is committed, even if this node has not applied it. A barrier has failed, because a read now
          * could return old data. */
         call_finish(call, call->kind == CALL_KIND_BARRIER ? ERR_TIMEOUT : 0);
@@ -321,7 +334,7 @@ void cluster_calls_end(struct cluster *c)
         struct cluster_call *call = list_entry(pos, struct cluster_call, link);
         assert(call->state != CALL_LOCAL); /* the group was closed before */
         call_finish(call, call->kind == CALL_KIND_BARRIER || call->state == CALL_WAITING ? ERR_SHUTDOWN
-                          : call->state == CALL_APPLYING                                 ? 0
+                          : call_is_committed(call)                                      ? 0
                                                                                          : ERR_UNKNOWN_OUTCOME);
     }
     report_finished(c);

@@ -54,6 +54,7 @@ static void propose(struct service_access *a)
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
     command.change_access = &change;
     a->proposal.done = stored;
+    a->proposal.everywhere = true;
     a->proposal.timeout_ms = a->barrier.timeout_ms;
     cluster_propose(a->service->cluster, &command, &a->proposal);
 }

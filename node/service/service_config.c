@@ -120,6 +120,7 @@ static void propose(struct service_config *c)
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &body;
     c->proposal.done = stored;
+    c->proposal.everywhere = true;
     c->proposal.timeout_ms = c->timeout_ms;
     cluster_propose(c->service->cluster, &command, &c->proposal);
 }

@@ -2,10 +2,9 @@
  * from snapshots: sim_access [FIRST_SEED [SEEDS]].
  *
  * A model has each state that the administrator has made. A node may judge by any state from the oldest that it can
- * still have: the one before a change for a second, the one at its start, or the one at which it lost its peers. The
- * oracles:
+ * still have: the one at its start, or the one at which it lost its peers. The oracles:
  * - No call passes that none of these states allows, and none is refused that all of them allow.
- * - A second after a change, each node that has its peers has all rules.
+ * - When a change is answered, each node that has its peers has it.
  * - A second after a password has changed or its user was removed, the connections that used it are closed.
  * - The administrator's socket always lets a change through, as long as a majority lives. */
 #include <stdio.h>
@@ -26,7 +25,7 @@
 #define ROUNDS 60
 #define PROBES 6
 #define FIRST_CHANGES (USERS - 1 + 2)
-#define SPREAD_MS 1000
+#define EXPEL_MS 1000
 
 static const char *const users[USERS + 1] = {"ann", "bob", ACCESS_ANONYMOUS, "*"};
 static const char *const topics[TOPICS] = {"pay", "pay-eu", "cards"};
@@ -297,26 +296,29 @@ static void change(unsigned what)
     }
 }
 
-static void check_rules(unsigned node)
+static void check_rules(void)
 {
-    size_t has = service_access_state(node_service(run.door.nodes[node - 1].node))->tables[ACCESS_ACLS].n;
     size_t wanted = 0;
 
     for (unsigned i = 0; i < RULES; i++) {
         wanted += run.states[run.now].rules[i];
     }
-    DEMAND(has == wanted, "node %u has %zu of %zu rules", node, has, wanted);
-    run.oldest[node - 1] = run.now;
+    for (unsigned node = 1; node <= NODES; node++) {
+        if (node != run.victim) {
+            size_t has = service_access_state(node_service(run.door.nodes[node - 1].node))->tables[ACCESS_ACLS].n;
+            DEMAND(has == wanted, "node %u has %zu of %zu rules", node, has, wanted);
+            run.oldest[node - 1] = run.now;
+        }
+    }
 }
 
-static void spread(void)
+static void check_connections(void)
 {
-    door_run(&run.door, SPREAD_MS);
+    door_run(&run.door, EXPEL_MS);
     for (unsigned node = 1; node <= NODES; node++) {
         if (node == run.victim) {
             continue;
         }
-        check_rules(node);
         for (unsigned user = 0; user < USERS; user++) {
             struct client *c = &run.clients[node - 1][user];
             if (c->password != 0 && c->password != run.states[run.now].passwords[user]) {
@@ -344,8 +346,9 @@ static void run_seed(uint64_t seed)
     }
     for (unsigned round = 0; round < FIRST_CHANGES + ROUNDS; round++) {
         change(round < FIRST_CHANGES ? round : draw(FIRST_CHANGES + RULES));
+        check_rules();
         probe(1 + draw(NODES));
-        spread();
+        check_connections();
         for (unsigned i = 0; i < PROBES; i++) {
             probe(1 + draw(NODES));
         }
