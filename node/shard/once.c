@@ -9,6 +9,11 @@ static void files_changed(void *data)
     replica_mark_dirty(data);
 }
 
+static void pause_ended(struct timer *timer)
+{
+    replica_mark_dirty(&container_of(timer, struct once, write_pause)->partition->replica);
+}
+
 /* A leader has applied all that was committed. It has later files only if an operator has let it go on after a loss.
  * Their numbers will be given to other values. */
 static void delete_files_of_lost_entries(struct partition *p)
@@ -38,6 +43,8 @@ static int open_once(struct partition *p)
     }
     list_init(&o->batches);
     list_init(&o->jobs);
+    timer_init(&o->write_pause, pause_ended);
+    o->partition = p;
     p->once = o;
     if (p->replica.ready) {
         delete_files_of_lost_entries(p);
@@ -62,6 +69,7 @@ void once_free(struct partition *p)
     if (p->once != NULL) {
         land(p->once, INT64_MAX);
         once_jobs_free(p->once);
+        env_timer_stop(p->replica.shard->env, &p->once->write_pause);
         free(p->once);
     }
 }

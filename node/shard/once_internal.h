@@ -27,7 +27,8 @@ struct once {
     struct once_set flying[2]; /* proposed and not applied: [1] in transactions, [0] the others */
     /* files */
     struct list jobs;
-    uint64_t write_again_ms;
+    struct partition *partition;
+    struct timer write_pause; /* runs after a job has failed */
     bool loading; /* a summary is being read */
     uint64_t load_again_ms;
 };

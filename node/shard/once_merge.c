@@ -150,7 +150,7 @@ static void run(struct partition *p, struct job *job)
     }
     if (file != NULL && job->error != 0) {
         sealed_delete(job->group, file);
-        p->once->write_again_ms = env_now_ms(p->replica.shard->env) + ONCE_RETRY_MS;
+        env_timer_start(p->replica.shard->env, &p->once->write_pause, ONCE_RETRY_MS);
     } else if (file != NULL && job->ended) {
         file->note = job->writer.summary;
         job->writer.summary = NULL;
@@ -271,7 +271,7 @@ static void plan(struct partition *p, const struct once_state *s)
 
 void once_write_files(struct partition *p)
 {
-    if (env_now_ms(p->replica.shard->env) >= p->once->write_again_ms) {
+    if (!timer_active(&p->once->write_pause)) {
         plan(p, once_state_of(p->fsm));
     }
     list_for_each_safe (pos, &p->once->jobs) {
