@@ -66,7 +66,8 @@ bool nodes_confirm(const struct group *g)
 
 struct change {
     uint32_t node;
-    bool gone; /* silent now */
+    bool gone;     /* silent now */
+    bool relinked; /* it has a new link */
 };
 
 static bool has_member_on(const struct group *g, uint32_t node)
@@ -93,6 +94,9 @@ static void follow_change(struct group *g, const struct change *change)
         group_after(g);
     }
     if (core_role(g->core) == CORE_LEADER) {
+        if (change->relinked) {
+            feed_relinked(g, change->node);
+        }
         if (g->asleep && has_member_on(g, change->node) &&
             ((nodes_lives(g->host, change->node) && !MUTANT(RETURN_WAKES_NOBODY)) || !nodes_majority_lives(g))) {
             stand_soon(g);
@@ -123,8 +127,9 @@ void group_host_nodes(struct group_host *host, const struct transport_life *node
         const struct transport_life *before = nodes_life(host, nodes[i].node);
         if (before == NULL || before->lives != nodes[i].lives || before->silent != nodes[i].silent ||
             before->links != nodes[i].links) {
-            changes[n_changes++] =
-                (struct change){.node = nodes[i].node, .gone = nodes[i].silent && before != NULL && !before->silent};
+            changes[n_changes++] = (struct change){.node = nodes[i].node,
+                                                   .gone = nodes[i].silent && before != NULL && !before->silent,
+                                                   .relinked = before != NULL && before->links != nodes[i].links};
         }
     }
     memcpy(host->nodes, nodes, n * sizeof(*nodes));

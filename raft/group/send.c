@@ -274,14 +274,30 @@ static void probe(struct group *g, struct group_peer *peer)
 {
     struct core_message m;
 
-    if (!is_fed(peer) || is_silent(peer) || peer->sent == peer->acked ||
-        g->host->now_ms - peer->progress_ms < LOST_MS || !append_build(peer, NULL, 0, &m)) {
+    if (!is_fed(peer) || is_silent(peer) || peer->sent == peer->acked || !append_build(peer, NULL, 0, &m)) {
         return;
     }
     message_strip(&m);
     peer->probe = peer->sent;
     peer->progress_ms = g->host->now_ms;
     (void)emit(g, peer, false, &m, NULL, 0);
+}
+
+static void probe_if_late(struct group *g, struct group_peer *peer)
+{
+    if (g->host->now_ms - peer->progress_ms >= LOST_MS) {
+        probe(g, peer);
+    }
+}
+
+void feed_relinked(struct group *g, uint32_t node)
+{
+    for (struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
+        if (peer->node == node && peer->sent > peer->acked) {
+            window_clear(peer); /* so feed_next() waits for the answer */
+            probe(g, peer);
+        }
+    }
 }
 
 static void feed(struct group *g, struct group_peer *peer, const struct core_message *m)
@@ -306,7 +322,7 @@ static void feed(struct group *g, struct group_peer *peer, const struct core_mes
         beat(g, peer, m) != 0) {
         return;
     }
-    probe(g, peer);
+    probe_if_late(g, peer);
     while (feed_next(peer)) {
     }
 }
@@ -375,7 +391,7 @@ void feed_answered(struct group *g, const struct core_message *m)
     if (peer->wanted < match) {
         peer->wanted = match;
     }
-    probe(g, peer);
+    probe_if_late(g, peer);
     while (feed_next(peer)) {
     }
 }
