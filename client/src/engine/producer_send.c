@@ -160,7 +160,7 @@ static void partition_pick(struct producer *p, struct producer_partition *pp)
     struct conn *conn;
     unsigned round = 0;
 
-    if (newest->state != BATCH_QUEUED && !pp->retrying && !pp->reset_wanted &&
+    if (newest->state == BATCH_SENT && !pp->retrying && !pp->reset_wanted &&
         p->sent_generation == p->engine->meta.generation) {
         return; /* all batches are under way, and no node said that the leader changed */
     }

@@ -753,6 +753,34 @@ static void an_unknown_batch_in_the_middle_does_not_keep_the_old_epoch(void **st
     world_close(&w);
 }
 
+/* A slow node has written a batch, but says that the outcome is unknown. It acknowledges the batches behind it. No later
+ * record comes that would wake the partition. */
+static void an_unknown_batch_is_repeated_when_the_newest_is_acknowledged(void **state)
+{
+    struct producer_config config;
+    struct world w;
+    struct load *l;
+    bool wake = false;
+
+    config_default(&config);
+    config.accum.batch_size_bytes = 1;
+    config.accum.linger_ms = 0;
+    world_init(&w, 1, 17);
+    l = load_new(&w, &config);
+    load_first(l);
+    w.faults.unknown = 300;
+    for (int burst = 0; burst < 100; burst++) {
+        for (int i = 0; i < 8; i++) {
+            assert_int_equal(load_send(l, 0, &wake), 0);
+        }
+        assert_true(world_run(&w, 10000, load_done, l));
+    }
+    assert_int_equal(l->counts[0], l->sent);
+    load_check(l);
+    load_free(l);
+    world_close(&w);
+}
+
 static uint64_t time_stands(struct producer_host *host)
 {
     return 0;
@@ -826,6 +854,7 @@ int main(void)
         cmocka_unit_test(a_mute_leader_makes_no_duplicates),
         cmocka_unit_test(a_forgetful_partition_gets_a_new_epoch),
         cmocka_unit_test(an_unknown_batch_in_the_middle_does_not_keep_the_old_epoch),
+        cmocka_unit_test(an_unknown_batch_is_repeated_when_the_newest_is_acknowledged),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
