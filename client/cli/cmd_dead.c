@@ -171,7 +171,11 @@ static int await_arrival(struct cli *cli, const char *group)
     uint64_t leaving;
 
     cli_answered(cli);
-    while (count_leaving(cli, group, &leaving, &error) && cli_left_ms(cli) > 2 * POLL_MS && !cli_interrupted(cli)) {
+    while (cli_left_ms(cli) > 2 * POLL_MS && !cli_interrupted(cli)) {
+        if (!count_leaving(cli, group, &leaving, &error)) {
+            (void)cli_fail(&error);
+            break;
+        }
         if (leaving == 0) {
             return EXIT_OK;
         }

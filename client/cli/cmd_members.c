@@ -188,7 +188,10 @@ static int wait_removed(struct change *c)
         char line[sizeof told];
 
         if (cairn_admin_list_nodes(cli->client, cli_left_ms(cli), &list, &error) != 0) {
-            return cli_fail(&error);
+            rv = cli_fail(&error);
+            fprintf(stderr, "cairn: node %u ends when it is removed. Ask another node whether it was: "
+                            "cairn node list -b HOST\n", c->node);
+            return rv;
         }
         n = find(list, c->node);
         if (!list->stale && n == NULL) {

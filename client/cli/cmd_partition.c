@@ -150,14 +150,15 @@ struct list_args {
 
 static const struct arg list_table[] = {
     {"moving", 0, ARG_FLAG, offsetof(struct list_args, moving), NULL, "only those whose replicas are being changed"},
-    {"leaderless", 0, ARG_FLAG, offsetof(struct list_args, leaderless), NULL, "only those without a leader"},
+    {"leaderless", 0, ARG_FLAG, offsetof(struct list_args, leaderless), NULL,
+     "only those without a leader, also coordinators"},
     {"under-replicated", 0, ARG_FLAG, offsetof(struct list_args, under_replicated), NULL,
      "only those with a replica that is down or behind, also coordinators"},
     {0},
 };
 
-/* Only leaders know which replicas are level, so this asks every node. */
-static int list_under_replicated(struct cli *cli, const struct list_args *a)
+/* Only leaders know which replicas are level, so this asks every node. It needs no leader of the metadata. */
+static int list_troubled(struct cli *cli, const struct list_args *a)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "LEADER", "REPLICAS", "LEVEL"};
     struct cairn_survey *s;
@@ -233,7 +234,7 @@ static int add_topic(struct cli *cli, const struct list_args *a, const char *nam
     }
     for (uint32_t i = 0; i < info->partition_count; i++) {
         const struct cairn_partition_info *p = &info->partitions[i];
-        if ((!a->moving || p->moves) && (!a->leaderless || p->leader_node == 0)) {
+        if (!a->moving || p->moves) {
             add_partition(t, out, name, p);
             (*n)++;
         }
@@ -257,8 +258,8 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (rv >= 0) {
         return rv;
     }
-    if (a.under_replicated) {
-        return list_under_replicated(cli, &a);
+    if (a.under_replicated || a.leaderless) {
+        return list_troubled(cli, &a);
     }
     if (cairn_admin_list_topics(cli->client, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);

@@ -333,5 +333,11 @@ def command_no_majority(env):
         check(out == b"of %d\n" % min(healthy), "consume of a healthy partition gave %s" % out)
         program.expect(3, ["consume", "--topic", "orders", "--partition", str(min(lost))], timeout_s=1)
 
+        def leaderless():
+            out, _ = program.expect(0, ["partition", "list", "--leaderless", "--json"])
+            return {p["partition"] for p in parse(out, "partition list") if p["topic"] == "orders"}
+        cluster.nodes[2].kill()
+        wait_until("all are listed, although the metadata has no leader", lambda: leaderless() == set(range(6)), 60)
+
 
 TESTS = {"command": command, "command_no_majority": command_no_majority}
