@@ -78,7 +78,7 @@ static void check_places(struct check *c, const struct metadata_partition *p, ui
     } else if (count_racks(nodes, n) < (n < racks ? n : racks)) {
         f = check_add(c, CHECK_WARNING, "racks_shared", "cairn rebalance apply",
                       "Replicas share a rack, although another rack has none");
-    } else if (n > racks && racks == 2 && nodes[0] != NULL && nodes[0]->rack[0] != '\0') {
+    } else if (racks == 2 && n > racks && count_racks(nodes, n) == racks) {
         f = check_add(c, CHECK_NOTE, "too_few_racks", "add a node in a third rack, then: cairn rebalance apply",
                       "There are more replicas than racks, so the loss of one rack stops partitions");
     }
