@@ -4,7 +4,7 @@
 
 #include "node/kafka/kafka_internal.h"
 #include "proto/kafka/messages/fetch.h"
-#include "proto/record/record_marker.h"
+#include "proto/record/record_batch.h"
 
 #define IDS_VERSION_MIN 13     /* from this version on, topics are named by id */
 #define EMPTY_VERSION_MIN 12   /* ... all clients step over empty batches */
@@ -91,22 +91,11 @@ static bool is_empty(const struct entry *batch)
 /* A control batch that takes the client to the end of @op. NULL: out of memory. */
 static struct entry *stand_in(const struct kafka_request *r, const struct partition_fetch *op)
 {
-    const struct record_marker nothing = {.producer_id = -1, .producer_epoch = -1, .commit = true};
     int64_t end = op->position - op->offset < INT32_MAX ? op->position : op->offset + INT32_MAX - 1;
-    struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
-    struct entry *entry;
-    size_t size;
 
-    if (buf == NULL) {
-        return NULL;
-    }
-    size = record_marker_build(&nothing, buf->data);
     /* kafkajs goes by the record's offset. kafka-python 2.0 and kafka-go would show even a control record, so for them
      * it lies just before the offset that was asked for, where all clients skip it. */
-    record_batch_set_range(buf->data, size, r->version >= CONTROL_VERSION_MIN ? end - 1 : op->offset - 1, end);
-    entry = entry_new(ENTRY_BATCH, buf, buf->data, (uint32_t)size);
-    buf_release(buf);
-    return entry;
+    return partition_placeholder(r->version >= CONTROL_VERSION_MIN ? end - 1 : op->offset - 1, end);
 }
 
 /* Beside records, they are left out. Otherwise the client must still learn where it goes on. False: out of memory. */

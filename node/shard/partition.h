@@ -139,6 +139,9 @@ void partition_fetch_run(struct shard *shard, struct shard_op *op);
  * called once. @cancelled is called when the cancellation is finished. Keep the op's memory until both were called. */
 void partition_fetch_cancel(struct shards *set, struct partition_fetch *fetch, void (*cancelled)(struct shard_op *op));
 void partition_fetch_release(struct partition_fetch *fetch);
+/* A control batch in the place of the offsets [@begin, @end). Readers skip it, and continue after it. Any thread. NULL:
+ * out of memory. */
+struct entry *partition_placeholder(int64_t begin, int64_t end);
 
 /* @time_ms -1: the high watermark (linearizable); -2: the log start; -3: the first record with the newest timestamp;
  * otherwise the first record with this time or a later one (offset -1: there is none). Records before the log start do

@@ -39,10 +39,9 @@ static bool is_aborted(const struct partition_fetch *fetch, const struct record_
     return false;
 }
 
-/* A control batch in the place of the records from @begin to @end. Readers skip it, and continue after it. */
-static struct entry *placeholder(int64_t begin, int64_t end)
+struct entry *partition_placeholder(int64_t begin, int64_t end)
 {
-    static const struct record_marker nothing = {.producer_id = -1, .producer_epoch = -1};
+    static const struct record_marker nothing = {.producer_id = -1, .producer_epoch = -1, .commit = true};
     struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
     struct entry *entry;
     size_t size;
@@ -73,7 +72,7 @@ static int drop_aborted(struct partition_fetch *fetch)
         }
     }
     if (n == 0 && fetch->n > 0) {
-        struct entry *entry = placeholder(fetch->offset, fetch->position);
+        struct entry *entry = partition_placeholder(fetch->offset, fetch->position);
         fetch->n = 0;
         if (entry == NULL) {
             return ERR_NOMEM;
