@@ -29,9 +29,10 @@ struct cluster_call {
     struct entry *command; /* packed command; each local attempt makes a new entry from it */
     uint64_t deadline_ms;
     uint64_t retry_ms;
-    uint32_t target; /* while SENT: the node that has the call */
-    uint32_t hint;   /* the leader that the last node named */
-    int waiting_for; /* the reason for waiting; decides the error at the time limit */
+    uint64_t way_back; /* while SENT: the link on which the answer comes, ... */
+    uint32_t target;   /* ... and the node that has the call */
+    uint32_t hint;     /* the leader that the last node named */
+    int waiting_for;   /* the reason for waiting; decides the error at the time limit */
     int error;
     bool has_reply;
     bool detached; /* its caller was already answered, but the group still uses it */

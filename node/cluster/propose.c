@@ -204,16 +204,21 @@ static void attempt(struct cluster_call *call)
     }
 }
 
+static void answer_lost(struct cluster_call *call)
+{
+    if (call->kind == CALL_KIND_BARRIER) {
+        call_wait_again(call, ERR_LEADER_NOT_READY);
+    } else {
+        call_finish(call, ERR_UNKNOWN_OUTCOME);
+    }
+}
+
 void cluster_calls_link_down(struct cluster *c, uint32_t node)
 {
     list_for_each_safe (pos, &c->calls.active) {
         struct cluster_call *call = list_entry(pos, struct cluster_call, link);
         if (call->state == CALL_SENT && call->target == node) {
-            if (call->kind == CALL_KIND_BARRIER) {
-                call_wait_again(call, ERR_LEADER_NOT_READY);
-            } else {
-                call_finish(call, ERR_UNKNOWN_OUTCOME);
-            }
+            answer_lost(call);
         }
     }
 }
@@ -324,6 +329,8 @@ again:
             }
         } else if (call->state == CALL_WAITING && now_ms >= call->retry_ms) {
             attempt(call);
+        } else if (call->state == CALL_SENT && call->way_back != transport_way_back(c->transport, call->target)) {
+            answer_lost(call);
         }
     }
 }

@@ -27,7 +27,7 @@ void cluster_calls_respond(struct cluster *c, uint32_t node, uint16_t number, Ca
     message.kind_case = CAIRN__CLUSTER__CONTROL_CALL__KIND_RESPONSE;
     message.response = response;
     if (cluster_calls_send(c, node, number, &message) != 0) {
-        return; /* the asking node notices this by its time limit, or when its link to this node ends */
+        return; /* the asking node notices this by its time limit, or when a link between the two ends */
     }
 }
 
@@ -37,6 +37,10 @@ int call_try_remote(struct cluster_call *call, uint32_t node)
     Cairn__Cluster__ControlRequest request = CAIRN__CLUSTER__CONTROL_REQUEST__INIT;
     int rv;
 
+    call->way_back = transport_way_back(call->cluster->transport, node);
+    if (call->way_back == 0) {
+        return ERR_CLOSED; /* the answer would be lost */
+    }
     /* a new id, so that a late answer to an earlier attempt is ignored */
     call->id = cluster_calls_new_id(call->cluster);
     request.id = call->id;

@@ -129,6 +129,7 @@ struct peer {
     struct link *out[LANES];
     struct link *in[LANES];
     struct link *held[LANES]; /* incoming, too: not confirmed yet */
+    uint64_t in_ended;        /* how many links in[TRANSPORT_URGENT] has had before */
     uint64_t heard_ms; /* 0: never */
     int64_t clock_ahead_ms;
     uint64_t clock_ms; /* when that was measured; 0: never */

@@ -125,6 +125,7 @@ void link_close(struct link *link, const char *reason, int err)
     if (!link->outgoing) {
         if (peer->in[link->lane] == link) {
             peer->in[link->lane] = NULL;
+            peer->in_ended += link->lane == TRANSPORT_URGENT;
         }
         if (peer->held[link->lane] == link) {
             peer->held[link->lane] = NULL;

@@ -178,6 +178,13 @@ bool transport_peer_up(const struct transport *t, uint32_t node)
     return peer != NULL && peer_is_up(peer);
 }
 
+uint64_t transport_way_back(const struct transport *t, uint32_t node)
+{
+    const struct peer *peer = peer_find(t, node);
+
+    return peer != NULL && peer->in[TRANSPORT_URGENT] != NULL ? peer->in_ended + 1 : 0;
+}
+
 uint64_t transport_peer_silent_ms(const struct transport *t, uint32_t node)
 {
     const struct peer *peer = peer_find(t, node);

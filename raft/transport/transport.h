@@ -107,6 +107,9 @@ bool transport_peer_encrypted(const struct transport *t, uint32_t node); /* the 
 int transport_peer_set(struct transport *t, uint32_t node, const char *address) MUST_USE;
 void transport_peer_remove(struct transport *t, uint32_t node); /* does not call link() */
 bool transport_peer_up(const struct transport *t, uint32_t node);
+/* Control messages of @node, and so its answers, come on a link that it has made. Returns a number that is new for each
+ * such link. 0: there is none. */
+uint64_t transport_way_back(const struct transport *t, uint32_t node);
 /* What this node knows of another one by the signals that they send each other every TRANSPORT_SIGNAL_MS. Time in which
  * this loop stood still does not count. */
 struct transport_life {

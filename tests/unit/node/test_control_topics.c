@@ -11,6 +11,8 @@
 
 #include "tests/unit/node/node_fleet.h"
 
+#include "raft/transport/internal.h"
+
 static void topics_are_founded_on_all_replicas_and_deleted(void **state)
 {
     (void)state;
@@ -370,6 +372,36 @@ static void proposals_survive_the_leaders_death(void **state)
                 assert_true(b.ids[i] != b.ids[k]);
             }
         }
+        fleet_close(&cl);
+    }
+}
+
+static void end_way_back(struct env *env, void *data)
+{
+    const struct burst *b = data;
+    struct transport *t = cluster_transport(fleet_metadata_leader(b->node->cluster)->control->cluster);
+    (void)env;
+    link_close(peer_find(t, b->node->id)->out[TRANSPORT_URGENT], "the test ends it", ERR_CLOSED);
+}
+
+/* The link that carries a proposal stays, and the one for its answer ends: a moment before, or a moment after. */
+static void proposals_do_not_wait_for_answers_that_are_lost(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 6; seed++) {
+        struct fleet cl;
+        struct burst b = {0};
+        struct fleet_node *leader;
+        bool before = seed % 2 == 0;
+        fleet_form(&cl, 8400 + seed, 3);
+        leader = fleet_metadata_leader(&cl);
+        b.node = fleet_node(&cl, leader->id % 3 + 1);
+        assert_true(before || sim_node_call(b.node->machine, start_burst, &b));
+        assert_true(sim_node_call(leader->machine, end_way_back, &b));
+        sim_world_run_for(cl.world, 5 * SIM_MS);
+        assert_true(!before || sim_node_call(b.node->machine, start_burst, &b));
+        assert_true(fleet_run_until(&cl, burst_ended, &b, 2000));
+        assert_int_equal(b.ok + (before ? 0 : b.unknown), BURST);
         fleet_close(&cl);
     }
 }
@@ -763,6 +795,7 @@ int main(void)
         cmocka_unit_test(a_node_whose_disk_stands_still_leads_no_partition),
         cmocka_unit_test(a_planned_stop_hands_everything_over_first),
         cmocka_unit_test(proposals_survive_the_leaders_death),
+        cmocka_unit_test(proposals_do_not_wait_for_answers_that_are_lost),
         cmocka_unit_test(a_refusal_of_the_state_machine_reaches_the_proposer),
         cmocka_unit_test(newer_terms_win_and_lost_hints_come_again),
         cmocka_unit_test(a_leader_that_lost_its_majority_is_named_no_more),
