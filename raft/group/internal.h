@@ -517,6 +517,7 @@ void feed_refused(struct group *g, const struct core_message *m);
 void feed_answered(struct group *g, const struct core_message *m);
 bool feed_next(struct group_peer *peer); /* sends one message. False: nothing to send, or it has to wait */
 void feed_stop(struct group_peer *peer);
+void feed_submitted(struct group *g, uint64_t last_before); /* the leader has appended entries */
 void feed_relinked(struct group *g, uint32_t node); /* asks whether what was sent on the old link has arrived */
 void feed_check(struct group *g); /* peers that do not answer, or are not fed any more, must not keep windows shut */
 void message_strip(struct core_message *m); /* removes the entries, so that a heartbeat is left */

@@ -159,14 +159,9 @@ static uint64_t submit_queued(struct group *g)
     return rv == 0 ? core_last(g->core) : 0;
 }
 
-void group_submit(struct group *g)
+/* @index: the last entry that was just submitted, which then serves as the barrier; or 0. */
+static void submit_barrier(struct group *g, uint64_t index)
 {
-    uint64_t index;
-
-    if (g->state != GROUP_OPEN || !group_still_leads(g) || (list_empty(&g->queued) && list_empty(&g->barriers))) {
-        return;
-    }
-    index = submit_queued(g);
     if (core_failed(g->core) || list_empty(&g->barriers) || !list_empty(&g->barriers_pending)) {
         return; /* only one barrier at a time: new waiters share the next one */
     }
@@ -178,4 +173,16 @@ void group_submit(struct group *g)
     }
     g->barrier_index = index;
     list_splice_back(&g->barriers_pending, &g->barriers);
+}
+
+void group_submit(struct group *g)
+{
+    uint64_t last;
+
+    if (g->state != GROUP_OPEN || !group_still_leads(g) || (list_empty(&g->queued) && list_empty(&g->barriers))) {
+        return;
+    }
+    last = core_last(g->core);
+    submit_barrier(g, submit_queued(g));
+    feed_submitted(g, last);
 }

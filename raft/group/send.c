@@ -327,6 +327,21 @@ static void feed(struct group *g, struct group_peer *peer, const struct core_mes
     }
 }
 
+/* libraft takes a follower for unreachable after a lull, a sleep or a stall. It then sends once in a heartbeat interval,
+ * until an entry is acknowledged. So a follower that had everything gets new entries without the core's word. */
+void feed_submitted(struct group *g, uint64_t last_before)
+{
+    for (struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
+        uint64_t match;
+        if (peer->wanted == last_before && is_fed(peer) && core_match(g->core, peer->replica, &match) == 0 &&
+            match == last_before) {
+            peer->wanted = core_last(g->core);
+            while (feed_next(peer)) {
+            }
+        }
+    }
+}
+
 /* ---- what followers answer ---- */
 
 /* Every answer counts, also of a follower that is not being fed: it may never be fed again while it counts as full. */

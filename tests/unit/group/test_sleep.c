@@ -279,6 +279,25 @@ static void a_crowded_host_sends_no_heartbeats_between_batches(void **state)
     }
 }
 
+/* After a lull or a sleep, libraft takes the followers for unreachable, and would send only once in a heartbeat interval. */
+static void a_batch_never_waits_for_a_heartbeat(void **state)
+{
+    struct scene *s = scene_new(120, 1);
+    struct mgroup *mg;
+
+    s->crowd_groups = 1;
+    mg = asleep(s);
+    for (uint64_t pause_ms = 50; pause_ms < 3000; pause_ms += 50) {
+        uint64_t begin;
+
+        sim_world_run_for(s->world, pause_ms * SIM_MS);
+        begin = sim_world_now(s->world);
+        put_batch(s, mg);
+        assert_in_range((sim_world_now(s->world) - begin) / SIM_MS, 0, 50);
+    }
+    scene_free(s);
+}
+
 /* A group of its own, with voters on nodes 1 and 2, and a learner on node 3. */
 #define LEARNED 1
 
@@ -440,6 +459,7 @@ int main(void)
         cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
         cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
+        cmocka_unit_test(a_batch_never_waits_for_a_heartbeat),
         cmocka_unit_test(a_learner_that_starts_again_hears_from_its_leader),
         cmocka_unit_test(a_sleeping_leader_that_is_cut_off_is_not_confirmed),
         cmocka_unit_test(links_that_end_start_no_elections),
