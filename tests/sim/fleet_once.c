@@ -141,6 +141,7 @@ static bool is_settled(struct fleet *c)
 {
     bool outlasts = c->workload.charges->window_ms * SIM_MS > LIMIT_NS;
 
+    start_all(c); /* an orderly stop may end only now */
     charges_follow(c->workload.charges);
     for (unsigned i = 0; i < c->n; i++) {
         const struct partition *p = partition_on(c, i);
