@@ -129,7 +129,7 @@ static void leave(struct control *c)
     }
     if (n > 0) {
         log_event(c->env->logger, LOG_WARN, "leaders_left", "node=%u groups=%u why=%s", c->node, n,
-                  is_cut ? "link_cut" : cluster_node_full(c->cluster, c->node) ? "log_full" : "drained");
+                  is_cut ? "link_cut" : cluster_node_full(c->cluster, c->node) ? "log_full_or_still" : "drained");
     }
 }
 

@@ -63,8 +63,15 @@ static void tell(struct shard *shard)
 
 void log_space_tick(struct shard *shard)
 {
+    uint64_t now_ms = env_now_ms(shard->env);
     uint64_t ms = wal_flush_ms(shard->wal);
-    bool still = ms >= LOG_STILL_MS;
+    bool still;
+
+    if (now_ms - shard->log_ticked_ms >= SHARD_STILL_MS) {
+        shard->log_watched_ms = now_ms; /* this loop stood still, so the write may have ended long ago */
+    }
+    shard->log_ticked_ms = now_ms;
+    still = ms >= LOG_STILL_MS && (shard->log_still || now_ms - shard->log_watched_ms >= LOG_STILL_MS);
     if (still == shard->log_still) {
         return;
     }

@@ -107,6 +107,8 @@ struct shard {
     struct inspected_batches *inspected; /* by group and client */
     enum log_space_state log_space; /* as the last log line said */
     struct list held_for_cleaner;   /* struct partition */
+    uint64_t log_ticked_ms;         /* when log_space_tick() ran last, ... */
+    uint64_t log_watched_ms;        /* ... and since when it has run without a pause */
     bool log_still;                 /* a write does not end */
     bool told_full;                 /* the hub knows that this log is full or stands still */
     struct shard_retention retention;

@@ -258,6 +258,36 @@ static void a_node_whose_disk_stands_still_leads_no_partition(void **state)
     fleet_close(&cl);
 }
 
+static bool is_writing(struct fleet *cl, void *data)
+{
+    const struct fullness *f = data;
+    return wal_flush_ms(shard_wal(shards_at(f->node->control->shards, 0))) > 0;
+}
+
+static bool counts_as_full(struct fleet *cl, void *data)
+{
+    const struct fullness *f = data;
+    return cluster_node_full(f->node->control->cluster, f->node->id);
+}
+
+static void a_pause_during_a_write_is_not_blamed_on_the_disk(void **state)
+{
+    struct fleet cl;
+    struct fullness f = {0};
+    (void)state;
+    fleet_form(&cl, 84, 3);
+    f.node = fleet_node(&cl, fleet_metadata_leader(&cl)->id == 2 ? 3 : 2);
+    sim_node_disk_knobs(f.node->machine)->sync_min_ns = sim_node_disk_knobs(f.node->machine)->sync_max_ns = 500 * SIM_MS;
+    assert_int_equal(fleet_create_topic(&cl, 1, "slow", 1, 3), 0); /* from now on its loop does not sync by itself */
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 1, 3), 0);
+    assert_true(fleet_run_until(&cl, is_writing, &f, 5000));
+    sim_node_pause(f.node->machine);
+    sim_world_run_for(cl.world, 3 * SIM_S);
+    sim_node_resume(f.node->machine);
+    assert_false(fleet_run_until(&cl, counts_as_full, &f, 3000));
+    fleet_close(&cl);
+}
+
 struct hand_over {
     struct fleet_node *node;
     bool done;
@@ -793,6 +823,7 @@ int main(void)
         cmocka_unit_test(leaders_move_away_at_a_death_and_back_after_it),
         cmocka_unit_test(a_node_whose_log_is_full_leads_no_partition),
         cmocka_unit_test(a_node_whose_disk_stands_still_leads_no_partition),
+        cmocka_unit_test(a_pause_during_a_write_is_not_blamed_on_the_disk),
         cmocka_unit_test(a_planned_stop_hands_everything_over_first),
         cmocka_unit_test(proposals_survive_the_leaders_death),
         cmocka_unit_test(proposals_do_not_wait_for_answers_that_are_lost),
