@@ -168,6 +168,8 @@ int native_delete_topic(struct native_session *session, struct native_call *call
 /* ---- list, describe
  * --------------------------------------------------------------------------------------------------------- */
 
+#define READ_TIMEOUT_MS 800 /* libcairn asks another node after 1 s, and would never hear the reason */
+
 static void listed(struct service_topic *topic)
 {
     struct topic_request *r = container_of(topic, struct topic_request, topic);
@@ -215,7 +217,7 @@ int native_list_topics(struct native_session *session, struct native_call *call)
         return ERR_NOMEM;
     }
     r->request.long_answer = m->long_answer;
-    r->topic.timeout_ms = 5000;
+    r->topic.timeout_ms = READ_TIMEOUT_MS;
     r->topic.done = listed;
     service_read_metadata(session->service, &r->request.ctx, &r->topic);
     return 0;
@@ -297,7 +299,7 @@ int native_describe_topic(struct native_session *session, struct native_call *ca
     }
     r->request.long_answer = m->long_answer;
     r->topic.name = m->name;
-    r->topic.timeout_ms = 5000;
+    r->topic.timeout_ms = READ_TIMEOUT_MS;
     r->topic.done = found;
     service_read_metadata(session->service, &r->request.ctx, &r->topic);
     return 0;

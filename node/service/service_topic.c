@@ -366,7 +366,8 @@ void service_delete_topic(struct service *s, const struct service_context *ctx, 
 
 static void read_current(struct cluster_barrier *barrier, int error)
 {
-    service_topic_finish(container_of(barrier, struct service_topic, barrier), error, NULL);
+    service_topic_finish(container_of(barrier, struct service_topic, barrier), error,
+                         "the metadata group does not answer: run \"cairn cluster check\"");
 }
 
 void service_read_metadata(struct service *s, const struct service_context *ctx, struct service_topic *t)

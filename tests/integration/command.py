@@ -338,6 +338,8 @@ def command_no_majority(env):
             return {p["partition"] for p in parse(out, "partition list") if p["topic"] == "orders"}
         cluster.nodes[2].kill()
         wait_until("all are listed, although the metadata has no leader", lambda: leaderless() == set(range(6)), 60)
+        wait_until("describe names the reason", lambda: b"cairn cluster check" in
+                   program.expect(3, ["topic", "describe", "orders"], timeout_s=4)[1], 60)
 
 
 TESTS = {"command": command, "command_no_majority": command_no_majority}
