@@ -15,9 +15,29 @@ static ProtobufCBinaryData topic_bytes(const struct uuid *topic)
     return (ProtobufCBinaryData){.len = sizeof topic->bytes, .data = (uint8_t *)(uintptr_t)topic->bytes};
 }
 
+/* A member that lags behind its group commits only what it holds. Clients go by names, so after a topic was made again,
+ * it may have read a partition that belongs to another member. Returns how many parts were refused. */
+static uint32_t refuse_foreign(const struct live_member *m, struct coordinator_commit *r)
+{
+    const struct managed_member *held = &m->info.managed;
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < r->n_parts && held->epoch != m->group->generation; i++) {
+        struct part part = part_make(&r->parts[i].topic, (int32_t)r->parts[i].partition);
+        if (r->parts[i].error == 0 && part_set_find(held->assigned, &part) == NULL &&
+            part_set_find(held->revoking, &part) == NULL) {
+            r->parts[i].error = consumer_member_is_classic(&m->info) ? ERR_ILLEGAL_GENERATION : ERR_STALE_MEMBER_EPOCH;
+            n++;
+        }
+    }
+    return n;
+}
+
 /* Check who may commit: a member of the current generation, or, if the group has no members, anybody (@simple). The
- * state machine checks this again; here, changes that are not saved yet count too. */
-static int check_commit(struct coordinator *c, struct live_group *g, const struct coordinator_commit *r, bool *simple)
+ * state machine checks this again; here, changes that are not saved yet count too. @n counts the parts that are
+ * left. */
+static int check_commit(struct coordinator *c, struct live_group *g, struct coordinator_commit *r, bool *simple,
+                        uint32_t *n)
 {
     struct live_member *m;
     bool anonymous = r->generation < 0 && r->member[0] == '\0' && r->instance == NULL;
@@ -43,6 +63,7 @@ static int check_commit(struct coordinator *c, struct live_group *g, const struc
         return MUTANT(COMMIT_FROM_STRANGER) ? 0 : rv;
     }
     if (g->managed) {
+        *n -= refuse_foreign(m, r);
         return consumer_member_check_epoch(&m->info, r->generation);
     }
     if ((r->generation != g->generation || m->fresh) && !MUTANT(COMMIT_OF_OLDER_GENERATION)) {
@@ -150,7 +171,7 @@ void coordinator_commit(struct coordinator *c, uint64_t now_ms, struct coordinat
         rv = coordinator_find(c, r->group, &g);
     }
     if (rv == 0) {
-        rv = check_commit(c, g, r, &simple);
+        rv = check_commit(c, g, r, &simple, &n);
     }
     if (rv == 0 && n > 0 && g == NULL && consumer_groups_find(c->fsm, r->group) == NULL) {
         rv = coordinator_check_new(c, r->request.host);

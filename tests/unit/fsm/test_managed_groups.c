@@ -69,6 +69,23 @@ static void a_partition_moves_after_it_was_released(void **state)
     scene_free(s);
 }
 
+static void a_member_that_lags_commits_only_what_it_holds(void **state)
+{
+    struct scene *s = scene_new(2, 4);
+    struct player *p = s->players;
+    struct coordinator_part part = {.topic = topic_uuid(1), .offset = 1};
+
+    start(s, 1);
+    send_commit(&s->w, &s->call, p[0].id, 1, &part); /* as in Kafka, it need not hold the partition ... */
+    world_commit(&s->w);
+    assert_int_equal(part.error, 0);
+    assert_int_equal(scene_beat(s, &p[1]), 0);
+    send_commit(&s->w, &s->call, p[0].id, 1, &part); /* ... until another member may have it */
+    world_commit(&s->w);
+    assert_int_equal(part.error, ERR_STALE_MEMBER_EPOCH);
+    scene_free(s);
+}
+
 static void only_the_epoch_before_is_forgiven(void **state)
 {
     struct scene *s = scene_new(2, 1);
@@ -306,6 +323,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_partition_moves_after_it_was_released),
+        cmocka_unit_test(a_member_that_lags_commits_only_what_it_holds),
         cmocka_unit_test(only_the_epoch_before_is_forgiven),
         cmocka_unit_test(a_member_that_does_not_let_go_is_removed),
         cmocka_unit_test(a_static_member_finds_its_partitions_again),
