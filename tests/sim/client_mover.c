@@ -133,7 +133,7 @@ static void on_paced(void *data, int status, const struct frame *frame)
 static void pace(struct mover *m)
 {
     static char keys[][32] = {"copy.max.bytes.per.second", "copy.unthrottled.bytes", "moves.paused", "moves.concurrency"};
-    static char values[][4][8] = {{"1000000", "1024", "", ""},
+    static char values[][4][8] = {{"9000000", "1024", "", ""},
                                   {"2000", "1024", "", "1"},
                                   {"50000", "8000", "", "2"},
                                   {"20000", "1024", "true", ""},
