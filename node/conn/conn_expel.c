@@ -28,7 +28,10 @@ void conn_expel(struct timer *timer)
 
     list_for_each_safe (pos, &c->open) {
         struct conn *conn = list_entry(pos, struct conn, link);
-        if (conn->expelled != NULL) {
+        if (service_is_changing(c->service, conn->ctx)) {
+            conn->expelled = NULL; /* it is marked again after its answer */
+            conn_expel_soon(c);
+        } else if (conn->expelled != NULL) {
             conn_close(conn, conn->expelled);
         } else if ((conn->expelled = service_expels(c->service, conn->ctx)) != NULL) {
             conn_expel_soon(c);

@@ -117,7 +117,8 @@ void conn_gate_sweep(struct conns *c)
     list_for_each_safe (pos, &c->open) {
         struct conn *conn = list_entry(pos, struct conn, link);
         bool open = conn->stream.state == STREAM_OPEN;
-        if (open && !service_client_stays(c->service, &conn->entry, reason)) {
+        if (open && !service_client_stays(c->service, &conn->entry, reason) &&
+            !service_is_changing(c->service, conn->ctx)) {
             conn_close(conn, reason);
         } else if (list_empty(&conn->newcomer)) {
             continue;

@@ -26,6 +26,7 @@ struct service *service_new(struct env *env, struct control *control, const char
     list_init(&s->producing);
     list_init(&s->late);
     list_init(&s->clients);
+    list_init(&s->changing);
     list_init(&s->creating);
     list_init(&s->electing);
     list_init(&s->initializing);
@@ -80,6 +81,16 @@ void service_abandon(struct service *s)
     env_timer_stop(s->env, &s->sweep);
     service_abandon_groups(s);
     service_abandon_txns(s);
+}
+
+bool service_is_changing(const struct service *s, const struct service_context *ctx)
+{
+    list_for_each (pos, &s->changing) {
+        if (list_entry(pos, struct service_change, link)->who == ctx->who) {
+            return true;
+        }
+    }
+    return false;
 }
 
 uint64_t service_hash_client(const char *address)

@@ -57,6 +57,14 @@ uint64_t service_uptime_ms(const struct service *s);
 /* The deadline of a client that waits for @timeout_ms from now on. */
 uint64_t service_deadline_ms(const struct service *s, uint32_t timeout_ms);
 
+/* A change of users, rules or configs that waits for its answer. It may end the connection that asked for it, but that
+ * connection stays open until the answer has left. */
+struct service_change {
+    const struct service_identity *who;
+    struct list link;
+};
+bool service_is_changing(const struct service *s, const struct service_context *ctx);
+
 /* ---- waiting -------------------------------------------------------------------------------------------------------- */
 
 /* For requests that cannot be answered yet. @done runs once, never inside the call, with 0: @holds has returned true;

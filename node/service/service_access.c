@@ -34,6 +34,7 @@ static void stored(struct cluster_proposal *proposal, int error, const struct me
 {
     struct service_access *a = container_of(proposal, struct service_access, proposal);
 
+    list_remove(&a->changing.link);
     a->removed = error == 0 ? (uint32_t)reply->value : 0;
     finish(a, error, reply != NULL ? reply->text : NULL);
 }
@@ -56,6 +57,7 @@ static void propose(struct service_access *a)
     a->proposal.done = stored;
     a->proposal.everywhere = true;
     a->proposal.timeout_ms = a->barrier.timeout_ms;
+    list_push_back(&a->service->changing, &a->changing.link);
     cluster_propose(a->service->cluster, &command, &a->proposal);
 }
 
@@ -129,6 +131,7 @@ void service_access(struct service *s, const struct service_context *ctx, struct
         return;
     }
     a->proposal.user = ctx->who->principal;
+    a->changing.who = ctx->who;
     a->barrier.done = current;
     a->barrier.timeout_ms = deadline_ms > now_ms ? (uint32_t)(deadline_ms - now_ms) : 1;
     cluster_barrier(s->cluster, &a->barrier);

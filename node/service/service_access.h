@@ -27,6 +27,7 @@ struct service_access {
     struct service *service;
     struct cluster_barrier barrier;
     struct cluster_proposal proposal;
+    struct service_change changing;
 };
 
 /* Errors: ERR_FORBIDDEN, ERR_VERSION the cluster's version is too low, those of access_apply(), cluster_barrier() and

@@ -98,6 +98,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
 static void stored(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     struct service_config *c = container_of(proposal, struct service_config, proposal);
+
+    list_remove(&c->changing.link);
     snprintf(c->text, sizeof c->text, "%s", reply != NULL ? reply->text : "");
     finish(c, error);
 }
@@ -122,6 +124,7 @@ static void propose(struct service_config *c)
     c->proposal.done = stored;
     c->proposal.everywhere = true;
     c->proposal.timeout_ms = c->timeout_ms;
+    list_push_back(&c->service->changing, &c->changing.link);
     cluster_propose(c->service->cluster, &command, &c->proposal);
 }
 
@@ -169,6 +172,7 @@ void service_config(struct service *s, const struct service_context *ctx, struct
     assert(c->n_changes <= SERVICE_CONFIG_CHANGES_MAX);
     c->service = s;
     c->proposal.user = ctx->who->principal;
+    c->changing.who = ctx->who;
     c->ctx = ctx;
     c->barrier.done = current;
     c->barrier.timeout_ms = c->n_changes > 0 ? c->timeout_ms : READ_TIMEOUT_MS;

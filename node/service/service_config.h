@@ -24,6 +24,7 @@ struct service_config {
     const struct service_context *ctx;
     struct cluster_barrier barrier;
     struct cluster_proposal proposal;
+    struct service_change changing;
 };
 
 /* @done runs exactly once. Errors: those of cluster_config_check(), cluster_barrier() and cluster_propose(). */

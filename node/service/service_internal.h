@@ -32,6 +32,7 @@ struct service {
     struct list producing; /* struct service_produce, not answered yet */
     struct list late;      /* struct service_produce, answered as unknown while the shards have not finished */
     struct list electing;  /* struct service_parts */
+    struct list changing;  /* struct service_change */
     struct list waiting;   /* struct service_wait */
     struct list lags;      /* struct service_lag: they wait for the one that runs */
     bool lag_runs;

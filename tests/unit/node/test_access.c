@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/service/service_audit.h"
+#include "node/service/service_view.h"
 #include "tests/unit/node/access_calls.h"
 
 static const Cairn__Native__ListTopicsRequest list = CAIRN__NATIVE__LIST_TOPICS_REQUEST__INIT;
@@ -60,6 +61,31 @@ static void a_connection_keeps_its_user(void **state)
     assert_int_equal(access_login(c, "ann", 1), 0);
     assert_int_equal(access_login(c, "bob", 2), ERR_AUTHENTICATION);
     assert_int_equal(access_call(c, CALL_LIST_TOPICS, &list.base), -1);
+}
+
+/* The change ends the connection that made it, and its answer waits for a node that hangs. */
+static void a_change_is_answered_before_it_closes_its_own_connection(void **state)
+{
+    for (unsigned hangs = 2; hangs <= 3; hangs++) {
+        struct door_conn *c;
+
+        door_defaults(&d);
+        door_open(&d, 3);
+        door_run(&d, 2000);
+        admin = door_connect_admin(&d, 1);
+        assert_int_equal(access_wait(admin, access_send_user(admin, "ann", 1)), 0);
+        set("authentication", "required");
+        c = door_connect(&d, 1);
+        assert_int_equal(access_login(c, "ann", 1), 0);
+        if (service_controller(node_service(d.nodes[0].node), NULL) != hangs) {
+            sim_node_pause(d.nodes[hangs - 1].machine);
+            assert_int_equal(access_wait(c, access_send_user(c, "ann", 2)), 0);
+            door_run(&d, 1000);
+            assert_true(c->ended);
+            sim_node_resume(d.nodes[hangs - 1].machine);
+        }
+        door_close(&d);
+    }
 }
 
 static uint32_t send_plain(struct door_conn *c, const char password[3])
@@ -140,6 +166,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_session_lasts_as_long_as_it_is_renewed, "10.0.0.7"),
         TEST(a_connection_keeps_its_user, "10.0.0.7"),
+        cmocka_unit_test(a_change_is_answered_before_it_closes_its_own_connection),
         TEST(plain_needs_tls_on_a_network, "10.0.0.7"),
         TEST(guesses_are_limited_and_hold_up_no_known_password, "127.0.0.1"),
         TEST(a_flood_of_refusals_makes_few_records, "10.0.0.7"),
