@@ -214,9 +214,10 @@ struct group {
     uint32_t generation;
 
     bool preferred;     /* one-tick first election timeout */
+    uint8_t founding_tries; /* left, see stand_as_founder() */
     bool wakeful;       /* it never sleeps */
     bool asleep;        /* sleep.c: the core is not ticked */
-    bool sleepy;        /* this leader has told the others to sleep */
+    bool sleepy;        /* this leader has told the others to sleep, or this follower was told so */
     uint64_t worked_ms; /* when it last had work */
     uint8_t asks;       /* without an answer of its leader */
     bool in_turn;       /* callbacks are running: the group must not be closed */
@@ -365,15 +366,18 @@ void stand_after_vote(struct group *g, const struct core_message *m);          /
 /* The node of the leader has died or is silent. If this is not sure, the group only votes for others. */
 void stand_leader_gone(struct group *g, uint64_t leader, bool is_sure);
 void stand_leader_resigned(struct group *g, const struct word *word);
+void stand_as_founder(struct group *g);    /* after a tick */
 void stand_node_returned(struct group *g); /* this candidate's requests to it may be lost */
 void stand_refused(struct group *g); /* a voter has said that its leader lives */
 
 /* sleep.c */
 bool host_is_crowded(const struct group_host *host);
 void lull_written(struct group *g, const struct core_write *write);
-bool lull_lasts(struct group *g); /* its timer has fired. True: the core needs no tick before g->lull_ms */
+bool lull_lasts(struct group *g); /* True: the core needs no tick before g->lull_ms */
 void lull_end(struct group *g);   /* also ends a candidate's back-off. Call group_after() afterwards */
 void group_wake(struct group *g);                               /* it has work */
+void group_stir(struct group *g);                               /* the same, but a lull goes on */
+void sleep_turn(struct group *g);                               /* a follower answers its leader's word */
 void sleep_try(struct group *g);                                /* after a leader's tick */
 void sleep_asked(struct group *g, const struct word *word);     /* the leader says that there is no work */
 void sleep_answered(struct group *g, const struct word *word); /* a follower sleeps */
@@ -519,6 +523,7 @@ bool feed_next(struct group_peer *peer); /* sends one message. False: nothing to
 void feed_stop(struct group_peer *peer);
 void feed_submitted(struct group *g, uint64_t last_before); /* the leader has appended entries */
 void feed_relinked(struct group *g, uint32_t node); /* asks whether what was sent on the old link has arrived */
+bool feed_is_complete(const struct group_peer *peer); /* it gets all entries without another word of the core */
 void feed_check(struct group *g); /* peers that do not answer, or are not fed any more, must not keep windows shut */
 void message_strip(struct core_message *m); /* removes the entries, so that a heartbeat is left */
 

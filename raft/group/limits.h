@@ -9,8 +9,11 @@
 #define ASKS_MAX 5                  /* a leader that answers none of these does not work, although its node lives */
 #define SLEEP_AFTER_MS 2000         /* a group without work for this long sleeps */
 #define CROWD_GROUPS 500            /* a host with so many groups is crowded */
-#define LULL_MS 1000                /* there, a leader sends no heartbeat for so long after a batch, ... */
-#define LULL_FOLLOWER_MS 1500       /* ... and a follower misses none */
+#define LULL_MS 4000                /* there, a leader sends no heartbeat for so long after a batch, ... */
+#define LULL_UNANSWERED_MS 500      /* ... or for so long if a follower has not acknowledged it, ... */
+#define LULL_FOLLOWER_MS 6000       /* ... and a follower misses none */
+#define FOUNDING_RETRY_MS 300       /* the preferred replica of a new group asks for votes again after this time, ... */
+#define FOUNDING_TRIES 16           /* ... so often */
 #define STAND_PUT_OFF_MAX 6         /* times that a follower waits another STAND_GAP_MS, while elections are queued */
 #define REFUSED_FIRST_MS 1000       /* a candidate that was refused for a living leader waits so long, ... */
 #define REFUSED_MAX_MS 30000        /* ... and twice as long each time, up to this */

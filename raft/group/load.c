@@ -124,6 +124,7 @@ static int open_core(struct group *g)
     start.runs = runs;
     start.changes = load->entries;
     start.n_changes = n_changes;
+    g->founding_tries = g->preferred ? FOUNDING_TRIES : 0;
     g->preferred = false; /* only when the group is founded */
     g->state = GROUP_OPEN;
     g->state_changed = true;

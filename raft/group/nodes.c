@@ -84,12 +84,13 @@ static bool has_member_on(const struct group *g, uint32_t node)
 
 static void follow_change(struct group *g, const struct change *change)
 {
+    bool is_quiet = g->asleep || g->batch_ms != 0;
     const struct core_member *leader;
 
     if (g->state != GROUP_OPEN || g->fail_err != 0 || core_failed(g->core)) {
         return;
     }
-    if (g->back_off_ms != 0 || (g->leading && g->batch_ms != 0 && !nodes_majority_lives(g))) {
+    if (g->back_off_ms != 0) {
         lull_end(g);
         group_after(g);
     }
@@ -97,7 +98,7 @@ static void follow_change(struct group *g, const struct change *change)
         if (change->relinked) {
             feed_relinked(g, change->node);
         }
-        if (g->asleep && has_member_on(g, change->node) &&
+        if (is_quiet && has_member_on(g, change->node) &&
             ((nodes_lives(g->host, change->node) && !MUTANT(RETURN_WAKES_NOBODY)) || !nodes_majority_lives(g))) {
             stand_soon(g);
         }
@@ -113,7 +114,7 @@ static void follow_change(struct group *g, const struct change *change)
     }
     if (change->gone) {
         stand_leader_gone(g, leader->id, true);
-    } else if (g->asleep) {
+    } else if (is_quiet) {
         stand_soon(g); /* it may have said something that was lost */
     }
 }

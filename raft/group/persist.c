@@ -96,7 +96,7 @@ void group_persist(struct core *core, const struct core_write *cw)
     if (g->state != GROUP_OPEN) {
         return; /* an earlier write could not be queued, so no later one may be */
     }
-    group_wake(g);
+    group_stir(g);
     lull_written(g, cw);
     w = write_new(g->host, g, (uint32_t)cw->n);
     if (w == NULL) {

@@ -36,6 +36,11 @@ static bool is_silent(const struct group_peer *peer)
     return peer->asked_ms != 0 && peer->group->host->now_ms - peer->asked_ms >= SILENT_MS;
 }
 
+bool feed_is_complete(const struct group_peer *peer)
+{
+    return is_fed(peer) && !peer->again && peer->wanted == core_last(peer->group->core);
+}
+
 /* Begin again after entry @index. */
 static void feed_from(struct group_peer *peer, uint64_t index)
 {
@@ -306,6 +311,12 @@ static void feed(struct group *g, struct group_peer *peer, const struct core_mes
     uint64_t now_ms = g->host->now_ms;
     uint64_t heartbeat_ms = g->host->params.heartbeat_ms != 0 ? g->host->params.heartbeat_ms : CORE_HEARTBEAT_MS;
 
+    if (a->n == 0 && now_ms < g->lull_ms) {
+        return; /* libraft answers a late acknowledgement with a heartbeat */
+    }
+    if (a->n > 0 && !peer->again && peer->acked == peer->wanted) {
+        peer->progress_ms = now_ms; /* nothing was due, so nothing is late */
+    }
     if (a->n > 0) {
         if (peer->term != m->term || a->prev_index < peer->acked || a->prev_index > peer->wanted) {
             feed_from(peer, a->prev_index);

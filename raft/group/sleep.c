@@ -5,7 +5,8 @@
  * (nodes.c).
  *
  * If thousands of groups get a batch now and then, none sleeps, and their heartbeats cost more than their batches. So
- * on a crowded host a lull follows each batch: the cores are not ticked, though nobody has agreed on it. */
+ * on a crowded host a lull follows each batch: the cores are not ticked, though nobody has agreed on it. Whatever wakes
+ * a sleeper also ends a lull, except the commit that is expected in it. */
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
 
@@ -22,7 +23,7 @@ static bool is_idle(const struct group *g)
            ((core_commit(g->core) == last && g->applied == last) || MUTANT(SLEEP_WITHOUT_COMMIT_INDEX));
 }
 
-static bool member_has_all(const struct group *g, const struct core_member *m)
+static bool member_has_all(struct group *g, const struct core_member *m)
 {
     uint64_t match;
 
@@ -30,9 +31,17 @@ static bool member_has_all(const struct group *g, const struct core_member *m)
            core_catch_up_status(g->core, m->id) != CORE_CATCH_UP_RUNNING;
 }
 
-/* Whether all members on living nodes have everything, and are most of the voters. A leader that refuses records for
- * their full logs needs its heartbeats: only the answers tell it that there is room again. */
-static bool members_may_sleep(const struct group *g)
+/* Whatever it lacks is on its way, or waits only for the window. */
+static bool member_gets_all(struct group *g, const struct core_member *m)
+{
+    const struct group_peer *peer = group_peer(g, m->id);
+
+    return peer != NULL && feed_is_complete(peer);
+}
+
+/* Whether all members on living nodes are @content, and are most of the voters. A leader that refuses records for their
+ * full logs needs its heartbeats: only the answers tell it that there is room again. */
+static bool members_need_no_heartbeat(struct group *g, bool (*content)(struct group *g, const struct core_member *m))
 {
     const struct core_config *config = core_config(g->core);
 
@@ -42,19 +51,19 @@ static bool members_may_sleep(const struct group *g)
         if (m->id == g->replica || life == NULL || life->silent) {
             continue;
         }
-        if (!life->lives || !member_has_all(g, m)) {
+        if (!life->lives || !content(g, m)) {
             return false;
         }
     }
     return nodes_majority_lives(g) && group_full_voter(g) == 0;
 }
 
-static bool may_sleep(const struct group *g)
+static bool may_sleep(struct group *g)
 {
     return g->host->by_nodes && !g->wakeful && group_still_leads(g) && g->ready &&
-           g->host->now_ms - g->worked_ms >= (g->batch_ms != 0 ? LULL_MS : SLEEP_AFTER_MS) &&
+           g->host->now_ms - g->worked_ms >= SLEEP_AFTER_MS &&
            core_transferee(g->core) == 0 && g->host->now_ms >= g->snapshots.held_ms && is_idle(g) &&
-           members_may_sleep(g);
+           members_need_no_heartbeat(g, member_has_all);
 }
 
 /* The leader sleeps when everybody on a living node does. */
@@ -95,7 +104,21 @@ void sleep_asked(struct group *g, const struct word *word)
     const struct core_member *leader = nodes_living_leader(g);
 
     if (leader != NULL && leader->id == word->from && core_term(g->core) == word->term &&
-        core_last(g->core) == word->last && is_idle(g)) {
+        core_last(g->core) == word->last) {
+        g->sleepy = true;
+        group_dirty(g); /* the heartbeat before this word may have brought entries to apply */
+    }
+}
+
+void sleep_turn(struct group *g)
+{
+    const struct core_member *leader = g->sleepy ? nodes_living_leader(g) : NULL;
+
+    if (leader == NULL) {
+        return;
+    }
+    g->sleepy = false;
+    if (is_idle(g)) {
         g->asleep = true;
         word_say(g, WORD_ASLEEP, leader);
     }
@@ -130,24 +153,33 @@ void lull_written(struct group *g, const struct core_write *write)
     lull_end(g);
     if (write->n > 0 && write->entries[write->n - 1]->kind == ENTRY_BATCH && host_is_crowded(g->host)) {
         g->batch_ms = g->host->now_ms;
-        g->lull_ms = g->batch_ms + CORE_HEARTBEAT_MS; /* then lull_lasts() decides */
     }
+}
+
+/* When a leader's lull ends, as things stand. Late answers are no reason for heartbeats: on a busy machine these would
+ * make the answers later still. */
+static uint64_t leader_lull_end_ms(struct group *g)
+{
+    if (!group_still_leads(g) || core_transferee(g->core) != 0) {
+        return 0;
+    }
+    if (members_need_no_heartbeat(g, member_has_all)) {
+        return g->batch_ms + LULL_MS;
+    }
+    return members_need_no_heartbeat(g, member_gets_all) ? g->batch_ms + LULL_UNANSWERED_MS : 0;
 }
 
 bool lull_lasts(struct group *g)
 {
-    uint64_t end_ms = g->batch_ms + (g->leading ? LULL_MS : LULL_FOLLOWER_MS);
-
-    if (g->batch_ms != 0) {
-        bool is_calm =
-            g->host->now_ms < end_ms && (group_still_leads(g) ? core_transferee(g->core) == 0 && members_may_sleep(g)
-                                                              : nodes_living_leader(g) != NULL);
-        g->lull_ms = is_calm ? end_ms : 0;
+    if (g->batch_ms != 0 && g->leading) {
+        g->lull_ms = leader_lull_end_ms(g);
+    } else if (g->batch_ms != 0) {
+        g->lull_ms = nodes_living_leader(g) != NULL ? g->batch_ms + LULL_FOLLOWER_MS : 0;
     }
     return g->host->now_ms < g->lull_ms;
 }
 
-void group_wake(struct group *g)
+void group_stir(struct group *g)
 {
     host_now(g->host);
     g->worked_ms = g->host->now_ms;
@@ -162,6 +194,15 @@ void group_wake(struct group *g)
         g->asleep = false;
         g->asks = 0;
         core_wait_again(g->core);
+        group_dirty(g); /* group_after() starts the timer again */
+    }
+}
+
+void group_wake(struct group *g)
+{
+    group_stir(g);
+    if (g->batch_ms != 0) {
+        lull_end(g);
         group_dirty(g); /* group_after() starts the timer again */
     }
 }

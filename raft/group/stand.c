@@ -212,6 +212,16 @@ static void break_tie(struct group *g, const struct core_message *m)
     }
 }
 
+/* The other founders drop requests until they have opened their replicas. If this one waited for a whole timeout, one
+ * of them would often win, and would have to hand over later. */
+void stand_as_founder(struct group *g)
+{
+    if (g->founding_tries > 0 && core_role(g->core) == CORE_CANDIDATE && core_term(g->core) == 1) {
+        g->founding_tries--;
+        core_retry_within(g->core, FOUNDING_RETRY_MS);
+    }
+}
+
 void stand_node_returned(struct group *g)
 {
     core_retry_within(g->core, (rank(g, 0) + 1) * STAND_GAP_MS);

@@ -13,7 +13,7 @@
 static void on_commit(struct core *core, uint64_t index)
 {
     (void)index;
-    group_wake(core_data(core));
+    group_stir(core_data(core));
     group_dirty(core_data(core));
 }
 
@@ -53,6 +53,9 @@ void group_after(struct group *g)
     if (g->state == GROUP_OPEN) {
         if (!g->asleep) {
             uint64_t due_ms = core_timeout_ms(g->core);
+            if (g->batch_ms == g->host->now_ms && g->lull_ms == 0) {
+                (void)lull_lasts(g); /* it begins. Thousands of groups should not be looked at again soon */
+            }
             wheel_file(g, due_ms > g->lull_ms ? due_ms : g->lull_ms);
         } else if (g->snapshots.changed) {
             wheel_file(g, g->host->now_ms + CORE_HEARTBEAT_MS); /* group_timer() tries again to cut the log */
@@ -83,6 +86,7 @@ void group_timer(struct group *g)
         assert(rv == 0 || rv == ERR_SHUTDOWN);
         (void)rv;
         if (!core_failed(g->core)) {
+            stand_as_founder(g);
             sleep_try(g);
         }
     }
@@ -283,6 +287,7 @@ void group_turn(struct group *g, uint32_t *budget)
     install_check(g);
     snapshots_turn(g);
     group_submit(g);
+    sleep_turn(g);
     group_after(g);
 out:
     g->in_turn = false;

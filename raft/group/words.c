@@ -138,7 +138,6 @@ static void answer(struct group_host *host, struct group *g, uint32_t node, uint
     if (works && g->replica == ask->to && core_role(g->core) == CORE_LEADER) {
         /* Whoever is no member any more gets no heartbeats. */
         if (core_config_find(core_config(g->core), ask->from) != NULL) {
-            lull_end(g);
             group_wake(g);
             group_after(g);
         }

@@ -266,10 +266,14 @@ static void a_crowded_host_sends_no_heartbeats_between_batches(void **state)
         mg = asleep(s);
         node = mg->member->node;
         for (unsigned k = 0; k < 5; k++) {
+            uint64_t before = scene_stats(s, node).messages_out;
             put_batch(s, mg);
-            assert_int_equal(messages_in_time(s, node, 900 * SIM_MS), 0);
+            sim_world_run_for(s->world, 3500 * SIM_MS);
+            assert_int_equal(scene_stats(s, node).messages_out - before, 2); /* the batch, for each follower */
         }
-        wait_asleep(s); /* so the followers have applied everything */
+        /* Each follower gets one heartbeat, with the commit, and is told once to sleep. */
+        assert_int_equal(messages_in_time(s, node, SETTLE), 4);
+        assert_true(all_sleep(s));
         put_batch(s, mg);
         begin = sim_world_now(s->world);
         sim_node_kill(s->machines[node], i % 2 == 0 ? SIM_END_KILL : SIM_END_POWER);
@@ -277,6 +281,47 @@ static void a_crowded_host_sends_no_heartbeats_between_batches(void **state)
         assert_true(sim_world_now(s->world) - begin < 1500 * SIM_MS);
         scene_free(s);
     }
+}
+
+/* On a busy machine, heartbeats would make the answers later still. */
+static void late_answers_bring_no_heartbeats_on_a_crowded_host(void **state)
+{
+    struct scene *s = scene_new(121, 1);
+    struct mgroup *mg;
+    uint64_t before;
+
+    s->crowd_groups = 1;
+    mg = asleep(s);
+    before = scene_stats(s, mg->member->node).messages_out;
+    for (uint32_t i = 1; i <= SCENE_NODES; i++) {
+        sim_node_stall_disk(s->machines[i], sim_world_now(s->world) + 350 * SIM_MS);
+    }
+    put_batch(s, mg);
+    assert_int_equal(scene_stats(s, mg->member->node).messages_out - before, 2);
+    scene_free(s);
+}
+
+static void a_follower_that_returns_in_a_lull_does_not_wait_for_its_end(void **state)
+{
+    struct scene *s = scene_new(122, 1);
+    struct scene_act a = {0};
+    struct group_info info;
+    struct mgroup *mg;
+    uint32_t away;
+
+    s->crowd_groups = 1;
+    mg = asleep(s);
+    away = mg->member->node % SCENE_NODES + 1;
+    sim_node_kill(s->machines[away], SIM_END_POWER);
+    sim_world_run_for(s->world, 2 * SIM_S);
+    put_batch(s, mg);
+    sim_world_run_for(s->world, 600 * SIM_MS);
+    group_info(mg->g, &info);
+    scene_start(s, away);
+    a.mg = &s->members[away].groups[0];
+    a.value = info.applied;
+    assert_true(sim_world_run_until_true(s->world, scene_has_everything, &a, 2 * SIM_S));
+    scene_free(s);
 }
 
 /* After a lull or a sleep, libraft takes the followers for unreachable, and would send only once in a heartbeat interval. */
@@ -287,7 +332,7 @@ static void a_batch_never_waits_for_a_heartbeat(void **state)
 
     s->crowd_groups = 1;
     mg = asleep(s);
-    for (uint64_t pause_ms = 50; pause_ms < 3000; pause_ms += 50) {
+    for (uint64_t pause_ms = 50; pause_ms < 7000; pause_ms += 50) {
         uint64_t begin;
 
         sim_world_run_for(s->world, pause_ms * SIM_MS);
@@ -365,6 +410,22 @@ static void a_learner_that_starts_again_hears_from_its_leader(void **state)
     open_learned(s, 3);
     assert_true(sim_world_run_until_true(s->world, learner_sleeps, s, SETTLE));
     scene_free(s);
+}
+
+/* With thousands of new partitions, the nodes open their replicas at different times. */
+static void the_preferred_founder_wins_although_the_other_opens_later(void **state)
+{
+    for (unsigned i = 0; i < 20; i++) {
+        struct scene *s = scene_new(150 + i, 1);
+
+        (void)asleep(s);
+        open_learned(s, 1);
+        sim_world_run_for(s->world, (200 + 100 * i) * SIM_MS);
+        open_learned(s, 2);
+        assert_true(sim_world_run_until_true(s->world, learned_is_led, s, 500 * SIM_MS));
+        assert_true(s->members[1].groups[LEARNED].ready);
+        scene_free(s);
+    }
 }
 
 static void act_confirmed(struct env *env, void *data)
@@ -459,6 +520,9 @@ int main(void)
         cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
         cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
+        cmocka_unit_test(late_answers_bring_no_heartbeats_on_a_crowded_host),
+        cmocka_unit_test(a_follower_that_returns_in_a_lull_does_not_wait_for_its_end),
+        cmocka_unit_test(the_preferred_founder_wins_although_the_other_opens_later),
         cmocka_unit_test(a_batch_never_waits_for_a_heartbeat),
         cmocka_unit_test(a_learner_that_starts_again_hears_from_its_leader),
         cmocka_unit_test(a_sleeping_leader_that_is_cut_off_is_not_confirmed),
