@@ -124,7 +124,8 @@ void window_take(struct group_peer *peer, uint64_t bytes)
 
     peer->way_bytes += bytes;
     w->bytes += bytes;
-    if (w->mark_left == 0) {
+    /* The mark covers all that leaves together. One small message would never let the window grow. */
+    if (w->mark_left == 0 || w->mark_ms == w->host->now_ms) {
         w->mark_ms = w->host->now_ms;
         w->mark_bytes = w->mark_left = w->bytes;
     }

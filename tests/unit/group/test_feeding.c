@@ -302,11 +302,53 @@ static void late_refusals_stop_nobody(void **state)
     scene_free(s);
 }
 
+#define BURST_GROUPS 100
+
+static void propose_in_all_groups(struct env *env, void *data)
+{
+    for (struct scene_act *a = data; a < (struct scene_act *)data + BURST_GROUPS; a++) {
+        if (a->mg != NULL) {
+            scene_propose(env, a);
+        }
+    }
+}
+
+/* Small messages of many groups leave together, and are acknowledged together. The link is wide, but long. */
+static void the_window_grows_with_small_messages(void **state)
+{
+    struct scene *s = scene_new(31, BURST_GROUPS);
+    uint32_t node = scene_leader(s, 0)->member->node;
+    struct scene_act acts[BURST_GROUPS];
+    uint64_t took_ms = 0;
+
+    for (uint32_t to = 1; to <= SCENE_NODES; to++) {
+        if (to != node) {
+            sim_net_slow(s->world, s->machines[node], s->machines[to], 40 * SIM_MS);
+        }
+    }
+    for (unsigned round = 0; round < 4; round++) {
+        uint64_t began = sim_world_now(s->world);
+        for (unsigned i = 0; i < BURST_GROUPS; i++) {
+            struct mgroup *mg = &s->members[node].groups[i];
+            acts[i] = (struct scene_act){.mg = mg->ready ? mg : NULL, .value = 1, .size = 4000, .ended = !mg->ready};
+        }
+        assert_true(sim_node_call(s->machines[node], propose_in_all_groups, acts));
+        for (unsigned i = 0; i < BURST_GROUPS; i++) {
+            wait_committed(s, &acts[i], SCENE_LIMIT);
+        }
+        took_ms = (sim_world_now(s->world) - began) / SIM_MS;
+        sim_world_run_for(s->world, 100 * SIM_MS);
+    }
+    assert_in_range(took_ms, 40, 79); /* one round trip */
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_slow_link_carries_each_entry_once),
         cmocka_unit_test(groups_share_a_slow_link),
+        cmocka_unit_test(the_window_grows_with_small_messages),
         cmocka_unit_test(after_a_link_broke_only_lost_entries_are_sent_again),
         cmocka_unit_test(a_replica_that_is_gone_is_asked_and_not_fed),
         cmocka_unit_test(a_replica_that_is_gone_does_not_hold_up_others),
