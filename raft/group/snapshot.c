@@ -139,11 +139,38 @@ static bool due(const struct group *g)
            since >= newest(s).bytes * percent / 100;
 }
 
+static bool may_take(const struct group *g)
+{
+    const _Atomic bool *allowed = g->host->params.snapshots_allowed;
+
+    return g->ops->encode != NULL && (allowed == NULL || atomic_load_explicit(allowed, memory_order_relaxed));
+}
+
+/* Lets groups take snapshots that have applied @least bytes since their last one, until these cover @bytes. Returns how
+ * many bytes are left. */
+static uint64_t catch_up(struct group_host *host, uint64_t least, uint64_t bytes)
+{
+    for (struct list *node = host->groups.next; node != &host->groups && bytes > 0; node = node->next) {
+        struct group *g = list_entry(node, struct group, link);
+        uint64_t since = bytes_since(&g->snapshots);
+        if (since < least || g->snapshots.behind || g->state != GROUP_OPEN) {
+            continue;
+        }
+        g->snapshots.behind = true;
+        if (due(g) && may_take(g)) {
+            bytes -= since < bytes ? since : bytes;
+        }
+        group_dirty(g);
+    }
+    return bytes;
+}
+
 /* Thousands of groups that have each applied a little since their last snapshots would make a start long. Then those
- * with the most take snapshots. */
+ * with the most take snapshots. No more of them than needed: all at once would stall the loop. */
 void snapshots_sweep(struct group_host *host)
 {
     uint64_t limit = (uint64_t)host_least_bytes(host) * SNAPSHOT_TAIL;
+    uint64_t goal = limit / 4 * 3; /* more is applied until the next sweep */
     uint64_t total = 0;
     uint64_t n = 0;
 
@@ -156,15 +183,8 @@ void snapshots_sweep(struct group_host *host)
         total += since;
         n += since > 0;
     }
-    if (total <= limit) {
-        return;
-    }
-    list_for_each (node, &host->groups) {
-        struct group *g = list_entry(node, struct group, link);
-        if (bytes_since(&g->snapshots) >= total / n / 2) {
-            g->snapshots.behind = true;
-            group_dirty(g);
-        }
+    if (total > goal) {
+        (void)catch_up(host, total / n / 2, catch_up(host, total / n * 3 / 2, total - goal));
     }
 }
 
@@ -205,13 +225,6 @@ static bool follows_extract(const struct group *g)
 
     return s->asked && g->applied >= g->extracts.now.index && core_first(g->core) <= g->extracts.now.index &&
            newest(s).index < g->applied;
-}
-
-static bool may_take(const struct group *g)
-{
-    const _Atomic bool *allowed = g->host->params.snapshots_allowed;
-
-    return g->ops->encode != NULL && (allowed == NULL || atomic_load_explicit(allowed, memory_order_relaxed));
 }
 
 static void head_written(struct wal_write *write)

@@ -156,7 +156,10 @@ static void many_groups_together_take_snapshots(void **state)
     uint64_t applied;
 
     for (unsigned i = 0; i < GROUPS * EACH; i++) {
-        scene_put(s, scene_leader_of(s, i % GROUPS), 1 + i, 3000);
+        struct mgroup *mg = scene_leader_of(s, i % GROUPS);
+        uint64_t before = scene_stats(s, 1).snapshots;
+        scene_put(s, mg, 1 + i, 3000);
+        assert_in_range(scene_stats(s, 1).snapshots - before, 0, GROUPS / 4); /* all at once would stall the loop */
     }
     sim_world_run_for(s->world, SIM_S);
     for (uint32_t i = 1; i <= SCENE_NODES; i++) {
