@@ -433,12 +433,12 @@ uint64_t accum_drain(struct accum *a, uint64_t now_ns, struct list *out)
     return wake_ns;
 }
 
-void accum_unstick(struct accum *a)
+void accum_unstick(struct accum *a, unsigned under_way)
 {
     struct accum_topic *t;
     struct accum_topic *next;
 
-    a->under_way = 0;
+    a->under_way = under_way;
     HASH_ITER (hh, a->topics, t, next) {
         bool full = t->partition_count > 1 && t->partitions[t->sticky]->room == 0;
         uint32_t begin = (uint32_t)rng_below(&a->rng, t->partition_count);

@@ -161,8 +161,8 @@ bool accum_flushed(const struct accum *a, uint64_t number);
 /* Move the batches that the sender has room for to @out. Returns when to look again. */
 uint64_t accum_drain(struct accum *a, uint64_t now_ns, struct list *out);
 /* Called from time to time: records without a key get another partition if theirs accepts none, for example while it
- * has no leader. And batches that are under way hold back no others any more. */
-void accum_unstick(struct accum *a);
+ * has no leader. And of the batches that were sent, only @under_way hold back others from now on. */
+void accum_unstick(struct accum *a, unsigned under_way);
 /* End the batches that have waited longer than the delivery timeout and were not given to the sender. They go to
  * a->expired. */
 void accum_expire(struct accum *a, uint64_t now_ns);

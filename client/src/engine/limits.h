@@ -38,7 +38,7 @@
 
 /* batches of one partition; partitions remember this many to recognise duplicates */
 #define PRODUCER_IN_FLIGHT_MAX 5
-/* batches of all partitions that are under way; those of earlier ticks do not count, because their node may hang */
+/* batches of all partitions that are under way; not those whose node was silent for a tick, because it may hang */
 #define PRODUCER_WINDOW_BATCHES 1024
 #define PRODUCER_ARENA_MIN_BYTES (1u << 10)    /* first memory of a batch */
 #define PRODUCER_ARENA_GUESS_BYTES (32u << 10) /* after a larger batch, the next one gets as much memory at once */

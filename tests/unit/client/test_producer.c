@@ -824,7 +824,9 @@ static void batches_grow_while_many_are_under_way(void **state)
     assert_int_equal(drain(&a), 0);
     accum_give_room(&a, a.topic_last->partitions[0], 1);
     assert_int_equal(drain(&a), 2);
-    accum_unstick(&a); /* a node that does not answer holds back the others only until the next tick */
+    accum_unstick(&a, PRODUCER_WINDOW_BATCHES); /* busy nodes must not get more with every tick */
+    assert_int_equal(drain(&a), 0);
+    accum_unstick(&a, 0); /* a node that does not answer holds back the others only until the next tick */
     assert_int_equal(drain(&a), 1);
     accum_close(&a);
 }
