@@ -83,6 +83,14 @@ void service_abandon(struct service *s)
     service_abandon_txns(s);
 }
 
+void service_propose_change(struct service *s, struct service_change *change, Cairn__Command__MetadataCommand *command,
+                            struct cluster_proposal *proposal)
+{
+    proposal->everywhere = true;
+    list_push_back(&s->changing, &change->link);
+    cluster_propose(s->cluster, command, proposal);
+}
+
 bool service_is_changing(const struct service *s, const struct service_context *ctx)
 {
     list_for_each (pos, &s->changing) {

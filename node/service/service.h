@@ -63,6 +63,9 @@ struct service_change {
     const struct service_identity *who;
     struct list link;
 };
+/* Proposes @command, and answers only when all living nodes have applied it. Remove change->link then. */
+void service_propose_change(struct service *s, struct service_change *change, Cairn__Command__MetadataCommand *command,
+                            struct cluster_proposal *proposal);
 bool service_is_changing(const struct service *s, const struct service_context *ctx);
 
 /* ---- waiting -------------------------------------------------------------------------------------------------------- */

@@ -55,10 +55,8 @@ static void propose(struct service_access *a)
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
     command.change_access = &change;
     a->proposal.done = stored;
-    a->proposal.everywhere = true;
     a->proposal.timeout_ms = a->barrier.timeout_ms;
-    list_push_back(&a->service->changing, &a->changing.link);
-    cluster_propose(a->service->cluster, &command, &a->proposal);
+    service_propose_change(a->service, &a->changing, &command, &a->proposal);
 }
 
 static bool is_empty(const AccessItems *items)

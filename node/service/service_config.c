@@ -122,10 +122,8 @@ static void propose(struct service_config *c)
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &body;
     c->proposal.done = stored;
-    c->proposal.everywhere = true;
     c->proposal.timeout_ms = c->timeout_ms;
-    list_push_back(&c->service->changing, &c->changing.link);
-    cluster_propose(c->service->cluster, &command, &c->proposal);
+    service_propose_change(c->service, &c->changing, &command, &c->proposal);
 }
 
 static void checked(struct service_config *c, int error)

@@ -9,9 +9,14 @@ static void files_changed(void *data)
     replica_mark_dirty(data);
 }
 
-static void pause_ended(struct timer *timer)
+static void write_pause_ended(struct timer *timer)
 {
     replica_mark_dirty(&container_of(timer, struct once, write_pause)->partition->replica);
+}
+
+static void load_pause_ended(struct timer *timer)
+{
+    replica_mark_dirty(&container_of(timer, struct once, load_pause)->partition->replica);
 }
 
 /* A leader has applied all that was committed. It has later files only if an operator has let it go on after a loss.
@@ -43,7 +48,8 @@ static int open_once(struct partition *p)
     }
     list_init(&o->batches);
     list_init(&o->jobs);
-    timer_init(&o->write_pause, pause_ended);
+    timer_init(&o->write_pause, write_pause_ended);
+    timer_init(&o->load_pause, load_pause_ended);
     o->partition = p;
     p->once = o;
     if (p->replica.ready) {
@@ -70,6 +76,7 @@ void once_free(struct partition *p)
         land(p->once, INT64_MAX);
         once_jobs_free(p->once);
         env_timer_stop(p->replica.shard->env, &p->once->write_pause);
+        env_timer_stop(p->replica.shard->env, &p->once->load_pause);
         free(p->once);
     }
 }

@@ -30,7 +30,7 @@ struct once {
     struct partition *partition;
     struct timer write_pause; /* runs after a job has failed */
     bool loading; /* a summary is being read */
-    uint64_t load_again_ms;
+    struct timer load_pause;  /* runs after a file could not be loaded */
 };
 
 /* A batch from its first judgement to its answer. */

@@ -33,7 +33,7 @@ static void loaded(void *data, const struct sealed_read *read, struct entry *con
         status = take_parts(sealed_find(p->replica.group, read->serial), parts, read->n);
     }
     if (status != 0 && status != ERR_NOT_FOUND) {
-        p->once->load_again_ms = env_now_ms(p->replica.shard->env) + ONCE_RETRY_MS;
+        env_timer_start(p->replica.shard->env, &p->once->load_pause, ONCE_RETRY_MS);
     }
     p->once->loading = false;
     replica_mark_dirty(&p->replica);
@@ -56,7 +56,7 @@ void once_load(struct partition *p)
 {
     const struct sealed_file *f = p->once->loading ? NULL : find_unloaded(p);
 
-    if (f != NULL && env_now_ms(p->replica.shard->env) >= p->once->load_again_ms) {
+    if (f != NULL && !timer_active(&p->once->load_pause)) {
         struct sealed_read read = {.serial = f->serial,
                                    .part = f->note == NULL ? f->parts - 1 : once_summary_next_part(f->note),
                                    .n = LOAD_PARTS,
