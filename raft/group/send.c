@@ -38,7 +38,8 @@ static bool is_silent(const struct group_peer *peer)
 
 bool feed_is_complete(const struct group_peer *peer)
 {
-    return is_fed(peer) && !peer->again && peer->wanted == core_last(peer->group->core);
+    return is_fed(peer) && !peer->again && !peer->copy.on && !is_silent(peer) &&
+           peer->wanted == core_last(peer->group->core);
 }
 
 /* Begin again after entry @index. */

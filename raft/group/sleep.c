@@ -61,9 +61,8 @@ static bool members_need_no_heartbeat(struct group *g, bool (*content)(struct gr
 static bool may_sleep(struct group *g)
 {
     return g->host->by_nodes && !g->wakeful && group_still_leads(g) && g->ready &&
-           g->host->now_ms - g->worked_ms >= SLEEP_AFTER_MS &&
-           core_transferee(g->core) == 0 && g->host->now_ms >= g->snapshots.held_ms && is_idle(g) &&
-           members_need_no_heartbeat(g, member_has_all);
+           g->host->now_ms - g->worked_ms >= SLEEP_AFTER_MS && core_transferee(g->core) == 0 &&
+           g->host->now_ms >= g->snapshots.held_ms && is_idle(g) && members_need_no_heartbeat(g, member_has_all);
 }
 
 /* The leader sleeps when everybody on a living node does. */
@@ -112,13 +111,14 @@ void sleep_asked(struct group *g, const struct word *word)
 
 void sleep_turn(struct group *g)
 {
-    const struct core_member *leader = g->sleepy ? nodes_living_leader(g) : NULL;
+    const struct core_member *leader;
 
-    if (leader == NULL) {
+    if (!g->sleepy || g->leading) {
         return;
     }
     g->sleepy = false;
-    if (is_idle(g)) {
+    leader = nodes_living_leader(g);
+    if (leader != NULL && is_idle(g)) {
         g->asleep = true;
         word_say(g, WORD_ASLEEP, leader);
     }
@@ -203,6 +203,7 @@ void group_wake(struct group *g)
     group_stir(g);
     if (g->batch_ms != 0) {
         lull_end(g);
+        core_wait_again(g->core); /* it has missed no heartbeats */
         group_dirty(g); /* group_after() starts the timer again */
     }
 }

@@ -271,6 +271,9 @@ void stand_turn(struct group_host *host)
 {
     for (uint32_t n = 0; n < TURN_ELECTIONS && !list_empty(&host->standing); n++) {
         struct group *g = list_entry(list_pop_front(&host->standing), struct group, stand_link);
+        if (g->state != GROUP_OPEN) {
+            continue; /* it has lost its core while it waited */
+        }
         group_wake(g);
         host->voted_ms = g->stand_ms != 0 ? host->now_ms : host->voted_ms;
         stand_due(g);

@@ -22,8 +22,8 @@ static void on_state_changed(struct core *core)
     struct group *g = core_data(core);
 
     g->state_changed = true;
-    lull_end(g);
     group_wake(g);
+    lull_end(g);
     group_dirty(g);
 }
 
