@@ -58,12 +58,18 @@ static enum fitness fitness(const struct control *c, uint32_t node)
     return cluster_node_link_cut(c->cluster, node) ? LINK_CUT : FIT;
 }
 
+bool balance_may_lead(const struct control *c, uint32_t node)
+{
+    return fitness(c, node) == FIT;
+}
+
 static bool is_fitter(const struct control *c, uint32_t node)
 {
     return cluster_node_alive(c->cluster, node) && fitness(c, node) > fitness(c, c->node);
 }
 
-static void give_back(struct control *c)
+/* True: there may be more. */
+static bool give_back(struct control *c)
 {
     const struct leader *at = NULL;
     uint64_t group;
@@ -81,14 +87,19 @@ static void give_back(struct control *c)
     if (n > 0) {
         log_event(c->env->logger, LOG_INFO, "leaders_given_back", "node=%u groups=%u", c->node, n);
     }
+    return n == most;
 }
 
-/* Another node that can lead @p. 0: there is none. Successors differ from partition to partition. */
+/* Another node that can lead @p. 0: there is none. Successors differ from partition to partition. A new replica that
+ * leads ends its move first: a replica that leaves would only hand the leadership back. */
 static uint32_t successor(const struct control *c, const struct metadata_partition *p)
 {
+    const struct metadata_replica *own = metadata_replica_on(p, c->node);
+    bool ends_move = own != NULL && own->adding;
+
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[(i + p->partition) % p->n_replicas];
-        if (!r->adding && is_fitter(c, r->node)) {
+        if (!r->adding && !(r->removing && ends_move) && is_fitter(c, r->node)) {
             return r->node;
         }
     }
@@ -236,8 +247,9 @@ void balance_tick(struct control *c, uint64_t now_ms)
     if (now_ms < c->balance.next_ms) {
         return;
     }
-    if (c->balance.next_ms != 0 && cluster_metadata_confirmed(c->cluster)) {
-        give_back(c);
+    if (c->balance.next_ms != 0 && cluster_metadata_confirmed(c->cluster) && give_back(c)) {
+        c->balance.next_ms = now_ms + CONTROL_BALANCE_MORE_MS;
+        return;
     }
     c->balance.next_ms = now_ms + CONTROL_BALANCE_MS + env_random(c->env) % CONTROL_BALANCE_MS;
 }

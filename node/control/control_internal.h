@@ -146,6 +146,7 @@ struct balance {
 
 void balance_init(struct control *c);
 void balance_tick(struct control *c, uint64_t now_ms);
+bool balance_may_lead(const struct control *c, uint32_t node); /* else it gives away what it leads */
 void balance_free(struct control *c);
 
 /* ---- forget.c: committed offsets of deleted topics, and of topics that their group no longer reads ---------------- */

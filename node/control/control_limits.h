@@ -17,6 +17,7 @@
 #define CONTROL_EVACUATE_MS 500     /* how often replicas are looked for on nodes that leave or are dead */
 #define CONTROL_EVACUATE_BATCH 32   /* partitions that move away from such nodes at the same time */
 #define CONTROL_BALANCE_MS 5000     /* how often leaderships are checked, with jitter */
+#define CONTROL_BALANCE_MORE_MS 1000 /* ... and while there are more to hand back than one round takes */
 #define CONTROL_BALANCE_BATCH 16    /* leaderships handed back at the same time, ... */
 #define CONTROL_BALANCE_SHARE 16    /* ... plus this part of all that the node leads */
 #define CONTROL_BALANCE_UP_MS 10000 /* how long a node must be up before it gets leaderships back */

@@ -93,7 +93,7 @@ static struct survey survey(const struct move_view *v)
             s.dead = m;
         } else if (m->voter && goes && m->replica != v->self) {
             s.living = m;
-        } else if (m->voter && !goes && m->level && m->replica != v->self) {
+        } else if (m->voter && !goes && m->level && m->replica != v->self && (s.heir == NULL || m->may_lead)) {
             s.heir = m;
         }
     }

@@ -18,6 +18,7 @@ struct move_member {
     bool voter;
     bool alive;
     bool level; /* it lives, and has synced everything that was committed a second ago */
+    bool may_lead; /* else its node gives away what it leads: it is drained, for example */
 };
 
 struct move_view {

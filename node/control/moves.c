@@ -19,7 +19,10 @@ struct members_op {
     bool may_add; /* it is this group's turn to get new members */
     enum group_copy_kind copy_kind;
     uint64_t newest;
-    uint32_t alive[METADATA_MEMBERS_MAX]; /* nodes */
+    struct living_node {
+        uint32_t node;
+        bool may_lead;
+    } alive[METADATA_MEMBERS_MAX];
     uint32_t n_alive;
     struct move_view view;
     struct group_barrier barrier;
@@ -34,14 +37,14 @@ struct members_op {
 
 /* ---- on the shard of the group --------------------------------------------------------------------------------- */
 
-static bool node_alive(const struct members_op *op, uint32_t node)
+static const struct living_node *find_living(const struct members_op *op, uint32_t node)
 {
     for (uint32_t i = 0; i < op->n_alive; i++) {
-        if (op->alive[i] == node) {
-            return true;
+        if (op->alive[i].node == node) {
+            return &op->alive[i];
         }
     }
-    return false;
+    return NULL;
 }
 
 static void view_members(struct members_op *op, struct group *g)
@@ -53,11 +56,13 @@ static void view_members(struct members_op *op, struct group *g)
     v->n_members = config->n;
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *from = &config->members[i];
+        const struct living_node *living = find_living(op, group_address_node(from->address));
         struct move_member *m = &v->members[i];
         m->replica = from->id;
         m->node = group_address_node(from->address);
         m->voter = from->role == CORE_VOTER;
-        m->alive = from->id == v->self || node_alive(op, m->node);
+        m->alive = from->id == v->self || living != NULL;
+        m->may_lead = living != NULL && living->may_lead;
         m->level = m->alive && group_is_level(g, from->id);
     }
 }
@@ -305,7 +310,7 @@ static bool aim(struct control *c, struct members_op *op)
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && op->n_alive < METADATA_MEMBERS_MAX; i++) {
         uint32_t node = metadata_fsm_node_at(c->metadata, i)->node;
         if (cluster_node_alive(c->cluster, node)) {
-            op->alive[op->n_alive++] = node;
+            op->alive[op->n_alive++] = (struct living_node){node, balance_may_lead(c, node)};
         }
     }
     return true;

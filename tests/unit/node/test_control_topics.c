@@ -161,6 +161,20 @@ static bool preferred_lead(struct fleet *cl, void *data)
     return true;
 }
 
+static void hundreds_of_leaders_are_back_soon(void **state)
+{
+    struct fleet cl;
+
+    fleet_form(&cl, 81, 3);
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 900, 3), 0);
+    assert_true(fleet_run_until(&cl, preferred_lead, NULL, 30000));
+    fleet_kill(&cl, 2, SIM_END_KILL);
+    assert_true(fleet_run_until(&cl, everybody_knows_the_leaders, NULL, 10000));
+    fleet_start(&cl, 2);
+    assert_true(fleet_run_until(&cl, preferred_lead, NULL, 25000));
+    fleet_close(&cl);
+}
+
 static void leaders_move_away_at_a_death_and_back_after_it(void **state)
 {
     struct fleet cl;
@@ -821,6 +835,7 @@ int main(void)
         cmocka_unit_test(deleted_topics_stay_deleted_over_restarts),
         cmocka_unit_test(deaths_while_groups_are_made_and_deleted),
         cmocka_unit_test(leaders_move_away_at_a_death_and_back_after_it),
+        cmocka_unit_test(hundreds_of_leaders_are_back_soon),
         cmocka_unit_test(a_node_whose_log_is_full_leads_no_partition),
         cmocka_unit_test(a_node_whose_disk_stands_still_leads_no_partition),
         cmocka_unit_test(a_pause_during_a_write_is_not_blamed_on_the_disk),

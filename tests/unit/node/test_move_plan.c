@@ -111,7 +111,7 @@ static void create(struct model *m)
     p = &metadata_fsm_topic_named(m->fsm, "t")->partitions[0];
     m->group = p->group;
     for (uint32_t i = 0; i < p->n_replicas; i++) {
-        m->members[m->n++] = (struct move_member){p->replicas[i].replica, p->replicas[i].node, true, true, true};
+        m->members[m->n++] = (struct move_member){p->replicas[i].replica, p->replicas[i].node, true, true, true, true};
     }
     m->self = m->members[0].replica;
 }
@@ -197,7 +197,7 @@ static void obey(struct model *m, const struct move_step *step)
         for (uint32_t i = 0; i < m->n_left; i++) {
             assert_int_not_equal(m->left[i], step->replica); /* it never returns */
         }
-        m->members[m->n++] = (struct move_member){step->replica, step->node, false, !m->down[step->node], false};
+        m->members[m->n++] = (struct move_member){step->replica, step->node, false, !m->down[step->node], false, true};
         return;
     case MOVE_PROMOTE:
         assert_true(at != NULL && !at->voter && at->level);
@@ -345,10 +345,28 @@ static void every_move_ends_and_never_costs_a_majority(void **state)
     }
 }
 
+/* A drained heir would give the leadership back before the old leader is removed, again and again. */
+static void the_leader_that_leaves_hands_over_to_a_node_that_may_lead(void **state)
+{
+    for (uint32_t fit = 2; fit <= 4; fit++) {
+        struct move_view v = {.n_listed = 4, .issued = 5, .n_members = 4, .self = 1};
+        struct move_step step;
+
+        for (uint32_t i = 1; i <= 4; i++) {
+            v.listed[i - 1] = (struct metadata_replica){.replica = i, .node = i, .removing = i == 1, .adding = i == 4};
+            v.members[i - 1] = (struct move_member){i, i, true, true, true, i == fit};
+        }
+        step = move_plan(&v);
+        assert_int_equal(step.kind, MOVE_HAND_OVER);
+        assert_int_equal(step.node, fit);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_move_ends_and_never_costs_a_majority),
+        cmocka_unit_test(the_leader_that_leaves_hands_over_to_a_node_that_may_lead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
