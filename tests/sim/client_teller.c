@@ -311,7 +311,7 @@ static void find(struct teller *t, struct channel *c)
     kafka_find_coordinator_request_init(&m);
     m.key = kafka_string(TELLER_ID);
     m.key_type = 1;
-    channel_ask(c, teller_any_node(t), KAFKA_API_FIND_COORDINATOR, 2, &m, on_found);
+    channel_ask(c, teller_any_node(t, c), KAFKA_API_FIND_COORDINATOR, 2, &m, on_found);
 }
 
 static void ask_coordinator(struct teller *t, struct channel *c)

@@ -85,8 +85,13 @@ static inline uint64_t teller_random(struct teller *t, uint64_t below)
     return env_random(t->env) % below;
 }
 
-static inline unsigned teller_any_node(struct teller *t)
+/* After the faults it goes through the nodes in turn, and stays with one that answers, as real clients do. Some nodes
+ * are gone for good. */
+static inline unsigned teller_any_node(struct teller *t, const struct channel *c)
 {
+    if (t->w->healed_ns != 0) {
+        return c->socket != NULL ? c->node : c->node % t->w->n_nodes + 1;
+    }
     return 1 + (unsigned)teller_random(t, t->w->n_nodes);
 }
 

@@ -44,12 +44,13 @@ static void look(struct teller *t)
     struct kafka_create_topics_request_topic topic;
     struct kafka_metadata_request m;
     struct kafka_metadata_request_topic named;
+    struct channel *c = &t->channels[FOR_TOPIC];
     bool lost = false;
 
     for (int i = 0; i < TRANSFERS_ACCOUNTS; i++) {
         lost |= t->leaders[i] == 0;
     }
-    if (!lost || !channel_is_free(&t->channels[FOR_TOPIC])) {
+    if (!lost || !channel_is_free(c)) {
         return;
     }
     if (!t->exists) {
@@ -63,7 +64,7 @@ static void look(struct teller *t)
         create.topics = &topic;
         create.topics_count = 1;
         create.timeout_ms = 2000;
-        channel_ask(&t->channels[FOR_TOPIC], teller_any_node(t), KAFKA_API_CREATE_TOPICS, 2, &create, on_created);
+        channel_ask(c, teller_any_node(t, c), KAFKA_API_CREATE_TOPICS, 2, &create, on_created);
         return;
     }
     kafka_metadata_request_init(&m);
@@ -71,7 +72,7 @@ static void look(struct teller *t)
     named.name = kafka_string(TRANSFERS_TOPIC);
     m.topics = &named;
     m.topics_count = 1;
-    channel_ask(&t->channels[FOR_TOPIC], teller_any_node(t), KAFKA_API_METADATA, 4, &m, on_metadata);
+    channel_ask(c, teller_any_node(t, c), KAFKA_API_METADATA, 4, &m, on_metadata);
 }
 
 static void on_group_found(struct teller *t, const void *response)
@@ -90,7 +91,7 @@ void teller_look(struct teller *t)
     if (t->exists && channel_is_free(c) && t->group_node == 0) {
         kafka_find_coordinator_request_init(&m);
         m.key = kafka_string(t->group);
-        channel_ask(c, teller_any_node(t), KAFKA_API_FIND_COORDINATOR, 2, &m, on_group_found);
+        channel_ask(c, teller_any_node(t, c), KAFKA_API_FIND_COORDINATOR, 2, &m, on_group_found);
     }
 }
 
