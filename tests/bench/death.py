@@ -75,10 +75,13 @@ class Writer:
 
 
 class Kafka(Writer):
+    settings = {}
+
     def __init__(self, cluster, topic):
         import confluent_kafka
         super().__init__(topic)
-        self.producer = confluent_kafka.Producer({"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0})
+        self.producer = confluent_kafka.Producer({"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0,
+                                                  **self.settings})
         self.producer.list_topics(topic, 10)
         self.thread.start()
 
@@ -187,7 +190,9 @@ def main():
     parser.add_argument("--cairnd")
     parser.add_argument("--java", action="store_true", help="also Kafka's Java client (needs Maven and a JDK)")
     parser.add_argument("--only", choices=["libcairn", "librdkafka"])
+    parser.add_argument("-X", action="append", default=[], metavar="NAME=VALUE", help="a setting of librdkafka")
     args = parser.parse_args()
+    Kafka.settings = dict(setting.split("=", 1) for setting in args.X)
     Native.library = os.path.join(args.build, "client", "libcairn.so")
     clients = {"libcairn": Native, "librdkafka": Kafka}
     try:

@@ -19,6 +19,7 @@
 #define PINGS 20000
 #define HANDOVERS 20000
 #define SYNCS 500
+#define SHARERS 3
 #define FILE_BYTES (64u * 1024 * 1024)
 
 struct bench {
@@ -351,6 +352,60 @@ static void bench_durable(struct bench *b, const char *dir)
     check(env_path_unlink(b->env, path) == 0, "unlink");
 }
 
+/* ---- three nodes that share a disk ---- */
+
+struct sharer {
+    struct durable d;
+    pthread_barrier_t *step;
+    pthread_t thread;
+    char path[ENV_PATH_MAX];
+};
+
+static void *sharer_main(void *arg)
+{
+    struct sharer *s = arg;
+    for (int i = 0; i < SYNCS; i++) {
+        pthread_barrier_wait(s->step);
+        durable_write(&s->d);
+    }
+    return NULL;
+}
+
+/* Each round is one durable write to each of three files, side by side. */
+static void bench_shared_disk(struct bench *b, const char *dir)
+{
+    static char block[4096];
+    struct sharer all[SHARERS];
+    pthread_barrier_t step;
+
+    check(pthread_barrier_init(&step, NULL, SHARERS) == 0, "barrier");
+    for (int i = 0; i < SHARERS; i++) {
+        struct sharer *s = &all[i];
+        *s = (struct sharer){.d = {.bench = b, .iov = {block, sizeof block}, .fdatasync = true}, .step = &step};
+        snprintf(s->path, sizeof s->path, "%s/limits_bench.%d.tmp", dir, i);
+        check(env_file_open(b->env, s->path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE, &s->d.file) == 0,
+              s->path);
+        check(env_file_allocate(b->env, s->d.file, SYNCS * sizeof block, true) == 0, "zero-fill");
+        check(env_file_sync(b->env, s->d.file) == 0, "sync");
+        check(i == 0 || pthread_create(&s->thread, NULL, sharer_main, s) == 0, "thread");
+    }
+    for (int i = 0; i < SYNCS; i++) {
+        pthread_barrier_wait(&step);
+        if (i > 0) {
+            end(b);
+        }
+        begin(b);
+        durable_write(&all[0].d);
+    }
+    report(b, "three_syncs_side_by_side");
+    for (int i = 0; i < SHARERS; i++) {
+        check(i == 0 || pthread_join(all[i].thread, NULL) == 0, "thread");
+        env_file_close(b->env, all[i].d.file);
+        check(env_path_unlink(b->env, all[i].path) == 0, "unlink");
+    }
+    pthread_barrier_destroy(&step);
+}
+
 int main(int argc, char **argv)
 {
     struct logger logger;
@@ -368,6 +423,7 @@ int main(int argc, char **argv)
     bench_handover(&b, ENV_QUEUE_WRITER, "writer_hand_over");
     bench_handover(&b, ENV_QUEUE_POOL, "pool_hand_over");
     bench_durable(&b, argv[1]);
+    bench_shared_disk(&b, argv[1]);
     env_uv_free(b.env);
     return 0;
 }

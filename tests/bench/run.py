@@ -124,7 +124,8 @@ def limits(build, directory):
         words = line.split()
         if len(words) > 2 and words[2].startswith("p50_us="):
             values[words[0]] = float(words[2][7:])
-    return {"sync_us": values["write+fdatasync_4KiB_recycled"], "ping_pong_us": values["loopback_ping_pong_64B"]}
+    return {"sync_us": values["write+fdatasync_4KiB_recycled"], "ping_pong_us": values["loopback_ping_pong_64B"],
+            "three_syncs_us": values["three_syncs_side_by_side"]}
 
 
 def idle(cluster, groups, seconds):
@@ -176,6 +177,7 @@ def one_round(build, args, results):
                 found["latency_p50_us"] = r["latency_us"]["p50"]
                 found["latency_p99_us"] = r["latency_us"]["p99"]
                 found["latency_ratio"] = r["latency_us"]["p50"] / (found["sync_us"] + 2 * found["ping_pong_us"])
+                found["latency_ratio_shared_disk"] = r["latency_us"]["p50"] / (found["three_syncs_us"] + 2 * found["ping_pong_us"])
             else:
                 found[name] = r[key]
             if arguments[0] == "produce":
