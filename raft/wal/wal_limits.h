@@ -17,7 +17,7 @@
 #define WAL_DIRECT_BYTES (4u << 20)           /* of one write past the page cache, ... */
 #define WAL_DIRECT_SHARE 4u                   /* ... and at most this part of a file */
 #define WAL_AHEAD_AFTER 32u                   /* after so many flushes of one block, zeros are written ahead of them: */
-#define WAL_AHEAD_BYTES (512u << 10)          /* ... so many at a time, ... */
+#define WAL_AHEAD_BYTES (128u << 10)          /* ... so many at a time, ... */
 #define WAL_AHEAD_SHARE 16u                   /* ... and at most this part of a file */
 #define WAL_INLINE_MAX_BYTES (16u << 10)      /* a flush of up to this size may run on the loop itself */
 #define WAL_INLINE_WRITES_MAX 4u              /* ... if it has at most this many writes */
