@@ -37,8 +37,9 @@ NUMBER = re.compile(r"-?\d[\d.:]*( ?([kMG]?B|[mu]?s|k)\b)?")
 # Options, configuration keys, metrics and events as the pages name them: `linger_ms=2`, `log.max.bytes`, `log_full`.
 NAME = re.compile(r"`([a-z]+(?:[._][a-z]+)+)(?:=[^`]*)?`")
 FILES = (".md", ".conf", ".service", ".logrotate", ".crt", ".key", ".sock")
-KAFKAS = {"at_least_once", "bootstrap.servers", "exactly.once.source.support", "group.instance.id", "group.protocol",
-          "group.remote.assignor", "isolation.level", "processing.guarantee", "schema.registry.url",
+KAFKAS = {"at_least_once", "bootstrap.servers", "enable.idempotence", "exactly.once.source.support",
+          "group.instance.id", "group.protocol", "group.remote.assignor", "isolation.level", "processing.guarantee",
+          "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
           "transaction.version", "transactional.id"}  # settings of Kafka's clients
 # Small files: the test needs little of the disk.
 SETTINGS = {"CAIRND_LOG_FILE_BYTES": "32M", "CAIRND_LOG_MAX_BYTES": "1G", "CAIRND_LOG_RESERVE_BYTES": "64M"}
