@@ -35,6 +35,9 @@ int wal_file_check_header(const void *block, struct wal_disk_file *out)
     if (h.version != WAL_FORMAT_VERSION) {
         return ERR_VERSION;
     }
+    if (h.prev_sequence >= WAL_SEQUENCE_MAX) {
+        return ERR_CORRUPT; /* the next file would continue from it, and no start could read that one */
+    }
     *out = h;
     return 0;
 }
