@@ -234,6 +234,7 @@ static void on_drained(void *data, int status, const struct frame *frame)
     } else if (answer->drained && answer->leading == 0 && answer->stopping == 0 && answer->behind == 0) {
         oracle_counts(m->w->oracle)->drains++;
         m->drain = 0;
+        m->arrived = false; /* look once more: a request for a move may have been carried out late */
     } else if (answer->stopping > 0) {
         m->arrived = false; /* a move whose request had timed out may have begun after all */
     }
