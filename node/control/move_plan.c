@@ -113,6 +113,13 @@ static bool may_remove(const struct survey *s)
     return s->voters > least && (may_rest(s, s->voters - 1) || s->leaving > 1 || s->ready > 0);
 }
 
+/* Two voters need each other. If one of them loses its disk, the group has no majority even when the removed voter
+ * returns. So a third voter whose disk may return stays until its successor votes. */
+static bool dead_voter_stays(const struct move_view *v, const struct survey *s)
+{
+    return s->voters == 3 && s->ready > 0 && listed(v, s->dead->replica) != NULL && !MUTANT(MOVE_LEAVES_TWO);
+}
+
 /* All wanted replicas are members. Exchange voters. */
 static struct move_step exchange(const struct move_view *v)
 {
@@ -122,7 +129,8 @@ static struct move_step exchange(const struct move_view *v)
                              (s.dead != NULL && MUTANT(MOVE_REMOVES_LIVING)))) {
         return step(MOVE_REMOVE, s.living->replica, s.living->node);
     }
-    if (s.dead != NULL && (s.ready > 0 || may_rest(&s, s.voters - 1) || may_remove(&s)) && majority_level(v, s.dead)) {
+    if (s.dead != NULL && !dead_voter_stays(v, &s) && (s.ready > 0 || may_rest(&s, s.voters - 1) || may_remove(&s)) &&
+        majority_level(v, s.dead)) {
         return step(MOVE_REMOVE, s.dead->replica, s.dead->node);
     }
     if (s.learner != NULL && (may_rest(&s, s.voters + 1) || s.leaving > 0 || s.ready > 1) &&

@@ -2,7 +2,8 @@
  * the two and remembers nothing, so any leader can continue after any step.
  *
  * The order of a move: add the new replicas as learners; wait until they are level; then promote one and remove one,
- * directly after each other. Dead replicas are removed before living ones. A leader that has to go hands over last. */
+ * directly after each other. Dead replicas are removed before living ones, and before their successors are promoted,
+ * unless that would leave two voters. A leader that has to go hands over last. */
 #ifndef CAIRN_MOVE_PLAN_H
 #define CAIRN_MOVE_PLAN_H
 

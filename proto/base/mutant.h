@@ -131,6 +131,7 @@
     X(MOVE_OLD_GOAL_WINS, "a move ends although its goal was replaced by a newer one")                                 \
     X(MOVE_REMOVES_EARLY, "an old replica is removed before the new one is level")                                     \
     X(MOVE_REMOVES_LIVING, "a living replica is removed while a dead one stays")                                       \
+    X(MOVE_LEAVES_TWO, "a dead voter of three is removed before its successor votes")                                  \
     X(LEARNER_COUNTS, "the copy on a learner counts for the majority")                                                 \
     X(TWO_CHANGES_AT_ONCE, "one entry promotes a learner and removes a voter")                                         \
     /* values that are written once */                                                                                 \

@@ -362,11 +362,52 @@ static void the_leader_that_leaves_hands_over_to_a_node_that_may_lead(void **sta
     }
 }
 
+/* Voters 1, 2 and 3, of which 1 is dead and 2 leads. Learner 4 is level and replaces 1. */
+static struct move_view replacing_a_dead_voter(void)
+{
+    struct move_view v = {.n_listed = 4, .issued = 5, .n_members = 4, .self = 2};
+
+    for (uint32_t i = 1; i <= 4; i++) {
+        v.listed[i - 1] = (struct metadata_replica){.replica = i, .node = i, .removing = i == 1, .adding = i == 4};
+        v.members[i - 1] = (struct move_member){i, i, i != 4, i != 1, i != 1, i != 1};
+    }
+    return v;
+}
+
+static void assert_step(const struct move_view *v, enum move_kind kind, uint64_t replica)
+{
+    struct move_step step = move_plan(v);
+    assert_int_equal(step.kind, kind);
+    assert_int_equal(step.replica, replica);
+}
+
+/* With only 2 and 3 as voters, the loss of the disk of 3 would stop the group for ever, though 1 returns. */
+static void a_dead_voter_of_three_stays_until_its_successor_votes(void **state)
+{
+    struct move_view v = replacing_a_dead_voter();
+
+    assert_step(&v, MOVE_PROMOTE, 4);
+    v.members[3].voter = true;
+    assert_step(&v, MOVE_REMOVE, 1);
+}
+
+/* It will never vote again. As one of four voters, it would only make the group depend on the successor, too. */
+static void a_voter_whose_data_is_gone_leaves_before_its_successor_votes(void **state)
+{
+    struct move_view v = replacing_a_dead_voter();
+
+    v.listed[0] = v.listed[--v.n_listed];
+    v.listed[0].adding = false;
+    assert_step(&v, MOVE_REMOVE, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_move_ends_and_never_costs_a_majority),
         cmocka_unit_test(the_leader_that_leaves_hands_over_to_a_node_that_may_lead),
+        cmocka_unit_test(a_dead_voter_of_three_stays_until_its_successor_votes),
+        cmocka_unit_test(a_voter_whose_data_is_gone_leaves_before_its_successor_votes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
