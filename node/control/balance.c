@@ -78,7 +78,7 @@ static bool give_back(struct control *c)
     while (n < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
-        if (p != NULL && p->preferred_node != c->node && !p->moves && fitness(c, p->preferred_node) == FIT &&
+        if (p != NULL && p->preferred_node != c->node && !p->moves && balance_may_lead(c, p->preferred_node) &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
             transfer(c, p, p->preferred_node, false);
             n++;
