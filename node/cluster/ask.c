@@ -50,6 +50,7 @@ void cluster_ask(struct cluster *c, struct cluster_ask *ask, const uint8_t *byte
     ask->deadline_ms = env_now_ms(c->env) + CLUSTER_ASK_TIMEOUT_MS;
     list_push_back(&c->asks, &ask->link);
     if (rv == 0) {
+        ask->way_back = transport_way_back(c->transport, ask->node);
         rv = send(c, ask->node, ask->id, ask, bytes, size);
     }
     if (rv != 0) {
@@ -66,7 +67,7 @@ void cluster_on_ask(struct cluster *c, enum cluster_subject subject, cluster_ser
 void cluster_answer(struct cluster *c, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
 {
     if (!c->closing) {
-        (void)send(c, node, id, NULL, bytes, size); /* if it is lost, the asking node's time limit ends its question */
+        (void)send(c, node, id, NULL, bytes, size); /* the asking node notices if the link for it is gone */
     }
 }
 
@@ -110,8 +111,19 @@ static void end_some(struct cluster *c, uint32_t node, uint64_t now_ms, int erro
     }
 }
 
+static bool answer_is_lost(const struct cluster *c, const struct cluster_ask *ask)
+{
+    return ask->node != c->node && (ask->way_back == 0 || ask->way_back != transport_way_back(c->transport, ask->node));
+}
+
 void asks_tick(struct cluster *c, uint64_t now_ms)
 {
+    list_for_each (pos, &c->asks) {
+        struct cluster_ask *ask = list_entry(pos, struct cluster_ask, link);
+        if (answer_is_lost(c, ask)) {
+            ask->deadline_ms = now_ms; /* it need not wait for its time limit */
+        }
+    }
     end_some(c, 0, now_ms, ERR_TIMEOUT);
 }
 

@@ -214,6 +214,7 @@ struct cluster_ask {
     /* used by the cluster */
     uint64_t id;
     uint64_t deadline_ms;
+    uint64_t way_back; /* the link on which the answer comes; 0: there was none */
     struct list link;
 };
 void cluster_ask(struct cluster *c, struct cluster_ask *ask, const uint8_t *bytes, size_t size);

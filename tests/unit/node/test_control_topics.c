@@ -450,6 +450,53 @@ static void proposals_do_not_wait_for_answers_that_are_lost(void **state)
     }
 }
 
+struct question {
+    struct burst from;
+    struct cluster_ask ask;
+    bool ended;
+    int error;
+};
+
+static void question_ended(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
+{
+    struct question *q = container_of(ask, struct question, ask);
+    q->ended = true;
+    q->error = error;
+}
+
+/* The other node answers when it has applied an entry that never comes, or after its own time limit. */
+static void start_question(struct env *env, void *data)
+{
+    static const uint8_t index[8] = {1, 1, 1, 1, 1, 1, 1, 1};
+    struct question *q = data;
+    (void)env;
+    cluster_ask(q->from.node->control->cluster, &q->ask, index, sizeof index);
+}
+
+static bool is_ended(struct fleet *cl, void *data)
+{
+    (void)cl;
+    return ((struct question *)data)->ended;
+}
+
+static void questions_do_not_wait_for_answers_that_are_lost(void **state)
+{
+    struct question q = {.ask = {.subject = CLUSTER_ASK_APPLY, .done = question_ended}};
+    struct fleet_node *leader;
+    struct fleet cl;
+    (void)state;
+    fleet_form(&cl, 8410, 3);
+    leader = fleet_metadata_leader(&cl);
+    q.ask.node = leader->id;
+    q.from.node = fleet_node(&cl, leader->id % 3 + 1);
+    assert_true(sim_node_call(q.from.node->machine, start_question, &q));
+    assert_false(fleet_run_until(&cl, is_ended, &q, 500));
+    assert_true(sim_node_call(leader->machine, end_way_back, &q.from));
+    assert_true(fleet_run_until(&cl, is_ended, &q, 500));
+    assert_int_equal(q.error, ERR_TIMEOUT);
+    fleet_close(&cl);
+}
+
 static void start_bad_delete(struct env *env, void *data)
 {
     struct burst *b = data;
@@ -842,6 +889,7 @@ int main(void)
         cmocka_unit_test(a_planned_stop_hands_everything_over_first),
         cmocka_unit_test(proposals_survive_the_leaders_death),
         cmocka_unit_test(proposals_do_not_wait_for_answers_that_are_lost),
+        cmocka_unit_test(questions_do_not_wait_for_answers_that_are_lost),
         cmocka_unit_test(a_refusal_of_the_state_machine_reaches_the_proposer),
         cmocka_unit_test(newer_terms_win_and_lost_hints_come_again),
         cmocka_unit_test(a_leader_that_lost_its_majority_is_named_no_more),
