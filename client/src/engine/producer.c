@@ -252,22 +252,6 @@ static void producer_topics_gone(struct producer *p)
     }
 }
 
-/* The batches that are under way to nodes that have answered anything in the last tick. */
-static unsigned at_answering_nodes(const struct producer *p)
-{
-    unsigned batches = 0;
-
-    list_for_each (pos, &p->active) {
-        const struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
-        const struct meta_node *node = meta_node_get(p->engine, pp->wire_node, NULL);
-        const struct conn *conn = node != NULL ? node->lanes[LANE_MAIN] : NULL;
-        if (conn != NULL && p->engine->now_ns - conn->received_ns < CLIENT_TICK_MS * NS_PER_MS) {
-            batches += pp->on_wire;
-        }
-    }
-    return batches;
-}
-
 static void producer_intake(struct producer *p)
 {
     struct accum *a = &p->accum;
@@ -288,7 +272,7 @@ static void producer_intake(struct producer *p)
     }
     if (p->engine->now_ns >= p->tick_ns) {
         accum_expire(a, p->engine->now_ns);
-        accum_unstick(a, at_answering_nodes(p));
+        accum_unstick(a, p->at_answering_nodes);
     }
     wake_ns = accum_drain(a, p->engine->now_ns, &fresh);
     if (!list_empty(&a->expired)) {

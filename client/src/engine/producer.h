@@ -51,6 +51,7 @@ struct producer {
     bool topics_gone;         /* a topic was found not to exist */
     uint64_t sent_generation; /* and for who leads */
     uint64_t tick_ns;
+    unsigned at_answering_nodes; /* batches that were under way at the last tick, to nodes that were not silent */
     int64_t producer_id; /* -1: none yet */
     int16_t producer_epoch;
     bool next_epoch_wanted;

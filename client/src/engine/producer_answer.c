@@ -255,13 +255,26 @@ static void batch_expired(struct producer *p, struct batch *b)
     producer_reset(p, pp);
 }
 
+/* Whether @id has answered anything in the last tick. */
+static bool node_answers(const struct producer *p, uint32_t id)
+{
+    const struct meta_node *node = meta_node_get(p->engine, id, NULL);
+    const struct conn *conn = node != NULL ? node->lanes[LANE_MAIN] : NULL;
+
+    return conn != NULL && p->engine->now_ns - conn->received_ns < CLIENT_TICK_MS * NS_PER_MS;
+}
+
 void producer_tick(struct producer *p)
 {
     uint64_t timeout_ns = p->config.accum.delivery_timeout_ms * NS_PER_MS;
 
+    p->at_answering_nodes = 0;
     list_for_each_safe (pos, &p->active) {
         struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
 
+        if (pp->on_wire > 0 && node_answers(p, pp->wire_node)) {
+            p->at_answering_nodes += pp->on_wire;
+        }
         if (pp->topic->meta->error != 0) {
             meta_topic_refresh(p->engine, pp->topic->meta); /* does the topic no longer exist? */
         }

@@ -330,6 +330,36 @@ static void a_moved_leader_is_found_when_the_old_one_is_silent(void **state)
     }
 }
 
+/* A node that hangs must not fill the window, which all nodes share. A node that is only slow does. */
+static void only_batches_at_nodes_that_answer_fill_the_window(void **state)
+{
+    struct producer_config config;
+    struct world w;
+    struct load *l;
+    bool wake;
+
+    config_default(&config);
+    world_init(&w, 2, 1);
+    world_move_leader(&w, 0, 1);
+    world_move_leader(&w, 1, 2);
+    l = load_new(&w, &config);
+    load_first(l);
+    assert_true(world_run(&w, 1000, load_done, l));
+    w.node_deaf[1] = true;
+    assert_int_equal(load_send(l, 0, &wake), 0);
+    (void)world_run(&w, 3 * CLIENT_TICK_MS, NULL, NULL);
+    assert_int_equal(l->p->accum.topic_last->partitions[0]->on_wire, 1);
+    assert_int_equal(l->p->at_answering_nodes, 0);
+    w.latency_ns = CLIENT_TICK_MS * NS_PER_MS / 4;
+    for (unsigned ms = 0; ms < 10 * CLIENT_TICK_MS && l->p->at_answering_nodes == 0; ms++) {
+        assert_int_equal(load_send(l, 1, &wake), 0);
+        (void)world_run(&w, 1, NULL, NULL);
+    }
+    assert_in_range(l->p->at_answering_nodes, 1, PRODUCER_IN_FLIGHT_MAX);
+    load_free(l);
+    world_close(&w);
+}
+
 /* The old leader is cut off from its peers. It answers, but it never learns who leads now. */
 static void a_moved_leader_is_found_when_the_only_connected_node_knows_nothing(void **state)
 {
@@ -835,6 +865,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(batches_grow_while_many_are_under_way),
+        cmocka_unit_test(only_batches_at_nodes_that_answer_fill_the_window),
         cmocka_unit_test(calm_cluster_acknowledges_everything_in_order),
         cmocka_unit_test(partitions_of_one_leader_share_a_request),
         cmocka_unit_test(a_refused_batch_fails_and_those_behind_it_do_not),
