@@ -35,7 +35,7 @@ static struct group *group_new(struct group_host *host, const struct group_param
     g->replica = params->replica;
     g->ops = params->ops;
     g->data = params->data;
-    g->preferred = params->preferred;
+    g->founding_tries = params->preferred ? FOUNDING_TRIES : 0;
     g->wakeful = params->wakeful;
     g->reserve_percent = params->reserve_percent != 0 ? params->reserve_percent : GROUP_RESERVE_PERCENT;
     g->state = state;
@@ -151,7 +151,7 @@ int group_resume(struct group_host *host, const struct group_params *params, str
         return ERR_NOMEM;
     }
     g->replica = info.replica;
-    g->preferred = false;
+    g->founding_tries = 0;
     g->wal = wal;
     if (table_add(&host->table, g->id, g) != 0) {
         free(g);

@@ -213,8 +213,7 @@ struct group {
     void *data;
     uint32_t generation;
 
-    bool preferred;     /* one-tick first election timeout */
-    uint8_t founding_tries; /* left, see stand_as_founder() */
+    uint8_t founding_tries; /* left for the preferred replica of a new group, see stand_as_founder() */
     bool wakeful;       /* it never sleeps */
     bool asleep;        /* sleep.c: the core is not ticked */
     bool sleepy;        /* this leader has told the others to sleep, or this follower was told so */
@@ -373,8 +372,9 @@ void stand_refused(struct group *g); /* a voter has said that its leader lives *
 /* sleep.c */
 bool host_is_crowded(const struct group_host *host);
 void lull_written(struct group *g, const struct core_write *write);
-bool lull_lasts(struct group *g); /* True: the core needs no tick before g->lull_ms */
-void lull_end(struct group *g);   /* also ends a candidate's back-off. Call group_after() afterwards */
+void lull_plan(struct group *g);        /* after a batch: sets g->lull_ms, as things stand */
+bool lull_lasts(const struct group *g); /* True: the core needs no tick before g->lull_ms */
+void lull_end(struct group *g);         /* also ends a candidate's back-off. Call group_after() afterwards */
 void group_wake(struct group *g);                               /* it has work */
 void group_stir(struct group *g);                               /* the same, but a lull goes on */
 void sleep_turn(struct group *g);                               /* a follower answers its leader's word */

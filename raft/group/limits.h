@@ -8,9 +8,9 @@
 #define TURN_ELECTIONS 500          /* elections that begin in one turn after the death of a node */
 #define ASKS_MAX 5                  /* a leader that answers none of these does not work, although its node lives */
 #define SLEEP_AFTER_MS 2000         /* a group without work for this long sleeps */
+#define LOST_MS 500                 /* a follower that acknowledges nothing for so long is asked what it has */
 #define CROWD_GROUPS 500            /* a host with so many groups is crowded */
-#define LULL_MS 4000                /* there, a leader sends no heartbeat for so long after a batch, ... */
-#define LULL_UNANSWERED_MS 500      /* ... or for so long if a follower has not acknowledged it, ... */
+#define LULL_MS 4000                /* there, no heartbeat follows an acknowledged batch for so long, ... */
 #define LULL_FOLLOWER_MS 6000       /* ... and a follower misses none */
 #define FOUNDING_RETRY_MS 300       /* the preferred replica of a new group asks for votes again after this time, ... */
 #define FOUNDING_TRIES 16           /* ... so often */

@@ -116,7 +116,7 @@ static int open_core(struct group *g)
     start.now_ms = &host->now_ms;
     start.election_timeout_ms = host->params.election_timeout_ms;
     start.heartbeat_ms = host->params.heartbeat_ms;
-    start.first_election_timeout_ms = g->preferred ? GROUP_TICK_MS : 0;
+    start.first_election_timeout_ms = g->founding_tries > 0 ? GROUP_TICK_MS : 0;
     start.term = info.term;
     start.vote = info.vote;
     start.snapshot = load->base != NULL ? &load->base->meta : NULL;
@@ -124,8 +124,6 @@ static int open_core(struct group *g)
     start.runs = runs;
     start.changes = load->entries;
     start.n_changes = n_changes;
-    g->founding_tries = g->preferred ? FOUNDING_TRIES : 0;
-    g->preferred = false; /* only when the group is founded */
     g->state = GROUP_OPEN;
     g->state_changed = true;
     host_now(host);

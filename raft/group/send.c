@@ -7,9 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* If no entry was acknowledged for this long, the follower is asked whether entries were lost. */
-#define LOST_MS 500
-
 /* After this long without any answer, a follower gets only heartbeats. Its replica may be gone while its node lives.
  * When it answers, it gets entries again. */
 #define SILENT_MS 1000
@@ -312,7 +309,7 @@ static void feed(struct group *g, struct group_peer *peer, const struct core_mes
     uint64_t now_ms = g->host->now_ms;
     uint64_t heartbeat_ms = g->host->params.heartbeat_ms != 0 ? g->host->params.heartbeat_ms : CORE_HEARTBEAT_MS;
 
-    if (a->n == 0 && now_ms < g->lull_ms) {
+    if (a->n == 0 && lull_lasts(g)) {
         return; /* libraft answers a late acknowledgement with a heartbeat */
     }
     if (a->n > 0 && !peer->again && peer->acked == peer->wanted) {

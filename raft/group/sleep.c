@@ -166,16 +166,20 @@ static uint64_t leader_lull_end_ms(struct group *g)
     if (members_need_no_heartbeat(g, member_has_all)) {
         return g->batch_ms + LULL_MS;
     }
-    return members_need_no_heartbeat(g, member_gets_all) ? g->batch_ms + LULL_UNANSWERED_MS : 0;
+    return members_need_no_heartbeat(g, member_gets_all) ? g->batch_ms + LOST_MS : 0;
 }
 
-bool lull_lasts(struct group *g)
+void lull_plan(struct group *g)
 {
     if (g->batch_ms != 0 && g->leading) {
         g->lull_ms = leader_lull_end_ms(g);
     } else if (g->batch_ms != 0) {
         g->lull_ms = nodes_living_leader(g) != NULL ? g->batch_ms + LULL_FOLLOWER_MS : 0;
     }
+}
+
+bool lull_lasts(const struct group *g)
+{
     return g->host->now_ms < g->lull_ms;
 }
 

@@ -148,7 +148,7 @@ static bool may_take(const struct group *g)
 
 /* Lets groups take snapshots that have applied @least bytes since their last one, until these cover @bytes. Returns how
  * many bytes are left. */
-static uint64_t catch_up(struct group_host *host, uint64_t least, uint64_t bytes)
+static uint64_t mark_behind(struct group_host *host, uint64_t least, uint64_t bytes)
 {
     for (struct list *node = host->groups.next; node != &host->groups && bytes > 0; node = node->next) {
         struct group *g = list_entry(node, struct group, link);
@@ -184,7 +184,9 @@ void snapshots_sweep(struct group_host *host)
         n += since > 0;
     }
     if (total > goal) {
-        (void)catch_up(host, total / n / 2, catch_up(host, total / n * 3 / 2, total - goal));
+        uint64_t mean = total / n;
+        uint64_t left = mark_behind(host, mean * 3 / 2, total - goal);
+        (void)mark_behind(host, mean / 2, left);
     }
 }
 

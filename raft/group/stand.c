@@ -259,7 +259,7 @@ void stand_after_vote(struct group *g, const struct core_message *m)
 
 void stand_refused(struct group *g)
 {
-    if (core_role(g->core) != CORE_CANDIDATE || g->host->now_ms < g->lull_ms) {
+    if (core_role(g->core) != CORE_CANDIDATE || lull_lasts(g)) {
         return; /* several voters answer one request */
     }
     g->back_off_ms = g->back_off_ms == 0 ? REFUSED_FIRST_MS : 2 * g->back_off_ms;

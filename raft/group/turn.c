@@ -53,8 +53,8 @@ void group_after(struct group *g)
     if (g->state == GROUP_OPEN) {
         if (!g->asleep) {
             uint64_t due_ms = core_timeout_ms(g->core);
-            if (g->batch_ms == g->host->now_ms && g->lull_ms == 0) {
-                (void)lull_lasts(g); /* it begins. Thousands of groups should not be looked at again soon */
+            if (g->lull_ms == 0) {
+                lull_plan(g); /* thousands of groups should not be looked at again soon after their batches */
             }
             wheel_file(g, due_ms > g->lull_ms ? due_ms : g->lull_ms);
         } else if (g->snapshots.changed) {
@@ -77,6 +77,9 @@ void group_timer(struct group *g)
     }
     if (g->state != GROUP_OPEN) {
         return;
+    }
+    if (!g->asleep) {
+        lull_plan(g);
     }
     if (!g->asleep && !lull_lasts(g) && core_timeout_ms(g->core) <= host->now_ms && !words_ask_leader(g)) {
         if (host->by_nodes && nodes_majority_lives(g)) {
@@ -226,6 +229,7 @@ static void mend(struct group *g)
         install_stop(g);
         peers_clear(g);
         apply_drop(g);
+        g->founding_tries = 0;
         if (++g->reopened > REOPEN_MAX) {
             group_fail(g, ERR_CORRUPT, "the Raft core fails again and again");
             return;
