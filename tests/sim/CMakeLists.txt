@@ -31,15 +31,17 @@ if(TARGET cairn_node)
         set(least 20)
         set(repeats 3)
         set(limit_s 90)
+        set(kept_part 4) # all of them take eight minutes here
     else()
         set(seeds 200)
         set(least 100)
         set(repeats 10)
         set(limit_s 170)
+        set(kept_part 1)
     endif()
     set(run ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --bin $<TARGET_FILE:cairn-sim> --jobs 2)
     add_test(NAME sim_cluster COMMAND ${run} --seeds ${seeds} --least ${least} --time-limit ${limit_s}
-             --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
+             --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt --kept-part ${kept_part})
     add_test(NAME sim_cluster_repeats COMMAND ${run} --seeds ${repeats} --twice)
     set_tests_properties(sim_cluster sim_cluster_repeats PROPERTIES LABELS sim TIMEOUT 1200)
     set_tests_properties(sim_cluster PROPERTIES PROCESSORS 2 COST 1000 TIMEOUT 2400) # the longest test begins first
