@@ -435,6 +435,9 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
         return;
     }
     host_now(host);
+    if (m.type == CORE_TIMEOUT_NOW && nodes_may_be_late(host, node)) {
+        return; /* the leader has given up this hand-over and written on. An election would only depose it */
+    }
     /* A leader sleeps on only if a follower repeats what it said before. Followers wake when something in the core
      * changes. */
     if (core_role(g->core) == CORE_LEADER && (m.type != CORE_APPEND_RESULT || m.append_result.rejected != 0)) {

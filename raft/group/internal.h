@@ -397,6 +397,8 @@ const struct transport_life *nodes_life(const struct group_host *host, uint32_t 
 bool nodes_lives(const struct group_host *host, uint32_t node);
 bool nodes_majority_lives(const struct group *g); /* of the voters' nodes */
 bool nodes_confirm(const struct group *g);        /* most voters' nodes have answered of late */
+/* Whether a message that comes from @node now may have been under way for longer than TRANSPORT_SILENT_MS. */
+bool nodes_may_be_late(const struct group_host *host, uint32_t node);
 const struct core_member *nodes_living_leader(const struct group *g); /* NULL: it follows nobody whose node lives */
 
 /* load.c */

@@ -64,6 +64,14 @@ bool nodes_confirm(const struct group *g)
     return heard > core_config_voters(config) / 2;
 }
 
+/* Unlike nodes_lives(), this counts the time in which this node stood still. */
+bool nodes_may_be_late(const struct group_host *host, uint32_t node)
+{
+    const struct transport_life *life = nodes_life(host, node);
+
+    return host->by_nodes && (life == NULL || host->now_ms >= life->answered_ms + TRANSPORT_SILENT_MS);
+}
+
 struct change {
     uint32_t node;
     bool gone;     /* silent now */

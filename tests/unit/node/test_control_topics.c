@@ -302,6 +302,43 @@ static void a_pause_during_a_write_is_not_blamed_on_the_disk(void **state)
     fleet_close(&cl);
 }
 
+static struct group *metadata_group(const struct fleet_node *n)
+{
+    return cluster_metadata_group(n->control->cluster);
+}
+
+static void hand_metadata_to(struct env *env, void *data)
+{
+    const struct fleet_node *to = data;
+    (void)env;
+    assert_int_equal(group_transfer(metadata_group(fleet_metadata_leader(to->cluster)), to->id), 0);
+}
+
+/* The request to take over waits in the socket of the frozen node, long after the leader has given up. */
+static void a_node_that_thaws_ignores_an_old_hand_over(void **state)
+{
+    struct fleet_node *leader;
+    struct fleet_node *frozen;
+    struct fleet cl;
+    uint64_t term;
+    (void)state;
+    fleet_form(&cl, 85, 3);
+    sim_world_run_for(cl.world, 2 * SIM_S);
+    leader = fleet_metadata_leader(&cl);
+    frozen = fleet_node(&cl, leader->id % 3 + 1);
+    term = core_term(group_core(metadata_group(leader)));
+    sim_node_pause(frozen->machine);
+    assert_true(sim_node_call(leader->machine, hand_metadata_to, frozen));
+    sim_world_run_for(cl.world, 3 * SIM_S);
+    sim_node_resume(frozen->machine);
+    sim_world_run_for(cl.world, 2 * SIM_S);
+    assert_int_equal(core_term(group_core(metadata_group(leader))), term);
+    assert_true(sim_node_call(leader->machine, hand_metadata_to, frozen));
+    sim_world_run_for(cl.world, 100 * SIM_MS);
+    assert_ptr_equal(fleet_metadata_leader(&cl), frozen);
+    fleet_close(&cl);
+}
+
 struct hand_over {
     struct fleet_node *node;
     bool done;
@@ -886,6 +923,7 @@ int main(void)
         cmocka_unit_test(a_node_whose_log_is_full_leads_no_partition),
         cmocka_unit_test(a_node_whose_disk_stands_still_leads_no_partition),
         cmocka_unit_test(a_pause_during_a_write_is_not_blamed_on_the_disk),
+        cmocka_unit_test(a_node_that_thaws_ignores_an_old_hand_over),
         cmocka_unit_test(a_planned_stop_hands_everything_over_first),
         cmocka_unit_test(proposals_survive_the_leaders_death),
         cmocka_unit_test(proposals_do_not_wait_for_answers_that_are_lost),
