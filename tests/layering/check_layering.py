@@ -19,7 +19,7 @@ API = {"proto/api"}
 DOORS = {"node/native", "node/kafka", "node/http"}
 CLUSTER = PROTO | RAFT | {"node/fsm", "node/shard", "node/cluster"}
 CONTROL = CLUSTER | {"node/control"}
-SERVICE = CONTROL | {"node/service"}  # the verbs stand on cluster (leaders, read model) and control (places for topics)
+SERVICE = CONTROL | {"node/mirror", "node/service"}  # the verbs stand on cluster (leaders) and control (placement)
 VERBS = SERVICE - {"node/cluster", "node/control"}  # front doors ask verbs
 
 # Room -> what it may include besides itself: what stands to its left, directly or through others.
@@ -44,6 +44,7 @@ ARROWS = {
     "node/service": SERVICE | SCHEMA | API,
     "node/cluster": CLUSTER,
     "node/control": CONTROL,
+    "node/mirror": CLUSTER,
     "node/registry": VERBS | SCHEMA,
     "node/native": VERBS - {"proto/kafka"} | {"node/registry"},
     "node/kafka": VERBS - {"proto/native"},
