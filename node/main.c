@@ -330,6 +330,7 @@ static int run_node(struct program *p)
         log_event(&p->logger, LOG_WARN, "configuration", "text=%s",
                   log_quote(quoted, sizeof quoted, p->config.warning));
     }
+    config_log_limits(&p->config, &p->logger);
     fill_params(p);
     rv = node_open(&p->params, &p->node, text);
     if (rv != 0) {
@@ -435,6 +436,9 @@ static int act(struct program *p, const struct config_input *input)
     if (p->config.warning[0] != '\0') {
         fprintf(stderr, "cairnd: warning: %s\n", p->config.warning);
     }
+    if (config_memory_warning(&p->config, p->errmsg)) {
+        fprintf(stderr, "cairnd: warning: %s\n", p->errmsg);
+    }
     printf("ok\n");
     return EXIT_SUCCESS;
 }
@@ -450,6 +454,7 @@ int main(int argc, char **argv, char **envp)
     if (p == NULL) {
         return complain(err_text(ERR_NOMEM), EXIT_FAILURE);
     }
+    machine_measure(&input.machine);
     int status = act(p, &input);
     free(p);
     if (fflush(stdout) != 0) {

@@ -348,13 +348,17 @@ static int load_all(struct load *l)
     if (rv == 0) {
         rv = load_environment(l);
     }
-    return rv != 0 ? rv : load_flags(l, true);
+    if (rv == 0) {
+        rv = load_flags(l, true);
+    }
+    return rv != 0 ? rv : config_derive(l->c, l->errmsg);
 }
 
 int config_load(struct config *c, const struct config_input *input, char *errmsg)
 {
     struct load l = {.c = c, .input = input, .errmsg = errmsg};
     memset(c, 0, sizeof *c);
+    c->machine = input->machine;
     int rv = load_all(&l);
     if (rv != 0) {
         /* The message may quote text from the user. Make sure that it is one line. */

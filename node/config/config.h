@@ -12,6 +12,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "node/config/machine.h"
 #include "node/control/control.h"
 #include "proto/base/log.h"
 #include "raft/env/env.h"
@@ -67,6 +68,7 @@ struct config {
     enum config_action action;
     char file[ENV_PATH_MAX];           /* the file that was read; empty: none */
     char warning[CONFIG_WARNING_SIZE]; /* one line for people; empty: none */
+    struct machine machine;            /* what the derived defaults follow */
 
     /* A field for each key; 0 or empty if the key is not set. */
 #define KEY(type, field, ...) CONFIG_FIELD_##type(field);
@@ -76,6 +78,7 @@ struct config {
     struct {
         enum config_source source;
         uint32_t line;     /* of the file */
+        bool automatic;    /* the value is "auto"; the field has the result */
     } origin[CONFIG_KEYS]; /* by enum config_place */
 };
 
@@ -85,6 +88,7 @@ struct config_input {
     char *const *argv;
     char *const *envp;
     const char *file_default; /* read if no other file is named and this one exists; NULL: none */
+    struct machine machine;
 };
 
 /* Fill @c from all sources. With --help or --version, nothing else is read. Each value is checked by itself;
@@ -99,6 +103,12 @@ int config_check(const struct config *c, char *errmsg) MUST_USE;
 /* Check that the data directory and the log file can be written, or created if they do not exist. Leaves no files.
  * Errors: ERR_CONFIG with @errmsg. */
 int config_check_places(const struct config *c, char *errmsg) MUST_USE;
+
+/* Whether memory.max.bytes leaves too little of the usable memory for everything else. If so, @out says what to do.
+ * It is no error, because the node runs well until it is under load. */
+bool config_memory_warning(const struct config *c, char out[CONFIG_WARNING_SIZE]);
+/* Log the limits in effect, that warning, and a hint for each default that uses only a fraction of the machine. */
+void config_log_limits(const struct config *c, struct logger *logger);
 
 /* If root runs this process and the data directory belongs to another user, become that user. Otherwise root would
  * create files that this user cannot read. Call it before there are other threads. Errors: ERR_CONFIG with @errmsg. */

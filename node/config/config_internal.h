@@ -24,7 +24,8 @@ enum config_type {
 struct config_key {
     const char *name;
     const char *initial; /* the default; NULL: not set, and an empty value is allowed unless @required */
-    const char *example; /* for a key that has no default */
+    const char *derived; /* instead of @initial: the default in words; config_derive() computes it */
+    const char *example; /* for a key that has no @initial */
     const char *allowed; /* in words, where the type and the range do not say it */
     const char *section; /* title of the section that begins here; NULL: no new section */
     const char *doc;     /* lines */
@@ -34,6 +35,7 @@ struct config_key {
     bool required;
     bool secret; /* its value is never printed */
     bool none; /* listeners: the word "none" stands for an empty list */
+    bool automatic; /* sizes: the word "auto" is allowed; config_derive() computes the value */
 };
 
 extern const struct config_key config_keys[];
@@ -54,6 +56,9 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
                        char why[CONFIG_WHY_SIZE]) MUST_USE;
 /* The field as text; "" when it is not set. */
 void config_value_format(const struct config_key *key, const struct config *c, char out[CONFIG_VALUE_MAX_BYTES]);
+
+/* Fill in the derived defaults and the values that are "auto". Errors: ERR_CONFIG with @errmsg. */
+int config_derive(struct config *c, char *errmsg) MUST_USE;
 
 #define CONFIG_SIZE_TEXT 32
 /* 64M for 67108864. */

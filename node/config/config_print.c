@@ -13,6 +13,14 @@ static void print_lines(FILE *out, const char *indent, const char *text)
     }
 }
 
+static const char *default_in_words(const struct config_key *key)
+{
+    if (key->derived != NULL) {
+        return key->derived;
+    }
+    return key->initial != NULL ? key->initial : "not set";
+}
+
 void config_print(const struct config *c, FILE *out)
 {
     char value[CONFIG_VALUE_MAX_BYTES];
@@ -34,12 +42,13 @@ void config_print(const struct config *c, FILE *out)
         print_lines(out, "# ", key->doc);
         fprintf(out, "# %s. ", key->required && key->initial == NULL ? "Required" : "Optional");
         fprintf(out, "Allowed: %s. ", config_key_allowed(key, allowed));
-        fprintf(out, "Default: %s.\n", key->initial != NULL ? key->initial : "not set");
+        fprintf(out, "Default: %s.\n", default_in_words(key));
         config_value_format(key, c, value);
         if (value[0] != '\0' && key->secret) {
             fprintf(out, "#%s is set, and not shown here\n", key->name);
-        } else if (value[0] != '\0') {
-            fprintf(out, "%s = %s\n", key->name, value);
+        } else if (value[0] != '\0' && (key->derived == NULL || c->origin[i].source != CONFIG_DEFAULT)) {
+            /* Neither "auto" nor a derived default becomes a number: the file may be used on another machine. */
+            fprintf(out, "%s = %s\n", key->name, c->origin[i].automatic ? "auto" : value);
         } else {
             fprintf(out, "#%s = %s\n", key->name, key->example);
         }
@@ -58,7 +67,8 @@ void config_print_sources(const struct config *c, FILE *out)
         const struct config_key *key = &config_keys[i];
         config_value_format(key, c, value);
         if (value[0] != '\0') {
-            fprintf(out, "%s = %s # %s\n", key->name, key->secret ? "(hidden)" : value, sources[c->origin[i].source]);
+            fprintf(out, "%s = %s # %s%s\n", key->name, key->secret ? "(hidden)" : value, sources[c->origin[i].source],
+                    c->origin[i].automatic ? " (auto)" : "");
         }
     }
 }
@@ -116,5 +126,8 @@ void config_help(FILE *out)
                                                       : "");
         print_lines(out, "        ", key->doc);
         fprintf(out, "        Allowed: %s.\n", config_key_allowed(key, allowed));
+        if (key->derived != NULL) {
+            fprintf(out, "        Default: %s.\n", key->derived);
+        }
     }
 }

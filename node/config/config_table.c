@@ -55,7 +55,8 @@ const char *config_key_allowed(const struct config_key *key, char out[CONFIG_WHY
     case CONFIG_SIZE:
         config_size_format(key->min, low);
         config_size_format(key->max, high);
-        snprintf(out, CONFIG_WHY_SIZE, "bytes from %s to %s (k, M, G: times 1024, 1024^2, 1024^3)", low, high);
+        snprintf(out, CONFIG_WHY_SIZE, "bytes from %s to %s (k, M, G: times 1024, 1024^2, 1024^3)%s", low, high,
+                 key->automatic ? ", or auto" : "");
         break;
     case CONFIG_BOOL:
         snprintf(out, CONFIG_WHY_SIZE, "true or false");

@@ -258,7 +258,7 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
 
     why[0] = '\0';
     if (*text == '\0') {
-        if (key->required || key->initial != NULL) {
+        if (key->required || key->initial != NULL || key->derived != NULL) {
             snprintf(why, CONFIG_WHY_SIZE, "the value is empty");
             return ERR_CONFIG;
         }
@@ -273,7 +273,9 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
         }
         break;
     case CONFIG_SIZE:
-        ok = size_parse(text, key->min, key->max, field);
+        ok = key->automatic && strcmp(text, "auto") == 0;
+        c->origin[key - config_keys].automatic = ok;
+        ok = ok || size_parse(text, key->min, key->max, field);
         break;
     case CONFIG_BOOL:
         ok = strcmp(text, "true") == 0 || strcmp(text, "false") == 0;

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -21,6 +22,7 @@
 struct fixture {
     char dir[128];
     char path[192];
+    struct machine machine;
     struct config config;
     char errmsg[CONFIG_ERRMSG_SIZE];
 };
@@ -33,6 +35,7 @@ static int setup(void **state)
     snprintf(f->dir, sizeof f->dir, "%s/cairn-config-XXXXXX", base != NULL ? base : "/tmp");
     assert_non_null(mkdtemp(f->dir));
     snprintf(f->path, sizeof f->path, "%s/cairnd.conf", f->dir);
+    f->machine = (struct machine){.cores = 4, .memory_bytes = UINT64_C(8) << 30, .cgroup_memory_bytes = MACHINE_UNLIMITED};
     *state = f;
     return 0;
 }
@@ -70,6 +73,7 @@ static int load(struct fixture *f, const char *const *flags, const char *const *
     }
     struct config_input input = {
         .argc = argc, .argv = argv, .envp = (char *const *)(uintptr_t)environment, .file_default = f->path};
+    input.machine = f->machine;
     memset(f->errmsg, 0, sizeof f->errmsg);
     int rv = config_load(&f->config, &input, f->errmsg);
     return rv != 0 ? rv : f->config.action == CONFIG_RUN ? config_check(&f->config, f->errmsg) : 0;
@@ -691,6 +695,75 @@ static void what_is_printed_reads_back_the_same(void **state)
     free(before);
 }
 
+static void limit_memory(struct fixture *f, uint64_t mib)
+{
+    f->machine.memory_bytes = mib << 20;
+    f->machine.cgroup_memory_bytes = mib << 20;
+}
+
+static void assert_memory(struct fixture *f, const char *const *flags, uint64_t memory_mib, uint64_t cache_mib,
+                          const char *warning)
+{
+    assert_loads(f, flags, NULL);
+    assert_int_equal(f->config.memory_max_bytes, memory_mib << 20);
+    assert_int_equal(f->config.cache_bytes, cache_mib << 20);
+    assert_int_equal(config_memory_warning(&f->config, f->errmsg), warning != NULL);
+    assert_says(f, FLAGS(warning));
+}
+
+static void memory_follows_the_machine_and_warns_if_it_cannot_fit(void **state)
+{
+    struct fixture *f = *state;
+    assert_memory(f, FLAGS(NODE, SEEDS), 1024, 256, NULL);
+    assert_memory(f, FLAGS(NODE, SEEDS, "--memory.max.bytes=auto"), 4096, 1024, NULL);
+    assert_memory(f, FLAGS(NODE, SEEDS, "--memory.max.bytes=128M"), 128, 32, NULL);
+    assert_memory(f, FLAGS(NODE, SEEDS, "--memory.max.bytes=8G"), 8192, 2048, "the machine's RAM is only 8G");
+    limit_memory(f, 512);
+    assert_memory(f, FLAGS(NODE, SEEDS), 256, 64, NULL);
+    assert_memory(f, FLAGS(NODE, SEEDS, "--memory.max.bytes=auto"), 256, 64, NULL);
+    assert_memory(f, FLAGS(NODE, SEEDS, "--memory.max.bytes=1G"), 1024, 256, "limit of the cgroup is only 512M");
+    assert_memory(f, FLAGS(NODE, SEEDS, "--cache.bytes=256M"), 512, 256, "auto (256M) and remove cache.bytes");
+    limit_memory(f, 200);
+    assert_memory(f, FLAGS(NODE, SEEDS), 128, 32, "needs at least 256M");
+}
+
+static void the_pool_follows_the_cores(void **state)
+{
+    struct fixture *f = *state;
+    static const uint32_t cores_and_threads[][2] = {{1, 2}, {11, 2}, {12, 3}, {32, 8}, {256, 8}};
+    for (size_t i = 0; i < sizeof cores_and_threads / sizeof cores_and_threads[0]; i++) {
+        f->machine.cores = cores_and_threads[i][0];
+        assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+        assert_int_equal(f->config.threads_pool, cores_and_threads[i][1]);
+    }
+    assert_loads(f, FLAGS(NODE, SEEDS, "--threads.pool=1"), NULL);
+    assert_int_equal(f->config.threads_pool, 1);
+    assert_fails(f, FLAGS(NODE, SEEDS, "--threads.pool="), NULL, "the value is empty");
+}
+
+static void auto_is_printed_as_auto_and_can_be_overridden(void **state)
+{
+    struct fixture *f = *state;
+    struct statvfs disk;
+    char data_dir[256];
+    assert_int_equal(statvfs(f->dir, &disk), 0);
+    snprintf(data_dir, sizeof data_dir, "--data.dir=%s/new", f->dir);
+    write_text(f, "log.max.bytes = auto\nmemory.max.bytes = auto\n");
+    assert_loads(f, FLAGS("--print-config", data_dir), NULL);
+    assert_int_equal(f->config.log_max_bytes >> 20, ((uint64_t)disk.f_blocks * disk.f_frsize / 5 * 4) >> 20);
+    char *text = printed(&f->config);
+    assert_non_null(strstr(text, "\nlog.max.bytes = auto\n"));
+    assert_non_null(strstr(text, "\nmemory.max.bytes = auto\n"));
+    assert_non_null(strstr(text, "\n#cache.bytes = "));
+    free(text);
+    assert_memory(f, FLAGS(NODE, SEEDS, "--log.max.bytes=2G", "--memory.max.bytes=512M"), 512, 128, NULL);
+    assert_int_equal(f->config.log_max_bytes, UINT64_C(2) << 30);
+    snprintf(data_dir, sizeof data_dir, "--data.dir=%s/missing/new", f->dir);
+    assert_fails(f, FLAGS(NODE, SEEDS, data_dir), NULL, "log.max.bytes = auto", "missing/new");
+    assert_fails(f, FLAGS(NODE, SEEDS, "--cache.bytes=auto"), NULL, "cache.bytes = \"auto\"");
+    assert_fails(f, FLAGS(NODE, SEEDS, "--memory.max.bytes=all"), NULL, "or auto");
+}
+
 static void printing_works_before_all_is_given_and_keeps_defaults(void **state)
 {
     struct fixture *f = *state;
@@ -800,6 +873,9 @@ int main(void)
         TEST(places_are_tried_and_nothing_is_left_behind),
         TEST(a_full_disk_is_no_wrong_configuration),
         TEST(what_is_printed_reads_back_the_same),
+        TEST(memory_follows_the_machine_and_warns_if_it_cannot_fit),
+        TEST(the_pool_follows_the_cores),
+        TEST(auto_is_printed_as_auto_and_can_be_overridden),
         TEST(printing_works_before_all_is_given_and_keeps_defaults),
         TEST(the_shipped_file_is_what_is_printed_by_default),
         TEST(the_shipped_file_with_every_key_uncommented_is_a_configuration),

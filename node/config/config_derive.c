@@ -1,0 +1,131 @@
+/* The values that follow the machine or other keys: derived defaults and "auto". */
+#include <inttypes.h>
+
+#include "node/config/config_internal.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define MEMORY_DEFAULT_BYTES (1024 * MIB) /* not more, because several nodes may share a machine */
+#define POOL_THREADS_MIN 2
+#define POOL_THREADS_MAX 8
+#define HINT_FACTOR 10 /* a default gets a hint if "auto" would be this many times as much */
+
+static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
+{
+    if (value < low) {
+        return low;
+    }
+    return value > high ? high : value;
+}
+
+static bool is_default(const struct config *c, enum config_place place)
+{
+    return c->origin[place].source == CONFIG_DEFAULT;
+}
+
+/* @bytes in whole MiB, and within the range of the key. */
+static uint64_t size_for(enum config_place place, uint64_t bytes)
+{
+    return clamp(bytes / MIB * MIB, config_keys[place].min, config_keys[place].max);
+}
+
+/* The other half is for connections, partitions, the kernel's socket buffers and the page cache. */
+static uint64_t memory_auto(const struct config *c)
+{
+    return size_for(CONFIG_PLACE_memory_max_bytes, c->machine.memory_bytes / 2);
+}
+
+/* From the size of the file system, not from its free space, which changes. 0: the size is unknown. */
+static uint64_t log_auto(const struct config *c)
+{
+    uint64_t bytes = machine_file_system_bytes(c->data_dir);
+    return bytes == 0 ? 0 : size_for(CONFIG_PLACE_log_max_bytes, bytes / 5 * 4);
+}
+
+static void derive_memory(struct config *c)
+{
+    if (c->origin[CONFIG_PLACE_memory_max_bytes].automatic) {
+        c->memory_max_bytes = memory_auto(c);
+    } else if (is_default(c, CONFIG_PLACE_memory_max_bytes)) {
+        /* A cache.bytes that fits into the usual default must not keep the node from starting on a small machine. */
+        uint64_t wanted = memory_auto(c) > 2 * c->cache_bytes ? memory_auto(c) : 2 * c->cache_bytes;
+        c->memory_max_bytes = clamp(wanted, 0, MEMORY_DEFAULT_BYTES);
+    }
+    if (is_default(c, CONFIG_PLACE_cache_bytes)) {
+        c->cache_bytes = c->memory_max_bytes / 4;
+    }
+}
+
+int config_derive(struct config *c, char *errmsg)
+{
+    derive_memory(c);
+    if (is_default(c, CONFIG_PLACE_threads_pool)) {
+        c->threads_pool = (uint32_t)clamp(c->machine.cores / 4, POOL_THREADS_MIN, POOL_THREADS_MAX);
+    }
+    if (c->origin[CONFIG_PLACE_log_max_bytes].automatic) {
+        c->log_max_bytes = log_auto(c);
+        if (c->log_max_bytes == 0) {
+            snprintf(errmsg, CONFIG_ERRMSG_SIZE,
+                     "log.max.bytes = auto: the size of the file system of data.dir (%s) is unknown; set a size",
+                     c->data_dir);
+            return ERR_CONFIG;
+        }
+    }
+    return 0;
+}
+
+bool config_memory_warning(const struct config *c, char out[CONFIG_WARNING_SIZE])
+{
+    char value[CONFIG_SIZE_TEXT];
+    char available[CONFIG_SIZE_TEXT];
+    char fitting[CONFIG_SIZE_TEXT];
+    char advice[CONFIG_WARNING_SIZE / 2];
+    uint64_t least = 2 * config_keys[CONFIG_PLACE_memory_max_bytes].min;
+
+    if (c->memory_max_bytes <= c->machine.memory_bytes / 3 * 2 && c->machine.memory_bytes >= least) {
+        return false;
+    }
+    config_size_format(c->memory_max_bytes, value);
+    config_size_format(c->machine.memory_bytes / MIB * MIB, available);
+    if (c->machine.memory_bytes < least) {
+        config_size_format(least, fitting);
+        snprintf(advice, sizeof advice, "A node needs at least %s", fitting);
+    } else {
+        config_size_format(memory_auto(c), fitting);
+        snprintf(advice, sizeof advice, "Set memory.max.bytes = auto (%s)%s, or give the node more memory", fitting,
+                 is_default(c, CONFIG_PLACE_cache_bytes) ? "" : " and remove cache.bytes");
+    }
+    snprintf(out, CONFIG_WARNING_SIZE,
+             "memory.max.bytes is %s, but %s only %s, so the kernel may kill the node under load. %s", value,
+             c->machine.memory_bytes == c->machine.cgroup_memory_bytes ? "the memory limit of the cgroup is"
+                                                                       : "the machine's RAM is",
+             available, advice);
+    return true;
+}
+
+static void hint(const struct config *c, struct logger *logger, enum config_place place, uint64_t bytes,
+                 uint64_t auto_bytes)
+{
+    if (is_default(c, place) && bytes < auto_bytes / HINT_FACTOR) {
+        log_event(logger, LOG_INFO, "default_limit_low",
+                  "key=%s bytes=%" PRIu64 " auto_bytes=%" PRIu64
+                  " text=\"if this node has the machine to itself, set %s = auto\"",
+                  config_keys[place].name, bytes, auto_bytes, config_keys[place].name);
+    }
+}
+
+void config_log_limits(const struct config *c, struct logger *logger)
+{
+    char warning[CONFIG_WARNING_SIZE];
+    char quoted[2 * CONFIG_WARNING_SIZE];
+
+    log_event(logger, LOG_INFO, "node_limits",
+              "cores=%" PRIu32 " usable_memory_bytes=%" PRIu64 " memory_max_bytes=%" PRIu64 " cache_bytes=%" PRIu64
+              " log_max_bytes=%" PRIu64 " pool_threads=%" PRIu32,
+              c->machine.cores, c->machine.memory_bytes, c->memory_max_bytes, c->cache_bytes, c->log_max_bytes,
+              c->threads_pool);
+    if (config_memory_warning(c, warning)) {
+        log_event(logger, LOG_WARN, "memory_overcommitted", "text=%s", log_quote(quoted, sizeof quoted, warning));
+    }
+    hint(c, logger, CONFIG_PLACE_memory_max_bytes, c->memory_max_bytes, memory_auto(c));
+    hint(c, logger, CONFIG_PLACE_log_max_bytes, c->log_max_bytes, log_auto(c));
+}
