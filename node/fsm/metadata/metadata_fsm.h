@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/snapshot.h"
@@ -172,6 +173,7 @@ struct metadata_topic {
     uint32_t n_configs;
     const struct metadata_fsm *cluster; /* whose defaults it inherits; NULL: none */
     struct metadata_topic_rules rules; /* with the newest cluster version; see metadata_fsm_rules() */
+    struct topic_mirroring mirroring;
     uint64_t created_index;
     struct list link; /* all topics, in order of creation */
 };

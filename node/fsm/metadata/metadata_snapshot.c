@@ -1,5 +1,5 @@
 /* The cluster's metadata as items (proto/native/state.proto): a head, the configs that it has no room for, the nodes,
- * each topic with its partitions behind it, the coordinators in the same way, the ids of deleted topics, the schema
+ * the mirrors, each topic with its partitions behind it, the coordinators in the same way, the ids of deleted topics, the schema
  * registry, and users with their rights. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,6 +109,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
 {
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
     Cairn__State__MetadataTopic topic = CAIRN__STATE__METADATA_TOPIC__INIT;
+    Cairn__Native__MirroredTopic mirrored;
     Cairn__Command__Setting configs[METADATA_CONFIGS_MAX];
     Cairn__Command__Setting *pointers[METADATA_CONFIGS_MAX];
 
@@ -121,6 +122,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.configs = pointers;
     topic.n_configs = t->n_configs;
     topic.coordinators = coordinators;
+    topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
     item.topic = &topic;
     return snapshot_put(s, &item.base);
@@ -181,6 +183,7 @@ enum {
     STEP_HEAD,
     STEP_CONFIGS,
     STEP_NODES,
+    STEP_MIRRORS,
     STEP_TOPICS,
     STEP_COORDINATORS,
     STEP_DELETED,
@@ -232,10 +235,18 @@ static int encode(const void *fsm, struct snapshot *s)
         return rv;
     case STEP_NODES:
         if (s->i == m->n_nodes) {
-            go_to(s, STEP_TOPICS, m->topics.next);
+            go_to(s, STEP_MIRRORS, NULL);
             return 0;
         }
         rv = put_node(m->nodes[s->i], s);
+        s->i += rv == 0;
+        return rv;
+    case STEP_MIRRORS:
+        if (s->i == m->n_mirrors) {
+            go_to(s, STEP_TOPICS, m->topics.next);
+            return 0;
+        }
+        rv = metadata_mirror_encode(m->mirrors[s->i], s);
         s->i += rv == 0;
         return rv;
     case STEP_TOPICS: {
@@ -380,6 +391,9 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
              : metadata_fsm_topic(m, &t->id) != NULL || metadata_fsm_topic_named(m, from->name) != NULL)) {
         return ERR_MALFORMED;
     }
+    if (from->mirrored != NULL && metadata_mirroring_restore(m, &t->mirroring, from->mirrored) != 0) {
+        return ERR_MALFORMED;
+    }
     snprintf(t->name, sizeof t->name, "%s", from->name);
     t->replication = from->replication;
     t->created_index = from->created_index;
@@ -463,6 +477,8 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
         rv = cluster_configs_change(m, &item->config, 1, m->revision);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_NODE) {
         rv = take_node(m, item->node);
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_MIRROR) {
+        rv = metadata_mirror_restore(m, item->mirror);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_TOPIC) {
         rv = take_topic(m, item->topic);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_PARTITION) {

@@ -83,6 +83,8 @@ struct metadata_fsm {
     struct metadata_topic offsets_topic; /* derived from @coordinators, whose partitions it borrows */
     struct access access;
     struct registry registry;
+    struct metadata_mirror *mirrors[MIRRORS_MAX]; /* in order of creation */
+    uint32_t n_mirrors;
     /* During a restore: the topic whose partitions are still being read. It is in no table yet. */
     struct {
         struct topic_item *topic; /* NULL: none */
@@ -129,6 +131,9 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(CHANGE_NODE, change_node, METADATA_NODES_VERSION)                                                                \
     X(MOVE_PARTITIONS, move_partitions, METADATA_MOVES_VERSION)                                                        \
     X(FINISH_MOVE, finish_move, METADATA_MOVES_VERSION)                                                                \
+    X(SET_MIRROR, set_mirror, MIRROR_VERSION)                                                                          \
+    X(DELETE_MIRROR, delete_mirror, MIRROR_VERSION)                                                                    \
+    X(CHANGE_MIRROR_TOPICS, change_mirror_topics, MIRROR_VERSION)                                                      \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)
 
 /* @index is that of the command's entry. A refusal is written to @reply and changes nothing. Errors: ERR_NOMEM. */
@@ -151,6 +156,25 @@ int metadata_restore_topic(struct metadata_fsm *m, struct topic_item *item, bool
 int metadata_remember_deleted(struct metadata_fsm *m, const struct uuid *id, const char *name) MUST_USE;
 /* Call it when m->coordinators has been set. */
 void offsets_topic_derive(struct metadata_fsm *m);
+
+/* metadata_mirrors.c. Whether @c, which has @mirrored, may create its topic. A refusal is written to @reply. */
+bool metadata_mirror_accepts(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c,
+                             struct metadata_reply *reply);
+void metadata_mirror_topic_created(struct metadata_fsm *m, struct metadata_topic *t,
+                                   const Cairn__Native__MirroredTopic *from, uint64_t index);
+void metadata_mirror_topic_changed(struct metadata_fsm *m, const struct metadata_topic *t, uint64_t index);
+/* Errors: ERR_NOMEM. */
+int metadata_mirror_topic_deleted(struct metadata_fsm *m, const struct metadata_topic *t, uint64_t index) MUST_USE;
+int metadata_mirror_encode(const struct metadata_mirror *mirror, struct snapshot *s) MUST_USE;
+int metadata_mirror_restore(struct metadata_fsm *m, const Cairn__Native__MirrorItem *from) MUST_USE;
+/* Returns @out, which borrows from @t, or NULL if the topic was never mirrored. */
+Cairn__Native__MirroredTopic *metadata_mirroring_encode(const struct topic_mirroring *t,
+                                                        Cairn__Native__MirroredTopic *out);
+int metadata_mirroring_restore(const struct metadata_fsm *m, struct topic_mirroring *t,
+                               const Cairn__Native__MirroredTopic *from) MUST_USE;
+uint32_t metadata_mirroring_digest(const struct topic_mirroring *t, uint32_t crc);
+uint32_t metadata_mirrors_digest(const struct metadata_fsm *m, uint32_t crc);
+void metadata_mirrors_free(struct metadata_fsm *m);
 
 void metadata_refuse(struct metadata_reply *reply, int error, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 bool metadata_uuid(const ProtobufCBinaryData *bytes, struct uuid *out);

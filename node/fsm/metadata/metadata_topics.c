@@ -198,6 +198,9 @@ static bool create_fits(const struct metadata_fsm *m, const Cairn__Command__Crea
         metadata_refuse(reply, ERR_INVALID_CONFIG, "a topic has at most %d configs", METADATA_CONFIGS_MAX);
         return false;
     }
+    if (c->mirrored != NULL && !metadata_mirror_accepts(m, c, reply)) {
+        return false;
+    }
     return configs_fit(c->configs, c->n_configs, version, reply);
 }
 
@@ -336,6 +339,9 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         place_partition(m, t, i, m->group_next++, c->partitions[i]);
     }
+    if (c->mirrored != NULL) {
+        metadata_mirror_topic_created(m, t, c->mirrored, index);
+    }
     reply->topic_id = id;
     return link_topic(m, item);
 }
@@ -472,6 +478,7 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
             return ERR_NOMEM;
         }
     }
+    metadata_mirror_topic_changed(m, t, index);
     reply->topic_id = t->id;
     return 0;
 }
@@ -503,6 +510,9 @@ int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__Me
     }
     rv = metadata_remember_deleted(m, &item->topic.id,
                                    metadata_fsm_version(m) >= OFFSETS_TOPIC_VERSION ? item->topic.name : "");
+    if (rv == 0) {
+        rv = metadata_mirror_topic_deleted(m, &item->topic, index);
+    }
     if (rv != 0) {
         return rv;
     }
