@@ -19,6 +19,7 @@
 #include "raft/env/timers.h"
 
 struct env;
+struct env_bucket_driver;
 struct env_file;     /* an open file */
 struct env_listener; /* a listening socket */
 struct env_conn;     /* a TCP connection, TCP_NODELAY set */
@@ -174,6 +175,7 @@ struct env {
     struct logger *logger;  /* borrowed */
     struct timers timers;
     struct list hooks;
+    const struct env_bucket_driver *const *bucket_drivers; /* ends with NULL; new loops inherit it */
 };
 
 /* Monotonic time. Any thread. */

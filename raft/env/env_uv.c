@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "raft/env/env_bucket.h"
 #include "raft/env/env_uv_impl.h"
 
 /* ---- clock, random ---- */
@@ -304,6 +305,7 @@ static int loop_new(struct env *env, struct env **out)
     struct env_uv *child;
     int rv = loop_make(env->logger, env_uv_of(env)->pool, &child);
     if (rv == 0) {
+        child->env.bucket_drivers = env->bucket_drivers;
         *out = &child->env;
     }
     return rv;
@@ -410,6 +412,7 @@ err:
 
 int env_uv_new(const struct env_uv_params *params, struct env **out)
 {
+    static const struct env_bucket_driver *const bucket_drivers[] = {&env_bucket_directory, NULL};
     struct env_uv_pool *pool;
     struct env_uv *e;
     /* A lost peer or a file size limit must be an error code of the write, not the end of the process. */
@@ -425,6 +428,7 @@ int env_uv_new(const struct env_uv_params *params, struct env **out)
         return rv;
     }
     e->pool_owned = true;
+    e->env.bucket_drivers = bucket_drivers;
     *out = &e->env;
     return 0;
 }

@@ -13,7 +13,7 @@ TOPS = ("proto", "raft", "node", "client")
 
 PROTO = {"proto/base", "proto/record", "proto/native", "proto/auth", "proto/kafka"}
 TLS = {"proto/tls"}
-RAFT = TLS | {"raft/env", "raft/stream", "raft/core", "raft/wal", "raft/transport", "raft/group"}
+RAFT = TLS | {"raft/env", "raft/bucket", "raft/stream", "raft/core", "raft/wal", "raft/transport", "raft/group"}
 SCHEMA = {"proto/schema"}  # not for state machines: they must not depend on what a parser says
 API = {"proto/api"}
 DOORS = {"node/native", "node/kafka", "node/http"}
@@ -34,6 +34,7 @@ ARROWS = {
     "proto/tls": {"proto/base"},
     "proto/net": {"proto/base"},
     "raft/env": PROTO | {"proto/net"},
+    "raft/bucket": PROTO | {"raft/env"},
     "raft/stream": PROTO | TLS | {"raft/env"},
     "raft/core": PROTO | {"raft/env"},
     "raft/wal": PROTO | {"raft/env"},

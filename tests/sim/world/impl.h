@@ -172,6 +172,7 @@ struct sim_world {
     struct list free_pairs;
     uint64_t pair_next;
     struct sim_world_counts counts;
+    struct sim_bucket *bucket; /* NULL until it is used */
 };
 
 /* ---- world.c: events ---- */

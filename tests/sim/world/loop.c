@@ -1,4 +1,5 @@
 /* Event loops: turns, hooks, messages, clocks, and how loops begin and end. Also the table env_ops. */
+#include "tests/sim/world/bucket.h"
 #include "tests/sim/world/impl.h"
 
 #include <stdio.h>
@@ -399,6 +400,7 @@ struct sim_loop *sim_loop_new(struct sim_node *node)
     assert(loop != NULL);
     loop->env.ops = &sim_ops;
     loop->env.logger = &node->logger;
+    loop->env.bucket_drivers = sim_bucket_drivers;
     timers_init(&loop->env.timers);
     list_init(&loop->env.hooks);
     loop->world = node->world;

@@ -1,4 +1,5 @@
 /* Time: a heap of events, ordered by (time, number), and the loop that runs them. */
+#include "tests/sim/world/bucket.h"
 #include "tests/sim/world/impl.h"
 
 #include <stdlib.h>
@@ -265,6 +266,7 @@ void sim_world_free(struct sim_world *world)
     }
     sim_events_discard(world, match_all, NULL);
     sim_net_free(world);
+    sim_bucket_free(world);
     for (size_t i = 0; i < world->n_nodes; i++) {
         sim_node_free(world->nodes[i]);
     }

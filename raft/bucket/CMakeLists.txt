@@ -1,0 +1,1 @@
+cairn_room(cairn_bucket FOLDERS . LIBS cairn_env)
