@@ -17,15 +17,15 @@
 
 enum mirror_sasl { MIRROR_SASL_NONE, MIRROR_SASL_PLAIN, MIRROR_SASL_SCRAM_SHA_256, MIRROR_SASL_SCRAM_SHA_512 };
 
-/* How to reach the source. Zero it first: two settings are compared byte by byte. */
+/* How to reach the source. The PEM texts are borrowed during mirror_client_new() only. */
 struct mirror_settings {
     char bootstrap[MIRROR_BOOTSTRAP_SIZE];   /* "host:port,host:port" */
     char cluster_id[MIRROR_CLUSTER_ID_SIZE]; /* every broker must report it; empty: any cluster */
     bool tls;
-    bool skip_host_check;                /* ssl.endpoint.identification.algorithm is empty */
-    char ca_file[ENV_PATH_MAX];          /* PEM; empty: the system's CAs */
-    char certificate_file[ENV_PATH_MAX]; /* PEM; empty: no client certificate */
-    char key_file[ENV_PATH_MAX];
+    bool skip_host_check;        /* ssl.endpoint.identification.algorithm is empty */
+    const char *ca_pem;          /* NULL or empty: the system's CAs */
+    const char *certificate_pem; /* NULL or empty: no client certificate */
+    const char *key_pem;
     enum mirror_sasl sasl;
     char user[ACCESS_USER_SIZE];
     char password[SASL_PASSWORD_SIZE];
@@ -58,7 +58,7 @@ struct mirror_request {
 
     /* Results. Error codes inside the response are for the caller to read.
      * Errors: ERR_REFUSED, ERR_NOT_FOUND (host or broker), ERR_TIMEOUT, ERR_CLOSED, ERR_TLS, ERR_AUTHENTICATION,
-     * ERR_CONFIG (TLS files), ERR_VERSION the broker lacks the API, ERR_CLUSTER_MISMATCH, ERR_NOT_COORDINATOR,
+     * ERR_VERSION the broker lacks the API, ERR_CLUSTER_MISMATCH, ERR_NOT_COORDINATOR,
      * ERR_GROUP_FORBIDDEN, ERR_MALFORMED, ERR_TOO_BIG, ERR_NOMEM. */
     int error;
     char text[ERRMSG_SIZE]; /* with an error: the broker's address and the cause */
@@ -69,27 +69,24 @@ struct mirror_request {
 
     /* the client's */
     struct arena arena;
-    struct mirror_client *client;
+    struct mirror_client *client; /* NULL: it is not under way */
     struct list link;
     struct timer timer;
-    struct mirror_connection *at;
-    uint32_t attempts; /* brokers that were tried */
-    bool finds_coordinator;
-    bool finished;
+    struct mirror_connection *at; /* in whose queue it is; NULL: it has its result */
+    uint32_t attempts;            /* brokers that were tried */
+    bool finds_coordinator;       /* FindCoordinator comes first */
 };
 
 struct mirror_client;
 
-/* Nothing is connected before the first request. The TLS files are read again for new connections, so renewed
- * certificates take effect. @pool may be NULL. Errors, with @errmsg: ERR_CONFIG, ERR_NOMEM. */
+/* Nothing is connected before the first request. @pool may be NULL.
+ * Errors, with @errmsg: ERR_CONFIG, ERR_NOMEM. */
 int mirror_client_new(struct env *env, struct buf_pool *pool, const struct tls_library *tls,
                       const struct mirror_settings *settings, struct mirror_client **out, char *errmsg) MUST_USE;
 /* Requests under way are cancelled: their @done does not run. NULL is allowed. */
 void mirror_client_close(struct mirror_client *client);
 /* The same if the loop runs no more callbacks (a crash in the simulator). */
 void mirror_client_abandon(struct mirror_client *client);
-
-const struct mirror_settings *mirror_client_settings(const struct mirror_client *client);
 
 /* Brokers are known from the Metadata responses that the client has seen. Each new connection asks for one. */
 void mirror_send(struct mirror_client *client, struct mirror_request *request);

@@ -203,6 +203,12 @@ void stream_accept(struct stream *s, struct streams *all, struct env_conn *socke
 void stream_connect(struct stream *s, struct streams *all, struct env_conn *socket, const struct tls_context *context,
                     const struct stream_ops *ops, void *data)
 {
+    stream_connect_to(s, all, socket, context, NULL, ops, data);
+}
+
+void stream_connect_to(struct stream *s, struct streams *all, struct env_conn *socket,
+                       const struct tls_context *context, const char *host, const struct stream_ops *ops, void *data)
+{
     init(s, all, socket, ops, data);
     if (context == NULL) {
         s->state = STREAM_OPEN;
@@ -210,7 +216,7 @@ void stream_connect(struct stream *s, struct streams *all, struct env_conn *sock
         return;
     }
     s->state = STREAM_HANDSHAKE;
-    s->tls = context->library->session_new(context, true, NULL, env_wall_ms(all->env)); /* NULL: its first step fails */
+    s->tls = context->library->session_new(context, true, host, env_wall_ms(all->env)); /* NULL: its first step fails */
     stream_schedule(s, &all->shaking);
 }
 

@@ -88,6 +88,9 @@ void stream_accept(struct stream *s, struct streams *all, struct env_conn *socke
 /* @context NULL: plain. */
 void stream_connect(struct stream *s, struct streams *all, struct env_conn *socket, const struct tls_context *context,
                     const struct stream_ops *ops, void *data);
+/* The same, but the other side's certificate must name @host, unless that is NULL. */
+void stream_connect_to(struct stream *s, struct streams *all, struct env_conn *socket,
+                       const struct tls_context *context, const char *host, const struct stream_ops *ops, void *data);
 void stream_resume(struct stream *s); /* read again, after alloc() gave no memory */
 void stream_write(struct stream *s, struct env_write *write, const struct iovec *iov, size_t n_iov);
 void stream_close(struct stream *s, env_closed_cb closed, void *data);
