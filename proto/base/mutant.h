@@ -167,6 +167,15 @@
     X(REQUIRED_WITHOUT_CERTIFICATE, "TLS between nodes is required although a node has no certificate")                \
     X(CLIENT_CERTIFICATE_AS_PEER, "a client's certificate is accepted from a peer")                                    \
     X(TLS_FORGOTTEN_AT_START, "a node that starts takes plaintext until it has heard that TLS is required")            \
+    /* raft/stream: I/O threads */                                                                                     \
+    X(MOVE_FORGETS_UNREAD, "bytes that a stream has received before its move wait for later ones")                     \
+    X(END_BEFORE_LAST_BYTES, "the end of a moved stream overtakes the bytes of its loan")                              \
+    X(END_REACHES_PAUSED_OWNER, "a paused owner hears of the end before it has handled its frames")                    \
+    X(READ_AFTER_CLOSE, "a loan that returns after the close is delivered")                                            \
+    X(LOAN_BETWEEN_FRAMES, "an idle buffer is lent to an I/O thread, although its owner may free it")                  \
+    X(LOAN_WITHOUT_DEADLINE, "a loan returns only when it is full, so a slow sender seems to send nothing")            \
+    X(URGENT_LANE_MOVES, "pings and votes go through an I/O thread")                                                   \
+    X(PINGS_WHILE_IO_STALLED, "a node whose data lanes are stalled goes on with its pings")                            \
     /* node/cluster: identity */                                                                                       \
     X(BOOTSTRAP_SEED_MISSING, "a cluster is founded without the pledge of one seed")                                   \
     X(RESUME_AFTER_WIPE, "a node whose disk was wiped uses its old replica ids again")                                 \
