@@ -177,6 +177,11 @@ void certificates_open(struct cluster *c, const struct cluster_tls_params *param
     take(c, job, TLS_SERVER);
 }
 
+const struct tls_library *cluster_tls_library(const struct cluster *c)
+{
+    return c->certificates.job != NULL ? c->certificates.job->library : NULL;
+}
+
 void certificates_free(struct cluster *c)
 {
     struct certificates_job *job = c->certificates.job;

@@ -597,6 +597,11 @@ const struct uuid *cluster_disk(const struct cluster *c)
     return &c->id.disk_id;
 }
 
+const char *cluster_data_dir(const struct cluster *c)
+{
+    return c->id.dir;
+}
+
 struct shards *cluster_shards(struct cluster *c)
 {
     return c->shards;

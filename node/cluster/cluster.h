@@ -98,6 +98,8 @@ const struct uuid *cluster_uuid(const struct cluster *c); /* the cluster's id; n
 const struct cluster_listener *cluster_listeners(const struct cluster *c, uint32_t *n); /* of this node */
 uint32_t cluster_self(const struct cluster *c);           /* this node's id */
 const struct uuid *cluster_disk(const struct cluster *c); /* this data directory's id */
+const char *cluster_data_dir(const struct cluster *c);
+const struct tls_library *cluster_tls_library(const struct cluster *c); /* NULL: this node has no TLS (simulation) */
 struct shards *cluster_shards(struct cluster *c);
 struct transport *cluster_transport(struct cluster *c);
 const char *cluster_peer_address(const struct cluster *c); /* as bound */
@@ -207,6 +209,7 @@ enum cluster_subject {
     CLUSTER_ASK_CALL,
     CLUSTER_ASK_APPLY,
     CLUSTER_ASK_OFFSETS,
+    CLUSTER_ASK_MIRROR_SECRETS,
     CLUSTER_SUBJECTS
 };
 

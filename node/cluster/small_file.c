@@ -33,7 +33,7 @@ int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data,
     return 0;
 }
 
-int small_file_replace(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size)
+static int replace(struct env *env, const char *dir, const char *name, unsigned flags, const uint8_t *data, size_t size)
 {
     struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = size};
     char path[PATH_MAX_BYTES];
@@ -43,7 +43,7 @@ int small_file_replace(struct env *env, const char *dir, const char *name, const
 
     snprintf(path, sizeof path, "%s/%s", dir, name);
     snprintf(temporary, sizeof temporary, "%s/%s.new", dir, name);
-    rv = env_file_open(env, temporary, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE, &file);
+    rv = env_file_open(env, temporary, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE | flags, &file);
     if (rv != 0) {
         return rv;
     }
@@ -56,6 +56,16 @@ int small_file_replace(struct env *env, const char *dir, const char *name, const
         rv = env_path_rename(env, temporary, path);
     }
     return rv != 0 ? rv : env_dir_sync(env, dir);
+}
+
+int small_file_replace(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size)
+{
+    return replace(env, dir, name, 0, data, size);
+}
+
+int small_file_replace_private(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size)
+{
+    return replace(env, dir, name, ENV_OPEN_PRIVATE, data, size);
 }
 
 int small_file_overwrite(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size)

@@ -13,6 +13,9 @@
 int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data, size_t *size) MUST_USE;
 /* Worker, or loop during start-up. The file is durable when the function returns 0. Errors: those of env's files. */
 int small_file_replace(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size) MUST_USE;
+/* The same for a file that only its owner may read. */
+int small_file_replace_private(struct env *env, const char *dir, const char *name, const uint8_t *data,
+                               size_t size) MUST_USE;
 /* The same in place, which needs no free space. A crash may leave the file damaged. */
 int small_file_overwrite(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size) MUST_USE;
 /* The caller frees *out. Errors: ERR_NOT_FOUND there is no such file, ERR_CORRUPT, ERR_VERSION a newer program wrote

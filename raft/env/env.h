@@ -111,7 +111,8 @@ enum env_open_flags {
     ENV_OPEN_CREATE = 4,    /* create the file if it does not exist */
     ENV_OPEN_EXCLUSIVE = 8, /* with CREATE: ERR_EXISTS if it exists */
     ENV_OPEN_DIRECT = 16,   /* bypass the page cache; ignored where the file system cannot do it */
-    ENV_OPEN_TRUNCATE = 32
+    ENV_OPEN_TRUNCATE = 32,
+    ENV_OPEN_PRIVATE = 64 /* with CREATE: only the owner may read a new file */
 };
 
 enum env_sync {

@@ -13,6 +13,7 @@
 #define EXACT_READ_BYTES (128u << 10)
 #define WRITE_OUT (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER)
 #define FILE_MODE 0640
+#define PRIVATE_FILE_MODE 0600
 #define PARTIAL_IOV_MAX 64 /* iovecs copied to continue after a short write */
 #define ZERO_IOV 16        /* chunks of zeros per call: 1 MiB */
 
@@ -37,7 +38,7 @@ int env_uv_file_open(struct env *env, const char *path, unsigned flags, struct e
         return ERR_NOMEM;
     }
     do {
-        file->fd = open(path, oflags, FILE_MODE);
+        file->fd = open(path, oflags, (flags & ENV_OPEN_PRIVATE) != 0 ? PRIVATE_FILE_MODE : FILE_MODE);
     } while (file->fd < 0 && errno == EINTR);
     if (file->fd < 0) {
         int rv = err_from_errno(errno);

@@ -402,7 +402,7 @@ int metadata_mirror_encode(const struct metadata_mirror *mirror, struct snapshot
     Cairn__Native__MirrorItem out = CAIRN__NATIVE__MIRROR_ITEM__INIT;
     int rv;
 
-    out.retired = calloc(HASH_COUNT(mirror->retired) + 1, sizeof *out.retired);
+    out.retired = (char **)calloc(HASH_COUNT(mirror->retired) + 1, sizeof *out.retired);
     if (out.retired == NULL) {
         return ERR_NOMEM;
     }
@@ -418,7 +418,7 @@ int metadata_mirror_encode(const struct metadata_mirror *mirror, struct snapshot
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_MIRROR;
     item.mirror = &out;
     rv = snapshot_put(s, &item.base);
-    free(out.retired);
+    free((void *)out.retired);
     return rv;
 }
 
