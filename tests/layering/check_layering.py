@@ -13,7 +13,7 @@ TOPS = ("proto", "raft", "node", "client")
 
 PROTO = {"proto/base", "proto/record", "proto/native", "proto/auth", "proto/kafka"}
 TLS = {"proto/tls"}
-RAFT = TLS | {"raft/env", "raft/bucket", "raft/stream", "raft/core", "raft/wal", "raft/transport", "raft/group"}
+RAFT = TLS | {"proto/bucket", "raft/env", "raft/bucket", "raft/stream", "raft/core", "raft/wal", "raft/transport", "raft/group"}
 SCHEMA = {"proto/schema"}  # not for state machines: they must not depend on what a parser says
 API = {"proto/api"}
 DOORS = {"node/native", "node/kafka", "node/http"}
@@ -31,10 +31,11 @@ ARROWS = {
     "proto/kafka": {"proto/base", "proto/record"},
     "proto/schema": {"proto/base"},
     "proto/api": PROTO | SCHEMA,
+    "proto/bucket": {"proto/base", "proto/native"},
     "proto/tls": {"proto/base"},
     "proto/net": {"proto/base"},
     "raft/env": PROTO | {"proto/net"},
-    "raft/bucket": PROTO | {"raft/env"},
+    "raft/bucket": PROTO | {"proto/bucket", "raft/env"},
     "raft/stream": PROTO | TLS | {"raft/env"},
     "raft/core": PROTO | {"raft/env"},
     "raft/wal": PROTO | {"raft/env"},

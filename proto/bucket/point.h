@@ -1,0 +1,97 @@
+/* A restore point: one log index for each Raft group, and where the bucket has the group up to that index. README.md
+ * explains how a group is rebuilt from it. Pure; any thread. */
+#ifndef CAIRN_BUCKET_POINT_H
+#define CAIRN_BUCKET_POINT_H
+
+#include "proto/bucket/object.h"
+
+/* Zeroed: none. */
+struct full_copy {
+    struct object_ref last_part; /* its footer references the other parts */
+    uint64_t index;              /* of the last Raft entry that it has, or that its snapshot covers */
+    uint64_t term;
+    uint64_t bytes; /* of the blocks of all parts */
+};
+
+struct point_row {
+    uint64_t group;
+    uint64_t index; /* the group is restored up to this entry; 0: the bucket has nothing of it */
+    uint64_t term;  /* of that entry */
+    /* @index is older than this point. If the row is not stale and @index is 0, the group was created while the point
+     * was being taken, and is restored empty. */
+    bool stale;
+    int64_t fresh_ms;      /* if it is stale: the time of the last point in which it was not; 0: never */
+    struct full_copy copy; /* none: the packs begin with entry 1 */
+    uint64_t first_pack;   /* the first point whose packs it needs; 0: it needs none */
+    uint64_t pack_bytes;   /* of its blocks in these packs */
+    /* For the source cluster. */
+    uint64_t since;         /* all points from this one on have had the row. It never uses older objects */
+    int64_t changed_age_ms; /* the age of the point @first_pack */
+};
+
+/* A transaction whose commit was decided, but whose markers may be missing in some groups. */
+struct point_commit {
+    int64_t producer_id;
+    int64_t number;
+};
+
+struct point_mark {
+    struct object_ref point;
+    int64_t age_ms;
+};
+
+#define POINT_MARKS_MAX 256
+
+/* What the source cluster passes on from point to point, to know what it may delete. */
+struct point_expiry {
+    struct point_mark marks[POINT_MARKS_MAX]; /* some of the unexpired points, oldest first */
+    uint32_t n_marks;
+    struct object_ref oldest;     /* the oldest unexpired point. Zeroed: none has expired yet */
+    struct point_mark next_floor; /* what @oldest was at an earlier time, and that time */
+    struct object_ref floor;      /* everything is deleted that neither this point nor a later one needs */
+    struct object_ref complete;   /* the newest complete point before this one, ... */
+    int64_t complete_ms;          /* ... and its time */
+    int64_t checked_age_ms;       /* when the last check for missing objects was due */
+};
+
+struct point {
+    struct object_ref self;
+    /* From the footer. */
+    int64_t time_ms; /* by the cluster's clock, when the nodes paused */
+    int64_t age_ms;  /* node/fsm/age.h, counted from point to point */
+    bool complete;   /* no row is stale */
+    uint32_t cluster_version;
+    uint64_t oldest;            /* points with lower numbers have expired */
+    struct object_ref previous; /* zeroed: it is the first */
+    struct object_ref *packs;   /* a group's entries follow each other in this order */
+    size_t n_packs;
+    /* From the body. */
+    struct point_row *rows; /* sorted by group */
+    size_t n_rows;
+    struct point_commit *commits;
+    size_t n_commits;
+    struct point_expiry expiry;
+};
+
+/* A point with the fields that @footer has, after object_footer_read() for the point @ref. Errors: ERR_NOMEM. */
+int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer *footer, struct point **out) MUST_USE;
+/* A point with all fields, from its whole object. Errors: ERR_CORRUPT, ERR_MALFORMED, ERR_VERSION, ERR_NOMEM. */
+int point_decode(const struct uuid *cluster, const struct object_name *name, const uint8_t *bytes, size_t size,
+                 struct point **out) MUST_USE;
+/* The object for @point, whose self.name is set. Completes @point->self. Errors: ERR_TOO_BIG, ERR_NOMEM. */
+int point_encode(const struct uuid *cluster, struct point *point, struct buf **out) MUST_USE;
+void point_free(struct point *point); /* with its three arrays; NULL is allowed */
+
+const struct point_row *point_row(const struct point *point, uint64_t group); /* NULL: it has none */
+
+/* A FullCopy message and the memory that it points to. It must not be moved. */
+struct full_copy_message {
+    Cairn__Bucket__FullCopy copy;
+    struct object_ref_message last_part;
+};
+/* Returns the message in @out, or NULL if @copy is zeroed. */
+Cairn__Bucket__FullCopy *full_copy_encode(const struct full_copy *copy, struct full_copy_message *out);
+/* NULL gives a zeroed @out. False: @message is no valid copy of @group. */
+bool full_copy_decode(const Cairn__Bucket__FullCopy *message, uint64_t group, struct full_copy *out);
+
+#endif

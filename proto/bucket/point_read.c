@@ -1,0 +1,189 @@
+/* Decodes a restore point. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "proto/bucket/point.h"
+
+void point_free(struct point *point)
+{
+    if (point != NULL) {
+        free(point->packs);
+        free(point->rows);
+        free(point->commits);
+        free(point);
+    }
+}
+
+static int compare_group(const void *key, const void *row)
+{
+    uint64_t a = *(const uint64_t *)key;
+    uint64_t b = ((const struct point_row *)row)->group;
+
+    return (a > b) - (a < b);
+}
+
+const struct point_row *point_row(const struct point *point, uint64_t group)
+{
+    return point->n_rows == 0 ? NULL : bsearch(&group, point->rows, point->n_rows, sizeof *point->rows, compare_group);
+}
+
+int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer *footer, struct point **out)
+{
+    struct point *point = calloc(1, sizeof *point);
+    struct object_ref *packs = calloc(footer->n_references + 1, sizeof *packs);
+
+    assert(ref->name.kind == OBJECT_POINT);
+    *out = NULL;
+    if (point == NULL || packs == NULL) {
+        free(point);
+        free(packs);
+        return ERR_NOMEM;
+    }
+    point->self = *ref;
+    point->time_ms = footer->point->time_ms;
+    point->age_ms = footer->point->age_ms;
+    point->complete = footer->point->complete;
+    point->cluster_version = footer->point->cluster_version;
+    point->oldest = footer->point->oldest;
+    point->packs = packs;
+    point->n_packs = footer->n_references;
+    /* object_footer_read() has checked the references. */
+    (void)object_ref_decode(footer->point->previous, OBJECT_POINT, &point->previous);
+    for (size_t i = 0; i < point->n_packs; i++) {
+        (void)object_ref_decode(footer->references[i], OBJECT_PACK, &packs[i]);
+    }
+    *out = point;
+    return 0;
+}
+
+bool full_copy_decode(const Cairn__Bucket__FullCopy *message, uint64_t group, struct full_copy *out)
+{
+    *out = (struct full_copy){0};
+    if (message == NULL) {
+        return true;
+    }
+    out->index = message->index;
+    out->term = message->term;
+    out->bytes = message->bytes;
+    return message->last_part != NULL && object_ref_decode(message->last_part, OBJECT_FULL, &out->last_part) &&
+           out->last_part.name.group == group && out->index > 0;
+}
+
+static bool decode_row(const Cairn__Bucket__Row *message, uint64_t number, struct point_row *row)
+{
+    *row = (struct point_row){
+        .group = message->group,
+        .index = message->index,
+        .term = message->term,
+        .stale = message->stale,
+        .fresh_ms = message->fresh_ms,
+        .first_pack = message->first_pack,
+        .pack_bytes = message->pack_bytes,
+        .since = message->since,
+        .changed_age_ms = message->changed_age_ms,
+    };
+    return full_copy_decode(message->copy, row->group, &row->copy) && row->copy.index <= row->index &&
+           (row->first_pack == 0) == (row->copy.index == row->index) && row->first_pack <= number &&
+           row->since <= number && row->copy.last_part.name.point <= number;
+}
+
+static bool decode_mark(const Cairn__Bucket__Mark *message, struct point_mark *mark)
+{
+    mark->age_ms = message == NULL ? 0 : message->age_ms;
+    return object_ref_decode(message == NULL ? NULL : message->point, OBJECT_POINT, &mark->point);
+}
+
+static bool decode_expiry(const Cairn__Bucket__Expiry *message, struct point_expiry *expiry)
+{
+    if (message->n_marks > POINT_MARKS_MAX) {
+        return false;
+    }
+    expiry->n_marks = (uint32_t)message->n_marks;
+    for (size_t i = 0; i < message->n_marks; i++) {
+        if (!decode_mark(message->marks[i], &expiry->marks[i])) {
+            return false;
+        }
+    }
+    expiry->complete_ms = message->complete_ms;
+    expiry->checked_age_ms = message->checked_age_ms;
+    return object_ref_decode(message->oldest, OBJECT_POINT, &expiry->oldest) &&
+           decode_mark(message->next_floor, &expiry->next_floor) &&
+           object_ref_decode(message->floor, OBJECT_POINT, &expiry->floor) &&
+           object_ref_decode(message->complete, OBJECT_POINT, &expiry->complete);
+}
+
+static int add_body(struct point *point, const Cairn__Bucket__PointBody *body)
+{
+    struct point_row *rows = realloc(point->rows, (point->n_rows + body->n_rows + 1) * sizeof *rows);
+    struct point_commit *commits;
+
+    if (rows == NULL) {
+        return ERR_NOMEM;
+    }
+    point->rows = rows;
+    for (size_t i = 0; i < body->n_rows; i++) {
+        struct point_row *row = &rows[point->n_rows];
+        if (!decode_row(body->rows[i], point->self.name.point, row) ||
+            (point->n_rows > 0 && row[-1].group >= row->group) || (row->stale && point->complete)) {
+            return ERR_MALFORMED;
+        }
+        point->n_rows++;
+    }
+    commits = realloc(point->commits, (point->n_commits + body->n_commits + 1) * sizeof *commits);
+    if (commits == NULL) {
+        return ERR_NOMEM;
+    }
+    point->commits = commits;
+    for (size_t i = 0; i < body->n_commits; i++) {
+        commits[point->n_commits++] = (struct point_commit){body->commits[i]->producer_id, body->commits[i]->number};
+    }
+    return body->expiry == NULL || decode_expiry(body->expiry, &point->expiry) ? 0 : ERR_MALFORMED;
+}
+
+static int add_block(struct point *point, const Cairn__Bucket__Block *block, const uint8_t *bytes)
+{
+    Cairn__Bucket__PointBody *body;
+    int rv = object_block_check(block, bytes);
+
+    if (rv != 0) {
+        return rv;
+    }
+    body = cairn__bucket__point_body__unpack(NULL, block->size, bytes);
+    if (body == NULL) {
+        return ERR_MALFORMED;
+    }
+    rv = add_body(point, body);
+    cairn__bucket__point_body__free_unpacked(body, NULL);
+    return rv;
+}
+
+int point_decode(const struct uuid *cluster, const struct object_name *name, const uint8_t *bytes, size_t size,
+                 struct point **out)
+{
+    Cairn__Bucket__Footer *footer;
+    struct object_ref ref;
+    int rv;
+
+    *out = NULL;
+    if (size < OBJECT_TRAILER_SIZE || name->kind != OBJECT_POINT) {
+        return ERR_MALFORMED;
+    }
+    rv = object_trailer_read(bytes + size - OBJECT_TRAILER_SIZE, size, name, &ref);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = object_footer_read(cluster, &ref, bytes + ref.footer_offset, &footer);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = point_from_footer(&ref, footer, out);
+    for (size_t i = 0; i < footer->n_blocks && rv == 0; i++) {
+        rv = add_block(*out, footer->blocks[i], bytes + footer->blocks[i]->offset);
+    }
+    object_footer_free(footer);
+    if (rv != 0) {
+        point_free(*out);
+        *out = NULL;
+    }
+    return rv;
+}

@@ -1,0 +1,132 @@
+/* Encodes a restore point. */
+#include <stdlib.h>
+
+#include "proto/bucket/object_writer.h"
+#include "proto/bucket/point.h"
+
+#define BLOCK_ITEMS 4096 /* rows or commits */
+
+/* The messages of one block. */
+struct body_memory {
+    Cairn__Bucket__Row rows[BLOCK_ITEMS];
+    Cairn__Bucket__Row *row_list[BLOCK_ITEMS];
+    struct full_copy_message copies[BLOCK_ITEMS];
+    Cairn__Bucket__Commit commits[BLOCK_ITEMS];
+    Cairn__Bucket__Commit *commit_list[BLOCK_ITEMS];
+    Cairn__Bucket__Expiry expiry;
+    struct mark_message {
+        Cairn__Bucket__Mark mark;
+        struct object_ref_message point;
+    } marks[POINT_MARKS_MAX], next_floor;
+    Cairn__Bucket__Mark *mark_list[POINT_MARKS_MAX];
+    struct object_ref_message oldest;
+    struct object_ref_message floor;
+    struct object_ref_message complete;
+};
+
+Cairn__Bucket__FullCopy *full_copy_encode(const struct full_copy *copy, struct full_copy_message *out)
+{
+    if (copy->last_part.name.kind == OBJECT_NONE) {
+        return NULL;
+    }
+    cairn__bucket__full_copy__init(&out->copy);
+    out->copy.last_part = object_ref_encode(&copy->last_part, &out->last_part);
+    out->copy.index = copy->index;
+    out->copy.term = copy->term;
+    out->copy.bytes = copy->bytes;
+    return &out->copy;
+}
+
+static Cairn__Bucket__Row *encode_row(const struct point_row *row, struct body_memory *m, size_t i)
+{
+    Cairn__Bucket__Row *out = &m->rows[i];
+
+    cairn__bucket__row__init(out);
+    out->group = row->group;
+    out->index = row->index;
+    out->term = row->term;
+    out->stale = row->stale;
+    out->fresh_ms = row->fresh_ms;
+    out->copy = full_copy_encode(&row->copy, &m->copies[i]);
+    out->first_pack = row->first_pack;
+    out->pack_bytes = row->pack_bytes;
+    out->since = row->since;
+    out->changed_age_ms = row->changed_age_ms;
+    return out;
+}
+
+static Cairn__Bucket__Commit *encode_commit(const struct point_commit *commit, Cairn__Bucket__Commit *out)
+{
+    cairn__bucket__commit__init(out);
+    out->producer_id = commit->producer_id;
+    out->number = commit->number;
+    return out;
+}
+
+static Cairn__Bucket__Mark *encode_mark(const struct point_mark *mark, struct mark_message *out)
+{
+    cairn__bucket__mark__init(&out->mark);
+    out->mark.point = object_ref_encode(&mark->point, &out->point);
+    out->mark.age_ms = mark->age_ms;
+    return &out->mark;
+}
+
+static Cairn__Bucket__Expiry *encode_expiry(const struct point_expiry *expiry, struct body_memory *m)
+{
+    cairn__bucket__expiry__init(&m->expiry);
+    for (uint32_t i = 0; i < expiry->n_marks; i++) {
+        m->mark_list[i] = encode_mark(&expiry->marks[i], &m->marks[i]);
+    }
+    m->expiry.marks = m->mark_list;
+    m->expiry.n_marks = expiry->n_marks;
+    m->expiry.oldest = object_ref_encode(&expiry->oldest, &m->oldest);
+    m->expiry.next_floor = encode_mark(&expiry->next_floor, &m->next_floor);
+    m->expiry.floor = object_ref_encode(&expiry->floor, &m->floor);
+    m->expiry.complete = object_ref_encode(&expiry->complete, &m->complete);
+    m->expiry.complete_ms = expiry->complete_ms;
+    m->expiry.checked_age_ms = expiry->checked_age_ms;
+    return &m->expiry;
+}
+
+static int add_body(struct object_writer *w, const struct point *point)
+{
+    struct body_memory *m = malloc(sizeof *m);
+    int rv = m == NULL ? ERR_NOMEM : 0;
+
+    for (size_t at = 0; rv == 0 && (at == 0 || at < point->n_rows || at < point->n_commits); at += BLOCK_ITEMS) {
+        Cairn__Bucket__PointBody body = CAIRN__BUCKET__POINT_BODY__INIT;
+        body.expiry = at == 0 ? encode_expiry(&point->expiry, m) : NULL;
+        body.rows = m->row_list;
+        body.commits = m->commit_list;
+        for (size_t i = 0; i < BLOCK_ITEMS && at + i < point->n_rows; i++) {
+            body.rows[body.n_rows++] = encode_row(&point->rows[at + i], m, i);
+        }
+        for (size_t i = 0; i < BLOCK_ITEMS && at + i < point->n_commits; i++) {
+            body.commits[body.n_commits++] = encode_commit(&point->commits[at + i], &m->commits[i]);
+        }
+        rv = object_writer_add_body(w, &body);
+    }
+    free(m);
+    return rv;
+}
+
+int point_encode(const struct uuid *cluster, struct point *point, struct buf **out)
+{
+    Cairn__Bucket__PointHead head = CAIRN__BUCKET__POINT_HEAD__INIT;
+    struct object_footer_fields fields = {*cluster, point->self.name, point->packs, point->n_packs, &head};
+    struct object_ref_message previous;
+    struct object_writer w = {0};
+    int rv = add_body(&w, point);
+
+    if (rv != 0) {
+        object_writer_clear(&w);
+        return rv;
+    }
+    head.time_ms = point->time_ms;
+    head.age_ms = point->age_ms;
+    head.complete = point->complete;
+    head.previous = object_ref_encode(&point->previous, &previous);
+    head.oldest = point->oldest;
+    head.cluster_version = point->cluster_version;
+    return object_writer_finish(&w, &fields, out, &point->self);
+}

@@ -1,0 +1,78 @@
+/* An object as a bucket returns it, and its name. The first byte chooses the kind of object. The hashes are corrected,
+ * because they would keep the fuzzer away from everything behind them. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/bucket/point.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const struct uuid cluster = {{1}};
+
+static void read_entries(const Cairn__Bucket__Footer *footer, struct buf *buf)
+{
+    for (size_t i = 0; i < footer->n_blocks; i++) {
+        const Cairn__Bucket__Block *block = footer->blocks[i];
+        struct entry **entries = (struct entry **)calloc(block->entries, sizeof(void *));
+        if (entries != NULL && object_block_entries(block, buf, buf->data + block->offset, entries) == 0) {
+            for (uint32_t k = 0; k < block->entries; k++) {
+                entry_release(entries[k]);
+            }
+        }
+        free((void *)entries);
+    }
+}
+
+static void correct_footer_hash(uint8_t *object, struct object_ref *ref)
+{
+    object_hash(object + ref->footer_offset, ref->footer_size, ref->footer_sha256);
+    memcpy(object + ref->footer_offset + ref->footer_size, ref->footer_sha256, SHA256_SIZE);
+}
+
+static void read_point(Cairn__Bucket__Footer *footer, uint8_t *object, struct object_ref *ref)
+{
+    struct point *point;
+
+    for (size_t i = 0; i < footer->n_blocks; i++) {
+        object_hash(object + footer->blocks[i]->offset, footer->blocks[i]->size, footer->blocks[i]->sha256.data);
+    }
+    if (cairn__bucket__footer__get_packed_size(footer) == ref->footer_size) {
+        cairn__bucket__footer__pack(footer, object + ref->footer_offset);
+        correct_footer_hash(object, ref);
+    }
+    if (point_decode(&cluster, &ref->name, object, object_size(ref), &point) == 0) {
+        (void)point_row(point, 1024);
+        point_free(point);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf *buf = size == 0 ? NULL : buf_new(NULL, size);
+    struct object_name name;
+    Cairn__Bucket__Footer *footer = NULL;
+    struct object_ref ref;
+    struct uuid parsed;
+
+    if (buf == NULL) {
+        return 0;
+    }
+    memcpy(buf->data, data + 1, --size);
+    buf->data[size] = '\0';
+    (void)object_name_parse((const char *)buf->data, &parsed, &name);
+    name = (struct object_name){.kind = (enum object_kind)(OBJECT_POINT + data[0] % 3), .point = 9, .id = 1};
+    if (size >= OBJECT_TRAILER_SIZE &&
+        object_trailer_read(buf->data + size - OBJECT_TRAILER_SIZE, size, &name, &ref) == 0) {
+        correct_footer_hash(buf->data, &ref);
+        if (object_footer_read(&cluster, &ref, buf->data + ref.footer_offset, &footer) == 0) {
+            if (name.kind == OBJECT_POINT) {
+                read_point(footer, buf->data, &ref);
+            } else {
+                read_entries(footer, buf);
+            }
+        }
+    }
+    object_footer_free(footer);
+    buf_release(buf);
+    return 0;
+}
