@@ -98,6 +98,15 @@ struct env_write {
     void *impl[40];
 };
 
+/* A connection that belongs to no loop: between env_conn_detach() and env_conn_adopt(). */
+struct env_socket {
+    union {
+        int fd;
+        void *object;
+    } impl; /* used by the environment */
+    char peer[ENV_ADDRESS_MAX]; /* as env_conn_peer() */
+};
+
 typedef void (*env_accept_cb)(struct env_listener *listener, void *data, struct env_conn *conn);
 /* @status 0: @conn is open and now belongs to the callback's owner. Otherwise @conn is NULL. */
 typedef void (*env_connect_cb)(struct env *env, void *data, int status, struct env_conn *conn);
@@ -144,6 +153,8 @@ struct env_ops {
     void (*conn_write)(struct env_conn *conn, struct env_write *write, const struct iovec *iov, size_t n_iov);
     const char *(*conn_peer)(struct env_conn *conn);
     void (*conn_close)(struct env_conn *conn, env_closed_cb cb, void *data);
+    int (*conn_detach)(struct env_conn *conn, struct env_socket *out);
+    int (*conn_adopt)(struct env *env, const struct env_socket *socket, struct env_conn **out);
 
     int (*file_open)(struct env *env, const char *path, unsigned flags, struct env_file **out);
     void (*file_close)(struct env_file *file);
@@ -164,6 +175,8 @@ struct env_ops {
 
     /* more loops in the same program: create, start its thread, stop, free */
     int (*loop_new)(struct env *env, struct env **out);
+    int (*io_loop_new)(struct env *env, const char *name, struct env **out);
+    uint64_t (*loop_cpu_ns)(struct env *loop);
     int (*loop_start)(struct env *loop, void (*entry)(struct env *loop, void *data), void *data);
     void (*loop_stop)(struct env *loop);                     /* any thread: the loop ends after this turn */
     void (*loop_free)(struct env *loop);                     /* joins its thread; call it on the loop that created it */
@@ -304,6 +317,14 @@ MUST_USE static inline int env_listen(struct env *env, const char *address, env_
 /* Unfinished writes end with ERR_CLOSED, then @cb (may be NULL) runs, and then @conn is freed. No read callback runs
  * after this call. */
 #define env_conn_close(env, conn, cb, data) ((env)->ops->conn_close(conn, cb, data))
+/* Take @conn from its loop, to give it to another one. This frees @conn; the other side notices nothing, and bytes that
+ * were not read yet stay in the socket. Not inside a callback of @conn.
+ * Errors, which change nothing: ERR_BUSY the `done` of a write has not run yet, ERR_CLOSED the end of the connection
+ * was reported, ERR_IO no file descriptor is free. */
+#define env_conn_detach(env, conn, out) ((env)->ops->conn_detach(conn, out))
+/* Make a detached socket a connection of @env, which is not read yet. Errors, which close the socket: ERR_NOMEM,
+ * ERR_IO. */
+#define env_conn_adopt(env, socket, out) ((env)->ops->conn_adopt(env, socket, out))
 
 /* Files: synchronous calls, for the loop's thread during start-up and for workers (env_work). They return codes of
  * err.h (ERR_NOT_FOUND, ERR_EXISTS, ERR_NO_SPACE, ERR_IO, ...). Only one thread at a time may use a file, but file_read
@@ -336,6 +357,10 @@ MUST_USE static inline int env_listen(struct env *env, const char *address, env_
  * `done`. After that it runs no callbacks: messages posted to it are lost, and env_loop_free closes its open objects
  * without telling their owners. */
 #define env_loop_new(env, out) ((env)->ops->loop_new(env, out))
+/* A loop that only serves connections: it has no ENV_QUEUE_WRITER. Its thread is called @name (up to 15 characters). */
+#define env_io_loop_new(env, name, out) ((env)->ops->io_loop_new(env, name, out))
+/* CPU time that the thread of a started loop has used. Call it on the loop that created it. */
+#define env_loop_cpu_ns(loop) ((loop)->ops->loop_cpu_ns(loop))
 #define env_loop_start(loop, entry, data) ((loop)->ops->loop_start(loop, entry, data))
 #define env_loop_stop(loop) ((loop)->ops->loop_stop(loop))
 #define env_loop_free(loop) ((loop)->ops->loop_free(loop))

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
@@ -234,7 +235,7 @@ void env_uv_run(struct env *env)
 static void *loop_main(void *arg)
 {
     struct env_uv *e = arg;
-    pthread_setname_np(pthread_self(), "cairn-loop");
+    pthread_setname_np(pthread_self(), e->name);
     e->entry(&e->env, e->entry_data);
     env_uv_run(&e->env);
     return NULL;
@@ -298,17 +299,38 @@ static int handles_init(struct env_uv *e)
     return 0;
 }
 
-static int loop_make(struct logger *logger, struct env_uv_pool *pool, struct env_uv **out);
+static int loop_make(struct logger *logger, struct env_uv_pool *pool, bool has_writer, struct env_uv **out);
 
-static int loop_new(struct env *env, struct env **out)
+static int child_new(struct env *env, const char *name, bool has_writer, struct env **out)
 {
     struct env_uv *child;
-    int rv = loop_make(env->logger, env_uv_of(env)->pool, &child);
+    int rv = loop_make(env->logger, env_uv_of(env)->pool, has_writer, &child);
     if (rv == 0) {
-        child->env.bucket_drivers = env->bucket_drivers;
+        snprintf(child->name, sizeof child->name, "%s", name);
         *out = &child->env;
     }
     return rv;
+}
+
+static int loop_new(struct env *env, struct env **out)
+{
+    return child_new(env, "cairn-loop", true, out);
+}
+
+static int io_loop_new(struct env *env, const char *name, struct env **out)
+{
+    return child_new(env, name, false, out);
+}
+
+static uint64_t loop_cpu_ns(struct env *env)
+{
+    struct env_uv *e = env_uv_of(env);
+    struct timespec ts;
+    clockid_t clock;
+    if (!e->started || pthread_getcpuclockid(e->thread, &clock) != 0 || clock_gettime(clock, &ts) != 0) {
+        return 0;
+    }
+    return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
 }
 
 static void loop_free(struct env *env)
@@ -319,7 +341,9 @@ static void loop_free(struct env *env)
         pthread_join(e->thread, NULL);
     }
     finish_work(e);
-    env_uv_writer_stop(&e->writer);
+    if (e->has_writer) {
+        env_uv_writer_stop(&e->writer);
+    }
     while (atomic_load(&e->posting) != 0) {
         sched_yield(); /* another thread has not returned from its push yet; this takes microseconds */
     }
@@ -349,6 +373,8 @@ static const struct env_ops env_uv_ops = {
     .conn_write = env_uv_conn_write,
     .conn_peer = env_uv_conn_peer,
     .conn_close = env_uv_conn_close,
+    .conn_detach = env_uv_conn_detach,
+    .conn_adopt = env_uv_socket_adopt,
     .file_open = env_uv_file_open,
     .file_close = env_uv_file_close,
     .file_size = env_uv_file_size,
@@ -366,13 +392,15 @@ static const struct env_ops env_uv_ops = {
     .lock_acquire = env_uv_lock_acquire,
     .lock_release = env_uv_lock_release,
     .loop_new = loop_new,
+    .io_loop_new = io_loop_new,
+    .loop_cpu_ns = loop_cpu_ns,
     .loop_start = loop_start,
     .loop_stop = loop_stop,
     .loop_free = loop_free,
     .fatal = fatal,
 };
 
-static int loop_make(struct logger *logger, struct env_uv_pool *pool, struct env_uv **out)
+static int loop_make(struct logger *logger, struct env_uv_pool *pool, bool has_writer, struct env_uv **out)
 {
     struct env_uv *e = calloc(1, sizeof *e);
     if (e == NULL) {
@@ -397,7 +425,8 @@ static int loop_make(struct logger *logger, struct env_uv_pool *pool, struct env
     if (rv != 0) {
         goto err;
     }
-    rv = env_uv_writer_start(&e->writer);
+    e->has_writer = has_writer;
+    rv = has_writer ? env_uv_writer_start(&e->writer) : 0;
     if (rv != 0) {
         goto err_after_handles;
     }
@@ -422,7 +451,7 @@ int env_uv_new(const struct env_uv_params *params, struct env **out)
     if (rv != 0) {
         return rv;
     }
-    rv = loop_make(params->logger, pool, &e);
+    rv = loop_make(params->logger, pool, true, &e);
     if (rv != 0) {
         env_uv_pool_free(pool);
         return rv;

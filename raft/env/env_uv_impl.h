@@ -55,6 +55,7 @@ struct env_uv {
     bool again; /* env_wake() was called: one more round of hooks */
     bool dead;  /* being freed: owners get no more callbacks */
 
+    bool has_writer;
     struct env_uv_writer writer;
     struct env_uv_pool *pool; /* of the first loop; shared by all */
     bool pool_owned;
@@ -68,6 +69,7 @@ struct env_uv {
     uint64_t random[4];
 
     pthread_t thread; /* of a loop made by loop_new */
+    char name[16];    /* of that thread */
     bool started;
     void (*entry)(struct env *loop, void *data);
     void *entry_data;
@@ -80,6 +82,7 @@ struct env_conn {
     const struct env_conn_callbacks *callbacks;
     void *data;
     int broken; /* after a partial write that failed: all later writes fail with this code */
+    unsigned writes; /* whose `done` has not run yet */
     bool reading;
     bool in_alloc; /* inside the owner's alloc callback: libuv's handle must not change */
     bool ended; /* the end of reading was reported */
@@ -123,6 +126,8 @@ void env_uv_conn_read_stop(struct env_conn *conn);
 void env_uv_conn_write(struct env_conn *conn, struct env_write *write, const struct iovec *iov, size_t n_iov);
 const char *env_uv_conn_peer(struct env_conn *conn);
 void env_uv_conn_close(struct env_conn *conn, env_closed_cb cb, void *data);
+int env_uv_conn_detach(struct env_conn *conn, struct env_socket *out) MUST_USE;
+int env_uv_socket_adopt(struct env *env, const struct env_socket *socket, struct env_conn **out) MUST_USE;
 
 /* env_uv_connect.c */
 int env_uv_connect(struct env *env, const char *address, env_connect_cb cb, void *data) MUST_USE;

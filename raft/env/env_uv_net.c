@@ -1,7 +1,9 @@
 /* Open connections: reads into the owner's memory, writes (directly, if the socket accepts the data), and closes. */
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -155,6 +157,7 @@ static void run_write_done(struct env_uv_deferred *deferred)
 {
     struct write_impl *impl = container_of(deferred, struct write_impl, deferred);
     struct env_write *write = container_of(impl, struct env_write, impl);
+    impl->conn->writes--;
     write->done(write, impl->status);
 }
 
@@ -208,6 +211,7 @@ void env_uv_conn_write(struct env_conn *conn, struct env_write *write, const str
     size_t written = 0;
     int rv;
     impl->conn = conn;
+    conn->writes++;
     for (size_t i = 0; i < n_iov; i++) {
         size += iov[i].iov_len;
     }
@@ -280,4 +284,38 @@ void env_uv_conn_close(struct env_conn *conn, env_closed_cb cb, void *data)
     if (!conn->in_alloc) {
         uv_close((uv_handle_t *)&conn->tcp, on_closed);
     }
+}
+
+/* ---- moving to another loop ---- */
+
+/* libuv cannot move a handle, and closes its descriptor with it. So a second descriptor keeps the socket open. */
+int env_uv_conn_detach(struct env_conn *conn, struct env_socket *out)
+{
+    uv_os_fd_t fd;
+
+    assert(!conn->closing && !conn->in_alloc);
+    if (conn->writes > 0) {
+        return ERR_BUSY;
+    }
+    if (conn->ended || conn->broken != 0 || uv_fileno((uv_handle_t *)&conn->tcp, &fd) != 0) {
+        return ERR_CLOSED;
+    }
+    out->impl.fd = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (out->impl.fd < 0) {
+        return ERR_IO;
+    }
+    snprintf(out->peer, sizeof out->peer, "%s", conn->peer);
+    conn->unanswered.name = NULL;
+    env_uv_conn_close(conn, NULL, NULL);
+    return 0;
+}
+
+int env_uv_socket_adopt(struct env *env, const struct env_socket *socket, struct env_conn **out)
+{
+    int rv = env_uv_adopt(env, socket->impl.fd, out);
+
+    if (rv == 0) {
+        snprintf((*out)->peer, sizeof (*out)->peer, "%.*s", (int)sizeof (*out)->peer - 1, socket->peer);
+    }
+    return rv;
 }

@@ -176,6 +176,7 @@ void env_uv_work(struct env *env, enum env_queue queue, struct env_work *work)
         pool_submit(e->pool, impl);
         return;
     }
+    assert(e->has_writer);
     bool poll = mailbox_push(&e->writer.box, &impl->message);
     assert(!poll);
     (void)poll;

@@ -315,6 +315,8 @@ void sim_conn_read_stop(struct env_conn *conn);
 void sim_conn_write(struct env_conn *conn, struct env_write *write, const struct iovec *iov, size_t n_iov);
 const char *sim_conn_peer(struct env_conn *conn);
 void sim_conn_close(struct env_conn *conn, env_closed_cb cb, void *data);
+int sim_conn_detach(struct env_conn *conn, struct env_socket *out);
+int sim_conn_adopt(struct env *env, const struct env_socket *socket, struct env_conn **out);
 void sim_net_node_ends(struct sim_node *node, enum sim_end how); /* its listeners and connections */
 void sim_net_forget_writes(struct sim_node *node);               /* while their memory still exists */
 void sim_net_loop_ends(struct sim_loop *loop);                   /* as in an orderly end, for one of its loops */

@@ -436,6 +436,22 @@ static int op_loop_new(struct env *env, struct env **out)
     return 0;
 }
 
+static int op_io_loop_new(struct env *env, const char *name, struct env **out)
+{
+    return op_loop_new(env, out);
+}
+
+static uint64_t op_loop_cpu_ns(struct env *env)
+{
+    return 0; /* virtual time passes, but no CPU is modelled */
+}
+
+void sim_loop_stall(struct env *env, uint64_t ns)
+{
+    assert(sim_loop_of(env)->world->context == SIM_OUTSIDE);
+    sim_charge(sim_loop_of(env), ns);
+}
+
 static int op_loop_start(struct env *env, void (*entry)(struct env *loop, void *data), void *data)
 {
     struct sim_loop *loop = sim_loop_of(env);
@@ -510,6 +526,8 @@ const struct env_ops sim_ops = {
     .conn_write = sim_conn_write,
     .conn_peer = sim_conn_peer,
     .conn_close = sim_conn_close,
+    .conn_detach = sim_conn_detach,
+    .conn_adopt = sim_conn_adopt,
     .file_open = sim_file_open,
     .file_close = sim_file_close,
     .file_size = sim_file_size,
@@ -527,6 +545,8 @@ const struct env_ops sim_ops = {
     .lock_acquire = sim_lock_acquire,
     .lock_release = sim_lock_release,
     .loop_new = op_loop_new,
+    .io_loop_new = op_io_loop_new,
+    .loop_cpu_ns = op_loop_cpu_ns,
     .loop_start = op_loop_start,
     .loop_stop = op_loop_stop,
     .loop_free = op_loop_free,

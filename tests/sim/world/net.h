@@ -42,7 +42,7 @@ struct sim_point {
     struct sim_pair *pair;
     struct sim_point *other;
     struct sim_node *node;
-    struct sim_loop *loop;
+    struct sim_loop *loop; /* NULL: it is detached, or its program has ended */
     struct env_conn *conn; /* the owner's handle; NULL before the owner has one, and after it has closed it */
     struct sim_stream out;
     bool gone;   /* closed, or its program ended: bytes that arrive are answered with a reset */
@@ -58,6 +58,7 @@ struct sim_point {
     const struct env_conn_callbacks *callbacks;
     void *data;
     struct list writes; /* waiting for room */
+    unsigned unfinished; /* writes whose `done` has not run yet */
     env_closed_cb closed;
     void *closed_data;
     char peer[ENV_ADDRESS_MAX];

@@ -13,7 +13,7 @@ void sim_conn_new(struct sim_point *point)
     point->conn->point = point;
 }
 
-/* An event in a turn of the owner. It checks by itself whether the connection is still the same. */
+/* An event in a turn of the owner. It checks by itself whether the connection is still the same, and on this loop. */
 static void point_ready(struct sim_point *point, void (*deliver)(struct sim_loop *loop, struct sim_event *event))
 {
     sim_loop_ready(point->loop, deliver, point)->value = point->pair->id;
@@ -22,7 +22,7 @@ static void point_ready(struct sim_point *point, void (*deliver)(struct sim_loop
 static struct sim_point *point_of(const struct sim_event *event)
 {
     struct sim_point *point = event->object;
-    return point->pair->id == event->value ? point : NULL;
+    return point->pair->id == event->value && point->loop == event->loop ? point : NULL;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -131,12 +131,16 @@ void sim_conn_read_stop(struct env_conn *conn)
 static void write_deliver(struct sim_loop *loop, struct sim_event *event)
 {
     struct env_write *write = event->object;
+    struct sim_point *point = event->object2; /* its `closed` comes later */
+    point->unfinished--;
     write->done(write, (int)event->value);
 }
 
 static void write_finish(struct sim_point *point, struct env_write *write, int status)
 {
-    sim_loop_ready(point->loop, write_deliver, write)->value = (uint64_t)status;
+    struct sim_event *event = sim_loop_ready(point->loop, write_deliver, write);
+    event->object2 = point;
+    event->value = (uint64_t)status;
 }
 
 static void write_unqueue(struct sim_point *point, struct sim_write *w, int status)
@@ -219,6 +223,7 @@ void sim_conn_write(struct env_conn *conn, struct env_write *write, const struct
         return;
     }
     sim_assert_on_loop(point->loop);
+    point->unfinished++;
     int status = point->closing ? ERR_CLOSED : point->error;
     if (status != 0 || size == 0) {
         write_finish(point, write, status);
@@ -307,4 +312,50 @@ void sim_conn_close(struct env_conn *conn, env_closed_cb cb, void *data)
     sim_point_deaf(point);
     point->gone = true;
     point_ready(point, closed_deliver);
+}
+
+/* ---- moving to another loop ------------------------------------------------------------------ */
+
+int sim_conn_detach(struct env_conn *conn, struct env_socket *out)
+{
+    struct sim_point *point = conn->point;
+    struct sim_world *world = point->node->world;
+
+    sim_assert_on_loop(point->loop);
+    assert(!point->closing && !point->in_alloc);
+    if (point->unfinished > 0) {
+        return ERR_BUSY;
+    }
+    if (point->ended) {
+        return ERR_CLOSED;
+    }
+    if (sim_rng_chance(&world->rng, world->params.net.move_error_ppm)) {
+        return ERR_IO;
+    }
+    out->impl.object = point;
+    memcpy(out->peer, point->peer, sizeof(out->peer));
+    free(point->conn);
+    point->conn = NULL;
+    point->loop = NULL;
+    point->reading = false;
+    point->read_queued = false;
+    point->pump_queued = false;
+    return 0;
+}
+
+int sim_conn_adopt(struct env *env, const struct env_socket *socket, struct env_conn **out)
+{
+    struct sim_point *point = socket->impl.object;
+    struct sim_world *world = point->node->world;
+
+    assert(point->loop == NULL && !point->gone);
+    point->loop = sim_loop_of(env);
+    sim_assert_on_loop(point->loop);
+    sim_conn_new(point);
+    if (sim_rng_chance(&world->rng, world->params.net.move_error_ppm)) {
+        sim_conn_close(point->conn, NULL, NULL);
+        return ERR_NOMEM;
+    }
+    *out = point->conn;
+    return 0;
 }

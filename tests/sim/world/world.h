@@ -50,6 +50,7 @@ struct sim_net_knobs {
     uint32_t buffer_bytes; /* for one direction, sender and receiver together */
     uint32_t split_ppm;    /* segments that are cut in two at a random byte */
     uint32_t reset_ppm;    /* when such a segment arrives, the connection is reset and the rest of it is lost */
+    uint32_t move_error_ppm; /* detaching or adopting a connection fails */
     uint32_t late_ppm;     /* connections that end with bytes under way, which then arrive up to late_max_ns
                               later. The next connection may have overtaken them by then */
     uint64_t late_max_ns;
@@ -197,6 +198,7 @@ void sim_world_power_fails(struct sim_world *world, uint64_t mask, uint64_t with
 
 void sim_node_pause(struct sim_node *node); /* like SIGSTOP: the program stops, but its kernel continues */
 void sim_node_resume(struct sim_node *node);
+void sim_loop_stall(struct env *env, uint64_t ns); /* this one thread does not run for so long */
 
 int64_t sim_world_wall_ms(const struct sim_world *world); /* what a right clock shows */
 /* Wall clock = the world's (1,700,000,000 s at 0) + @offset_ms + drift from now on. */

@@ -346,6 +346,55 @@ static void echo_pauses_and_resumes(void **state)
     assert_false(net->client.corrupt);
 }
 
+/* ---- moving ---- */
+
+static struct env_hook detach_hook;
+static struct net *detach_net;
+static unsigned detaches;
+
+/* Now and then the server's socket is detached and adopted again, with unread bytes in it. */
+static void detach_and_adopt(struct env_hook *hook)
+{
+    struct side *side = &detach_net->server;
+    struct env *env = detach_net->env;
+    struct env_socket socket;
+    int rv = side->conn != NULL && side->received / 5000 > detaches ? env_conn_detach(env, side->conn, &socket) : ERR_BUSY;
+
+    if (rv != ERR_BUSY) {
+        assert_int_equal(rv, 0);
+        assert_int_equal(env_conn_adopt(env, &socket, &side->conn), 0);
+        assert_memory_equal(env_conn_peer(env, side->conn), "127.0.0.1:", 10);
+        side_start(side);
+        detaches++;
+    }
+}
+
+static void echo_and_stay(struct side *side, ssize_t n)
+{
+    struct env_socket socket;
+
+    echo_read(side, n);
+    assert_int_equal(env_conn_detach(side->net->env, side->conn, &socket), ERR_BUSY);
+}
+
+static void a_detached_socket_loses_no_bytes(void **state)
+{
+    struct net *net = *state;
+    net->server.room = 1000;
+    net->server.on_read = echo_and_stay;
+    net->client.on_open = echo_open;
+    net->client.on_read = echo_client_read;
+    net->on_done = echo_done;
+    detach_net = net;
+    detach_hook.run = detach_and_adopt;
+    env_hook_add(net->env, &detach_hook);
+    dial(net);
+    loop_run(net->loop);
+    env_hook_remove(&detach_hook);
+    assert_false(net->client.corrupt);
+    assert_true(detaches > 0);
+}
+
 /* ---- ends ---- */
 
 static void close_now(struct side *side)
@@ -786,6 +835,7 @@ int main(void)
         T(large_writes_arrive_whole_and_in_order),
         T(small_writes_are_done_in_order_and_never_inside_the_call),
         T(echo_pauses_and_resumes),
+        T(a_detached_socket_loses_no_bytes),
         T(a_peer_that_closes_is_the_end_of_reading),
         T(close_during_write_ends_it_with_closed_first),
         T(a_reset_fails_reading_and_writing),
