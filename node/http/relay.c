@@ -319,7 +319,7 @@ static enum admission admit(struct relays *all, uint32_t host)
 
 void relays_accept(struct env_listener *listener, void *data, struct env_conn *socket)
 {
-    static const struct stream_ops ops = {{outer_alloc, outer_read}, outer_context, outer_opened};
+    static const struct stream_ops ops = {{outer_alloc, outer_read}, outer_context, outer_opened, NULL};
     struct relays *all = data;
     const char *peer = env_conn_peer(all->env, socket);
     uint32_t host = (uint32_t)(service_hash_client(peer) >> 32);

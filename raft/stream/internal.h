@@ -5,6 +5,9 @@
 #include "raft/stream/stream.h"
 
 /* stream.c */
+void stream_init(struct stream *s, struct streams *all, struct env_conn *socket, const struct stream_ops *ops, void *data);
+/* Ask the owner for memory. Returns its size; 0: the owner has paused or closed the stream. */
+size_t stream_room(struct stream *s, uint8_t **base);
 void stream_open(struct stream *s);
 void stream_go_on(struct stream *s);        /* give the owner what was kept, then read the socket again */
 void stream_end(struct stream *s, int err); /* tell the owner; 0: the other side has closed */

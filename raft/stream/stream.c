@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "raft/stream/internal.h"
+#include "raft/stream/proxy.h"
 
 void stream_end(struct stream *s, int err)
 {
@@ -48,6 +48,23 @@ void stream_keep_last(struct stream *s, size_t size)
     s->kept_size = size;
 }
 
+size_t stream_room(struct stream *s, uint8_t **base)
+{
+    size_t room = 0;
+
+    *base = NULL;
+    s->paused = true; /* first, because the owner may resume it inside the call */
+    s->ops->io.alloc(s->socket, s->data, base, &room);
+    s->paused = s->paused && room == 0;
+    return s->ended ? 0 : room;
+}
+
+static void give(struct stream *s, size_t size)
+{
+    s->bytes += size;
+    s->ops->io.read(s->socket, s->data, (ssize_t)size);
+}
+
 /* Give the owner as much of the received @bytes as it takes. Returns how many are left. */
 static size_t deliver(struct stream *s, const uint8_t *bytes, size_t size)
 {
@@ -55,13 +72,12 @@ static size_t deliver(struct stream *s, const uint8_t *bytes, size_t size)
 
     while (s->unread && !s->ended) {
         const uint8_t *next = left > 0 ? bytes + size - left : NULL;
-        uint8_t *base = NULL;
-        size_t room = 0;
+        uint8_t *base;
+        size_t room = stream_room(s, &base);
         size_t n;
         int rv = 0;
 
-        s->ops->io.alloc(s->socket, s->data, &base, &room);
-        if (room == 0 || s->ended) {
+        if (room == 0) {
             break;
         }
         if (s->tls != NULL) {
@@ -77,7 +93,7 @@ static size_t deliver(struct stream *s, const uint8_t *bytes, size_t size)
         }
         s->unread = left > 0 || (s->tls != NULL && n == room);
         if (n > 0) {
-            s->ops->io.read(s->socket, s->data, (ssize_t)n);
+            give(s, n);
         }
         if (rv != 0) {
             stream_end(s, rv == ERR_CLOSED ? 0 : rv);
@@ -86,7 +102,8 @@ static size_t deliver(struct stream *s, const uint8_t *bytes, size_t size)
     return left;
 }
 
-/* An open stream reads no more than its owner has room for. So if the owner pauses, at most one record is left. */
+/* An open stream reads no more than its owner has room for, or one record: the last bytes of a frame may be the first
+ * of a long record. So if the owner pauses, at most two records are left. */
 static void on_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t *len)
 {
     struct stream *s = data;
@@ -101,7 +118,8 @@ static void on_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t
         return;
     }
     if (s->state == STREAM_OPEN) {
-        s->ops->io.alloc(socket, s->data, base, len);
+        *len = stream_room(s, base);
+        *len = *len > 0 ? MAX(*len, TLS_RECORD_BYTES) : 0;
     } else if (s->state != STREAM_HANDSHAKE || list_empty(&s->link)) { /* a queued one reads on, to notice its end */
         *len = STREAM_FIRST_READ_BYTES;
     }
@@ -146,17 +164,36 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     }
 }
 
-/* The owner of a plain stream reads the socket itself. */
+/* A plain stream reads straight into its owner's memory. */
+static void on_plain_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t *len)
+{
+    *len = stream_room(data, base);
+}
+
+static void on_plain_read(struct env_conn *socket, void *data, ssize_t n)
+{
+    if (n > 0) {
+        give(data, (size_t)n);
+    } else {
+        stream_end(data, (int)-n);
+    }
+}
+
 static void read_socket(struct stream *s)
 {
     static const struct env_conn_callbacks callbacks = {on_alloc, on_read};
+    static const struct env_conn_callbacks plain_callbacks = {on_plain_alloc, on_plain_read};
     bool plain = s->state == STREAM_OPEN && s->tls == NULL;
 
-    env_conn_read_start(s->all->env, s->socket, plain ? &s->ops->io : &callbacks, plain ? s->data : s);
+    env_conn_read_start(s->all->env, s->socket, plain ? &plain_callbacks : &callbacks, s);
 }
 
 void stream_go_on(struct stream *s)
 {
+    if (s->proxy != NULL) {
+        proxy_deliver(s->proxy);
+        return;
+    }
     stream_keep_last(s, deliver(s, s->kept, s->kept_size));
     if (!s->unread && !s->ended) {
         read_socket(s);
@@ -168,7 +205,10 @@ void stream_resume(struct stream *s)
     if (s->ended) {
         return;
     }
-    if (s->unread) {
+    s->paused = false;
+    if (s->proxy != NULL) {
+        proxy_resume(s->proxy);
+    } else if (s->unread) {
         stream_schedule(s, &s->all->resumed);
     } else {
         read_socket(s);
@@ -186,17 +226,23 @@ void stream_open(struct stream *s)
     stream_go_on(s);
 }
 
-static void init(struct stream *s, struct streams *all, struct env_conn *socket, const struct stream_ops *ops, void *data)
+void stream_init(struct stream *s, struct streams *all, struct env_conn *socket, const struct stream_ops *ops, void *data)
 {
     *s = (struct stream){.all = all, .socket = socket, .ops = ops, .data = data};
     list_init(&s->link);
     list_init(&s->writes);
+    list_init(&s->move_link);
+}
+
+const char *stream_peer(const struct stream *s)
+{
+    return s->proxy != NULL ? s->proxy->socket.peer : env_conn_peer(s->all->env, s->socket);
 }
 
 void stream_accept(struct stream *s, struct streams *all, struct env_conn *socket, const struct stream_ops *ops,
                    void *data)
 {
-    init(s, all, socket, ops, data);
+    stream_init(s, all, socket, ops, data);
     read_socket(s);
 }
 
@@ -209,7 +255,7 @@ void stream_connect(struct stream *s, struct streams *all, struct env_conn *sock
 void stream_connect_to(struct stream *s, struct streams *all, struct env_conn *socket,
                        const struct tls_context *context, const char *host, const struct stream_ops *ops, void *data)
 {
-    init(s, all, socket, ops, data);
+    stream_init(s, all, socket, ops, data);
     if (context == NULL) {
         s->state = STREAM_OPEN;
         read_socket(s);
@@ -223,6 +269,10 @@ void stream_connect_to(struct stream *s, struct streams *all, struct env_conn *s
 void stream_free(struct stream *s)
 {
     list_remove(&s->link);
+    list_remove(&s->move_link);
+    if (s->proxy != NULL) {
+        proxy_free(s->proxy);
+    }
     stream_handshake_ends(s);
     stream_drop_writes(s);
     tls_session_free(s->tls);

@@ -1,7 +1,7 @@
 /* A connection on the loop that is plain or encrypted. Its owner reads, writes and closes it by the rules of env.h, and
  * sees plain bytes either way. On an accepted connection, the first byte decides.
  *
- * Call everything on the thread of the loop. */
+ * Call everything on the thread of the loop, also after the stream has moved to an I/O thread (io_threads.h). */
 #ifndef CAIRN_STREAM_H
 #define CAIRN_STREAM_H
 
@@ -47,6 +47,10 @@ struct stream_ops {
     /* The stream is plain, or its handshake is complete. Runs before the first read; may close the stream. Not for
      * plain outgoing streams. May be NULL. */
     void (*opened)(void *data);
+    /* How many bytes of the current frame have not been read yet; 0: it is between frames, or the size is not known.
+     * If this is not 0, the memory from the next alloc() must stay valid and untouched until read() or the end of the
+     * stream's close, because an I/O thread may be filling it. May be NULL. */
+    size_t (*missing)(void *data);
 };
 
 enum stream_state { STREAM_NEW, STREAM_QUEUED, STREAM_HANDSHAKE, STREAM_OPEN };
@@ -58,7 +62,7 @@ struct stream {
     char why[ERRMSG_SIZE];   /* why TLS has failed; empty: it has not */
 
     struct streams *all;
-    struct env_conn *socket;
+    struct env_conn *socket; /* NULL after it has moved; the callbacks in ops->io then get NULL, too */
     const struct stream_ops *ops;
     void *data;
     struct list link; /* of a list in @all */
@@ -67,6 +71,7 @@ struct stream {
     size_t handshake_bytes;
     uint32_t *unfinished; /* its host's counter, while it counts there */
     bool unread; /* @kept or the session may have bytes for the owner; the socket is not read meanwhile */
+    bool paused; /* alloc() gave no memory, and the owner has not resumed it yet */
     bool ended;  /* the owner gets no more reads */
     bool closing;
     int broken;         /* all writes fail with this */
@@ -76,6 +81,12 @@ struct stream {
     bool write_busy;
     env_closed_cb closed;
     void *closed_data;
+
+    struct proxy *proxy;   /* NULL: it has not moved to an I/O thread */
+    struct list move_link; /* of a list in struct io_threads, while it may move */
+    bool probed;           /* see io_threads_allow() */
+    uint64_t bytes;        /* read and written in this interval of the I/O threads, until it moves */
+    uint64_t recent_bytes; /* in the interval before */
 };
 
 void streams_init(struct streams *all, struct env *env, struct buf_pool *pool, uint32_t handshakes_per_second);
@@ -91,6 +102,7 @@ void stream_connect(struct stream *s, struct streams *all, struct env_conn *sock
 /* The same, but the other side's certificate must name @host, unless that is NULL. */
 void stream_connect_to(struct stream *s, struct streams *all, struct env_conn *socket,
                        const struct tls_context *context, const char *host, const struct stream_ops *ops, void *data);
+const char *stream_peer(const struct stream *s); /* "host:port" of the other side; valid until it is closed */
 void stream_resume(struct stream *s); /* read again, after alloc() gave no memory */
 void stream_write(struct stream *s, struct env_write *write, const struct iovec *iov, size_t n_iov);
 void stream_close(struct stream *s, env_closed_cb closed, void *data);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/stream/internal.h"
+#include "raft/stream/proxy.h"
 
 /* Stored in env_write.impl. */
 struct queued_write {
@@ -67,6 +67,13 @@ void stream_write(struct stream *s, struct env_write *write, const struct iovec 
 {
     struct queued_write *w = (struct queued_write *)(void *)write->impl;
 
+    if (s->proxy != NULL) {
+        proxy_write(s->proxy, write, iov, n_iov);
+        return;
+    }
+    for (size_t i = 0; i < n_iov; i++) {
+        s->bytes += iov[i].iov_len;
+    }
     if (s->state == STREAM_OPEN && s->tls == NULL) {
         env_conn_write(s->all->env, s->socket, write, iov, n_iov);
         return;
@@ -92,7 +99,7 @@ static void on_closed(void *data)
 
 void stream_close(struct stream *s, env_closed_cb closed, void *data)
 {
-    if (s->tls != NULL && s->state == STREAM_OPEN && s->why[0] == '\0' && list_empty(&s->writes)) {
+    if (s->proxy == NULL && s->tls != NULL && s->state == STREAM_OPEN && s->why[0] == '\0' && list_empty(&s->writes)) {
         s->tls->library->end(s->tls);
         stream_flush(s);
     }
@@ -101,7 +108,12 @@ void stream_close(struct stream *s, env_closed_cb closed, void *data)
     s->closed = closed;
     s->closed_data = data;
     list_remove(&s->link);
-    env_conn_close(s->all->env, s->socket, on_closed, s);
+    list_remove(&s->move_link);
+    if (s->proxy != NULL) {
+        proxy_close(s->proxy);
+    } else {
+        env_conn_close(s->all->env, s->socket, on_closed, s);
+    }
 }
 
 void stream_drop_writes(struct stream *s)

@@ -60,7 +60,7 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
 
 static void on_accept(struct env_listener *listener, void *data, struct env_conn *socket)
 {
-    static const struct stream_ops ops = {{on_alloc, on_read}, on_tls, NULL};
+    static const struct stream_ops ops = {{on_alloc, on_read}, on_tls, NULL, NULL};
     struct port *p = data;
 
     stream_accept(&p->stream, &p->all, socket, &ops, p);

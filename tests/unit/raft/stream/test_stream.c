@@ -73,7 +73,7 @@ static void on_opened(void *data)
     ((struct end *)data)->opened = true;
 }
 
-static const struct stream_ops ops = {{on_alloc, on_read}, on_tls, on_opened};
+static const struct stream_ops ops = {{on_alloc, on_read}, on_tls, on_opened, NULL};
 
 static void on_pause_over(struct timer *timer)
 {
