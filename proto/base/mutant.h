@@ -181,6 +181,11 @@
     X(RESUME_AFTER_WIPE, "a node whose disk was wiped uses its old replica ids again")                                 \
     X(STRANGERS_HEARD, "Raft messages count whoever sends them")                                                       \
     X(CALLERS_NOT_CONFIRMED, "whoever says so on the peer port is the node that it names")                             \
+    X(SESSION_FORGETS_UNSENT, "a fetch session takes records for delivered although the response had no room")         \
+    X(SESSION_MISSES_CHANGE, "a fetch session misses the commits between two of its fetches")                          \
+    X(SESSION_KEEPS_OFFSET, "a fetch session does not read again when the client seeks backwards")                     \
+    X(SESSION_UNFAIR, "a fetch session always serves its partitions in the same order")                                \
+    X(SESSION_KEEPS_RIGHTS, "a fetch session is not authorized again after a change of the metadata")                  \
     X(RESET_IS_DEATH, "a node whose connections have ended counts as dead, although its port accepts others")          \
     X(COPIED_DISK_TAKEN, "an old copy of a disk is taken back when it has started as often as the disk had")           \
     X(STARTS_FORGOTTEN, "a node that starts knows nothing of earlier starts of the others")                            \
