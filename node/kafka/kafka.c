@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/kafka/kafka_internal.h"
+#include "node/service/service_fetch.h"
 #include "node/service/service_quota.h"
 #include "node/service/txn/service_txn.h"
 #include "proto/base/mutant.h"

@@ -1,9 +1,10 @@
 /* Fetch. There are no sessions: the session id is always 0, and every request names all its partitions. Records are
  * sent from where they are in memory, batch by batch, as their producers sent them. */
 #include <stdlib.h>
+#include <string.h>
 
-#include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_internal.h"
+#include "node/service/service_fetch.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/record/record_batch.h"
 
@@ -13,21 +14,6 @@
 #define OLDEST_VERSION 4       /* that of kafka-python 2.0 */
 #define READ_UNCOMMITTED 0     /* isolation levels */
 #define READ_COMMITTED 1
-
-/* The response field for a part's result, and the leader epoch that the client sent. */
-struct place {
-    struct kafka_fetch_response_partition *out;
-    int32_t leader_epoch;
-};
-
-struct state {
-    struct kafka_fetch_request m;
-    struct kafka_fetch_response response;
-    struct place *places;
-    uint32_t n_parts;
-    int16_t refusal; /* of the topic whose parts are being begun */
-    bool failed; /* a partition already has its answer or will have an error, so the fetch must not wait */
-};
 
 /* ---- the answer -------------------------------------------------------------------------------------------------- */
 
@@ -53,17 +39,15 @@ static bool add_endpoint(struct kafka_request *r, struct kafka_fetch_response *r
     return true;
 }
 
-static bool fill_failure(struct kafka_request *r, struct state *s, const struct service_fetch_part *part,
-                         struct kafka_fetch_response_partition *out, int16_t code)
+static bool fill_failure(struct kafka_request *r, struct kafka_fetch_response *response,
+                         const struct partition_where *where, struct kafka_fetch_response_partition *out)
 {
-    out->error_code = code;
     out->high_watermark = -1;
-    out->records = (struct kafka_bytes){(const uint8_t *)"", 0};
-    if ((code == KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER || code == KAFKA_ERROR_FENCED_LEADER_EPOCH) && part != NULL &&
-        kafka_node_usable(r, part->op.where.leader_node)) {
-        out->current_leader.leader_id = (int32_t)part->op.where.leader_node;
-        out->current_leader.leader_epoch = (int32_t)part->op.where.leader_epoch;
-        return add_endpoint(r, &s->response, part->op.where.leader_node);
+    if ((out->error_code == KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER || out->error_code == KAFKA_ERROR_FENCED_LEADER_EPOCH) &&
+        kafka_node_usable(r, where->leader_node)) {
+        out->current_leader.leader_id = (int32_t)where->leader_node;
+        out->current_leader.leader_epoch = (int32_t)where->leader_epoch;
+        return add_endpoint(r, response, where->leader_node);
     }
     return true;
 }
@@ -130,186 +114,182 @@ static bool hide_empty_batches(const struct kafka_request *r, struct partition_f
 
 /* ---- a partition's answer ---------------------------------------------------------------------------------------- */
 
-static bool fill_part(struct kafka_request *r, struct state *s, struct service_fetch_part *part,
-                      const struct place *place)
+static int16_t error_of(const struct kafka_request *r, const struct service_fetch_part *part)
 {
-    struct kafka_fetch_response_partition *out = place->out;
-    int16_t code = part->op.error == 0 || part->op.error == ERR_NOT_LEADER
-                       ? kafka_check_epoch(place->leader_epoch, part->op.where.leader_epoch)
-                       : 0;
+    const struct fetch_cursor *c = &part->cursor;
+    int16_t code =
+        c->error == 0 || c->error == ERR_NOT_LEADER ? kafka_check_epoch(c->leader_epoch, c->where.leader_epoch) : 0;
 
-    if (code == KAFKA_ERROR_UNKNOWN_LEADER_EPOCH && part->op.error != 0) {
-        /* the client knows a newer leader than this node does, and this node does not lead: "not the leader" helps it
-         * more */
-        code = 0;
+    /* If the client knows a newer leader than this node does, and this node does not lead, "not the leader" helps it
+     * more. */
+    if (c->error == 0 || code == KAFKA_ERROR_FENCED_LEADER_EPOCH) {
+        return code;
     }
-    if (code == 0) {
-        code = kafka_error_from_err(part->op.error, KAFKA_PARTITION);
+    if (c->error == ERR_UNKNOWN_TOPIC && part->topic_unknown && r->version >= IDS_VERSION_MIN) {
+        return KAFKA_ERROR_UNKNOWN_TOPIC_ID;
     }
-    if (code != 0) {
-        partition_fetch_release(&part->op);
-        return fill_failure(r, s, part, out, code);
+    return kafka_error_from_err(c->error, KAFKA_PARTITION);
+}
+
+static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *response, struct service_fetch_part *part,
+                      struct kafka_fetch_response_partition *out)
+{
+    struct fetch_cursor *c = &part->cursor;
+
+    out->partition_index = (int32_t)part->partition;
+    out->error_code = error_of(r, part);
+    if (out->error_code != 0) {
+        fetch_cursor_release(c);
+        return fill_failure(r, response, &c->where, out);
     }
-    if (r->version < EMPTY_VERSION_MIN && !hide_empty_batches(r, &part->op)) {
+    out->high_watermark = c->where.high_watermark;
+    out->last_stable_offset = c->where.last_stable;
+    out->log_start_offset = c->where.log_start;
+    if (c->read == NULL) {
+        return true;
+    }
+    if (r->version < EMPTY_VERSION_MIN && !hide_empty_batches(r, c->read)) {
         return false;
     }
-    out->high_watermark = part->op.where.high_watermark;
-    out->last_stable_offset = part->op.where.last_stable;
-    out->log_start_offset = part->op.where.log_start;
-    out->records = kafka_records_of(&part->op);
-    return fill_aborted(r, &part->op, out);
+    out->records = kafka_records_of(c->read);
+    return fill_aborted(r, c->read, out);
+}
+
+static bool begins_topic(const struct service_fetch *f, uint32_t i)
+{
+    return i == 0 || !service_fetch_same_topic(&f->parts[i], &f->parts[i - 1]);
+}
+
+/* As in Kafka, neighbouring partitions of a topic share an element of the response. */
+static bool fill_response(struct kafka_request *r, struct kafka_fetch_response *response, struct service_fetch *f)
+{
+    struct kafka_fetch_response_partition *partitions = kafka_alloc(r, f->n, sizeof *partitions);
+    struct kafka_fetch_response_partition empty;
+    size_t topics = 0;
+
+    for (uint32_t i = 0; i < f->n; i++) {
+        topics += begins_topic(f, i);
+    }
+    response->responses = kafka_alloc(r, topics, sizeof *response->responses);
+    if (partitions == NULL || response->responses == NULL) {
+        return false;
+    }
+    kafka_fetch_response_partition_init(&empty);
+    empty.records = (struct kafka_bytes){(const uint8_t *)"", 0};
+    for (uint32_t i = 0; i < f->n; i++) {
+        struct service_fetch_part *part = &f->parts[i];
+        if (begins_topic(f, i)) {
+            response->responses[response->responses_count++] = (struct kafka_fetch_response_topic){
+                .topic = {part->topic == NULL ? "" : part->topic, (int32_t)part->topic_size},
+                .topic_id = part->topic_id,
+                .partitions = &partitions[i]};
+        }
+        response->responses[response->responses_count - 1].partitions_count++;
+        partitions[i] = empty;
+        if (part->cursor.group != 0) {
+            partitions[i].aborted_transactions_count = f->stable ? 0 : -1; /* null: not requested */
+        }
+        if (!fill_part(r, response, part, &partitions[i])) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void fetched(struct service_fetch *f)
 {
     struct kafka_request *r = f->data;
-    struct state *s = r->state;
+    struct kafka_fetch_response response;
 
     list_remove(&f->link);
     if (r->session->out_bytes + r->session->waiting_bytes >
         (buf_pool_is_short(r->session->pool) ? KAFKA_OUT_SHORT_BYTES : KAFKA_OUT_MAX_BYTES)) {
         /* The client sent many fetches at once and does not read the answers. Answer without records; it can ask
          * again. */
-        for (uint32_t i = 0; i < f->n; i++) {
-            partition_fetch_release(&f->parts[i].op);
-        }
+        service_fetch_drop_records(f);
     }
-    for (uint32_t i = 0; i < f->n; i++) {
-        if (!fill_part(r, s, &f->parts[i], &s->places[i])) {
-            service_fetch_free(f);
-            kafka_drop(r);
-            return;
-        }
+    kafka_fetch_response_init(&response);
+    if (!fill_response(r, &response, f)) {
+        service_fetch_free(f);
+        kafka_drop(r);
+        return;
     }
-    kafka_answer_fetch(r, &s->response, f);
+    kafka_answer_fetch(r, &response, f);
 }
 
 /* ---- the request ------------------------------------------------------------------------------------------------- */
 
-/* Whether the client's epoch is outdated. It then gets an error in any case, so answer at once instead of waiting for
- * records. */
-static bool is_fenced(struct kafka_request *r, const struct metadata_partition *p, int32_t leader_epoch)
+static void name_part(const struct kafka_request *r, struct service_fetch_part *part, struct kafka_string topic,
+                      const struct uuid *topic_id, int32_t partition)
 {
-    int32_t known = 0;
-    (void)kafka_leader_of(r, p, &known);
-    return leader_epoch >= 0 && leader_epoch < known;
-}
-
-static void begin_part(struct kafka_request *r, struct state *s, const struct metadata_topic *t,
-                       const struct kafka_fetch_request_partition *in, struct kafka_fetch_response_partition *out,
-                       struct service_fetch *f)
-{
-    struct service_fetch_part *part;
-    int16_t code = 0;
-
-    kafka_fetch_response_partition_init(out);
-    out->partition_index = in->partition;
-    if (s->refusal != 0) {
-        code = s->refusal;
-    } else if (s->m.isolation_level != READ_UNCOMMITTED && s->m.isolation_level != READ_COMMITTED) {
-        code = KAFKA_ERROR_INVALID_REQUEST;
-    } else if (metadata_topic_partition(t, in->partition) == NULL) {
-        code = t == NULL && r->version >= IDS_VERSION_MIN ? KAFKA_ERROR_UNKNOWN_TOPIC_ID
-                                                          : KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+    if (r->version >= IDS_VERSION_MIN) {
+        part->topic_id = *topic_id;
     } else {
-        out->aborted_transactions_count = s->m.isolation_level == READ_COMMITTED ? 0 : -1; /* null: not requested */
-        code = in->fetch_offset < 0 ? KAFKA_ERROR_OFFSET_OUT_OF_RANGE : 0;
+        part->topic = topic.length > 0 ? topic.data : "";
+        part->topic_size = topic.length > 0 ? (uint32_t)topic.length : 0;
     }
-    if (code != 0) {
-        (void)fill_failure(r, s, NULL, out, code);
-        s->failed = true;
-        return;
-    }
-    s->failed = s->failed || is_fenced(r, &t->partitions[in->partition], in->current_leader_epoch);
-    s->places[s->n_parts] = (struct place){out, in->current_leader_epoch};
-    part = &f->parts[s->n_parts++];
-    part->topic_id = t->id;
-    part->partition = (uint32_t)in->partition;
-    part->op.offset = in->fetch_offset;
-    part->op.stable = s->m.isolation_level == READ_COMMITTED;
-    part->op.max_bytes = in->partition_max_bytes > 0 ? (uint32_t)in->partition_max_bytes : 1;
+    part->partition = (uint32_t)partition;
 }
 
-static bool begin_parts(struct kafka_request *r, struct state *s, struct service_fetch *f)
+static void fill_parts(const struct kafka_request *r, const struct kafka_fetch_request *m, struct service_fetch *f)
 {
-    s->response.responses = kafka_alloc(r, (size_t)s->m.topics_count, sizeof *s->response.responses);
-    if (s->response.responses == NULL) {
-        return false;
-    }
-    for (int32_t i = 0; i < s->m.topics_count; i++) {
-        const struct kafka_fetch_request_topic *in = &s->m.topics[i];
-        struct kafka_fetch_response_topic *out = &s->response.responses[s->response.responses_count++];
-        const struct metadata_topic *t = r->version >= IDS_VERSION_MIN
-                                             ? metadata_readable_topic(service_metadata(r->service), &in->topic_id)
-                                             : kafka_find_readable_topic(r, in->topic);
-        s->refusal = t != NULL                      ? kafka_authorize(r, ACL_TOPIC, kafka_string(t->name))
-                     : r->version < IDS_VERSION_MIN ? kafka_authorize(r, ACL_TOPIC, in->topic)
-                                                    : 0;
-        out->topic = in->topic;
-        out->topic_id = in->topic_id;
-        out->partitions = kafka_alloc(r, (size_t)in->partitions_count, sizeof *out->partitions);
-        if (out->partitions == NULL) {
-            return false;
-        }
-        for (int32_t k = 0; k < in->partitions_count; k++) {
-            begin_part(r, s, t, &in->partitions[k], &out->partitions[out->partitions_count++], f);
+    uint32_t n = 0;
+
+    for (int32_t i = 0; i < m->topics_count; i++) {
+        const struct kafka_fetch_request_topic *topic = &m->topics[i];
+        for (int32_t k = 0; k < topic->partitions_count; k++) {
+            const struct kafka_fetch_request_partition *in = &topic->partitions[k];
+            struct service_fetch_part *part = &f->parts[n++];
+            name_part(r, part, topic->topic, &topic->topic_id, in->partition);
+            part->cursor.offset = in->fetch_offset;
+            part->cursor.leader_epoch = in->current_leader_epoch;
+            part->cursor.max_bytes = in->partition_max_bytes > 0 ? (uint32_t)in->partition_max_bytes : 1;
         }
     }
-    return true;
 }
 
-static uint64_t count_parts(const struct state *s)
+static void set_limits(struct kafka_request *r, const struct kafka_fetch_request *m, struct service_fetch *f)
 {
-    uint64_t n = 0;
-    for (int32_t i = 0; i < s->m.topics_count; i++) {
-        n += (uint64_t)s->m.topics[i].partitions_count;
-    }
-    return n;
-}
-
-int kafka_fetch(struct kafka_request *r)
-{
-    struct state *s = kafka_alloc(r, 1, sizeof *s);
-    struct service_fetch *f;
-    uint64_t n;
-    int rv;
-
-    if (s == NULL) {
-        return ERR_NOMEM;
-    }
-    r->state = s;
-    kafka_fetch_response_init(&s->response);
-    rv = kafka_fetch_request_decode(&r->message, r->version, &r->arena, &s->m);
-    if (rv != 0) {
-        return rv;
-    }
-    n = count_parts(s);
-    if (n > KAFKA_PARTS_MAX) {
-        return ERR_TOO_BIG;
-    }
-    /* KIP-227: session epochs 0 and -1 ask for all partitions, whatever the session id. Other epochs continue a
-     * session, and this node never opens one. */
-    if (s->m.session_epoch != 0 && s->m.session_epoch != -1) {
-        s->response.error_code = KAFKA_ERROR_FETCH_SESSION_ID_NOT_FOUND;
-        kafka_answer(r, &s->response);
-        return 0;
-    }
-    f = service_fetch_new((uint32_t)n);
-    s->places = kafka_alloc(r, (size_t)n, sizeof *s->places);
-    if (f == NULL || s->places == NULL || !begin_parts(r, s, f)) {
-        if (f != NULL) {
-            service_fetch_free(f);
-        }
-        return ERR_NOMEM;
-    }
-    f->n = s->n_parts; /* the other partitions already have their answer */
-    f->max_wait_ms = s->m.max_wait_ms > 0 && s->m.min_bytes > 0 && !s->failed ? (uint32_t)s->m.max_wait_ms : 0;
-    f->min_bytes = s->m.min_bytes > 0 ? (uint32_t)s->m.min_bytes : 0;
+    f->stable = m->isolation_level == READ_COMMITTED;
+    f->refusal = f->stable || m->isolation_level == READ_UNCOMMITTED ? 0 : ERR_INVALID;
+    f->max_wait_ms = m->max_wait_ms > 0 && m->min_bytes > 0 ? (uint32_t)m->max_wait_ms : 0;
+    f->min_bytes = m->min_bytes > 0 ? (uint32_t)m->min_bytes : 0;
     if (r->version == OLDEST_VERSION && f->min_bytes <= RECORD_BATCH_HEADER_SIZE) {
         /* Read on after a lone empty batch: kafka-python 2.0 does not step over one that ends at offset 0. */
         f->min_bytes = RECORD_BATCH_HEADER_SIZE + 1;
     }
-    r->ctx.bytes_max = s->m.max_bytes > 0 ? (uint32_t)s->m.max_bytes : 1;
+    r->ctx.bytes_max = m->max_bytes > 0 ? (uint32_t)m->max_bytes : 1;
+}
+
+int kafka_fetch(struct kafka_request *r)
+{
+    struct kafka_fetch_request m;
+    struct service_fetch *f;
+    uint64_t n = 0;
+    int rv = kafka_fetch_request_decode(&r->message, r->version, &r->arena, &m);
+
+    if (rv != 0) {
+        return rv;
+    }
+    for (int32_t i = 0; i < m.topics_count; i++) {
+        n += (uint64_t)m.topics[i].partitions_count;
+    }
+    if (n > KAFKA_PARTS_MAX) {
+        return ERR_TOO_BIG;
+    }
+    if (m.session_epoch != 0 && m.session_epoch != -1) {
+        struct kafka_fetch_response response;
+        kafka_fetch_response_init(&response);
+        response.error_code = KAFKA_ERROR_FETCH_SESSION_ID_NOT_FOUND;
+        kafka_answer(r, &response);
+        return 0;
+    }
+    f = service_fetch_new((uint32_t)n);
+    if (f == NULL) {
+        return ERR_NOMEM;
+    }
+    fill_parts(r, &m, f);
+    set_limits(r, &m, f);
     f->data = r;
     f->done = fetched;
     list_push_back(&r->session->fetches, &f->link);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/service_fetch.h"
 #include "node/service/service_bulk.h"
 #include "node/service/service_quota.h"
 #include "proto/native/census.pb-c.h"
@@ -205,7 +206,7 @@ static int add_payload(struct service_answer *r, const struct service_fetch *fet
 {
     uint32_t n = 1;
     for (uint32_t i = 0; i < fetch->n; i++) {
-        n += fetch->parts[i].op.n;
+        n += fetch->parts[i].cursor.read == NULL ? 0 : fetch->parts[i].cursor.read->n;
     }
     if (n == 1) {
         return 0;
@@ -216,8 +217,8 @@ static int add_payload(struct service_answer *r, const struct service_fetch *fet
         return ERR_NOMEM;
     }
     for (uint32_t i = 0; i < fetch->n; i++) {
-        const struct partition_fetch *op = &fetch->parts[i].op;
-        for (uint32_t k = 0; k < op->n; k++) {
+        const struct partition_fetch *op = fetch->parts[i].cursor.read;
+        for (uint32_t k = 0; op != NULL && k < op->n; k++) {
             r->iov[r->n_iov].iov_base = (void *)(uintptr_t)op->entries[k]->data;
             r->iov[r->n_iov].iov_len = op->entries[k]->length;
             r->bytes += op->entries[k]->length;

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/service_fetch.h"
 
 static void fetched(struct service_fetch *f)
 {
@@ -15,9 +16,7 @@ static void fetched(struct service_fetch *f)
         (buf_pool_is_short(request->session->pool) ? NATIVE_OUT_SHORT_BYTES : NATIVE_OUT_MAX_BYTES)) {
         /* The client sent many fetches at once and does not read the answers. Answer without records; it can ask
          * again. */
-        for (uint32_t i = 0; i < f->n; i++) {
-            partition_fetch_release(&f->parts[i].op);
-        }
+        service_fetch_drop_records(f);
     }
     if (results == NULL || pointers == NULL) {
         native_fail(request, ERR_NOMEM, NULL);
@@ -30,14 +29,14 @@ static void fetched(struct service_fetch *f)
         cairn__native__fetch_partition_result__init(r);
         r->topic_id = native_uuid_bytes(&part->topic_id);
         r->partition = part->partition;
-        r->error = (uint32_t)part->op.error;
+        r->error = (uint32_t)part->cursor.error;
         /* what the reader can reach */
-        r->high_watermark = part->op.stable ? part->op.where.last_stable : part->op.where.high_watermark;
-        r->log_start_offset = part->op.where.log_start;
-        r->leader_epoch = part->op.where.leader_epoch;
-        r->size = part->op.bytes;
+        r->high_watermark = f->stable ? part->cursor.where.last_stable : part->cursor.where.high_watermark;
+        r->log_start_offset = part->cursor.where.log_start;
+        r->leader_epoch = part->cursor.where.leader_epoch;
+        r->size = fetch_cursor_bytes(&part->cursor);
         if (r->error == ERR_NOT_LEADER || r->error == ERR_UNKNOWN_TOPIC) {
-            r->leader_node = part->op.where.leader_node;
+            r->leader_node = part->cursor.where.leader_node;
             r->leader_address = (char *)(uintptr_t)service_address(s, &request->session->ctx, r->leader_node);
         }
         pointers[i] = r;
@@ -73,16 +72,17 @@ int native_fetch(struct native_session *session, struct native_call *call)
             goto out;
         }
         part->partition = in->partition;
-        part->op.offset = in->offset;
-        part->op.max_bytes = in->max_bytes;
-        part->op.stable = !m->uncommitted;
-        part->op.drop_aborted = !m->uncommitted;
+        part->cursor.offset = in->offset;
+        part->cursor.max_bytes = in->max_bytes;
+        part->cursor.leader_epoch = -1;
     }
     rv = ERR_NOMEM;
     request = native_request_new(session, call, sizeof *request);
     if (request == NULL) {
         goto out;
     }
+    f->stable = !m->uncommitted;
+    f->drop_aborted = !m->uncommitted;
     f->max_wait_ms = m->max_wait_ms;
     f->min_bytes = m->min_bytes;
     request->ctx.bytes_max = m->max_bytes;

@@ -21,7 +21,6 @@ struct service;
 #define SERVICE_TIMEOUT_DEFAULT_MS 30000u
 #define SERVICE_FETCH_MAX_BYTES (64u << 20)  /* bytes in a fetch's answer */
 #define SERVICE_FETCH_SHARE_MIN_BYTES 65536u /* smallest share of it for one partition */
-#define SERVICE_FETCH_BATCHES_MAX 4096u      /* per partition; with this many, the fetch waits no longer */
 
 /* Who sent a request, through which listener, and how much the answer may cost. Front doors fill in one for each
  * request. Verbs borrow it until they are done. */
@@ -136,47 +135,6 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
 int service_produce_error(const struct service_produce_part *part);
 /* The records for which the batch was refused. Valid until @done returns. */
 const struct record_fault *service_produce_faults(const struct service_produce_part *part, uint32_t *n);
-
-/* ---- fetch -------------------------------------------------------------------------------------------------------- */
-
-struct service_fetch;
-struct service_offsets_fetch;
-struct service_fetch_part {
-    struct partition_fetch op; /* the caller sets op.offset and op.max_bytes; op also holds the results */
-    struct uuid topic_id;
-    uint32_t partition;
-    uint32_t bytes; /* the bytes of this part that are already counted in the request's @bytes */
-    bool submitted;
-    bool completed;
-    struct service_fetch *request;
-    struct service_offsets_fetch *offsets; /* NULL unless it reads __consumer_offsets */
-};
-struct service_fetch {
-    struct service *service;
-    const struct service_context *ctx;
-    void (*done)(struct service_fetch *f); /* the request then belongs to the caller, until service_fetch_free() */
-    void *data;
-    uint32_t max_wait_ms;
-    uint32_t min_bytes; /* 0 means 1 */
-    uint32_t max_bytes; /* the context's bytes_max, at most SERVICE_FETCH_MAX_BYTES */
-    uint64_t bytes;     /* found so far */
-    uint32_t first;     /* the part that is read first this time */
-    uint32_t n;
-    uint32_t pending; /* operations and cancellations under way, plus one while the parts are being submitted */
-    bool cancelling;
-    bool urgent;                   /* the answer makes no pause */
-    int64_t disk_room[SHARDS_MAX]; /* each belongs to its shard: see struct partition_fetch */
-    struct timer timer;
-    struct list link; /* for the caller's use */
-    struct service_fetch_part parts[];
-};
-struct service_fetch *service_fetch_new(uint32_t parts) MUST_USE;
-void service_fetch_free(struct service_fetch *f); /* releases the entries that it holds; not while it is under way */
-/* Answers as soon as the partitions together have min_bytes, one partition has an error or has used up its share, or
- * max_wait_ms has passed. */
-void service_fetch(struct service *s, const struct service_context *ctx, struct service_fetch *f);
-/* answer soon, with what was found so far (for a client that is gone) */
-void service_fetch_cancel(struct service_fetch *f);
 
 /* ---- status ----------------------------------------------------------------------------------------------------------- */
 

@@ -6,6 +6,8 @@
 
 #include "node/service/service.h"
 
+struct service_fetch;
+
 /* The connection sends @iov in order, then calls service_answer_release(). Hub thread. */
 struct service_answer {
     struct list link;

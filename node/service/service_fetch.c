@@ -1,10 +1,12 @@
-/* Fetch from many partitions. A fetch that finds nothing waits at each of its partitions. It is
- * answered as soon as they have enough together, or one has an error. A partition that found too little reads on after
- * it. */
+/* Fetch from many partitions, with one operation for each shard (node/shard/partition/fetch_set.h). The first operation
+ * that ends has found enough or has met an error, so the others are cancelled. */
+#include "node/service/service_fetch.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/service_answer.h"
 #include "node/service/service_fetch_offsets.h"
@@ -16,8 +18,13 @@
 
 struct service_fetch *service_fetch_new(uint32_t parts)
 {
-    struct service_fetch *f = calloc(1, sizeof *f + parts * sizeof f->parts[0]);
+    struct service_fetch *f = calloc(1, sizeof *f);
     if (f == NULL) {
+        return NULL;
+    }
+    f->parts = calloc(MAX(parts, 1), sizeof *f->parts);
+    if (f->parts == NULL) {
+        free(f);
         return NULL;
     }
     f->n = parts;
@@ -25,17 +32,30 @@ struct service_fetch *service_fetch_new(uint32_t parts)
     return f;
 }
 
+void service_fetch_drop_records(struct service_fetch *f)
+{
+    for (uint32_t i = 0; i < f->n; i++) {
+        fetch_cursor_release(&f->parts[i].cursor);
+    }
+}
+
 void service_fetch_free(struct service_fetch *f)
 {
     if (f->service != NULL) {
         env_timer_stop(f->service->env, &f->timer); /* it can still run only if the node is abandoned */
     }
-    for (uint32_t i = 0; i < f->n; i++) {
-        partition_fetch_release(&f->parts[i].op);
+    service_fetch_drop_records(f);
+    for (uint32_t i = 0; f->coordinators != 0 && i < f->n; i++) {
         service_offsets_fetch_free(f->parts[i].offsets);
     }
+    if (f->session == NULL) {
+        free(f->shards);
+    }
+    free(f->parts);
     free(f);
 }
+
+/* ---- the answer -------------------------------------------------------------------------------------------------- */
 
 /* Keep the answer within max_bytes by leaving out whole partitions. The first one always stays, so that a reader with a
  * small limit still makes progress. A client that has exceeded its quota gets no records. */
@@ -43,15 +63,15 @@ static void trim(struct service_fetch *f)
 {
     bool throttled = service_quota_owed_ms(f->service, f->ctx, QUOTA_FETCH) > 0;
     uint64_t bytes = 0;
-    for (uint32_t i = 0; i < f->n; i++) {
-        struct partition_fetch *op = &f->parts[(f->first + i) % f->n].op;
-        if (op->bytes == 0) {
+    for (uint32_t i = f->first; i < f->first + f->n; i++) {
+        struct fetch_cursor *c = &f->parts[i < f->n ? i : i - f->n].cursor;
+        if (c->read == NULL) {
             continue;
         }
-        if (throttled || (bytes > 0 && bytes + op->bytes > f->max_bytes)) {
-            partition_fetch_release(op);
+        if (throttled || (bytes > 0 && bytes + c->read->bytes > f->limits.max_bytes)) {
+            fetch_cursor_release(c);
         }
-        bytes += op->bytes;
+        bytes += fetch_cursor_bytes(c);
     }
     service_quota_use(f->service, f->ctx, QUOTA_FETCH, bytes);
 }
@@ -59,13 +79,20 @@ static void trim(struct service_fetch *f)
 /* Readers that are far behind yield to producers (node/shard/partition/replay.h). New records never wait for that. */
 static uint32_t pause_ms(const struct service_fetch *f)
 {
-    uint32_t ms = f->bytes == 0 || f->urgent ? 0 : f->max_wait_ms;
+    uint32_t ms = f->urgent ? 0 : f->max_wait_ms;
+    bool found = false;
 
     for (uint32_t i = 0; i < f->n && ms > 0; i++) {
-        const struct partition_fetch *op = &f->parts[i].op;
-        ms = op->error != 0 ? 0 : op->bytes > 0 && op->pause_ms < ms ? op->pause_ms : ms;
+        const struct fetch_cursor *c = &f->parts[i].cursor;
+        if (c->error != 0) {
+            return 0;
+        }
+        if (c->read != NULL) {
+            found = true;
+            ms = MIN(ms, c->read->pause_ms);
+        }
     }
-    return ms;
+    return found ? ms : 0;
 }
 
 static void answer(struct service_fetch *f)
@@ -81,57 +108,6 @@ static void answer(struct service_fetch *f)
     f->done(f);
 }
 
-static void release_one(struct service_fetch *f)
-{
-    if (--f->pending == 0) {
-        answer(f);
-    }
-}
-
-static void cancelled(struct shard_op *op)
-{
-    release_one(container_of(op, struct service_fetch_part, op.cancel)->request);
-}
-
-static void end_parts(struct service_fetch *f)
-{
-    if (f->cancelling) {
-        return;
-    }
-    f->cancelling = true;
-    f->pending++; /* the operations may end inside the calls */
-    for (uint32_t i = 0; i < f->n; i++) {
-        struct service_fetch_part *part = &f->parts[i];
-        if (part->submitted && !part->completed) {
-            f->pending++;
-            if (part->offsets != NULL) {
-                service_offsets_fetch_cancel(part, cancelled);
-            } else {
-                partition_fetch_cancel(cluster_shards(f->service->cluster), &part->op, cancelled);
-            }
-        }
-    }
-    release_one(f);
-}
-
-void service_fetch_cancel(struct service_fetch *f)
-{
-    f->urgent = true;
-    if (f->pending > 0) {
-        end_parts(f);
-    } else if (timer_active(&f->timer)) {
-        answer(f);
-    }
-}
-
-/* Whether the answer can be sent now: there is enough, or waiting longer would add nothing. */
-static bool satisfied(const struct service_fetch *f, const struct partition_fetch *op)
-{
-    uint32_t min_bytes = f->min_bytes < f->max_bytes ? f->min_bytes : f->max_bytes;
-    return op->error != 0 || (f->bytes > 0 && f->bytes >= min_bytes) || op->bytes >= op->max_bytes ||
-           op->n >= SERVICE_FETCH_BATCHES_MAX;
-}
-
 static bool is_retry_topic(const struct service *s, const struct uuid *id)
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), id);
@@ -143,11 +119,12 @@ static bool is_retry_topic(const struct service *s, const struct uuid *id)
 
 /* An error below the log start of GROUP.retry would make a consumer with auto.offset.reset=latest skip the retries that
  * remain. It gets an empty batch for the deleted offsets instead, as after compaction, and continues after it. */
-static int skip_deleted(struct partition_fetch *op)
+static int skip_deleted(struct fetch_cursor *c)
 {
-    int64_t end = op->offset + MIN(op->where.log_start - op->offset, INT32_MAX - 1);
+    int64_t end = c->offset + MIN(c->where.log_start - c->offset, INT32_MAX - 1);
+    struct partition_fetch *op = calloc(1, sizeof *op);
     struct entry **entries = calloc(1, sizeof(struct entry *));
-    struct buf *buf = entries == NULL ? NULL : record_filter_gap(op->offset, end);
+    struct buf *buf = entries == NULL || op == NULL ? NULL : record_filter_gap(c->offset, end);
     struct entry *entry = buf == NULL ? NULL : entry_new(ENTRY_BATCH, buf, buf->data, RECORD_BATCH_HEADER_SIZE);
 
     if (buf != NULL) {
@@ -155,10 +132,12 @@ static int skip_deleted(struct partition_fetch *op)
     }
     if (entry == NULL) {
         free(entries);
+        free(op);
         return ERR_NOMEM;
     }
-    partition_fetch_release(op);
+    c->read = op;
     entries[0] = entry;
+    op->offset = c->offset;
     op->entries = entries;
     op->n = 1;
     op->bytes = entry->length;
@@ -166,35 +145,68 @@ static int skip_deleted(struct partition_fetch *op)
     return 0;
 }
 
-static void part_done(struct shard_op *op)
+/* A partition has answered with an error. */
+static void complete_error(const struct service_fetch *f, struct service_fetch_part *part)
 {
-    struct service_fetch_part *part = container_of(op, struct service_fetch_part, op.op);
-    struct service_fetch *f = part->request;
-    bool enough;
+    struct fetch_cursor *c = &part->cursor;
 
-    f->bytes += part->op.bytes - part->bytes;
-    part->bytes = part->op.bytes;
-    enough = satisfied(f, &part->op) || (part->offsets != NULL && part->op.n > 0); /* such a part reads only once */
-    if (part->op.error != 0 && part->op.n > 0) {
-        part->op.error = 0; /* return what was found before; the next request gets the error */
+    if (c->error == ERR_OFFSET_OUT_OF_RANGE && c->offset < c->where.log_start &&
+        is_retry_topic(f->service, &part->topic_id)) {
+        c->error = skip_deleted(c);
     }
-    if (part->op.error == ERR_OFFSET_OUT_OF_RANGE && part->op.offset >= 0 &&
-        part->op.offset < part->op.where.log_start && is_retry_topic(f->service, &part->topic_id)) {
-        part->op.error = skip_deleted(&part->op);
+    if (c->error != 0) {
+        service_complete_where(f->service, c->group, &c->where);
     }
-    if (part->op.error != 0) {
-        service_complete_where(f->service, part->op.group, &part->op.where);
-    }
-    if (!enough && part->op.n > 0 && !f->cancelling) {
-        /* read on after what was found */
-        shards_submit(cluster_shards(f->service->cluster), part->op.group, &part->op.op);
+}
+
+/* ---- waiting ----------------------------------------------------------------------------------------------------- */
+
+static void release_one(struct service_fetch *f)
+{
+    if (--f->pending > 0) {
         return;
     }
-    part->completed = true;
-    if (enough) {
-        end_parts(f);
+    if (f->collect != NULL) {
+        f->collect(f);
+    }
+    for (uint32_t i = 0; i < f->n; i++) {
+        if (f->parts[i].cursor.error != 0 && f->parts[i].cursor.visited) {
+            complete_error(f, &f->parts[i]);
+        }
+    }
+    answer(f);
+}
+
+void service_fetch_end_wait(struct service_fetch *f)
+{
+    if (f->cancelling || f->pending == 0) {
+        return;
+    }
+    f->cancelling = true;
+    f->pending++; /* the operations may end inside the calls */
+    for (uint32_t i = 0; f->shards != NULL && i < service_shards(f->service); i++) {
+        if (f->shards[i].under_way) {
+            f->pending++;
+            shards_submit_to(cluster_shards(f->service->cluster), i, &f->shards[i].set.cancel);
+        }
+    }
+    for (uint32_t i = 0; f->coordinators != 0 && i < f->n; i++) {
+        if (f->parts[i].offsets != NULL && !f->parts[i].cursor.visited) {
+            f->pending++;
+            service_offsets_fetch_cancel(&f->parts[i], release_one);
+        }
     }
     release_one(f);
+}
+
+void service_fetch_cancel(struct service_fetch *f)
+{
+    f->urgent = true;
+    if (f->pending > 0) {
+        service_fetch_end_wait(f);
+    } else if (timer_active(&f->timer)) {
+        answer(f);
+    }
 }
 
 static void timed_out(struct timer *timer)
@@ -202,73 +214,181 @@ static void timed_out(struct timer *timer)
     struct service_fetch *f = container_of(timer, struct service_fetch, timer);
 
     f->urgent = true;
-    (f->pending > 0 ? end_parts : answer)(f);
+    (f->pending > 0 ? service_fetch_end_wait : answer)(f);
 }
 
-/* All partitions are read at the same time, so each gets a share of max_bytes. */
-static void give_share(struct service_fetch *f, struct partition_fetch *op)
+static void operation_done(struct service_fetch *f)
 {
-    uint32_t asked =
-        op->max_bytes != 0 && op->max_bytes < SHARD_FETCH_BYTES_MAX ? op->max_bytes : SHARD_FETCH_BYTES_MAX;
-    uint32_t share = f->max_bytes / f->n;
-
-    share = share > SERVICE_FETCH_SHARE_MIN_BYTES ? share : SERVICE_FETCH_SHARE_MIN_BYTES;
-    op->max_bytes = asked <= share ? asked : share < f->max_bytes ? share : f->max_bytes;
-    if (f->n > MANY_PARTS && f->max_bytes >= DISK_SHARE_BYTES) {
-        op->disk_room = &f->disk_room[op->group % service_shards(f->service)];
-        op->disk_max_bytes = asked < DISK_SHARE_BYTES ? asked : DISK_SHARE_BYTES;
-    }
+    service_fetch_end_wait(f);
+    release_one(f);
 }
 
-void service_fetch(struct service *s, const struct service_context *ctx, struct service_fetch *f)
+static void shard_done(struct shard_op *op)
 {
-    uint32_t wait_ms = f->max_wait_ms < SERVICE_TIMEOUT_MAX_MS ? f->max_wait_ms : SERVICE_TIMEOUT_MAX_MS;
-    uint64_t coordinators = 0;
+    struct service_fetch_shard *shard = container_of(op, struct service_fetch_shard, set.op);
+
+    shard->under_way = false;
+    operation_done(shard->request);
+}
+
+static void shard_cancelled(struct shard_op *op)
+{
+    release_one(container_of(op, struct service_fetch_shard, set.cancel)->request);
+}
+
+/* ---- the request ------------------------------------------------------------------------------------------------- */
+
+void service_fetch_begin(struct service *s, const struct service_context *ctx, struct service_fetch *f, uint32_t parts)
+{
+    struct fetch_limits *limits = &f->limits;
+    uint32_t asked = ctx->bytes_max == 0 ? SERVICE_FETCH_MAX_BYTES : MIN(ctx->bytes_max, SERVICE_FETCH_MAX_BYTES);
 
     service_enter(ctx);
     f->service = s;
     f->ctx = ctx;
-    f->max_bytes = ctx->bytes_max;
-    if (f->max_bytes == 0 || f->max_bytes > SERVICE_FETCH_MAX_BYTES) {
-        f->max_bytes = SERVICE_FETCH_MAX_BYTES;
+    f->max_wait_ms = MIN(f->max_wait_ms, SERVICE_TIMEOUT_MAX_MS);
+    f->cancelling = f->max_wait_ms == 0;
+    f->pending = 1;
+    timer_init(&f->timer, timed_out);
+    limits->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, asked);
+    limits->min_bytes = MAX(MIN(f->min_bytes, limits->max_bytes), 1);
+    limits->share_bytes = MAX(limits->max_bytes / MAX(parts, 1), SERVICE_FETCH_SHARE_MIN_BYTES);
+    limits->stable = f->stable;
+    limits->drop_aborted = f->drop_aborted;
+    if (parts > MANY_PARTS && limits->max_bytes >= DISK_SHARE_BYTES) {
+        limits->disk_bytes = limits->max_bytes / 2 / service_shards(s);
+        limits->disk_share_bytes = DISK_SHARE_BYTES;
     }
-    f->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, f->max_bytes);
-    for (uint32_t i = 0; f->n > MANY_PARTS && i < service_shards(s); i++) {
-        f->disk_room[i] = f->max_bytes / 2 / service_shards(s);
+}
+
+bool service_fetch_same_topic(const struct service_fetch_part *a, const struct service_fetch_part *b)
+{
+    if (a->topic == NULL) {
+        return memcmp(&a->topic_id, &b->topic_id, sizeof a->topic_id) == 0;
+    }
+    return a->topic_size == b->topic_size && memcmp(a->topic, b->topic, a->topic_size) == 0;
+}
+
+/* A name is authorized before it is looked up, so that a refusal does not show whether the topic exists. */
+static void find_topic(const struct service_fetch *f, const struct service_fetch_part *part,
+                       struct service_fetch_topic *out)
+{
+    const struct metadata_fsm *m = service_metadata(f->service);
+    char name[ACL_NAME_MAX + 2]; /* a longer name is cut, and then equals no rule's name */
+    size_t size = MIN(part->topic_size, sizeof name - 1);
+
+    out->part = part;
+    if (part->topic == NULL) {
+        out->topic = metadata_readable_topic(m, &part->topic_id);
+        out->error = out->topic == NULL ? 0 : service_authorize(f->service, f->ctx, ACL_TOPIC, out->topic->name);
+        return;
+    }
+    for (size_t i = 0; i < size; i++) {
+        name[i] = part->topic[i] == '\0' ? '\1' : part->topic[i];
+    }
+    name[size] = '\0';
+    out->error = service_authorize(f->service, f->ctx, ACL_TOPIC, name);
+    out->topic = metadata_readable_topic_named(m, name);
+}
+
+int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_part *part,
+                          struct service_fetch_topic *last, uint64_t *group)
+{
+    if (last->part == NULL || !service_fetch_same_topic(part, last->part)) {
+        find_topic(f, part, last);
+    }
+    part->topic_unknown = last->topic == NULL;
+    if (last->error != 0 || f->refusal != 0) {
+        return last->error != 0 ? last->error : f->refusal;
+    }
+    if (last->topic == NULL || part->partition >= last->topic->n_partitions) {
+        return ERR_UNKNOWN_TOPIC;
+    }
+    part->topic_id = last->topic->id;
+    *group = last->topic->partitions[part->partition].group;
+    return part->cursor.offset < 0 ? ERR_OFFSET_OUT_OF_RANGE : 0;
+}
+
+void service_fetch_shard_init(struct service_fetch_shard *shard)
+{
+    fetch_set_init(&shard->set, shard_done, shard_cancelled);
+}
+
+void service_fetch_shard_add(struct service_fetch_shard *shard, struct fetch_cursor *cursor)
+{
+    cursor->next = NULL;
+    if (shard->last == NULL) {
+        shard->set.changed = cursor;
+    } else {
+        shard->last->next = cursor;
+    }
+    shard->last = cursor;
+}
+
+void service_fetch_submit(struct service_fetch *f)
+{
+    struct service *s = f->service;
+
+    for (uint32_t i = 0; f->shards != NULL && i < service_shards(s); i++) {
+        struct service_fetch_shard *shard = &f->shards[i];
+        if (shard->parts == 0 && shard->last == NULL) {
+            continue;
+        }
+        shard->request = f;
+        shard->last = NULL;
+        shard->under_way = true;
+        shard->set.limits = &f->limits;
+        shard->set.wait = !f->cancelling; /* once there is something to answer, the other shards need not wait */
+        f->pending++;
+        shards_submit_to(cluster_shards(s->cluster), i, &shard->set.op);
+    }
+    if (!f->cancelling) {
+        env_timer_start(s->env, &f->timer, f->max_wait_ms);
+    }
+    release_one(f);
+}
+
+/* Returns the part's error. */
+static int begin_part(struct service_fetch *f, struct service_fetch_part *part, struct service_fetch_topic *last)
+{
+    int rv = service_fetch_resolve(f, part, last, &part->cursor.group);
+
+    if (rv != 0) {
+        return rv;
+    }
+    if (f->shards == NULL) {
+        return ERR_NOMEM;
+    }
+    if (metadata_is_coordinator(part->cursor.group)) {
+        f->pending++;
+        rv = service_offsets_fetch_submit(f, part, operation_done);
+        f->pending -= rv != 0;
+        return rv;
+    }
+    service_fetch_shard_add(&f->shards[part->cursor.group % service_shards(f->service)], &part->cursor);
+    return 0;
+}
+
+void service_fetch(struct service *s, const struct service_context *ctx, struct service_fetch *f)
+{
+    struct service_fetch_topic last = {0};
+
+    service_fetch_begin(s, ctx, f, f->n);
+    f->shards = calloc(service_shards(s), sizeof *f->shards);
+    for (uint32_t i = 0; f->shards != NULL && i < service_shards(s); i++) {
+        service_fetch_shard_init(&f->shards[i]);
     }
     /* Each fetch begins with another partition, so that none is left out for long if there is not enough for all. */
     f->first = f->n == 0 ? 0 : (uint32_t)((f->n > MANY_PARTS ? env_random(s->env) : s->fetch_rotor++) % f->n);
-    timer_init(&f->timer, timed_out);
-    f->pending = 1;
-    f->cancelling = wait_ms == 0;
-    for (uint32_t i = 0; i < f->n; i++) {
-        struct service_fetch_part *part = &f->parts[(f->first + i) % f->n];
-        part->request = f;
-        part->op.op.run = partition_fetch_run;
-        part->op.op.done = part_done;
-        part->op.error = service_find_readable(s, ctx, &part->topic_id, part->partition, &part->op.group);
-        if (part->op.error == 0 && metadata_is_coordinator(part->op.group)) {
-            part->op.error = service_offsets_fetch_new(part, &coordinators);
-        }
-        if (part->op.error != 0) {
-            part->completed = true;
-            end_parts(f);
-            continue;
-        }
-        give_share(f, &part->op);
-        part->op.wait = !f->cancelling; /* once there is something to answer, the other parts need not wait */
-        part->submitted = true;
-        f->pending++;
-        if (part->offsets != NULL) {
-            service_offsets_fetch_submit(part);
-        } else {
-            shards_submit(cluster_shards(s->cluster), part->op.group, &part->op.op);
+    for (uint32_t i = f->first; i < f->first + f->n; i++) {
+        struct service_fetch_part *part = &f->parts[i < f->n ? i : i - f->n];
+        int rv = begin_part(f, part, &last);
+        if (rv != 0) {
+            part->cursor.error = rv;
+            service_fetch_end_wait(f);
         }
     }
-    if (!f->cancelling) {
-        env_timer_start(s->env, &f->timer, wait_ms);
-    }
-    release_one(f);
+    service_fetch_submit(f);
 }
 
 void service_answer_release(struct service_answer *a)

@@ -22,7 +22,10 @@ enum { KEY_OFFSET_COMMIT = 1, KEY_GROUP_METADATA = 2 };
 struct service_offsets_fetch {
     struct offsets_fetch read;
     struct cluster_barrier barrier;
+    struct service_fetch *request;
     struct service_fetch_part *part;
+    void (*done)(struct service_fetch *request);
+    void (*cancelled)(struct service_fetch *request);
 };
 
 /* ---- what a reader sees ------------------------------------------------------------------------------------------ */
@@ -162,22 +165,27 @@ static size_t batch_size_max(uint32_t group_size, uint32_t value_size)
 
 static int make_batches(struct service_fetch_part *part, const struct offsets_page *page)
 {
-    struct batches b = {.out = &part->op, .capacity = batch_size_max(0, 0)};
+    struct batches b = {.out = calloc(1, sizeof *b.out), .capacity = batch_size_max(0, 0)};
     int rv = ERR_NOMEM;
 
+    if (b.out == NULL) {
+        return ERR_NOMEM;
+    }
+    part->cursor.read = b.out;
+    b.out->offset = part->cursor.offset;
+    b.out->position = page->end;
     for (uint32_t i = 0; i < page->n; i++) {
         b.capacity += batch_size_max(page->records[i].group->size, page->records[i].value_size);
     }
     b.buf = buf_new(part->offsets->read.pool, b.capacity);
-    part->op.entries = (struct entry **)calloc((size_t)page->n + 1, sizeof(struct entry *));
-    if (b.buf != NULL && part->op.entries != NULL) {
-        rv = append_page(&b, part->request, page);
+    b.out->entries = (struct entry **)calloc((size_t)page->n + 1, sizeof(struct entry *));
+    if (b.buf != NULL && b.out->entries != NULL) {
+        rv = append_page(&b, part->offsets->request, page);
     }
     buf_release(b.buf);
     if (rv != 0) {
-        partition_fetch_release(&part->op);
+        fetch_cursor_release(&part->cursor);
     }
-    part->op.position = page->end;
     return rv;
 }
 
@@ -185,12 +193,13 @@ static int make_batches(struct service_fetch_part *part, const struct offsets_pa
 
 static void finish(struct service_offsets_fetch *f, int error)
 {
-    struct partition_fetch *op = &f->part->op;
+    struct fetch_cursor *c = &f->part->cursor;
 
-    op->where = f->read.where;
-    op->error = error == 0 && f->read.page.end > op->offset ? make_batches(f->part, &f->read.page) : error;
+    c->visited = true;
+    c->where = f->read.where;
+    c->error = error == 0 && f->read.page.end > c->offset ? make_batches(f->part, &f->read.page) : error;
     offsets_page_release(&f->read.page);
-    op->op.done(&op->op);
+    f->done(f->request);
 }
 
 static void metadata_current(struct cluster_barrier *barrier, int error)
@@ -201,7 +210,7 @@ static void metadata_current(struct cluster_barrier *barrier, int error)
 static void page_read(struct shard_op *op)
 {
     struct service_offsets_fetch *f = container_of(op, struct service_offsets_fetch, read.op);
-    struct service *s = f->part->request->service;
+    struct service *s = f->request->service;
 
     if (knows_topics(service_metadata(s), &f->read.page)) {
         finish(f, f->read.error);
@@ -213,19 +222,6 @@ static void page_read(struct shard_op *op)
     }
 }
 
-int service_offsets_fetch_new(struct service_fetch_part *part, uint64_t *named)
-{
-    static_assert(METADATA_COORDINATORS_MAX <= 64, "a bit for each partition");
-    uint64_t bit = UINT64_C(1) << part->partition;
-
-    if ((*named & bit) != 0) {
-        return ERR_INVALID;
-    }
-    *named |= bit;
-    part->offsets = calloc(1, sizeof *part->offsets);
-    return part->offsets == NULL ? ERR_NOMEM : 0;
-}
-
 void service_offsets_fetch_free(struct service_offsets_fetch *f)
 {
     if (f != NULL) {
@@ -234,31 +230,47 @@ void service_offsets_fetch_free(struct service_offsets_fetch *f)
     }
 }
 
-void service_offsets_fetch_submit(struct service_fetch_part *part)
+int service_offsets_fetch_submit(struct service_fetch *request, struct service_fetch_part *part,
+                                 void (*done)(struct service_fetch *request))
 {
-    struct service_offsets_fetch *f = part->offsets;
+    static_assert(METADATA_COORDINATORS_MAX <= 64, "a bit for each partition");
+    uint64_t bit = UINT64_C(1) << part->partition;
+    uint32_t share = MIN(MIN(request->limits.share_bytes, request->limits.max_bytes), SHARD_FETCH_BYTES_MAX);
+    struct service_offsets_fetch *f;
 
+    if ((request->coordinators & bit) != 0) {
+        return ERR_INVALID;
+    }
+    f = calloc(1, sizeof *f);
+    if (f == NULL) {
+        return ERR_NOMEM;
+    }
+    request->coordinators |= bit;
+    part->offsets = f;
+    f->request = request;
     f->part = part;
+    f->done = done;
     f->read = (struct offsets_fetch){.op = {.run = offsets_fetch_run, .done = page_read},
-                                     .group = part->op.group,
-                                     .offset = part->op.offset,
-                                     .max_bytes = part->op.max_bytes,
-                                     .wait = part->op.wait};
-    shards_submit(cluster_shards(part->request->service->cluster), f->read.group, &f->read.op);
+                                     .group = part->cursor.group,
+                                     .offset = part->cursor.offset,
+                                     .max_bytes = part->cursor.max_bytes == 0 ? share : MIN(part->cursor.max_bytes, share),
+                                     .wait = !request->cancelling};
+    shards_submit(cluster_shards(request->service->cluster), f->read.group, &f->read.op);
+    return 0;
 }
 
 static void cancel_done(struct shard_op *op)
 {
-    struct shard_op *cancel = &container_of(op, struct service_offsets_fetch, read.cancel)->part->op.cancel;
+    struct service_offsets_fetch *f = container_of(op, struct service_offsets_fetch, read.cancel);
 
-    cancel->done(cancel);
+    f->cancelled(f->request);
 }
 
-void service_offsets_fetch_cancel(struct service_fetch_part *part, void (*cancelled)(struct shard_op *op))
+void service_offsets_fetch_cancel(struct service_fetch_part *part, void (*cancelled)(struct service_fetch *request))
 {
-    struct offsets_fetch *read = &part->offsets->read;
+    struct service_offsets_fetch *f = part->offsets;
 
-    part->op.cancel.done = cancelled;
-    read->cancel = (struct shard_op){.run = offsets_fetch_cancel_run, .done = cancel_done};
-    shards_submit(cluster_shards(part->request->service->cluster), read->group, &read->cancel);
+    f->cancelled = cancelled;
+    f->read.cancel = (struct shard_op){.run = offsets_fetch_cancel_run, .done = cancel_done};
+    shards_submit(cluster_shards(f->request->service->cluster), f->read.group, &f->read.cancel);
 }

@@ -137,7 +137,10 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
         partition_retention_applied(p);
         FEATURES_ASK(rv, applied, p, entry);
     }
-    if (rv == 0 && (!list_empty(&p->parked) || !list_empty(&p->duplicates) || !list_empty(&p->waiting))) {
+    if (entry->kind == ENTRY_BATCH || entry->kind == ENTRY_COMMAND) {
+        partition_mark_watchers(p);
+    }
+    if (rv == 0 && (!list_empty(&p->duplicates) || !list_empty(&p->waiting))) {
         replica_mark_dirty(r);
     }
     return rv;
@@ -196,6 +199,7 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
         partition_fsm_drop_inflight(p->fsm);
     }
     FEATURES_TELL(leadership, p, before);
+    partition_mark_watchers(p);
     if (r->ready && !before->ready) {
         partition_fsm_begin_leading(p->fsm);
         traffic_lead(&p->traffic, (int64_t)env_now_ms(r->shard->env));
@@ -211,7 +215,6 @@ static void on_wake(struct replica *r)
     FEATURES_TELL(wake, p);
     partition_wake_duplicates(p);
     partition_wake_waiting(p);
-    partition_wake_fetches(p);
     FEATURES_TELL(serve, p);
     partition_retention_wake(p);
 }
@@ -232,11 +235,8 @@ static void on_end_waiting(struct replica *r, int error)
         produce->buf = NULL;
         shard_op_complete(&produce->op);
     }
-    while ((pos = list_pop_front(&p->parked)) != NULL) {
-        struct partition_fetch *fetch = list_entry(pos, struct partition_fetch, link);
-        fetch->parked = false;
-        fetch->error = error;
-        shard_op_complete(&fetch->op);
+    if (error == ERR_SHUTDOWN) {
+        partition_wake_fetch_sets(r->shard); /* no turn follows */
     }
 }
 
@@ -264,7 +264,7 @@ static struct replica *partition_new(struct shard *shard)
     list_init(&p->waiting);
     list_init(&p->verifying);
     list_init(&p->txn_writes);
-    list_init(&p->parked);
+    list_init(&p->watchers);
     p->replica.fsm = p->fsm;
     return &p->replica;
 }
@@ -294,6 +294,7 @@ static int on_shard_new(struct shard *shard)
     }
     all->shard = shard;
     list_init(&all->readers);
+    list_init(&all->woken_sets);
     list_init(&all->held_for_cleaner);
     compactor_init(&all->compactor);
     shard->of_kind[REPLICA_PARTITION] = all;
@@ -302,6 +303,7 @@ static int on_shard_new(struct shard *shard)
 
 static void on_shard_turn(struct shard *shard)
 {
+    partition_wake_fetch_sets(shard);
     partition_read_on(shard);
     compactor_turn(shard);
     partition_wake_held(shard);

@@ -106,9 +106,9 @@ struct partition_marker {
 void partition_marker_run(struct shard *shard, struct shard_op *op);
 
 /* Read committed batches from @offset on: at most @max_bytes (0: SHARD_FETCH_BYTES_MAX), but at least one batch if
- * there is any. If there is none yet and @wait is set, the op waits until there is one, the leadership ends, the
- * partition is deleted, or partition_fetch_cancel() is called. If it is submitted again after its end, it continues
- * after the batches that it has, and adds more. With @stable it reads only to the last stable offset, and names the
+ * there is any. It does not wait for new batches: fetch_set.h does that. If it is submitted again after its end, it
+ * continues after the batches that it has, and adds more.
+ * With @stable it reads only to the last stable offset, and names the
  * aborted transactions among the batches: their records do not count. Set all other fields to zero. Errors:
  * ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_UNKNOWN_TOPIC, ERR_OFFSET_OUT_OF_RANGE (only after a linearizable check),
  * ERR_CORRUPT, ERR_IO. */
@@ -117,7 +117,6 @@ struct partition_fetch {
     uint64_t group;
     int64_t offset;
     uint32_t max_bytes;
-    bool wait;
     bool stable;
     bool drop_aborted; /* with @stable: leave out the records of aborted transactions */
     int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */
@@ -142,16 +141,11 @@ struct partition_fetch {
     struct wal_read read;
     struct group_barrier barrier;
     struct list link;
-    bool parked;   /* @link is in a list: the fetch waits for new batches, or for its turn to read */
+    bool parked;   /* @link is in a list: the fetch waits for its turn to read */
     uint64_t term; /* of the leadership under which it reads */
     bool confirmed;
-    bool cancelled;
-    struct shard_op cancel;
 };
 void partition_fetch_run(struct shard *shard, struct shard_op *op);
-/* Call it on the hub: a submitted fetch stops waiting and ends soon, with the batches that it has. Its @done is still
- * called once. @cancelled is called when the cancellation is finished. Keep the op's memory until both were called. */
-void partition_fetch_cancel(struct shards *set, struct partition_fetch *fetch, void (*cancelled)(struct shard_op *op));
 void partition_fetch_release(struct partition_fetch *fetch);
 /* A control batch in the place of the offsets [@begin, @end). Readers skip it, and continue after it. Any thread. NULL:
  * out of memory. */

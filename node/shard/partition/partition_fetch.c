@@ -1,4 +1,4 @@
-/* Fetch: reads committed batches by offset. Fetches without new batches wait here. */
+/* Fetch: reads committed batches by offset. Fetches without new batches wait in fetch_set.c. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -429,13 +429,7 @@ static void fetch_try(struct partition *p, struct partition_fetch *fetch)
         return;
     }
     if (fetch->position >= end_for(p, fetch) && fetch->position <= high_watermark) {
-        if (fetch->wait && !fetch->cancelled) {
-            fetch->parked = true;
-            fetch->confirmed = false; /* the loop may stall before the fetch continues */
-            list_push_back(&p->parked, &fetch->link);
-        } else {
-            fetch_finish(fetch, 0);
-        }
+        fetch_finish(fetch, 0);
         return;
     }
     if (fetch->position < partition_fsm_log_start(p->fsm)) {
@@ -461,29 +455,6 @@ void partition_fetch_run(struct shard *shard, struct shard_op *op)
     fetch_try(p, fetch);
 }
 
-void partition_wake_fetches(struct partition *p)
-{
-    bool leads = partition_check_leading(p) == 0;
-    struct list ready;
-    struct list *at;
-
-    list_init(&ready);
-    list_for_each_safe(pos, &p->parked)
-    {
-        struct partition_fetch *fetch = list_entry(pos, struct partition_fetch, link);
-        if (!leads || end_for(p, fetch) > fetch->position) {
-            list_remove(pos);
-            list_push_back(&ready, pos);
-        }
-    }
-    /* When one fetch ends, its callback may cancel others in both lists. So always take the first one. */
-    while ((at = list_pop_front(&ready)) != NULL) {
-        struct partition_fetch *fetch = list_entry(at, struct partition_fetch, link);
-        fetch->parked = false;
-        fetch_try(p, fetch);
-    }
-}
-
 void partition_end_readers(struct shard *shard)
 {
     struct list *pos;
@@ -494,21 +465,11 @@ void partition_end_readers(struct shard *shard)
     }
 }
 
-static void cancel_run(struct shard *shard, struct shard_op *op)
+void partition_fetch_give_up(struct partition_fetch *fetch)
 {
-    struct partition_fetch *fetch = container_of(op, struct partition_fetch, cancel);
-    fetch->cancelled = true;
     if (fetch->parked) {
         fetch->parked = false;
         list_remove(&fetch->link);
         fetch_finish(fetch, 0);
     }
-    shard_op_complete(op);
-}
-
-void partition_fetch_cancel(struct shards *set, struct partition_fetch *fetch, void (*cancelled)(struct shard_op *op))
-{
-    fetch->cancel.run = cancel_run;
-    fetch->cancel.done = cancelled;
-    shards_submit(set, fetch->group, &fetch->cancel);
 }

@@ -59,7 +59,7 @@ struct partition {
     uint64_t unreadable_ms;      /* ... and since when */
     struct list duplicates;      /* struct partition_produce: retries of batches that are in flight */
     struct list waiting;         /* struct partition_produce, in order: they wait until less is uncommitted */
-    struct list parked;          /* struct partition_fetch */
+    struct list watchers;        /* struct fetch_cursor: they have read to the end */
     /* struct partition_produce: batches that begin a transaction, and those of the same producer behind them */
     struct list verifying;
     struct list txn_writes;             /* beginnings and ends of transactions that are under way */
@@ -83,6 +83,7 @@ struct shard_retention {
 struct shard_partitions {
     struct shard *shard;
     struct list readers; /* struct partition_fetch: they wait for their turn to read */
+    struct list woken_sets; /* struct fetch_set: they wait, and have ready cursors */
     uint64_t reading_bytes;
     uint64_t lag_paid_ms; /* when the reads for rough lags no longer count against their rate */
     struct compactor compactor;
@@ -128,7 +129,10 @@ void partition_wake_duplicates(struct partition *p);
 void partition_wake_waiting(struct partition *p);
 /* End all of them with @error: they were never proposed. */
 void partition_end_waiting(struct partition *p, int error);
-void partition_wake_fetches(struct partition *p);
+/* What a fetch would be told has changed. The fetches that wait continue in partition_wake_fetch_sets(). */
+void partition_mark_watchers(struct partition *p);
+void partition_wake_fetch_sets(struct shard *shard);
+void partition_fetch_give_up(struct partition_fetch *fetch); /* if it waits for its turn to read, it ends now */
 
 /* Whether an earlier batch of the same producer is being verified. Then @produce waits behind it. */
 bool partition_awaits_verification(struct partition *p, struct partition_produce *produce);

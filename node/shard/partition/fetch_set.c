@@ -1,0 +1,287 @@
+#include "node/shard/partition/fetch_set.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
+
+struct cursor_read {
+    struct partition_fetch fetch; /* first, because cursor->read is freed */
+    struct fetch_cursor *cursor;
+    int64_t begin;          /* the position before the last read */
+    uint32_t counted_bytes; /* in limits->found_bytes */
+};
+
+static void advance(struct fetch_set *set);
+
+void fetch_cursor_release(struct fetch_cursor *cursor)
+{
+    if (cursor->read != NULL) {
+        partition_fetch_release(cursor->read);
+        free(cursor->read);
+        cursor->read = NULL;
+    }
+}
+
+static void stop_waiting(struct fetch_set *set)
+{
+    if (set->state == FETCH_SET_WAITING) {
+        set->state = FETCH_SET_STOPPING;
+    }
+}
+
+/* ---- one cursor -------------------------------------------------------------------------------------------------- */
+
+static int64_t position_of(const struct fetch_cursor *c)
+{
+    return c->read == NULL ? c->offset : c->read->position;
+}
+
+static bool is_at_end(const struct partition *p, const struct fetch_cursor *c)
+{
+    int64_t position = position_of(c);
+    int64_t end = partition_fsm_high_watermark(p->fsm);
+
+    return position == end ||
+           (position < end && c->set->limits->stable && position >= partition_fsm_last_stable(p->fsm));
+}
+
+/* Whether waiting longer would add nothing that the client needs. */
+static bool count_read(struct fetch_set *set, struct cursor_read *r)
+{
+    const struct partition_fetch *fetch = &r->fetch;
+    uint64_t added = (uint64_t)fetch->bytes - r->counted_bytes;
+    uint64_t found = atomic_fetch_add_explicit(&set->limits->found_bytes, added, memory_order_relaxed) + added;
+
+    r->counted_bytes = fetch->bytes;
+    return fetch->error != 0 || found >= set->limits->min_bytes || fetch->bytes >= fetch->max_bytes ||
+           fetch->n >= FETCH_BATCHES_MAX;
+}
+
+static void read_done(struct shard_op *op)
+{
+    struct cursor_read *r = container_of(op, struct cursor_read, fetch.op);
+    struct fetch_cursor *c = r->cursor;
+    struct fetch_set *set = c->set;
+    struct partition *p = partition_find(op->shard, c->group);
+    bool serves = p != NULL && partition_check_leading(p) == 0;
+
+    set->reads--;
+    c->where = r->fetch.where;
+    c->error = r->fetch.n > 0 ? 0 : r->fetch.error; /* return what was found before; the next fetch gets the error */
+    if (count_read(set, r)) {
+        stop_waiting(set);
+    }
+    if (r->fetch.error == 0 && serves && is_at_end(p, c)) {
+        list_push_back(&p->watchers, &c->link);
+    } else if (set->state == FETCH_SET_WAITING && (!serves || r->fetch.position > r->begin)) {
+        list_push_back(&set->ready, &c->link); /* read on after what was found */
+    }
+    if (r->fetch.n == 0) {
+        fetch_cursor_release(c);
+    }
+    advance(set);
+}
+
+/* All partitions are read at the same time, so each gets a share of the response. */
+static struct partition_fetch *read_new(struct fetch_set *set, struct fetch_cursor *c)
+{
+    const struct fetch_limits *limits = set->limits;
+    uint32_t asked = c->max_bytes == 0 ? SHARD_FETCH_BYTES_MAX : MIN(c->max_bytes, SHARD_FETCH_BYTES_MAX);
+    struct cursor_read *r = calloc(1, sizeof *r);
+
+    if (r == NULL) {
+        return NULL;
+    }
+    r->cursor = c;
+    r->fetch.op.done = read_done;
+    r->fetch.group = c->group;
+    r->fetch.offset = c->offset;
+    r->fetch.position = c->offset;
+    r->fetch.stable = limits->stable;
+    r->fetch.drop_aborted = limits->drop_aborted;
+    r->fetch.max_bytes = asked <= limits->share_bytes ? asked : MIN(limits->share_bytes, limits->max_bytes);
+    if (limits->disk_share_bytes > 0) {
+        r->fetch.disk_room = &set->disk_room;
+        r->fetch.disk_max_bytes = MIN(asked, limits->disk_share_bytes);
+    }
+    return &r->fetch;
+}
+
+static void begin_read(struct fetch_set *set, struct fetch_cursor *c)
+{
+    if (c->read == NULL) {
+        c->read = read_new(set, c);
+    }
+    if (c->read == NULL) {
+        c->error = ERR_NOMEM;
+        stop_waiting(set);
+        return;
+    }
+    container_of(c->read, struct cursor_read, fetch)->begin = c->read->position;
+    set->reads++;
+    shard_run_own(set->op.shard, &c->read->op, partition_fetch_run);
+}
+
+static void fill_leader(const struct partition *p, struct partition_where *where)
+{
+    where->leader_epoch = p->replica.term;
+    where->leader_node = p->replica.shard->set->node;
+    where->log_start = partition_fsm_log_start(p->fsm);
+    where->high_watermark = partition_fsm_high_watermark(p->fsm);
+    where->last_stable = partition_fsm_last_stable(p->fsm);
+}
+
+/* The cursor checks its partition and begins to watch it in one step, so no commit falls between the two. */
+static void visit(struct fetch_set *set, struct fetch_cursor *c)
+{
+    struct partition *p = partition_find(set->op.shard, c->group);
+
+    if (!c->visited) {
+        c->visited = true;
+        c->error = 0;
+        c->next = NULL;
+        *set->visited_end = c;
+        set->visited_end = &c->next;
+    }
+    if (c->read != NULL && set->state != FETCH_SET_WAITING) {
+        return;
+    }
+    if (c->read != NULL || p == NULL || partition_check_leading(p) != 0) {
+        begin_read(set, c);
+        return;
+    }
+    fill_leader(p, &c->where);
+    if (c->leader_epoch >= 0 && (uint64_t)c->leader_epoch != c->where.leader_epoch) {
+        stop_waiting(set);
+    } else if (is_at_end(p, c) && c->offset >= c->where.log_start && group_confirmed(p->replica.group)) {
+        partition_count_served(p, 0, 1);
+        list_push_back(&p->watchers, &c->link);
+    } else {
+        begin_read(set, c);
+    }
+}
+
+/* ---- the operation ----------------------------------------------------------------------------------------------- */
+
+/* A cursor with records stays ready, because size limits and quotas may still drop them from the response. */
+static void finish(struct fetch_set *set)
+{
+    for (struct fetch_cursor *c = set->visited; c != NULL; c = c->next) {
+        bool is_idle = !list_empty(&c->link) && (c->read == NULL || MUTANT(SESSION_FORGETS_UNSENT));
+
+        if (!set->keep) {
+            list_remove(&c->link);
+        } else if (!is_idle) {
+            list_remove(&c->link);
+            list_push_back(&set->ready, &c->link);
+        }
+    }
+    list_remove(&set->link);
+    set->state = FETCH_SET_IDLE;
+    shard_op_complete(&set->op);
+}
+
+static void end_memory_waits(struct fetch_set *set)
+{
+    for (struct fetch_cursor *c = set->visited; c != NULL && set->reads > 0; c = c->next) {
+        if (c->read != NULL) {
+            partition_fetch_give_up(c->read);
+        }
+    }
+}
+
+/* May end the operation, after which @set must not be used. */
+static void advance(struct fetch_set *set)
+{
+    struct list *pos;
+
+    assert(set->state != FETCH_SET_IDLE);
+    if (set->visiting) {
+        return; /* a read has ended inside the loop below */
+    }
+    set->visiting = true;
+    while ((pos = list_pop_front(&set->ready)) != NULL) {
+        visit(set, list_entry(pos, struct fetch_cursor, link));
+    }
+    if (set->state == FETCH_SET_STOPPING) {
+        set->state = FETCH_SET_ENDING;
+        end_memory_waits(set);
+    }
+    set->visiting = false;
+    if (set->state == FETCH_SET_ENDING && set->reads == 0) {
+        finish(set);
+    }
+}
+
+static void run(struct shard *shard, struct shard_op *op)
+{
+    struct fetch_set *set = container_of(op, struct fetch_set, op);
+
+    assert(set->state == FETCH_SET_IDLE);
+    for (struct fetch_cursor *c = set->changed; c != NULL; c = c->next) {
+        if (c->set != NULL) {
+            list_remove(&c->link);
+        }
+        c->set = c->removed ? NULL : set;
+        if (!c->removed) {
+            list_push_back(&set->ready, &c->link);
+        }
+    }
+    set->changed = NULL;
+    set->visited = NULL;
+    set->visited_end = &set->visited;
+    set->disk_room = set->limits == NULL ? 0 : set->limits->disk_bytes;
+    set->state = set->wait ? FETCH_SET_WAITING : FETCH_SET_ENDING;
+    advance(set);
+}
+
+static void cancel(struct shard *shard, struct shard_op *op)
+{
+    struct fetch_set *set = container_of(op, struct fetch_set, cancel);
+
+    if (set->state != FETCH_SET_IDLE) {
+        stop_waiting(set);
+        advance(set);
+    }
+    shard_op_complete(op);
+}
+
+void fetch_set_init(struct fetch_set *set, void (*done)(struct shard_op *op), void (*cancelled)(struct shard_op *op))
+{
+    *set = (struct fetch_set){.op = {.run = run, .done = done}, .cancel = {.run = cancel, .done = cancelled}};
+    list_init(&set->ready);
+    list_init(&set->link);
+}
+
+/* ---- for the partitions ------------------------------------------------------------------------------------------ */
+
+void partition_mark_watchers(struct partition *p)
+{
+    struct shard *shard = p->replica.shard;
+    struct list *pos;
+
+    while ((pos = list_pop_front(&p->watchers)) != NULL) {
+        struct fetch_set *set = list_entry(pos, struct fetch_cursor, link)->set;
+
+        if (set->state == FETCH_SET_IDLE && MUTANT(SESSION_MISSES_CHANGE)) {
+            continue;
+        }
+        list_push_back(&set->ready, pos);
+        if (set->state == FETCH_SET_WAITING && list_empty(&set->link)) {
+            list_push_back(&shard_partitions(shard)->woken_sets, &set->link);
+            env_wake(shard->env);
+        }
+    }
+}
+
+void partition_wake_fetch_sets(struct shard *shard)
+{
+    struct list *pos;
+
+    while ((pos = list_pop_front(&shard_partitions(shard)->woken_sets)) != NULL) {
+        advance(list_entry(pos, struct fetch_set, link));
+    }
+}
