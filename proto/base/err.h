@@ -91,6 +91,7 @@
     X(ERR_UNSTABLE_OFFSET, 62, true, "an open transaction has a pending commit for this offset")                       \
     X(ERR_UNKNOWN_PRODUCER, 63, false, "ask for a new epoch of the producer id")                                       \
     X(ERR_NODE_REMOVED, 64, false, "the node, or its disk, was removed from the cluster")                              \
+    X(ERR_READ_ONLY, 65, false, "the topic is read-only until its mirror is promoted or its restore is finished")      \
     X(ERR_TLS, 70, true, "TLS is required, or has failed")
 
 enum {

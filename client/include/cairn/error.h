@@ -114,6 +114,8 @@ enum cairn_code {
     CAIRN_ERR_UNKNOWN_PRODUCER = 63,
     /* Between nodes only: the node, or its disk, was removed from the cluster. */
     CAIRN_ERR_NODE_REMOVED = 64,
+    /* A mirror or a restore fills the topic. Nothing was written. */
+    CAIRN_ERR_READ_ONLY = 65,
     CAIRN_ERR_TLS = 70
 };
 

@@ -376,6 +376,8 @@ static int apply_command(struct consumer_groups *f, const Cairn__Command__Consum
         return groups_forget_losses(f, c->forget_topic);
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_LOSS:
         return groups_apply_loss(f, c->loss, reply);
+    case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS:
+        return groups_apply_import(f, c->import_offsets, reply);
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND:
         return groups_apply_pend(f, c->pend, entry->index, reply);
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SETTLE:
@@ -437,6 +439,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     }
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_LOSS) {
         command->version = 6;
+    }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS) {
+        command->version = 7;
     }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {

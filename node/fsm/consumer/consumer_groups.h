@@ -28,6 +28,7 @@ struct consumer_offset {
     int64_t commit_ms; /* by the age of the state machine (node/fsm/age.h) */
     int64_t expire_ms; /* -1: the cluster's retention decides */
     struct blob *metadata;
+    uint64_t import_round; /* see ImportOffsets; 0: a client has committed it here */
     /* The largest recent jump, timed like @commit_ms. It may be a reset after records were deleted unread. It is only a
      * hint for the lag monitor: snapshots and digests leave it out. */
     struct offset_jump jump;
@@ -54,7 +55,7 @@ struct saved_group {
 /* The result of a command, for its proposer. */
 struct consumer_groups_reply {
     int error;      /* err.h */
-    uint32_t count; /* offsets removed */
+    uint32_t count; /* offsets removed, or imported */
 };
 
 struct consumer_groups *consumer_groups_new(void);

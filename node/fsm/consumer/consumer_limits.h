@@ -3,7 +3,7 @@
 #ifndef CAIRN_FSM_CONSUMER_LIMITS_H
 #define CAIRN_FSM_CONSUMER_LIMITS_H
 
-#define CONSUMER_COMMAND_VERSION 6 /* newest command version that this program knows */
+#define CONSUMER_COMMAND_VERSION 7 /* newest command version that this program knows */
 /* the transactions' commands are proposed only from this cluster version on */
 #define CONSUMER_TRANSACTIONS_METADATA_VERSION 5
 /* from this cluster version on, later commits and deletions win over the offsets of an open transaction */

@@ -244,6 +244,52 @@ int groups_apply_commit(struct consumer_groups *f, const Cairn__Command__Consume
     return rv;
 }
 
+/* A group that has moved here must not be set back, and neither must a late command undo a newer one. */
+static bool may_replace(const struct offset_item *o, uint64_t round)
+{
+    if (o == NULL) {
+        return true;
+    }
+    if (o->offset.import_round == 0) {
+        return false;
+    }
+    return o->offset.import_round <= round;
+}
+
+int groups_apply_import(struct consumer_groups *f, const Cairn__Command__ImportOffsets *c,
+                        struct consumer_groups_reply *reply)
+{
+    Cairn__Command__ConsumerGroupCommit all = {.n_offsets = c->n_offsets, .offsets = c->offsets};
+    struct saved_item *item = groups_find_item(f, c->group);
+    int rv = 0;
+
+    reply->error = c->round == 0 || c->n_offsets == 0 ? ERR_INVALID : groups_check_offsets(item, &all);
+    if (item != NULL && consumer_is_share(item->group.managed, item->group.protocol_type)) {
+        reply->error = ERR_GROUP_NOT_FOUND;
+    }
+    if (reply->error == 0 && item == NULL) {
+        rv = groups_add_item(f, c->group, reply, &item);
+    }
+    for (size_t i = 0; rv == 0 && reply->error == 0 && i < c->n_offsets; i++) {
+        Cairn__Command__CommittedOffset offset = *c->offsets[i];
+        struct uuid topic = {{0}};
+        struct offset_item *o;
+        (void)topic_id(&offset.topic_id, &topic);
+        if (!may_replace(find_offset(item, &topic, offset.partition), c->round)) {
+            continue;
+        }
+        offset.leader_epoch = -1; /* the source's epochs mean nothing here */
+        rv = set_offset(item, &offset, f->age.ms, -1, 0);
+        if (rv == 0) {
+            o = find_offset(item, &topic, offset.partition);
+            o->offset.import_round = c->round;
+            offsets_log_committed(f, item, o);
+            reply->count++;
+        }
+    }
+    return rv;
+}
+
 int groups_restore_offset(struct saved_item *item, const Cairn__State__ConsumerOffset *from, struct offset_item **out)
 {
     struct uuid topic;
@@ -256,6 +302,7 @@ int groups_restore_offset(struct saved_item *item, const Cairn__State__ConsumerO
     if (rv == 0) {
         *out = find_offset(item, &topic, from->offset->partition);
         (*out)->superseded = from->superseded;
+        (*out)->offset.import_round = from->import_round;
     }
     return rv;
 }
@@ -391,6 +438,7 @@ uint32_t groups_digest_offsets(const struct saved_item *item)
                             o->offset.expire_ms};
         uint32_t crc = crc32c(0, &o->offset.topic, sizeof o->offset.topic);
         crc = crc32c(crc, words, sizeof words);
+        crc = o->offset.import_round == 0 ? crc : crc32c(crc, &o->offset.import_round, sizeof o->offset.import_round);
         sum += crc32c(crc, o->offset.metadata->data, o->offset.metadata->size);
         sum += (uint32_t)o->sent_index * 2 + o->superseded;
     }

@@ -142,6 +142,7 @@ static int put_offset(const struct consumer_groups *f, const struct consumer_off
     kept.offset = &offset;
     kept.commit_ms = o->commit_ms;
     kept.expire_ms = o->expire_ms;
+    kept.import_round = o->import_round;
     kept.sent_index = offset_item_of(o)->sent_index;
     kept.superseded = offset_item_of(o)->superseded;
     kept.record = record_of(f, offset_item_of(o)->record, &record);

@@ -120,6 +120,8 @@ int groups_restore_losses(struct saved_group *g, const Cairn__State__ConsumerGro
 /* The commands on offsets. They return only ERR_NOMEM; other errors are in @reply. */
 int groups_apply_commit(struct consumer_groups *f, const Cairn__Command__ConsumerGroupCommit *c,
                         struct consumer_groups_reply *reply) MUST_USE;
+int groups_apply_import(struct consumer_groups *f, const Cairn__Command__ImportOffsets *c,
+                        struct consumer_groups_reply *reply) MUST_USE;
 void groups_apply_forget(struct consumer_groups *f, const Cairn__Command__ConsumerGroupForget *c,
                          struct consumer_groups_reply *reply);
 void groups_apply_expire(struct consumer_groups *f, const Cairn__Command__ConsumerGroupExpire *c,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/producer_ids.h"
 #include "proto/base/crc32c.h"
 
 struct metadata_fsm *metadata_fsm_new(void)
@@ -295,8 +296,7 @@ int metadata_apply_allocate_producer_ids(struct metadata_fsm *m, const Cairn__Co
         metadata_refuse(reply, ERR_INVALID, "a block of producer ids has 1 to %u", METADATA_PRODUCER_BLOCK_MAX);
         return 0;
     }
-    reply->value = m->producer_id_next;
-    m->producer_id_next += c->count;
+    reply->value = producer_ids_issue(m, c->count);
     return 0;
 }
 
@@ -479,6 +479,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
                          m->n_nodes, m->cluster_version, m->founding};
     uint32_t crc = crc32c(0, &m->cluster_id, sizeof m->cluster_id);
     crc = crc32c(crc, words, sizeof words);
+    crc = m->producer_id_low_end == 0 ? crc : crc32c(crc, &m->producer_id_low_end, sizeof m->producer_id_low_end);
     cluster_config_for_each (setting, m) {
         crc = digest_settings(crc, setting, 1);
     }

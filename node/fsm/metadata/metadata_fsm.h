@@ -10,6 +10,7 @@
 
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/partition/compaction.h"
+#include "node/fsm/partition/follow.h"
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
@@ -149,6 +150,7 @@ struct metadata_topic_rules {
     bool compacts; /* each record needs a key */
     struct compaction_rules compaction;
     struct once_rule once; /* complete only from metadata_fsm_rules() */
+    enum follow_goal follow_goal; /* only from metadata_fsm_rules() */
     bool deletes;  /* old records may be deleted */
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */

@@ -64,6 +64,7 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s, const stru
     head.replica_next = m->replica_next;
     head.group_next = m->group_next;
     head.producer_id_next = m->producer_id_next;
+    head.producer_id_low_end = m->producer_id_low_end;
     head.cluster_version = m->cluster_version;
     head.founding = m->founding;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_HEAD;
@@ -323,6 +324,7 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
     m->replica_next = head->replica_next;
     m->group_next = head->group_next;
     m->producer_id_next = head->producer_id_next;
+    m->producer_id_low_end = head->producer_id_low_end;
     m->cluster_version = head->cluster_version;
     m->founding = head->founding;
     for (size_t i = 0; i < head->n_tombstones; i++) {

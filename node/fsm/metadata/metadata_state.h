@@ -64,6 +64,7 @@ struct metadata_fsm {
     uint64_t replica_next;
     uint64_t group_next;
     int64_t producer_id_next;
+    int64_t producer_id_low_end; /* @producer_id_next before it moved to the base (producer_ids.h); 0: it has not */
     uint32_t cluster_version;
     struct cluster_configs configs;
     bool founding; /* not all founders have registered themselves yet */

@@ -470,6 +470,9 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     struct metadata_topic_rules rules = t->rules;
     rules.once.as_of = metadata_fsm_index(m);
     rules.once.partitions = rules.once.window_ms == 0 ? 0 : t->n_partitions;
+    if (t->mirroring.state != MIRROR_NONE) {
+        rules.follow_goal = topic_follows(&t->mirroring) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
+    }
     if (!rules.compacts || metadata_fsm_version(m) < COMPACTION_METADATA_VERSION) {
         rules.compaction = (struct compaction_rules){0};
     }

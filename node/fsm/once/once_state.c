@@ -58,6 +58,13 @@ static void drop_pending(struct once_pending **at)
     free(gone);
 }
 
+void once_drop_pending(struct once_state *s)
+{
+    while (s != NULL && s->pending != NULL) {
+        drop_pending(&s->pending);
+    }
+}
+
 static int add(struct once_state *s, struct once_set *set, struct once_value value, int64_t time_ms)
 {
     value.time_ms = s->newest_ms = time_ms;
@@ -150,9 +157,7 @@ static int take_rule(struct once_state **state, const Cairn__Command__OnceRule *
     } else if (m->window_ms == 0 || strcmp(m->header, s->rule.header) != 0) {
         memcpy(s->secret, m->secret.data, sizeof s->secret);
         raise_floor(s, s->recent.end);
-        while (s->pending != NULL) {
-            drop_pending(&s->pending);
-        }
+        once_drop_pending(s);
     }
     s->rule = (struct once_rule){m->as_of, m->window_ms, m->partitions, (uint8_t)m->partitioner, m->refuses, ""};
     memcpy(s->rule.header, m->header, strlen(m->header));
@@ -217,9 +222,7 @@ void once_state_free(struct once_state *s)
     if (s == NULL) {
         return;
     }
-    while (s->pending != NULL) {
-        drop_pending(&s->pending);
-    }
+    once_drop_pending(s);
     once_set_close(&s->recent);
     free(s);
 }

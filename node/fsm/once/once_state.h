@@ -42,6 +42,7 @@ bool once_hash(const struct once_rule *rule, const uint64_t secret[2], const str
 Cairn__Command__OnceRule once_rule_message(const struct once_rule *rule, const uint64_t secret[2], uint32_t unit);
 int once_apply_command(struct once_state **state, const Cairn__Command__PartitionOnce *command) MUST_USE;
 int once_apply_batch(struct once_state *s, const struct entry *entry) MUST_USE;
+void once_drop_pending(struct once_state *s); /* all open transactions are gone; @s may be NULL */
 uint32_t once_digest(const struct once_state *s, uint32_t crc); /* @s may be NULL */
 void once_state_free(struct once_state *s);                     /* likewise */
 /* Put the next item. Uses out->inner and out->i, which are zero before the first item and after the last. */

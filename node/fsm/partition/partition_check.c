@@ -137,6 +137,24 @@ static const char *check_once(const struct partition_fsm *p)
     return once_state_check(p->once, p->high_watermark);
 }
 
+static const char *check_follow(const struct partition_fsm *p)
+{
+    const struct follow_state *f = &p->follow;
+
+    /* It would delete the records of this cluster's own producers. */
+    if (f->mode != FOLLOW_COPYING && f->log_start != 0) {
+        return "the source's log start counts although nothing is copied";
+    }
+    if (f->copied_end > p->high_watermark || (f->mode == FOLLOW_OPENED && f->opened_at < f->copied_end)) {
+        return "the offsets of the promotion are out of order";
+    }
+    /* No coordinator here knows it, so it would never end. */
+    if (f->mode == FOLLOW_OPENED && transactions_stable(p->transactions, f->opened_at) < f->opened_at) {
+        return "a transaction of the source is open after the promotion";
+    }
+    return NULL;
+}
+
 static const char *check_queues(const struct partition_fsm *p)
 {
     return queues_check(&p->queues, p->high_watermark);
@@ -146,7 +164,7 @@ const char *partition_fsm_check(const struct partition_fsm *p)
 {
     static const char *(*const checks[])(const struct partition_fsm *) = {
         check_offsets, check_epochs, check_producers, check_open_transactions, check_aborted_transactions,
-        check_once,    check_queues,
+        check_once,    check_queues, check_follow,
     };
     const char *broken = NULL;
 

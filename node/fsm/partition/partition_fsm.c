@@ -60,8 +60,12 @@ static int apply_marker(struct partition_fsm *p, const struct entry *entry)
 static int apply_producer(struct partition_fsm *p, const struct record_batch_header *h, int64_t time_ms)
 {
     struct producer *producer;
-    int rv = producers_note(p->applied, h, h->base_offset, time_ms);
+    int rv;
 
+    if (follow_is_following(p)) {
+        follow_note_batch(p, h);
+    }
+    rv = producers_note(p->applied, h, h->base_offset, time_ms);
     if (rv != 0) {
         return rv;
     }
@@ -102,6 +106,7 @@ static int apply_batch(struct partition_fsm *p, const struct entry *entry)
     if (p->offset_next < p->high_watermark && !MUTANT(REUSE_OFFSET)) {
         p->offset_next = p->high_watermark;
     }
+    follow_move_log_start(p);
     return 0;
 }
 
@@ -131,32 +136,40 @@ int partition_take_marks(struct partition_fsm *p, const Cairn__Command__Partitio
     return 0;
 }
 
+static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCommand *c, const struct entry *entry)
+{
+    switch (c->kind_case) {
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM:
+        apply_trim(p, c->trim);
+        return 0;
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE:
+        return once_apply_command(&p->once, c->once);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE:
+        return queues_apply(&p->queues, c->queue, entry->time_ms, p->high_watermark);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN:
+        return apply_begin(p, c->begin);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT:
+        return partition_take_marks(p, c->compact);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW:
+        return follow_apply(p, c->follow);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_OPEN:
+        return follow_apply_open(p, c->open, entry->term);
+    default:
+        return ERR_VERSION;
+    }
+}
+
 static int apply_command(struct partition_fsm *p, const struct entry *entry)
 {
     Cairn__Command__PartitionCommand *c =
         cairn__command__partition_command__unpack(NULL, entry->length, entry->length == 0 ? (const uint8_t *)"" : entry->data);
-    int rv = 0;
+    int rv;
 
     if (c == NULL) {
         return ERR_MALFORMED;
     }
-    if (c->version <= PARTITION_COMMAND_VERSION && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM) {
-        apply_trim(p, c->trim);
-    } else if (c->version <= PARTITION_COMMAND_VERSION &&
-               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE) {
-        rv = once_apply_command(&p->once, c->once);
-    } else if (c->version <= PARTITION_COMMAND_VERSION &&
-               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE) {
-        rv = queues_apply(&p->queues, c->queue, entry->time_ms, p->high_watermark);
-    } else if (c->version <= PARTITION_COMMAND_VERSION &&
-               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN) {
-        rv = apply_begin(p, c->begin);
-    } else if (c->version <= PARTITION_COMMAND_VERSION &&
-               c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT) {
-        rv = partition_take_marks(p, c->compact);
-    } else {
-        rv = ERR_VERSION; /* written by a newer node: this replica cannot continue */
-    }
+    /* After a command of a newer node, this replica cannot continue. */
+    rv = c->version > PARTITION_COMMAND_VERSION ? ERR_VERSION : apply_kind(p, c, entry);
     cairn__command__partition_command__free_unpacked(c, NULL);
     return rv;
 }
@@ -292,8 +305,9 @@ int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry)
     if (rv != 0) {
         return rv;
     }
-    if (entry->time_ms > p->time_ms) {
-        p->time_ms = entry->time_ms;
+    /* A copy can bring thousands of producers within one millisecond. */
+    if (entry->time_ms > p->time_ms || follow_is_following(p)) {
+        p->time_ms = entry->time_ms > p->time_ms ? entry->time_ms : p->time_ms;
         producers_expire(p->applied, PARTITION_PRODUCER_EXPIRY_MS, PARTITION_PRODUCERS_MAX, p->transactions);
     }
     return 0;
@@ -373,6 +387,7 @@ uint32_t partition_fsm_digest(const struct partition_fsm *p)
 {
     int64_t words[4] = {p->log_start, p->high_watermark, p->bytes, p->time_ms};
     uint32_t crc = epochs_digest(&p->epochs, crc32c(0, words, sizeof words));
+    crc = follow_digest(&p->follow, crc);
     crc = once_digest(p->once, crc);
     crc = queues_digest(&p->queues, crc);
     crc = p->marks.end == 0 ? crc : crc32c(crc, &p->marks, sizeof p->marks);
@@ -485,7 +500,7 @@ int partition_fsm_inflight(struct partition_fsm *p, const struct record_batch_he
         if (rv != 0) {
             return rv;
         }
-    } else if (batch->producer_id >= 0 && !MUTANT(FORGET_IN_FLIGHT)) {
+    } else if (batch->producer_id >= 0 && !follow_is_following(p) && !MUTANT(FORGET_IN_FLIGHT)) {
         struct producer *producer = producers_find(p->inflight, batch->producer_id);
         int rv;
         if (producer == NULL) {
@@ -516,6 +531,7 @@ void partition_fsm_drop_inflight(struct partition_fsm *p)
     }
     producers_clear(p->inflight);
     transactions_drop_inflight(p->transactions);
+    p->follow_proposed = FOLLOW_NEVER;
     p->offset_next = p->high_watermark;
 }
 
@@ -526,5 +542,9 @@ int64_t partition_fsm_offset_next(const struct partition_fsm *p)
 
 int partition_fsm_epoch_end(const struct partition_fsm *p, uint64_t asked, uint64_t *epoch, int64_t *end_offset)
 {
+    if (follow_epoch_end(p, asked, end_offset)) {
+        *epoch = asked;
+        return 0;
+    }
     return epochs_end(&p->epochs, asked, p->high_watermark, epoch, end_offset);
 }

@@ -22,7 +22,7 @@ struct aborted_transaction;
 
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
 #define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* by entry time; longer than any delivery timeout */
-#define PARTITION_COMMAND_VERSION 4                       /* newest command version that this program knows */
+#define PARTITION_COMMAND_VERSION 5                       /* newest command version that this program knows */
 /* commands on partitions are proposed only when every node knows at least this version */
 #define PARTITION_COMMAND_METADATA_VERSION 2
 #define PARTITION_TRANSACTIONS_METADATA_VERSION 5 /* likewise, for everything that belongs to transactions */
@@ -111,7 +111,8 @@ void partition_fsm_drop_inflight(struct partition_fsm *p);
 int64_t partition_fsm_offset_next(const struct partition_fsm *p);
 
 /* Find the newest leader epoch that is not newer than @asked, and the offset after its last record. Errors:
- * ERR_NOT_FOUND @asked is newer than every applied epoch. */
+ * ERR_NOT_FOUND @asked is newer than every applied epoch. A partition that follows or has followed (follow.h) accepts
+ * any epoch, because it may be the source's. */
 int partition_fsm_epoch_end(const struct partition_fsm *p, uint64_t asked, uint64_t *epoch, int64_t *end_offset) MUST_USE;
 
 /* ---- transactions (transactions.h) ------------------------------------------------------------------------------- */

@@ -14,6 +14,7 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
     Cairn__State__PartitionItem item = CAIRN__STATE__PARTITION_ITEM__INIT;
     Cairn__State__PartitionHead head = CAIRN__STATE__PARTITION_HEAD__INIT;
     Cairn__Command__PartitionCompact compact = partition_marks_message(&p->marks);
+    Cairn__Command__FollowState follow = follow_message(&p->follow);
     Cairn__State__Epoch *epochs = calloc(p->epochs.n + 1, sizeof *epochs);
     Cairn__State__Epoch **pointers = calloc(p->epochs.n + 1, sizeof *pointers);
     int rv = ERR_NOMEM;
@@ -32,6 +33,7 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
         head.time_ms = p->time_ms;
         head.age_ms = producers_age(p->applied)->ms;
         head.compact = p->marks.end > 0 ? &compact : NULL;
+        head.follow = p->follow.mode != FOLLOW_NEVER ? &follow : NULL;
         head.epochs = pointers;
         head.n_epochs = p->epochs.n;
         item.kind_case = CAIRN__STATE__PARTITION_ITEM__KIND_HEAD;
@@ -195,6 +197,9 @@ static int take_head(struct partition_fsm *p, const Cairn__State__PartitionHead 
     p->bytes = head->bytes;
     p->time_ms = head->time_ms;
     *producers_age(p->applied) = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
+    if (head->follow != NULL && follow_restore(p, head->follow) != 0) {
+        return ERR_MALFORMED;
+    }
     return head->compact == NULL ? 0 : partition_take_marks(p, head->compact);
 }
 

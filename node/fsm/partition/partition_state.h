@@ -3,6 +3,7 @@
 #define CAIRN_FSM_PARTITION_STATE_H
 
 #include "node/fsm/partition/epochs.h"
+#include "node/fsm/partition/follow.h"
 #include "node/fsm/once/once_state.h"
 #include "node/fsm/partition/partition_fsm.h"
 #include "node/fsm/partition/producers.h"
@@ -19,6 +20,8 @@ struct partition_fsm {
     int64_t time_ms;     /* of the newest applied entry */
     struct compaction_marks marks;
     struct epochs epochs;
+    struct follow_state follow;
+    enum follow_mode follow_proposed; /* in flight, if it is after follow.mode */
     struct once_state *once; /* NULL: it never had a rule */
     struct queues queues;
     struct producers *applied;
@@ -36,5 +39,16 @@ struct entry *partition_command_entry(const Cairn__Command__PartitionCommand *c)
 /* The marks as a message, and back. Errors: ERR_MALFORMED. */
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks);
 int partition_take_marks(struct partition_fsm *p, const Cairn__Command__PartitionCompact *m) MUST_USE;
+
+/* follow.c. Errors: ERR_NOMEM, and ERR_MALFORMED for a snapshot. */
+int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow *c) MUST_USE;
+int follow_apply_open(struct partition_fsm *p, const Cairn__Command__PartitionOpen *c, uint64_t term) MUST_USE;
+void follow_note_batch(struct partition_fsm *p, const struct record_batch_header *batch); /* before its producer is */
+void follow_move_log_start(struct partition_fsm *p);                                      /* after the end has moved */
+/* True: the answer is @asked itself, and *end_offset. */
+bool follow_epoch_end(const struct partition_fsm *p, uint64_t asked, int64_t *end_offset);
+uint32_t follow_digest(const struct follow_state *f, uint32_t crc);
+Cairn__Command__FollowState follow_message(const struct follow_state *f);
+int follow_restore(struct partition_fsm *p, const Cairn__Command__FollowState *m) MUST_USE;
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "node/fsm/metadata/producer_ids.h"
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/service_census.h"
 
@@ -482,6 +483,9 @@ static void serve_initializing(struct service *s)
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__AllocateProducerIds allocate = CAIRN__COMMAND__ALLOCATE_PRODUCER_IDS__INIT;
 
+    if (producer_ids_outdated(service_metadata(s), s->admin->producer_next)) {
+        s->admin->producer_end = 0;
+    }
     while (!list_empty(&s->admin->initializing) && s->admin->producer_next < s->admin->producer_end) {
         struct service_init_producer *i =
             list_entry(list_pop_front(&s->admin->initializing), struct service_init_producer, link);

@@ -136,6 +136,17 @@ static void name_parts(const struct service *s, struct coordinator_part *parts, 
     }
 }
 
+/* A consumer that came from a mirror's source may have committed a leader epoch of that cluster. */
+static void hide_source_epochs(const struct service *s, struct coordinator_part *parts, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        const struct metadata_topic *t = metadata_readable_topic(service_metadata(s), &parts[i].topic);
+        if (t != NULL && t->mirroring.state != MIRROR_NONE) {
+            parts[i].leader_epoch = -1;
+        }
+    }
+}
+
 /* From the answer with all offsets of a group, remove those of topics that are deleted or that the client may not see.
  */
 static void drop_hidden_topics(const struct service_groups *g, struct coordinator_fetch *f)
@@ -269,6 +280,7 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
             authorize_parts(g, op->u.fetch.parts, op->u.fetch.n_parts);
         }
         name_parts(s, op->u.fetch.parts, op->u.fetch.n_parts);
+        hide_source_epochs(s, op->u.fetch.parts, op->u.fetch.n_parts);
         break;
     case COORDINATOR_DELETE:
         if (op->u.request.error == 0) {

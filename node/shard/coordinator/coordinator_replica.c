@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "node/shard/coordinator/coordinator_import.h"
 #include "node/shard/coordinator/offsets_server.h"
 #include "node/shard/coordinator/txn_coordinator.h"
 #include "node/shard/shard_internal.h"
@@ -160,6 +161,8 @@ static int on_apply(struct replica *replica, const struct entry *entry, struct g
         struct proposal *p = container_of(own, struct proposal, proposal);
         p->applied = true;
         p->reply = reply;
+    } else if (rv == 0 && own != NULL) {
+        coordinator_import_applied(own, &reply);
     }
     offsets_server_changed(&r->offsets);
     return rv;

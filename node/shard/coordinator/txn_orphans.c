@@ -3,6 +3,7 @@
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/coordinator/txn_coordinator.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
 
 static void add_suspects(struct txn_suspects *s, struct partition *p)
 {
@@ -21,7 +22,7 @@ void txn_suspects_run(struct shard *shard, struct shard_op *op)
 
     s->n = 0;
     partitions_for_each (p, shard) {
-        if (p->replica.ready) {
+        if (p->replica.ready && (!follow_is_following(p->fsm))) {
             add_suspects(s, p);
         }
     }
@@ -34,6 +35,9 @@ void txn_lookup_run(struct shard *shard, struct shard_op *op)
     struct partition *p = partition_find(shard, l->group);
 
     l->error = p == NULL ? ERR_NOT_LEADER : partition_check_leading(p);
+    if (l->error == 0) {
+        l->error = follow_check_writer(p->fsm, FOLLOW_GOAL_NONE);
+    }
     if (l->error == 0 && !partition_fsm_transaction(p->fsm, l->producer_id, &l->open)) {
         l->error = ERR_NOT_FOUND;
     }

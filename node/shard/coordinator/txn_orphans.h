@@ -23,7 +23,7 @@ struct txn_suspects {
 void txn_suspects_run(struct shard *shard, struct shard_op *op);
 
 /* Finds the transaction that a producer has open in a partition. Errors: ERR_NOT_FOUND it has none; ERR_NOT_LEADER,
- * ERR_LEADER_NOT_READY. */
+ * ERR_LEADER_NOT_READY, ERR_READ_ONLY. */
 struct txn_lookup {
     struct shard_op op;
     uint64_t group;

@@ -78,6 +78,11 @@ static void trim_confirmed(struct group_barrier *barrier, int status)
         trim_finish(trim, p == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOT_LEADER);
         return;
     }
+    rv = follow_check_writer(p->fsm, FOLLOW_GOAL_NONE);
+    if (rv != 0) {
+        trim_finish(trim, rv);
+        return;
+    }
     if (trim->offset < 0) {
         trim->offset = partition_fsm_high_watermark(p->fsm);
     }

@@ -254,6 +254,19 @@ uint32_t partition_message_max_bytes(const struct partition *p)
     return p->settings.message_max_bytes != 0 ? p->settings.message_max_bytes : PARTITION_MESSAGE_MAX_BYTES_DEFAULT;
 }
 
+/* Producers stop on @error, so a deposed leader must not send it. */
+static void refuse(struct partition *p, struct partition_produce *produce, int error, bool confirmed)
+{
+    if (!confirmed) {
+        partition_produce_enter(produce, PRODUCE_CONFIRMING);
+        produce->barrier.done = barrier_done;
+        error = group_barrier(p->replica.group, &produce->barrier);
+    }
+    if (error != 0) {
+        finish(produce, error);
+    }
+}
+
 static void judged(struct partition *p, struct partition_produce *produce, bool confirmed)
 {
     struct record_batch_header batch;
@@ -264,6 +277,13 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
     if (rv == 0) {
         produce->term = p->replica.term;
         rv = record_batch_peek(produce->data, produce->size, &batch);
+    }
+    if (rv == 0) {
+        rv = follow_check_writer(p->fsm, produce->rules.follow_goal);
+    }
+    if (rv == ERR_READ_ONLY) {
+        refuse(p, produce, rv, confirmed);
+        return;
     }
     FEATURES_ASK(rv, hold, p, produce, confirmed);
     if (rv == FEATURE_HOLDS) {
@@ -313,23 +333,16 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
         list_push_back(&p->duplicates, &produce->link);
         return;
     case PARTITION_OUT_OF_ORDER:
+        refuse(p, produce, ERR_OUT_OF_ORDER_SEQUENCE, confirmed);
+        return;
     case PARTITION_FENCED:
+        refuse(p, produce, ERR_PRODUCER_FENCED, confirmed);
+        return;
     case PARTITION_DUPLICATE_OLD:
     default:
-        break;
-    }
-    if (!confirmed) {
-        partition_produce_enter(produce, PRODUCE_CONFIRMING);
-        produce->barrier.done = barrier_done;
-        rv = group_barrier(p->replica.group, &produce->barrier);
-        if (rv != 0) {
-            finish(produce, rv);
-        }
+        refuse(p, produce, ERR_DUPLICATE_SEQUENCE, confirmed);
         return;
     }
-    finish(produce, verdict == PARTITION_OUT_OF_ORDER ? ERR_OUT_OF_ORDER_SEQUENCE
-                    : verdict == PARTITION_FENCED     ? ERR_PRODUCER_FENCED
-                                                      : ERR_DUPLICATE_SEQUENCE);
 }
 
 void partition_produce_again(struct partition *p, struct partition_produce *produce, int error, bool confirmed)

@@ -102,6 +102,9 @@ static void check(struct partition *p)
     if (p->settings.message_max_bytes == 0 || p->retention_moving || partition_check_leading(p) != 0) {
         return; /* the settings are not known yet, or another replica decides */
     }
+    if (follow_state_of(p->fsm)->frozen) {
+        return;
+    }
     now_ms = now_by_clock(p->replica.shard);
     limits.ms = now_ms == 0 ? -1 : limits.ms;
     start = retention_find_start(&p->index, p->fsm, &limits, now_ms);

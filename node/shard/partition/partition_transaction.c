@@ -1,4 +1,6 @@
 /* Transactions in a partition: batches that begin one are verified first, and markers end them. */
+#include "node/shard/partition/partition_transaction.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +18,7 @@
  * before groups. */
 struct txn_write {
     struct group_proposal proposal;
-    struct partition_marker *marker; /* NULL: a beginning */
+    struct partition_marker *marker; /* NULL: no request waits for it */
     struct list link;
 };
 
@@ -112,6 +114,11 @@ static int txn_write(struct partition *p, struct entry *entry, struct partition_
     }
     list_push_back(&p->txn_writes, &w->link);
     return 0;
+}
+
+int partition_propose(struct partition *p, struct entry *entry)
+{
+    return txn_write(p, entry, NULL);
 }
 
 /* The command that begins the transaction is proposed directly before the transaction's first batch. */
@@ -221,7 +228,7 @@ void partition_abandon_transactions(struct partition *p)
 
 /* ---- markers ----------------------------------------------------------------------------------------------------- */
 
-static int write_marker(struct partition *p, struct partition_marker *m)
+static int append_marker(struct partition *p, struct record_marker *marker, struct partition_marker *request)
 {
     struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
     int64_t offset = partition_fsm_offset_next(p->fsm);
@@ -233,8 +240,8 @@ static int write_marker(struct partition *p, struct partition_marker *m)
     if (buf == NULL) {
         return ERR_NOMEM;
     }
-    m->marker.time_ms = group_entry_time(p->replica.group);
-    size = record_marker_build(&m->marker, buf->data);
+    marker->time_ms = group_entry_time(p->replica.group);
+    size = record_marker_build(marker, buf->data);
     record_batch_set_base_offset(buf->data, offset);
     record_batch_set_leader_epoch(buf->data, (int32_t)p->replica.term);
     rv = record_batch_peek(buf->data, size, &header);
@@ -244,7 +251,7 @@ static int write_marker(struct partition *p, struct partition_marker *m)
     if (entry != NULL) {
         entry->base_offset = offset;
     }
-    rv = txn_write(p, entry, m);
+    rv = txn_write(p, entry, request);
     if (rv != 0) {
         return rv;
     }
@@ -255,12 +262,28 @@ static int write_marker(struct partition *p, struct partition_marker *m)
     return 0;
 }
 
+static int write_marker(struct partition *p, struct partition_marker *m)
+{
+    return append_marker(p, &m->marker, m);
+}
+
+int partition_end_transaction(struct partition *p, const struct transaction *open, bool commit)
+{
+    struct record_marker marker = {.producer_id = open->producer_id, .producer_epoch = open->epoch, .commit = commit};
+
+    return append_marker(p, &marker, NULL);
+}
+
 static void marker_judge(struct partition_marker *m, bool confirmed);
 
 static bool ends_open(const struct partition *p, const struct partition_marker *m)
 {
     struct transaction open;
 
+    /* The transactions of a following partition are the source's, whatever their producer ids. */
+    if (follow_is_following(p->fsm)) {
+        return false;
+    }
     return partition_fsm_transaction(p->fsm, m->marker.producer_id, &open) &&
            (open.number == m->number || MUTANT(MARKER_WITHOUT_NUMBER));
 }

@@ -117,6 +117,15 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
     return rv == 0 ? QUEUE_PROPOSED : rv;
 }
 
+/* Until a new partition has its settings, it cannot know whether a mirror is about to fill it. */
+static int check_writer(const struct partition *p)
+{
+    if (p->settings.message_max_bytes == 0 && partition_fsm_offset_next(p->fsm) == 0) {
+        return ERR_LEADER_NOT_READY;
+    }
+    return follow_check_writer(p->fsm, FOLLOW_GOAL_NONE);
+}
+
 int queue_arrive(struct queue_office *o, struct queue_op *op)
 {
     const Cairn__Native__QueuePiece *piece = op->ask->piece;
@@ -130,6 +139,10 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
     }
     if (queues_have_arrived(o->queues, piece->source, piece->number)) {
         return ERR_EXISTS;
+    }
+    rv = check_writer(o->partition);
+    if (rv != 0) {
+        return rv;
     }
     if (once != NULL && once->rule.window_ms != 0) {
         return ERR_INVALID_CONFIG; /* once.by: a retry is a repeat, and must not be dropped */

@@ -232,7 +232,7 @@ void queue_move(struct queue_desk *d)
 {
     const struct queue *q = d->queue;
 
-    if (d->busy[JOB_MOVE]) {
+    if (d->busy[JOB_MOVE] || follow_state_of(d->office->partition->fsm)->frozen) {
         return;
     }
     if (d->office->now_ms < d->again_ms) {

@@ -1,0 +1,263 @@
+#include "node/fsm/partition/follow.h"
+
+#include <sys/param.h>
+
+#include "node/fsm/partition/partition_state.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
+
+#define COMMAND_VERSION 5
+
+const struct follow_state *follow_state_of(const struct partition_fsm *p)
+{
+    return &p->follow;
+}
+
+bool follow_is_following(const struct partition_fsm *p)
+{
+    return p->follow.mode == FOLLOW_COPYING || p->follow.mode == FOLLOW_ENDING;
+}
+
+int follow_check_writer(const struct partition_fsm *p, enum follow_goal goal)
+{
+    enum follow_mode mode = p->follow.mode;
+
+    if (mode == FOLLOW_OPENED ||
+        (mode == FOLLOW_NEVER && (goal == FOLLOW_GOAL_NONE))) {
+        return 0;
+    }
+    return goal == FOLLOW_GOAL_OPEN || mode == FOLLOW_ENDING ? ERR_LEADER_NOT_READY : ERR_READ_ONLY;
+}
+
+bool follow_takes_copies(const struct partition_fsm *p)
+{
+    return p->follow.mode <= FOLLOW_COPYING && !p->follow.frozen && !follow_is_changing(p);
+}
+
+void follow_proposed(struct partition_fsm *p, enum follow_mode mode)
+{
+    p->follow_proposed = mode;
+}
+
+bool follow_is_changing(const struct partition_fsm *p)
+{
+    return p->follow_proposed > p->follow.mode;
+}
+
+/* ---- commands ---------------------------------------------------------------------------------------------------- */
+
+static struct entry *entry_of(Cairn__Command__PartitionFollow *follow)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+
+    c.version = COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW;
+    c.follow = follow;
+    return partition_command_entry(&c);
+}
+
+struct entry *follow_entry(const struct follow_command *command)
+{
+    Cairn__Command__PartitionFollow follow = CAIRN__COMMAND__PARTITION_FOLLOW__INIT;
+
+    follow.first_offset = command->first_offset;
+    follow.log_start = command->log_start;
+    follow.source_epoch = command->source_epoch;
+    follow.caught_up_ms = command->caught_up_ms;
+    follow.frozen = command->frozen;
+    return entry_of(&follow);
+}
+
+struct entry *follow_last_entry(void)
+{
+    Cairn__Command__PartitionFollow follow = CAIRN__COMMAND__PARTITION_FOLLOW__INIT;
+
+    follow.last = true;
+    return entry_of(&follow);
+}
+
+struct entry *follow_open_entry(const struct producer_id_ranges *own_ids)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionOpen open = CAIRN__COMMAND__PARTITION_OPEN__INIT;
+    Cairn__Command__ProducerIdRange ranges[FOLLOW_ID_RANGES];
+    Cairn__Command__ProducerIdRange *pointers[FOLLOW_ID_RANGES];
+
+    for (size_t i = 0; i < FOLLOW_ID_RANGES; i++) {
+        cairn__command__producer_id_range__init(&ranges[i]);
+        ranges[i].begin = own_ids->items[i].begin;
+        ranges[i].end = own_ids->items[i].end;
+        pointers[i] = &ranges[i];
+    }
+    open.own_ids = pointers;
+    open.n_own_ids = FOLLOW_ID_RANGES;
+    c.version = COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_OPEN;
+    c.open = &open;
+    return partition_command_entry(&c);
+}
+
+/* ---- applying ---------------------------------------------------------------------------------------------------- */
+
+void follow_move_log_start(struct partition_fsm *p)
+{
+    int64_t start = MIN(p->follow.log_start, p->high_watermark);
+
+    if (start > p->log_start) {
+        p->log_start = start;
+        transactions_trim(p->transactions, start);
+    }
+}
+
+/* The markers of the open transactions may be among the offsets that are skipped. */
+static int start_afresh(struct partition_fsm *p, int64_t offset)
+{
+    const struct transaction *open;
+
+    while ((open = transactions_next(p->transactions, NULL)) != NULL) {
+        int rv = transactions_end(p->transactions, open->producer_id, false, p->high_watermark);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    once_drop_pending(p->once);
+    producers_clear(p->applied);
+    p->high_watermark = offset;
+    p->offset_next = MAX(p->offset_next, offset);
+    p->follow.log_start = MAX(p->follow.log_start, offset);
+    return 0;
+}
+
+static void end_copying(struct partition_fsm *p)
+{
+    if (p->follow.mode <= FOLLOW_COPYING) {
+        p->follow.mode = FOLLOW_ENDING;
+        p->follow.copied_end = p->high_watermark;
+        p->follow.log_start = 0; /* the offsets from here on are not the source's */
+    }
+}
+
+int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow *c)
+{
+    struct follow_state *f = &p->follow;
+    int rv = 0;
+
+    if (c->last) {
+        end_copying(p);
+        return 0;
+    }
+    if (f->mode != FOLLOW_COPYING) { /* a restored partition may have followed before */
+        *f = (struct follow_state){.mode = FOLLOW_COPYING};
+    }
+    f->frozen = c->frozen;
+    f->source_epoch = c->source_epoch;
+    f->caught_up_ms = c->caught_up_ms != 0 ? c->caught_up_ms : f->caught_up_ms;
+    f->log_start = MAX(f->log_start, c->log_start);
+    if (c->first_offset > p->high_watermark) {
+        rv = start_afresh(p, c->first_offset);
+    }
+    follow_move_log_start(p);
+    return rv;
+}
+
+/* A producer of this cluster begins with sequence number 0. If the source had one with the same id, its first batches
+ * would count as duplicates. The other producers stay, so that a retry across the move is written once. */
+static void forget_own_producers(struct partition_fsm *p, const Cairn__Command__PartitionOpen *c)
+{
+    const struct producer *next;
+
+    for (const struct producer *at = producers_oldest(p->applied); at != NULL; at = next) {
+        bool own = false;
+        next = at->newer;
+        for (size_t i = 0; i < c->n_own_ids; i++) {
+            own = own || (at->id >= c->own_ids[i]->begin && at->id < c->own_ids[i]->end);
+        }
+        if (own) {
+            producers_remove(p->applied, producers_find(p->applied, at->id));
+        }
+    }
+}
+
+int follow_apply_open(struct partition_fsm *p, const Cairn__Command__PartitionOpen *c, uint64_t term)
+{
+    if (p->follow.mode == FOLLOW_OPENED) {
+        return 0;
+    }
+    end_copying(p);
+    p->follow.mode = FOLLOW_OPENED;
+    p->follow.frozen = false;
+    p->follow.opened_at = p->high_watermark;
+    forget_own_producers(p, c);
+    epochs_close(&p->epochs);
+    return epochs_note(&p->epochs, term, p->high_watermark);
+}
+
+/* Compaction at the source leaves gaps in a producer's sequence numbers, but its remembered batches must be consecutive.
+ */
+void follow_note_batch(struct partition_fsm *p, const struct record_batch_header *batch)
+{
+    struct producer *known = producers_find(p->applied, batch->producer_id);
+    int32_t last;
+
+    if (known == NULL || known->epoch != batch->producer_epoch) {
+        return;
+    }
+    last = known->batches[known->n - 1].last;
+    if (batch->base_sequence != (last == INT32_MAX ? 0 : last + 1)) {
+        producers_remove(p->applied, known);
+    }
+}
+
+/* A consumer that comes from the source asks with the source's leader epochs, which mean nothing here. Any other answer
+ * makes it read everything again, skip records or hang. */
+bool follow_epoch_end(const struct partition_fsm *p, uint64_t asked, int64_t *end_offset)
+{
+    const struct epochs *e = &p->epochs;
+    /* For an epoch below the list, epochs_end() already answers with the list's first offset. */
+    bool above = p->follow.mode == FOLLOW_OPENED && e->n > 0 && asked > e->items[e->n - 1].epoch;
+
+    if ((!follow_is_following(p) && !above)) {
+        return false;
+    }
+    *end_offset = above ? p->follow.opened_at : p->high_watermark;
+    return true;
+}
+
+/* ---- the whole state --------------------------------------------------------------------------------------------- */
+
+uint32_t follow_digest(const struct follow_state *f, uint32_t crc)
+{
+    int64_t words[] = {f->mode, f->frozen, f->source_epoch, f->caught_up_ms, f->log_start, f->copied_end, f->opened_at};
+
+    return f->mode == FOLLOW_NEVER ? crc : crc32c(crc, words, sizeof words);
+}
+
+Cairn__Command__FollowState follow_message(const struct follow_state *f)
+{
+    Cairn__Command__FollowState m = CAIRN__COMMAND__FOLLOW_STATE__INIT;
+
+    m.mode = f->mode;
+    m.frozen = f->frozen;
+    m.source_epoch = f->source_epoch;
+    m.caught_up_ms = f->caught_up_ms;
+    m.log_start = f->log_start;
+    m.copied_end = f->copied_end;
+    m.opened_at = f->opened_at;
+    return m;
+}
+
+int follow_restore(struct partition_fsm *p, const Cairn__Command__FollowState *m)
+{
+    if (m->mode > FOLLOW_OPENED || m->copied_end < 0 || m->copied_end > p->high_watermark || m->opened_at < 0 ||
+        m->opened_at > p->high_watermark) {
+        return ERR_MALFORMED;
+    }
+    p->follow = (struct follow_state){.mode = (enum follow_mode)m->mode,
+                                      .frozen = m->frozen,
+                                      .source_epoch = m->source_epoch,
+                                      .caught_up_ms = m->caught_up_ms,
+                                      .log_start = m->log_start,
+                                      .copied_end = m->copied_end,
+                                      .opened_at = m->opened_at};
+    return 0;
+}
