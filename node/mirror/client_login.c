@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "node/mirror/client/client_internal.h"
+#include "node/mirror/client_internal.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/metadata.h"

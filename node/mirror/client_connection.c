@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/mirror/client/client_internal.h"
+#include "node/mirror/client_internal.h"
 #include "proto/base/address.h"
 #include "proto/kafka/messages/find_coordinator.h"
 #include "proto/kafka/messages/request_header.h"

@@ -1,5 +1,5 @@
-/* The inside of the mirror's Kafka client. client.c routes requests, connection.c exchanges frames with one broker,
- * and login.c prepares a new connection for requests. */
+/* The inside of the mirror's Kafka client. mirror_client.c routes requests, client_connection.c exchanges frames with
+ * one broker, and client_login.c prepares a new connection for requests. */
 #ifndef CAIRN_MIRROR_CLIENT_INTERNAL_H
 #define CAIRN_MIRROR_CLIENT_INTERNAL_H
 
@@ -59,7 +59,7 @@ struct mirror_connection {
 
     /* the exchange under way */
     const struct kafka_api *api;   /* NULL: there is none */
-    struct mirror_request *served; /* the first of the queue; NULL: a step of login.c, or it was cancelled */
+    struct mirror_request *served; /* the first of the queue; NULL: a step of client_login.c, or it was cancelled */
     int16_t version;
     int32_t correlation_id;
     uint8_t prefix[KAFKA_FRAME_PREFIX_SIZE];
@@ -68,7 +68,7 @@ struct mirror_connection {
     uint32_t received; /* of the prefix, then of the frame */
     struct list writes;
 
-    /* login.c */
+    /* client_login.c */
     struct {
         int16_t min, max; /* max -1: the broker lacks the API */
     } versions[MIRROR_API_KEYS];
@@ -84,7 +84,7 @@ struct mirror_response {
     struct buf *frame;
 };
 
-/* client.c */
+/* mirror_client.c */
 struct kafka_metadata_response;
 void client_learn_brokers(struct mirror_client *c, const struct kafka_metadata_response *m);
 void client_note_outcome(struct mirror_client *c, const char *address, bool ready);
@@ -93,7 +93,7 @@ void client_finish(struct mirror_request *r, int error, const char *address, con
 void client_answered(struct mirror_request *r, struct mirror_response *response); /* takes over the response */
 void client_not_sent(struct mirror_request *r, int error, const char *why);       /* its connection has ended */
 
-/* connection.c */
+/* client_connection.c */
 struct mirror_connection *connection_new(struct mirror_client *c, const char *address, uint32_t lane,
                                          uint64_t delay_ms);
 void connection_serve(struct mirror_connection *k); /* sends the next request, if it can */
@@ -107,7 +107,7 @@ void connection_close(struct mirror_connection *k); /* its queue is empty */
 void connection_abandon(struct mirror_connection *k);
 void mirror_response_free(struct mirror_response *response);
 
-/* login.c */
+/* client_login.c */
 void login_begin(struct mirror_connection *k);
 void login_again(struct mirror_connection *k);
 void login_answered(struct mirror_connection *k, const void *response);
