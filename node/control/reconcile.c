@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/metadata/producer_ids.h"
 
 struct reconcile_op {
     struct control *control;
@@ -264,7 +265,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
 {
     return a->message_max_bytes == b->message_max_bytes && a->retention.ms == b->retention.ms &&
            a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
-           a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
+           a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
            memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -277,6 +278,8 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .hold = rules.hold,
         .compaction = rules.compaction,
         .once = rules.once,
+        .follow_goal = rules.follow_goal,
+        .own_ids = producer_ids_issued(c->metadata),
     };
 }
 

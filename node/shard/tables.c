@@ -1,5 +1,6 @@
 /* The kinds of replicas, and the features of a partition. The rest of the shard reaches them only through these. */
 #include "node/shard/coordinator/coordinator_replica.h"
+#include "node/shard/follow/promotion.h"
 #include "node/shard/hold/retention_hold.h"
 #include "node/shard/keys/key_sketch.h"
 #include "node/shard/once/once.h"
@@ -15,4 +16,5 @@ const struct partition_feature *const partition_features[PARTITION_FEATURES] = {
     [FEATURE_QUEUES] = &queue_feature,
     [FEATURE_KEYS] = &keys_feature,
     [FEATURE_HOLD] = &hold_feature,
+    [FEATURE_PROMOTION] = &promotion_feature,
 };

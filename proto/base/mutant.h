@@ -196,6 +196,18 @@
     X(VOTES_BEFORE_VETTED, "a restarted node listens to one peer before the others have judged its disk")              \
     X(UNVETTED_START_COUNTS, "the start of a refused copy counts, so the real disk is refused afterwards")             \
     X(REFUSED_COPY_CATCHES_UP, "a copy that starts again and again tells its own writes as progress")                  \
+    X(FOLLOWER_ADMITS_WRITERS, "a mirrored partition admits producers before its first PartitionFollow")               \
+    X(ORPHANS_OF_SOURCE_ABORTED, "the open transactions of a mirror's source are aborted as orphans")                  \
+    X(SOURCE_EPOCH_TAKEN_AS_OWN, "a leader epoch of a mirror's source is looked up in the own list")                   \
+    X(PRODUCER_IDS_FROM_ONE, "producer ids do not move to the cluster's own range")                                    \
+    X(OPEN_KEEPS_OWN_PRODUCERS, "a promotion keeps the source's producers whose ids this cluster has issued")          \
+    X(OPEN_FORGETS_ALL_PRODUCERS, "a promotion forgets all producers of the source")                                   \
+    X(OPEN_WITHOUT_ABORTS, "a forced promotion leaves the source's transactions open")                                 \
+    X(IMPORT_REPLACES_COMMIT, "a copied group offset replaces one that a client has committed here")                   \
+    X(LATE_IMPORT_WINS, "a copied group offset replaces one that was copied later")                                    \
+    X(IMPORT_AHEAD_OF_OUTPUT, "group offsets are copied before the records that were written before them")             \
+    X(PROMOTE_WITH_LAG, "a promotion does not wait for the last records")                                              \
+    X(PROMOTE_WITHOUT_OFFSETS, "a promotion does not copy the group offsets once more")                                \
     X(MISSING_START_IGNORED, "a copy is taken back once its start counter has passed the original's")                  \
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \

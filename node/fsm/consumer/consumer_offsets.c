@@ -251,9 +251,9 @@ static bool may_replace(const struct offset_item *o, uint64_t round)
         return true;
     }
     if (o->offset.import_round == 0) {
-        return false;
+        return MUTANT(IMPORT_REPLACES_COMMIT);
     }
-    return o->offset.import_round <= round;
+    return o->offset.import_round <= round || MUTANT(LATE_IMPORT_WINS);
 }
 
 int groups_apply_import(struct consumer_groups *f, const Cairn__Command__ImportOffsets *c,

@@ -14,7 +14,7 @@ static int64_t base_of(const struct metadata_fsm *m)
 
 bool producer_ids_outdated(const struct metadata_fsm *m, int64_t id)
 {
-    return m->cluster_version >= FOLLOW_METADATA_VERSION && id < PRODUCER_ID_BASE_MIN;
+    return m->cluster_version >= FOLLOW_METADATA_VERSION && id < PRODUCER_ID_BASE_MIN && !MUTANT(PRODUCER_IDS_FROM_ONE);
 }
 
 int64_t producer_ids_issue(struct metadata_fsm *m, uint32_t count)

@@ -23,7 +23,7 @@ int follow_check_writer(const struct partition_fsm *p, enum follow_goal goal)
     enum follow_mode mode = p->follow.mode;
 
     if (mode == FOLLOW_OPENED ||
-        (mode == FOLLOW_NEVER && (goal == FOLLOW_GOAL_NONE))) {
+        (mode == FOLLOW_NEVER && (goal == FOLLOW_GOAL_NONE || MUTANT(FOLLOWER_ADMITS_WRITERS)))) {
         return 0;
     }
     return goal == FOLLOW_GOAL_OPEN || mode == FOLLOW_ENDING ? ERR_LEADER_NOT_READY : ERR_READ_ONLY;
@@ -172,7 +172,7 @@ static void forget_own_producers(struct partition_fsm *p, const Cairn__Command__
         for (size_t i = 0; i < c->n_own_ids; i++) {
             own = own || (at->id >= c->own_ids[i]->begin && at->id < c->own_ids[i]->end);
         }
-        if (own) {
+        if (own ? !MUTANT(OPEN_KEEPS_OWN_PRODUCERS) : MUTANT(OPEN_FORGETS_ALL_PRODUCERS)) {
             producers_remove(p->applied, producers_find(p->applied, at->id));
         }
     }
@@ -216,7 +216,7 @@ bool follow_epoch_end(const struct partition_fsm *p, uint64_t asked, int64_t *en
     /* For an epoch below the list, epochs_end() already answers with the list's first offset. */
     bool above = p->follow.mode == FOLLOW_OPENED && e->n > 0 && asked > e->items[e->n - 1].epoch;
 
-    if ((!follow_is_following(p) && !above)) {
+    if ((!follow_is_following(p) && !above) || MUTANT(SOURCE_EPOCH_TAKEN_AS_OWN)) {
         return false;
     }
     *end_offset = above ? p->follow.opened_at : p->high_watermark;

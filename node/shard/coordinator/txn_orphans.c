@@ -22,7 +22,7 @@ void txn_suspects_run(struct shard *shard, struct shard_op *op)
 
     s->n = 0;
     partitions_for_each (p, shard) {
-        if (p->replica.ready && (!follow_is_following(p->fsm))) {
+        if (p->replica.ready && (!follow_is_following(p->fsm) || MUTANT(ORPHANS_OF_SOURCE_ABORTED))) {
             add_suspects(s, p);
         }
     }
@@ -36,7 +36,7 @@ void txn_lookup_run(struct shard *shard, struct shard_op *op)
 
     l->error = p == NULL ? ERR_NOT_LEADER : partition_check_leading(p);
     if (l->error == 0) {
-        l->error = follow_check_writer(p->fsm, FOLLOW_GOAL_NONE);
+        l->error = follow_check_writer(p->fsm, p->settings.follow_goal);
     }
     if (l->error == 0 && !partition_fsm_transaction(p->fsm, l->producer_id, &l->open)) {
         l->error = ERR_NOT_FOUND;

@@ -7,6 +7,7 @@
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/partition/batch_index.h"
+#include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_fsm.h"
 #include "node/fsm/partition/retention.h"
 #include "node/fsm/partition/transactions.h"
@@ -51,7 +52,7 @@ enum produce_stage {
  * ERR_UNKNOWN_TOPIC no such replica here, ERR_NO_SPACE, ERR_INVALID_RECORD, ERR_INVALID_TIMESTAMP, ERR_BATCH_TOO_BIG,
  * ERR_OUT_OF_ORDER_SEQUENCE, ERR_PRODUCER_FENCED, ERR_DUPLICATE_SEQUENCE, those of struct verify if the batch begins a
  * transaction, ERR_TRANSACTION_STATE a transaction of this producer is open, and the batch does not belong to it,
- * with once.by ERR_REPEATED and ERR_TRANSACTION_BUSY,
+ * with once.by ERR_REPEATED and ERR_TRANSACTION_BUSY, ERR_READ_ONLY the partition follows a source (follow.h),
  * ERR_UNKNOWN_OUTCOME: may or may not be committed (the same batch sent again never doubles it). */
 struct partition_produce {
     struct shard_op op;
@@ -226,6 +227,8 @@ struct partition_settings {
     struct retention_hold hold;
     struct compaction_rules compaction;
     struct once_rule once;
+    enum follow_goal follow_goal;
+    struct producer_id_ranges own_ids; /* issued when the settings were made, or later */
 };
 struct partition_configure {
     struct shard_op op;

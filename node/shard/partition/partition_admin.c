@@ -78,7 +78,7 @@ static void trim_confirmed(struct group_barrier *barrier, int status)
         trim_finish(trim, p == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOT_LEADER);
         return;
     }
-    rv = follow_check_writer(p->fsm, FOLLOW_GOAL_NONE);
+    rv = follow_check_writer(p->fsm, p->settings.follow_goal);
     if (rv != 0) {
         trim_finish(trim, rv);
         return;

@@ -281,7 +281,7 @@ static bool ends_open(const struct partition *p, const struct partition_marker *
     struct transaction open;
 
     /* The transactions of a following partition are the source's, whatever their producer ids. */
-    if (follow_is_following(p->fsm)) {
+    if (follow_is_following(p->fsm) && !MUTANT(ORPHANS_OF_SOURCE_ABORTED)) {
         return false;
     }
     return partition_fsm_transaction(p->fsm, m->marker.producer_id, &open) &&

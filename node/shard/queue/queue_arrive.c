@@ -123,7 +123,7 @@ static int check_writer(const struct partition *p)
     if (p->settings.message_max_bytes == 0 && partition_fsm_offset_next(p->fsm) == 0) {
         return ERR_LEADER_NOT_READY;
     }
-    return follow_check_writer(p->fsm, FOLLOW_GOAL_NONE);
+    return follow_check_writer(p->fsm, p->settings.follow_goal);
 }
 
 int queue_arrive(struct queue_office *o, struct queue_op *op)
