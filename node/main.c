@@ -152,6 +152,9 @@ static void fill_params(struct program *p)
     /* Client buffers and peer buffers count against the same memory. Peers keep the last quarter for themselves;
      * otherwise two full nodes would wait for each other. */
     n->memory_max_bytes = c->memory_max_bytes / 4 * 3;
+    n->io = (struct io_threads_params){.count = c->io_threads,
+                                       .threshold_bytes_per_s = c->io_threshold_bytes_per_s,
+                                       .buffers_max_bytes = c->memory_max_bytes / 16};
     n->connections_max = c->connections_max;
     n->gate = (struct conn_gate){.handshakes_per_second = c->tls_handshakes_per_second,
                                  .newcomers_max = c->connections_unauthenticated_max,

@@ -15,6 +15,7 @@
 struct node {
     struct env *env;
     struct buf_pool *pool;
+    struct io_threads *io; /* NULL: none */
     struct conns *conns;
     struct control *control;
     struct service *service;
@@ -30,6 +31,7 @@ void node_more_metrics(void *data, struct metrics_text *text)
 {
     struct node *n = data;
     node_metrics(n->conns, text);
+    node_io_metrics(n->io, text);
     node_certificate_metrics(node_cluster(n), text);
 }
 
@@ -122,8 +124,17 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
         conns_params.kafka.groups = *params->control.cluster.groups;
     }
     snprintf(conns_params.kafka.data_dir, sizeof conns_params.kafka.data_dir, "%s", params->control.cluster.data_dir);
+    rv = params->io.count > 0 ? io_threads_start(n->env, &params->io, &n->io) : 0;
+    if (rv != 0) {
+        snprintf(errmsg, ERRMSG_SIZE, "io.threads = %u: the threads cannot be started: %s", params->io.count,
+                 err_text(rv));
+        goto err_after_pool;
+    }
+    conns_params.io = n->io;
+    control_params->cluster.io = n->io;
     n->conns = conns_new(&conns_params);
     if (n->conns == NULL) {
+        rv = ERR_NOMEM;
         goto err_after_pool;
     }
     rv = bind_all(n, params, &control_params->cluster, errmsg);
@@ -164,6 +175,7 @@ err_after_conns:
     }
     conns_abandon(n->conns);
 err_after_pool:
+    io_threads_stop(n->io);
     buf_pool_free(n->pool);
 err:
     free(n);
@@ -187,6 +199,7 @@ static void part_closed(void *data)
     if (n->stopping > 0) {
         return;
     }
+    io_threads_stop(n->io); /* last, because clients and peer links need the threads to close */
     service_free(n->service);
     buf_pool_free(n->pool);
     free(n);
@@ -223,6 +236,7 @@ void node_abandon(struct node *n)
     service_abandon(n->service);
     conns_abandon(n->conns);
     control_abandon(n->control);
+    io_threads_stop(n->io);
     service_free(n->service);
     buf_pool_free(n->pool);
     free(n);
@@ -231,6 +245,11 @@ void node_abandon(struct node *n)
 struct cluster *node_cluster(struct node *n)
 {
     return control_cluster(n->control);
+}
+
+struct conns *node_conns(struct node *n)
+{
+    return n->conns;
 }
 
 struct service *node_service(struct node *n)

@@ -22,6 +22,7 @@ struct node_params {
     const struct http_file *http_files; /* the console and the documentation; may be NULL */
     /* limit for the bytes received and held for clients and peers; beyond it, client sockets are read no further */
     uint64_t memory_max_bytes;
+    struct io_threads_params io; /* count 0: no I/O threads */
     uint32_t connections_max;
     struct conn_gate gate;
     const char *admin_listen; /* whoever can connect here is an administrator: "unix:PATH"; NULL: nowhere */
@@ -45,6 +46,7 @@ struct metrics_text;
 void node_more_metrics(void *node, struct metrics_text *text); /* for metrics.more */
 
 struct cluster *node_cluster(struct node *n);
+struct conns *node_conns(struct node *n);
 struct service *node_service(struct node *n);
 const char *node_listener_address(const struct node *n, uint32_t i); /* as bound */
 const char *node_http_address(const struct node *n);                 /* as bound; "": metrics are off */

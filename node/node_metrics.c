@@ -7,12 +7,24 @@
 #include <unistd.h>
 
 #include "node/conn/conn.h"
+#include "node/http/metrics.h"
+
+static void cpu_metric(struct metrics_text *text, int who, const char *name, const char *help)
+{
+    struct rusage usage;
+    struct timeval cpu;
+
+    if (getrusage(who, &usage) == 0) {
+        timeradd(&usage.ru_utime, &usage.ru_stime, &cpu);
+        metrics_family(text, name, METRICS_COUNTER, help);
+        metrics_sample_seconds(text, name, NULL, 0, (uint64_t)(cpu.tv_sec * 1000000 + cpu.tv_usec), 1000000);
+    }
+}
 
 /* These two have the names that all programs use for Prometheus. The simulator never comes here. */
 static void process_metrics(struct metrics_text *text)
 {
     FILE *statm = fopen("/proc/self/statm", "re");
-    struct rusage usage;
     long pages;
 
     if (statm != NULL) {
@@ -22,12 +34,7 @@ static void process_metrics(struct metrics_text *text)
         }
         fclose(statm);
     }
-    if (getrusage(RUSAGE_SELF, &usage) == 0) {
-        struct timeval cpu;
-        timeradd(&usage.ru_utime, &usage.ru_stime, &cpu);
-        metrics_family(text, "process_cpu_seconds_total", METRICS_COUNTER, "CPU time of all threads.");
-        metrics_sample_seconds(text, "process_cpu_seconds_total", NULL, 0, (uint64_t)(cpu.tv_sec * 1000000 + cpu.tv_usec), 1000000);
-    }
+    cpu_metric(text, RUSAGE_SELF, "process_cpu_seconds_total", "CPU time of all threads.");
 }
 
 void node_metrics(void *conns, struct metrics_text *text)
@@ -35,6 +42,8 @@ void node_metrics(void *conns, struct metrics_text *text)
     struct conns_stats s;
     conns_stats(conns, &s);
     process_metrics(text);
+    cpu_metric(text, RUSAGE_THREAD, "cairn_main_thread_cpu_seconds_total",
+               "CPU time of the main thread, which handles all requests.");
     metrics_value(text, "cairn_memory_buffers_bytes", METRICS_GAUGE, "Buffers in use for clients, peers and caches.",
                   (int64_t)s.memory_bytes);
     metrics_value(text, "cairn_memory_buffers_limit_bytes", METRICS_GAUGE,
@@ -65,6 +74,39 @@ void node_metrics(void *conns, struct metrics_text *text)
                   "TLS handshakes that clients have completed with a session ticket.", (int64_t)s.tls.resumed);
     metrics_value(text, "cairn_tls_handshakes_failed_total", METRICS_COUNTER,
                   "TLS handshakes of clients that have failed.", (int64_t)s.tls.failed);
+}
+
+#define THREAD_ROW(name, type, unit, field, help) {name, type, unit, offsetof(struct io_thread_stats, field), help}
+
+static const struct metrics_row thread_rows[] = {
+    THREAD_ROW("cairn_io_thread_connections", METRICS_GAUGE, METRICS_NUMBER_U32, streams,
+               "Connections of clients and peers that an I/O thread serves."),
+    THREAD_ROW("cairn_io_thread_bytes_total", METRICS_COUNTER, METRICS_NUMBER_U64, bytes,
+               "Bytes that an I/O thread has received and sent."),
+    THREAD_ROW("cairn_io_thread_cpu_seconds_total", METRICS_COUNTER, METRICS_NANOSECONDS_U64, cpu_ns,
+               "CPU time of an I/O thread."),
+    THREAD_ROW("cairn_io_thread_stalls_total", METRICS_COUNTER, METRICS_NUMBER_U64, stalls,
+               "How often an I/O thread with a peer connection did not run for 400 ms."),
+};
+
+void node_io_metrics(const struct io_threads *io, struct metrics_text *text)
+{
+    struct io_threads_stats s;
+
+    io_threads_stats(io, &s);
+    metrics_value(text, "cairn_io_threads", METRICS_GAUGE, "I/O threads of this node.", s.count);
+    metrics_value(text, "cairn_io_connections_moved_total", METRICS_COUNTER,
+                  "Connections that moved from the main thread to an I/O thread.", (int64_t)s.moves);
+    metrics_value(text, "cairn_io_buffers_bytes", METRICS_GAUGE, "Receive buffers of the I/O threads that are in use.",
+                  (int64_t)s.buffers_bytes);
+    for (size_t row = 0; s.count > 0 && row < sizeof thread_rows / sizeof thread_rows[0]; row++) {
+        metrics_family(text, thread_rows[row].name, thread_rows[row].type, thread_rows[row].help);
+        for (uint32_t i = 0; i < s.count; i++) {
+            char index[16];
+            snprintf(index, sizeof index, "%u", i);
+            metrics_row_sample(text, &thread_rows[row], &s.threads[i], &(struct metrics_label){"thread", index}, 1);
+        }
+    }
 }
 
 void node_certificate_metrics(const struct cluster *cluster, struct metrics_text *text)

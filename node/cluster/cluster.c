@@ -374,6 +374,7 @@ static int open_transport(struct cluster *c, const struct cluster_params *params
         .env = c->env,
         .pool = c->pool,
         .self = &self,
+        .io = params->io,
         .listener = listener,
         .receive_max_bytes = params->peer_receive_max_bytes,
         .confirm_callers = true,

@@ -64,6 +64,7 @@ struct cluster_params {
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;
     uint64_t peer_receive_max_bytes;
+    struct io_threads *io; /* for the peer links; NULL: none */
     uint32_t election_timeout_ms; /* 0: the default */
     uint32_t heartbeat_ms;
     uint32_t crowd_groups; /* see struct group_host_params */

@@ -7,6 +7,8 @@
 #define MEMORY_DEFAULT_BYTES (1024 * MIB) /* not more, because several nodes may share a machine */
 #define POOL_THREADS_MIN 2
 #define POOL_THREADS_MAX 8
+#define IO_THREADS_MIN_CORES 4 /* with fewer, passing bytes between threads costs more than it gains */
+#define IO_THREADS_DEFAULT_MAX 16
 #define HINT_FACTOR 10 /* a default gets a hint if "auto" would be this many times as much */
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
@@ -60,6 +62,9 @@ int config_derive(struct config *c, char *errmsg)
     derive_memory(c);
     if (is_default(c, CONFIG_PLACE_threads_pool)) {
         c->threads_pool = (uint32_t)clamp(c->machine.cores / 4, POOL_THREADS_MIN, POOL_THREADS_MAX);
+    }
+    if (is_default(c, CONFIG_PLACE_io_threads) && c->machine.cores >= IO_THREADS_MIN_CORES) {
+        c->io_threads = (uint32_t)clamp(c->machine.cores / 2, 0, IO_THREADS_DEFAULT_MAX);
     }
     if (c->origin[CONFIG_PLACE_log_max_bytes].automatic) {
         c->log_max_bytes = log_auto(c);
@@ -120,9 +125,9 @@ void config_log_limits(const struct config *c, struct logger *logger)
 
     log_event(logger, LOG_INFO, "node_limits",
               "cores=%" PRIu32 " usable_memory_bytes=%" PRIu64 " memory_max_bytes=%" PRIu64 " cache_bytes=%" PRIu64
-              " log_max_bytes=%" PRIu64 " pool_threads=%" PRIu32,
+              " log_max_bytes=%" PRIu64 " pool_threads=%" PRIu32 " io_threads=%" PRIu32,
               c->machine.cores, c->machine.memory_bytes, c->memory_max_bytes, c->cache_bytes, c->log_max_bytes,
-              c->threads_pool);
+              c->threads_pool, c->io_threads);
     if (config_memory_warning(c, warning)) {
         log_event(logger, LOG_WARN, "memory_overcommitted", "text=%s", log_quote(quoted, sizeof quoted, warning));
     }

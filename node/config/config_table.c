@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/config/config_internal.h"
+#include "raft/stream/io_threads.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)

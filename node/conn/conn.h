@@ -10,7 +10,7 @@
 
 #include "node/kafka/kafka.h"
 #include "node/service/service.h"
-#include "raft/stream/stream.h"
+#include "raft/stream/io_threads.h"
 
 struct conns;
 
@@ -75,6 +75,7 @@ struct conn_listener_params {
 struct conns_params {
     struct env *env;
     struct buf_pool *pool;
+    struct io_threads *io; /* for clients that have authenticated; NULL: none */
     uint64_t memory_max_bytes;
     uint32_t connections_max;
     uint32_t idle_timeout_ms; /* 0: never */

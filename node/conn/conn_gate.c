@@ -10,11 +10,20 @@ static bool must_authenticate(const struct conn *conn)
     return service_must_authenticate(conn->conns->service, conn->ctx);
 }
 
-static void arrived(struct conn *conn)
+static void forget_newcomer(struct conn *conn)
 {
     conn->conns->stats.newcomers -= !list_empty(&conn->newcomer);
     conn->host->newcomers -= !list_empty(&conn->newcomer);
     list_remove(&conn->newcomer);
+}
+
+/* It has completed TLS, and has authenticated if it must. admin.sock has to work even if an I/O thread does not. */
+static void arrived(struct conn *conn)
+{
+    forget_newcomer(conn);
+    if (conn->entry.port != SERVICE_PORT_ADMIN) {
+        io_threads_allow(conn->conns->params.io, &conn->stream, false);
+    }
 }
 
 /* A newcomer makes room for @next if it is slow, or if its host has far more of them. Others stay: a crowd that tries
@@ -71,7 +80,7 @@ void conn_gate_init(struct conn *conn, unsigned port)
 
 void conn_gate_leave(struct conn *conn)
 {
-    arrived(conn);
+    forget_newcomer(conn);
     list_remove(&conn->entry.link);
 }
 

@@ -24,6 +24,7 @@ struct conn_door {
     bool (*partial)(const struct conn *conn);
     size_t (*held)(const struct conn *conn); /* bytes of memory held by the frame that is being received */
     size_t (*frame)(const struct conn *conn); /* size of this frame; 0: not known yet */
+    size_t (*missing)(const struct conn *conn); /* as in struct stream_ops */
     void (*trim)(struct conn *conn);
     bool (*session_close)(struct conn *conn);
     void (*session_abandon)(struct conn *conn);
@@ -93,8 +94,7 @@ struct conns {
 
 struct conn {
     struct conns *conns;
-    struct env_conn *socket;
-    struct stream stream; /* on @socket */
+    struct stream stream;
     struct service_client entry;
     struct list newcomer;
     uint64_t knocked_ms; /* when it became one */

@@ -89,7 +89,7 @@ void conn_close(struct conn *conn, const char *reason)
     conn->closed = true;
     if (reason != NULL && may_log(c)) {
         log_event(c->env->logger, LOG_WARN, "client_closed", "peer=%s client=%s reason=%s",
-                  env_conn_peer(c->env, conn->socket), log_quote(client, sizeof client, conn->client),
+                  stream_peer(&conn->stream), log_quote(client, sizeof client, conn->client),
                   log_quote(quoted, sizeof quoted, reason));
     }
     list_remove(&conn->link);
@@ -195,10 +195,17 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     conn_received(conn);
 }
 
+static size_t on_missing(void *data)
+{
+    const struct conn *conn = data;
+    return conn->door->missing(conn);
+}
+
 static const struct stream_ops conn_ops = {
     .io = {.alloc = on_alloc, .read = on_read},
     .context = conn_gate_context,
     .opened = conn_gate_opened,
+    .missing = on_missing,
 };
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
@@ -398,7 +405,6 @@ void conn_accept(struct env_listener *listener, void *data, struct env_conn *soc
         return;
     }
     conn->conns = c;
-    conn->socket = socket;
     conn->last_ms = env_now_ms(c->env);
     conn->opened_ms = conn->last_ms;
     conn->write.done = written;
@@ -409,12 +415,12 @@ void conn_accept(struct env_listener *listener, void *data, struct env_conn *soc
     list_init(&conn->stranger);
     list_init(&conn->out);
     list_init(&conn->writing);
+    stream_accept(&conn->stream, &c->streams, socket, &conn_ops, conn);
     conn->door = l->door;
     conn->door->open(conn, l->name);
     conn_place_take(conn);
     list_push_back(&c->open, &conn->link);
     c->stats.open++;
     conn->reading = true;
-    stream_accept(&conn->stream, &c->streams, socket, &conn_ops, conn);
     conn_gate_init(conn, l->port);
 }

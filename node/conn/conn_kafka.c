@@ -35,7 +35,7 @@ static void door_open(struct conn *conn, const char *listener)
     struct kafka_session *session = &conn->u.kafka.session;
     kafka_reader_init(&conn->u.kafka.reader, conn->conns->params.pool, KAFKA_REQUEST_MAX_BYTES);
     kafka_session_init(session, conn->conns->service, &conn->conns->params.kafka, listener);
-    snprintf(session->peer, sizeof session->peer, "%s", env_conn_peer(conn->conns->env, conn->socket));
+    snprintf(session->peer, sizeof session->peer, "%s", stream_peer(&conn->stream));
     session->pool = conn->conns->params.pool;
     session->send = session_send;
     session->idle = session_idle;
@@ -136,6 +136,11 @@ static size_t door_frame(const struct conn *conn)
     return conn->u.kafka.reader.frame_bytes;
 }
 
+static size_t door_missing(const struct conn *conn)
+{
+    return kafka_reader_missing(&conn->u.kafka.reader);
+}
+
 static void door_trim(struct conn *conn)
 {
     kafka_reader_trim(&conn->u.kafka.reader);
@@ -161,6 +166,7 @@ const struct conn_door conn_kafka_door = {
     .partial = door_partial,
     .held = door_held,
     .frame = door_frame,
+    .missing = door_missing,
     .trim = door_trim,
     .session_close = door_session_close,
     .session_abandon = door_session_abandon,

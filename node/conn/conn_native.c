@@ -29,7 +29,7 @@ static void door_open(struct conn *conn, const char *listener)
     struct native_session *session = &conn->u.native.session;
     frame_reader_init(&conn->u.native.reader, conn->conns->params.pool, &limits, 0);
     native_session_init(session, conn->conns->service, listener);
-    snprintf(session->peer, sizeof session->peer, "%s", env_conn_peer(conn->conns->env, conn->socket));
+    snprintf(session->peer, sizeof session->peer, "%s", stream_peer(&conn->stream));
     session->pool = conn->conns->params.pool;
     session->send = session_send;
     session->idle = session_idle;
@@ -93,6 +93,11 @@ static size_t door_frame(const struct conn *conn)
     return conn->u.native.reader.frame_bytes;
 }
 
+static size_t door_missing(const struct conn *conn)
+{
+    return frame_reader_missing(&conn->u.native.reader);
+}
+
 static void door_trim(struct conn *conn)
 {
     frame_reader_trim(&conn->u.native.reader);
@@ -118,6 +123,7 @@ const struct conn_door conn_native_door = {
     .partial = door_partial,
     .held = door_held,
     .frame = door_frame,
+    .missing = door_missing,
     .trim = door_trim,
     .session_close = door_session_close,
     .session_abandon = door_session_abandon,

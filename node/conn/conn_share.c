@@ -156,7 +156,7 @@ static struct conn_host *host_of(struct conns *c, const char *peer)
 
 void conn_place_take(struct conn *conn)
 {
-    conn->host = host_of(conn->conns, env_conn_peer(conn->conns->env, conn->socket));
+    conn->host = host_of(conn->conns, stream_peer(&conn->stream));
     if (conn->host->open++ == 0) {
         list_init(&conn->host->waiting);
         list_init(&conn->host->fresh);

@@ -197,6 +197,13 @@ bool kafka_reader_partial(const struct kafka_reader *r)
     return r->end > r->begin;
 }
 
+size_t kafka_reader_missing(const struct kafka_reader *r)
+{
+    size_t held = r->end - r->begin;
+
+    return r->frame_bytes > held ? r->frame_bytes - held : 0;
+}
+
 size_t kafka_reader_held(const struct kafka_reader *r)
 {
     return kafka_reader_partial(r) ? r->buf->capacity : 0;

@@ -48,6 +48,9 @@ bool kafka_reader_next(struct kafka_reader *r, struct kafka_frame *frame) MUST_U
 int kafka_reader_error(const struct kafka_reader *r, char reason[ERRMSG_SIZE]);
 bool kafka_reader_partial(const struct kafka_reader *r);
 size_t kafka_reader_held(const struct kafka_reader *r); /* memory held by a partial frame */
+/* How many bytes of the current frame have not arrived; 0 if its size is not known. While this is not 0, only the next
+ * alloc or close invalidates the memory from alloc. */
+size_t kafka_reader_missing(const struct kafka_reader *r);
 void kafka_reader_trim(struct kafka_reader *r);
 
 #endif

@@ -108,6 +108,9 @@ int frame_reader_error(const struct frame_reader *r);
 /* True if a frame is incomplete. If the connection ends now, the frame was cut off. */
 bool frame_reader_partial(const struct frame_reader *r);
 size_t frame_reader_held(const struct frame_reader *r); /* bytes of memory that a partial frame holds */
+/* How many bytes of the current frame have not arrived; 0 if its size is not known. While this is not 0, only the next
+ * alloc or close invalidates the memory from alloc. */
+size_t frame_reader_missing(const struct frame_reader *r);
 /* Release the buffer if nothing uses it any more. Idle connections call this again and again. */
 void frame_reader_trim(struct frame_reader *r);
 

@@ -178,6 +178,13 @@ bool frame_reader_partial(const struct frame_reader *r)
     return r->end > r->begin;
 }
 
+size_t frame_reader_missing(const struct frame_reader *r)
+{
+    size_t held = r->end - r->begin;
+
+    return r->frame_bytes > held ? r->frame_bytes - held : 0;
+}
+
 size_t frame_reader_held(const struct frame_reader *r)
 {
     return frame_reader_partial(r) ? r->buf->capacity : 0;

@@ -17,7 +17,7 @@ static void refuse(struct link *link, uint32_t node, int err, const char *text)
     t->stats.refused++;
     if (refusal_fresh(t, node, err)) {
         log_event(t->env->logger, LOG_WARN, "peer_refused", "node=%u direction=%s peer=%s error=%s text=%s", node,
-                  link->outgoing ? "out" : "in", env_conn_peer(t->env, link->conn), err_name(err),
+                  link->outgoing ? "out" : "in", stream_peer(&link->stream), err_name(err),
                   log_quote(quoted, sizeof(quoted), text));
     }
     if (refusal_encode(err, text, message, sizeof(message), &length) != 0) {
@@ -51,7 +51,7 @@ static void refused(struct link *link, const struct frame *frame)
     }
     if (refusal_fresh(t, link->node, err)) {
         log_event(t->env->logger, LOG_WARN, "peer_refuses_us", "node=%u peer=%s error=%s text=%s", link->node,
-                  env_conn_peer(t->env, link->conn), err_name(err), log_quote(quoted, sizeof(quoted), text));
+                  stream_peer(&link->stream), err_name(err), log_quote(quoted, sizeof(quoted), text));
     }
     if (link->outgoing && link->peer != NULL) {
         link->peer->tried = true;
@@ -212,7 +212,7 @@ static void up(struct link *link)
     link->ping_ms = link->heard_ms;
     log_event(t->env->logger, LOG_INFO, "peer_link_up", "node=%u direction=%s lane=%s peer=%s tls=%d", link->node,
               link->outgoing ? "out" : "in", link->lane == TRANSPORT_DATA ? "data" : "urgent",
-              env_conn_peer(t->env, link->conn), link->stream.tls != NULL);
+              stream_peer(&link->stream), link->stream.tls != NULL);
 }
 
 /* A hello on an incoming link. */

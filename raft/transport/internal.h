@@ -7,7 +7,7 @@
 
 #include "proto/native/calls.h"
 #include "proto/native/frame.h"
-#include "raft/stream/stream.h"
+#include "raft/stream/io_threads.h"
 #include "raft/transport/hello.h"
 #include "raft/transport/outbox.h"
 #include "raft/transport/peer_frame.h"
@@ -49,8 +49,7 @@ struct peer;
 
 struct link {
     struct transport *t;
-    struct env_conn *conn;
-    struct stream stream; /* on @conn */
+    struct stream stream;
     struct list link; /* of transport.links */
     struct peer *peer; /* NULL: not known yet, or removed */
     enum link_state state;
@@ -157,6 +156,7 @@ struct transport {
 
     struct env_listener *listener;
     struct streams streams;
+    struct io_threads *io; /* NULL: none */
     const struct tls_context *tls; /* NULL: no certificate */
     enum tls_mode tls_mode;
     uint64_t tls_settled_ms;
@@ -173,6 +173,7 @@ struct transport {
     struct timer pause;
     uint64_t paused_at_ms; /* since when there is no free memory; 0: there is */
     bool still;            /* another loop of this node stands still: no signals */
+    bool io_stalled;       /* so does an I/O thread that carries a data lane */
 
     bool closing;
     void (*closed)(void *data);

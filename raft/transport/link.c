@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/mutant.h"
+
 #define HELLO_BUFFER_SIZE FRAME_READ_BUFFER_SIZE_MIN
 
 static void on_alloc(struct env_conn *conn, void *data, uint8_t **base, size_t *len);
@@ -16,7 +18,19 @@ static const struct tls_context *on_tls(void *data)
     return ((struct link *)data)->t->tls;
 }
 
-static const struct stream_ops link_ops = {.io = {.alloc = on_alloc, .read = on_read}, .context = on_tls};
+static size_t on_missing(void *data)
+{
+    return frame_reader_missing(&((struct link *)data)->reader);
+}
+
+static const struct stream_ops link_ops = {
+    .io = {.alloc = on_alloc, .read = on_read}, .context = on_tls, .missing = on_missing};
+
+/* Whether this node must give no signs of life, because it cannot replicate. Otherwise followers would stay with it. */
+static bool is_stalled(const struct transport *t)
+{
+    return t->still || (t->io_stalled && !MUTANT(PINGS_WHILE_IO_STALLED));
+}
 
 struct link *link_new(struct transport *t, struct env_conn *conn, bool outgoing, uint8_t lane, struct peer *peer)
 {
@@ -35,7 +49,6 @@ struct link *link_new(struct transport *t, struct env_conn *conn, bool outgoing,
         }
     }
     link->t = t;
-    link->conn = conn;
     link->outgoing = outgoing;
     link->tls_demanded = t->tls_mode == TLS_REQUIRED;
     link->lane = lane;
@@ -93,7 +106,7 @@ static void log_end(struct link *link, const char *reason, int err)
             log_event(t->env->logger, garbage ? LOG_WARN : LOG_INFO, "peer_link_closed",
                       "node=%u direction=%s lane=%s peer=%s error=%s reason=%s", link->node,
                       link->outgoing ? "out" : "in", link->lane == TRANSPORT_DATA ? "data" : "urgent",
-                      env_conn_peer(t->env, link->conn), err_name(err), log_quote(quoted, sizeof(quoted), reason));
+                      stream_peer(&link->stream), err_name(err), log_quote(quoted, sizeof(quoted), reason));
         }
     }
 }
@@ -216,7 +229,7 @@ static void answer_ping(struct link *link, const struct frame *frame)
     if (link->lane == TRANSPORT_URGENT && link->peer != NULL) {
         life_heard(link->peer);
     }
-    if (link->lane == TRANSPORT_URGENT && link->t->still) {
+    if (link->lane == TRANSPORT_URGENT && is_stalled(link->t)) {
         return;
     }
     if (frame->header.message_length > 0) {
@@ -468,7 +481,7 @@ void link_ping(struct link *link, uint64_t now_ms)
     uint8_t message[PING_MESSAGE_MAX];
     size_t size;
 
-    if (link->lane == TRANSPORT_DATA ? now_ms - link->ping_ms < PING_MS : t->still) {
+    if (link->lane == TRANSPORT_DATA ? now_ms - link->ping_ms < PING_MS : is_stalled(t)) {
         return;
     }
     /* On one lane only, so that the peer gets the values in order. */
@@ -502,6 +515,10 @@ void link_tick(struct link *link, uint64_t now_ms)
     if (secure_outdated(link, now_ms)) {
         link_close(link, "it is made again, to fit peers.tls", ERR_CLOSED);
         return;
+    }
+    /* Pings must share a thread with the votes and hand-overs that they vouch for, so the urgent lane stays. */
+    if (!link->held && (link->lane == TRANSPORT_DATA || MUTANT(URGENT_LANE_MOVES))) {
+        io_threads_allow(link->t->io, &link->stream, true);
     }
     if (link->heard_bytes < QUIET_BYTES) {
         frame_reader_trim(&link->reader);

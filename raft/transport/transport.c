@@ -262,7 +262,7 @@ static void make_room(struct transport *t)
         if (!link->outgoing && link->node == 0 && link->state != LINK_CLOSING) {
             if (refusal_fresh(t, 0, ERR_BUSY)) {
                 log_event(t->env->logger, LOG_WARN, "peer_strangers", "waiting=%u peer=%s", t->strangers,
-                          env_conn_peer(t->env, link->conn));
+                          stream_peer(&link->stream));
             }
             link_close(link, "too many connections without a hello", ERR_BUSY);
             return;
@@ -415,6 +415,7 @@ static void on_tick(struct timer *timer)
     struct peer *next;
 
     t->ticked_ms = now_ms;
+    t->io_stalled = t->io != NULL && io_threads_probe(t->io);
     if (t->vetting_ticks == 1) {
         handshake_end_vetting(t);
     } else if (t->vetting_ticks > 0) {
@@ -472,6 +473,7 @@ int transport_open(const struct transport_params *params, struct transport **out
     }
     t->env = params->env;
     t->pool = params->pool;
+    t->io = params->io;
     t->self = *params->self;
     t->receive_max_bytes = params->receive_max_bytes;
     t->ops = params->ops;

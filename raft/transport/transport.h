@@ -18,6 +18,7 @@
 #include "raft/env/env.h"
 #include "raft/transport/progress.h"
 
+struct io_threads;
 struct transport;
 
 #define TRANSPORT_PROTOCOL_VERSION 1
@@ -80,6 +81,7 @@ struct transport_ops {
 struct transport_params {
     struct env *env;
     struct buf_pool *pool;
+    struct io_threads *io; /* for the data lanes; NULL: none */
     const struct transport_identity *self; /* copied; peer_address is sent to the peers */
     struct env_listener *listener; /* bound; the transport owns it from now on, even if transport_open() fails */
     /* Stop reading entries while more than this many bytes of @pool are in use. Urgent messages are always read. Set it

@@ -741,6 +741,22 @@ static void the_pool_follows_the_cores(void **state)
     assert_fails(f, FLAGS(NODE, SEEDS, "--threads.pool="), NULL, "the value is empty");
 }
 
+static void io_threads_follow_the_cores(void **state)
+{
+    struct fixture *f = *state;
+    static const uint32_t cores_and_threads[][2] = {{1, 0}, {3, 0}, {4, 2}, {7, 3}, {32, 16}, {256, 16}};
+    for (size_t i = 0; i < sizeof cores_and_threads / sizeof cores_and_threads[0]; i++) {
+        f->machine.cores = cores_and_threads[i][0];
+        assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+        assert_int_equal(f->config.io_threads, cores_and_threads[i][1]);
+    }
+    assert_int_equal(f->config.io_threshold_bytes_per_s, 16 << 20);
+    assert_loads(f, FLAGS(NODE, SEEDS, "--io.threads=0", "--io.threshold.bytes.per.second=0"), NULL);
+    assert_int_equal(f->config.io_threads, 0);
+    assert_int_equal(f->config.io_threshold_bytes_per_s, 0);
+    assert_fails(f, FLAGS(NODE, SEEDS, "--io.threads=65"), NULL, "64");
+}
+
 static void auto_is_printed_as_auto_and_can_be_overridden(void **state)
 {
     struct fixture *f = *state;
@@ -875,6 +891,7 @@ int main(void)
         TEST(what_is_printed_reads_back_the_same),
         TEST(memory_follows_the_machine_and_warns_if_it_cannot_fit),
         TEST(the_pool_follows_the_cores),
+        TEST(io_threads_follow_the_cores),
         TEST(auto_is_printed_as_auto_and_can_be_overridden),
         TEST(printing_works_before_all_is_given_and_keeps_defaults),
         TEST(the_shipped_file_is_what_is_printed_by_default),
