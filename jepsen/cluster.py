@@ -61,7 +61,7 @@ class Node:
                    "--cluster.seeds=" + self.seeds,
                    "--insecure=true",
                    "--peer.listen=%s:%d" % (own, PEER), "--listeners=client@%s:%d" % (own, CLIENT),
-                   "--kafka.listeners=kafka@%s:%d" % (own, KAFKA)] + ["--%s=%s" % kv for kv in CONFIG.items()]
+                   "--kafka.listeners=kafka@%s:%d" % (own, KAFKA)] + ["--%s=%s" % kv for kv in c.config.items()]
         env = dict(os.environ, LD_PRELOAD=c.preload, CAIRN_JEPSEN_FAULTS=self.faults_path, **c.environment)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=env)
@@ -151,12 +151,15 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, folder, build, recorder, nodes=3, no_sync=False, mutant=None):
+    def __init__(self, folder, build, recorder, nodes=3, no_sync=False, mutant=None, io_threads=None):
         self.folder, self.recorder, self.no_sync = folder, recorder, no_sync
         self.cairnd = os.path.join(build, "node", "cairnd")
         self.cairn = os.path.join(build, "client", "cairn")
         self.preload = os.path.join(build, "jepsen", "jepsen_preload.so")
         self.environment = {"CAIRN_MUTANT": mutant} if mutant else {}
+        self.config = dict(CONFIG)
+        if io_threads is not None:
+            self.config.update({"io.threads": io_threads, "io.threshold.bytes.per.second": 0})
         self.ids = itertools.count(nodes + 1)
         self.removed = 0
         self.unexpected = Counter()  # what no fault explains, and how often

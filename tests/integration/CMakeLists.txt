@@ -41,7 +41,7 @@ if(CAIRN_SANITIZE)
     set(scale 5)
 endif()
 foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance stalled_moves throttled_table
-             locks certificates safe_defaults
+             locks certificates safe_defaults io_threads
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
              queues
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
@@ -88,7 +88,7 @@ foreach(name hostile crowd)
 endforeach()
 
 foreach(name kill_leader_two_shards group_failover bad_input schema_limits config_errors examples exactly_once queues
-             certificates bombs wiped_disk client_addresses jwks_https)
+             certificates bombs wiped_disk client_addresses jwks_https io_threads)
     cairn_label(sanitized integration_${name})
 endforeach()
 cairn_label(fast integration_kill_leader integration_cluster_configs integration_queues integration_group_failover)

@@ -22,6 +22,8 @@ import native
 
 # for slow builds: rates are divided by this, time limits are multiplied by it
 SCALE = float(os.environ.get("CAIRN_TEST_SCALE", "1"))
+# this many I/O threads on each node, and every connection that can move to them does so at once
+IO_THREADS = os.environ.get("CAIRN_TEST_IO_THREADS")
 ALARMS = ("Assertion", "Sanitizer", "runtime error:", " CORRUPT", "=CORRUPT", "fatal")
 PAGE = os.sysconf("SC_PAGE_SIZE")
 PORTS = 3  # of a node: peers, clients, Kafka's clients
@@ -192,6 +194,8 @@ class Cluster:
         self.shards = shards
         self.config = {"log.level": "info", "log.file.bytes": "32M", "log.max.bytes": "2G", "log.reserve.bytes": "32M",
                        "stop.timeout.ms": "5000"}
+        if IO_THREADS:
+            self.config.update({"io.threads": IO_THREADS, "io.threshold.bytes.per.second": "0"})
         self.config.update(config or {})
         self.dir = tempfile.mkdtemp(prefix="cairn-test-")
         self.keep = keep

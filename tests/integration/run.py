@@ -21,6 +21,7 @@ import examples  # noqa: E402
 import faults  # noqa: E402
 import formation  # noqa: E402
 import groups  # noqa: E402
+import io_threads  # noqa: E402
 import limits  # noqa: E402
 import members  # noqa: E402
 import monitoring  # noqa: E402
@@ -46,6 +47,7 @@ for module in (faults, formation, members, topics, groups, bad_input, configurat
                balance, load_balance, compaction, monitoring, operating, record_files, schemas, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(trial.TESTS)
+TESTS.update(io_threads.TESTS)
 TESTS.update(client_certificates.TESTS, **names.TESTS, **oauth.TESTS)
 TESTS.update(queues.TESTS, **runbooks.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
