@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/conn/conn_internal.h"
+#include "node/service/fetch/fetch_session.h"
 
 static uint32_t limit_of(uint32_t value)
 {
@@ -65,6 +66,7 @@ const char *conns_address(const struct conns *c, uint32_t i)
 int conns_serve(struct conns *c, struct service *service, char *errmsg)
 {
     c->service = service;
+    service_fetch_sessions_limit(service, c->params.memory_max_bytes / FETCH_SESSION_MEMORY_SHARE);
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         struct conn_listener *l = &c->listeners[i];
         int rv = env_listener_start(c->env, l->listener, conn_accept, l, errmsg);

@@ -1,4 +1,5 @@
 #include "node/http/metrics.h"
+#include "node/service/fetch/fetch_session.h"
 #include "node/service/schema/service_schema.h"
 #include "node/service/service_view.h"
 
@@ -23,6 +24,25 @@ static void shard_families(struct metrics *m, const struct metrics_row *rows, si
 }
 
 /* ---- the node --------------------------------------------------------------------------------------------------- */
+
+static void fetch_session_families(struct metrics_text *t, const struct fetch_session_stats *stats)
+{
+    metrics_value(t, "cairn_fetch_sessions", METRICS_GAUGE, "Open fetch sessions.", (int64_t)stats->sessions);
+    metrics_value(t, "cairn_fetch_session_partitions", METRICS_GAUGE, "Partitions in all fetch sessions.",
+                  (int64_t)stats->partitions);
+    metrics_value(t, "cairn_fetch_session_bytes", METRICS_GAUGE, "Memory of all fetch sessions.",
+                  (int64_t)stats->bytes);
+    metrics_value(t, "cairn_fetch_session_limit_bytes", METRICS_GAUGE, "Memory that fetch sessions may use.",
+                  (int64_t)stats->bytes_max);
+    metrics_value(t, "cairn_fetch_sessions_opened_total", METRICS_COUNTER, "Fetch sessions that were opened.",
+                  (int64_t)stats->opened);
+    metrics_value(t, "cairn_fetch_sessions_evicted_total", METRICS_COUNTER,
+                  "Unused fetch sessions that were closed because others needed their memory.",
+                  (int64_t)stats->evicted);
+    metrics_value(t, "cairn_fetch_sessions_declined_total", METRICS_COUNTER,
+                  "How often a fetch session could not be opened or extended for lack of memory.",
+                  (int64_t)stats->declined);
+}
 
 static void node_families(struct metrics *m)
 {
@@ -51,6 +71,7 @@ static void node_families(struct metrics *m)
                   metadata_fsm_partition_count(metadata));
     metrics_value(t, "cairn_partitions_without_leader", METRICS_GAUGE,
                   "Partitions without a leader that this node knows.", service_partitions_without_leader(s));
+    fetch_session_families(t, service_fetch_sessions_stats(s));
     if (service_links(s, &transport)) {
         metrics_rows(t, metrics_transport_rows, metrics_transport_rows_count, &transport);
     }

@@ -1,10 +1,10 @@
-/* Fetch. There are no sessions: the session id is always 0, and every request names all its partitions. Records are
- * sent from where they are in memory, batch by batch, as their producers sent them. */
+/* Fetch, with or without a session (KIP-227). Records are sent from where they are in memory, batch by batch, as their
+ * producers sent them. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/kafka/kafka_internal.h"
-#include "node/service/service_fetch.h"
+#include "node/service/fetch/fetch_session.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/record/record_batch.h"
 
@@ -209,6 +209,7 @@ static void fetched(struct service_fetch *f)
         service_fetch_drop_records(f);
     }
     kafka_fetch_response_init(&response);
+    response.session_id = (int32_t)f->session_id;
     if (!fill_response(r, &response, f)) {
         service_fetch_free(f);
         kafka_drop(r);
@@ -261,8 +262,51 @@ static void set_limits(struct kafka_request *r, const struct kafka_fetch_request
     r->ctx.bytes_max = m->max_bytes > 0 ? (uint32_t)m->max_bytes : 1;
 }
 
+/* Errors: ERR_TOO_BIG, ERR_NOMEM. */
+static int list_forgotten(struct kafka_request *r, const struct kafka_fetch_request *m,
+                          struct fetch_session_request *session)
+{
+    struct service_fetch_part *parts;
+    uint64_t n = 0;
+
+    for (int32_t i = 0; i < m->forgotten_topics_data_count; i++) {
+        n += (uint64_t)m->forgotten_topics_data[i].partitions_count;
+    }
+    if (n == 0 || n > KAFKA_PARTS_MAX) {
+        return n == 0 ? 0 : ERR_TOO_BIG;
+    }
+    parts = kafka_alloc(r, n, sizeof *parts);
+    if (parts == NULL) {
+        return ERR_NOMEM;
+    }
+    session->forgotten = parts;
+    for (int32_t i = 0; i < m->forgotten_topics_data_count; i++) {
+        const struct kafka_fetch_request_forgotten_topic *topic = &m->forgotten_topics_data[i];
+        for (int32_t k = 0; k < topic->partitions_count; k++) {
+            name_part(r, &parts[session->n_forgotten++], topic->topic, &topic->topic_id, topic->partitions[k]);
+        }
+    }
+    return 0;
+}
+
+static void refuse_session(struct kafka_request *r, int error)
+{
+    struct kafka_fetch_response response;
+
+    kafka_fetch_response_init(&response);
+    if (error == ERR_SESSION_NOT_FOUND) {
+        response.error_code = KAFKA_ERROR_FETCH_SESSION_ID_NOT_FOUND;
+    } else if (error == ERR_SESSION_EPOCH) {
+        response.error_code = KAFKA_ERROR_INVALID_FETCH_SESSION_EPOCH;
+    } else {
+        response.error_code = KAFKA_ERROR_FETCH_SESSION_TOPIC_ID_ERROR;
+    }
+    kafka_answer(r, &response);
+}
+
 int kafka_fetch(struct kafka_request *r)
 {
+    struct fetch_session_request session = {.by_name = r->version < IDS_VERSION_MIN, .parts_max = KAFKA_PARTS_MAX};
     struct kafka_fetch_request m;
     struct service_fetch *f;
     uint64_t n = 0;
@@ -274,15 +318,9 @@ int kafka_fetch(struct kafka_request *r)
     for (int32_t i = 0; i < m.topics_count; i++) {
         n += (uint64_t)m.topics[i].partitions_count;
     }
-    if (n > KAFKA_PARTS_MAX) {
-        return ERR_TOO_BIG;
-    }
-    if (m.session_epoch != 0 && m.session_epoch != -1) {
-        struct kafka_fetch_response response;
-        kafka_fetch_response_init(&response);
-        response.error_code = KAFKA_ERROR_FETCH_SESSION_ID_NOT_FOUND;
-        kafka_answer(r, &response);
-        return 0;
+    rv = n > KAFKA_PARTS_MAX ? ERR_TOO_BIG : list_forgotten(r, &m, &session);
+    if (rv != 0) {
+        return rv;
     }
     f = service_fetch_new((uint32_t)n);
     if (f == NULL) {
@@ -292,7 +330,14 @@ int kafka_fetch(struct kafka_request *r)
     set_limits(r, &m, f);
     f->data = r;
     f->done = fetched;
+    session.id = (uint32_t)m.session_id;
+    session.epoch = m.session_epoch;
     list_push_back(&r->session->fetches, &f->link);
-    service_fetch(r->service, &r->ctx, f);
+    rv = service_fetch_in_session(r->service, &r->ctx, f, &session);
+    if (rv != 0) {
+        list_remove(&f->link);
+        service_fetch_free(f);
+        refuse_session(r, rv);
+    }
     return 0;
 }

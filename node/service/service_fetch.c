@@ -309,9 +309,13 @@ int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_pa
     return part->cursor.offset < 0 ? ERR_OFFSET_OUT_OF_RANGE : 0;
 }
 
-void service_fetch_shard_init(struct service_fetch_shard *shard)
+void service_fetch_shards_init(const struct service *s, struct service_fetch_shard *shards, bool keep)
 {
-    fetch_set_init(&shard->set, shard_done, shard_cancelled);
+    for (uint32_t i = 0; i < service_shards(s); i++) {
+        fetch_set_init(&shards[i].set, shard_done, shard_cancelled);
+        shards[i].set.keep = keep;
+        shards[i].index = i;
+    }
 }
 
 void service_fetch_shard_add(struct service_fetch_shard *shard, struct fetch_cursor *cursor)
@@ -375,8 +379,8 @@ void service_fetch(struct service *s, const struct service_context *ctx, struct 
 
     service_fetch_begin(s, ctx, f, f->n);
     f->shards = calloc(service_shards(s), sizeof *f->shards);
-    for (uint32_t i = 0; f->shards != NULL && i < service_shards(s); i++) {
-        service_fetch_shard_init(&f->shards[i]);
+    if (f->shards != NULL) {
+        service_fetch_shards_init(s, f->shards, false);
     }
     /* Each fetch begins with another partition, so that none is left out for long if there is not enough for all. */
     f->first = f->n == 0 ? 0 : (uint32_t)((f->n > MANY_PARTS ? env_random(s->env) : s->fetch_rotor++) % f->n);

@@ -23,7 +23,8 @@ struct service_fetch_shard {
     struct fetch_set set;
     struct service_fetch *request;
     struct fetch_cursor *last; /* of set.changed */
-    uint32_t parts;
+    uint32_t index;            /* of the shard */
+    uint32_t parts;            /* that a session has in the set */
     bool under_way;
 };
 
@@ -40,6 +41,7 @@ struct service_fetch {
     /* The partitions of the request. In @done they are those of the response, which in a session may be others. */
     struct service_fetch_part *parts;
     uint32_t n;
+    uint32_t session_id; /* a result: see service_fetch_in_session() */
     /* the service's */
     struct service *service;
     const struct service_context *ctx;
@@ -79,7 +81,7 @@ void service_fetch_begin(struct service *s, const struct service_context *ctx, s
 /* Authorize @part and find its group. Returns the part's error. */
 int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_part *part,
                           struct service_fetch_topic *last, uint64_t *group) MUST_USE;
-void service_fetch_shard_init(struct service_fetch_shard *shard);
+void service_fetch_shards_init(const struct service *s, struct service_fetch_shard *shards, bool keep);
 /* Pass @cursor to the shard with its next operation. */
 void service_fetch_shard_add(struct service_fetch_shard *shard, struct fetch_cursor *cursor);
 void service_fetch_submit(struct service_fetch *f);

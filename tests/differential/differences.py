@@ -76,7 +76,6 @@ DELIBERATE = {
     "Share group configs have no broker-level defaults": [
         "describing_configs: DescribeConfigs of a group/*/share.record.lock.duration.ms/synonyms: *"
     ],
-    "Fetch sessions are not supported": ["fetching: Fetch opens a session: true -> false"],
     "The Fetch request fields that Kafka uses for replication are ignored": [
         "fetching: Fetch last epoch ends earlier/*",
         "fetching: Fetch last epoch is unknown/*",

@@ -370,7 +370,7 @@ static void a_fetch_does_not_keep_other_requests_waiting(void **state)
 }
 
 /* kafka-go sends session -1 with epoch -1. A client that closes a session sends the id of the session with epoch -1. */
-static void epochs_0_and_minus_1_fetch_without_a_session(void **state)
+static void epochs_0_and_minus_1_fetch_in_full(void **state)
 {
     static const struct {
         int32_t id, epoch;
@@ -394,7 +394,7 @@ static void epochs_0_and_minus_1_fetch_without_a_session(void **state)
         f.session_epoch = cases[i].epoch;
         kafka_door_ask(&k, KAFKA_API_FETCH, 17, &f, &r);
         assert_int_equal(r.error_code, cases[i].error);
-        assert_int_equal(r.session_id, 0);
+        assert_int_equal(r.session_id != 0, cases[i].epoch == 0);
         assert_int_equal(r.responses_count, cases[i].error == 0 ? 1 : 0);
     }
 }
@@ -707,7 +707,7 @@ int main(void)
         TEST(the_first_batch_comes_whatever_the_limits),
         TEST(answers_leave_in_the_order_of_requests),
         TEST(a_fetch_does_not_keep_other_requests_waiting),
-        TEST(epochs_0_and_minus_1_fetch_without_a_session),
+        TEST(epochs_0_and_minus_1_fetch_in_full),
         cmocka_unit_test(a_node_answers_when_its_metadata_is_current),
         cmocka_unit_test(a_node_that_finds_no_cluster_sends_clients_away),
         cmocka_unit_test(a_leader_that_is_named_accepts),

@@ -233,6 +233,53 @@ static int setup_txn(void **state)
 
 /* ---- what readers see -------------------------------------------------------------------------------------------- */
 
+/* The next fetch of a session for partition 0 from offset 0. NULL: the response leaves the partition out. */
+static const struct kafka_fetch_response_partition *fetch_in_session(struct kafka_fetch_request *m)
+{
+    static struct kafka_fetch_response r;
+    struct kafka_fetch_request_topic t = {.topic_id = topic, .partitions_count = 1};
+    struct kafka_fetch_request_partition part;
+
+    kafka_fetch_request_partition_init(&part);
+    part.partition_max_bytes = BATCH_ROOM;
+    t.partitions = &part;
+    m->topics = &t;
+    m->topics_count = m->session_epoch == 0;
+    kafka_door_ask(&k, KAFKA_API_FETCH, 17, m, &r);
+    assert_int_equal(r.error_code, 0);
+    m->topics = NULL;
+    m->session_id = r.session_id;
+    m->session_epoch++;
+    return r.responses_count == 0 ? NULL : &r.responses[0].partitions[0];
+}
+
+static void a_fetch_session_follows_the_last_stable_offset(void **state)
+{
+    const struct kafka_fetch_response_partition *got;
+    struct producer p = {-1, -1, {0, 0}};
+    struct kafka_fetch_request m;
+
+    kafka_fetch_request_init(&m);
+    m.session_epoch = 0;
+    m.isolation_level = 1;
+    assert_non_null(fetch_in_session(&m));
+    assert_int_equal(init(&k, 4, &p), 0);
+    assert_int_equal(add(&k, &p), 0);
+    assert_int_equal(write_in(&k, &p, 0), 0);
+    got = fetch_in_session(&m);
+    assert_true(got != NULL && got->high_watermark == 1 && got->last_stable_offset == 0 && got->records.length == 0);
+    assert_null(fetch_in_session(&m));
+    m.isolation_level = 0; /* each request has its own */
+    got = fetch_in_session(&m);
+    assert_true(got != NULL && got->records.length > 0);
+    m.isolation_level = 1;
+    assert_null(fetch_in_session(&m));
+    assert_int_equal(end(&k, 3, &p, false), 0);
+    await_markers();
+    got = fetch_in_session(&m);
+    assert_true(got != NULL && got->last_stable_offset == 2 && got->aborted_transactions_count == 1);
+}
+
 static void records_count_from_the_commit_on(void **state)
 {
     struct producer p = {-1, -1, {0, 0}};
@@ -1119,6 +1166,7 @@ static void unusable_requests_get_errors(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_fetch_session_follows_the_last_stable_offset),
         TEST(records_count_from_the_commit_on),
         TEST(aborted_records_never_count),
         TEST(a_new_producer_ends_what_the_old_one_left_open),
