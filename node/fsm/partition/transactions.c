@@ -153,8 +153,7 @@ const struct aborted_transaction *transactions_aborted(const struct transactions
     return t->aborted;
 }
 
-/* The first one whose marker is at or after @offset. */
-static size_t first_ending_from(const struct transactions *t, int64_t offset)
+size_t transactions_first_ending_from(const struct transactions *t, int64_t offset)
 {
     size_t begin = 0;
     size_t end = t->n_aborted;
@@ -179,7 +178,7 @@ static int compare_first(const void *left, const void *right)
 int transactions_find_aborted(const struct transactions *t, int64_t begin, int64_t end,
                               struct aborted_transaction **out, uint32_t *n)
 {
-    size_t first = first_ending_from(t, begin);
+    size_t first = transactions_first_ending_from(t, begin);
     size_t last = first;
     struct aborted_transaction *found;
 

@@ -46,6 +46,8 @@ int64_t transactions_offset(const struct transactions *t, int64_t producer_id);
 /* The open transactions, oldest first: NULL begins and ends. */
 const struct transaction *transactions_next(const struct transactions *t, const struct transaction *before);
 const struct aborted_transaction *transactions_aborted(const struct transactions *t, size_t *n); /* in marker order */
+/* The position among those of the first one whose marker is at or after @offset. */
+size_t transactions_first_ending_from(const struct transactions *t, int64_t offset);
 /* Find the aborted transactions with records in [@begin, @end), ordered by first offset, because Kafka's readers rely
  * on it. The caller frees *out (NULL: none). Errors: ERR_NOMEM. */
 int transactions_find_aborted(const struct transactions *t, int64_t begin, int64_t end,

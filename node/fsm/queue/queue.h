@@ -65,6 +65,7 @@ struct queue {
     uint64_t epoch; /* rises with a reset; no two queues of a partition have the same */
     int64_t began_ms; /* 0: it was never reset, so @epoch tells; see queue_began_ms() */
     int64_t next;   /* records before it are items, or finished */
+    bool imported;  /* a mirror has set @next, and no record was admitted since. So it may set it again */
     uint64_t lost;
     uint64_t dead;
     uint64_t move;   /* number of the move that is under way; 0: none */

@@ -139,6 +139,7 @@ static int open_queue(struct queues *set, const Cairn__Command__QueueCommand *c,
     q->partition = c->open->partition;
     q->epoch = c->open->epoch != 0 ? c->open->epoch : next_serial(set, time_ms);
     q->began_ms = c->open->began_ms;
+    q->imported = c->open->imported;
     q->dead = c->open->dead;
     list_push_back(&set->all, &q->link);
     set->n++;
@@ -167,6 +168,7 @@ int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int6
     if (rv != 0 || q == NULL) {
         return rv;
     }
+    q->imported = q->imported && c->n_runs == 0;
     if (c->target != 0) {
         q->move = c->open != NULL ? c->open->move : next_serial(set, time_ms);
         q->target = c->target;
@@ -190,6 +192,7 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
         }
     }
     crc = q->began_ms == 0 ? crc : crc32c(crc, &q->began_ms, sizeof q->began_ms);
+    crc = q->imported ? ~crc : crc;
     return crc32c(crc, words, sizeof words);
 }
 
@@ -229,6 +232,7 @@ static int put_items(const struct queue *q, struct snapshot *s)
         open.partition = q->partition;
         open.epoch = q->epoch;
         open.began_ms = q->began_ms;
+        open.imported = q->imported;
         open.dead = q->dead;
         open.move = q->move;
         c.command.open = &open;

@@ -166,7 +166,7 @@ static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, 
     v->id = id;
     m = v->ask = cairn__native__queue_ask__unpack(NULL, size, bytes);
     v->op.error = ERR_MALFORMED;
-    if (m != NULL && m->verb <= QUEUE_BEGAN && strlen(m->group) < QUEUE_NAME_SIZE &&
+    if (m != NULL && m->verb <= QUEUE_IMPORT && strlen(m->group) < QUEUE_NAME_SIZE &&
         strlen(m->topic) < QUEUE_NAME_SIZE) {
         v->op = (struct queue_op){
             .op = {.run = m->verb == QUEUE_SURVEY ? queue_survey_run : queue_op_run, .done = served},

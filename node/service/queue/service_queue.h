@@ -84,8 +84,8 @@ typedef void (*service_queues_cb)(void *data, int error, Cairn__Native__QueueSta
 void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
                              service_queues_cb done, void *data);
 
-/* QUEUE_RESET or QUEUE_REMOVE in the partitions whose error is 0. The caller has checked the rights, and that the group
- * has no members. @done gets the first new error. */
+/* QUEUE_RESET, QUEUE_REMOVE or QUEUE_IMPORT in the partitions whose error is 0. The caller has checked the rights, and for
+ * the first two that the group has no members. @done gets the first new error. */
 struct queue_place {
     uint64_t raft_group;
     int64_t offset;

@@ -197,9 +197,39 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     read_on(p, lag);
 }
 
+/* The source's transactions that a promotion has aborted. Returns how many there are. @out may be NULL. */
+static uint32_t list_aborted(const struct partition *p, struct aborted_transaction *out)
+{
+    const struct transactions *t = partition_fsm_transactions(p->fsm);
+    const struct follow_state *f = follow_state_of(p->fsm);
+    size_t n;
+    const struct aborted_transaction *all = transactions_aborted(t, &n);
+    size_t first = f->mode == FOLLOW_OPENED ? transactions_first_ending_from(t, f->copied_end) : n;
+    uint32_t found = 0;
+
+    for (; first + found < n && all[first + found].marker_offset < f->opened_at; found++) {
+        if (out != NULL) {
+            out[found] = all[first + found];
+        }
+    }
+    return found;
+}
+
+static size_t aborted_bytes(const struct shard *shard)
+{
+    size_t total = 0;
+
+    partitions_for_each (p, shard) {
+        total += list_aborted(p, NULL);
+    }
+    return total * sizeof(struct aborted_transaction);
+}
+
 struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
 {
-    struct partition_size *sizes = calloc(HASH_COUNT(shard->replicas) + 1, sizeof *sizes);
+    size_t count = HASH_COUNT(shard->replicas) + 1;
+    struct partition_size *sizes = calloc(1, count * sizeof *sizes + aborted_bytes(shard));
+    struct aborted_transaction *aborted = sizes == NULL ? NULL : (struct aborted_transaction *)(sizes + count);
     struct replica *r;
     struct replica *next;
 
@@ -220,6 +250,10 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
             }
             size->log_start = partition_fsm_log_start(p->fsm);
             size->high_watermark = partition_fsm_high_watermark(p->fsm);
+            size->follow = *follow_state_of(p->fsm);
+            size->aborted = aborted;
+            size->n_aborted = list_aborted(p, aborted);
+            aborted += size->n_aborted;
             FEATURES_TELL(describe, p, size);
             if (r->ready) {
                 size->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));

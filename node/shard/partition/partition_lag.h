@@ -4,6 +4,7 @@
 #define CAIRN_SHARD_PARTITION_LAG_H
 
 #include "node/fsm/once/once_rule.h"
+#include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/retention.h"
 #include "node/shard/inspect.h"
 #include "node/shard/partition/partition_seek.h"
@@ -66,6 +67,11 @@ struct partition_size {
     uint32_t n_keys;
     float top_key_share;
     struct hold_figures hold;
+    struct follow_state follow;
+    /* The source's transactions that the promotion has aborted, until retention deletes their markers. They are in the
+     * memory of the array. */
+    const struct aborted_transaction *aborted;
+    uint32_t n_aborted;
     struct group_health health;
 };
 /* All partitions that the shard leads. The caller frees the array. NULL: there are none, or no memory. */

@@ -206,7 +206,7 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     struct queue *old = queues_find(o->queues, op->group, kind);
     int64_t begin = partition_fsm_log_start(o->partition->fsm);
     int64_t end = partition_fsm_high_watermark(o->partition->fsm);
-    bool ends = op->verb == QUEUE_RESET || op->verb == QUEUE_REMOVE;
+    bool ends = op->verb == QUEUE_RESET || op->verb == QUEUE_REMOVE || op->verb == QUEUE_IMPORT;
     struct queue_change c;
     int rv;
 
@@ -216,6 +216,7 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     queue_change_init(&c, op->group, kind);
     open.topic = (char *)(uintptr_t)op->topic;
     open.partition = op->partition;
+    open.imported = op->verb == QUEUE_IMPORT;
     if (old != NULL && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
         open.began_ms = queue_began_ms(old);
     }
@@ -263,6 +264,12 @@ static void open_failed(struct queue_office *o)
 
 /* ---- a turn ------------------------------------------------------------------------------------------------------ */
 
+/* An admission that is in flight has not cleared q->imported yet. No member has its records, so they may be dropped. */
+static bool needs_import(const struct queue *q, int64_t start)
+{
+    return q == NULL || ((q->imported || MUTANT(IMPORT_REPLACES_COMMIT)) && q->next != start);
+}
+
 static int serve(struct queue_office *o, struct queue_op *op)
 {
     struct queue *q = queues_find(o->queues, op->group, op->verb == QUEUE_LETTERS ? QUEUE_DEAD : QUEUE_SHARE);
@@ -275,6 +282,8 @@ static int serve(struct queue_office *o, struct queue_op *op)
         return q == NULL ? queue_start_share(o, op) : queue_take(q->desk, op);
     case QUEUE_BEGAN:
         return queue_tell_began(q, op);
+    case QUEUE_IMPORT:
+        return needs_import(q, op->ask->offset) ? reshape(o, op, QUEUE_SHARE, op->ask->offset) : 0;
     case QUEUE_OPEN:
         o->lookup_until_ms = 0;
         return q == NULL ? office_open_share(o, op, op->ask->offset) : 0;

@@ -19,6 +19,7 @@ enum queue_verb {
     QUEUE_LETTERS, /* ask->letters. Errors: ERR_TOO_BIG too many letters before these are open */
     QUEUE_ARRIVE,  /* ask->piece; after the last one the batch is committed. Errors: ERR_EXISTS, ERR_NO_SPACE */
     QUEUE_BEGAN,   /* answers with began_ms */
+    QUEUE_IMPORT,  /* QUEUE_RESET for a mirror: it does nothing once the group has read the partition here */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */
     QUEUE_ACK,     /* Errors: ERR_INVALID, ERR_RECORD_NOT_HELD */

@@ -1,0 +1,23 @@
+/* What the jobs of a mirror report: copying group offsets and access rules, the promotion, and the watch for producers
+ * that stayed at the source. They run on the leader of the metadata group; other nodes report nothing.
+ *
+ * Hub thread. */
+#ifndef CAIRN_SERVICE_MIRROR_PROGRESS_H
+#define CAIRN_SERVICE_MIRROR_PROGRESS_H
+
+#include "node/service/service.h"
+
+/* How long ago the source's group offsets were read that are now all stored here. -1: not known. */
+int64_t service_mirror_offsets_age_ms(const struct service *s, const struct metadata_mirror *mirror);
+
+/* @topic is "" if the note is about the whole mirror, and @partition is -1 if it is about a whole topic. @code is
+ *   promotion_waits       what the promotion waits for; there is at least one while a topic is MIRROR_PROMOTING
+ *   promotion_warning     what may surprise after it
+ *   offsets_not_copied
+ *   acls_not_copied
+ *   source_still_written  the source has records beyond those that were copied before the promotion */
+typedef void (*mirror_note_cb)(void *data, const char *code, const char *topic, int32_t partition, const char *text);
+void service_mirror_job_notes(const struct service *s, const struct metadata_mirror *mirror, mirror_note_cb each,
+                              void *data);
+
+#endif

@@ -1,0 +1,34 @@
+#include "node/shard/follow/follow_positions.h"
+
+#include <stdlib.h>
+
+#include "node/shard/partition/partition_internal.h"
+
+static struct follow_position position_of(const struct partition *p)
+{
+    const struct transaction *oldest = transactions_next(partition_fsm_transactions(p->fsm), NULL);
+    const struct follow_state *f = follow_state_of(p->fsm);
+
+    return (struct follow_position){
+        .group = p->replica.id,
+        .end = partition_fsm_high_watermark(p->fsm),
+        .last_stable = partition_fsm_last_stable(p->fsm),
+        .open_producer = oldest == NULL ? -1 : oldest->producer_id,
+        .copied_end = f->mode >= FOLLOW_ENDING ? f->copied_end : -1,
+        .first_copy_done = f->caught_up_ms != 0,
+    };
+}
+
+void follow_positions_run(struct shard *shard, struct shard_op *op)
+{
+    struct follow_positions *all = container_of(op, struct follow_positions, op);
+
+    all->items = calloc(HASH_COUNT(shard->replicas) + 1, sizeof *all->items);
+    all->n = 0;
+    partitions_for_each (p, shard) {
+        if (all->items != NULL && p->settings.follow_goal != FOLLOW_GOAL_NONE && partition_check_leading(p) == 0) {
+            all->items[all->n++] = position_of(p);
+        }
+    }
+    shard_op_complete(op);
+}
