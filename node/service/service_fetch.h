@@ -46,8 +46,8 @@ struct service_fetch {
     struct service *service;
     const struct service_context *ctx;
     struct fetch_limits limits;
-    struct service_fetch_shard *shards; /* one for each shard */
-    struct fetch_session *session;      /* NULL: none. Otherwise it owns @shards */
+    struct service_fetch_shard *shards;       /* one for each shard */
+    struct fetch_session *session;            /* NULL: none. Otherwise it owns @shards */
     void (*collect)(struct service_fetch *f); /* of the session: puts the shards' results into @parts */
     uint32_t first;        /* the part whose records come first if there is not enough room for all */
     uint32_t pending;      /* operations and cancellations under way, plus one while they are being submitted */

@@ -215,9 +215,9 @@ static void resolve_all(struct fetch_session *session, const struct service_fetc
     }
     for (struct session_entry *e = session->entries; e != NULL; e = e->hh.next) {
         uint64_t group = 0;
-        if (list_empty(&e->link) && (session->stable != f->stable ||
-                                     service_fetch_resolve(f, &e->part, &last, &group) != 0 ||
-                                     group != e->part.cursor.group)) {
+        if (list_empty(&e->link) &&
+            (session->stable != f->stable || service_fetch_resolve(f, &e->part, &last, &group) != 0 ||
+             group != e->part.cursor.group)) {
             mark_changed(session, e);
         }
     }

@@ -7,8 +7,8 @@
 
 #define FETCH_EPOCH_OPEN 0     /* a full fetch that asks for a new session */
 #define FETCH_EPOCH_FINAL (-1) /* a full fetch without a session. Both first close the session with the given id */
-#define FETCH_SESSION_MEMORY_SHARE 16 /* sessions may use this fraction of memory.max.bytes, in addition to it */
-#define FETCH_SESSION_EVICT_MS 5000u     /* a session that was unused for so long may give its memory to another */
+#define FETCH_SESSION_MEMORY_SHARE 16   /* sessions may use this fraction of memory.max.bytes, in addition to it */
+#define FETCH_SESSION_EVICT_MS 5000u    /* a session that was unused for so long may give its memory to another */
 #define FETCH_SESSION_EXPIRE_MS 300000u /* ... and after so long it is closed in any case */
 
 struct fetch_session_request {

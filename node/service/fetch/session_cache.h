@@ -26,7 +26,7 @@ struct fetch_session {
     bool by_name;
     bool stable;
     bool closed; /* it can no longer be found, and is freed when its fetch has ended and the shards have let go */
-    struct service_identity owner; 
+    struct service_identity owner;
     /* For this, all entries have been authorized and their groups looked up. */
     struct {
         uint64_t revision; /* of the metadata */
@@ -40,7 +40,7 @@ struct fetch_session {
     uint64_t turns;
     uint64_t bytes;
     uint64_t used_ms;
-    struct service_fetch *fetch; /* under way, or NULL */
+    struct service_fetch *fetch;           /* under way, or NULL */
     void (*done)(struct service_fetch *f); /* of its caller */
     struct session_entry **results;        /* the entry of each of its parts, once they are collected */
     uint32_t closing;                      /* shards that have not let go yet */

@@ -36,10 +36,10 @@ struct fetch_cursor {
 
 /* What all sets of one fetch share. Only @found_bytes changes while they run. */
 struct fetch_limits {
-    uint32_t min_bytes;   /* the wait ends when all sets together have found so much. At least 1 */
-    uint32_t max_bytes;   /* of the whole response */
-    uint32_t share_bytes; /* of one partition */
-    uint32_t disk_bytes;  /* that each set may read from disk, and ... */
+    uint32_t min_bytes;        /* the wait ends when all sets together have found so much. At least 1 */
+    uint32_t max_bytes;        /* of the whole response */
+    uint32_t share_bytes;      /* of one partition */
+    uint32_t disk_bytes;       /* that each set may read from disk, and ... */
     uint32_t disk_share_bytes; /* ... one partition, in place of @share_bytes. 0: the disk has no limits of its own */
     bool stable;               /* see struct partition_fetch */
     bool drop_aborted;
