@@ -62,7 +62,7 @@ static void connection_free(void *data)
     free(k);
 }
 
-void connection_close(struct mirror_connection *k)
+void client_conn_close(struct mirror_connection *k)
 {
     enum mirror_connection_state state = k->state;
 
@@ -78,14 +78,14 @@ void connection_close(struct mirror_connection *k)
     }
 }
 
-void connection_abandon(struct mirror_connection *k)
+void client_conn_abandon(struct mirror_connection *k)
 {
     list_remove(&k->link);
     env_timer_stop(k->env, &k->timer);
     connection_free(k);
 }
 
-void connection_fail(struct mirror_connection *k, int error, const char *format, ...)
+void client_conn_fail(struct mirror_connection *k, int error, const char *format, ...)
 {
     char why[ERRMSG_SIZE];
     va_list args;
@@ -103,12 +103,12 @@ void connection_fail(struct mirror_connection *k, int error, const char *format,
     while (!list_empty(&k->queue)) {
         client_not_sent(list_entry(k->queue.next, struct mirror_request, link), error, why);
     }
-    connection_close(k);
+    client_conn_close(k);
 }
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-int16_t connection_version(const struct mirror_connection *k, int16_t api, int16_t min, int16_t max)
+int16_t client_conn_version(const struct mirror_connection *k, int16_t api, int16_t min, int16_t max)
 {
     const struct kafka_api *ours = kafka_api_find(api);
     int newest = MIN(MIN(max, ours->version_max), k->versions[api].max);
@@ -122,7 +122,7 @@ static void on_written(struct env_write *write, int status)
     write_free(container_of(write, struct frame_write, write));
 }
 
-int connection_exchange(struct mirror_connection *k, int16_t api, int16_t version, const void *body)
+int client_conn_exchange(struct mirror_connection *k, int16_t api, int16_t version, const void *body)
 {
     const struct kafka_api *a = kafka_api_find(api);
     int16_t header_version = kafka_api_request_header(a, version);
@@ -162,12 +162,12 @@ int connection_exchange(struct mirror_connection *k, int16_t api, int16_t versio
 
 static int find_coordinator(struct mirror_connection *k, const char *group)
 {
-    int16_t version = connection_version(k, KAFKA_API_FIND_COORDINATOR, 0, FIND_COORDINATOR_ONE_KEY);
+    int16_t version = client_conn_version(k, KAFKA_API_FIND_COORDINATOR, 0, FIND_COORDINATOR_ONE_KEY);
     struct kafka_find_coordinator_request m;
 
     kafka_find_coordinator_request_init(&m);
     m.key = kafka_string(group);
-    return version < 0 ? ERR_VERSION : connection_exchange(k, KAFKA_API_FIND_COORDINATOR, version, &m);
+    return version < 0 ? ERR_VERSION : client_conn_exchange(k, KAFKA_API_FIND_COORDINATOR, version, &m);
 }
 
 static int send_request(struct mirror_connection *k, struct mirror_request *r)
@@ -176,17 +176,17 @@ static int send_request(struct mirror_connection *k, struct mirror_request *r)
         return find_coordinator(k, r->group);
     }
     r->connection = k->serial;
-    r->version = connection_version(k, r->api, r->version_min, r->version_max != 0 ? r->version_max : INT16_MAX);
+    r->version = client_conn_version(k, r->api, r->version_min, r->version_max != 0 ? r->version_max : INT16_MAX);
     if (r->version < 0) {
         return ERR_VERSION;
     }
     if (r->prepare != NULL) {
         r->prepare(r);
     }
-    return connection_exchange(k, r->api, r->version, r->body);
+    return client_conn_exchange(k, r->api, r->version, r->body);
 }
 
-void connection_serve(struct mirror_connection *k)
+void client_conn_serve(struct mirror_connection *k)
 {
     while (k->state == CONNECTION_READY && k->api == NULL && !list_empty(&k->queue)) {
         struct mirror_request *r = list_entry(k->queue.next, struct mirror_request, link);
@@ -194,7 +194,7 @@ void connection_serve(struct mirror_connection *k)
         int rv;
 
         if (k->login_again_ms != 0 && env_now_ms(k->env) >= k->login_again_ms) {
-            login_again(k);
+            client_login_again(k);
             return;
         }
         rv = send_request(k, r);
@@ -238,20 +238,20 @@ static void frame_complete(struct mirror_connection *k)
     rv = decode(k, &response);
     if (rv != 0) {
         mirror_response_free(&response);
-        connection_fail(k, rv, "the response to %s cannot be read: %s", k->api->name, err_text(rv));
+        client_conn_fail(k, rv, "the response to %s cannot be read: %s", k->api->name, err_text(rv));
         return;
     }
     k->api = NULL;
     env_timer_start(k->env, &k->timer, IDLE_MS);
     if (k->state != CONNECTION_READY) {
-        login_answered(k, response.body);
+        client_login_answered(k, response.body);
         mirror_response_free(&response);
     } else if (k->served != NULL) {
         client_answered(k->served, &response);
     } else {
         mirror_response_free(&response);
     }
-    connection_serve(k);
+    client_conn_serve(k);
 }
 
 static void prefix_complete(struct mirror_connection *k)
@@ -264,15 +264,15 @@ static void prefix_complete(struct mirror_connection *k)
     if (k->api != NULL && k->frame_size >= sizeof k->correlation_id && k->frame_size <= MIRROR_RESPONSE_MAX_BYTES) {
         k->frame = buf_new(k->client->pool, k->frame_size);
         if (k->frame == NULL) {
-            connection_fail(k, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+            client_conn_fail(k, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
         }
     } else if (k->state == CONNECTION_VERSIONS && k->prefix[0] == TLS_ALERT_BYTE) {
-        connection_fail(k, ERR_TLS, "the broker expects TLS: use security.protocol SSL or SASL_SSL");
+        client_conn_fail(k, ERR_TLS, "the broker expects TLS: use security.protocol SSL or SASL_SSL");
     } else if (k->state == CONNECTION_VERSIONS || k->api == NULL) {
-        connection_fail(k, ERR_MALFORMED, "this port does not speak Kafka's protocol");
+        client_conn_fail(k, ERR_MALFORMED, "this port does not speak Kafka's protocol");
     } else {
-        connection_fail(k, ERR_TOO_BIG, "the response to %s has %u bytes; the limit is %u", k->api->name,
-                        (unsigned)k->frame_size, MIRROR_RESPONSE_MAX_BYTES);
+        client_conn_fail(k, ERR_TOO_BIG, "the response to %s has %u bytes; the limit is %u", k->api->name,
+                         (unsigned)k->frame_size, MIRROR_RESPONSE_MAX_BYTES);
     }
 }
 
@@ -301,9 +301,9 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     struct mirror_connection *k = data;
 
     if (n == -ERR_TLS) {
-        connection_fail(k, ERR_TLS, "%s", k->stream.why);
+        client_conn_fail(k, ERR_TLS, "%s", k->stream.why);
     } else if (n <= 0) {
-        connection_fail(k, ERR_CLOSED, "the broker closed the connection%s", closed_hint(k));
+        client_conn_fail(k, ERR_CLOSED, "the broker closed the connection%s", closed_hint(k));
     } else {
         k->received += (uint32_t)n;
         if (k->frame != NULL && k->received == k->frame_size) {
@@ -326,7 +326,7 @@ static void connect_failed(struct mirror_connection *k, int error)
         why = "connection refused";
     }
     k->state = CONNECTION_BACKOFF;
-    connection_fail(k, error, "cannot connect: %s", why);
+    client_conn_fail(k, error, "cannot connect: %s", why);
 }
 
 static void on_connect(struct env *env, void *data, int status, struct env_conn *socket)
@@ -350,7 +350,7 @@ static void on_connect(struct env *env, void *data, int status, struct env_conn 
     (void)address_split(k->address, host, sizeof host, port, sizeof port);
     stream_connect_to(&k->stream, &k->streams, socket, k->client->tls,
                       k->client->settings.skip_host_check ? NULL : host, &ops, k);
-    login_begin(k);
+    client_login_begin(k);
 }
 
 static void on_timer(struct timer *timer)
@@ -365,13 +365,14 @@ static void on_timer(struct timer *timer)
             connect_failed(k, rv);
         }
     } else if (k->api != NULL) {
-        connection_fail(k, ERR_TIMEOUT, "no response to %s in time", k->api->name);
+        client_conn_fail(k, ERR_TIMEOUT, "no response to %s in time", k->api->name);
     } else {
-        connection_close(k);
+        client_conn_close(k);
     }
 }
 
-struct mirror_connection *connection_new(struct mirror_client *c, const char *address, uint32_t lane, uint64_t delay_ms)
+struct mirror_connection *client_conn_new(struct mirror_client *c, const char *address, uint32_t lane,
+                                          uint64_t delay_ms)
 {
     struct mirror_connection *k = calloc(1, sizeof *k);
 

@@ -94,22 +94,22 @@ void client_answered(struct mirror_request *r, struct mirror_response *response)
 void client_not_sent(struct mirror_request *r, int error, const char *why);       /* its connection has ended */
 
 /* client_connection.c */
-struct mirror_connection *connection_new(struct mirror_client *c, const char *address, uint32_t lane,
-                                         uint64_t delay_ms);
-void connection_serve(struct mirror_connection *k); /* sends the next request, if it can */
+struct mirror_connection *client_conn_new(struct mirror_client *c, const char *address, uint32_t lane,
+                                          uint64_t delay_ms);
+void client_conn_serve(struct mirror_connection *k); /* sends the next request, if it can */
 /* Encodes and sends @body. Errors: those of kafka_encode(), ERR_NOMEM. */
-int connection_exchange(struct mirror_connection *k, int16_t api, int16_t version, const void *body) MUST_USE;
+int client_conn_exchange(struct mirror_connection *k, int16_t api, int16_t version, const void *body) MUST_USE;
 /* The newest version of @api in [@min, @max] that both sides know; -1: there is none. */
-int16_t connection_version(const struct mirror_connection *k, int16_t api, int16_t min, int16_t max);
-void connection_fail(struct mirror_connection *k, int error, const char *format, ...)
+int16_t client_conn_version(const struct mirror_connection *k, int16_t api, int16_t min, int16_t max);
+void client_conn_fail(struct mirror_connection *k, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void connection_close(struct mirror_connection *k); /* its queue is empty */
-void connection_abandon(struct mirror_connection *k);
+void client_conn_close(struct mirror_connection *k); /* its queue is empty */
+void client_conn_abandon(struct mirror_connection *k);
 void mirror_response_free(struct mirror_response *response);
 
 /* client_login.c */
-void login_begin(struct mirror_connection *k);
-void login_again(struct mirror_connection *k);
-void login_answered(struct mirror_connection *k, const void *response);
+void client_login_begin(struct mirror_connection *k);
+void client_login_again(struct mirror_connection *k);
+void client_login_answered(struct mirror_connection *k, const void *response);
 
 #endif

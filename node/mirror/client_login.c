@@ -21,17 +21,17 @@ static const char *const mechanisms[] = {
 static void step(struct mirror_connection *k, enum mirror_connection_state state, int16_t api, int16_t version_min,
                  const void *body)
 {
-    int16_t version = connection_version(k, api, version_min, INT16_MAX);
+    int16_t version = client_conn_version(k, api, version_min, INT16_MAX);
     int rv;
 
     k->state = state;
-    rv = version < 0 ? ERR_VERSION : connection_exchange(k, api, version, body);
+    rv = version < 0 ? ERR_VERSION : client_conn_exchange(k, api, version, body);
     if (rv != 0) {
-        connection_fail(k, rv, "%s cannot be sent: %s", kafka_api_find(api)->name, err_text(rv));
+        client_conn_fail(k, rv, "%s cannot be sent: %s", kafka_api_find(api)->name, err_text(rv));
     }
 }
 
-void login_begin(struct mirror_connection *k)
+void client_login_begin(struct mirror_connection *k)
 {
     struct kafka_api_versions_request m;
 
@@ -60,12 +60,12 @@ static void identified(struct mirror_connection *k, const struct kafka_metadata_
     const char *expected = k->client->settings.cluster_id;
 
     if (expected[0] != '\0' && m->cluster_id.length <= 0) {
-        connection_fail(k, ERR_NOT_FORMED, "the broker does not know its cluster id yet");
+        client_conn_fail(k, ERR_NOT_FORMED, "the broker does not know its cluster id yet");
         return;
     }
     if (expected[0] != '\0' && !kafka_string_equal(m->cluster_id, kafka_string(expected))) {
-        connection_fail(k, ERR_CLUSTER_MISMATCH, "the broker belongs to the cluster %.*s, not to %s",
-                        (int)MIN(m->cluster_id.length, 64), m->cluster_id.data, expected);
+        client_conn_fail(k, ERR_CLUSTER_MISMATCH, "the broker belongs to the cluster %.*s, not to %s",
+                         (int)MIN(m->cluster_id.length, 64), m->cluster_id.data, expected);
         return;
     }
     client_learn_brokers(k->client, m);
@@ -76,7 +76,7 @@ static void identified(struct mirror_connection *k, const struct kafka_metadata_
 
 /* ---- SASL -------------------------------------------------------------------------------------------------------- */
 
-void login_again(struct mirror_connection *k)
+void client_login_again(struct mirror_connection *k)
 {
     struct kafka_sasl_handshake_request m = {.mechanism = kafka_string(mechanisms[k->client->settings.sasl])};
 
@@ -99,16 +99,16 @@ static void mechanism_refused(struct mirror_connection *k, const struct kafka_sa
     size_t at = 0;
 
     if (m->error_code != KAFKA_ERROR_UNSUPPORTED_SASL_MECHANISM) {
-        connection_fail(k, ERR_AUTHENTICATION, "the broker does not expect SASL on this port (%s)",
-                        kafka_error_name(m->error_code));
+        client_conn_fail(k, ERR_AUTHENTICATION, "the broker does not expect SASL on this port (%s)",
+                         kafka_error_name(m->error_code));
         return;
     }
     for (int32_t i = 0; i < m->mechanisms_count && at < sizeof offered; i++) {
         at += (size_t)snprintf(offered + at, sizeof offered - at, "%s%.*s", i > 0 ? ", " : "",
                                (int)m->mechanisms[i].length, m->mechanisms[i].data);
     }
-    connection_fail(k, ERR_AUTHENTICATION, "the broker does not offer %s; it offers: %s",
-                    mechanisms[k->client->settings.sasl], offered);
+    client_conn_fail(k, ERR_AUTHENTICATION, "the broker does not offer %s; it offers: %s",
+                     mechanisms[k->client->settings.sasl], offered);
 }
 
 static void mechanism_agreed(struct mirror_connection *k, const struct kafka_sasl_handshake_response *m)
@@ -160,8 +160,8 @@ static void authenticated(struct mirror_connection *k, const struct kafka_sasl_a
     if (m->error_code != 0) {
         struct kafka_string why =
             m->error_message.length > 0 ? m->error_message : kafka_string(kafka_error_name(m->error_code));
-        connection_fail(k, ERR_AUTHENTICATION, "the login as \"%.60s\" was refused: %.*s", c->settings.user,
-                        (int)why.length, why.data);
+        client_conn_fail(k, ERR_AUTHENTICATION, "the login as \"%.60s\" was refused: %.*s", c->settings.user,
+                         (int)why.length, why.data);
         return;
     }
     if (challenge) {
@@ -170,7 +170,7 @@ static void authenticated(struct mirror_connection *k, const struct kafka_sasl_a
         rv = scram_client_check(&k->scram, hash, in, size);
     }
     if (rv != 0) {
-        connection_fail(k, ERR_AUTHENTICATION, "the broker's SCRAM message is not valid: %s", err_text(rv));
+        client_conn_fail(k, ERR_AUTHENTICATION, "the broker's SCRAM message is not valid: %s", err_text(rv));
     } else if (challenge) {
         authenticate(k, message, strlen(message));
     } else {
@@ -183,7 +183,7 @@ static void authenticated(struct mirror_connection *k, const struct kafka_sasl_a
 static void versions_known(struct mirror_connection *k, const struct kafka_api_versions_response *m)
 {
     if (m->error_code != 0) {
-        connection_fail(k, ERR_VERSION, "ApiVersions failed: %s", kafka_error_name(m->error_code));
+        client_conn_fail(k, ERR_VERSION, "ApiVersions failed: %s", kafka_error_name(m->error_code));
         return;
     }
     for (int32_t i = 0; i < m->api_keys_count; i++) {
@@ -194,13 +194,13 @@ static void versions_known(struct mirror_connection *k, const struct kafka_api_v
         }
     }
     if (k->client->settings.sasl != MIRROR_SASL_NONE) {
-        login_again(k);
+        client_login_again(k);
     } else {
         identify(k);
     }
 }
 
-void login_answered(struct mirror_connection *k, const void *response)
+void client_login_answered(struct mirror_connection *k, const void *response)
 {
     if (k->state == CONNECTION_VERSIONS) {
         versions_known(k, response);

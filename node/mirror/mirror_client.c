@@ -115,7 +115,7 @@ static void on_timer(struct timer *timer)
         cancel(r);
         r->done(r);
     } else if (r->at->served == r) {
-        connection_fail(r->at, ERR_TIMEOUT, "no response to %s in time", r->at->api->name);
+        client_conn_fail(r->at, ERR_TIMEOUT, "no response to %s in time", r->at->api->name);
     } else {
         client_finish(r, ERR_TIMEOUT, r->at->address, "the broker did not respond in time");
     }
@@ -137,7 +137,7 @@ static void enqueue(struct mirror_request *r, const char *address)
         }
     }
     if (k == NULL) {
-        k = connection_new(c, address, r->lane, e != NULL && e->retry_ms > now_ms ? e->retry_ms - now_ms : 0);
+        k = client_conn_new(c, address, r->lane, e != NULL && e->retry_ms > now_ms ? e->retry_ms - now_ms : 0);
     }
     if (k == NULL) {
         client_finish(r, ERR_NOMEM, address, err_text(ERR_NOMEM));
@@ -146,7 +146,7 @@ static void enqueue(struct mirror_request *r, const char *address)
     leave_connection(r);
     r->at = k;
     list_push_back(&k->queue, &r->link);
-    connection_serve(k);
+    client_conn_serve(k);
 }
 
 /* An open connection, preferably an idle one; else the address whose last failure is the oldest. */
@@ -385,10 +385,10 @@ static void end_client(struct mirror_client *c, void (*end_connection)(struct mi
 
 void mirror_client_close(struct mirror_client *client)
 {
-    end_client(client, connection_close);
+    end_client(client, client_conn_close);
 }
 
 void mirror_client_abandon(struct mirror_client *client)
 {
-    end_client(client, connection_abandon);
+    end_client(client, client_conn_abandon);
 }
