@@ -394,6 +394,7 @@ static void safety(struct fleet *c)
     }
     fleet_transfers_start(c, begin);
     fleet_clocks_start(c, begin);
+    fleet_io_faults_start(c, begin);
     if (c->config.isolate_mean_ns != 0) {
         sim_world_at(c->world, begin + fleet_draw(c, 1, 2 * c->config.isolate_mean_ns), isolate_some, c);
     }

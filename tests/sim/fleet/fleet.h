@@ -23,8 +23,9 @@
  * backlog  attempts to connect are dropped, and repeated a second later
  * drift    monotonic clocks that go faster or slower
  * days     one node's wall clock jumps by days, again and again; in some runs everybody's
+ * io       I/O threads stall; streams are closed and nodes killed during moves and loans
  * copy     at the end one disk is replaced by an old copy of it */
-#define CLUSTER_FAULTS "stop,transfer,isolate,disk,read_error,wipe,loss,tear,late,late_port,backlog,drift,days,copy"
+#define CLUSTER_FAULTS "stop,transfer,isolate,disk,read_error,wipe,loss,tear,late,late_port,backlog,drift,days,io,copy"
 
 #define FLEET_SECONDS_MIN 7 /* faults begin in the first 4 s, and end after six tenths of the run */
 

@@ -199,7 +199,7 @@ static uint64_t losses(const struct fleet *c)
     SIM_SWARM_KINDS(X)
 #undef X
     return n - swarm->slow_links - swarm->narrow_links + oracle_counts(c->oracle)->isolations + world->net_torn_frames +
-           world->net_timeouts;
+           world->net_timeouts + c->io_faults;
 }
 
 void fleet_check_sends(const struct fleet *c)

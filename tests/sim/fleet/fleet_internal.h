@@ -5,6 +5,7 @@
 #include "node/fsm/coordinator/coordinator.h"
 #include "node/node.h"
 #include "tests/sim/fleet/fleet.h"
+#include "tests/sim/fleet/fleet_io.h"
 #include "tests/sim/world/tls_standin.h"
 
 struct fleet;
@@ -40,6 +41,7 @@ struct fleet_node {
     bool removed;  /* ... and it was */
     bool expelled; /* ... and it has noticed */
     struct fleet_hook hooks[SHARDS_MAX];
+    struct fleet_io io;
 };
 
 struct fleet_members {
@@ -92,6 +94,7 @@ struct fleet {
     const struct fleet_params *params;
     struct sim_rng rng;
     struct sim_rng clocks;
+    struct sim_rng io_rng;
     struct sim_world *world;
     struct oracle *oracle;
     struct sim_swarm *swarm;
@@ -103,6 +106,7 @@ struct fleet {
     unsigned n_machines;
     struct fleet_machine machines[CLUSTER_MACHINES_MAX];
     bool formed; /* a node has seen that all are members */
+    bool io_faults; /* the faults of I/O threads have begun */
     bool healed;
     bool over; /* nobody is started again */
 };

@@ -155,7 +155,12 @@ static void look(struct fleet_hook *h)
 /* Messages to peers and clients leave after this point. The turn may still die in the flush that follows. */
 static void on_submitted(struct env_hook *hook)
 {
-    look(container_of(hook, struct fleet_hook, submitted));
+    struct fleet_hook *h = container_of(hook, struct fleet_hook, submitted);
+
+    look(h);
+    if (h == &h->node->hooks[0]) {
+        fleet_io_turn(h->node);
+    }
 }
 
 static void on_last(struct env_hook *hook)
@@ -179,6 +184,7 @@ static void start(struct env *env, void *data)
     n->refused = false;
     note_lies(n);
     fill_params(n, env, peer, sizeof peer, params);
+    params->io = fleet_io_draw(n);
     rv = node_open(params, &n->node, errmsg);
     free(params);
     if (rv != 0) {

@@ -67,6 +67,12 @@
     X(program_changes) /* to the newer one, or back */                                                                 \
     X(node_starts)                                                                                                     \
     X(transfers)      /* of leadership, begun */                                                                       \
+    X(io_moves)          /* streams that moved to an I/O thread */                                                     \
+    X(io_loan_turns)     /* turns of a hub in which a loan was out */                                                  \
+    X(io_stalls)                                                                                                       \
+    X(io_stalls_noticed) /* ... so long that the node had to stop its pings */                                         \
+    X(io_closes)         /* during a move or a loan */                                                                 \
+    X(io_crashes)        /* likewise */                                                                                \
     X(node_stops)     /* in order */                                                                                   \
     X(fatals)         /* explained by a disk's error */                                                                \
     X(isolations)     /* a node was cut off from its peers, not from its clients */                                    \
