@@ -1,0 +1,279 @@
+/* Reads the source's groups. Each broker lists those that it coordinates, and is then asked for their offsets. */
+#include "node/service/mirror/job_groups.h"
+
+#include <strings.h>
+#include <xxhash.h>
+
+#include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/describe_share_group_offsets.h"
+#include "proto/kafka/messages/list_groups.h"
+#include "proto/kafka/messages/offset_fetch.h"
+
+#define GROUPS_AT_ONCE 50
+#define OFFSET_FETCH_ALL_VERSION 2    /* from this one on, it can ask for all topics */
+#define OFFSET_FETCH_STABLE_VERSION 7 /* ... it has require_stable */
+#define OFFSET_FETCH_GROUPS_VERSION 8 /* ... it takes several groups */
+#define OFFSET_FETCH_NAMES_VERSION 9  /* the last one that answers with topic names */
+
+/* The requests to one broker, one after the other. */
+struct reader {
+    struct job_request r;
+    struct job_group *groups;
+    uint32_t n_groups;
+    uint32_t at;    /* the first group of the request under way, ... */
+    uint32_t count; /* ... and how many it has */
+    struct kafka_list_groups_request list;
+    struct kafka_offset_fetch_request fetch;
+    struct kafka_offset_fetch_request_group fetched[GROUPS_AT_ONCE];
+    struct kafka_describe_share_group_offsets_request describe;
+    struct kafka_describe_share_group_offsets_request_group described;
+};
+
+/* ---- offsets ---- */
+
+struct source_offset {
+    struct kafka_string topic;
+    int32_t partition;
+    int64_t offset;
+    struct kafka_string metadata;
+    int16_t error_code;
+};
+
+static void fail_group(struct job *job, const struct job_group *g, int16_t error_code)
+{
+    if (error_code != KAFKA_ERROR_GROUP_ID_NOT_FOUND) { /* it was deleted a moment ago */
+        job_fail(job, NULL, -1, "cannot read the offsets of group \"%.200s\" at the source: %s", g->name.data,
+                 kafka_error_name(error_code));
+    }
+}
+
+/* @room: how many offsets the response has for the group. */
+static void take_offset(struct job *job, struct job_group *g, struct source_offset from, size_t room)
+{
+    const struct job_topic *t = job_find_topic(job, from.topic);
+    struct imported_offset *to;
+
+    if (t == NULL && g->other == NULL && from.offset >= 0) {
+        g->other = job_text(job, from.topic);
+    }
+    if (t == NULL || t->source != JOB_SOURCE_SAME || (uint32_t)from.partition >= t->n_partitions) {
+        return;
+    }
+    if (from.error_code == KAFKA_ERROR_UNSTABLE_OFFSET_COMMIT) {
+        g->unstable = true;
+    } else if (from.error_code != 0) {
+        fail_group(job, g, from.error_code);
+    }
+    if (from.error_code != 0 || from.offset < 0) {
+        return;
+    }
+    if (g->offsets == NULL) {
+        g->offsets = job_alloc(job, room, sizeof *g->offsets);
+    }
+    if (g->offsets == NULL) {
+        return;
+    }
+    to = &g->offsets[g->n_offsets++];
+    *to = (struct imported_offset){.topic = t->id, .partition = from.partition, .offset = from.offset};
+    if (from.metadata.length > 0) {
+        to->metadata = job_text(job, from.metadata);
+        to->metadata_size = to->metadata == NULL ? 0 : (uint32_t)from.metadata.length;
+    }
+}
+
+/* The digest does not depend on the order in which the source lists the offsets. */
+static void keep_group(struct job *job, struct job_group *g)
+{
+    uint64_t seed = XXH3_64bits_withSeed(g->name.data, (size_t)g->name.length, g->share);
+
+    if (g->n_offsets == 0 && !g->unstable) {
+        return;
+    }
+    for (uint32_t i = 0; i < g->n_offsets; i++) {
+        const struct imported_offset *o = &g->offsets[i];
+        uint64_t words[] = {XXH3_64bits(&o->topic, sizeof o->topic), (uint64_t)o->partition, (uint64_t)o->offset,
+                            XXH3_64bits(o->metadata, o->metadata_size)};
+        g->digest += XXH3_64bits_withSeed(words, sizeof words, seed);
+    }
+    g->next = job->round.groups->first;
+    job->round.groups->first = g;
+}
+
+/* The three responses have topics with partitions, in types of their own. @offset makes a struct source_offset of the topic
+ * t and the partition p. */
+#define TAKE_GROUP(job, g, answer, offset)                                                                             \
+    do {                                                                                                               \
+        size_t room = 0;                                                                                               \
+        if ((answer)->error_code != 0) {                                                                               \
+            fail_group(job, g, (answer)->error_code);                                                                  \
+            break;                                                                                                     \
+        }                                                                                                              \
+        for (int32_t i = 0; i < (answer)->topics_count; i++) {                                                         \
+            room += (size_t)(answer)->topics[i].partitions_count;                                                      \
+        }                                                                                                              \
+        for (int32_t i = 0; i < (answer)->topics_count; i++) {                                                         \
+            const __typeof__(*(answer)->topics) *t = &(answer)->topics[i];                                             \
+            for (int32_t k = 0; k < t->partitions_count; k++) {                                                        \
+                const __typeof__(*t->partitions) *p = &t->partitions[k];                                               \
+                take_offset(job, g, offset, room);                                                                     \
+            }                                                                                                          \
+        }                                                                                                              \
+        keep_group(job, g);                                                                                            \
+    } while (0)
+#define COMMITTED ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code})
+#define STARTED ((struct source_offset){t->topic_name, p->partition_index, p->start_offset, {NULL, 0}, p->error_code})
+
+static void take_committed(struct reader *reader, struct job_group *g)
+{
+    const struct kafka_offset_fetch_response *m = reader->r.request.response;
+    struct job *job = reader->r.job;
+
+    if (reader->r.request.version < OFFSET_FETCH_GROUPS_VERSION) {
+        TAKE_GROUP(job, g, m, COMMITTED);
+        return;
+    }
+    for (int32_t at = 0; at < m->groups_count; at++) {
+        if (kafka_string_equal(m->groups[at].group_id, g->name)) {
+            TAKE_GROUP(job, g, &m->groups[at], COMMITTED);
+            return;
+        }
+    }
+    fail_group(job, g, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
+}
+
+static void take_started(struct reader *reader, struct job_group *g)
+{
+    const struct kafka_describe_share_group_offsets_response *m = reader->r.request.response;
+
+    if (m->groups_count != 1) {
+        fail_group(reader->r.job, g, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
+        return;
+    }
+    TAKE_GROUP(reader->r.job, g, m->groups, STARTED);
+}
+
+static void prepare_fetch(struct mirror_request *request)
+{
+    struct reader *reader = container_of(request, struct reader, r.request);
+    const struct job_group *groups = &reader->groups[reader->at];
+
+    kafka_offset_fetch_request_init(&reader->fetch);
+    reader->fetch.require_stable = request->version >= OFFSET_FETCH_STABLE_VERSION;
+    reader->count = 1;
+    if (request->version < OFFSET_FETCH_GROUPS_VERSION) {
+        reader->fetch.group_id = groups[0].name;
+        reader->fetch.topics_count = -1;
+        return;
+    }
+    while (reader->count < GROUPS_AT_ONCE && reader->at + reader->count < reader->n_groups &&
+           !groups[reader->count].share) {
+        reader->count++;
+    }
+    for (uint32_t i = 0; i < reader->count; i++) {
+        kafka_offset_fetch_request_group_init(&reader->fetched[i]);
+        reader->fetched[i].group_id = groups[i].name;
+        reader->fetched[i].topics_count = -1;
+    }
+    reader->fetch.groups = reader->fetched;
+    reader->fetch.groups_count = (int32_t)reader->count;
+}
+
+static void offsets_answered(struct job_request *r);
+
+static void ask_next(struct reader *reader)
+{
+    struct mirror_request *request = &reader->r.request;
+    int32_t broker = request->broker;
+
+    if (reader->at == reader->n_groups) {
+        return;
+    }
+    mirror_request_release(request);
+    if (reader->groups[reader->at].share) {
+        reader->count = 1;
+        reader->described.group_id = reader->groups[reader->at].name;
+        reader->described.topics_count = -1;
+        reader->describe.groups = &reader->described;
+        reader->describe.groups_count = 1;
+        *request = (struct mirror_request){.api = KAFKA_API_DESCRIBE_SHARE_GROUP_OFFSETS, .body = &reader->describe};
+    } else {
+        *request = (struct mirror_request){.api = KAFKA_API_OFFSET_FETCH,
+                                           .version_min = OFFSET_FETCH_ALL_VERSION,
+                                           .version_max = OFFSET_FETCH_NAMES_VERSION,
+                                           .body = &reader->fetch,
+                                           .prepare = prepare_fetch};
+    }
+    request->target = MIRROR_TO_BROKER;
+    request->broker = broker;
+    reader->r.answered = offsets_answered;
+    job_send(reader->r.job, &reader->r);
+}
+
+static void offsets_answered(struct job_request *r)
+{
+    struct reader *reader = container_of(r, struct reader, r);
+    struct job_group *groups = &reader->groups[reader->at];
+
+    if (r->request.error != 0) {
+        job_fail(r->job, NULL, -1, "cannot read the offsets of group \"%.200s\" at the source: %s", groups[0].name.data,
+                 r->request.text);
+    }
+    if (r->request.error != 0 && !groups[0].share) {
+        return;
+    }
+    for (uint32_t i = 0; r->request.error == 0 && i < reader->count; i++) {
+        (groups[i].share ? take_started : take_committed)(reader, &groups[i]);
+    }
+    reader->at += reader->count;
+    ask_next(reader);
+}
+
+/* ---- groups ---- */
+
+static bool is_word(struct kafka_string text, const char *word)
+{
+    return text.length == (int32_t)strlen(word) && strncasecmp(text.data, word, strlen(word)) == 0;
+}
+
+static void groups_answered(struct job_request *r)
+{
+    const struct kafka_list_groups_response *m = r->request.response;
+    struct reader *reader = container_of(r, struct reader, r);
+    struct job *job = r->job;
+
+    if (r->request.error != 0 || m->error_code != 0) {
+        job_fail(job, NULL, -1, "cannot list the groups of the source's broker %d: %s", (int)r->request.broker,
+                 r->request.error != 0 ? r->request.text : kafka_error_name(m->error_code));
+        return;
+    }
+    reader->groups = job_alloc(job, (size_t)m->groups_count, sizeof *reader->groups);
+    for (int32_t i = 0; !job->ended && i < m->groups_count; i++) {
+        const struct kafka_list_groups_response_group *from = &m->groups[i];
+        struct kafka_string state = from->group_state;
+        reader->groups[reader->n_groups++] = (struct job_group){
+            .name = {job_text(job, from->group_id), from->group_id.length},
+            .share = is_word(from->group_type, "share") || is_word(from->protocol_type, "share"),
+            .members_known = state.length > 0,
+            .has_members = state.length > 0 && !is_word(state, "Empty") && !is_word(state, "Dead"),
+        };
+    }
+    if (!job->ended) {
+        ask_next(reader);
+    }
+}
+
+void job_read_groups(struct job *job)
+{
+    struct job_round *round = &job->round;
+
+    round->groups = job_alloc(job, 1, sizeof *round->groups);
+    for (uint32_t i = 0; !job->ended && i < round->n_brokers; i++) {
+        struct reader *reader = job_alloc(job, 1, sizeof *reader);
+        if (reader != NULL) {
+            reader->r.request = (struct mirror_request){
+                .target = MIRROR_TO_BROKER, .broker = round->brokers[i], .api = KAFKA_API_LIST_GROUPS, .body = &reader->list};
+            reader->r.answered = groups_answered;
+            job_send(job, &reader->r);
+        }
+    }
+}

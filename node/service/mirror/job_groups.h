@@ -1,0 +1,36 @@
+/* The source's groups in a round of a job: steps that read their offsets in the round's topics, and store them here. */
+#ifndef CAIRN_SERVICE_MIRROR_JOB_GROUPS_H
+#define CAIRN_SERVICE_MIRROR_JOB_GROUPS_H
+
+#include "node/service/mirror/job.h"
+#include "node/service/mirror/offset_import.h"
+
+struct job_group {
+    struct job_group *next;
+    struct kafka_string name; /* also ends with a NUL */
+    bool share;               /* @offsets are its start offsets */
+    bool has_members;
+    bool members_known; /* brokers before Kafka 2.6 do not tell */
+    bool unstable;      /* an offset is left out, because an open transaction changes it */
+    const char *other;  /* a topic outside the round in which it has offsets; NULL: none */
+    struct imported_offset *offsets;
+    uint32_t n_offsets;
+    uint64_t digest; /* of its name and offsets */
+    bool to_store;   /* job_store_groups() takes it, and clears this on success */
+    bool refused;    /* ... or sets this */
+};
+
+struct job_groups {
+    struct job_group *first; /* those that have offsets in the round's topics, or unstable ones */
+    /* of job_store_groups() */
+    struct job_group *next;
+    uint32_t attempts;
+    bool begun;
+    bool again;
+};
+
+/* After job_read_topics(). A group's members are read before its offsets. */
+job_step job_read_groups;
+job_step job_store_groups;
+
+#endif
