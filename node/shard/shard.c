@@ -561,6 +561,11 @@ uint32_t shards_count(const struct shards *set)
     return set->count;
 }
 
+struct buf_pool *shards_pool(struct shards *set)
+{
+    return set->pool;
+}
+
 struct shard *shards_at(struct shards *set, uint32_t i)
 {
     assert(i < set->count);

@@ -87,6 +87,7 @@ void shards_abandon(struct shards *set);
 uint32_t shards_count(const struct shards *set);
 struct shard *shards_at(struct shards *set, uint32_t i);
 struct shard *shards_of_group(struct shards *set, uint64_t group);
+struct buf_pool *shards_pool(struct shards *set);
 struct group_throttle *shards_throttle(struct shards *set); /* of the bulk copies of all shards */
 /* Counts up, on any thread: the age of a client's connection (txn_coordinator.h). Never 0. */
 uint64_t shards_next_age(struct shards *set);

@@ -97,6 +97,11 @@ bool buf_pool_is_short_by(struct buf_pool *pool, unsigned part)
     return buf_pool_is_short(pool) && buf_pool_bytes_out(pool) > pool->short_bytes + pool->short_bytes / part;
 }
 
+size_t buf_pool_limit(const struct buf_pool *pool)
+{
+    return pool == NULL || pool->short_bytes == 0 ? SIZE_MAX : pool->short_bytes;
+}
+
 size_t buf_pool_room(struct buf_pool *pool)
 {
     size_t out = pool == NULL || pool->short_bytes == 0 ? 0 : buf_pool_bytes_out(pool);

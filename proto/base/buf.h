@@ -34,6 +34,7 @@ void buf_pool_set_short(struct buf_pool *pool, size_t bytes);
 bool buf_pool_is_short(struct buf_pool *pool); /* false for NULL */
 /* Whether the limit is exceeded by more than one @part of it. */
 bool buf_pool_is_short_by(struct buf_pool *pool, unsigned part);
+size_t buf_pool_limit(const struct buf_pool *pool); /* of buf_pool_set_short(); SIZE_MAX: there is none */
 size_t buf_pool_room(struct buf_pool *pool); /* bytes until memory is short; SIZE_MAX: there is no limit */
 /* Free the buffers that were kept, but not needed since the last call. Returns their bytes. */
 size_t buf_pool_trim(struct buf_pool *pool);

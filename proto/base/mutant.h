@@ -196,6 +196,25 @@
     X(VOTES_BEFORE_VETTED, "a restarted node listens to one peer before the others have judged its disk")              \
     X(UNVETTED_START_COUNTS, "the start of a refused copy counts, so the real disk is refused afterwards")             \
     X(REFUSED_COPY_CATCHES_UP, "a copy that starts again and again tells its own writes as progress")                  \
+    X(COPY_GAP_UNFILLED, "a mirror proposes a batch after a gap in the source's offsets")                              \
+    X(COPY_CONTROL_KEPT, "a mirror proposes an empty or unknown control batch")                                        \
+    X(COPY_WITHOUT_BEGIN, "a mirror copies a transaction without PartitionBegin")                                      \
+    X(COPY_KEEPS_EPOCH, "a copied batch keeps the source's leader epoch")                                              \
+    X(COPY_EPOCH_NOT_RECORDED, "a mirror does not record the source's leader epoch")                                   \
+    X(COPY_CRC_UNCHECKED, "a mirror copies a batch with a wrong checksum")                                             \
+    X(COPY_RECORDS_UNCHECKED, "a mirror copies undecodable records to a topic with once.by")                           \
+    X(COPY_OVERLAP_IGNORED, "a mirror proposes a batch that overlaps the partition's end")                             \
+    X(COPY_WHEN_NEARLY_FULL, "a mirror goes on copying when the log is nearly full")                                   \
+    X(MIRROR_IGNORES_CLUSTER_ID, "a mirror copies from another cluster at the source's address")                       \
+    X(MIRROR_IGNORES_TOPIC_ID, "a mirror copies from a topic that was created again")                                  \
+    X(MIRROR_SKIPS_EPOCH_CHECK, "a mirror does not ask whether the source has truncated")                              \
+    X(MIRROR_TRUSTS_NEW_EPOCH, "a mirror copies the first batch of a new epoch without asking")                        \
+    X(MIRROR_IGNORES_OLDER_EPOCH, "a mirror goes on although the source never had the copied epoch")                   \
+    X(MIRROR_FORGETS_STOP, "a new leader goes on copying a partition that has stopped")                                \
+    X(MIRROR_SKIPS_DELETED, "a mirror skips records that the source deleted after the first copy")                     \
+    X(MIRROR_IGNORES_TOMBSTONES, "a mirror goes on after it was behind for delete.retention.ms")                       \
+    X(MIRROR_CAUGHT_UP_NOT_NOTED, "a new leader does not know when the partition was last caught up")                  \
+    X(MIRROR_IDLE_NOTES_NOTHING, "an idle mirror does not follow the source's log start")                              \
     X(FOLLOWER_ADMITS_WRITERS, "a mirrored partition admits producers before its first PartitionFollow")               \
     X(ORPHANS_OF_SOURCE_ABORTED, "the open transactions of a mirror's source are aborted as orphans")                  \
     X(SOURCE_EPOCH_TAKEN_AS_OWN, "a leader epoch of a mirror's source is looked up in the own list")                   \

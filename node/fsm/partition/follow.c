@@ -64,6 +64,8 @@ struct entry *follow_entry(const struct follow_command *command)
     follow.log_start = command->log_start;
     follow.source_epoch = command->source_epoch;
     follow.caught_up_ms = command->caught_up_ms;
+    follow.first_records_ms = command->first_records_ms;
+    follow.stop_cause = command->stop_cause;
     follow.frozen = command->frozen;
     return entry_of(&follow);
 }
@@ -152,6 +154,8 @@ int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow 
     f->frozen = c->frozen;
     f->source_epoch = c->source_epoch;
     f->caught_up_ms = c->caught_up_ms != 0 ? c->caught_up_ms : f->caught_up_ms;
+    f->first_records_ms = c->first_records_ms != 0 ? c->first_records_ms : f->first_records_ms;
+    f->stop_cause = c->stop_cause != 0 ? c->stop_cause : f->stop_cause;
     f->log_start = MAX(f->log_start, c->log_start);
     if (c->first_offset > p->high_watermark) {
         rv = start_afresh(p, c->first_offset);
@@ -192,7 +196,8 @@ int follow_apply_open(struct partition_fsm *p, const Cairn__Command__PartitionOp
     return epochs_note(&p->epochs, term, p->high_watermark);
 }
 
-/* Compaction at the source leaves gaps in a producer's sequence numbers, but its remembered batches must be consecutive.
+/* Compaction at the source leaves gaps in a producer's sequence numbers, but its remembered batches must be
+ * consecutive.
  */
 void follow_note_batch(struct partition_fsm *p, const struct record_batch_header *batch)
 {
@@ -227,7 +232,8 @@ bool follow_epoch_end(const struct partition_fsm *p, uint64_t asked, int64_t *en
 
 uint32_t follow_digest(const struct follow_state *f, uint32_t crc)
 {
-    int64_t words[] = {f->mode, f->frozen, f->source_epoch, f->caught_up_ms, f->log_start, f->copied_end, f->opened_at};
+    int64_t words[] = {f->mode,       f->frozen,    f->source_epoch, f->caught_up_ms, f->first_records_ms,
+                       f->stop_cause, f->log_start, f->copied_end,   f->opened_at};
 
     return f->mode == FOLLOW_NEVER ? crc : crc32c(crc, words, sizeof words);
 }
@@ -240,6 +246,8 @@ Cairn__Command__FollowState follow_message(const struct follow_state *f)
     m.frozen = f->frozen;
     m.source_epoch = f->source_epoch;
     m.caught_up_ms = f->caught_up_ms;
+    m.first_records_ms = f->first_records_ms;
+    m.stop_cause = f->stop_cause;
     m.log_start = f->log_start;
     m.copied_end = f->copied_end;
     m.opened_at = f->opened_at;
@@ -256,6 +264,8 @@ int follow_restore(struct partition_fsm *p, const Cairn__Command__FollowState *m
                                       .frozen = m->frozen,
                                       .source_epoch = m->source_epoch,
                                       .caught_up_ms = m->caught_up_ms,
+                                      .first_records_ms = m->first_records_ms,
+                                      .stop_cause = m->stop_cause,
                                       .log_start = m->log_start,
                                       .copied_end = m->copied_end,
                                       .opened_at = m->opened_at};

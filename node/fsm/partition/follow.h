@@ -18,8 +18,8 @@ struct partition_fsm;
 enum follow_mode {
     FOLLOW_NEVER,   /* an ordinary partition, or a mirrored one before its first PartitionFollow */
     FOLLOW_COPYING, /* it takes the source's batches, and nothing else */
-    /* It takes no more copies, and its leader aborts the open transactions. This step is replicated, because a new leader
-     * with older metadata would otherwise go on copying after the abort markers, at the wrong offsets. */
+    /* It takes no more copies, and its leader aborts the open transactions. This step is replicated, because a new
+     * leader with older metadata would otherwise go on copying after the abort markers, at the wrong offsets. */
     FOLLOW_ENDING,
     FOLLOW_OPENED /* it has followed, and now admits writers */
 };
@@ -33,12 +33,14 @@ enum follow_goal {
 
 struct follow_state {
     enum follow_mode mode;
-    bool frozen;          /* retention, compaction and the moves of its queues are off */
-    int32_t source_epoch; /* of the newest copied batch, or of the next one; -1: not known */
-    int64_t caught_up_ms; /* when it last had all of the source's records; 0: its first copy is not finished */
-    int64_t log_start;    /* the source's. Ours follows it as far as the records have arrived */
-    int64_t copied_end;   /* from FOLLOW_ENDING on: one past the last copied offset */
-    int64_t opened_at;    /* with FOLLOW_OPENED: the first offset of this cluster's writers */
+    bool frozen;              /* retention, compaction and the moves of its queues are off */
+    int32_t source_epoch;     /* of the newest copied batch, or of the next one; -1: not known */
+    int64_t caught_up_ms;     /* when it last had all of the source's records; 0: its first copy is not finished */
+    int64_t first_records_ms; /* when it last got records while it had none; 0: never */
+    uint32_t stop_cause;      /* why it must not be copied any further (node/mirror/mirror_status.h); 0: it may */
+    int64_t log_start;        /* the source's. Ours follows it as far as the records have arrived */
+    int64_t copied_end;       /* from FOLLOW_ENDING on: one past the last copied offset */
+    int64_t opened_at;        /* with FOLLOW_OPENED: the first offset of this cluster's writers */
 };
 
 /* The fields of PartitionFollow. */
@@ -48,7 +50,9 @@ struct follow_command {
     int64_t first_offset;
     int64_t log_start; /* never falls. It may lie inside the batch that comes next */
     int32_t source_epoch;
-    int64_t caught_up_ms; /* 0: no change */
+    int64_t caught_up_ms;     /* 0: no change */
+    int64_t first_records_ms; /* likewise */
+    uint32_t stop_cause;      /* likewise */
     bool frozen;
 };
 
