@@ -1,7 +1,7 @@
-/* The producer ids that a cluster issues. Kafka counts from 0, and Cairn counted from 1 before cluster version 8. If two
- * clusters issue the same id, a producer that moves from one to the other shares it with another producer, and records
- * are dropped as duplicates. So each cluster now counts from a base of its own. The base follows from the cluster id,
- * which is random, so it needs no command. */
+/* The producer ids that a cluster issues. Kafka counts from 0, and Cairn counted from 1 before cluster version 8. If
+ * two clusters issue the same id, a producer that moves from one to the other shares it with another producer, and
+ * records are dropped as duplicates. So each cluster now counts from a base of its own. The base follows from the
+ * cluster id, which is random, so it needs no command. */
 #ifndef CAIRN_FSM_PRODUCER_IDS_H
 #define CAIRN_FSM_PRODUCER_IDS_H
 

@@ -99,8 +99,11 @@ static void list_partitions(struct job *job, struct job_topic *topic)
 
     topic->partitions = &round->partitions[round->n_partitions];
     for (uint32_t i = 0; i < topic->n_partitions; i++) {
-        round->partitions[round->n_partitions++] = (struct job_partition){
-            .topic = topic, .number = (int32_t)i, .group = t->partitions[i].group, .source_leader = -1, .source_end = -1};
+        round->partitions[round->n_partitions++] = (struct job_partition){.topic = topic,
+                                                                          .number = (int32_t)i,
+                                                                          .group = t->partitions[i].group,
+                                                                          .source_leader = -1,
+                                                                          .source_end = -1};
     }
 }
 
@@ -237,7 +240,8 @@ static void connect_source(struct job *job, const struct metadata_mirror *mirror
         disconnect(job);
     }
     job->client_version = version;
-    if (job->client == NULL && service_mirror_connect(job->service, mirror->spec, NULL, NULL, &job->client, errmsg) != 0) {
+    if (job->client == NULL &&
+        service_mirror_connect(job->service, mirror->spec, NULL, NULL, &job->client, errmsg) != 0) {
         job_fail(job, NULL, -1, "cannot connect to the source: %s", errmsg);
         job_end(job);
     }

@@ -1,8 +1,9 @@
-/* A job is something that the leader of the metadata group does for a mirror again and again, in rounds. A round is a list
- * of steps. Each step sends requests, to the source or to other nodes, and the next one begins when all have ended.
+/* A job is something that the leader of the metadata group does for a mirror again and again, in rounds. A round is a
+ * list of steps. Each step sends requests, to the source or to other nodes, and the next one begins when all have
+ * ended.
  *
- * A round stores nothing that the next one needs, except to save work. So a crash or a change of leaders only starts a new
- * round, and what counts is in the metadata: the state of each topic, and the mirror's spec.
+ * A round stores nothing that the next one needs, except to save work. So a crash or a change of leaders only starts a
+ * new round, and what counts is in the metadata: the state of each topic, and the mirror's spec.
  *
  * Hub thread. */
 #ifndef CAIRN_SERVICE_MIRROR_JOB_H

@@ -1,5 +1,6 @@
-/* The job that copies the source's ACLs. It does so once for each request, and then clears spec.copy_acls. If it went on,
- * it would also copy the rule with which an operator stops the source's producers before a promotion. It only adds rules. */
+/* The job that copies the source's ACLs. It does so once for each request, and then clears spec.copy_acls. If it went
+ * on, it would also copy the rule with which an operator stops the source's producers before a promotion. It only adds
+ * rules. */
 #include <sys/param.h>
 
 #include "node/service/access/service_access.h"
@@ -31,8 +32,8 @@ struct acl_copy {
 
 /* ---- reading ---- */
 
-static void take_rule(struct acl_copy *c, const struct kafka_describe_acls_response_resource *resource, const char *name,
-                      const struct kafka_describe_acls_response_acl *from)
+static void take_rule(struct acl_copy *c, const struct kafka_describe_acls_response_resource *resource,
+                      const char *name, const struct kafka_describe_acls_response_acl *from)
 {
     struct job *job = c->job;
     const char *principal = job_text(job, from->principal);
@@ -45,7 +46,8 @@ static void take_rule(struct acl_copy *c, const struct kafka_describe_acls_respo
         return;
     }
     is_user = strncmp(principal, USER_PREFIX, strlen(USER_PREFIX)) == 0;
-    *rule = acl_make(is_user ? principal + strlen(USER_PREFIX) : "", from->operation, resource->resource_type, name, host);
+    *rule =
+        acl_make(is_user ? principal + strlen(USER_PREFIX) : "", from->operation, resource->resource_type, name, host);
     rule->prefixed = resource->pattern_type == PATTERN_PREFIXED;
     rule->deny = from->permission_type == PERMISSION_DENY;
     if (is_user && (rule->prefixed || resource->pattern_type == PATTERN_LITERAL) &&
@@ -78,7 +80,7 @@ static void described(struct job_request *r)
     for (int32_t i = 0; i < m->resources_count; i++) {
         n += (size_t)m->resources[i].acls_count;
     }
-    c->rules = job_alloc(job, n, sizeof(ProtobufCMessage *));
+    c->rules = (ProtobufCMessage **)job_alloc(job, n, sizeof(ProtobufCMessage *));
     for (int32_t i = 0; i < m->resources_count; i++) {
         const char *name = job_text(job, m->resources[i].resource_name);
         for (int32_t k = 0; k < m->resources[i].acls_count; k++) {

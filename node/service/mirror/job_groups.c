@@ -99,8 +99,8 @@ static void keep_group(struct job *job, struct job_group *g)
     job->round.groups->first = g;
 }
 
-/* The three responses have topics with partitions, in types of their own. @offset makes a struct source_offset of the topic
- * t and the partition p. */
+/* The three responses have topics with partitions, in types of their own. @offset makes a struct source_offset of the
+ * topic t and the partition p. */
 #define TAKE_GROUP(job, g, answer, offset)                                                                             \
     do {                                                                                                               \
         size_t room = 0;                                                                                               \
@@ -270,8 +270,10 @@ void job_read_groups(struct job *job)
     for (uint32_t i = 0; !job->ended && i < round->n_brokers; i++) {
         struct reader *reader = job_alloc(job, 1, sizeof *reader);
         if (reader != NULL) {
-            reader->r.request = (struct mirror_request){
-                .target = MIRROR_TO_BROKER, .broker = round->brokers[i], .api = KAFKA_API_LIST_GROUPS, .body = &reader->list};
+            reader->r.request = (struct mirror_request){.target = MIRROR_TO_BROKER,
+                                                        .broker = round->brokers[i],
+                                                        .api = KAFKA_API_LIST_GROUPS,
+                                                        .body = &reader->list};
             reader->r.answered = groups_answered;
             job_send(job, &reader->r);
         }

@@ -1,8 +1,8 @@
 /* The job that copies the source's group offsets.
  *
- * It reads the offsets, and then the source's end offsets. Whatever an application wrote before it committed lies before
- * those ends. So the offsets are stored only when the partitions here are stable up to there. Otherwise a forced promotion
- * could skip input whose output never arrived. */
+ * It reads the offsets, and then the source's end offsets. Whatever an application wrote before it committed lies
+ * before those ends. So the offsets are stored only when the partitions here are stable up to there. Otherwise a forced
+ * promotion could skip input whose output never arrived. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -67,7 +67,8 @@ static void choose_groups(struct job *job)
         c->n_stored = 0;
     }
     for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
-        bool known = c->n_stored > 0 && bsearch(&g->digest, c->stored, c->n_stored, sizeof *c->stored, by_digest) != NULL;
+        bool known =
+            c->n_stored > 0 && bsearch(&g->digest, c->stored, c->n_stored, sizeof *c->stored, by_digest) != NULL;
         g->to_store = g->n_offsets > 0 && !known;
         any = any || g->to_store;
     }
@@ -84,7 +85,8 @@ static void check_ends(struct job *job)
         const struct job_partition *p = &job->round.partitions[i];
         if (p->source_end < 0 && p->topic->source != JOB_SOURCE_GONE) {
             if (!job->round.incomplete) {
-                job_fail(job, p->topic->name, p->number, "%s-%d has no leader at the source", p->topic->name, (int)p->number);
+                job_fail(job, p->topic->name, p->number, "%s-%d has no leader at the source", p->topic->name,
+                         (int)p->number);
             }
             job_end(job);
             return;
@@ -116,8 +118,8 @@ static const struct job_partition *first_behind(const struct job *job, uint64_t 
     return NULL;
 }
 
-/* A consumer that began beyond the end of a first copy would reset its offset. The group's digest is changed, so that the
- * next round stores it again. */
+/* A consumer that began beyond the end of a first copy would reset its offset. The group's digest is changed, so that
+ * the next round stores it again. */
 static void drop_offsets_beyond_end(const struct job *job, struct job_group *g)
 {
     uint32_t kept = 0;

@@ -1,5 +1,5 @@
-/* The job that promotes the topics in MIRROR_PROMOTING when nothing can be lost. Its decision is a command of the metadata,
- * after which the partitions' leaders go on (node/shard/follow/promotion.h).
+/* The job that promotes the topics in MIRROR_PROMOTING when nothing can be lost. Its decision is a command of the
+ * metadata, after which the partitions' leaders go on (node/shard/follow/promotion.h).
  *
  * Cairn cannot fence another cluster. So it takes the source as stopped when nothing has changed there for a while. */
 #include <inttypes.h>
@@ -47,9 +47,10 @@ static void check_partition(struct job *job, const struct job_partition *p)
         job_fail(job, name, number, "%s-%d is %" PRId64 " records behind the source%s", name, number,
                  p->source_end - p->here.end, job_mirror(job)->spec->paused ? ", and the mirror is paused" : "");
     } else if (p->here.end > p->source_end) {
-        job_fail(job, name, number,
-                 "%s-%d is longer than the source said a moment ago: it is still written, or the source has lost records",
-                 name, number);
+        job_fail(
+            job, name, number,
+            "%s-%d is longer than the source said a moment ago: it is still written, or the source has lost records",
+            name, number);
     } else if (p->here.open_producer >= 0) {
         job_fail(job, name, number, "producer %" PRId64 " has a transaction open in %s-%d at the source",
                  p->here.open_producer, name, number);
@@ -60,7 +61,8 @@ static void check_topic(struct job *job, const struct job_topic *t)
 {
     if (t->source == JOB_SOURCE_GONE) {
         job_fail(job, t->name, -1,
-                 "topic \"%s\" was deleted at the source, so its copy cannot be compared: promote it with --force", t->name);
+                 "topic \"%s\" was deleted at the source, so its copy cannot be compared: promote it with --force",
+                 t->name);
         return;
     }
     if (t->n_source_partitions > t->n_partitions) {
@@ -103,13 +105,15 @@ static void warn_of_groups(struct job *job)
 
     for (const struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
         if (g->other != NULL) {
-            job_note(job, WARNING, NULL, -1, "group \"%.200s\" also reads topic \"%.200s\", which this promotion leaves out",
-                     g->name.data, g->other);
+            job_note(job, WARNING, NULL, -1,
+                     "group \"%.200s\" also reads topic \"%.200s\", which this promotion leaves out", g->name.data,
+                     g->other);
         }
         members_unknown = members_unknown || !g->members_known;
     }
     if (members_unknown) {
-        job_note(job, WARNING, NULL, -1, "the source is too old to tell whether groups have members: stop all consumers");
+        job_note(job, WARNING, NULL, -1,
+                 "the source is too old to tell whether groups have members: stop all consumers");
     }
 }
 
@@ -126,8 +130,8 @@ static void warn_of_rules(struct job *job)
         for (uint32_t k = 0; k < job->round.n_topics; k++) {
             const char *name = job->round.topics[k].name;
             if (acl_covers_name(rule, name)) {
-                job_note(job, WARNING, name, -1, "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"",
-                         rule->user, name);
+                job_note(job, WARNING, name, -1,
+                         "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"", rule->user, name);
                 break;
             }
         }
@@ -176,8 +180,8 @@ static void decided(struct cluster_proposal *proposal, int error, const struct m
     const struct metadata_mirror *mirror = error == 0 ? job_mirror(job) : NULL;
 
     if (mirror != NULL) {
-        log_event(job->service->env->logger, LOG_INFO, "mirror_promoted", "mirror=%s topics=%" PRIu32, mirror->spec->name,
-                  job->round.n_topics);
+        log_event(job->service->env->logger, LOG_INFO, "mirror_promoted", "mirror=%s topics=%" PRIu32,
+                  mirror->spec->name, job->round.n_topics);
     } else if (error != 0) {
         job_fail(job, NULL, -1, "the promotion is not committed yet: %s", err_text(error));
     }

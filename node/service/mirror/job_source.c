@@ -39,7 +39,8 @@ static void check_coordinators(struct job *job, const struct kafka_metadata_resp
 {
     for (int32_t i = 0; i < from->partitions_count; i++) {
         if (from->partitions[i].leader_id < 0) {
-            job_fail(job, NULL, -1, "some groups cannot be read: partition %d of " OFFSETS_TOPIC " has no leader at the source",
+            job_fail(job, NULL, -1,
+                     "some groups cannot be read: partition %d of " OFFSETS_TOPIC " has no leader at the source",
                      (int)from->partitions[i].partition_index);
             return;
         }

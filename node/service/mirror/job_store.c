@@ -25,7 +25,8 @@ static void stored(void *data, int error)
     } else {
         st->group->refused = true;
         job_fail(job, NULL, -1, "cannot store the offsets of group \"%.200s\": %s", st->group->name.data,
-                 error == ERR_GROUP_NOT_FOUND ? "this cluster has a group of another type with that name" : err_text(error));
+                 error == ERR_GROUP_NOT_FOUND ? "this cluster has a group of another type with that name"
+                                              : err_text(error));
     }
     job_release(job);
 }

@@ -1,5 +1,5 @@
-/* The job that watches the source for a day after a promotion. If a partition grows there, a forgotten producer is writing
- * records that nobody reads. */
+/* The job that watches the source for a day after a promotion. If a partition grows there, a forgotten producer is
+ * writing records that nobody reads. */
 #include <inttypes.h>
 
 #include "node/service/mirror/job.h"
@@ -7,7 +7,7 @@
 
 #define WATCH_MS (24LL * 3600 * 1000)
 #define PAUSE_MS 60000
-#define EARLY_MS 600000 /* so soon after a promotion the operator is still there, ... */
+#define EARLY_MS 600000     /* so soon after a promotion the operator is still there, ... */
 #define EARLY_PAUSE_MS 5000 /* ... and rounds are more frequent */
 
 static void choose_pause(struct job *job)
@@ -27,8 +27,9 @@ static void compare(struct job *job)
             job_note(job, "source_still_written", p->topic->name, p->number,
                      "the source has %" PRId64 " records in %s-%d, from offset %" PRId64 " on, that are not here: %s",
                      p->source_end - p->here.copied_end, p->topic->name, (int)p->number, p->here.copied_end,
-                     p->topic->mirroring.forced ? "the forced promotion left them behind, or a producer still writes there"
-                                                : "a producer wrote them after the promotion");
+                     p->topic->mirroring.forced
+                         ? "the forced promotion left them behind, or a producer still writes there"
+                         : "a producer wrote them after the promotion");
         }
     }
 }

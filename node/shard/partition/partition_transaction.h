@@ -8,7 +8,8 @@
 /* Propose a command. Takes over @entry, also after an error; NULL counts as ERR_NOMEM. */
 int partition_propose(struct partition *p, struct entry *entry) MUST_USE;
 
-/* Write the marker of an open transaction. Unlike struct partition_marker, it also works in a partition that follows. */
+/* Write the marker of an open transaction. Unlike struct partition_marker, it also works in a partition that follows.
+ */
 int partition_end_transaction(struct partition *p, const struct transaction *open, bool commit) MUST_USE;
 
 #endif

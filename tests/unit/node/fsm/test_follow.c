@@ -151,7 +151,8 @@ static void starting_afresh_forgets_open_transactions(void **state)
 
     follow(f, (struct follow_command){0});
     apply(f, partition_fsm_begin_entry(&(struct transaction){.producer_id = FOREIGN_PRODUCER}));
-    append(f, (struct record_batch_stamp){.producer_id = FOREIGN_PRODUCER, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL});
+    append(f,
+           (struct record_batch_stamp){.producer_id = FOREIGN_PRODUCER, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL});
     follow(f, (struct follow_command){.first_offset = 50});
     append(f, RECORD_BATCH_PLAIN);
     assert_int_equal(partition_fsm_log_start(f->partition), 50);
