@@ -8,6 +8,8 @@
 struct delete_request {
     struct native_request request;
     struct service_parts *parts;
+    const struct uuid *read_only; /* the first topic that is; only its partitions get ... */
+    char why[ERRMSG_SIZE];        /* ... this explanation */
 };
 
 static void delete_request_free(struct native_request *request)
@@ -18,7 +20,16 @@ static void delete_request_free(struct native_request *request)
     free(r);
 }
 
-static void fill_result(const struct native_request *request, struct service_part *part,
+static char *explain_read_only(struct delete_request *r, const struct uuid *topic_id)
+{
+    if (r->read_only == NULL) {
+        r->read_only = topic_id;
+        service_explain_read_only(r->request.session->service, topic_id, r->why);
+    }
+    return uuid_equal(r->read_only, topic_id) ? r->why : (char *)(uintptr_t)err_text(ERR_READ_ONLY);
+}
+
+static void fill_result(struct native_request *request, struct service_part *part,
                         Cairn__Native__DeleteRecordsResult *out)
 {
     cairn__native__delete_records_result__init(out);
@@ -29,6 +40,8 @@ static void fill_result(const struct native_request *request, struct service_par
     if (part->error == ERR_REFUSED) {
         out->error = ERR_INVALID_CONFIG;
         out->error_text = (char *)(uintptr_t)"records can be deleted only if cleanup.policy includes \"delete\"";
+    } else if (part->error == ERR_READ_ONLY) {
+        out->error_text = explain_read_only(container_of(request, struct delete_request, request), &part->topic_id);
     } else if (part->error == ERR_NOT_LEADER || part->error == ERR_UNKNOWN_TOPIC) {
         out->leader_node = part->where.leader_node;
         out->leader_address =

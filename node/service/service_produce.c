@@ -132,18 +132,6 @@ static void note_sender(struct service_produce *p, const struct service_context 
     }
 }
 
-static void name_mirror(const struct service *s, struct service_produce_part *part)
-{
-    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &part->topic_id);
-
-    if (t != NULL && t->mirroring.mirror != NULL) {
-        snprintf(part->op.text, sizeof part->op.text,
-                 "topic \"%.80s\" is read-only, because the mirror \"%.64s\" copies it: write to the source cluster, "
-                 "or run \"cairn mirror promote\"",
-                 t->name, t->mirroring.mirror->spec->name);
-    }
-}
-
 static void part_done(struct shard_op *op)
 {
     struct service_produce_part *part = container_of(op, struct service_produce_part, op.op);
@@ -152,7 +140,7 @@ static void part_done(struct shard_op *op)
         return;
     }
     if (part->op.error == ERR_READ_ONLY) {
-        name_mirror(s, part);
+        service_explain_read_only(s, &part->topic_id, part->op.text);
     }
     if (part->op.breaks_once) {
         s->hooks.once_refused(s, part);

@@ -1,5 +1,7 @@
 #include "node/service/service_view.h"
 
+#include <stdio.h>
+
 #include "node/service/service_internal.h"
 
 #define LISTED_MS 1500 /* outlasts a failover */
@@ -130,6 +132,20 @@ bool service_topic_has_leaders(const struct service *s, const struct metadata_to
         ++*next;
     }
     return *next >= t->n_partitions;
+}
+
+void service_explain_read_only(const struct service *s, const struct uuid *topic_id, char *text)
+{
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), topic_id);
+
+    if (t == NULL || t->mirroring.mirror == NULL) {
+        snprintf(text, ERRMSG_SIZE, "%s", err_text(ERR_READ_ONLY));
+        return;
+    }
+    snprintf(text, ERRMSG_SIZE,
+             "topic \"%.80s\" is read-only, because the mirror \"%.64s\" copies it: use the source cluster, or run "
+             "\"cairn mirror promote\"",
+             t->name, t->mirroring.mirror->spec->name);
 }
 
 uint32_t service_partitions_without_leader(const struct service *s)

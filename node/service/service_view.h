@@ -42,6 +42,8 @@ uint32_t service_leader_of(const struct service *s, uint64_t group, uint64_t *te
 /* Whether partitions from *@next on have a leader. If not, *@next is the first one without, where the next call
  * continues. */
 bool service_topic_has_leaders(const struct service *s, const struct metadata_topic *t, uint32_t *next);
+/* Say in @text (ERRMSG_SIZE) why a writer got ERR_READ_ONLY. */
+void service_explain_read_only(const struct service *s, const struct uuid *topic_id, char *text);
 uint32_t service_partitions_without_leader(const struct service *s);
 
 #endif
