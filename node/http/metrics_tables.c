@@ -101,6 +101,8 @@ const struct metrics_row metrics_wal_rows[] = {
     GAUGE(wal_stats, scrub_age_s, "scrub_age_seconds", "Time since the scrub ended a pass, or since the node started."),
     GAUGE(wal_stats, cache_bytes, "cache_bytes", "Bytes of recent log entries in memory."),
     COUNTER(wal_stats, cache_misses, "cache_misses_total", "Reads of log entries that were not in memory."),
+    COUNTER(wal_stats, direct_reads, "log_direct_reads_total", "Cache misses that bypassed the page cache."),
+    COUNTER(wal_stats, prefetch_hits, "read_ahead_hits_total", "Reads of log entries that read-ahead had prepared."),
 };
 ROWS(wal);
 

@@ -130,6 +130,15 @@ enum env_sync {
                       ENV_SYNC_NONE writes to the file may not be durable */
 };
 
+#define ENV_PIECES_MAX 64 /* of one env_file_read_pieces() */
+
+struct env_piece {
+    void *data;
+    size_t size;
+    uint64_t offset;
+    size_t n; /* result: less than @size only at the end of the file */
+};
+
 struct env_ops {
     /* clock: monotonic nanoseconds (never goes back), wall clock in ms since 1970 (may jump) */
     uint64_t (*now_ns)(struct env *env);
@@ -160,6 +169,7 @@ struct env_ops {
     void (*file_close)(struct env_file *file);
     int (*file_size)(struct env_file *file, uint64_t *size);
     int (*file_read)(struct env_file *file, void *data, size_t size, uint64_t offset, size_t *n);
+    int (*file_read_pieces)(struct env_file *file, struct env_piece *pieces, size_t n);
     int (*file_write)(struct env_file *file, const struct iovec *iov, size_t n_iov, uint64_t offset, enum env_sync sync);
     int (*file_sync)(struct env_file *file);
     int (*file_allocate)(struct env_file *file, uint64_t size, bool zero_fill);
@@ -334,6 +344,8 @@ MUST_USE static inline int env_listen(struct env *env, const char *address, env_
 #define env_file_size(env, file, size) ((env)->ops->file_size(file, size))
 /* *n is less than @size only at the end of the file. */
 #define env_file_read(env, file, data, size, offset, n) ((env)->ops->file_read(file, data, size, offset, n))
+/* Like one env_file_read() for each piece, but the disk works on all of them at once. */
+#define env_file_read_pieces(env, file, pieces, n) ((env)->ops->file_read_pieces(file, pieces, n))
 /* Writes everything or returns an error; the iovecs are not changed. After a failed sync, or any write error other than
  * ERR_NO_SPACE and ERR_TOO_BIG, the content of the file is unknown, and every later write and sync fails. */
 #define env_file_write(env, file, iov, n_iov, offset, sync) ((env)->ops->file_write(file, iov, n_iov, offset, sync))

@@ -379,6 +379,7 @@ static const struct env_ops env_uv_ops = {
     .file_close = env_uv_file_close,
     .file_size = env_uv_file_size,
     .file_read = env_uv_file_read,
+    .file_read_pieces = env_uv_file_read_pieces,
     .file_write = env_uv_file_write,
     .file_sync = env_uv_file_sync,
     .file_allocate = env_uv_file_allocate,

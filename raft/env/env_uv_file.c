@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "raft/env/env_uv_aio.h"
 #include "raft/env/env_uv_impl.h"
 
 #define EXACT_READ_BYTES (128u << 10)
@@ -77,13 +78,9 @@ static bool drop_direct(struct env_file *file)
     return flags >= 0 && (flags & O_DIRECT) != 0 && fcntl(file->fd, F_SETFL, flags & ~O_DIRECT) == 0;
 }
 
-int env_uv_file_read(struct env_file *file, void *data, size_t size, uint64_t offset, size_t *n)
+static int read_all(struct env_file *file, void *data, size_t size, uint64_t offset, size_t *n)
 {
     size_t done = 0;
-    /* This keeps the kernel from reading ahead. What follows a large batch mostly belongs to other partitions. */
-    if (size >= EXACT_READ_BYTES && !file->direct) {
-        (void)posix_fadvise(file->fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
-    }
     while (done < size) {
         ssize_t got = pread(file->fd, (char *)data + done, size - done, (off_t)(offset + done));
         if (got == 0) {
@@ -102,6 +99,37 @@ int env_uv_file_read(struct env_file *file, void *data, size_t size, uint64_t of
     }
     *n = done;
     return 0;
+}
+
+int env_uv_file_read(struct env_file *file, void *data, size_t size, uint64_t offset, size_t *n)
+{
+    /* This keeps the kernel from reading ahead. What follows a large batch mostly belongs to other partitions. */
+    if (size >= EXACT_READ_BYTES && !file->direct) {
+        (void)posix_fadvise(file->fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
+    }
+    return read_all(file, data, size, offset, n);
+}
+
+int env_uv_file_read_pieces(struct env_file *file, struct env_piece *pieces, size_t n)
+{
+    int rv = 0;
+    assert(n <= ENV_PIECES_MAX);
+    for (size_t i = 0; i < n; i++) {
+        pieces[i].n = 0;
+        if (!file->direct) {
+            (void)posix_fadvise(file->fd, (off_t)pieces[i].offset, (off_t)pieces[i].size, POSIX_FADV_WILLNEED);
+        }
+    }
+    if (file->direct && n > 1) {
+        env_uv_aio_read(file->fd, pieces, n);
+    }
+    /* Whatever is incomplete is read the plain way, which also tells the error or the end of the file. */
+    for (size_t i = 0; i < n && rv == 0; i++) {
+        if (pieces[i].n < pieces[i].size) {
+            rv = read_all(file, pieces[i].data, pieces[i].size, pieces[i].offset, &pieces[i].n);
+        }
+    }
+    return rv;
 }
 
 /* ---- writing ---- */

@@ -145,6 +145,7 @@ int env_uv_file_open(struct env *env, const char *path, unsigned flags, struct e
 void env_uv_file_close(struct env_file *file);
 int env_uv_file_size(struct env_file *file, uint64_t *size) MUST_USE;
 int env_uv_file_read(struct env_file *file, void *data, size_t size, uint64_t offset, size_t *n) MUST_USE;
+int env_uv_file_read_pieces(struct env_file *file, struct env_piece *pieces, size_t n) MUST_USE;
 int env_uv_file_write(struct env_file *file, const struct iovec *iov, size_t n_iov, uint64_t offset,
                       enum env_sync sync) MUST_USE;
 int env_uv_file_sync(struct env_file *file) MUST_USE;

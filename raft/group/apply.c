@@ -120,6 +120,7 @@ bool group_apply(struct group *g, uint32_t *budget)
         }
         if (g->fail_err == 0) {
             g->applied++;
+            wal_cache_applied(g->wal, g->applied, g->leading);
             g->snapshots.log_bytes += entry_log_bytes(entry->length);
             g->applied_bytes += entry_log_bytes(entry->length);
             g->host->applied_bytes += entry_log_bytes(entry->length);

@@ -419,6 +419,7 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
     list_init(&wal->streamed);
     list_init(&wal->queue);
     list_init(&wal->unfounded);
+    list_init(&wal->prefetches);
     list_init(&wal->job_list);
     list_init(&wal->flush.done);
     list_init(&wal->completing);
@@ -496,11 +497,7 @@ static void group_free_all(struct wal *wal)
     struct wal_group *next;
     struct list *node;
 
-    while (wal->fifo_count > 0) {
-        wal_group_unref(wal->fifo[wal->fifo_begin].group);
-        wal->fifo_begin = (wal->fifo_begin + 1) & (wal->fifo_capacity - 1);
-        wal->fifo_count--;
-    }
+    wal_cache_free(wal);
     while ((node = list_pop_front(&wal->streamed)) != NULL) {
         wal_group_unref(list_entry(node, struct wal_group, link));
     }
@@ -527,6 +524,7 @@ static void own_free_all(struct wal *wal)
 void wal_free(struct wal *wal)
 {
     wal_check_free(wal);
+    wal_prefetch_free_all(wal);
     own_free_all(wal);
     group_free_all(wal);
     wal_paging_close(wal);
@@ -539,7 +537,6 @@ void wal_free(struct wal *wal)
         wal_file_free(wal, wal->next);
     }
     free(wal->slots);
-    free(wal->fifo);
     wal_direct_close(wal);
     free(wal->flush.staging);
     free(wal->flush.groups);

@@ -18,10 +18,10 @@ struct wal;
 struct wal_group; /* one replica's part of the log: hard state, CREATED record, the positions of its entries */
 
 struct wal_tuning {
-    bool direct;            /* flushes bypass the page cache */
+    bool direct;            /* flushes bypass the page cache, and so do reads of a lone consumer */
     uint64_t sort_after_ms; /* scattered files of this age are sorted when the log is quiet; 0: never */
     uint64_t scrub_ms;      /* the scrub reads everything once in this time; 0: never */
-    bool small_pages;       /* for tests: even the index of a tiny log goes to disk */
+    bool small_pages;       /* for tests: even the index of a tiny log goes to disk, and its runs count as long */
 };
 
 struct wal_params {
@@ -219,6 +219,8 @@ struct wal_read {
     uint64_t first;
     uint32_t n_max; /* <= WAL_READ_ENTRIES_MAX */
     uint32_t bytes_max;
+    bool consumer;   /* the entries are probably needed only once, unless the group has several consumers */
+    bool read_ahead; /* a read of the same size will probably continue where this one ends */
     /* results: */
     struct entry **entries; /* @n references; the caller releases them and frees the array with free() */
     uint32_t n;
@@ -236,8 +238,12 @@ struct entry *wal_cached(const struct wal_group *g, uint64_t index);
 /* All entries from this one on are cached. Above the last one: none is. */
 uint64_t wal_cached_first(const struct wal_group *g);
 
-/* Memory is short: drop the oldest durable entries from the cache until it holds at most @max_bytes. This is needed
- * because a small entry can keep a large receive buffer alive, which the cache's own limit does not count. */
+/* The owner has applied the entries up to @index. Nobody asks a follower for those again, so they leave a full cache
+ * first. */
+void wal_cache_applied(struct wal_group *g, uint64_t index, bool leading);
+
+/* Memory is short: drop what was read ahead, and durable entries from the cache until it holds at most @max_bytes. This is
+ * needed because a small entry can keep a large receive buffer alive, which the cache's own limit does not count. */
 void wal_cache_shrink(struct wal *wal, uint64_t max_bytes);
 
 /* ---- counters ------------------------------------------------------------------------------------------------- */
@@ -264,6 +270,8 @@ struct wal_stats {
     uint64_t scrub_interval_s;
     uint64_t cache_bytes;
     uint64_t cache_misses;    /* reads that a worker had to do */
+    uint64_t prefetch_hits;   /* reads that got entries which were read ahead */
+    uint64_t direct_reads;    /* those of @cache_misses that bypassed the page cache */
     uint64_t disk_reads;      /* calls that read entries from files, ... */
     uint64_t disk_read_bytes; /* ... and their bytes */
     uint64_t pages_read;      /* of the index */

@@ -72,6 +72,9 @@ static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, ui
 /* Drop the entries above @last. */
 void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last)
 {
+    if (last < g->index.last) {
+        wal_prefetch_forget(wal, g);
+    }
     entries_die(wal, g, last + 1, UINT64_MAX);
     wal_index_truncate(&g->index, last);
 }
@@ -89,6 +92,8 @@ void wal_group_drop_below(struct wal *wal, struct wal_group *g, uint64_t first)
 /* Drop all entries; the next index is @next. */
 void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next)
 {
+    wal_prefetch_forget(wal, g); /* also those below the first index */
+    g->consumed_end = 0;
     wal_group_drop_above(wal, g, g->index.first - 1);
     wal_index_reset(&g->index, next);
     free(g->recent.ring);
@@ -97,26 +102,70 @@ void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next)
 
 /* ---- the cache of recent entries --------------------------------------------------------------------------------- */
 
-void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *entry)
+static struct wal_fifo_item *fifo_at(const struct wal_fifo *fifo, size_t i)
 {
-    if (wal->fifo_count == wal->fifo_capacity) {
-        size_t capacity = wal->fifo_capacity == 0 ? 1024 : wal->fifo_capacity * 2;
-        struct wal_fifo_item *fifo = malloc(capacity * sizeof(fifo[0]));
-        if (fifo == NULL) {
+    return &fifo->items[(fifo->begin + i) & (fifo->capacity - 1)];
+}
+
+static void fifo_push(struct wal *wal, struct wal_fifo *fifo, struct wal_fifo_item item)
+{
+    if (fifo->count == fifo->capacity) {
+        size_t capacity = fifo->capacity == 0 ? 1024 : fifo->capacity * 2;
+        struct wal_fifo_item *items = malloc(capacity * sizeof(items[0]));
+        if (items == NULL) {
             wal_fatal_nomem(wal);
         }
-        for (size_t i = 0; i < wal->fifo_count; i++) {
-            fifo[i] = wal->fifo[(wal->fifo_begin + i) & (wal->fifo_capacity - 1)];
+        for (size_t i = 0; i < fifo->count; i++) {
+            items[i] = *fifo_at(fifo, i);
         }
-        free(wal->fifo);
-        wal->fifo = fifo;
-        wal->fifo_capacity = capacity;
-        wal->fifo_begin = 0;
+        free(fifo->items);
+        fifo->items = items;
+        fifo->capacity = capacity;
+        fifo->begin = 0;
     }
-    wal->fifo[(wal->fifo_begin + wal->fifo_count) & (wal->fifo_capacity - 1)] = (struct wal_fifo_item){g, entry->index};
-    wal->fifo_count++;
+    *fifo_at(fifo, fifo->count++) = item;
+    fifo->cost += item.cost;
+    wal_group_ref(item.group);
+}
+
+static void fifo_pop(struct wal_fifo *fifo)
+{
+    const struct wal_fifo_item *oldest = fifo_at(fifo, 0);
+
+    fifo->cost -= oldest->cost;
+    wal_group_unref(oldest->group);
+    fifo->begin = (fifo->begin + 1) & (fifo->capacity - 1);
+    fifo->count--;
+}
+
+static void fifo_free(struct wal_fifo *fifo)
+{
+    while (fifo->count > 0) {
+        fifo_pop(fifo);
+    }
+    free(fifo->items);
+}
+
+void wal_cache_free(struct wal *wal)
+{
+    fifo_free(&wal->followed);
+    fifo_free(&wal->served);
+}
+
+void wal_cache_applied(struct wal_group *g, uint64_t index, bool leading)
+{
+    g->applied = index;
+    g->follows = !leading;
+}
+
+void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *entry)
+{
+    if (g->follows && g->read_until_ms != 0 && env_now_ms(wal->env) >= g->read_until_ms) {
+        g->read_until_ms = 0;
+    }
+    fifo_push(wal, g->follows && g->read_until_ms == 0 ? &wal->followed : &wal->served,
+              (struct wal_fifo_item){g, entry->index, cache_cost(entry)});
     wal->stats.cache_bytes += cache_cost(entry);
-    wal_group_ref(g);
 }
 
 /* True if the entry is only in memory, or in a flush that is not durable yet. */
@@ -126,28 +175,46 @@ static bool item_pending(const struct wal *wal, const struct wal_item *item)
            (item->file >= WAL_AT_QUEUE || item->position >= wal->slots[item->file]->synced_end);
 }
 
-/* Drop the oldest entries until the cache is within its limit. Replaced and trimmed entries have left it already. */
+/* The oldest item whose entry is still cached, if that entry is durable; else NULL. Replaced and trimmed entries have
+ * left the cache already. */
+static const struct wal_fifo_item *evictable(struct wal *wal, struct wal_fifo *fifo)
+{
+    while (fifo->count > 0) {
+        const struct wal_fifo_item *oldest = fifo_at(fifo, 0);
+        const struct wal_group *g = oldest->group;
+        if (oldest->index >= g->recent.first && oldest->index <= g->index.last) {
+            return item_pending(wal, wal_index_at(&g->index, oldest->index)) ? NULL : oldest;
+        }
+        fifo_pop(fifo);
+    }
+    return NULL;
+}
+
+/* The entry that should leave a cache of @max_bytes next. NULL: none can. */
+static const struct wal_fifo_item *next_victim(struct wal *wal, uint64_t max_bytes)
+{
+    const struct wal_fifo_item *followed = evictable(wal, &wal->followed);
+    const struct wal_fifo_item *served = evictable(wal, &wal->served);
+
+    if (followed == NULL || served == NULL) {
+        return followed != NULL ? followed : served;
+    }
+    bool applied = followed->index <= followed->group->applied;
+    uint64_t percent = applied ? WAL_CACHE_FOLLOWERS_PERCENT : WAL_CACHE_UNAPPLIED_PERCENT;
+    return wal->followed.cost > max_bytes / 100 * percent ? followed : served;
+}
+
+/* A group's cached entries have no holes. So a victim takes the earlier ones with it, which may be in the other queue. */
 static void evict(struct wal *wal, uint64_t max_bytes)
 {
-    while (wal->fifo_count > 0) {
-        struct wal_fifo_item *oldest = &wal->fifo[wal->fifo_begin];
-        struct wal_group *g = oldest->group;
-        bool front = oldest->index == g->recent.first && oldest->index <= g->index.last;
+    const struct wal_fifo_item *victim;
 
-        if (front && (wal->stats.cache_bytes <= max_bytes ||
-                      item_pending(wal, wal_index_at(&g->index, oldest->index)))) {
-            return;
-        }
-        if (!front && wal->stats.cache_bytes <= max_bytes && wal->fifo_count < wal->fifo_capacity) {
-            return;
-        }
-        if (front) {
-            recent_release(wal, g, oldest->index);
+    while ((victim = next_victim(wal, max_bytes)) != NULL && wal->stats.cache_bytes > max_bytes) {
+        struct wal_group *g = victim->group;
+        while (g->recent.first <= victim->index) {
+            recent_release(wal, g, g->recent.first);
             g->recent.first++;
         }
-        wal->fifo_begin = (wal->fifo_begin + 1) & (wal->fifo_capacity - 1);
-        wal->fifo_count--;
-        wal_group_unref(g);
     }
 }
 
@@ -158,6 +225,7 @@ void wal_cache_evict(struct wal *wal)
 
 void wal_cache_shrink(struct wal *wal, uint64_t max_bytes)
 {
+    wal_prefetch_expire(wal, 0);
     evict(wal, max_bytes < wal->params.cache_max_bytes ? max_bytes : wal->params.cache_max_bytes);
 }
 

@@ -45,6 +45,11 @@ struct wal_group {
     uint32_t range_slot;     /* ... and where */
     uint64_t toc_file;       /* the same for the owner in the file's table of contents */
     uint32_t toc_owner;
+    bool follows;            /* wal_cache_applied() */
+    uint64_t applied;
+    uint64_t read_until_ms;  /* until then it counts as having readers */
+    uint64_t consumed_end;   /* consumers have read no entry from this index on from the files */
+    uint64_t shared_bytes;   /* so many more bytes of such entries go through the page cache, for other consumers */
 };
 
 /* Make room for one more item in an array with @n items. False: out of memory. */
@@ -212,10 +217,20 @@ struct wal_direct {
     size_t capacity;
 };
 
-/* An entry in the cache's eviction queue. */
+/* An entry in one of the cache's eviction queues. It may have left the cache already. */
 struct wal_fifo_item {
     struct wal_group *group;
     uint64_t index;
+    uint64_t cost;
+};
+
+/* A ring with a power of two of places. */
+struct wal_fifo {
+    struct wal_fifo_item *items;
+    size_t begin;
+    size_t count;
+    size_t capacity;
+    uint64_t cost; /* of its items */
 };
 
 /* Goes through the live entries of the cleaner's files. It begins zeroed. */
@@ -272,10 +287,12 @@ struct wal {
     uint64_t switched_ns;
     uint64_t file_took_ns; /* how long it took to fill the file before the current one */
 
-    struct wal_fifo_item *fifo;
-    size_t fifo_begin;
-    size_t fifo_count;
-    size_t fifo_capacity;
+    struct wal_fifo followed; /* entries of followers without readers */
+    struct wal_fifo served;   /* all others */
+
+    struct list prefetches;
+    uint32_t n_prefetches;
+    uint64_t prefetch_bytes;
 
     struct {
         bool active;
@@ -341,6 +358,7 @@ void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next);   
 void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *entry); /* @entry is already in g->recent */
 void wal_cache_forget(struct wal *wal, struct wal_group *g);
 void wal_cache_evict(struct wal *wal);
+void wal_cache_free(struct wal *wal); /* the eviction queues */
 
 /* wal_direct.c */
 bool wal_direct_open(struct wal *wal); /* for wal->flush. False: it has to go through the page cache */
@@ -447,6 +465,8 @@ struct wal_read_job {
     struct wal_item *items;
     struct wal_file **files; /* of each item; pinned */
     struct entry **entries;  /* results; set to NULL the entries that you take */
+    bool consumer;           /* as in wal_read */
+    bool direct;             /* long runs may bypass the page cache; afterwards: they did */
     int status;
     void (*done)(struct wal_read_job *job); /* on the loop */
     void *data;
@@ -455,7 +475,25 @@ struct wal_read_job {
 int wal_read_job_new(struct wal *wal, const struct wal_group *g, uint64_t first, uint32_t n,
                      struct wal_read_job **out) MUST_USE;
 void wal_read_job_start(struct wal_read_job *job);
+/* The same on behalf of @read, which missed the cache. It decides whether to use the page cache. */
+void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const struct wal_read *read);
+/* How many entries from @first on one job can read within these limits, and their payload. It stops at cached entries,
+ * and at those whose page of the index is not in memory. */
+uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_max, uint32_t bytes_max, uint64_t *bytes);
 void wal_read_answer_unfounded(struct wal *wal);
+
+/* wal_prefetch.c */
+enum wal_prefetched {
+    WAL_PREFETCH_MISS, /* the entries were not read ahead */
+    WAL_PREFETCH_WAIT, /* a worker is reading them: wal_read.done runs later */
+    WAL_PREFETCH_HIT   /* the results are filled in */
+};
+enum wal_prefetched wal_prefetch_take(struct wal *wal, struct wal_group *g, struct wal_read *read);
+/* Read ahead from @first on, if @read wants it and there is memory. */
+void wal_prefetch_start(struct wal *wal, struct wal_group *g, uint64_t first, const struct wal_read *read);
+void wal_prefetch_forget(struct wal *wal, const struct wal_group *g); /* its entries are being replaced */
+void wal_prefetch_expire(struct wal *wal, uint64_t age_ms);           /* drop what has waited for this long */
+void wal_prefetch_free_all(struct wal *wal);                          /* when no job runs any more */
 
 /* wal_recover.c */
 /* Errors: those of wal_open(); ERR_BUSY nothing was written, try again without @use_index. */

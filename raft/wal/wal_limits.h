@@ -50,6 +50,13 @@
 #define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */
 #define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */
+#define WAL_READ_RUN_MAX (1u << 20)           /* bytes of such a pread, unless a single entry is larger */
+#define WAL_READ_LONG_RUN_BYTES (12u << 10)   /* runs of this average size are worth a request to the disk each */
+#define WAL_SHARED_READ_FACTOR 4u             /* for each byte that is read again, so many first reads use the page cache, ... */
+#define WAL_SHARED_READ_MAX (256u << 20)      /* ... up to so many bytes */
+#define WAL_PREFETCHES_MAX 128u               /* reads ahead that are running or waiting for their consumer, ... */
+#define WAL_PREFETCH_BYTES_MAX (32u << 20)    /* ... and their bytes */
+#define WAL_PREFETCH_KEEP_MS 10000u           /* then nobody is expected to come for them */
 #define WAL_READ_CHUNK (4u << 20)             /* bytes per pread during recovery */
 #define WAL_CHUNK_ITEMS 128u                  /* index items per allocation */
 #define WAL_PAGE_CHUNKS 8u                    /* chunks that go to disk and come back together */
@@ -63,5 +70,8 @@
 #define WAL_SAVE_SHARE 200u                   /* ... and so many times its own size */
 #define WAL_WINDOW_BYTES (32u << 20)          /* room for the part of a file that recovery looks at: a whole flush */
 #define WAL_CACHE_ENTRY_OVERHEAD 160u         /* bytes counted for a cached entry in addition to its payload */
+#define WAL_CACHE_FOLLOWERS_PERCENT 12u       /* of a full cache, kept for followers, which may become leaders; ... */
+#define WAL_CACHE_UNAPPLIED_PERCENT 75u       /* ... while their oldest entry is not applied yet */
+#define WAL_CACHE_READER_MS 10000u            /* for so long after a read, a follower's entries are cached like a leader's */
 
 #endif

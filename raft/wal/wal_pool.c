@@ -317,6 +317,7 @@ void wal_tick_fire(struct timer *timer)
     }
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
     wal->appended_bytes = 0;
+    wal_prefetch_expire(wal, WAL_PREFETCH_KEEP_MS);
     sample_start(wal);
     (void)wal_witness_write(wal);
     wal_prepare_next(wal);

@@ -1,8 +1,9 @@
-/* Reads entries from the files on a worker thread. Neighbouring entries are read with one pread into one buffer, and
- * the entries then point into that buffer. */
+/* Reads entries from the files on a worker thread. Neighbouring entries form a run, which is read in one piece. All
+ * entries of a job point into one buffer. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "raft/wal/wal_internal.h"
 
@@ -28,7 +29,7 @@ static struct run next_run(const struct wal_read_job *job, uint32_t begin)
     while (run.end < job->n) {
         const struct wal_item *item = &job->items[run.end];
         if (item->file != job->items[begin].file || item->position < run.to ||
-            item->position - run.to > WAL_READ_GAP_MAX) {
+            item->position - run.to > WAL_READ_GAP_MAX || item_end(item) - run.from > WAL_READ_RUN_MAX) {
             break;
         }
         run.to = item_end(item);
@@ -64,53 +65,159 @@ static int take_entry(struct wal_read_job *job, uint32_t i, struct buf *buf, con
     return 0;
 }
 
-static int read_run(struct wal_read_job *job, const struct run *run, struct buf *buf, uint8_t *to)
+static uint64_t block_start(uint64_t position)
 {
-    struct env *env = job->job.wal->env;
-    size_t size = (size_t)(run->to - run->from);
-    size_t n;
-    int rv;
+    return position / ENV_DIRECT_ALIGN * ENV_DIRECT_ALIGN;
+}
 
-    rv = env_file_read(env, job->files[run->begin]->file, to, size, run->from, &n);
-    if (rv != 0) {
-        return rv;
-    }
-    if (n < size) {
-        return ERR_CORRUPT;
-    }
-    for (uint32_t i = run->begin; i < run->end; i++) {
-        rv = take_entry(job, i, buf, to + (job->items[i].position - run->from));
-        if (rv != 0) {
-            return rv;
+/* How the entries of a job lie in the files. */
+struct layout {
+    uint32_t runs;
+    size_t longest;     /* run */
+    size_t entry_bytes; /* of the records that are wanted */
+    size_t run_bytes;   /* ... with the gaps inside runs */
+    size_t block_bytes; /* ... and with each run extended to whole blocks */
+};
+
+static struct layout layout_of(const struct wal_read_job *job)
+{
+    struct layout layout = {0};
+
+    for (uint32_t i = 0; i < job->n; layout.runs++) {
+        struct run run = next_run(job, i);
+        size_t size = (size_t)wal_round_up(run.to - run.from, WAL_RECORD_ALIGN);
+        layout.longest = size > layout.longest ? size : layout.longest;
+        layout.run_bytes += size;
+        layout.block_bytes += (size_t)(wal_round_up(run.to, ENV_DIRECT_ALIGN) - block_start(run.from));
+        for (; i < run.end; i++) {
+            layout.entry_bytes += (size_t)wal_entry_size(job->items[i].length);
         }
     }
-    return 0;
+    return layout;
+}
+
+/* Read a run to @at. With @scratch it is read there, and only its entries are copied to @at. Moves @at on. */
+static int read_short_run(struct wal_read_job *job, const struct run *run, struct buf *buf, uint8_t **at,
+                          const struct buf *scratch)
+{
+    uint8_t *to = scratch != NULL ? scratch->data : *at;
+    size_t size = (size_t)(run->to - run->from);
+    size_t n = 0;
+    int rv = env_file_read(job->job.wal->env, job->files[run->begin]->file, to, size, run->from, &n);
+
+    if (rv == 0 && n < size) {
+        rv = ERR_CORRUPT;
+    }
+    for (uint32_t i = run->begin; i < run->end && rv == 0; i++) {
+        const struct wal_item *item = &job->items[i];
+        const uint8_t *record = to + (item->position - run->from);
+        if (scratch != NULL) {
+            record = memcpy(*at, record, WAL_ENTRY_OVERHEAD + item->length);
+            *at += wal_entry_size(item->length);
+        }
+        rv = take_entry(job, i, buf, record);
+    }
+    if (scratch == NULL) {
+        *at += wal_round_up(size, WAL_RECORD_ALIGN);
+    }
+    return rv;
+}
+
+/* One run after the other through the page cache, where the readers of other groups find what lies in between. If that
+ * is most of the bytes, the entries must not keep it in memory. */
+static int read_short_runs(struct wal_read_job *job, const struct layout *layout)
+{
+    struct buf_pool *pool = job->job.wal->params.pool;
+    bool sparse = layout->run_bytes / 2 > layout->entry_bytes;
+    struct buf *buf = buf_new(pool, sparse ? layout->entry_bytes : layout->run_bytes);
+    struct buf *scratch = sparse ? buf_new(pool, layout->longest) : NULL;
+    uint8_t *at = buf == NULL ? NULL : buf->data;
+    int rv = buf == NULL || (sparse && scratch == NULL) ? ERR_NOMEM : 0;
+
+    for (uint32_t i = 0; i < job->n && rv == 0;) {
+        struct run run = next_run(job, i);
+        rv = read_short_run(job, &run, buf, &at, scratch);
+        i = run.end;
+    }
+    buf_release(scratch);
+    buf_release(buf);
+    return rv;
+}
+
+/* Without a second handle, for example when descriptors are short, the page cache does the job too. */
+static int read_pieces(struct wal_read_job *job, const struct wal_file *file, struct env_piece *pieces, size_t n)
+{
+    struct wal *wal = job->job.wal;
+    struct env_file *direct;
+    char path[ENV_PATH_MAX];
+
+    wal_path(wal, "wal", file->sequence, path);
+    if (!job->direct || env_file_open(wal->env, path, ENV_OPEN_READ | ENV_OPEN_DIRECT, &direct) != 0) {
+        return env_file_read_pieces(wal->env, file->file, pieces, n);
+    }
+    int rv = env_file_read_pieces(wal->env, direct, pieces, n);
+    env_file_close(wal->env, direct);
+    return rv;
+}
+
+/* Read runs of one file together, from item *next on, to the aligned address @at. Moves both on. */
+static int read_file_runs(struct wal_read_job *job, uint32_t *next, struct buf *buf, uint8_t **at)
+{
+    const struct wal_file *file = job->files[*next];
+    struct env_piece pieces[ENV_PIECES_MAX];
+    struct run runs[ENV_PIECES_MAX];
+    size_t n = 0;
+
+    do {
+        runs[n] = next_run(job, *next);
+        uint64_t from = block_start(runs[n].from);
+        pieces[n] = (struct env_piece){
+            .data = *at, .size = (size_t)(wal_round_up(runs[n].to, ENV_DIRECT_ALIGN) - from), .offset = from};
+        *at += pieces[n].size;
+        *next = runs[n++].end;
+    } while (n < ENV_PIECES_MAX && *next < job->n && job->files[*next] == file);
+    int rv = read_pieces(job, file, pieces, n);
+    for (size_t k = 0; k < n && rv == 0; k++) {
+        if (pieces[k].offset + pieces[k].n < runs[k].to) {
+            return ERR_CORRUPT;
+        }
+        for (uint32_t i = runs[k].begin; i < runs[k].end && rv == 0; i++) {
+            rv = take_entry(job, i, buf, (uint8_t *)pieces[k].data + (job->items[i].position - pieces[k].offset));
+        }
+    }
+    return rv;
+}
+
+/* The disk gets many requests at once, and reads nothing but these. */
+static int read_long_runs(struct wal_read_job *job, const struct layout *layout)
+{
+    struct buf *buf = buf_new(job->job.wal->params.pool, layout->block_bytes + ENV_DIRECT_ALIGN);
+    int rv = 0;
+
+    if (buf == NULL) {
+        return ERR_NOMEM;
+    }
+    uint8_t *at = buf->data + (wal_round_up((uintptr_t)buf->data, ENV_DIRECT_ALIGN) - (uintptr_t)buf->data);
+    for (uint32_t i = 0; i < job->n && rv == 0;) {
+        rv = read_file_runs(job, &i, buf, &at);
+    }
+    buf_release(buf);
+    return rv;
 }
 
 static void read_run_all(struct env_work *work)
 {
     struct wal_read_job *job = container_of(container_of(work, struct wal_job, work), struct wal_read_job, job);
-    struct buf *buf;
-    size_t size = 0;
-    size_t at = 0;
+    struct layout layout = layout_of(job);
+    bool long_runs = layout.entry_bytes >= (size_t)layout.runs * WAL_READ_LONG_RUN_BYTES &&
+                     layout.block_bytes / 2 <= layout.entry_bytes;
 
-    for (uint32_t i = 0; i < job->n;) {
-        struct run run = next_run(job, i);
-        size += (size_t)wal_round_up(run.to - run.from, WAL_RECORD_ALIGN);
-        i = run.end;
+    if (job->consumer && (long_runs || job->job.wal->params.tuning.small_pages)) {
+        job->status = read_long_runs(job, &layout);
+    } else {
+        job->direct = false;
+        job->status = read_short_runs(job, &layout);
     }
-    buf = buf_new(job->job.wal->params.pool, size);
-    if (buf == NULL) {
-        job->status = ERR_NOMEM;
-        return;
-    }
-    for (uint32_t i = 0; i < job->n && job->status == 0;) {
-        struct run run = next_run(job, i);
-        job->status = read_run(job, &run, buf, buf->data + at);
-        at += (size_t)wal_round_up(run.to - run.from, WAL_RECORD_ALIGN);
-        i = run.end;
-    }
-    buf_release(buf);
 }
 
 static void read_complete(struct wal_job *base)
@@ -126,6 +233,7 @@ static void read_complete(struct wal_job *base)
         base->wal->stats.disk_read_bytes += run.to - run.from;
         i = run.end;
     }
+    base->wal->stats.direct_reads += job->direct;
     job->done(job);
 }
 
@@ -175,6 +283,33 @@ int wal_read_job_new(struct wal *wal, const struct wal_group *g, uint64_t first,
 void wal_read_job_start(struct wal_read_job *job)
 {
     wal_job_start(job->job.wal, &job->job, read_run_all, read_complete, read_destroy);
+}
+
+/* Filling the page cache and copying from it doubles the CPU time of a read, and is wasted on a lone consumer. Entries
+ * that are read a second time show that there are several. Then the first of them fills the page cache for the others. */
+static bool has_other_consumers(struct wal_group *g, const struct wal_read_job *job)
+{
+    uint64_t bytes = 0;
+    uint64_t again = 0;
+
+    for (uint32_t i = 0; i < job->n; i++) {
+        bytes += job->items[i].length;
+        again += job->first + i < g->consumed_end ? job->items[i].length : 0;
+    }
+    g->consumed_end = MAX(g->consumed_end, job->first + job->n);
+    uint64_t shared = MIN(g->shared_bytes + again * WAL_SHARED_READ_FACTOR, WAL_SHARED_READ_MAX);
+    g->shared_bytes = shared - MIN(shared, bytes);
+    return shared > 0;
+}
+
+void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const struct wal_read *read)
+{
+    struct wal *wal = job->job.wal;
+
+    job->consumer = read->consumer;
+    job->direct = read->consumer && !has_other_consumers(g, job) && wal->params.tuning.direct;
+    wal->stats.cache_misses++;
+    wal_read_job_start(job);
 }
 
 /* ---- wal_read ---------------------------------------------------------------------------------------------------- */
@@ -269,12 +404,27 @@ static bool read_page_first(struct wal *wal, struct wal_group *g, struct wal_rea
     return wal_page_load(g, read->first, page_loaded, impl) == 0 ? false : answer_later(wal, read, ERR_NOMEM);
 }
 
+uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_max, uint32_t bytes_max, uint64_t *bytes)
+{
+    uint32_t n = 0;
+
+    *bytes = 0;
+    while (n < n_max && first + n <= g->index.last && first + n < g->recent.first) {
+        const struct wal_item *item = wal_index_at(&g->index, first + n);
+        if (item->file == WAL_AT_PAGE || (n > 0 && *bytes + item->length > bytes_max)) {
+            break;
+        }
+        *bytes += item->length;
+        n++;
+    }
+    return n;
+}
+
 bool wal_read(struct wal *wal, struct wal_read *read)
 {
     struct wal_group *g = wal_group_find(wal, read->group);
     struct wal_read_job *job;
-    uint64_t bytes = 0;
-    uint32_t n = 0;
+    uint64_t bytes;
 
     assert(read->n_max > 0 && read->n_max <= WAL_READ_ENTRIES_MAX);
     read->entries = NULL;
@@ -282,18 +432,17 @@ bool wal_read(struct wal *wal, struct wal_read *read)
     if (g == NULL || wal_index_at(&g->index, read->first) == NULL) {
         return answer_later(wal, read, ERR_NOT_FOUND);
     }
+    if (g->follows) {
+        g->read_until_ms = env_now_ms(wal->env) + WAL_CACHE_READER_MS;
+    }
     if (wal_recent_at(&g->recent, g->index.last, read->first) != NULL) {
         return read_cached(g, read) ? true : answer_later(wal, read, ERR_NOMEM);
     }
-    /* Read from the files up to the first entry that is in memory. */
-    while (n < read->n_max && read->first + n <= g->index.last && read->first + n < g->recent.first) {
-        const struct wal_item *item = wal_index_at(&g->index, read->first + n);
-        bytes += item->length;
-        if (item->file == WAL_AT_PAGE || (n > 0 && bytes > read->bytes_max)) {
-            break;
-        }
-        n++;
+    enum wal_prefetched prefetched = read->consumer ? wal_prefetch_take(wal, g, read) : WAL_PREFETCH_MISS;
+    if (prefetched != WAL_PREFETCH_MISS) {
+        return prefetched == WAL_PREFETCH_HIT;
     }
+    uint32_t n = wal_read_extent(g, read->first, read->n_max, read->bytes_max, &bytes);
     if (n == 0) {
         return read_page_first(wal, g, read);
     }
@@ -302,7 +451,7 @@ bool wal_read(struct wal *wal, struct wal_read *read)
     }
     job->data = read;
     job->done = read_answered;
-    wal->stats.cache_misses++;
-    wal_read_job_start(job);
+    wal_read_job_start_for(job, g, read);
+    wal_prefetch_start(wal, g, read->first + n, read);
     return false;
 }

@@ -399,7 +399,9 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
     max_bytes = max_bytes < room ? max_bytes : (uint32_t)room;
     fetch->room_bytes = max_bytes > fetch->bytes ? max_bytes - fetch->bytes : 0;
     fetch->room_bytes = on_disk ? replay_piece(p, fetch->room_bytes) : fetch->room_bytes;
-    fetch->read = (struct wal_read){.done = fetch_read_later};
+    fetch->read = (struct wal_read){.done = fetch_read_later, .consumer = true};
+    /* Only for a reader that needs no search, and whose many partitions do not take turns at the disk. */
+    fetch->read.read_ahead = on_disk && fetch->seek.bytes == 0 && fetch->disk_max_bytes == 0 && !replay_is_limited(p);
     fetch->read_ns = env_now_ns(shard->env);
     partition_seek_aim(&fetch->seek, fetch->room_bytes, &fetch->read);
     /* A read returns at least one batch, however little was requested. */

@@ -33,6 +33,11 @@ static uint64_t allowed_bytes_per_s(struct shard *shard)
     return busy && shard->set->replay_bytes_per_s != 0 ? shard->set->replay_bytes_per_s + written : 0;
 }
 
+bool replay_is_limited(struct partition *p)
+{
+    return allowed_bytes_per_s(p->replica.shard) != 0;
+}
+
 uint32_t replay_piece(struct partition *p, uint32_t bytes)
 {
     struct shard *shard = p->replica.shard;

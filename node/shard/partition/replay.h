@@ -6,6 +6,7 @@
 #ifndef CAIRN_SHARD_REPLAY_H
 #define CAIRN_SHARD_REPLAY_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* How fast a counter grows. It begins zeroed. */
@@ -25,6 +26,8 @@ struct replay {
 
 struct partition;
 
+/* Whether producers keep the shard so busy that the rate is limited now. */
+bool replay_is_limited(struct partition *p);
 /* How much of @bytes a fetch may read from disk at once. */
 uint32_t replay_piece(struct partition *p, uint32_t bytes);
 /* It has read @bytes in @took_us. Returns how long its answer should wait. */

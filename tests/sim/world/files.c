@@ -160,6 +160,16 @@ int sim_file_read(struct env_file *file, void *data, size_t size, uint64_t offse
     return 0;
 }
 
+int sim_file_read_pieces(struct env_file *file, struct env_piece *pieces, size_t n)
+{
+    int rv = 0;
+
+    for (size_t i = 0; i < n && rv == 0; i++) {
+        rv = sim_file_read(file, pieces[i].data, pieces[i].size, pieces[i].offset, &pieces[i].n);
+    }
+    return rv;
+}
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 /* A write in which the program dies: its first part is written, and nothing is synced. */

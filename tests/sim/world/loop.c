@@ -532,6 +532,7 @@ const struct env_ops sim_ops = {
     .file_close = sim_file_close,
     .file_size = sim_file_size,
     .file_read = sim_file_read,
+    .file_read_pieces = sim_file_read_pieces,
     .file_write = sim_file_write,
     .file_sync = sim_file_sync,
     .file_allocate = sim_file_allocate,

@@ -298,6 +298,34 @@ static void direct_files_read_and_write_aligned(void **state)
     free(block);
 }
 
+static void pieces_are_read_together_and_end_with_the_file(void **state)
+{
+    struct fixture *f = *state;
+    enum { BLOCK = ENV_DIRECT_ALIGN, N = ENV_PIECES_MAX, SIZE = (N - 2) * BLOCK + 100 };
+    uint8_t *bytes = aligned_alloc(BLOCK, N * BLOCK);
+    struct env_piece pieces[N];
+    struct iovec iov = {bytes, SIZE};
+    assert_non_null(bytes);
+    for (unsigned flags = 0; flags <= ENV_OPEN_DIRECT; flags += ENV_OPEN_DIRECT) {
+        for (int i = 0; i < N; i++) {
+            memset(bytes + i * BLOCK, i + 1, BLOCK);
+            pieces[i] = (struct env_piece){bytes + (N - 1 - i) * BLOCK, BLOCK, (uint64_t)i * BLOCK, SIZE_MAX};
+        }
+        struct env_file *file = open_new(f, ENV_OPEN_TRUNCATE);
+        assert_int_equal(env_file_write(f->env, file, &iov, 1, 0, ENV_SYNC_NONE), 0);
+        env_file_close(f->env, file);
+        file = open_new(f, flags);
+        assert_int_equal(env_file_read_pieces(f->env, file, pieces, N), 0);
+        for (int i = 0; i < N - 1; i++) {
+            assert_int_equal(pieces[i].n, i < N - 2 ? BLOCK : 100);
+            assert_int_equal(((uint8_t *)pieces[i].data)[pieces[i].n - 1], i + 1);
+        }
+        assert_int_equal(pieces[N - 1].n, 0);
+        env_file_close(f->env, file);
+    }
+    free(bytes);
+}
+
 static void allocate_grows_and_keeps_content(void **state)
 {
     struct fixture *f = *state;
@@ -472,6 +500,7 @@ int main(void)
         T(a_failed_sync_is_never_retried),
         T(synced_write_and_sync_succeed),
         T(direct_files_read_and_write_aligned),
+        T(pieces_are_read_together_and_end_with_the_file),
         T(allocate_grows_and_keeps_content),
         T(rename_replaces_and_unlink_removes),
         T(directories_are_made_listed_and_removed),

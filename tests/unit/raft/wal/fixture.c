@@ -405,6 +405,8 @@ int fx_read(struct fx *fx, uint64_t group, uint64_t first, uint32_t n_max, uint3
     r->fx = fx;
     r->read = (struct wal_read){
         .group = group, .first = first, .n_max = n_max, .bytes_max = bytes_max, .done = read_done};
+    r->read.consumer = fx->consumer;
+    r->read.read_ahead = fx->read_ahead;
     assert_true(fx_call(fx, read_call, r));
     assert_true(sim_world_run_until_true(fx->world, read_is_done, r, WAIT_MAX));
     assert_true(r->done);
@@ -419,6 +421,7 @@ int fx_read(struct fx *fx, uint64_t group, uint64_t first, uint32_t n_max, uint3
         struct entry *entry = r->read.entries[i];
         bytes += entry->length;
         assert_true(fx_entry_right(entry, group, first + i, entry->term));
+        assert_int_equal(entry->term, wal_group_term(wal_group_find(fx->wal, group), first + i));
         entry_release(entry);
     }
     assert_true(*n <= 1 || bytes <= bytes_max);

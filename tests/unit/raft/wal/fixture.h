@@ -29,6 +29,8 @@ struct fx {
     enum sim_end ended;
     bool closed;
     uint64_t completed; /* writes so far */
+    bool consumer;      /* for fx_read(), as in struct wal_read */
+    bool read_ahead;
 };
 
 /* A write with its entries and its result. The fixture frees it with fx_write_free(). */

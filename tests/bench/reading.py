@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""Measures what it costs three nodes to serve old records: CPU time per GB, and the rate of one consumer.
+
+    reading.py build/release/node/cairnd OTHER/cairnd --batch-size 16384 --partitions 6
+
+The topic is written once. The programs then take turns on the same data: each reads it from the disk ("cold"), and
+again from the page cache ("warm"). List the oldest program last, because it writes the data.
+"""
+
+import argparse
+import collections
+import contextlib
+import glob
+import json
+import os
+import statistics
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.append(os.path.join(HERE, "..", "integration"))
+
+from cluster import Cluster, check  # noqa: E402
+
+COLUMNS = ("CPU s/GB", "of it, main thread", "bytes from disk per byte", "MB/s")
+
+
+def cairn(args, cluster, line):
+    command = [args.cairn, *line.split(), "--bootstrap", cluster.bootstrap(), "--timeout", "120s", "--json"]
+    return json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
+
+
+def first_number(path):
+    with open(path) as f:
+        return int(f.read().split()[0])
+
+
+def counters(cluster):
+    """Of all nodes: nanoseconds on a CPU, those of the main threads, and bytes read from the disk."""
+    total = main = disk = 0
+    for node in cluster.running():
+        pid = node.process.pid
+        total += sum(map(first_number, glob.glob(f"/proc/{pid}/task/*/schedstat")))
+        main += first_number(f"/proc/{pid}/task/{pid}/schedstat")
+        with open(f"/proc/{pid}/io") as f:
+            disk += int(dict(line.split() for line in f)["read_bytes:"])
+    return total, main, disk
+
+
+def drop_page_cache(cluster):
+    for path in glob.glob(cluster.dir + "/*/shard-*/*.log"):
+        with contextlib.suppress(FileNotFoundError), open(path) as f:
+            os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def restart(cluster, cairnd):
+    for node in cluster.running():
+        node.kill()
+    cluster.cairnd = os.path.abspath(cairnd)
+    cluster.start()
+    cluster.wait_formed()
+    cluster.wait_leaders("old")
+
+
+def consume(args, cluster):
+    """Reads the whole topic, and returns a value for each of COLUMNS."""
+    before = counters(cluster)
+    result = cairn(args, cluster, f"bench consume --topic old --seconds 600s {args.consume}")
+    check(result["records"] == args.mib * 1024, f"the consumer got {result['records']} records")
+    return [(now - then) / result["bytes"] for now, then in zip(counters(cluster), before, strict=True)] + [
+        result["mb_per_second"]
+    ]
+
+
+def measure(args, cluster):
+    rows = collections.defaultdict(list)
+    for number in range(args.rounds):
+        for cairnd in args.cairnd[:: -1 if number % 2 else 1]:
+            restart(cluster, cairnd)
+            drop_page_cache(cluster)
+            rows["cold", cairnd].append(consume(args, cluster))
+            rows["warm", cairnd].append(consume(args, cluster))
+    return rows
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("cairnd", nargs="+", help="the programs to compare")
+    parser.add_argument("--cairn", default=os.path.join(HERE, "..", "..", "build", "release", "client", "cairn"))
+    parser.add_argument("--mib", type=int, default=1024, help="the size of the topic")
+    parser.add_argument("--batch-size", type=int, default=16384)
+    parser.add_argument("--partitions", type=int, default=6)
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--consume", default="", help="more arguments for cairn bench consume")
+    args = parser.parse_args()
+    config = {"log.file.bytes": "64M", "log.max.bytes": f"{2 * args.mib + 1024}M", "log.scrub.interval.ms": "0"}
+    with Cluster(os.path.abspath(args.cairnd[-1]), config=config) as cluster:
+        cluster.start()
+        cluster.wait_formed()
+        cluster.create_topic("old", args.partitions)
+        cairn(args, cluster, f"bench produce --topic old --batch-size {args.batch_size} --records {args.mib * 1024}")
+        rows = measure(args, cluster)
+    print("| | program | " + " | ".join(COLUMNS) + " |\n" + "|---" * (2 + len(COLUMNS)) + "|")
+    for (cache, cairnd), rounds in sorted(rows.items()):
+        medians = (f"{statistics.median(values):.2f}" for values in zip(*rounds, strict=True))
+        print(f"| {cache} | {cairnd} | " + " | ".join(medians) + " |")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,226 @@
+/* Reads of old entries: read-ahead, the choice of the page cache, and which entries the cache keeps. */
+#include <stdlib.h>
+
+#include "raft/wal/wal_limits.h"
+#include "tests/unit/raft/wal/fixture.h"
+
+#define BATCH 16000
+#define READ_ENTRIES 4
+#define OLD_ENTRIES 64
+
+/* Group 1 has OLD_ENTRIES batches that are not cached, between those of group 2. */
+static int setup(void **state)
+{
+    struct fx *fx = malloc(sizeof *fx);
+
+    assert_non_null(fx);
+    fx_init(fx, 5);
+    fx->params.cache_max_bytes = 256U << 10;
+    fx->params.tuning.direct = true;
+    fx_open(fx);
+    fx_create(fx, 1, 11, true);
+    fx_create(fx, 2, 12, true);
+    for (uint64_t i = 0; i < OLD_ENTRIES / 2; i++) {
+        fx_append(fx, 1, 1 + 2 * i, 2, 1, BATCH);
+        fx_append(fx, 2, 1 + 3 * i, 3, 1, BATCH);
+    }
+    fx_reopen(fx);
+    fx->consumer = true;
+    *state = fx;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    fx_free(*state);
+    free(*state);
+    return 0;
+}
+
+static void consume(struct fx *fx, uint64_t first)
+{
+    uint32_t n;
+
+    assert_int_equal(fx_read(fx, 1, first, WAL_READ_ENTRIES_MAX, READ_ENTRIES * BATCH, &n), 0);
+    assert_int_equal(n, READ_ENTRIES);
+}
+
+static void a_consumer_in_order_gets_what_was_read_ahead(void **state)
+{
+    struct fx *fx = *state;
+
+    fx->read_ahead = true;
+    for (uint64_t first = 1; first <= OLD_ENTRIES; first += READ_ENTRIES) {
+        consume(fx, first);
+        if (first % 3 == 0) {
+            fx_settle(fx); /* otherwise it may arrive while the worker still reads */
+        }
+    }
+    assert_int_equal(fx_stats(fx).prefetch_hits, OLD_ENTRIES / READ_ENTRIES - 1);
+    assert_int_equal(fx_stats(fx).cache_misses, OLD_ENTRIES / READ_ENTRIES);
+    assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
+}
+
+static void a_smaller_read_leaves_the_rest_for_the_next(void **state)
+{
+    struct fx *fx = *state;
+    uint32_t n;
+
+    fx->read_ahead = true;
+    consume(fx, 1);
+    assert_int_equal(fx_read(fx, 1, 5, 1, 1U << 20, &n), 0);
+    assert_int_equal(fx_read(fx, 1, 6, WAL_READ_ENTRIES_MAX, 1, &n), 0);
+    assert_int_equal(fx_read(fx, 1, 7, WAL_READ_ENTRIES_MAX, 1U << 20, &n), 0);
+    assert_int_equal(n, 2);
+    assert_int_equal(fx_stats(fx).prefetch_hits, 3);
+}
+
+static void replaced_entries_are_not_served_from_read_ahead(void **state)
+{
+    struct fx *fx = *state;
+
+    fx->read_ahead = true;
+    consume(fx, 1);
+    fx_settle(fx);
+    fx_append(fx, 1, 5, READ_ENTRIES, 2, BATCH);
+    fx_append(fx, 2, fx_info(fx, 2).last_index + 1, 20, 1, BATCH);
+    assert_null(wal_cached(wal_group_find(fx->wal, 1), 5));
+    consume(fx, 5);
+    assert_int_equal(fx_stats(fx).prefetch_hits, 0);
+}
+
+static void shrink_call(struct fx *fx, void *arg)
+{
+    wal_cache_shrink(fx->wal, 0);
+}
+
+static void unused_read_ahead_gives_its_memory_back(void **state)
+{
+    struct fx *fx = *state;
+
+    fx->read_ahead = true;
+    consume(fx, 1);
+    fx_settle(fx);
+    assert_true(buf_pool_bytes_out(fx->pool) > 0);
+    sim_world_run_for(fx->world, WAL_PREFETCH_KEEP_MS * SIM_MS);
+    assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
+
+    consume(fx, 1);
+    fx_settle(fx);
+    assert_true(fx_call(fx, shrink_call, NULL));
+    assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
+
+    consume(fx, 1);
+    fx_delete(fx, 1);
+    fx_settle(fx);
+    assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
+}
+
+static void only_a_lone_consumer_bypasses_the_page_cache(void **state)
+{
+    struct fx *fx = *state;
+
+    consume(fx, 1);
+    consume(fx, 5);
+    assert_int_equal(fx_stats(fx).direct_reads, 2);
+    consume(fx, 1); /* a second consumer */
+    consume(fx, 9); /* the first one now reads for both */
+    assert_int_equal(fx_stats(fx).direct_reads, 2);
+    for (uint64_t first = 13; first <= OLD_ENTRIES; first += READ_ENTRIES) {
+        consume(fx, first);
+    }
+    assert_true(fx_stats(fx).direct_reads > 2);
+
+    fx->params.tuning.direct = false;
+    fx_reopen(fx);
+    consume(fx, 1);
+    assert_int_equal(fx_stats(fx).direct_reads, 0);
+}
+
+static void read_done(struct wal_read *read, int status)
+{
+    assert_int_equal(status, 0);
+}
+
+static void read_call(struct fx *fx, void *read)
+{
+    assert_false(wal_read(fx->wal, read));
+}
+
+static void small_entries_do_not_keep_the_gaps_between_them_in_memory(void **state)
+{
+    struct fx *fx = *state;
+    struct wal_read read = {.group = 3, .first = 1, .n_max = 40, .bytes_max = 1U << 20, .done = read_done};
+
+    fx_create(fx, 3, 13, true);
+    for (uint64_t i = 1; i <= read.n_max; i++) {
+        fx_append(fx, 3, i, 1, 1, 101);
+        fx_append(fx, 2, fx_info(fx, 2).last_index + 1, 1, 1, BATCH);
+    }
+    fx_reopen(fx);
+    assert_true(fx_call(fx, read_call, &read));
+    fx_settle(fx);
+    assert_int_equal(read.n, read.n_max);
+    assert_in_range(buf_pool_bytes_out(fx->pool), 1, BATCH * 2);
+    for (uint32_t i = 0; i < read.n; i++) {
+        assert_true(fx_entry_right(read.entries[i], 3, 1 + i, 1));
+        entry_release(read.entries[i]);
+    }
+    free((void *)read.entries);
+}
+
+/* Append to the leader 1 and twice as much to the follower 2. Returns how many of the leader's entries are cached. */
+static uint64_t cached_of_leader(struct fx *fx, bool follower_applies)
+{
+    struct wal_group *leader = wal_group_find(fx->wal, 1);
+    struct wal_group *follower = wal_group_find(fx->wal, 2);
+
+    wal_cache_applied(follower, 0, false);
+    for (int i = 0; i < 24; i++) {
+        fx_append(fx, 1, fx_info(fx, 1).last_index + 1, 1, 1, BATCH);
+        fx_append(fx, 2, fx_info(fx, 2).last_index + 1, 2, 1, BATCH);
+        wal_cache_applied(leader, fx_info(fx, 1).last_index, true);
+        wal_cache_applied(follower, follower_applies ? fx_info(fx, 2).last_index : 0, false);
+    }
+    assert_true(fx_stats(fx).cache_bytes <= fx->params.cache_max_bytes);
+    assert_non_null(wal_cached(follower, fx_info(fx, 2).last_index));
+    return fx_info(fx, 1).last_index + 1 - wal_cached_first(leader);
+}
+
+static void applied_entries_of_followers_leave_the_cache_first(void **state)
+{
+    struct fx *fx = *state;
+
+    assert_in_range(cached_of_leader(fx, true), 14, 16); /* of 16 that fit */
+    assert_in_range(cached_of_leader(fx, false), 3, 6);
+    assert_in_range(cached_of_leader(fx, true), 14, 16);
+}
+
+static void a_follower_with_readers_keeps_its_share_of_the_cache(void **state)
+{
+    struct fx *fx = *state;
+    uint32_t n;
+
+    wal_cache_applied(wal_group_find(fx->wal, 2), 0, false);
+    assert_int_equal(fx_read(fx, 2, 1, 1, 1, &n), 0);
+    assert_in_range(cached_of_leader(fx, true), 5, 6);
+    sim_world_run_for(fx->world, WAL_CACHE_READER_MS * SIM_MS);
+    assert_in_range(cached_of_leader(fx, true), 14, 16);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_consumer_in_order_gets_what_was_read_ahead),
+        TEST(a_smaller_read_leaves_the_rest_for_the_next),
+        TEST(replaced_entries_are_not_served_from_read_ahead),
+        TEST(unused_read_ahead_gives_its_memory_back),
+        TEST(only_a_lone_consumer_bypasses_the_page_cache),
+        TEST(small_entries_do_not_keep_the_gaps_between_them_in_memory),
+        TEST(applied_entries_of_followers_leave_the_cache_first),
+        TEST(a_follower_with_readers_keeps_its_share_of_the_cache),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
