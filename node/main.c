@@ -28,6 +28,7 @@
 #include "raft/core/core.h"
 #include "raft/env/env_download.h"
 #include "raft/env/env_uv.h"
+#include "raft/env/s3/s3.h"
 
 #ifndef CAIRN_VERSION
 #define CAIRN_VERSION "unknown"
@@ -399,6 +400,7 @@ static int run(struct program *p)
         status = complain(p->errmsg, EXIT_FAILURE);
         goto out;
     }
+    env_add_s3(p->env);
     env_uv_end_connections_on_crash();
     timer_init(&p->stuck, on_stuck);
     status = run_node(p);
@@ -449,6 +451,7 @@ static int act(struct program *p, const struct config_input *input)
 int main(int argc, char **argv, char **envp)
 {
     struct config_input input = {.argc = argc, .argv = argv, .envp = envp, .file_default = CONFIG_FILE_DEFAULT};
+    env_s3_init();
     if (argc > 1 && strcmp(argv[1], "fsck") == 0) {
         return fsck_main(argc - 2, argv + 2);
     }

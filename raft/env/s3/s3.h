@@ -1,0 +1,13 @@
+/* The driver for s3:// buckets. Only programs that use it link libcurl and Expat. */
+#ifndef CAIRN_ENV_S3_H
+#define CAIRN_ENV_S3_H
+
+#include "raft/env/env_bucket.h"
+
+/* Lets @env, and the loops that it creates later, open s3:// URLs as well as file:// ones. */
+void env_add_s3(struct env *env);
+
+/* Call it first in main(). The driver's threads are not joined, so OpenSSL must not be torn down at exit. */
+void env_s3_init(void);
+
+#endif

@@ -1,0 +1,224 @@
+#include "raft/env/s3/s3_http.h"
+
+#include <ctype.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CANCEL_CHECK_MS 100
+#define CONNECT_TIMEOUT_S 10L
+#define SILENCE_S 30L /* a transfer that moves nothing for this long has failed */
+#define BUFFER_BYTES (256L << 10)
+
+struct s3_connection *s3_connection_new(void)
+{
+    struct s3_connection *c = calloc(1, sizeof *c);
+
+    if (c == NULL) {
+        return NULL;
+    }
+    c->multi = curl_multi_init();
+    c->easy = curl_easy_init();
+    if (c->multi == NULL || c->easy == NULL) {
+        s3_connection_free(c);
+        return NULL;
+    }
+    return c;
+}
+
+void s3_connection_free(void *connection)
+{
+    struct s3_connection *c = connection;
+
+    curl_easy_cleanup(c->easy);
+    curl_multi_cleanup(c->multi);
+    free(c);
+}
+
+void s3_exchange_header(struct s3_exchange *x, const char *name, const char *value)
+{
+    struct curl_slist *longer = NULL;
+    char *line;
+
+    if (asprintf(&line, "%s:%s", name, value) >= 0) {
+        longer = curl_slist_append(x->headers, line);
+        free(line);
+    }
+    if (longer == NULL) {
+        x->incomplete = true;
+    } else {
+        x->headers = longer;
+    }
+}
+
+static size_t on_send(char *out, size_t size, size_t count, void *arg)
+{
+    struct s3_exchange *x = arg;
+    size_t n = size * count < x->body_size - x->sent ? size * count : x->body_size - x->sent;
+
+    memcpy(out, x->body + x->sent, n);
+    x->sent += n;
+    return n;
+}
+
+/* libcurl sends the body again if the server has closed an idle connection. */
+static int on_seek(void *arg, curl_off_t offset, int origin)
+{
+    struct s3_exchange *x = arg;
+
+    if (origin != SEEK_SET || offset < 0 || (size_t)offset > x->body_size) {
+        return CURL_SEEKFUNC_FAIL;
+    }
+    x->sent = (size_t)offset;
+    return CURL_SEEKFUNC_OK;
+}
+
+static size_t on_receive(const char *data, size_t size, size_t count, void *arg)
+{
+    struct s3_exchange *x = arg;
+    size_t n = size * count;
+
+    curl_easy_getinfo(x->connection->easy, CURLINFO_RESPONSE_CODE, &x->status);
+    if (x->object != NULL && x->status / 100 == 2) {
+        x->received += n;
+        if (x->received > x->object_size) {
+            return 0;
+        }
+        memcpy(x->object + x->received - n, data, n);
+        return n;
+    }
+    char *text = x->text_size + n < S3_TEXT_MAX_BYTES ? realloc(x->text, x->text_size + n + 1) : NULL;
+    if (text == NULL) {
+        return 0;
+    }
+    memcpy(text + x->text_size, data, n);
+    x->text = text;
+    x->text_size += n;
+    text[x->text_size] = '\0';
+    return n;
+}
+
+static void configure(struct s3_connection *c, struct s3_exchange *x, char *error)
+{
+    CURL *easy = c->easy;
+
+    curl_easy_setopt(easy, CURLOPT_URL, x->url);
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, x->method);
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, x->headers);
+    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(easy, CURLOPT_USERAGENT, "cairnd");
+    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT, CONNECT_TIMEOUT_S);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, SILENCE_S);
+    curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES);
+    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, error);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_receive);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, x);
+    if (x->body != NULL) {
+        curl_easy_setopt(easy, CURLOPT_UPLOAD, 1L);
+        curl_easy_setopt(easy, CURLOPT_UPLOAD_BUFFERSIZE, BUFFER_BYTES);
+        curl_easy_setopt(easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t)x->body_size);
+        curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_send);
+        curl_easy_setopt(easy, CURLOPT_READDATA, x);
+        curl_easy_setopt(easy, CURLOPT_SEEKFUNCTION, on_seek);
+        curl_easy_setopt(easy, CURLOPT_SEEKDATA, x);
+    }
+    if (x->direct) {
+        curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    }
+    if (c->ca_file != NULL) {
+        curl_easy_setopt(easy, CURLOPT_CAINFO, c->ca_file);
+        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    }
+}
+
+/* Like curl_easy_perform(), but it can be cancelled. */
+static CURLcode perform(struct s3_connection *c)
+{
+    CURLcode result = CURLE_ABORTED_BY_CALLBACK;
+    int n;
+
+    if (curl_multi_add_handle(c->multi, c->easy) != CURLM_OK) {
+        return CURLE_OUT_OF_MEMORY;
+    }
+    while (!atomic_load(c->closed) && !atomic_load(&c->call->abandoned) &&
+           curl_multi_perform(c->multi, &n) == CURLM_OK) {
+        const CURLMsg *message = curl_multi_info_read(c->multi, &n);
+
+        if (message != NULL) {
+            result = message->data.result;
+            break;
+        }
+        curl_multi_poll(c->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
+    }
+    curl_multi_remove_handle(c->multi, c->easy);
+    return result;
+}
+
+bool s3_exchange_run(struct s3_connection *c, struct s3_exchange *x)
+{
+    char error[CURL_ERROR_SIZE] = "";
+    CURLcode result = CURLE_OUT_OF_MEMORY;
+
+    x->connection = c;
+    x->text = calloc(1, 1);
+    if (x->text != NULL && !x->incomplete) {
+        curl_easy_reset(c->easy);
+        configure(c, x, error);
+        result = perform(c);
+        curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &x->status);
+        curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, NULL);
+    }
+    if (result == CURLE_OK || x->received > x->object_size) {
+        return true;
+    }
+    bool untrusted = result == CURLE_PEER_FAILED_VERIFICATION || result == CURLE_SSL_CACERT_BADFILE;
+    env_bucket_call_fail(c->call, result == CURLE_OPERATION_TIMEDOUT ? ERR_TIMEOUT : ERR_IO, !untrusted, "%s%s",
+                         error[0] != '\0' ? error : curl_easy_strerror(result),
+                         untrusted ? "; for a private CA, set ca_bundle in the credentials file" : "");
+    return false;
+}
+
+const char *s3_response_header(struct s3_connection *c, const char *name)
+{
+    struct curl_header *header;
+
+    return curl_easy_header(c->easy, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value : "";
+}
+
+void s3_exchange_free(struct s3_exchange *x)
+{
+    curl_slist_free_all(x->headers);
+    if (x->text != NULL) {
+        OPENSSL_cleanse(x->text, x->text_size); /* it may have credentials */
+    }
+    free(x->text);
+}
+
+bool s3_append(char *out, size_t size, const char *name, const char *value, bool keep_slashes)
+{
+    size_t at = strlen(out);
+
+    at += (size_t)snprintf(out + at, size - at, "%s", name);
+    for (const unsigned char *p = (const unsigned char *)value; *p != '\0' && at < size; p++) {
+        bool plain = (*p < 0x80 && isalnum(*p)) || strchr("-._~", *p) != NULL || (*p == '/' && keep_slashes);
+
+        at += (size_t)snprintf(out + at, size - at, plain ? "%c" : "%%%02X", *p);
+    }
+    return at < size;
+}
+
+bool s3_is_region(const char *text)
+{
+    size_t length = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
+
+    return length > 0 && length < 64 && text[length] == '\0';
+}
+
+const char *s3_aws_domain(const char *region)
+{
+    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}

@@ -1,0 +1,240 @@
+/* The signature is our own, because curl 7.88 signs queries and escaped paths wrongly. It covers Content-MD5 instead of
+ * a SHA-256 of the body, because that is the checksum that all stores verify. */
+#include "raft/env/s3/s3_request.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "raft/env/s3/s3_xml.h"
+
+#define HASH_BYTES 32
+#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+/* ---- Signature Version 4 ---- */
+
+/* What is signed, apart from the method and the query. */
+struct signing {
+    char path[S3_PATH_SIZE];
+    char time[sizeof "20260131T120000Z"];
+    const char *payload;
+    char headers[S3_TOKEN_SIZE + 2 * S3_PATH_SIZE]; /* "name:value\n", in the order of their names */
+    char names[128];                                /* ";name" */
+    struct s3_keys keys;
+};
+
+static void add_signed(struct signing *g, struct s3_exchange *x, const char *name, const char *value)
+{
+    size_t headers = strlen(g->headers);
+    size_t names = strlen(g->names);
+
+    (void)snprintf(g->headers + headers, sizeof g->headers - headers, "%s:%s\n", name, value);
+    (void)snprintf(g->names + names, sizeof g->names - names, ";%s", name);
+    s3_exchange_header(x, name, value);
+}
+
+static const char *hex(const uint8_t hash[HASH_BYTES], char out[2 * HASH_BYTES + 1])
+{
+    for (size_t i = 0; i < HASH_BYTES; i++) {
+        (void)snprintf(out + 2 * i, 3, "%02x", hash[i]);
+    }
+    return out;
+}
+
+/* The first step is keyed with the secret, and each further one with the result of the one before. */
+static bool hmac_chain(const char *secret, const char *const *steps, size_t n, uint8_t out[HASH_BYTES])
+{
+    char key[S3_KEY_SIZE + 4];
+    int size = snprintf(key, sizeof key, "AWS4%s", secret);
+    bool ok = true;
+
+    for (size_t i = 0; i < n && ok; i++) {
+        ok = HMAC(EVP_sha256(), key, size, (const uint8_t *)steps[i], strlen(steps[i]), out, NULL) != NULL;
+        memcpy(key, out, HASH_BYTES);
+        size = HASH_BYTES;
+    }
+    OPENSSL_cleanse(key, sizeof key);
+    return ok;
+}
+
+static bool sign(const struct s3_store *s, const struct signing *g, struct s3_request *r)
+{
+    uint8_t hash[HASH_BYTES] = {0};
+    char hash_text[2 * HASH_BYTES + 1];
+    char day[sizeof "20260131"];
+    char scope[128];
+    char text[512 + S3_KEY_SIZE];
+    char *canonical;
+    int size = asprintf(&canonical, "%s\n%s\n%s\n%s\n%s\n%s", r->x.method, g->path, r->query != NULL ? r->query : "",
+                        g->headers, g->names + 1, g->payload);
+
+    if (size < 0) {
+        return false;
+    }
+    bool ok = EVP_Digest(canonical, (size_t)size, hash, NULL, EVP_sha256(), NULL) == 1;
+    free(canonical);
+    (void)snprintf(day, sizeof day, "%.8s", g->time);
+    (void)snprintf(scope, sizeof scope, "%s/%s/s3/aws4_request", day, s->region);
+    (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%s\n%s", g->time, scope, hex(hash, hash_text));
+    const char *const steps[] = {day, s->region, "s3", "aws4_request", text};
+    ok = ok && hmac_chain(g->keys.secret, steps, sizeof steps / sizeof steps[0], hash);
+    (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s", g->keys.id,
+                   scope, g->names + 1, hex(hash, hash_text));
+    s3_exchange_header(&r->x, "Authorization", text);
+    return ok;
+}
+
+/* ---- the request ---- */
+
+static bool add_md5(struct signing *g, struct s3_exchange *x)
+{
+    uint8_t md5[16];
+    uint8_t text[25];
+
+    if (EVP_Digest(x->body, x->body_size, md5, NULL, EVP_md5(), NULL) != 1) {
+        return false;
+    }
+    EVP_EncodeBlock(text, md5, sizeof md5);
+    add_signed(g, x, "content-md5", (const char *)text);
+    return true;
+}
+
+static bool path_of(const struct s3_store *s, bool with_bucket, const char *name, char out[S3_PATH_SIZE])
+{
+    out[0] = '\0';
+    return (!with_bucket || s3_append(out, S3_PATH_SIZE, "/", s->bucket, false)) &&
+           s3_append(out, S3_PATH_SIZE, "/", name != NULL ? s->prefix : "", true) &&
+           s3_append(out, S3_PATH_SIZE, "", name != NULL ? name : "", true);
+}
+
+static bool add_headers(const struct s3_store *s, int64_t wall_ms, struct signing *g, struct s3_request *r)
+{
+    time_t seconds = (time_t)(wall_ms / 1000);
+    bool uploads = r->x.body != NULL && r->copy_from == NULL;
+    char text[S3_PATH_SIZE];
+    struct tm parts;
+
+    if (gmtime_r(&seconds, &parts) == NULL || strftime(g->time, sizeof g->time, "%Y%m%dT%H%M%SZ", &parts) == 0 ||
+        !path_of(s, !s->bucket_in_host, r->name, g->path) || (uploads && !add_md5(g, &r->x))) {
+        return false;
+    }
+    g->payload = uploads ? "UNSIGNED-PAYLOAD" : EMPTY_SHA256;
+    add_signed(g, &r->x, "host", s->host);
+    add_signed(g, &r->x, "x-amz-content-sha256", g->payload);
+    if (r->copy_from != NULL) {
+        if (!path_of(s, true, r->copy_from, text)) {
+            return false;
+        }
+        add_signed(g, &r->x, "x-amz-copy-source", text);
+    }
+    add_signed(g, &r->x, "x-amz-date", g->time);
+    if (g->keys.token[0] != '\0') {
+        add_signed(g, &r->x, "x-amz-security-token", g->keys.token);
+    }
+    if (r->x.object != NULL) {
+        (void)snprintf(text, sizeof text, "bytes=%" PRIu64 "-%" PRIu64, r->offset, r->offset + r->x.object_size - 1);
+        s3_exchange_header(&r->x, "Range", text);
+    }
+    return sign(s, g, r);
+}
+
+/* ---- errors ---- */
+
+/* The first row that matches counts. */
+static const struct {
+    const char *code; /* NULL: any */
+    long status;      /* 0: any */
+    int error;
+    bool retry;
+    const char *text; /* NULL: the server's */
+} outcomes[] = {
+    {"NoSuchKey", 0, ERR_NOT_FOUND, false, "the object does not exist"},
+    {"NoSuchBucket", 0, ERR_IO, false, "the bucket does not exist: create it first"},
+    {NULL, 416, ERR_TORN, false, "the object is shorter than expected"},
+    {"InvalidObjectState", 0, ERR_IO, false, "the object is archived: restore it, and remove the lifecycle rule"},
+    {"RequestTimeTooSkewed", 0, ERR_FORBIDDEN, false, "the clocks of the cluster and of the store differ too much"},
+    {"ExpiredToken", 0, ERR_FORBIDDEN, true, NULL},
+    {"TokenRefreshRequired", 0, ERR_FORBIDDEN, true, NULL},
+    {"QuotaExceeded", 0, ERR_NO_SPACE, false, NULL},
+    {"XMinioAdminBucketQuotaExceeded", 0, ERR_NO_SPACE, false, NULL},
+    {NULL, 507, ERR_NO_SPACE, false, NULL},
+    {"RequestTimeout", 0, ERR_TIMEOUT, true, NULL},
+    {"BadDigest", 0, ERR_IO, true, NULL},
+    {"IncompleteBody", 0, ERR_IO, true, NULL},
+    {NULL, 401, ERR_FORBIDDEN, false, NULL},
+    {NULL, 403, ERR_FORBIDDEN, false, NULL},
+    {NULL, 307, ERR_IO, true, NULL}, /* while the name of a new bucket spreads through DNS */
+    {NULL, 408, ERR_TIMEOUT, true, NULL},
+    {NULL, 409, ERR_IO, true, NULL},
+    {NULL, 429, ERR_IO, true, NULL},
+    {NULL, 501, ERR_IO, false, NULL},
+};
+
+static void fail(struct s3_store *s, struct s3_connection *c, long status, const struct s3_error *e)
+{
+    const char *region = s3_response_header(c, "x-amz-bucket-region");
+    const char *text = e->code[0] != '\0' ? e->message : "the response is not an S3 error; check bucket.endpoint";
+    bool retry = status >= 500 || status == 200;
+    int error = ERR_IO;
+
+    if ((status == 301 || status == 400) && s3_is_region(region) && strcmp(region, s->region) != 0) {
+        env_bucket_call_fail(c->call, ERR_IO, false, "the bucket is in region %s, not %s: set bucket.region", region,
+                             s->region);
+        return;
+    }
+    for (size_t i = 0; i < sizeof outcomes / sizeof outcomes[0]; i++) {
+        if (outcomes[i].code != NULL ? strcmp(outcomes[i].code, e->code) == 0 : outcomes[i].status == status) {
+            error = outcomes[i].error;
+            retry = outcomes[i].retry;
+            text = outcomes[i].text != NULL ? outcomes[i].text : text;
+            break;
+        }
+    }
+    if (error == ERR_FORBIDDEN && retry) {
+        s3_credentials_expire(&s->credentials);
+    }
+    env_bucket_call_fail(c->call, error, retry, "%s (HTTP %ld%s%s)", text, status, e->code[0] != '\0' ? " " : "",
+                         e->code);
+    c->call->throttled = status == 429 || status == 503 || strcmp(e->code, "SlowDown") == 0;
+}
+
+bool s3_request_run(struct s3_store *s, struct s3_connection *c, struct s3_request *r)
+{
+    char url[BUCKET_URL_MAX + S3_PATH_SIZE + S3_QUERY_SIZE + 16];
+    char ca_file[PATH_MAX];
+    struct signing g = {0};
+    struct s3_error error;
+    bool ok = s3_credentials_get(&s->credentials, c, s->region, &g.keys, ca_file);
+
+    if (ok && !add_headers(s, c->call->wall_ms, &g, r)) {
+        env_bucket_call_fail(c->call, ERR_IO, false,
+                             "the request cannot be signed; OpenSSL must offer MD5 and SHA-256");
+        ok = false;
+    }
+    OPENSSL_cleanse(&g.keys, sizeof g.keys);
+    (void)snprintf(url, sizeof url, "%s://%s%s%s%s", s->tls ? "https" : "http", s->host, g.path,
+                   r->query != NULL ? "?" : "", r->query != NULL ? r->query : "");
+    r->x.url = url;
+    ok = ok && s3_exchange_run(c, &r->x);
+    r->x.url = NULL;
+    c->ca_file = NULL;
+    if (!ok) {
+        return false;
+    }
+    if (r->x.status / 100 == 2 && r->copy_from == NULL) {
+        return true;
+    }
+    s3_xml_error(r->x.text, r->x.text_size, &error);
+    if (r->x.status == 200 && strstr(r->x.text, "</CopyObjectResult>") != NULL) { /* a copy can fail with 200 */
+        return true;
+    }
+    if (strncmp(error.message, "Copy Source must mention", 24) == 0) { /* how SeaweedFS reports a missing source */
+        (void)snprintf(error.code, sizeof error.code, "NoSuchKey");
+    }
+    fail(s, c, r->x.status, &error);
+    return false;
+}
