@@ -16,7 +16,7 @@ enum mirror_copy_state {
     MIRROR_COPY_STOPPED    /* going on would break I14: promote the topic, or copy it again */
 };
 
-/* X(name, text for programs) */
+/* X(name, text for programs). Partitions store the numbers of their stops, so add rows only at the end. */
 #define MIRROR_CAUSES(X)                                                                                               \
     X(NONE, "")                                                                                                        \
     /* MIRROR_COPY_WAITING */                                                                                          \

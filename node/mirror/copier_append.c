@@ -1,0 +1,414 @@
+/* What the copier asks of a partition's shard: its state, and the appending of batches and of PartitionFollow. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/mirror/copier_internal.h"
+#include "proto/base/cursor.h"
+#include "proto/base/mutant.h"
+
+#define LOG_START_EVERY_MS 5000
+#define CAUGHT_UP_EVERY_MS 3600000
+#define CAUGHT_UP_LEAST_MS 1000
+/* The log's cache would keep a whole response in memory for a batch this small. */
+#define OWN_BUFFER_BELOW_BYTES 4096
+
+/* ---- ops --------------------------------------------------------------------------------------------------------- */
+
+/* It may run inside shards_submit(), so the work follows in the copier's turn. */
+static void op_done(struct shard_op *shard_op)
+{
+    struct copy_op *op = container_of(shard_op, struct copy_op, copy.op);
+
+    list_remove(&op->link);
+    list_push_back(&op->copier->returned, &op->link);
+    copier_wake(op->copier, 0);
+}
+
+/* NULL: out of memory, and the partition restarts. */
+static struct copy_op *op_new(struct copy_partition *p)
+{
+    struct copy_op *op = calloc(1, sizeof *op);
+
+    if (op == NULL) {
+        copier_restart(p, COPIER_SLOW_RETRY_MS);
+        return NULL;
+    }
+    op->copier = p->topic->copier;
+    op->partition = p;
+    op->submitted_ms = env_now_ms(op->copier->env);
+    op->copy.op = (struct shard_op){.run = partition_copy_run, .done = op_done};
+    op->copy.group = p->group;
+    op->copy.term = p->term;
+    op->copy.offset = p->next;
+    op->copy.command.source_epoch = p->follow.source_epoch;
+    return op;
+}
+
+static void submit(struct copy_op *op)
+{
+    list_push_back(&op->partition->ops, &op->partition_link);
+    list_push_back(&op->copier->running, &op->link);
+    shards_submit(cluster_shards(op->copier->cluster), op->copy.group, &op->copy.op);
+}
+
+static void submit_command(struct copy_partition *p, const struct follow_command *command)
+{
+    struct copy_op *op = op_new(p);
+
+    if (op != NULL) {
+        op->copy.command = *command;
+        op->copy.has_command = true;
+        submit(op);
+    }
+}
+
+void copier_op_uncharge(struct copy_op *op)
+{
+    if (op->charged != NULL) {
+        op->charged->bytes_in_flight -= op->copy.size;
+        op->charged = NULL;
+    }
+}
+
+void copier_op_free(struct copy_op *op)
+{
+    copier_op_uncharge(op);
+    list_remove(&op->link);
+    list_remove(&op->partition_link);
+    partition_copy_release(&op->copy);
+    buf_release(op->copy.buf);
+    free(op);
+}
+
+/* ---- how far behind it is ---------------------------------------------------------------------------------------- */
+
+static int64_t wall_ms_of(const struct mirror_copier *c, uint64_t monotonic_ms)
+{
+    return cluster_wall_ms(c->cluster) - (int64_t)(env_now_ms(c->env) - monotonic_ms);
+}
+
+/* An incremental response leaves out the partitions whose end has not moved. */
+void copier_update_progress(struct copy_partition *p)
+{
+    if (p->answered && p->fetcher->heard_ms > p->answered_ms) {
+        p->answered_ms = p->fetcher->heard_ms;
+        progress_source_end(&p->progress, p->source_end, p->answered_ms);
+    }
+    progress_own_end(&p->progress, p->end);
+}
+
+/* A tombstone stays for delete.retention.ms. So none is lost while less time has passed since the partition had
+ * everything, or since it got its first records. */
+static bool may_miss_tombstones(const struct copy_partition *p)
+{
+    const struct mirror_copier *c = p->topic->copier;
+    int64_t safe_ms = MAX(p->follow.caught_up_ms, p->follow.first_records_ms);
+
+    if (p->progress.caught_up) {
+        safe_ms = MAX(safe_ms, wall_ms_of(c, p->progress.caught_up_ms));
+    }
+    return p->topic->tombstone_ms >= 0 && p->log_start < p->next &&
+           cluster_wall_ms(c->cluster) - safe_ms > p->topic->tombstone_ms && !MUTANT(MIRROR_IGNORES_TOMBSTONES);
+}
+
+/* The next leader takes the time since the last note for lag, so the notes must be well inside delete.retention.ms. */
+uint64_t copier_note_interval_ms(const struct copy_topic *t)
+{
+    int64_t ms = t->tombstone_ms >= 0 ? MAX(t->tombstone_ms / 4, CAUGHT_UP_LEAST_MS) : CAUGHT_UP_EVERY_MS;
+
+    return (uint64_t)MIN(ms, CAUGHT_UP_EVERY_MS);
+}
+
+/* Fills in what the partition should store by now, if it ends at @end. False: nothing. */
+static bool take_notes(struct copy_partition *p, int64_t end, struct follow_command *out)
+{
+    const struct mirror_copier *c = p->topic->copier;
+    uint64_t now_ms = env_now_ms(c->env);
+    int64_t log_start = MIN(p->source_start, end);
+    int64_t caught_up_ms = p->progress.caught_up ? MAX(wall_ms_of(c, p->progress.caught_up_ms), 1) : 0;
+    bool first = p->follow.caught_up_ms == 0;
+
+    *out = (struct follow_command){.source_epoch = p->follow.source_epoch};
+    /* Deleted records at the start of a batch must never be served, so that log start does not wait. */
+    if (log_start > p->follow.log_start && (log_start > p->next || now_ms >= p->log_start_due_ms)) {
+        out->log_start = p->follow.log_start = log_start;
+        p->log_start_due_ms = now_ms + LOG_START_EVERY_MS;
+    }
+    if (caught_up_ms != 0 &&
+        (first || (caught_up_ms - p->follow.caught_up_ms >= (int64_t)copier_note_interval_ms(p->topic) &&
+                   !MUTANT(MIRROR_CAUGHT_UP_NOT_NOTED)))) {
+        out->caught_up_ms = p->follow.caught_up_ms = caught_up_ms;
+    }
+    if (end > p->next && p->log_start >= p->next) {
+        out->first_records_ms = p->follow.first_records_ms = wall_ms_of(c, p->fetcher->sent_ms);
+    }
+    return out->log_start != 0 || out->caught_up_ms != 0 || out->first_records_ms != 0;
+}
+
+void copier_note_if_due(struct copy_partition *p)
+{
+    struct follow_command command;
+
+    copier_update_progress(p);
+    if (p->answered && !(p->follow.caught_up_ms != 0 && MUTANT(MIRROR_IDLE_NOTES_NOTHING)) &&
+        take_notes(p, p->next, &command)) {
+        submit_command(p, &command);
+    }
+}
+
+/* ---- a partition's part of a Fetch response ---------------------------------------------------------------------- */
+
+/* The whole batches that reach beyond the partition's end. */
+struct batches {
+    const uint8_t *data;
+    uint32_t size;
+    struct record_batch_header first;
+    struct record_batch_header last;
+};
+
+int64_t copier_fetch_offset(const struct copy_partition *p)
+{
+    return MAX(p->next, p->source_start);
+}
+
+/* Returns why the batch after them cannot be read: ERR_TORN if it is only cut off, or if there is none. */
+static int find_batches(const struct copy_partition *p, struct kafka_bytes records, struct batches *out)
+{
+    size_t left = (size_t)MAX(records.length, 0);
+    struct record_batch_header h;
+    int rv = ERR_TORN;
+
+    *out = (struct batches){.data = records.data};
+    while (left > 0 && (rv = record_batch_peek(out->data + out->size, left, &h)) == 0) {
+        left -= h.size;
+        if (out->size == 0 && h.last_offset_delta >= 0 && h.base_offset >= 0 && h.base_offset < p->next &&
+            record_batch_offset_next(&h) <= p->next) {
+            out->data += h.size;
+            continue;
+        }
+        out->first = out->size == 0 ? h : out->first;
+        out->last = h;
+        out->size += h.size;
+    }
+    return rv == 0 ? ERR_TORN : rv;
+}
+
+static void refuse_batch(struct copy_partition *p, const uint8_t *batch, int error)
+{
+    struct cursor c;
+    int64_t size;
+
+    cursor_init(&c, batch, RECORD_BATCH_LENGTH_END);
+    (void)cursor_i64_be(&c);
+    size = (int64_t)cursor_i32_be(&c) + RECORD_BATCH_LENGTH_END;
+    if (error == ERR_VERSION) {
+        copier_trouble(p, MIRROR_CAUSE_OLD_FORMAT,
+                       "the source's records from offset %" PRId64 " on are not in message format 2 (Kafka 0.11)",
+                       p->next);
+    } else if (size > RECORD_BATCH_SIZE_MAX) {
+        copier_trouble(p, MIRROR_CAUSE_BATCH_TOO_BIG,
+                       "the source's batch at offset %" PRId64 " has %" PRId64 " bytes; the limit is 16 MiB", p->next,
+                       size);
+    } else {
+        copier_trouble(p, MIRROR_CAUSE_CORRUPT, "the source's batch at offset %" PRId64 " has an invalid length",
+                       p->next);
+    }
+}
+
+/* The source has deleted [p->next, @offset). Retention often overtakes a first copy, which then begins again. */
+static void overtaken(struct copy_partition *p, int64_t offset)
+{
+    struct follow_command afresh = {.first_offset = offset, .log_start = p->source_start, .source_epoch = -1};
+
+    if ((p->follow.caught_up_ms != 0 || p->progress.caught_up) && !MUTANT(MIRROR_SKIPS_DELETED)) {
+        copier_trouble(p, MIRROR_CAUSE_RECORDS_DELETED,
+                       "the source deleted the records from offset %" PRId64 " to %" PRId64 " before they were copied",
+                       p->next, offset - 1);
+        return;
+    }
+    p->progress = (struct progress){0};
+    submit_command(p, &afresh);
+    copier_restart(p, 0);
+}
+
+static bool append(struct copy_partition *p, const struct batches *b, struct buf *frame)
+{
+    struct copy_op *op = op_new(p);
+    int64_t end = record_batch_offset_next(&b->last);
+    struct buf *own = op != NULL && b->size < OWN_BUFFER_BELOW_BYTES ? buf_new(NULL, b->size) : NULL;
+
+    if (op == NULL) {
+        return false;
+    }
+    op->copy.buf = own != NULL ? own : buf_acquire(frame);
+    op->copy.data = own != NULL ? memcpy(own->data, b->data, b->size) : frame->data + (b->data - frame->data);
+    op->copy.size = b->size;
+    op->copy.refuses_holes = may_miss_tombstones(p);
+    op->copy.has_command = take_notes(p, end, &op->copy.command);
+    op->charged = p->fetcher;
+    p->fetcher->bytes_in_flight += b->size;
+    /* The shard checks the offsets. If it refuses a batch, these two are read again. */
+    p->next = MAX(end, p->next);
+    p->follow.source_epoch = b->last.leader_epoch;
+    submit(op);
+    return true;
+}
+
+/* The source's leader has changed if the batch has a new epoch. Where Fetch is fenced by the leader epoch, that is
+ * known already. */
+static bool must_check_again(const struct copy_partition *p, int32_t epoch)
+{
+    return epoch != p->follow.source_epoch && epoch > p->checked_epoch && p->follow.source_epoch >= 0 &&
+           !MUTANT(MIRROR_TRUSTS_NEW_EPOCH);
+}
+
+bool copier_take_records(struct copy_partition *p, const struct kafka_fetch_response_partition *in, struct buf *frame)
+{
+    int64_t asked = copier_fetch_offset(p);
+    struct batches b;
+    int rv = find_batches(p, in->records, &b);
+    /* The log may start inside a batch, which still comes whole. */
+    int64_t begin = b.size > 0 ? MIN(b.first.base_offset, asked) : asked;
+
+    copier_update_progress(p);
+    p->source_end = MAX(in->high_watermark, 0);
+    if (b.size == 0 && rv != ERR_TORN) {
+        refuse_batch(p, b.data, rv);
+        return false;
+    }
+    if (b.size == 0 && asked > p->next && in->high_watermark > asked) {
+        return false; /* the response had no room for the batch that tells what is lost */
+    }
+    if (b.size > 0 && must_check_again(p, b.first.leader_epoch)) {
+        p->checked_epoch = b.first.leader_epoch;
+        copier_restart(p, 0);
+        return false;
+    }
+    if (begin > p->next) {
+        overtaken(p, begin);
+        return false;
+    }
+    copier_clear_trouble(p);
+    p->answered = true;
+    p->answered_ms = p->fetcher->sent_ms;
+    progress_source_end(&p->progress, p->source_end, p->answered_ms);
+    p->source_start = MAX(p->source_start, MIN(in->log_start_offset, asked));
+    return b.size > 0 && append(p, &b, frame);
+}
+
+/* ---- results ----------------------------------------------------------------------------------------------------- */
+
+void copier_read_local(struct copy_partition *p)
+{
+    struct copy_op *op = op_new(p);
+
+    if (op != NULL) {
+        list_remove(&p->link);
+        p->phase = PHASE_LOCAL;
+        op->copy.term = 0;
+        submit(op);
+    }
+}
+
+/* The evidence for these stops may vanish, for example when the source writes new records at the truncated offsets. So
+ * the partition stores them. NULL: every leader finds this cause by itself. */
+static const char *stored_reason(uint32_t cause)
+{
+    switch (cause) {
+    case MIRROR_CAUSE_TRUNCATED:
+        return "the source has truncated records that were already copied";
+    case MIRROR_CAUSE_RECORDS_DELETED:
+        return "the source deleted records before they were copied";
+    case MIRROR_CAUSE_TOMBSTONES_MISSED:
+        return "the source may have removed tombstones or transaction markers before they were copied";
+    default:
+        return NULL;
+    }
+}
+
+/* A command that must be applied before the partition goes on. */
+static void prepare(struct copy_partition *p, uint32_t stop_cause)
+{
+    int32_t epoch = p->follow.mode == FOLLOW_NEVER ? -1 : p->follow.source_epoch;
+
+    submit_command(p, &(struct follow_command){.source_epoch = epoch, .stop_cause = stop_cause});
+    copier_restart(p, 0);
+}
+
+static void local_state_read(struct copy_partition *p, const struct partition_copy *copy)
+{
+    const struct mirror_copier *c = p->topic->copier;
+    uint32_t stored = copy->state.stop_cause;
+
+    p->term = copy->where.leader_epoch;
+    p->next = p->end;
+    p->follow = copy->state;
+    if (p->follow.mode == FOLLOW_NEVER) {
+        prepare(p, 0);
+    } else if (stored == 0 && stored_reason(p->cause) != NULL && !MUTANT(MIRROR_FORGETS_STOP)) {
+        prepare(p, p->cause);
+    } else if (stored != 0 && !copier_is_stopped(p)) {
+        bool known = stored_reason(stored) != NULL; /* a newer node may know more causes */
+        copier_trouble(p, known ? (enum mirror_cause)stored : MIRROR_CAUSE_CORRUPT, "%s; the copy ends at offset %" PRId64,
+                       known ? stored_reason(stored) : "another node has stopped the partition", p->end);
+    } else if (copier_is_stopped(p) || c->paused || c->client == NULL) {
+        p->phase = PHASE_RESTING;
+    } else if (copy->nearly_full) {
+        copier_trouble(p, MIRROR_CAUSE_LOG_FULL, "%s", copy->text);
+    } else if (copy->should_pause) {
+        copier_restart(p, COPIER_RETRY_MS);
+    } else {
+        copier_find_leader(p);
+    }
+}
+
+static void op_failed(struct copy_partition *p, const struct partition_copy *copy)
+{
+    switch (copy->error) {
+    case ERR_CORRUPT:
+        copier_trouble(p, MIRROR_CAUSE_CORRUPT, "%s", copy->text);
+        break;
+    case ERR_EXISTS:
+        copier_trouble(p, MIRROR_CAUSE_OVERLAP, "%s", copy->text);
+        break;
+    case ERR_TORN:
+        copier_trouble(p, MIRROR_CAUSE_TOMBSTONES_MISSED,
+                       "the partition was behind for longer than delete.retention.ms, so it may lack tombstones or "
+                       "transaction markers: %s",
+                       copy->text);
+        break;
+    case ERR_NO_SPACE:
+        copier_trouble(p, MIRROR_CAUSE_LOG_FULL, "%s", copy->text);
+        break;
+    default:
+        copier_restart(p, COPIER_RETRY_MS);
+    }
+}
+
+void copier_op_returned(struct copy_op *op)
+{
+    const struct partition_copy *copy = &op->copy;
+    struct copy_partition *p = op->partition;
+    bool reads = copy->term == 0;
+
+    if (p == NULL) {
+        return;
+    }
+    /* An op that fails at once overtakes those that wait for their commit. */
+    if (copy->where.high_watermark >= MAX(p->end, 0)) {
+        p->copied.records += copy->size > 0 ? (uint64_t)(copy->where.high_watermark - p->end) : 0;
+        p->copied.bytes += copy->error == 0 ? copy->size : 0;
+        p->end = copy->where.high_watermark;
+        p->log_start = copy->where.log_start;
+        p->first_copy_done = copy->state.caught_up_ms != 0;
+    }
+    if (copy->error != 0) {
+        op_failed(p, copy);
+    } else if (reads && p->phase == PHASE_LOCAL && !copy->in_flight) {
+        p->end = copy->where.high_watermark; /* a recovery may have shortened the log */
+        local_state_read(p, copy);
+    } else if (reads || (copy->should_pause && p->fetcher != NULL)) {
+        copier_restart(p, COPIER_RETRY_MS);
+    }
+}

@@ -1,0 +1,146 @@
+/* Learns from the source's metadata which broker leads each partition, and whether its topic is still the same. */
+#include "node/mirror/copier_internal.h"
+#include "proto/base/mutant.h"
+#include "proto/kafka/kafka_error.h"
+
+#define REFRESH_MS 5000
+#define REFRESH_LEAST_MS 100
+#define REFRESH_TIMEOUT_MS 15000
+#define METADATA_VERSION_MIN 4
+
+void copier_find_leader(struct copy_partition *p)
+{
+    if (p->leader >= 0) {
+        fetcher_add(p);
+        return;
+    }
+    p->phase = PHASE_FIND_LEADER;
+    p->topic->wants_metadata = true;
+    p->topic->copier->wants_metadata = true;
+}
+
+static bool waits_for_leader(const struct copy_partition *p)
+{
+    return p != NULL && p->phase == PHASE_FIND_LEADER;
+}
+
+static void take_leader(struct copy_partition *p, const struct kafka_metadata_response_partition *in)
+{
+    if (waits_for_leader(p) && in->leader_id < 0) {
+        copier_source_error(p, "Metadata", in->error_code != 0 ? in->error_code : KAFKA_ERROR_LEADER_NOT_AVAILABLE);
+    } else if (waits_for_leader(p)) {
+        p->leader = in->leader_id;
+        p->leader_epoch = in->leader_epoch;
+        fetcher_add(p);
+    } else if (p != NULL && p->fetcher != NULL && in->leader_id >= 0 && in->leader_epoch > p->leader_epoch) {
+        /* The old leader may be unreachable, and then cannot say so itself. */
+        p->leader = in->leader_id;
+        p->leader_epoch = in->leader_epoch;
+        copier_restart(p, 0);
+    }
+}
+
+static bool is_another_topic(const struct copy_topic *t, const struct kafka_metadata_response_topic *in)
+{
+    return !uuid_is_nil(&t->source_id) && !uuid_is_nil(&in->topic_id) && !uuid_equal(&t->source_id, &in->topic_id) &&
+           !MUTANT(MIRROR_IGNORES_TOPIC_ID);
+}
+
+static void take_topic(struct copy_topic *t, const struct kafka_metadata_response_topic *in)
+{
+    bool another = is_another_topic(t, in);
+
+    for (int32_t i = 0; in->error_code == 0 && !another && i < in->partitions_count; i++) {
+        take_leader(copier_partition(t, in->partitions[i].partition_index), &in->partitions[i]);
+    }
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        struct copy_partition *p = t->partitions[i];
+        if (another && p != NULL && (waits_for_leader(p) || p->fetcher != NULL)) {
+            p->leader = -1;
+            copier_trouble(p, MIRROR_CAUSE_TOPIC_CHANGED, "the topic was deleted and created again at the source");
+        } else if (waits_for_leader(p)) {
+            copier_source_error(p, "Metadata",
+                                in->error_code != 0 ? in->error_code : KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+        }
+    }
+}
+
+static void answered(struct mirror_request *r)
+{
+    struct mirror_copier *c = r->data;
+    const struct kafka_metadata_response *m = r->response;
+
+    for (int32_t i = 0; r->error == 0 && i < m->topics_count; i++) {
+        struct copy_topic *t = copier_topic_named(c, m->topics[i].name);
+        if (t != NULL) {
+            take_topic(t, &m->topics[i]);
+        }
+    }
+    /* Those that still wait: the request failed, the response left them out, or they began to wait after it was sent. */
+    for (struct copy_topic *t = c->by_name; t != NULL; t = t->by_name.next) {
+        for (uint32_t i = 0; (r->error != 0 || !t->wants_metadata) && i < t->n_partitions; i++) {
+            if (waits_for_leader(t->partitions[i]) && r->error != 0) {
+                copier_request_failed(t->partitions[i], r);
+            } else if (waits_for_leader(t->partitions[i])) {
+                copier_source_error(t->partitions[i], "Metadata", KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+            }
+        }
+    }
+    mirror_request_release(r);
+    copier_wake(c, 0);
+}
+
+/* The names are copied, because a topic may be deleted while the request waits for its connection. */
+static int list_topics(struct mirror_copier *c, bool all)
+{
+    struct kafka_metadata_request *m = &c->metadata_body;
+    void *memory;
+    int rv;
+
+    arena_reset(&c->metadata_arena);
+    kafka_metadata_request_init(m);
+    m->allow_auto_topic_creation = false;
+    m->topics_count = 0;
+    rv = arena_alloc(&c->metadata_arena, HASH_CNT(by_name, c->by_name), sizeof *m->topics, &memory);
+    m->topics = memory;
+    for (struct copy_topic *t = c->by_name; rv == 0 && t != NULL; t = t->by_name.next) {
+        if (!all && !t->wants_metadata) {
+            continue;
+        }
+        rv = arena_alloc(&c->metadata_arena, strlen(t->name) + 1, 1, &memory);
+        if (rv == 0) {
+            kafka_metadata_request_topic_init(&m->topics[m->topics_count]);
+            m->topics[m->topics_count++].name = kafka_string(memcpy(memory, t->name, strlen(t->name) + 1));
+            t->wants_metadata = false;
+        }
+    }
+    return rv;
+}
+
+void copier_refresh_metadata(struct mirror_copier *c)
+{
+    uint64_t now_ms = env_now_ms(c->env);
+    bool all = now_ms - c->metadata_all_ms >= REFRESH_MS;
+
+    if (c->client == NULL || c->paused || c->by_name == NULL || mirror_request_active(&c->metadata) ||
+        !(all || c->wants_metadata)) {
+        return;
+    }
+    if (now_ms - c->metadata_sent_ms < REFRESH_LEAST_MS || list_topics(c, all) != 0) {
+        copier_wake(c, REFRESH_LEAST_MS);
+        return;
+    }
+    c->wants_metadata = false;
+    c->metadata_sent_ms = now_ms;
+    c->metadata_all_ms = all ? now_ms : c->metadata_all_ms;
+    /* A lane of its own: discovery may keep its connection busy for seconds. */
+    c->metadata = (struct mirror_request){.target = MIRROR_TO_ANY,
+                                          .lane = COPIER_METADATA_LANE,
+                                          .api = KAFKA_API_METADATA,
+                                          .version_min = METADATA_VERSION_MIN,
+                                          .body = &c->metadata_body,
+                                          .timeout_ms = REFRESH_TIMEOUT_MS,
+                                          .done = answered,
+                                          .data = c};
+    mirror_send(c->client, &c->metadata);
+}

@@ -1,0 +1,20 @@
+/* Runs this node's part of each mirror: its client, the copier for the partitions that it leads, and on the metadata
+ * leader the discovery of topics. A mirror that is new in the metadata is known here after the next tick.
+ *
+ * Hub thread. */
+#ifndef CAIRN_SERVICE_MIRROR_RUN_H
+#define CAIRN_SERVICE_MIRROR_RUN_H
+
+#include "node/mirror/mirror_status.h"
+#include "node/service/service.h"
+
+/* The mirror's partitions that this node leads. The status is borrowed for the call. */
+void service_mirror_partitions(struct service *s, const char *mirror_name,
+                               void (*each)(void *data, const struct mirror_partition_status *), void *data);
+
+/* What the last round of discovery could not do. Only the metadata leader has notes. @topic is empty for a note about
+ * the whole mirror. */
+void service_mirror_notes(struct service *s, const char *mirror_name,
+                          void (*each)(void *data, const char *topic, const char *text), void *data);
+
+#endif

@@ -1,0 +1,49 @@
+/* Appends the batches of a mirror's source to a partition, at their own offsets (I14). An entry that the state machine
+ * refuses would stop every replica, so the leader checks and completes the batches before it proposes them. */
+#ifndef CAIRN_SHARD_PARTITION_COPY_H
+#define CAIRN_SHARD_PARTITION_COPY_H
+
+#include "node/fsm/partition/follow.h"
+#include "node/shard/partition/partition.h"
+#include "proto/base/arena.h"
+
+#define COPY_GAP_MAX (INT64_C(1) << 40) /* offsets. The checksum does not cover a batch's base offset */
+
+/* Proposes @command, if any, and then the batches. It ends when they are applied, so several may be under way for one
+ * partition. Without either, it only reports the partition's state. Zero it first.
+ *
+ * After an error, the batches before the faulty one are appended all the same.
+ * Errors that pass: ERR_UNKNOWN_TOPIC, ERR_NOT_LEADER (also: @term or @offset is outdated), ERR_LEADER_NOT_READY,
+ * ERR_UNKNOWN_OUTCOME, ERR_BUSY, ERR_NOMEM; ERR_READ_ONLY it takes no copies; ERR_NO_SPACE the log is nearly full.
+ * Errors of a batch: ERR_CORRUPT; ERR_EXISTS it overlaps the end; ERR_TORN compaction has removed records that this
+ * partition needs. @text explains these and ERR_NO_SPACE. */
+struct partition_copy {
+    struct shard_op op;
+    uint64_t group;
+    uint64_t term;  /* in which the batches were requested; 0: only report */
+    int64_t offset; /* where the partition ends, with everything in flight */
+    /* Its source_epoch is always set. A command that starts afresh, or is the first, must come without batches. */
+    struct follow_command command;
+    bool has_command;
+    struct buf *buf; /* borrowed; only this op may use [data, data + size) */
+    uint8_t *data;   /* whole batches in format 2 */
+    uint32_t size;
+    bool refuses_holes; /* the source may have removed tombstones that the partition has not got */
+
+    /* results */
+    int error;
+    char text[ERRMSG_SIZE];
+    struct partition_where where;
+    struct follow_state state;
+    bool in_flight;    /* other proposals may still change @where and @state */
+    bool nearly_full;  /* further batches would be refused; @text says why */
+    bool should_pause; /* compaction cannot keep up */
+
+    /* the partition's */
+    struct arena proposals;
+    uint32_t pending;
+};
+void partition_copy_run(struct shard *shard, struct shard_op *op);
+void partition_copy_release(struct partition_copy *copy); /* after op.done, or when the shard is gone */
+
+#endif
