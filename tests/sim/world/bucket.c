@@ -202,9 +202,8 @@ static void on_answer(struct sim_world *world, void *data)
 {
     struct request *r = data;
 
-    if (r->call != NULL) {
-        /* A program that ends must close its buckets. */
-        assert(r->store->node->running && r->store->node->incarnation == r->store->incarnation);
+    /* A program that is killed while it stops has not closed its buckets. */
+    if (r->call != NULL && r->store->node->running && r->store->node->incarnation == r->store->incarnation) {
         env_post(r->store->env, &r->call->finished);
     }
     r->call = NULL;

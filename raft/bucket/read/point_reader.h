@@ -1,0 +1,41 @@
+/* Reads chosen groups as they were at one restore point. First come their full copies, then the packs in the order of
+ * the chain. Each object is visited once for all groups, because reading group by group would take millions of
+ * requests. Many requests run at once, but blocks are delivered in order, and only after their hashes were checked. */
+#ifndef CAIRN_BUCKET_POINT_READER_H
+#define CAIRN_BUCKET_POINT_READER_H
+
+#include "raft/bucket/read/source.h"
+
+#define POINT_READER_WINDOW_BYTES (32u << 20) /* being read, or held by the owner; less while memory is short */
+
+struct point_reader;
+
+struct point_reader_block {
+    void *group;                      /* as given to point_reader_want() */
+    const Cairn__Bucket__Block *info; /* borrowed, like @buf */
+    struct buf *buf;
+    const uint8_t *bytes;
+    const struct object_name *object;
+};
+
+/* They never run inside a call. Only end() may close the reader. */
+struct point_reader_ops {
+    /* Choose the groups. @point is valid until the reader is closed. Errors: ERR_NOMEM. */
+    int (*begin)(void *data, struct point_reader *reader, const struct point *point);
+    /* An error ends the reading, and the object counts as the cause. */
+    int (*block)(void *data, const struct point_reader_block *block);
+    /* With status 0, every chosen group is complete. Errors, with @errmsg: those of source_read, and of the above. */
+    void (*end)(void *data, int status, const char *errmsg);
+};
+
+/* @source is borrowed, and knows its cluster. NULL: out of memory. */
+struct point_reader *point_reader_open(struct source *source, struct buf_pool *pool, const struct object_ref *point,
+                                       const struct point_reader_ops *ops, void *data);
+void point_reader_close(struct point_reader *r); /* NULL is allowed */
+
+/* Only inside begin(). @row belongs to the point; @group is not NULL. */
+void point_reader_want(struct point_reader *r, const struct point_row *row, void *group);
+/* The owner keeps @bytes more in memory, or fewer if it is negative. They count against the window. */
+void point_reader_hold(struct point_reader *r, int64_t bytes);
+
+#endif

@@ -1,0 +1,281 @@
+#include "raft/bucket/read/source.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MISMATCHES_MAX 5 /* then the stored object is damaged, and not just its transfer */
+#define PAUSE_MS 1000
+
+/* It has copies of all that the worker needs, so that the read can be cancelled at any time. */
+struct source_hashing {
+    struct env_work work;
+    struct source_read *read; /* NULL: cancelled */
+    struct buf *bytes;
+    bool intact;
+    size_t n;
+    struct {
+        size_t offset;
+        size_t size;
+        uint8_t sha256[SHA256_SIZE];
+    } blocks[];
+};
+
+int source_open(struct source *s, struct env *env, const struct bucket_params *params, char *errmsg)
+{
+    struct bucket_params own = *params;
+
+    *s = (struct source){.env = env};
+    own.concurrency = SOURCE_CONCURRENCY;
+    return bucket_open(env, &own, &s->bucket, errmsg);
+}
+
+void source_close(struct source *s)
+{
+    bucket_close(s->bucket);
+    s->bucket = NULL;
+}
+
+void source_describe(const struct source *s, const struct object_name *name, const char *what, char *out)
+{
+    char text[OBJECT_NAME_SIZE];
+
+    (void)snprintf(out, BUCKET_ERRMSG_SIZE, "object %s/%s %s", bucket_url(s->bucket),
+                   object_name_format(&s->cluster, name, text), what);
+}
+
+static void hashing_free(struct source_hashing *h)
+{
+    buf_release(h->bytes);
+    free(h);
+}
+
+static void clear_problem(struct source_read *read)
+{
+    if (read->troubled) {
+        read->source->problem[0] = '\0';
+        read->troubled = false;
+    }
+}
+
+static void drop_results(struct source_read *read)
+{
+    buf_release(read->bytes);
+    object_footer_free(read->footer);
+    point_free(read->point);
+    read->bytes = NULL;
+    read->footer = NULL;
+    read->point = NULL;
+}
+
+void source_cancel(struct source_read *read)
+{
+    if (read->source == NULL) {
+        return;
+    }
+    bucket_cancel(&read->req);
+    env_timer_stop(read->source->env, &read->pause);
+    if (read->hashing != NULL && read->source->crashed) {
+        hashing_free(read->hashing);
+    } else if (read->hashing != NULL) {
+        read->hashing->read = NULL;
+    }
+    read->hashing = NULL;
+    clear_problem(read);
+    drop_results(read);
+}
+
+/* ---- results ---- */
+
+static void on_response(struct bucket_request *req, int status);
+
+static void send_request(struct source_read *read)
+{
+    struct source *s = read->source;
+    char name[OBJECT_NAME_SIZE];
+
+    drop_results(read);
+    if (read->kind == READ_LIST) {
+        bucket_list(s->bucket, &read->req, read->req.name, read->req.other, read->folders, on_response);
+    } else {
+        bucket_get(s->bucket, &read->req, object_name_format(&s->cluster, &read->ref.name, name), read->offset,
+                   read->size, on_response);
+    }
+}
+
+static void on_pause_over(struct timer *timer)
+{
+    send_request(container_of(timer, struct source_read, pause));
+}
+
+static void finish(struct source_read *read, int status)
+{
+    clear_problem(read);
+    read->done(read, status);
+}
+
+static void fail_object(struct source_read *read, int status, const char *what)
+{
+    source_describe(read->source, &read->ref.name, what, read->req.errmsg);
+    drop_results(read);
+    finish(read, status);
+}
+
+static void checked(struct source_read *read, int status)
+{
+    if (status == 0) {
+        finish(read, 0);
+        return;
+    }
+    read->mismatches++;
+    if (read->mismatches < MISMATCHES_MAX) {
+        send_request(read);
+    } else if (status == ERR_VERSION) {
+        fail_object(read, status, "was written by a newer version of Cairn, or is damaged");
+    } else if (status == ERR_NOMEM) {
+        fail_object(read, status, "cannot be read: out of memory");
+    } else {
+        fail_object(read, ERR_CORRUPT,
+                    status == ERR_CORRUPT ? "is damaged: its checksum does not match"
+                                          : "is damaged: it is not in the expected format");
+    }
+}
+
+static void hash_blocks(struct env_work *work)
+{
+    struct source_hashing *h = container_of(work, struct source_hashing, work);
+    uint8_t sha256[SHA256_SIZE];
+
+    h->intact = true;
+    for (size_t i = 0; i < h->n && h->intact; i++) {
+        object_hash(h->bytes->data + h->blocks[i].offset, h->blocks[i].size, sha256);
+        h->intact = memcmp(sha256, h->blocks[i].sha256, sizeof sha256) == 0;
+    }
+}
+
+static void on_hashed(struct env_work *work)
+{
+    struct source_hashing *h = container_of(work, struct source_hashing, work);
+    struct source_read *read = h->read;
+    int status = h->intact ? 0 : ERR_CORRUPT;
+
+    hashing_free(h);
+    if (read != NULL) {
+        read->hashing = NULL;
+        checked(read, status);
+    }
+}
+
+static void start_hashing(struct source_read *read)
+{
+    struct source_hashing *h = calloc(1, sizeof *h + read->n_blocks * sizeof h->blocks[0]);
+
+    if (h == NULL) {
+        checked(read, ERR_NOMEM);
+        return;
+    }
+    h->work = (struct env_work){.run = hash_blocks, .done = on_hashed};
+    h->read = read;
+    h->bytes = buf_acquire(read->bytes);
+    h->n = read->n_blocks;
+    for (size_t i = 0; i < h->n; i++) {
+        h->blocks[i].offset = read->blocks[i]->offset - read->offset;
+        h->blocks[i].size = read->blocks[i]->size;
+        memcpy(h->blocks[i].sha256, read->blocks[i]->sha256.data, SHA256_SIZE);
+    }
+    read->hashing = h;
+    env_work(read->source->env, ENV_QUEUE_POOL, &h->work);
+}
+
+static void on_error(struct source_read *read, int status)
+{
+    struct source *s = read->source;
+
+    if (status == ERR_NOT_FOUND) {
+        fail_object(read, status, "is missing");
+    } else if (status == ERR_TORN || (status == ERR_INVALID && read->kind != READ_LIST)) {
+        fail_object(read, ERR_CORRUPT, "is damaged: it is too short");
+    } else if (s->patient && read->kind != READ_TAIL) {
+        memcpy(s->problem, read->req.errmsg, sizeof s->problem);
+        read->troubled = true;
+        env_timer_start(s->env, &read->pause, PAUSE_MS);
+    } else {
+        finish(read, status);
+    }
+}
+
+static void on_response(struct bucket_request *req, int status)
+{
+    struct source_read *read = container_of(req, struct source_read, req);
+    const struct uuid *cluster = &read->source->cluster;
+
+    read->bytes = req->result;
+    if (status != 0) {
+        on_error(read, status);
+    } else if (read->kind == READ_FOOTER) {
+        checked(read, object_footer_read(cluster, &read->ref, read->bytes->data, &read->footer));
+    } else if (read->kind == READ_POINT) {
+        checked(read, point_decode(cluster, &read->ref.name, read->bytes->data, read->size, &read->point));
+    } else if (read->kind == READ_BLOCKS) {
+        start_hashing(read);
+    } else {
+        finish(read, 0);
+    }
+}
+
+/* ---- requests ---- */
+
+static void begin(struct source *s, struct source_read *read)
+{
+    source_cancel(read);
+    read->source = s;
+    read->mismatches = 0;
+    timer_init(&read->pause, on_pause_over);
+}
+
+static void get(struct source *s, struct source_read *read, const struct object_name *name, uint64_t offset,
+                uint64_t size)
+{
+    begin(s, read);
+    read->ref.name = *name;
+    read->offset = offset;
+    read->size = size <= OBJECT_SIZE_MAX ? (size_t)size : 0;
+    send_request(read);
+}
+
+void source_list(struct source *s, struct source_read *read, const char *prefix, const char *after, bool folders)
+{
+    begin(s, read);
+    read->kind = READ_LIST;
+    read->folders = folders;
+    bucket_list(s->bucket, &read->req, prefix, after, folders, on_response);
+}
+
+void source_read_tail(struct source *s, struct source_read *read, const struct object_name *name, uint64_t object_size,
+                      size_t size)
+{
+    read->kind = READ_TAIL;
+    get(s, read, name, object_size - size, size);
+}
+
+void source_read_footer(struct source *s, struct source_read *read, const struct object_ref *ref)
+{
+    read->kind = READ_FOOTER;
+    read->ref = *ref;
+    get(s, read, &ref->name, ref->footer_offset, ref->footer_size);
+}
+
+void source_read_point(struct source *s, struct source_read *read, const struct object_name *name, uint64_t size)
+{
+    read->kind = READ_POINT;
+    get(s, read, name, 0, size);
+}
+
+void source_read_blocks(struct source *s, struct source_read *read, const struct object_name *name,
+                        Cairn__Bucket__Block *const *blocks, size_t n)
+{
+    read->kind = READ_BLOCKS;
+    read->blocks = blocks;
+    read->n_blocks = n;
+    get(s, read, name, blocks[0]->offset, (uint64_t)blocks[n - 1]->offset + blocks[n - 1]->size - blocks[0]->offset);
+}

@@ -1,0 +1,67 @@
+/* A backup that is being read: requests whose results are verified, and repeated if they were damaged on the way. */
+#ifndef CAIRN_BUCKET_SOURCE_H
+#define CAIRN_BUCKET_SOURCE_H
+
+#include "proto/bucket/point.h"
+#include "raft/bucket/bucket.h"
+
+#define SOURCE_CONCURRENCY 16u
+
+struct source {
+    struct env *env;
+    struct bucket *bucket;
+    struct uuid cluster; /* whose objects are read */
+    bool patient;        /* only a missing or damaged object fails a read; other errors are retried for ever */
+    bool crashed;        /* the node is gone (simulation), so workers will not report back */
+    char problem[BUCKET_ERRMSG_SIZE]; /* the error that is being retried; empty: none */
+};
+
+struct source_hashing;
+
+/* The caller embeds it, zeroed, and sets @done before each use. */
+struct source_read {
+    /* Never runs inside the call. Errors, with req.errmsg: ERR_NOT_FOUND; ERR_CORRUPT; ERR_VERSION; those of
+     * bucket_cb. A listing is in @req, and is valid only here. */
+    void (*done)(struct source_read *read, int status);
+    /* Results. The caller takes them, or leaves them to source_cancel() or the next use. */
+    struct buf *bytes;
+    Cairn__Bucket__Footer *footer;
+    struct point *point;
+    struct bucket_request req;
+
+    /* private */
+    struct source *source;
+    enum { READ_LIST, READ_TAIL, READ_FOOTER, READ_POINT, READ_BLOCKS } kind;
+    struct object_ref ref;
+    uint64_t offset;
+    size_t size;
+    bool folders;
+    unsigned mismatches;
+    bool troubled; /* it has set source.problem */
+    Cairn__Bucket__Block *const *blocks;
+    size_t n_blocks;
+    struct source_hashing *hashing;
+    struct timer pause;
+};
+
+/* Errors: those of bucket_open(). */
+int source_open(struct source *s, struct env *env, const struct bucket_params *params, char *errmsg) MUST_USE;
+void source_close(struct source *s); /* after all reads were cancelled */
+
+void source_list(struct source *s, struct source_read *read, const char *prefix, const char *after, bool folders);
+/* The last @size of the object's @object_size bytes, in @bytes. They are not verified, and errors are not retried. */
+void source_read_tail(struct source *s, struct source_read *read, const struct object_name *name, uint64_t object_size,
+                      size_t size);
+void source_read_footer(struct source *s, struct source_read *read, const struct object_ref *ref);
+/* A whole point, which has @size bytes. */
+void source_read_point(struct source *s, struct source_read *read, const struct object_name *name, uint64_t size);
+/* @bytes gets @n neighbouring @blocks of an object's footer, which is borrowed until @done. */
+void source_read_blocks(struct source *s, struct source_read *read, const struct object_name *name,
+                        Cairn__Bucket__Block *const *blocks, size_t n);
+/* Stops the read if it is under way, and frees its results. */
+void source_cancel(struct source_read *read);
+
+/* Writes "object URL/NAME @what" to @out, which has BUCKET_ERRMSG_SIZE bytes. */
+void source_describe(const struct source *s, const struct object_name *name, const char *what, char *out);
+
+#endif
