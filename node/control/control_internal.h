@@ -49,7 +49,13 @@ bool evacuate_needless(const struct control *c, const struct metadata_partition 
 
 /* ---- reconcile.c: makes local groups match the metadata ------------------------------------------------------ */
 
-enum local_state { LOCAL_OPEN = 1, LOCAL_OPENING, LOCAL_DELETING, LOCAL_FAILED };
+enum local_state {
+    LOCAL_OPEN = 1,
+    LOCAL_OPENING,
+    LOCAL_DELETING,
+    LOCAL_FAILED,
+    LOCAL_UNIMPORTED /* a restore has not imported it yet; the shard log may have a part of it */
+};
 
 /* A partition's replica on this node. */
 struct local {

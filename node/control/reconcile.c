@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/control/control_import.h"
 #include "node/control/control_internal.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/metadata/producer_ids.h"
 
 struct reconcile_op {
@@ -65,7 +67,8 @@ static void scan_done(struct shard_op *op)
 
     for (size_t i = 0; i < scan->list.n && !failed; i++) {
         const struct replica_found *found = &scan->list.found[i];
-        struct local *l = local_add(c, found->group, found->replica, found->damaged ? LOCAL_FAILED : LOCAL_OPEN);
+        enum local_state sound = found->unfinished ? LOCAL_UNIMPORTED : LOCAL_OPEN;
+        struct local *l = local_add(c, found->group, found->replica, found->damaged ? LOCAL_FAILED : sound);
         if (l == NULL) {
             failed = true;
         } else {
@@ -328,6 +331,17 @@ static void note_untraced(struct control *c, uint64_t group, uint64_t replica)
     l->untraced = true;
 }
 
+/* No operation on the replica is under way. */
+static bool is_idle(const struct local *l)
+{
+    return l->state == LOCAL_OPEN || l->state == LOCAL_FAILED || l->state == LOCAL_UNIMPORTED;
+}
+
+static bool imports(const struct control *c, const struct metadata_partition *p, const struct metadata_replica *mine)
+{
+    return mine != NULL && restore_job_imports(c->metadata, p->group) && founds(p, mine);
+}
+
 static void match_partition(struct control *c, const struct metadata_partition *p,
                             const struct partition_settings *settings)
 {
@@ -337,11 +351,17 @@ static void match_partition(struct control *c, const struct metadata_partition *
     if (mine != NULL && l == NULL && mine->replica < c->reconcile.issued &&
         cluster_log_lost_track(c->cluster, p->group)) {
         note_untraced(c, p->group, mine->replica);
+    } else if (l == NULL && imports(c, p, mine)) {
+        if (local_add(c, p->group, mine->replica, LOCAL_UNIMPORTED) == NULL) {
+            retry_later(c);
+        }
     } else if (mine != NULL && l == NULL) {
         open_replica(c, p, mine);
-    } else if (l != NULL && (l->state == LOCAL_OPEN || l->state == LOCAL_FAILED) &&
-               (mine == NULL || mine->replica != l->replica)) {
+    } else if (l != NULL && is_idle(l) && (mine == NULL || mine->replica != l->replica)) {
         delete_replica(c, l); /* it was replaced by a replica here or on another node */
+    } else if (l != NULL && l->state == LOCAL_UNIMPORTED && !imports(c, p, mine)) {
+        local_drop(c, l);
+        open_replica(c, p, mine); /* it begins empty, and gets its log from the others */
     } else if (l != NULL && l->state == LOCAL_OPEN && !settings_equal(&l->settings, settings)) {
         configure_replica(c, l, settings);
     }
@@ -376,8 +396,7 @@ static void pass(struct control *c)
         if (full(c)) {
             goto more;
         }
-        if ((l->state == LOCAL_OPEN || l->state == LOCAL_FAILED) &&
-            metadata_fsm_group_deleted(c->metadata, l->group)) {
+        if (is_idle(l) && metadata_fsm_group_deleted(c->metadata, l->group)) {
             delete_replica(c, l);
         }
     }
@@ -473,6 +492,48 @@ void reconcile_failed(struct control *c, uint64_t group, uint64_t replica, int e
     }
     log_event(c->env->logger, LOG_ERROR, "replica_stopped", "group=%llu replica=%llu err=%s", (unsigned long long)group,
               (unsigned long long)replica, err_name(err));
+}
+
+/* ---- replicas that a restore imports ------------------------------------------------------------------------- */
+
+enum control_import control_import_state(const struct control *c, uint64_t group)
+{
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, group);
+    const struct metadata_replica *mine = p == NULL ? NULL : reconcile_own_replica(c, p);
+    const struct local *l = reconcile_find(c, group);
+
+    if (!imports(c, p, mine)) {
+        return CONTROL_IMPORT_NONE;
+    }
+    if (l == NULL || l->replica != mine->replica || !is_idle(l)) {
+        return CONTROL_IMPORT_UNDECIDED;
+    }
+    return l->state == LOCAL_UNIMPORTED ? CONTROL_IMPORT_NEEDED : CONTROL_IMPORT_NONE;
+}
+
+bool control_import_begin(struct control *c, uint64_t group, struct group_import *import)
+{
+    struct local *l = reconcile_find(c, group);
+
+    if (control_import_state(c, group) != CONTROL_IMPORT_NEEDED ||
+        founders_of(metadata_fsm_partition_of_group(c->metadata, group), &import->founders) != 0) {
+        return false;
+    }
+    l->state = LOCAL_OPENING;
+    import->group = group;
+    import->replica = l->replica;
+    return true;
+}
+
+void control_import_end(struct control *c, uint64_t group, bool started)
+{
+    struct local *l = reconcile_find(c, group);
+
+    if (l != NULL && l->state == LOCAL_OPENING) {
+        l->state = started ? LOCAL_OPEN : LOCAL_UNIMPORTED;
+    }
+    reconcile_again(c, group);
+    cluster_wake(c->cluster);
 }
 
 void reconcile_free(struct control *c)

@@ -1,1 +1,1 @@
-cairn_room(cairn_shard FOLDERS . LIBS cairn_fsm cairn_group)
+cairn_room(cairn_shard FOLDERS . LIBS cairn_bucket cairn_fsm cairn_group)

@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/shard_internal.h"
+#include "raft/group/import.h"
 
 /* The group id shows the kind. So the log alone is enough to resume its replicas. */
 static const struct replica_kind *kind_of(uint64_t group)
@@ -203,6 +204,16 @@ static int replica_start(struct shard *shard, struct group_params *params, enum 
     return 0;
 }
 
+int replica_resume(struct shard *shard, uint64_t group, uint64_t replica)
+{
+    struct group_params params = {.group = group, .replica = replica};
+
+    if (list_empty(&shard->hook.link)) {
+        return ERR_SHUTDOWN; /* the next start resumes it */
+    }
+    return replica_find(shard, group, NULL) != NULL ? 0 : replica_start(shard, &params, RESUME);
+}
+
 struct resume_scan {
     struct shard *shard;
     int err;
@@ -232,6 +243,9 @@ static void resume_one(void *data, struct wal_group *g)
         log_event(scan->shard->env->logger, LOG_ERROR, "replica_damaged",
                   "group=%llu replica=%llu text=\"its records are corrupt: it will not vote or lead again\"",
                   (unsigned long long)info.group, (unsigned long long)info.replica);
+        return;
+    }
+    if (import_is_unfinished(&info)) {
         return;
     }
     params.group = info.group;
@@ -307,9 +321,13 @@ void replica_open_run(struct shard *shard, struct shard_op *op)
         .preferred = open->preferred,
     };
 
-    open->error = replica_find(shard, open->group, NULL) != NULL
-                      ? ERR_EXISTS
-                      : replica_start(shard, &params, open->founder ? FOUND : JOIN);
+    if (replica_find(shard, open->group, NULL) != NULL) {
+        open->error = ERR_EXISTS;
+    } else if (import_discard(shard->host, open->group, open->replica) == 0) {
+        open->error = replica_start(shard, &params, RESUME);
+    } else {
+        open->error = replica_start(shard, &params, open->founder ? FOUND : JOIN);
+    }
     shard_op_complete(op);
 }
 
@@ -364,16 +382,11 @@ void replica_delete_run(struct shard *shard, struct shard_op *op)
 static void forced(void *data)
 {
     struct replica_force *f = data;
-    struct group_params params = {.group = f->force.group, .replica = f->force.replica};
     struct shard *shard = f->op.shard;
 
-    if (list_empty(&shard->hook.link)) {
-        f->error = ERR_SHUTDOWN; /* the next start resumes it */
-    } else if (replica_find(shard, params.group, NULL) == NULL) {
-        f->error = replica_start(shard, &params, RESUME);
-    }
-    if (f->error == 0 && kind_of(params.group)->forced != NULL) {
-        kind_of(params.group)->forced(replica_find(shard, params.group, NULL), f->salvages);
+    f->error = replica_resume(shard, f->force.group, f->force.replica);
+    if (f->error == 0 && kind_of(f->force.group)->forced != NULL) {
+        kind_of(f->force.group)->forced(replica_find(shard, f->force.group, NULL), f->salvages);
     }
     shard_op_complete(&f->op);
 }
@@ -430,7 +443,7 @@ static void list_one(void *data, struct wal_group *g)
         list->found = found;
         list->capacity = capacity;
     }
-    list->found[list->n++] = (struct replica_found){info.group, info.replica, info.damaged};
+    list->found[list->n++] = (struct replica_found){info.group, info.replica, info.damaged, import_is_unfinished(&info)};
 }
 
 void replica_list_run(struct shard *shard, struct shard_op *op)

@@ -89,6 +89,8 @@ extern const struct replica_kind *const replica_kinds[REPLICA_KINDS]; /* tables.
 /* NULL: this shard has no replica of @group, or one of another kind. @kind may be NULL: any. */
 struct replica *replica_find(struct shard *shard, uint64_t group, const struct replica_kind *kind);
 void replica_mark_dirty(struct replica *r);
+/* Start a replica that was just written to the shard log. Errors: those of group_resume(), ERR_SHUTDOWN. */
+int replica_resume(struct shard *shard, uint64_t group, uint64_t replica) MUST_USE;
 
 /* ---- for shard.c ------------------------------------------------------------------------------------------------ */
 
@@ -154,6 +156,7 @@ struct replica_found {
     uint64_t group;
     uint64_t replica;
     bool damaged; /* it was not resumed, and will never vote again */
+    bool unfinished; /* it was not resumed, because its import was interrupted */
 };
 struct replica_list {
     struct shard_op op;

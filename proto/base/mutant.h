@@ -227,6 +227,16 @@
     X(IMPORT_AHEAD_OF_OUTPUT, "group offsets are copied before the records that were written before them")             \
     X(PROMOTE_WITH_LAG, "a promotion does not wait for the last records")                                              \
     X(PROMOTE_WITHOUT_OFFSETS, "a promotion does not copy the group offsets once more")                                \
+    X(UNFINISHED_IMPORT_RESUMED, "a replica whose import was interrupted starts with what it has")                     \
+    X(IMPORT_KEEPS_MEMBERS, "a restored log keeps the source's changes of members")                                    \
+    X(LATE_RESTORED_REPLICA_FOUNDS, "a node that missed a restore founds its replicas anew")                           \
+    X(RESTORE_ABORTS_DECIDED, "a restore aborts transactions whose commit was decided")                                \
+    X(RESTORE_COMMITS_BY_PRODUCER, "a restore commits a producer's next transaction too")                              \
+    X(RESTORE_DROPS_DECIDED_OFFSETS, "a restore drops the offsets of a decided transaction")                           \
+    X(RESTORE_TRUSTS_CLEANED, "a restore forgets aborted transactions whose records it has")                           \
+    X(RESTORED_NOT_FROZEN, "retention runs before a restore is finished")                                              \
+    X(RESTORED_MOVE_REPEATS, "a queue's move that had arrived is repeated after a restore")                            \
+    X(RESTORED_ONCE_KEEPS_INDEX, "a restored once.by rule keeps the source's metadata index")                          \
     X(MISSING_START_IGNORED, "a copy is taken back once its start counter has passed the original's")                  \
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \

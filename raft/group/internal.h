@@ -418,6 +418,7 @@ uint64_t state_log_last(const struct group *g); /* index of its last entry; 0: n
 int state_log_append(struct group *g, uint8_t kind, const uint8_t *data, size_t size,
                      void (*done)(struct wal_write *write)) MUST_USE; /* Errors: ERR_NOMEM */
 int state_log_put_head(struct group *g, struct state_head *head, void (*done)(struct wal_write *write)) MUST_USE;
+struct entry *state_head_entry(const struct state_head *head); /* NULL: out of memory */
 /* Errors: ERR_MALFORMED, ERR_VERSION. */
 int state_log_take_head(const struct entry *entry, struct state_head *head) MUST_USE;
 /* The outline of the entries after the one at @after. */

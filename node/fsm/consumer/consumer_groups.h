@@ -84,6 +84,8 @@ const struct consumer_offset *consumer_groups_offset_next(const struct saved_gro
 /* Whether an open transaction commits an offset of this partition, or, with @topic NULL, any offset of the group. */
 bool consumer_groups_is_pending(const struct consumer_groups *f, const char *group, const struct uuid *topic,
                                 int32_t partition);
+/* Commits the offsets that a transaction has sent. Only for a state that is not replicated. Errors: ERR_NOMEM. */
+int consumer_groups_commit_pending(struct consumer_groups *f, int64_t producer_id, int64_t number) MUST_USE;
 const struct txns *consumer_groups_txns(const struct consumer_groups *f);
 
 /* Set the fields of @to that only members of managed groups have. They borrow from @m. */

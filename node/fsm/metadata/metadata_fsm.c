@@ -71,6 +71,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
     }
     free(m->tombstones);
     metadata_mirrors_free(m);
+    restore_job_free(m);
     registry_free(&m->registry);
     access_close(&m->access);
     free(m);
@@ -378,6 +379,10 @@ static uint32_t version_needed(const Cairn__Command__MetadataCommand *command)
         command->create_topic->mirrored != NULL) {
         return MIRROR_VERSION;
     }
+    if (command->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CREATE_TOPIC &&
+        command->create_topic->restored != NULL) {
+        return RESTORE_VERSION;
+    }
     switch (command->kind_case) {
 #define X(NAME, name, since)                                                                                           \
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_##NAME:                                                                \
@@ -448,6 +453,7 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
     crc = crc32c(crc, &t->id, sizeof t->id);
     crc = digest_text(crc, t->name);
     crc = metadata_mirroring_digest(&t->mirroring, crc);
+    crc = t->restored_by == 0 ? crc : crc32c(crc, &t->restored_by, sizeof t->restored_by);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct metadata_partition *p = &t->partitions[i];
         uint64_t partition[] = {p->group, p->preferred_node, p->n_replicas, p->revision,
@@ -499,6 +505,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
         crc = crc32c(crc32c(crc, &del->id, sizeof del->id), del->name, strlen(del->name));
     }
     crc = metadata_mirrors_digest(m, crc);
+    crc = restore_job_digest(m, crc);
     return registry_digest(&m->registry, access_digest(&m->access, crc));
 }
 

@@ -176,6 +176,7 @@ struct metadata_topic {
     const struct metadata_fsm *cluster; /* whose defaults it inherits; NULL: none */
     struct metadata_topic_rules rules; /* with the newest cluster version; see metadata_fsm_rules() */
     struct topic_mirroring mirroring;
+    uint64_t restored_by; /* the id of the restore job that created it; 0: none */
     uint64_t created_index;
     struct list link; /* all topics, in order of creation */
 };

@@ -123,6 +123,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.configs = pointers;
     topic.n_configs = t->n_configs;
     topic.coordinators = coordinators;
+    topic.restored_by = t->restored_by;
     topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
     item.topic = &topic;
@@ -184,6 +185,7 @@ enum {
     STEP_HEAD,
     STEP_CONFIGS,
     STEP_NODES,
+    STEP_RESTORE_JOB,
     STEP_MIRRORS,
     STEP_TOPICS,
     STEP_COORDINATORS,
@@ -236,11 +238,17 @@ static int encode(const void *fsm, struct snapshot *s)
         return rv;
     case STEP_NODES:
         if (s->i == m->n_nodes) {
-            go_to(s, STEP_MIRRORS, NULL);
+            go_to(s, STEP_RESTORE_JOB, NULL);
             return 0;
         }
         rv = put_node(m->nodes[s->i], s);
         s->i += rv == 0;
+        return rv;
+    case STEP_RESTORE_JOB:
+        rv = restore_job_put(m, s);
+        if (rv == 0) {
+            go_to(s, STEP_MIRRORS, NULL);
+        }
         return rv;
     case STEP_MIRRORS:
         if (s->i == m->n_mirrors) {
@@ -399,6 +407,7 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     snprintf(t->name, sizeof t->name, "%s", from->name);
     t->replication = from->replication;
     t->created_index = from->created_index;
+    t->restored_by = from->restored_by;
     m->restoring.n_partitions = from->partitions;
     return from->coordinators ? 0 : metadata_restore_configs(t, from->configs, from->n_configs);
 }
@@ -479,6 +488,8 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
         rv = cluster_configs_change(m, &item->config, 1, m->revision);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_NODE) {
         rv = take_node(m, item->node);
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_JOB) {
+        rv = restore_job_take(m, item->restore_job);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_MIRROR) {
         rv = metadata_mirror_restore(m, item->mirror);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_TOPIC) {

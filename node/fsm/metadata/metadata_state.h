@@ -5,6 +5,7 @@
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/schema/registry.h"
 
 #define HASH_NONFATAL_OOM 1
@@ -86,6 +87,7 @@ struct metadata_fsm {
     struct registry registry;
     struct metadata_mirror *mirrors[MIRRORS_MAX]; /* in order of creation */
     uint32_t n_mirrors;
+    struct restore_job *restore_job; /* NULL: none */
     /* During a restore: the topic whose partitions are still being read. It is in no table yet. */
     struct {
         struct topic_item *topic; /* NULL: none */
@@ -135,6 +137,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(SET_MIRROR, set_mirror, MIRROR_VERSION)                                                                          \
     X(DELETE_MIRROR, delete_mirror, MIRROR_VERSION)                                                                    \
     X(CHANGE_MIRROR_TOPICS, change_mirror_topics, MIRROR_VERSION)                                                      \
+    X(CHANGE_RESTORE, change_restore, RESTORE_VERSION)                                                                 \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)
 
 /* @index is that of the command's entry. A refusal is written to @reply and changes nothing. Errors: ERR_NOMEM. */
@@ -176,6 +179,19 @@ int metadata_mirroring_restore(const struct metadata_fsm *m, struct topic_mirror
 uint32_t metadata_mirroring_digest(const struct topic_mirroring *t, uint32_t crc);
 uint32_t metadata_mirrors_digest(const struct metadata_fsm *m, uint32_t crc);
 void metadata_mirrors_free(struct metadata_fsm *m);
+
+/* metadata_restore_job.c. Whether @c, which has @restored, may create its topic. A refusal is written to @reply. */
+bool restore_job_accepts(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c,
+                         struct metadata_reply *reply);
+/* Errors of these four: ERR_NOMEM; ERR_MALFORMED for a snapshot. */
+int restore_job_add_topic(struct metadata_fsm *m, struct metadata_topic *t,
+                          const Cairn__Native__RestoredTopic *from) MUST_USE;
+int restore_job_put(const struct metadata_fsm *m, struct snapshot *s) MUST_USE; /* nothing, if there is no job */
+int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *from) MUST_USE;
+int registry_merge(struct metadata_fsm *m, const Cairn__Native__RestoredSubject *c, uint64_t index,
+                   struct metadata_reply *reply) MUST_USE;
+uint32_t restore_job_digest(const struct metadata_fsm *m, uint32_t crc);
+void restore_job_free(struct metadata_fsm *m);
 
 void metadata_refuse(struct metadata_reply *reply, int error, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 bool metadata_uuid(const ProtobufCBinaryData *bytes, struct uuid *out);

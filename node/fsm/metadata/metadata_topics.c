@@ -198,6 +198,9 @@ static bool create_fits(const struct metadata_fsm *m, const Cairn__Command__Crea
         metadata_refuse(reply, ERR_INVALID_CONFIG, "a topic has at most %d configs", METADATA_CONFIGS_MAX);
         return false;
     }
+    if (c->restored != NULL && !restore_job_accepts(m, c, reply)) {
+        return false;
+    }
     if (c->mirrored != NULL && !metadata_mirror_accepts(m, c, reply)) {
         return false;
     }
@@ -338,6 +341,10 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
     }
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         place_partition(m, t, i, m->group_next++, c->partitions[i]);
+    }
+    if (c->restored != NULL && restore_job_add_topic(m, t, c->restored) != 0) {
+        metadata_topic_free(item);
+        return ERR_NOMEM;
     }
     if (c->mirrored != NULL) {
         metadata_mirror_topic_created(m, t, c->mirrored, index);

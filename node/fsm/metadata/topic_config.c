@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/codec.h"
 
@@ -470,6 +471,9 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     struct metadata_topic_rules rules = t->rules;
     rules.once.as_of = metadata_fsm_index(m);
     rules.once.partitions = rules.once.window_ms == 0 ? 0 : t->n_partitions;
+    if (t->restored_by != 0) {
+        rules.follow_goal = restore_job_has_topic(m, t) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
+    }
     if (t->mirroring.state != MIRROR_NONE) {
         rules.follow_goal = topic_follows(&t->mirroring) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/partition/partition_state.h"
+#include "node/fsm/partition/restored.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "proto/native/command.pb-c.h"
@@ -152,6 +153,8 @@ static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCo
         return partition_take_marks(p, c->compact);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW:
         return follow_apply(p, c->follow);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_RESTORED:
+        return restored_apply(p, c->restored);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_OPEN:
         return follow_apply_open(p, c->open, entry->term);
     default:

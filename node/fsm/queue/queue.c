@@ -221,7 +221,7 @@ static void end_move(struct queue *q, int64_t time_ms)
             queue_set(q, i, QUEUE_READY);
         }
     }
-    q->move = q->target = 0;
+    q->move = q->target = q->move_source = 0;
     q->buries = false;
     queue_for_each (i, q, QUEUE_REMEMBERED) {
         if (q->counts[QUEUE_REMEMBERED] <= QUEUE_REMEMBERED_MAX &&

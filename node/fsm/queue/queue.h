@@ -70,6 +70,7 @@ struct queue {
     uint64_t dead;
     uint64_t move;   /* number of the move that is under way; 0: none */
     uint64_t target; /* its Raft group */
+    uint64_t move_source; /* not 0: it began before a restore, and its target knows it by this; see queue_move_source() */
     bool buries;     /* it goes to the dead letters */
     /* By offset. Finished items stay for a while. Indexes are valid until the next apply. */
     struct queue_item *items;
@@ -117,6 +118,10 @@ void queues_init(struct queues *set);
 void queues_close(struct queues *set);
 struct queue *queues_after(const struct queues *set, const struct queue *q); /* NULL begins and ends */
 struct queue *queues_find(const struct queues *set, const char *group, enum queue_kind kind);
+/* The id under which the target remembers the move of @q, a queue in the partition with Raft group @from. */
+uint64_t queue_move_source(const struct queue *q, uint64_t from);
+/* Changes the ids of all sources by an exclusive or. Errors: ERR_NOMEM. */
+int queues_salt_sources(struct queues *set, uint64_t salt) MUST_USE;
 bool queues_have_arrived(const struct queues *set, uint64_t source, uint64_t number);
 /* Apply a command, or an item of a snapshot (@time_ms 0). Errors: ERR_MALFORMED, ERR_NOMEM. */
 int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int64_t time_ms,

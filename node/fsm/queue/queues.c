@@ -1,6 +1,7 @@
 /* The queues of a partition, and the moves that have arrived in it. A snapshot is the commands that build them anew. */
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "node/fsm/queue/queue.h"
 #include "proto/base/crc32c.h"
@@ -97,6 +98,27 @@ static int note_arrival(struct queues *set, uint64_t id, uint64_t number)
     return 0;
 }
 
+uint64_t queue_move_source(const struct queue *q, uint64_t from)
+{
+    return q->move_source != 0 ? q->move_source : XXH64(q->group, strlen(q->group), from << 2 | q->kind);
+}
+
+int queues_salt_sources(struct queues *set, uint64_t salt)
+{
+    struct queue_source *old = set->sources;
+    struct queue_source *source;
+    struct queue_source *next;
+    int rv = 0;
+
+    set->sources = NULL;
+    HASH_ITER (hh, old, source, next) {
+        rv = rv != 0 ? rv : note_arrival(set, source->id ^ salt, source->number);
+        HASH_DEL(old, source);
+        free(source);
+    }
+    return rv;
+}
+
 /* A leader can die between the announcement and its batch. Then the next batch has another term. */
 int queues_apply_batch(struct queues *set, const struct entry *entry)
 {
@@ -171,6 +193,7 @@ int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int6
     q->imported = q->imported && c->n_runs == 0;
     if (c->target != 0) {
         q->move = c->open != NULL ? c->open->move : next_serial(set, time_ms);
+        q->move_source = c->open != NULL ? c->open->move_source : 0;
         q->target = c->target;
         q->buries = c->buries;
     }
@@ -191,6 +214,7 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
             crc = item->reason == NULL ? crc : crc32c(crc, item->reason, strnlen(item->reason, QUEUE_REASON_MAX));
         }
     }
+    crc = q->move_source == 0 ? crc : crc32c(crc, &q->move_source, sizeof q->move_source);
     crc = q->began_ms == 0 ? crc : crc32c(crc, &q->began_ms, sizeof q->began_ms);
     crc = q->imported ? ~crc : crc;
     return crc32c(crc, words, sizeof words);
@@ -235,6 +259,7 @@ static int put_items(const struct queue *q, struct snapshot *s)
         open.imported = q->imported;
         open.dead = q->dead;
         open.move = q->move;
+        open.move_source = q->move_source;
         c.command.open = &open;
         c.command.lost = q->lost;
         c.command.target = q->target;

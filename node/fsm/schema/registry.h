@@ -198,6 +198,8 @@ bool registry_is_referenced(const struct registry *r, const Cairn__Command__Dele
 
 /* Encode the next item; *done if there is none. Errors: ERR_NOMEM. */
 int registry_encode(const struct registry *r, struct snapshot *s, bool *done) MUST_USE;
+/* A SchemaContent message. The caller frees out->data. Errors: ERR_NOMEM. */
+int registry_pack_content(const struct registry_schema *schema, ProtobufCBinaryData *out) MUST_USE;
 /* Errors: ERR_MALFORMED, ERR_NOMEM. */
 int registry_restore(struct registry *r, const Cairn__State__MetadataItem *item) MUST_USE;
 

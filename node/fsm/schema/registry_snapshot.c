@@ -22,30 +22,54 @@ static int put_head(const struct registry *r, struct snapshot *s)
     return snapshot_put(s, &item.base);
 }
 
+/* A SchemaContent message that borrows from a schema. */
+struct content_message {
+    Cairn__Command__SchemaContent content;
+    Cairn__Command__SchemaReference references[REGISTRY_REFERENCES_MAX];
+    Cairn__Command__SchemaReference *pointers[REGISTRY_REFERENCES_MAX];
+};
+
+static Cairn__Command__SchemaContent *content_of(const struct registry_schema *from, struct content_message *m)
+{
+    for (uint32_t i = 0; i < from->n_references; i++) {
+        cairn__command__schema_reference__init(&m->references[i]);
+        m->references[i].name = from->references[i].name;
+        m->references[i].subject = from->references[i].subject;
+        m->references[i].version = from->references[i].version;
+        m->pointers[i] = &m->references[i];
+    }
+    cairn__command__schema_content__init(&m->content);
+    m->content.format = from->format;
+    m->content.text = (ProtobufCBinaryData){from->size_bytes, from->text};
+    m->content.text_bytes = from->text_bytes;
+    m->content.references = m->pointers;
+    m->content.n_references = from->n_references;
+    m->content.extras = from->extras;
+    m->content.identity = (ProtobufCBinaryData){SHA256_SIZE, (uint8_t *)(uintptr_t)from->identity};
+    return &m->content;
+}
+
+int registry_pack_content(const struct registry_schema *schema, ProtobufCBinaryData *out)
+{
+    struct content_message message;
+    const Cairn__Command__SchemaContent *content = content_of(schema, &message);
+
+    out->data = malloc(cairn__command__schema_content__get_packed_size(content));
+    if (out->data == NULL) {
+        return ERR_NOMEM;
+    }
+    out->len = cairn__command__schema_content__pack(content, out->data);
+    return 0;
+}
+
 static int put_schema(const struct registry_schema *from, struct snapshot *s)
 {
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
     Cairn__State__RegistrySchema schema = CAIRN__STATE__REGISTRY_SCHEMA__INIT;
-    Cairn__Command__SchemaContent content = CAIRN__COMMAND__SCHEMA_CONTENT__INIT;
-    Cairn__Command__SchemaReference references[REGISTRY_REFERENCES_MAX];
-    Cairn__Command__SchemaReference *pointers[REGISTRY_REFERENCES_MAX];
+    struct content_message content;
 
-    for (uint32_t i = 0; i < from->n_references; i++) {
-        cairn__command__schema_reference__init(&references[i]);
-        references[i].name = from->references[i].name;
-        references[i].subject = from->references[i].subject;
-        references[i].version = from->references[i].version;
-        pointers[i] = &references[i];
-    }
-    content.format = from->format;
-    content.text = (ProtobufCBinaryData){from->size_bytes, from->text};
-    content.text_bytes = from->text_bytes;
-    content.references = pointers;
-    content.n_references = from->n_references;
-    content.extras = from->extras;
-    content.identity = (ProtobufCBinaryData){SHA256_SIZE, (uint8_t *)(uintptr_t)from->identity};
     schema.id = from->id;
-    schema.content = &content;
+    schema.content = content_of(from, &content);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SCHEMA;
     item.registry_schema = &schema;
     return snapshot_put(s, &item.base);

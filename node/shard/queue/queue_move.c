@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "node/shard/queue/queue_office.h"
 
@@ -198,7 +197,7 @@ static void send_parcel(struct queue_desk *d)
         .op.run = returned,
         .from = from,
         .to = q->target,
-        .source = XXH64(q->group, strlen(q->group), from << 2 | q->kind),
+        .source = queue_move_source(q, from),
         .number = q->move,
         .size = size,
     };

@@ -4,9 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "raft/group/import.h"
 #include "raft/group/internal.h"
 
-/* NULL: the shard log has no such group, or only its tombstone. */
+/* NULL: the shard log has no such group, or only its tombstone or an unfinished import. */
 static struct wal_group *find_log(struct group_host *host, uint64_t group, struct wal_group_info *info)
 {
     struct wal_group *log = wal_group_find(host->wal, group);
@@ -15,7 +16,7 @@ static struct wal_group *find_log(struct group_host *host, uint64_t group, struc
         return NULL;
     }
     wal_group_info(log, info);
-    return info->tombstone ? NULL : log;
+    return info->tombstone || import_is_unfinished(info) ? NULL : log;
 }
 
 /* ---- what is left ----------------------------------------------------------------------------------------------- */

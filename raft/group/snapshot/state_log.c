@@ -104,14 +104,14 @@ void side_log_delete(struct group_host *host, uint64_t id)
 
 /* ---- heads ------------------------------------------------------------------------------------------------------ */
 
-int state_log_put_head(struct group *g, struct state_head *head, void (*done)(struct wal_write *write))
+/* Returns the size; 0: the configuration cannot be encoded. */
+static size_t encode_head(const struct state_head *head, uint8_t out[HEAD_SIZE_MAX])
 {
-    uint8_t out[HEAD_SIZE_MAX];
     size_t size = core_config_encoded_size(&head->meta.config);
     struct writer w;
     uint8_t *config;
 
-    writer_init(&w, out, sizeof(out));
+    writer_init(&w, out, HEAD_SIZE_MAX);
     writer_u64(&w, HEAD_VERSION);
     writer_u64(&w, head->meta.index);
     writer_u64(&w, head->meta.term);
@@ -122,11 +122,29 @@ int state_log_put_head(struct group *g, struct state_head *head, void (*done)(st
     writer_u32(&w, (uint32_t)size);
     writer_u64(&w, head->at.bytes);
     config = writer_reserve(&w, size);
-    if (config == NULL || core_config_encode(&head->meta.config, config, size) != 0) {
+    return config == NULL || core_config_encode(&head->meta.config, config, size) != 0 ? 0 : w.position;
+}
+
+int state_log_put_head(struct group *g, struct state_head *head, void (*done)(struct wal_write *write))
+{
+    uint8_t out[HEAD_SIZE_MAX];
+    size_t size = encode_head(head, out);
+
+    if (size == 0) {
         return ERR_INVALID;
     }
     head->at.head = state_log_last(g) + 1;
-    return state_log_append(g, STATE_HEAD, out, w.position, done);
+    return state_log_append(g, STATE_HEAD, out, size, done);
+}
+
+struct entry *state_head_entry(const struct state_head *head)
+{
+    struct buf *buf = buf_new(NULL, HEAD_SIZE_MAX);
+    size_t size = buf == NULL ? 0 : encode_head(head, buf->data);
+    struct entry *entry = size == 0 ? NULL : entry_new(STATE_HEAD, buf, buf->data, (uint32_t)size);
+
+    buf_release(buf);
+    return entry;
 }
 
 int state_log_take_head(const struct entry *entry, struct state_head *head)

@@ -1,0 +1,351 @@
+/* The restore job: commands, snapshot item and digest. */
+#include "node/fsm/metadata/metadata_restore_job.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
+#include "proto/native/state.pb-c.h"
+
+_Static_assert(RESTORE_NODES_MAX == METADATA_MEMBERS_MAX, "each node of a cluster can report");
+
+/* ---- reading ---- */
+
+const struct restore_job *metadata_fsm_restore_job(const struct metadata_fsm *m)
+{
+    return m->restore_job;
+}
+
+const struct restore_node *restore_job_node(const struct restore_job *job, uint32_t node)
+{
+    for (uint32_t i = 0; i < job->n_nodes; i++) {
+        if (job->nodes[i].node == node) {
+            return &job->nodes[i];
+        }
+    }
+    return NULL;
+}
+
+bool restore_job_has_topic(const struct metadata_fsm *m, const struct metadata_topic *t)
+{
+    return m->restore_job != NULL && t->restored_by == m->restore_job->id;
+}
+
+static int compare_groups(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+bool restore_job_imports(const struct metadata_fsm *m, uint64_t group)
+{
+    const struct restore_job *job = m->restore_job;
+
+    return job != NULL && job->phase != RESTORE_READY && job->n_groups > 0 &&
+           bsearch(&group, job->groups, job->n_groups, sizeof group, compare_groups) != NULL;
+}
+
+/* ---- memory ---- */
+
+void restore_job_free(struct metadata_fsm *m)
+{
+    struct restore_job *job = m->restore_job;
+
+    if (job != NULL) {
+        cairn__native__restore_spec__free_unpacked(job->spec, NULL);
+        free(job->groups);
+        free(job->source_groups);
+        free(job);
+        m->restore_job = NULL;
+    }
+}
+
+static bool spec_is_valid(const Cairn__Native__RestoreSpec *spec)
+{
+    return spec != NULL && spec->cluster.len == sizeof(struct uuid) && spec->salt.len == RESTORE_SALT_SIZE &&
+           spec->point != NULL && spec->point->name != NULL && (spec->new_name[0] == '\0' || spec->n_topics == 1);
+}
+
+static int add_job(struct metadata_fsm *m, uint64_t id, const Cairn__Native__RestoreSpec *spec)
+{
+    size_t size = cairn__native__restore_spec__get_packed_size(spec);
+    struct restore_job *job = calloc(1, sizeof *job);
+    uint8_t *bytes = malloc(size);
+
+    if (job != NULL && bytes != NULL) {
+        job->spec = cairn__native__restore_spec__unpack(NULL, cairn__native__restore_spec__pack(spec, bytes), bytes);
+    }
+    free(bytes);
+    if (job == NULL || job->spec == NULL) {
+        free(job);
+        return ERR_NOMEM;
+    }
+    job->id = id;
+    job->phase = RESTORE_PREPARING;
+    m->restore_job = job;
+    return 0;
+}
+
+/* The arrays grow in powers of two. */
+static int add_group(struct restore_job *job, uint64_t group, uint64_t source_group)
+{
+    size_t n = job->n_groups;
+
+    if ((n & (n - 1)) == 0) {
+        uint64_t **arrays[] = {&job->groups, &job->source_groups};
+        for (size_t i = 0; i < 2; i++) {
+            uint64_t *grown = realloc(*arrays[i], (n == 0 ? 1 : 2 * n) * sizeof *grown);
+            if (grown == NULL) {
+                return ERR_NOMEM;
+            }
+            *arrays[i] = grown;
+        }
+    }
+    job->groups[n] = group;
+    job->source_groups[n] = source_group;
+    job->n_groups++;
+    return 0;
+}
+
+/* ---- commands ---- */
+
+static bool is_in_phase(const struct metadata_fsm *m, uint64_t id, uint32_t phase, struct metadata_reply *reply)
+{
+    if (m->restore_job == NULL || m->restore_job->id != id || m->restore_job->phase != phase) {
+        metadata_refuse(reply, ERR_BUSY, "the restore has moved on in the meantime");
+    }
+    return reply->error == 0;
+}
+
+bool restore_job_accepts(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c,
+                         struct metadata_reply *reply)
+{
+    if (c->restored->n_source_groups != c->n_partitions || c->mirrored != NULL) {
+        metadata_refuse(reply, ERR_INVALID, "each restored partition needs its source");
+        return false;
+    }
+    return is_in_phase(m, c->restored->job, RESTORE_PREPARING, reply);
+}
+
+int restore_job_add_topic(struct metadata_fsm *m, struct metadata_topic *t, const Cairn__Native__RestoredTopic *from)
+{
+    int rv = 0;
+
+    t->restored_by = from->job;
+    for (uint32_t i = 0; i < t->n_partitions && rv == 0; i++) {
+        rv = add_group(m->restore_job, t->partitions[i].group, from->source_groups[i]);
+    }
+    return rv;
+}
+
+/* The groups exist now, and the backup may go away. Whoever is still empty gets its log from the others. */
+static void forget_founders(struct metadata_fsm *m, const struct restore_job *job)
+{
+    for (size_t i = 0; i < job->n_groups && !MUTANT(LATE_RESTORED_REPLICA_FOUNDS); i++) {
+        struct metadata_partition *p = metadata_find_partition(m, job->groups[i]);
+        for (uint32_t r = 0; p != NULL && r < p->n_replicas; r++) {
+            p->replicas[r].founder = false;
+            p->replicas[r].founded_as = 0;
+        }
+    }
+}
+
+static void change_phase(struct metadata_fsm *m, const Cairn__Native__RestorePhase *c, struct metadata_reply *reply)
+{
+    struct restore_job *job = m->restore_job;
+
+    if (c->from >= RESTORE_READY || (c->to != c->from && c->to != c->from + 1 && c->to != RESTORE_FAILED)) {
+        metadata_refuse(reply, ERR_INVALID, "a restore cannot go from phase %u to %u", c->from, c->to);
+    } else if (is_in_phase(m, job->id, c->from, reply)) {
+        job->phase = (enum restore_phase)c->to;
+        (void)snprintf(job->problem, sizeof job->problem, "%s", c->problem);
+        if (job->phase == RESTORE_READY) {
+            forget_founders(m, job);
+        }
+    }
+}
+
+/* False: there is no room. */
+static bool take_report(const struct metadata_fsm *m, struct restore_job *job, const Cairn__Native__RestoreNode *report)
+{
+    uint32_t i = 0;
+
+    while (i < job->n_nodes && job->nodes[i].node != report->node) {
+        i++;
+    }
+    for (uint32_t old = 0; i == RESTORE_NODES_MAX && old < job->n_nodes; old++) {
+        if (metadata_find_node(m, job->nodes[old].node) == NULL) {
+            job->nodes[old] = (struct restore_node){0};
+            i = old;
+        }
+    }
+    if (i == RESTORE_NODES_MAX) {
+        return false;
+    }
+    struct restore_node *n = &job->nodes[i];
+    job->n_nodes += i == job->n_nodes;
+    if (!n->done) {
+        n->node = report->node;
+        n->done = report->done;
+        n->bytes = report->done && n->bytes > report->bytes ? n->bytes : report->bytes;
+        (void)snprintf(n->problem, sizeof n->problem, "%s", report->problem);
+    }
+    return true;
+}
+
+static int cancel(struct metadata_fsm *m, uint64_t index)
+{
+    uint64_t id = m->restore_job->id;
+    int rv = 0;
+
+    restore_job_free(m);
+    list_for_each_safe (pos, &m->topics) {
+        struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (t->restored_by == id && rv == 0) {
+            Cairn__Command__DeleteTopic deletion = CAIRN__COMMAND__DELETE_TOPIC__INIT;
+            Cairn__Command__MetadataCommand command = {.delete_topic = &deletion};
+            struct metadata_reply reply = {0};
+            deletion.topic_id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+            rv = metadata_apply_delete_topic(m, &command, index, &reply);
+        }
+    }
+    return rv;
+}
+
+static int start(struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec, uint64_t index,
+                 struct metadata_reply *reply)
+{
+    if (!spec_is_valid(spec)) {
+        metadata_refuse(reply, ERR_INVALID, "a restore needs a cluster and a restore point");
+        return 0;
+    }
+    if (m->restore_job != NULL) {
+        metadata_refuse(reply, ERR_EXISTS, RESTORE_EXISTS_TEXT);
+        return 0;
+    }
+    return add_job(m, index, spec);
+}
+
+int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
+                                  uint64_t index, struct metadata_reply *reply)
+{
+    const Cairn__Native__ChangeRestore *c = command->change_restore;
+
+    if (c->change_case == CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_START) {
+        return start(m, c->start, index, reply);
+    }
+    if (m->restore_job == NULL || m->restore_job->id != c->id) {
+        metadata_refuse(reply, ERR_NOT_FOUND, "no restore is in progress");
+        return 0;
+    }
+    switch (c->change_case) {
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_PHASE:
+        change_phase(m, c->phase, reply);
+        return 0;
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_REPORT:
+        if (is_in_phase(m, c->id, RESTORE_COPYING, reply) && !take_report(m, m->restore_job, c->report)) {
+            metadata_refuse(reply, ERR_BUSY, "too many nodes have reported");
+        }
+        return 0;
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_SUBJECT:
+        return is_in_phase(m, c->id, RESTORE_PREPARING, reply) ? registry_merge(m, c->subject, index, reply) : 0;
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH:
+        if (m->restore_job->phase == RESTORE_READY) {
+            restore_job_free(m);
+        } else {
+            metadata_refuse(reply, ERR_REFUSED, "the restore %s: see \"cairn restore status\"",
+                            m->restore_job->phase == RESTORE_FAILED ? "has failed" : "is not complete yet");
+        }
+        return 0;
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL:
+        return cancel(m, index);
+    default:
+        metadata_refuse(reply, ERR_INVALID, "not a known change of a restore");
+        return 0;
+    }
+}
+
+/* ---- snapshots and digest ---- */
+
+Cairn__Native__RestoreJob *restore_job_encode(const struct restore_job *job, struct restore_job_message *out)
+{
+    cairn__native__restore_job__init(&out->job);
+    for (uint32_t i = 0; i < job->n_nodes; i++) {
+        cairn__native__restore_node__init(&out->nodes[i]);
+        out->nodes[i].node = job->nodes[i].node;
+        out->nodes[i].bytes = job->nodes[i].bytes;
+        out->nodes[i].done = job->nodes[i].done;
+        out->nodes[i].problem = (char *)(uintptr_t)job->nodes[i].problem;
+        out->pointers[i] = &out->nodes[i];
+    }
+    out->job.id = job->id;
+    out->job.spec = job->spec;
+    out->job.phase = job->phase;
+    out->job.problem = (char *)(uintptr_t)job->problem;
+    out->job.nodes = out->pointers;
+    out->job.n_nodes = job->n_nodes;
+    out->job.groups = job->groups;
+    out->job.source_groups = job->source_groups;
+    out->job.n_groups = out->job.n_source_groups = job->n_groups;
+    return &out->job;
+}
+
+int restore_job_put(const struct metadata_fsm *m, struct snapshot *s)
+{
+    Cairn__State__MetadataItem item = CAIRN__STATE__METADATA_ITEM__INIT;
+    struct restore_job_message message;
+
+    if (m->restore_job == NULL) {
+        return 0;
+    }
+    item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_JOB;
+    item.restore_job = restore_job_encode(m->restore_job, &message);
+    return snapshot_put(s, &item.base);
+}
+
+int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *from)
+{
+    if (m->restore_job != NULL || from->id == 0 || !spec_is_valid(from->spec) || from->phase < RESTORE_PREPARING ||
+        from->phase > RESTORE_FAILED || from->n_nodes > RESTORE_NODES_MAX || from->n_groups != from->n_source_groups) {
+        return ERR_MALFORMED;
+    }
+    int rv = add_job(m, from->id, from->spec);
+    if (rv != 0) {
+        return rv;
+    }
+    struct restore_job *job = m->restore_job;
+    job->phase = (enum restore_phase)from->phase;
+    (void)snprintf(job->problem, sizeof job->problem, "%s", from->problem);
+    for (size_t i = 0; i < from->n_nodes; i++) {
+        (void)take_report(m, job, from->nodes[i]);
+    }
+    for (size_t i = 0; i < from->n_groups && rv == 0; i++) {
+        rv = add_group(job, from->groups[i], from->source_groups[i]);
+    }
+    return rv;
+}
+
+struct digest_buffer {
+    ProtobufCBuffer base;
+    uint32_t crc;
+};
+
+static void digest_append(ProtobufCBuffer *buffer, size_t size, const uint8_t *bytes)
+{
+    struct digest_buffer *digest = container_of(buffer, struct digest_buffer, base);
+
+    digest->crc = size == 0 ? digest->crc : crc32c(digest->crc, bytes, size);
+}
+
+uint32_t restore_job_digest(const struct metadata_fsm *m, uint32_t crc)
+{
+    struct digest_buffer digest = {{digest_append}, crc};
+    struct restore_job_message message;
+
+    if (m->restore_job != NULL) {
+        cairn__native__restore_job__pack_to_buffer(restore_job_encode(m->restore_job, &message), &digest.base);
+    }
+    return digest.crc;
+}

@@ -1,0 +1,63 @@
+/* The job that restores a backup. A cluster has at most one. node/service/restore/README.md explains its steps. */
+#ifndef CAIRN_FSM_METADATA_RESTORE_JOB_H
+#define CAIRN_FSM_METADATA_RESTORE_JOB_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/native/restore.pb-c.h"
+
+#define RESTORE_VERSION 8        /* the cluster version from which on there are restores */
+#define RESTORE_TEXT_SIZE 1024   /* of a problem, with its NUL */
+#define RESTORE_NODES_MAX 16     /* METADATA_MEMBERS_MAX */
+#define RESTORE_TOPICS_MAX 1000u /* that can be named */
+#define RESTORE_SALT_SIZE 16
+#define RESTORE_EXISTS_TEXT "another restore is in progress: finish or cancel it first"
+
+struct metadata_fsm;
+struct metadata_topic;
+
+/* The numbers are stored. */
+enum restore_phase {
+    RESTORE_PREPARING = 1, /* the metadata's leader stores settings and offsets, and creates the topics */
+    RESTORE_COPYING = 2,   /* each node imports its replicas */
+    RESTORE_READY = 3,     /* the topics can be read. They stay frozen until an operator finishes the job */
+    RESTORE_FAILED = 4     /* it can only be cancelled */
+};
+
+struct restore_node {
+    uint32_t node;
+    bool done;
+    uint64_t bytes;
+    char problem[RESTORE_TEXT_SIZE];
+};
+
+struct restore_job {
+    uint64_t id; /* the index of the command that started it */
+    Cairn__Native__RestoreSpec *spec;
+    enum restore_phase phase;
+    char problem[RESTORE_TEXT_SIZE];
+    struct restore_node nodes[RESTORE_NODES_MAX];
+    uint32_t n_nodes;
+    /* These two do not change after RESTORE_PREPARING, so all replicas of a partition import the same. */
+    uint64_t *groups; /* ascending */
+    uint64_t *source_groups;
+    size_t n_groups;
+};
+
+const struct restore_job *metadata_fsm_restore_job(const struct metadata_fsm *m);            /* NULL: there is none */
+const struct restore_node *restore_job_node(const struct restore_job *job, uint32_t node); /* NULL: no report yet */
+/* Whether the job has created @t. */
+bool restore_job_has_topic(const struct metadata_fsm *m, const struct metadata_topic *t);
+/* Whether the founders of @group get their logs from the backup, and so must not found it. */
+bool restore_job_imports(const struct metadata_fsm *m, uint64_t group);
+
+/* A RestoreJob message that borrows from the job. It must not be moved. */
+struct restore_job_message {
+    Cairn__Native__RestoreJob job;
+    Cairn__Native__RestoreNode nodes[RESTORE_NODES_MAX];
+    Cairn__Native__RestoreNode *pointers[RESTORE_NODES_MAX];
+};
+Cairn__Native__RestoreJob *restore_job_encode(const struct restore_job *job, struct restore_job_message *out);
+
+#endif

@@ -1,0 +1,106 @@
+#include "node/fsm/partition/restored.h"
+
+#include "node/fsm/partition/partition_state.h"
+#include "proto/base/mutant.h"
+
+#define COMMAND_VERSION 5
+
+struct entry *restored_entry(Cairn__Native__PartitionRestored *command)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+
+    c.version = COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_RESTORED;
+    c.restored = command;
+    return partition_command_entry(&c);
+}
+
+/* The target was not restored, and nobody knows whether it had the records. They are moved again. */
+static void undo_move(struct queue *q)
+{
+    bool retries = q->kind == QUEUE_FAILED && !q->buries;
+
+    queue_for_each (i, q, QUEUE_MOVING) {
+        enum queue_state open = q->items[i].delay_ms > 0 ? QUEUE_RELEASED : QUEUE_READY;
+        queue_set(q, i, retries ? open : QUEUE_LEAVING);
+    }
+    q->move = q->target = q->move_source = 0;
+    q->buries = false;
+}
+
+/* A target knows its sources by a hash of their Raft group ids, which mean other partitions here. So all old hashes get
+ * the same salt, in the targets and in the moves that are under way, and such a move still arrives exactly once. */
+static void translate_move(struct queue *q, const Cairn__Native__PartitionRestored *c)
+{
+    for (size_t i = 0; i < c->n_targets; i++) {
+        if (c->source_targets[i] == q->target) {
+            q->move_source = MUTANT(RESTORED_MOVE_REPEATS) ? 0 : queue_move_source(q, c->source_group) ^ c->salt;
+            q->target = c->targets[i];
+            return;
+        }
+    }
+    undo_move(q);
+}
+
+int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestored *c)
+{
+    if (c->n_targets != c->n_source_targets) {
+        return ERR_MALFORMED;
+    }
+    if (p->once != NULL && !MUTANT(RESTORED_ONCE_KEEPS_INDEX)) {
+        p->once->rule.as_of = 0; /* an index of the source's metadata would block every later change */
+    }
+    if (c->drops_queues) {
+        queues_close(&p->queues);
+    }
+    queues_for_each (q, &p->queues) {
+        if (q->move != 0) {
+            translate_move(q, c);
+        }
+    }
+    return queues_salt_sources(&p->queues, c->salt);
+}
+
+/* NULL: @entry is no command that can be decoded. */
+static Cairn__Command__PartitionCommand *command_of(const struct entry *entry)
+{
+    if (entry->kind != ENTRY_COMMAND || entry->length == 0) {
+        return NULL;
+    }
+    return cairn__command__partition_command__unpack(NULL, entry->length, entry->data);
+}
+
+int restored_apply_without_once(struct partition_fsm *p, const struct entry *entry)
+{
+    Cairn__Command__PartitionCommand *c = command_of(entry);
+    bool once = c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE;
+
+    cairn__command__partition_command__free_unpacked(c, NULL);
+    once_state_free(p->once);
+    p->once = NULL;
+    return once ? 0 : partition_fsm_apply(p, entry);
+}
+
+int restored_hold_marks(const struct partition_fsm *p, struct entry **entry)
+{
+    Cairn__Command__PartitionCommand *c = command_of(*entry);
+    bool compacts = c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT;
+    struct compaction_marks marks = p->marks;
+
+    marks.end = compacts && c->compact->end > marks.end ? c->compact->end : marks.end;
+    cairn__command__partition_command__free_unpacked(c, NULL);
+    if (!compacts || MUTANT(RESTORE_TRUSTS_CLEANED)) {
+        return 0;
+    }
+    struct entry *held = partition_fsm_compact_entry(&marks);
+    if (held == NULL) {
+        return ERR_NOMEM;
+    }
+    held->index = (*entry)->index;
+    held->term = (*entry)->term;
+    held->time_ms = (*entry)->time_ms;
+    held->base_offset = -1;
+    entry_release(*entry);
+    *entry = held;
+    return 0;
+}

@@ -1,0 +1,224 @@
+#include "node/shard/restore/partition_import.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/fsm/partition/follow.h"
+#include "node/fsm/partition/restored.h"
+#include "node/fsm/partition/transactions.h"
+#include "node/fsm/queue/queue.h"
+#include "node/shard/log_space.h"
+#include "node/shard/replica.h"
+#include "proto/base/mutant.h"
+#include "proto/record/record_marker.h"
+
+int import_pair_compare(const void *a, const void *b)
+{
+    uint64_t x = ((const struct import_pair *)a)->source_group;
+    uint64_t y = ((const struct import_pair *)b)->source_group;
+
+    return (x > y) - (x < y);
+}
+
+void partition_import_close(struct partition_import *import)
+{
+    block_replay_close(&import->replay);
+}
+
+static int apply_scratch(void *fsm, const struct entry *entry)
+{
+    return restored_apply_without_once(fsm, entry);
+}
+
+static int begin(struct shard *shard, struct partition_import *import)
+{
+    import->replay = (struct block_replay){.kind = &partition_fsm_kind, .apply = apply_scratch};
+    int rv = block_replay_open(&import->replay);
+    return rv != 0 ? rv : import_begin(shard_host(shard), &import->log);
+}
+
+/* ---- the source's entries ---- */
+
+/* The rest of the log stays for the topics that are in use. */
+static bool is_nearly_full(struct shard *shard)
+{
+    struct wal_space space;
+
+    wal_space(shard_wal(shard), &space);
+    return wal_accepts(shard_wal(shard)) != 0 ||
+           space.used_bytes - MIN(space.dead_bytes, space.used_bytes) > space.limit_bytes / 100 * LOG_SPACE_AGAIN_PERCENT;
+}
+
+static int add_block(struct partition_import *import, const struct partition_import_op *op)
+{
+    static const enum import_log logs[] = {[BLOCK_ENTRIES] = IMPORT_ENTRIES,
+                                           [BLOCK_STATE] = IMPORT_STATE,
+                                           [BLOCK_EXTRACT] = IMPORT_EXTRACT,
+                                           [BLOCK_SEALED] = IMPORT_SEALED};
+    const Cairn__Bucket__Block *block = &op->block;
+    struct block_entries entries;
+    int rv = block->kind > BLOCK_SEALED ? ERR_MALFORMED : block_entries_decode(block, op->buf, op->bytes, &entries);
+
+    if (rv != 0) {
+        return rv;
+    }
+    for (uint32_t i = 0; i < entries.n && block->kind == BLOCK_ENTRIES && rv == 0; i++) {
+        rv = restored_hold_marks(import->replay.fsm, &entries.items[i]);
+    }
+    if (rv == 0) {
+        rv = block_replay_add(&import->replay, (enum block_kind)block->kind, &entries);
+    }
+    if (rv == 0) {
+        struct import_piece piece = {logs[block->kind], entries.items, entries.n, block->sealed_begin,
+                                     block->sealed_end};
+        rv = import_add(&import->log, &piece);
+    }
+    block_entries_free(&entries);
+    return rv;
+}
+
+/* ---- this cluster's entries ---- */
+
+/* Takes @entry, which may be NULL. */
+static int add_own(struct partition_import *import, uint64_t term, struct entry *entry)
+{
+    if (entry == NULL) {
+        return ERR_NOMEM;
+    }
+    entry->index = import->log.index + 1;
+    entry->term = term;
+    entry->time_ms = MAX(import->log.time_ms, import->job->time_ms);
+    entry->base_offset = entry->kind == ENTRY_BATCH ? partition_fsm_high_watermark(import->replay.fsm) : -1;
+    int rv = apply_scratch(import->replay.fsm, entry);
+    if (rv == 0) {
+        rv = import_add(&import->log, &(struct import_piece){.log = IMPORT_ENTRIES, .entries = &entry, .n = 1});
+    }
+    entry_release(entry);
+    return rv;
+}
+
+/* The producer may have begun its next transaction in this partition, so the number counts too (I13). */
+static bool is_committed(const struct import_job *job, const struct transaction *open)
+{
+    for (size_t i = 0; i < job->n_commits && !MUTANT(RESTORE_ABORTS_DECIDED); i++) {
+        if (job->commits[i].producer_id == open->producer_id &&
+            (job->commits[i].number == open->number || MUTANT(RESTORE_COMMITS_BY_PRODUCER))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct entry *marker_entry(const struct partition_import *import, uint64_t term, const struct transaction *open)
+{
+    struct record_marker marker = {
+        .producer_id = open->producer_id,
+        .producer_epoch = open->epoch,
+        .commit = is_committed(import->job, open),
+        .time_ms = MAX(import->log.time_ms, import->job->time_ms),
+    };
+    struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
+
+    if (buf == NULL) {
+        return NULL;
+    }
+    size_t size = record_marker_build(&marker, buf->data);
+    record_batch_set_base_offset(buf->data, partition_fsm_high_watermark(import->replay.fsm));
+    record_batch_set_leader_epoch(buf->data, (int32_t)term);
+    struct entry *entry = entry_new(ENTRY_BATCH, buf, buf->data, (uint32_t)size);
+    buf_release(buf);
+    return entry;
+}
+
+static struct entry *translation_entry(const struct partition_import *import)
+{
+    Cairn__Native__PartitionRestored command = CAIRN__NATIVE__PARTITION_RESTORED__INIT;
+    const struct queues *queues = partition_fsm_queues(import->replay.fsm);
+    const struct import_job *job = import->job;
+    uint64_t *ids = calloc(2 * (size_t)queues->n + 1, sizeof *ids);
+
+    if (ids == NULL) {
+        return NULL;
+    }
+    command.salt = job->salt;
+    command.source_group = import->source_group;
+    command.drops_queues = job->drops_queues;
+    command.source_targets = ids;
+    command.targets = ids + queues->n;
+    queues_for_each (q, queues) {
+        struct import_pair key = {.source_group = q->target};
+        const struct import_pair *pair = bsearch(&key, job->pairs, job->n_pairs, sizeof key, import_pair_compare);
+        if (pair != NULL) {
+            command.source_targets[command.n_source_targets++] = pair->source_group;
+            command.targets[command.n_targets++] = pair->group;
+        }
+    }
+    struct entry *entry = restored_entry(&command);
+    free(ids);
+    return entry;
+}
+
+static int add_ending(struct partition_import *import)
+{
+    const struct transactions *transactions = partition_fsm_transactions(import->replay.fsm);
+    const struct follow_command frozen = {.source_epoch = -1, .frozen = !MUTANT(RESTORED_NOT_FROZEN)};
+    const struct transaction *open;
+    int rv = 0;
+
+    if (import->log.index == 0) { /* the backup has nothing of it; import_add() makes entry 1 name the founders */
+        rv = add_own(import, 1, entry_new(ENTRY_CHANGE, NULL, NULL, 0));
+    }
+    uint64_t term = import->log.term + 1;
+    for (open = transactions_next(transactions, NULL); open != NULL && rv == 0;
+         open = transactions_next(transactions, NULL)) {
+        rv = add_own(import, term, marker_entry(import, term, open));
+    }
+    if (rv == 0) {
+        rv = add_own(import, term, translation_entry(import));
+    }
+    return rv != 0 ? rv : add_own(import, term, follow_entry(&frozen));
+}
+
+/* ---- the op ---- */
+
+static void on_durable(void *data)
+{
+    struct partition_import_op *op = data;
+
+    if (op->buf == NULL) {
+        op->error = replica_resume(op->op.shard, op->import->log.group, op->import->log.replica);
+    }
+    shard_op_complete(&op->op);
+}
+
+static int write_out(struct shard *shard, struct partition_import_op *op)
+{
+    struct partition_import *import = op->import;
+    int rv = import->log.host == NULL ? begin(shard, import) : 0;
+
+    if (rv != 0) {
+        return rv;
+    }
+    if (op->buf != NULL) {
+        rv = is_nearly_full(shard) ? ERR_NO_SPACE : add_block(import, op);
+    } else {
+        rv = add_ending(import);
+        partition_import_close(import);
+    }
+    return rv != 0 ? rv : import_sync(&import->log, op->buf == NULL, on_durable, op);
+}
+
+void partition_import_run(struct shard *shard, struct shard_op *shard_op)
+{
+    struct partition_import_op *op = container_of(shard_op, struct partition_import_op, op);
+    struct partition_import *import = op->import;
+
+    op->error = 0;
+    if (import->error == 0) {
+        import->error = write_out(shard, op);
+    }
+    if (import->error != 0) {
+        op->error = import->error;
+        shard_op_complete(shard_op);
+    }
+}

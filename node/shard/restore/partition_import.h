@@ -1,0 +1,53 @@
+/* Fills a replica of a partition from the blocks of a backup (raft/group/import.h), and starts it.
+ *
+ * After the source's entries come those that make the partition this cluster's: a marker for each open transaction, the
+ * translation of its ids, and the command that freezes it. They depend only on the backup and on the job, so every
+ * founder writes the same. The hub owns all of these structs, and frees them when no op is under way. */
+#ifndef CAIRN_SHARD_PARTITION_IMPORT_H
+#define CAIRN_SHARD_PARTITION_IMPORT_H
+
+#include "node/shard/restore/block_replay.h"
+#include "node/shard/shard.h"
+#include "proto/bucket/point.h"
+#include "raft/group/import.h"
+
+struct import_pair {
+    uint64_t source_group;
+    uint64_t group;
+};
+
+/* What the imports of one job share. It does not change while ops are under way. */
+struct import_job {
+    int64_t time_ms; /* of the point */
+    uint64_t salt;
+    bool drops_queues;
+    struct point_commit *commits;
+    size_t n_commits;
+    struct import_pair *pairs; /* all restored partitions, sorted by import_pair_compare() */
+    size_t n_pairs;
+};
+int import_pair_compare(const void *a, const void *b);
+
+/* The hub fills in @job, @source_group and the first part of @log, and zeroes the rest. */
+struct partition_import {
+    const struct import_job *job;
+    uint64_t source_group;
+    struct group_import log;
+    struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */
+    int error;                  /* later ops fail with it too */
+};
+void partition_import_close(struct partition_import *import);
+
+/* Done when its writes are durable. Errors: ERR_NO_SPACE the log is nearly full; ERR_MALFORMED, ERR_CORRUPT,
+ * ERR_VERSION, ERR_EXISTS, ERR_NOMEM, ERR_SHUTDOWN. */
+struct partition_import_op {
+    struct shard_op op;
+    struct partition_import *import;
+    struct buf *buf;            /* NULL: there are no more blocks, so finish and start the replica */
+    const uint8_t *bytes;       /* in @buf */
+    Cairn__Bucket__Block block; /* without its hash */
+    int error;
+};
+void partition_import_run(struct shard *shard, struct shard_op *op);
+
+#endif

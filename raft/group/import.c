@@ -1,0 +1,273 @@
+/* The shard log makes its writes durable in order. So the last write, which replaces the mark of an unfinished replica,
+ * proves that all of its logs are there. */
+#include "raft/group/import.h"
+
+#include "proto/base/mutant.h"
+#include "raft/group/internal.h"
+
+#define UNFINISHED_VOTE UINT64_MAX /* no replica has this id */
+
+bool import_is_unfinished(const struct wal_group_info *info)
+{
+    return info->vote == UNFINISHED_VOTE && !info->tombstone && !MUTANT(UNFINISHED_IMPORT_RESUMED);
+}
+
+static struct group_write *hard_state_write(struct group_host *host, uint64_t term, uint64_t vote)
+{
+    struct group_write *w = write_new(host, NULL, 0);
+
+    if (w != NULL) {
+        w->write.has_hard_state = true;
+        w->write.term = term;
+        w->write.vote = vote;
+    }
+    return w;
+}
+
+/* Empties an unfinished replica, and gives it @vote. */
+static int reset(struct group_host *host, uint64_t group, uint64_t replica, uint64_t vote)
+{
+    struct wal_group *log = wal_group_find(host->wal, group);
+    struct wal_group_info info = {0};
+
+    if (log != NULL) {
+        wal_group_info(log, &info);
+    }
+    if (!import_is_unfinished(&info) || info.replica != replica || info.damaged) {
+        return ERR_NOT_FOUND;
+    }
+    struct group_write *w = hard_state_write(host, 0, vote);
+    if (w == NULL) {
+        return ERR_NOMEM;
+    }
+    group_delete_snapshots(host, group);
+    wal_group_install(host->wal, log, 1, &w->write);
+    return 0;
+}
+
+int import_discard(struct group_host *host, uint64_t group, uint64_t replica)
+{
+    return reset(host, group, replica, 0);
+}
+
+/* @w may be NULL. */
+static int create(struct group_host *host, uint64_t id, uint64_t replica, struct group_write *w, struct wal_group **out)
+{
+    int rv = w == NULL ? ERR_NOMEM : wal_group_create(host->wal, id, replica, false, &w->write, out);
+
+    if (rv != 0 && w != NULL) {
+        write_free(w);
+    }
+    return rv;
+}
+
+int import_begin(struct group_host *host, struct group_import *import)
+{
+    import->host = host;
+    import->log = wal_group_find(host->wal, import->group);
+    if (import->log == NULL) {
+        return create(host, import->group, import->replica, hard_state_write(host, 0, UNFINISHED_VOTE), &import->log);
+    }
+    int rv = reset(host, import->group, import->replica, UNFINISHED_VOTE);
+    return rv == ERR_NOT_FOUND ? ERR_EXISTS : rv;
+}
+
+/* Its replica id is new, so that no record of an earlier attempt counts. */
+static int create_side(struct group_import *import, uint64_t id, uint64_t term, uint64_t vote)
+{
+    struct group_host *host = import->host;
+    uint64_t replica = env_random(host->env) | 1;
+
+    return create(host, id, replica, hard_state_write(host, term, vote), &import->side);
+}
+
+static int continue_at(struct group_import *import, struct wal_group *log, uint64_t index)
+{
+    struct group_write *w = write_new(import->host, NULL, 0);
+
+    if (w == NULL) {
+        return ERR_NOMEM;
+    }
+    wal_group_install(import->host->wal, log, index, &w->write);
+    return 0;
+}
+
+static struct wal_group_info info_of(const struct wal_group *log)
+{
+    struct wal_group_info info = {0};
+
+    if (log != NULL) {
+        wal_group_info(log, &info);
+    }
+    return info;
+}
+
+/* The entries get the next indexes of @log. */
+static int append(struct group_import *import, struct wal_group *log, struct entry *const *entries, uint32_t n)
+{
+    struct group_write *w = write_new(import->host, NULL, n);
+    struct wal_group_info info = info_of(log);
+
+    if (w == NULL) {
+        return ERR_NOMEM;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        entries[i]->group = info.group;
+        entries[i]->index = info.last_index + 1 + i;
+        w->write.entries[i] = entry_acquire(entries[i]);
+    }
+    w->write.n_entries = n;
+    w->write.group = log;
+    wal_append(import->host->wal, &w->write);
+    return 0;
+}
+
+/* @fresh, which may be NULL, takes the place of *@entry. */
+static int replace(struct entry **entry, struct entry *fresh)
+{
+    if (fresh == NULL) {
+        return ERR_NOMEM;
+    }
+    fresh->index = (*entry)->index;
+    fresh->term = (*entry)->term;
+    fresh->time_ms = (*entry)->time_ms;
+    fresh->base_offset = -1;
+    entry_release(*entry);
+    *entry = fresh;
+    return 0;
+}
+
+/* ---- the four logs ---- */
+
+/* The source's replica ids may mean other replicas here, so the snapshot names the founders instead. */
+static int take_head(struct group_import *import, struct entry **entry, uint64_t parts)
+{
+    struct state_head head;
+    int rv = state_log_take_head(*entry, &head);
+
+    if (rv != 0 || head.at.parts != parts || head.at.index == 0 || head.at.index >= ENTRY_EXTRACT_INDEX) {
+        return rv != 0 ? rv : ERR_MALFORMED;
+    }
+    head.at.first = 1;
+    head.meta.config = import->founders;
+    import->index = head.at.index;
+    import->term = head.at.term;
+    import->time_ms = head.time_ms;
+    rv = replace(entry, state_head_entry(&head));
+    return rv != 0 ? rv : continue_at(import, import->log, import->index + 1);
+}
+
+static int add_state(struct group_import *import, const struct import_piece *piece)
+{
+    int rv = import->side != NULL ? 0 : create_side(import, import->group | GROUP_STATE_LOG, 0, 0);
+
+    for (uint32_t i = 0; i < piece->n && rv == 0; i++) {
+        piece->entries[i]->term = 1;
+        piece->entries[i]->base_offset = -1; /* there is no summary */
+        if (import->index != 0) {
+            rv = ERR_MALFORMED;
+        } else if (piece->entries[i]->kind != STATE_PART) {
+            rv = take_head(import, &piece->entries[i], info_of(import->side).last_index + i);
+        }
+    }
+    return rv != 0 ? rv : append(import, import->side, piece->entries, piece->n);
+}
+
+/* The term of each entry is the index of the newest head (extract.c). */
+static int add_extract(struct group_import *import, const struct import_piece *piece)
+{
+    uint64_t id = import->group | GROUP_EXTRACT_LOG;
+    int rv = 0;
+
+    if (info_of(import->side).group != id) {
+        rv = create_side(import, id, 0, 0);
+        rv = rv != 0 ? rv : continue_at(import, import->side, ENTRY_EXTRACT_INDEX);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    uint64_t next = info_of(import->side).last_index + 1;
+    for (uint32_t i = 0; i < piece->n; i++) {
+        piece->entries[i]->term = piece->entries[i]->kind == EXTRACT_HEAD ? next + i : ENTRY_EXTRACT_INDEX - 1;
+    }
+    return append(import, import->side, piece->entries, piece->n);
+}
+
+/* A file whose last part never comes is deleted when the replica starts (sealed.c). */
+static int add_sealed(struct group_import *import, const struct import_piece *piece)
+{
+    if (piece->entries[0]->index == 1 && import->n_sealed < SEALED_FILES_MAX) {
+        import->n_sealed++;
+        uint64_t id = GROUP_STATE_LOG | (uint64_t)import->n_sealed << GROUP_ID_BITS | import->group;
+        int rv = create_side(import, id, piece->sealed_end, piece->sealed_begin);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (import->n_sealed == 0 || piece->entries[0]->index != info_of(import->side).last_index + 1) {
+        return ERR_MALFORMED;
+    }
+    return append(import, import->side, piece->entries, piece->n);
+}
+
+/* Entry 1 names the founders. The source's changes of members become barriers. */
+static int replace_change(struct group_import *import, struct entry **entry)
+{
+    struct entry *fresh = NULL;
+
+    if ((*entry)->index > 1) {
+        return MUTANT(IMPORT_KEEPS_MEMBERS) ? 0 : replace(entry, entry_new(ENTRY_BARRIER, NULL, NULL, 0));
+    }
+    int rv = core_bootstrap_entry(import->group, &import->founders, &fresh);
+    return rv != 0 ? rv : replace(entry, fresh);
+}
+
+static int add_entries(struct group_import *import, const struct import_piece *piece)
+{
+    for (uint32_t i = 0; i < piece->n; i++) {
+        struct entry **entry = &piece->entries[i];
+        if ((*entry)->index != import->index + 1 || (*entry)->term < import->term ||
+            ((*entry)->index == 1 && (*entry)->kind != ENTRY_CHANGE)) {
+            return ERR_MALFORMED;
+        }
+        int rv = (*entry)->kind == ENTRY_CHANGE ? replace_change(import, entry) : 0;
+        if (rv != 0) {
+            return rv;
+        }
+        import->index++;
+        import->term = (*entry)->term;
+        import->time_ms = (*entry)->time_ms > import->time_ms ? (*entry)->time_ms : import->time_ms;
+    }
+    return append(import, import->log, piece->entries, piece->n);
+}
+
+int import_add(struct group_import *import, const struct import_piece *piece)
+{
+    if (piece->n == 0) {
+        return ERR_MALFORMED;
+    }
+    switch (piece->log) {
+    case IMPORT_STATE:
+        return add_state(import, piece);
+    case IMPORT_EXTRACT:
+        return add_extract(import, piece);
+    case IMPORT_SEALED:
+        return add_sealed(import, piece);
+    default:
+        return add_entries(import, piece);
+    }
+}
+
+int import_sync(struct group_import *import, bool finish, void (*done)(void *data), void *data)
+{
+    struct group_write *w = finish ? hard_state_write(import->host, import->term, 0) : write_new(import->host, NULL, 0);
+
+    if (w == NULL) {
+        return ERR_NOMEM;
+    }
+    w->write.group = import->log;
+    w->deleted = done;
+    w->deleted_data = data;
+    wal_append(import->host->wal, &w->write);
+    return 0;
+}
