@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
 
 #define LISTED_MS 1500 /* outlasts a failover */
@@ -138,6 +139,11 @@ void service_explain_read_only(const struct service *s, const struct uuid *topic
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), topic_id);
 
+    if (t != NULL && restore_job_has_topic(service_metadata(s), t)) {
+        snprintf(text, ERRMSG_SIZE, "topic \"%.150s\" is read-only until \"cairn restore finish\" ends its restore",
+                 t->name);
+        return;
+    }
     if (t == NULL || t->mirroring.mirror == NULL) {
         snprintf(text, ERRMSG_SIZE, "%s", err_text(ERR_READ_ONLY));
         return;

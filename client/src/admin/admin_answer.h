@@ -5,6 +5,7 @@
 #include <cairn/client.h>
 
 #include "proto/native/console.pb-c.h"
+#include "proto/native/restore.pb-c.h"
 
 /* The response that @result was made of, and belongs to. For lists of topics, groups and nodes, descriptions of topics
  * and groups, lags, surveys and the status. */
@@ -13,5 +14,10 @@ void *admin_answer_of(const void *result);
 /* One step of a search. Free *@answer with message_free(); it has its progress. Errors: those of the call. */
 int admin_search(struct cairn_client *client, const Cairn__Native__SearchRequest *request, uint32_t timeout_ms,
                  Cairn__Native__SearchResponse **answer, struct cairn_error *error);
+
+/* A request about the restore of a backup, within its own timeout. Free *@answer with message_free(); its job, if it has
+ * one, is complete. Errors: those of the call. */
+int admin_restore(struct cairn_client *client, const Cairn__Native__RestoreRequest *request,
+                  Cairn__Native__RestoreResponse **answer, struct cairn_error *error);
 
 #endif

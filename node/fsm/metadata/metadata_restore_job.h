@@ -45,7 +45,7 @@ struct restore_job {
     size_t n_groups;
 };
 
-const struct restore_job *metadata_fsm_restore_job(const struct metadata_fsm *m);            /* NULL: there is none */
+const struct restore_job *metadata_fsm_restore_job(const struct metadata_fsm *m);          /* NULL: there is none */
 const struct restore_node *restore_job_node(const struct restore_job *job, uint32_t node); /* NULL: no report yet */
 /* Whether the job has created @t. */
 bool restore_job_has_topic(const struct metadata_fsm *m, const struct metadata_topic *t);

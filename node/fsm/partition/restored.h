@@ -14,8 +14,8 @@ int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestor
  * move them to. */
 int restored_apply_without_once(struct partition_fsm *p, const struct entry *entry) MUST_USE;
 
-/* The source's replicas went on compacting after the full copy was made, and then forgot their aborted transactions. But
- * the backup still has those records. So if *@entry says that the replicas have cleaned further than in @p, it is
+/* The source's replicas went on compacting after the full copy was made, and then forgot their aborted transactions.
+ * But the backup still has those records. So if *@entry says that the replicas have cleaned further than in @p, it is
  * replaced by one that does not. Errors: ERR_NOMEM. */
 int restored_hold_marks(const struct partition_fsm *p, struct entry **entry) MUST_USE;
 

@@ -136,12 +136,12 @@ static void name_parts(const struct service *s, struct coordinator_part *parts, 
     }
 }
 
-/* A consumer that came from a mirror's source may have committed a leader epoch of that cluster. */
+/* A consumer that came from the source of a mirror or a restore may have committed a leader epoch of that cluster. */
 static void hide_source_epochs(const struct service *s, struct coordinator_part *parts, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         const struct metadata_topic *t = metadata_readable_topic(service_metadata(s), &parts[i].topic);
-        if (t != NULL && t->mirroring.state != MIRROR_NONE) {
+        if (t != NULL && (t->mirroring.state != MIRROR_NONE || t->restored_by != 0)) {
             parts[i].leader_epoch = -1;
         }
     }

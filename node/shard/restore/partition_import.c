@@ -45,8 +45,8 @@ static bool is_nearly_full(struct shard *shard)
     struct wal_space space;
 
     wal_space(shard_wal(shard), &space);
-    return wal_accepts(shard_wal(shard)) != 0 ||
-           space.used_bytes - MIN(space.dead_bytes, space.used_bytes) > space.limit_bytes / 100 * LOG_SPACE_AGAIN_PERCENT;
+    return wal_accepts(shard_wal(shard)) != 0 || space.used_bytes - MIN(space.dead_bytes, space.used_bytes) >
+                                                     space.limit_bytes / 100 * LOG_SPACE_AGAIN_PERCENT;
 }
 
 static int add_block(struct partition_import *import, const struct partition_import_op *op)

@@ -1,5 +1,6 @@
 /* Lists a backup's points, and follows their chain backwards. Each point names only its predecessor, and a week has ten
- * thousand of them, so the ends of the listed objects are fetched ahead. They count only if the chain's hashes agree. */
+ * thousand of them, so the ends of the listed objects are fetched ahead. They count only if the chain's hashes agree.
+ */
 #ifndef CAIRN_BUCKET_POINT_CHAIN_H
 #define CAIRN_BUCKET_POINT_CHAIN_H
 

@@ -157,7 +157,7 @@ static void deliver_ranges(struct point_reader *r)
 {
     size_t delivered = 0;
 
-    list_for_each_safe(link, &r->ranges) {
+    list_for_each_safe (link, &r->ranges) {
         struct range *range = list_entry(link, struct range, link);
         if (!range->ready || r->status != 0) {
             return;
@@ -294,7 +294,7 @@ static bool has_room(const struct point_reader *r)
 
 static void start_ranges(struct point_reader *r)
 {
-    list_for_each_safe(link, &r->objects) {
+    list_for_each_safe (link, &r->objects) {
         struct object *o = list_entry(link, struct object, link);
         if (o->state != FOOTER_READ || r->status != 0) {
             return;
@@ -483,10 +483,10 @@ void point_reader_close(struct point_reader *r)
         return;
     }
     env_timer_stop(r->source->env, &r->pump);
-    list_for_each_safe(link, &r->ranges) {
+    list_for_each_safe (link, &r->ranges) {
         range_free(r, list_entry(link, struct range, link));
     }
-    list_for_each_safe(link, &r->objects) {
+    list_for_each_safe (link, &r->objects) {
         object_dequeue(r, list_entry(link, struct object, link));
     }
     point_chain_close(&r->chain);

@@ -15,12 +15,12 @@ struct point_summary {
 
 /* The caller embeds it, zeroed, and fills in the first part. */
 struct point_search {
-    const char *cluster;    /* the beginning of a cluster's folder; empty: the only cluster that has points */
-    struct uuid own;        /* if there are several: this one is preferred, or with @skips_own it does not count */
+    const char *cluster; /* the beginning of a cluster's folder; empty: the only cluster that has points */
+    struct uuid own;     /* if there are several: this one is preferred, or with @skips_own it does not count */
     bool skips_own;
-    uint64_t number;        /* not 0: this point, even if the chain to it is broken */
-    int64_t time_ms;        /* otherwise the newest unexpired point at or before this time */
-    size_t summaries_max;   /* how many points around it to describe */
+    uint64_t number;      /* not 0: this point, even if the chain to it is broken */
+    int64_t time_ms;      /* otherwise the newest unexpired point at or before this time */
+    size_t summaries_max; /* how many points around it to describe */
     /* On success source->cluster is set. Errors, with @errmsg: ERR_NOT_FOUND; ERR_INVALID; those of source_read. */
     void (*done)(struct point_search *search, int status);
 

@@ -1,0 +1,416 @@
+/* Works out what a request would restore: finds the point, replays its metadata, and compares that with this cluster.
+ * This may take longer than one call, so a preview outlives the request that began it. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/fsm/metadata/offsets_topic.h"
+#include "node/service/restore/restore_internal.h"
+#include "node/service/service_audit.h"
+#include "proto/base/arena.h"
+#include "raft/bucket/read/point_search.h"
+
+#define PREVIEWS_MAX 4
+#define POINTS_MAX 1000u /* in a response, like the next one */
+#define GAPS_MAX 1000u
+
+struct restore_preview {
+    struct list link;
+    struct service *service;
+    Cairn__Native__RestoreRequest *request;
+    uint64_t asked_ms;
+    struct source source;
+    struct point_search search;
+    struct restore_saved saved;
+    bool done;
+    char refusal[RESTORE_TEXT_SIZE];
+    /* The plan. */
+    struct arena arena;
+    Cairn__Native__RestoreResponse response;
+    Cairn__Native__RestoreJob job;
+    Cairn__Native__RestoreSpec spec;
+    struct object_ref_message point;
+    uint64_t salt[2];
+    size_t n_gaps; /* also those that the response has no room for */
+};
+
+/* The first reason counts. */
+__attribute__((format(printf, 3, 4))) static void refuse(struct restore_preview *p, int error, const char *format, ...)
+{
+    va_list args;
+
+    if (p->response.error == 0) {
+        p->response.error = (uint32_t)error;
+        va_start(args, format);
+        (void)vsnprintf(p->refusal, sizeof p->refusal, format, args);
+        va_end(args);
+        p->response.refusal = p->refusal;
+    }
+}
+
+/* There is no plan. */
+static void fail(struct restore_preview *p, int error, const char *text)
+{
+    refuse(p, error, "%s", text);
+    p->done = true;
+}
+
+/* ---- the plan ---- */
+
+/* An array of @n pointers to initialized messages. NULL: out of memory. */
+static void *messages(struct restore_preview *p, const ProtobufCMessageDescriptor *kind, size_t n)
+{
+    void *pointers;
+    void *items;
+
+    if (arena_alloc(&p->arena, n + 1, sizeof(void *), &pointers) != 0 ||
+        arena_alloc(&p->arena, n + 1, kind->sizeof_message, &items) != 0) {
+        return NULL;
+    }
+    for (size_t i = 0; i < n; i++) {
+        ((void **)pointers)[i] = (char *)items + i * kind->sizeof_message;
+        protobuf_c_message_init(kind, ((void **)pointers)[i]);
+    }
+    return pointers;
+}
+
+static bool allocate_plan(struct restore_preview *p)
+{
+    Cairn__Native__RestoreResponse *r = &p->response;
+    size_t n_topics = metadata_fsm_topic_count(p->saved.metadata);
+    void *left_out = NULL;
+
+    r->topics = (Cairn__Native__RestoreTopic **)messages(p, &cairn__native__restore_topic__descriptor, n_topics);
+    r->gaps = (Cairn__Native__RestoreGap **)messages(p, &cairn__native__restore_gap__descriptor, GAPS_MAX);
+    r->points =
+        (Cairn__Native__RestorePoint **)messages(p, &cairn__native__restore_point__descriptor, p->search.n_summaries);
+    int rv = arena_alloc(&p->arena, n_topics + 1, sizeof(char *), &left_out);
+    r->left_out = (char **)left_out;
+    return rv == 0 && r->topics != NULL && r->gaps != NULL && r->points != NULL;
+}
+
+/* Returns the bytes of the group. */
+static uint64_t note_group(struct restore_preview *p, const char *topic, uint32_t partition, uint64_t group)
+{
+    const struct point_row *row = point_row(p->saved.point, group);
+
+    if (row != NULL && row->stale) {
+        if (p->response.n_gaps < GAPS_MAX) {
+            Cairn__Native__RestoreGap *gap = p->response.gaps[p->response.n_gaps++];
+            gap->topic = (char *)(uintptr_t)topic;
+            gap->partition = partition;
+            gap->time_ms = row->index == 0 ? 0 : row->fresh_ms;
+        }
+        p->n_gaps++;
+    }
+    return row == NULL ? 0 : row->copy.bytes + row->pack_bytes;
+}
+
+static void note_topic(struct restore_preview *p, const struct metadata_topic *t)
+{
+    Cairn__Native__RestoreTopic *topic = p->response.topics[p->response.n_topics++];
+
+    topic->name = (char *)(uintptr_t)restore_name(&p->spec, t);
+    topic->partitions = t->n_partitions;
+    topic->replicas = restore_replication(p->service, t);
+    topic->expired_records = -1;
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        topic->bytes += note_group(p, t->name, i, t->partitions[i].group);
+    }
+    p->spec.topic_count++;
+    p->spec.partition_count += t->n_partitions;
+    p->spec.bytes += topic->bytes;
+    p->spec.disk_bytes += topic->bytes * topic->replicas;
+}
+
+static void note_contents(struct restore_preview *p)
+{
+    const struct metadata_topic *coordinators = metadata_fsm_coordinators(p->saved.metadata);
+
+    list_for_each (pos, metadata_fsm_topics(p->saved.metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (restore_selects(&p->saved, &p->spec, t)) {
+            note_topic(p, t);
+        } else if (restore_is_whole(&p->spec) && !restore_saved_has(&p->saved, t)) {
+            p->response.left_out[p->response.n_left_out++] = (char *)(uintptr_t)t->name;
+        }
+    }
+    for (uint32_t i = 0; coordinators != NULL && i < coordinators->n_partitions; i++) {
+        (void)note_group(p, coordinators->name, i, coordinators->partitions[i].group);
+    }
+    (void)note_group(p, "__cluster_metadata", 0, METADATA_GROUP);
+    p->spec.partial = p->n_gaps > 0;
+}
+
+static void note_points(struct restore_preview *p)
+{
+    for (size_t i = 0; i < p->search.n_summaries; i++) {
+        const struct point_summary *summary = &p->search.summaries[i];
+        Cairn__Native__RestorePoint *point = p->response.points[p->response.n_points++];
+        point->number = summary->ref.name.point;
+        point->time_ms = summary->time_ms;
+        point->complete = summary->complete;
+        point->bytes = summary->bytes;
+    }
+    p->response.point_count = (uint32_t)p->search.n_points;
+}
+
+/* ---- reasons not to start ---- */
+
+static void check_cluster(struct restore_preview *p)
+{
+    const struct metadata_fsm *m = service_metadata(p->service);
+    char text[ERRMSG_SIZE];
+
+    if (metadata_fsm_restore_job(m) != NULL) {
+        refuse(p, ERR_EXISTS, RESTORE_EXISTS_TEXT);
+    }
+    if (metadata_fsm_require(m, MAX(RESTORE_VERSION, p->saved.point->cluster_version), "restores of this backup",
+                             text) != 0) {
+        refuse(p, ERR_VERSION, "%s", text);
+    }
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (restore_is_whole(&p->spec) && strcmp(t->name, METADATA_AUDIT_TOPIC) != 0) {
+            refuse(p, ERR_EXISTS,
+                   "a whole backup can only be restored into a cluster without topics, and this one has \"%s\": "
+                   "use a new cluster, or choose topics with --topic",
+                   t->name);
+        }
+    }
+    for (size_t i = 0; i < p->response.n_topics; i++) {
+        const char *name = p->response.topics[i]->name;
+        const struct metadata_topic *there = metadata_fsm_topic_like(m, name);
+        if (there != NULL) {
+            refuse(p, ERR_TOPIC_EXISTS, "topic \"%s\" exists: delete it first, or restore under another name with --as",
+                   there->name);
+        } else if (service_audit_owns(name) || strcmp(name, OFFSETS_TOPIC_NAME) == 0) {
+            refuse(p, ERR_INVALID_TOPIC, "\"%s\" is an internal topic: restore under another name with --as", name);
+        }
+    }
+}
+
+static void check_gaps(struct restore_preview *p)
+{
+    const struct point_expiry *expiry = &p->saved.point->expiry;
+    char earlier[POINT_TIME_SIZE + 96] = "";
+    char time[POINT_TIME_SIZE];
+
+    if (p->n_gaps == 0 || p->request->allow_partial) {
+        return;
+    }
+    if (expiry->complete.name.kind != OBJECT_NONE) {
+        (void)snprintf(earlier, sizeof earlier, ", or use the last complete point, from %s, with --point %llu",
+                       point_time_format(expiry->complete_ms, time), (unsigned long long)expiry->complete.name.point);
+    }
+    refuse(p, ERR_REFUSED,
+           "the restore point is incomplete: %s/%u is %s (%zu %s in all). Add --allow-partial to accept that "
+           "transactions may be torn and offsets may not match%s",
+           p->response.gaps[0]->topic, p->response.gaps[0]->partition,
+           p->response.gaps[0]->time_ms == 0 ? "missing" : "out of date", p->n_gaps,
+           p->n_gaps == 1 ? "partition" : "partitions", earlier);
+}
+
+/* False: the preview has failed. */
+static bool has_named_topics(struct restore_preview *p)
+{
+    char time[POINT_TIME_SIZE];
+
+    for (size_t i = 0; i < p->spec.n_topics; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic_named(p->saved.metadata, p->spec.topics[i]);
+        if (t == NULL || !restore_saved_has(&p->saved, t)) {
+            refuse(p, ERR_NOT_FOUND, "topic \"%.249s\" %s at %s; --time chooses another restore point",
+                   p->spec.topics[i], t == NULL ? "did not exist" : "was not backed up (backup.enable=false)",
+                   point_time_format(p->saved.point->time_ms, time));
+            p->done = true;
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- reading ---- */
+
+static void on_saved(struct restore_saved *saved, int status, const char *errmsg)
+{
+    struct restore_preview *p = container_of(saved, struct restore_preview, saved);
+
+    if (status != 0) {
+        fail(p, status, errmsg);
+    } else if (!allocate_plan(p)) {
+        fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
+    } else if (has_named_topics(p)) {
+        p->spec.time_ms = saved->point->time_ms;
+        note_contents(p);
+        note_points(p);
+        check_cluster(p);
+        check_gaps(p);
+        p->response.job = &p->job;
+        p->done = true;
+    }
+}
+
+static void on_found(struct point_search *search, int status)
+{
+    struct restore_preview *p = container_of(search, struct restore_preview, search);
+
+    if (status != 0) {
+        fail(p, status, search->errmsg);
+        return;
+    }
+    p->spec.cluster = (ProtobufCBinaryData){sizeof p->source.cluster.bytes, p->source.cluster.bytes};
+    p->spec.point = object_ref_encode(&search->found, &p->point);
+    if (restore_saved_read(&p->saved, p->service, &p->source, &search->found, false, on_saved) != 0) {
+        fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
+    }
+}
+
+static void init_plan(struct restore_preview *p)
+{
+    struct service *s = p->service;
+
+    arena_init(&p->arena, SIZE_MAX);
+    cairn__native__restore_response__init(&p->response);
+    cairn__native__restore_job__init(&p->job);
+    cairn__native__restore_spec__init(&p->spec);
+    p->job.spec = &p->spec;
+    p->spec.url = p->request->url;
+    p->spec.endpoint = p->request->endpoint;
+    p->spec.region = p->request->region;
+    p->spec.topics = p->request->topics;
+    p->spec.n_topics = p->request->n_topics;
+    p->spec.new_name = p->request->new_name;
+    p->spec.request_id = p->request->request_id;
+    p->spec.started_ms = cluster_wall_ms(s->cluster);
+    p->salt[0] = env_random(s->env);
+    p->salt[1] = env_random(s->env);
+    p->spec.salt = (ProtobufCBinaryData){sizeof p->salt, (uint8_t *)p->salt};
+}
+
+static int check_request(const Cairn__Native__RestoreRequest *m, char *text)
+{
+    const char *problem = NULL;
+
+    if (m->request_id == 0) {
+        problem = "the request has no id";
+    } else if (m->n_topics > RESTORE_TOPICS_MAX) {
+        problem = "a restore can name at most 1,000 topics";
+    } else if (m->new_name[0] != '\0' && m->n_topics != 1) {
+        problem = "a new name needs exactly one topic";
+    } else if (m->time_ms < 0 || (m->time_ms != 0 && m->point != 0)) {
+        problem = "choose a restore point by its number, or by a time after 1970";
+    } else if (strlen(m->cluster) >= UUID_TEXT_SIZE || m->cluster[strspn(m->cluster, "0123456789abcdef-")] != '\0') {
+        problem = "a cluster id has hexadecimal digits and dashes, as \"cairn cluster status\" shows it";
+    } else {
+        return m->new_name[0] != '\0' ? metadata_check_topic_name(m->new_name, text) : 0;
+    }
+    (void)snprintf(text, ERRMSG_SIZE, "%s", problem);
+    return ERR_INVALID;
+}
+
+static Cairn__Native__RestoreRequest *copy_request(const Cairn__Native__RestoreRequest *request)
+{
+    uint8_t *bytes = malloc(cairn__native__restore_request__get_packed_size(request));
+    Cairn__Native__RestoreRequest *copy = NULL;
+
+    if (bytes != NULL) {
+        copy =
+            cairn__native__restore_request__unpack(NULL, cairn__native__restore_request__pack(request, bytes), bytes);
+    }
+    free(bytes);
+    return copy;
+}
+
+static int begin(struct service *s, const Cairn__Native__RestoreRequest *request, char *text)
+{
+    struct restore_preview *p = calloc(1, sizeof *p);
+
+    if (p != NULL) {
+        p->request = copy_request(request);
+    }
+    if (p == NULL || p->request == NULL) {
+        free(p);
+        (void)snprintf(text, ERRMSG_SIZE, "%s", err_text(ERR_NOMEM));
+        return ERR_NOMEM;
+    }
+    p->service = s;
+    p->asked_ms = env_now_ms(s->env);
+    list_push_back(&s->restore->previews, &p->link);
+    init_plan(p);
+    int rv = restore_source_open(s, &p->spec, &p->source, text);
+    if (rv != 0) {
+        restore_preview_free(p);
+        return rv;
+    }
+    p->search.cluster = p->request->cluster;
+    p->search.own = *cluster_uuid(s->cluster);
+    p->search.skips_own = restore_is_whole(&p->spec);
+    p->search.number = request->point;
+    p->search.time_ms = request->time_ms != 0 ? request->time_ms : INT64_MAX;
+    p->search.summaries_max = MIN(request->list_points, POINTS_MAX);
+    p->search.done = on_found;
+    point_search_start(&p->search, &p->source);
+    return 0;
+}
+
+/* ---- the list of previews ---- */
+
+struct restore_preview *restore_preview_find(struct service *s, uint64_t request_id)
+{
+    list_for_each (pos, &s->restore->previews) {
+        struct restore_preview *p = list_entry(pos, struct restore_preview, link);
+        if (p->request->request_id == request_id) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+int restore_preview_ask(struct service *s, const Cairn__Native__RestoreRequest *request, char *text)
+{
+    struct restore_preview *p = restore_preview_find(s, request->request_id);
+    size_t n = 0;
+
+    if (p != NULL) {
+        p->asked_ms = env_now_ms(s->env);
+        return 0;
+    }
+    list_for_each (pos, &s->restore->previews) {
+        n++;
+    }
+    if (n >= PREVIEWS_MAX) {
+        (void)snprintf(text, ERRMSG_SIZE, "this node is examining %d other restores: try again", PREVIEWS_MAX);
+        return ERR_BUSY;
+    }
+    int rv = check_request(request, text);
+    return rv != 0 ? rv : begin(s, request, text);
+}
+
+Cairn__Native__RestoreResponse *restore_preview_result(struct restore_preview *p)
+{
+    return p != NULL && p->done ? &p->response : NULL;
+}
+
+void restore_preview_free(struct restore_preview *p)
+{
+    list_remove(&p->link);
+    restore_saved_close(&p->saved);
+    point_search_close(&p->search);
+    source_close(&p->source);
+    arena_close(&p->arena);
+    cairn__native__restore_request__free_unpacked(p->request, NULL);
+    free(p);
+}
+
+void restore_previews_expire(struct service *s, uint64_t before_ms, bool crashed)
+{
+    list_for_each_safe (pos, &s->restore->previews) {
+        struct restore_preview *p = list_entry(pos, struct restore_preview, link);
+        if (p->asked_ms < before_ms) {
+            p->source.crashed = crashed;
+            restore_preview_free(p);
+        }
+    }
+}

@@ -1,0 +1,124 @@
+/* Replays the saved metadata and coordinators in scratch state machines. */
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/fsm/consumer/consumer_groups.h"
+#include "node/service/restore/restore_internal.h"
+#include "proto/base/mutant.h"
+
+static int want(struct point_reader *reader, const struct point_row *row, struct block_replay *replay,
+                const struct fsm_kind *kind)
+{
+    replay->kind = kind;
+    int rv = block_replay_open(replay);
+    if (rv == 0 && row != NULL) {
+        point_reader_want(reader, row, replay);
+    }
+    return rv;
+}
+
+static int on_begin(void *data, struct point_reader *reader, const struct point *point)
+{
+    struct restore_saved *saved = data;
+    int rv = want(reader, point_row(point, METADATA_GROUP), &saved->replays[0], &metadata_fsm_kind);
+
+    saved->point = point;
+    for (uint32_t i = 0; i < METADATA_COORDINATORS_MAX && saved->with_coordinators && rv == 0; i++) {
+        const struct point_row *row = point_row(point, METADATA_COORDINATOR_GROUP_FIRST + i);
+        if (row != NULL) {
+            rv = want(reader, row, &saved->replays[1 + i], &consumer_groups_kind);
+        }
+    }
+    return rv;
+}
+
+static int on_block(void *data, const struct point_reader_block *block)
+{
+    struct block_entries entries;
+    int rv = block_entries_decode(block->info, block->buf, block->bytes, &entries);
+
+    if (rv == 0) {
+        rv = block_replay_add(block->group, (enum block_kind)block->info->kind, &entries);
+        block_entries_free(&entries);
+    }
+    return rv;
+}
+
+/* The offsets of all other open transactions are dropped, as their records are aborted (I13). */
+static int commit_decided(struct restore_saved *saved)
+{
+    int rv = 0;
+
+    for (uint32_t i = 0; i < METADATA_COORDINATORS_MAX && !MUTANT(RESTORE_DROPS_DECIDED_OFFSETS); i++) {
+        struct consumer_groups *groups = saved->replays[1 + i].fsm;
+        for (size_t c = 0; groups != NULL && c < saved->point->n_commits && rv == 0; c++) {
+            const struct point_commit *commit = &saved->point->commits[c];
+            rv = consumer_groups_commit_pending(groups, commit->producer_id, commit->number);
+        }
+    }
+    return rv;
+}
+
+static void on_end(void *data, int status, const char *errmsg)
+{
+    struct restore_saved *saved = data;
+
+    saved->metadata = saved->replays[0].fsm;
+    if (status == 0 && uuid_is_nil(metadata_fsm_cluster_id(saved->metadata))) {
+        saved->done(saved, ERR_NOT_FOUND, "the restore point has no copy of the metadata yet: choose a later one");
+    } else if (status == 0 && commit_decided(saved) != 0) {
+        saved->done(saved, ERR_NOMEM, err_text(ERR_NOMEM));
+    } else {
+        saved->done(saved, status, errmsg);
+    }
+}
+
+int restore_saved_read(struct restore_saved *saved, struct service *s, struct source *source,
+                       const struct object_ref *point, bool with_coordinators,
+                       void (*done)(struct restore_saved *saved, int status, const char *errmsg))
+{
+    static const struct point_reader_ops ops = {on_begin, on_block, on_end};
+
+    saved->done = done;
+    saved->with_coordinators = with_coordinators;
+    saved->reader = point_reader_open(source, shards_pool(cluster_shards(s->cluster)), point, &ops, saved);
+    return saved->reader == NULL ? ERR_NOMEM : 0;
+}
+
+void restore_saved_close(struct restore_saved *saved)
+{
+    point_reader_close(saved->reader);
+    for (size_t i = 0; i < sizeof saved->replays / sizeof saved->replays[0]; i++) {
+        block_replay_close(&saved->replays[i]);
+    }
+    saved->reader = NULL;
+    saved->metadata = NULL;
+    saved->point = NULL;
+}
+
+const struct consumer_groups *restore_saved_coordinator(const struct restore_saved *saved, uint32_t i)
+{
+    return saved->replays[1 + i].fsm;
+}
+
+bool restore_saved_has(const struct restore_saved *saved, const struct metadata_topic *t)
+{
+    return point_row(saved->point, t->partitions[0].group) != NULL;
+}
+
+/* This cluster keeps its own audit log. */
+bool restore_selects(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                     const struct metadata_topic *t)
+{
+    bool named = restore_is_whole(spec) && strcmp(t->name, METADATA_AUDIT_TOPIC) != 0;
+
+    for (size_t i = 0; i < spec->n_topics && !named; i++) {
+        named = strcmp(spec->topics[i], t->name) == 0;
+    }
+    return named && restore_saved_has(saved, t);
+}
+
+uint32_t restore_replication(const struct service *s, const struct metadata_topic *t)
+{
+    return MAX(1, MIN(t->replication, metadata_fsm_nodes_staying(service_metadata(s))));
+}

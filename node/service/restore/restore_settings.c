@@ -1,0 +1,298 @@
+/* Turns the saved metadata into commands for this cluster's. What this cluster has set itself stays. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/access/access_state.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/schema/registry.h"
+#include "node/service/restore/restore_internal.h"
+#include "proto/base/sha256.h"
+
+#define BATCH_ITEMS 100
+#define BATCH_BYTES (256u << 10)
+
+static char *borrow(const char *text)
+{
+    return (char *)(uintptr_t)text;
+}
+
+static int propose(struct restore_step *step, Cairn__Command__MetadataCommand *command)
+{
+    cluster_propose(step->service->cluster, command, step->proposal);
+    return RESTORE_PROPOSED;
+}
+
+/* ---- schemas ---- */
+
+static void set_rules(Cairn__Native__RestoredSubject *subject, const struct registry_rules *rules)
+{
+    subject->level = rules->level;
+    subject->mode = rules->mode;
+    subject->normalize = rules->normalize;
+}
+
+static int propose_subject(struct restore_step *step, Cairn__Native__RestoredSubject *subject)
+{
+    Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
+
+    change.id = step->job->id;
+    change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_SUBJECT;
+    change.subject = subject;
+    restore_propose(step->service, &change, step->proposal);
+    return RESTORE_PROPOSED;
+}
+
+static int next_versions(struct restore_step *step, const struct registry_subject *from)
+{
+    Cairn__Native__RestoredSubject subject = CAIRN__NATIVE__RESTORED_SUBJECT__INIT;
+    Cairn__Native__RestoredVersion versions[BATCH_ITEMS];
+    Cairn__Native__RestoredVersion *pointers[BATCH_ITEMS];
+    struct restore_cursor *cursor = &step->cursor;
+    size_t bytes = 0;
+    int rv = 0;
+
+    for (; cursor->i < from->n && subject.n_versions < BATCH_ITEMS && bytes < BATCH_BYTES && rv == 0; cursor->i++) {
+        Cairn__Native__RestoredVersion *v = &versions[subject.n_versions];
+        cairn__native__restored_version__init(v);
+        v->version = from->versions[cursor->i].version;
+        v->id = from->versions[cursor->i].schema->id;
+        v->deleted = from->versions[cursor->i].deleted;
+        rv = registry_pack_content(from->versions[cursor->i].schema, &v->content);
+        bytes += v->content.len;
+        pointers[subject.n_versions++] = v;
+    }
+    if (cursor->i == from->n) {
+        *cursor = (struct restore_cursor){.begun = true, .at = from->hh.next};
+    }
+    subject.name = from->name;
+    subject.last = from->version_last;
+    subject.versions = pointers;
+    set_rules(&subject, &from->rules);
+    if (rv == 0) {
+        rv = propose_subject(step, &subject);
+    }
+    for (size_t i = 0; i < subject.n_versions; i++) {
+        free(versions[i].content.data);
+    }
+    return rv;
+}
+
+/* The highest id comes first, so that no schema that is registered meanwhile takes one of the others. */
+int restore_next_schemas(struct restore_step *step)
+{
+    const struct registry *registry = metadata_fsm_registry(step->saved->metadata);
+    Cairn__Native__RestoredSubject all = CAIRN__NATIVE__RESTORED_SUBJECT__INIT;
+
+    if (!step->cursor.begun && registry->id_next != 0) {
+        step->cursor = (struct restore_cursor){.begun = true, .at = registry->subjects};
+        all.last = registry->id_next - 1;
+        set_rules(&all, &registry->rules);
+        return propose_subject(step, &all);
+    }
+    step->cursor.ended = step->cursor.at == NULL;
+    return step->cursor.ended ? 0 : next_versions(step, step->cursor.at);
+}
+
+/* ---- users, rules and quotas ---- */
+
+/* A password of the backup must not open the account of a user who exists here. */
+static bool exists_here(const struct restore_step *step, enum access_table table, const ProtobufCMessage *item)
+{
+    const struct access *here = metadata_fsm_access(service_metadata(step->service));
+    const Quota *quota = (const Quota *)item;
+
+    if (table == ACCESS_CREDENTIALS) {
+        const Credential first = {.user = ((const Credential *)item)->user};
+        size_t at = access_seek(here, table, &first);
+        return at < here->tables[table].n &&
+               strcmp(((const Credential *)here->tables[table].items[at])->user, first.user) == 0;
+    }
+    return table == ACCESS_QUOTAS &&
+           access_quota(here, quota->user, quota->client, quota->address, (enum quota_kind)quota->kind) != NULL;
+}
+
+/* The verifiers of one user go into one command. */
+static bool continues_user(const struct access_list *list, enum access_table table, size_t i)
+{
+    return table == ACCESS_CREDENTIALS && i > 0 &&
+           strcmp(((const Credential *)list->items[i])->user, ((const Credential *)list->items[i - 1])->user) == 0;
+}
+
+int restore_next_access(struct restore_step *step)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__AccessChange change = CAIRN__NATIVE__ACCESS_CHANGE__INIT;
+    AccessItems put = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    const struct access *saved = metadata_fsm_access(step->saved->metadata);
+    enum access_table table = (enum access_table)step->cursor.table;
+    const struct access_list *list = &saved->tables[table];
+    ProtobufCMessage *items[2 * BATCH_ITEMS];
+    size_t i = step->cursor.i;
+    size_t n = 0;
+
+    for (; i < list->n && (n < BATCH_ITEMS || (n < 2 * BATCH_ITEMS && continues_user(list, table, i))); i++) {
+        if (!exists_here(step, table, list->items[i])) {
+            items[n++] = list->items[i];
+        }
+    }
+    step->cursor.i = i < list->n ? i : 0;
+    step->cursor.table += i == list->n;
+    step->cursor.ended = step->cursor.table == ACCESS_TABLES;
+    if (n == 0) {
+        return 0;
+    }
+    access_items_set(&put, table, items, n);
+    change.put = &put;
+    change.secret = (ProtobufCBinaryData){sizeof saved->secret, (uint8_t *)(uintptr_t)saved->secret};
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
+    command.change_access = &change;
+    return propose(step, &command);
+}
+
+/* ---- configs ---- */
+
+struct settings {
+    Cairn__Command__Setting items[BATCH_ITEMS];
+    Cairn__Command__Setting *pointers[BATCH_ITEMS];
+    size_t n;
+};
+_Static_assert(BATCH_ITEMS >= METADATA_CONFIGS_MAX, "the configs of a topic fit");
+
+static void add_setting(struct settings *settings, const char *key, const char *value)
+{
+    Cairn__Command__Setting *item = &settings->items[settings->n];
+
+    cairn__command__setting__init(item);
+    item->key = borrow(key);
+    item->value = borrow(value);
+    settings->pointers[settings->n++] = item;
+}
+
+/* Those of consumer groups. The others describe the source's nodes, listeners and buckets. */
+static bool is_restored_config(const struct metadata_fsm *here, const char *key)
+{
+    char name[CLUSTER_CONFIG_KEY_SIZE];
+    enum cluster_config id = cluster_config_find(key, name);
+
+    if (id == CLUSTER_CONFIGS || (strncmp(key, "group.", strlen("group.")) != 0 &&
+                                  strcmp(key, "errors.deadletterqueue.topic.name.prefix") != 0)) {
+        return false;
+    }
+    return (name[0] != '\0' ? cluster_config_named(here, id, name) : cluster_config_if_set(here, id)) == NULL;
+}
+
+int restore_next_configs(struct restore_step *step)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs set = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    const struct metadata_setting *at =
+        step->cursor.begun ? step->cursor.at : cluster_config_first(step->saved->metadata);
+    struct settings settings = {.n = 0};
+
+    for (; at != NULL && settings.n < BATCH_ITEMS; at = cluster_config_next(at)) {
+        if (is_restored_config(service_metadata(step->service), at->key)) {
+            add_setting(&settings, at->key, at->value);
+        }
+    }
+    step->cursor = (struct restore_cursor){.begun = true, .at = at, .ended = at == NULL};
+    if (settings.n == 0) {
+        return 0;
+    }
+    set.set = settings.pointers;
+    set.n_set = settings.n;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &set;
+    return propose(step, &command);
+}
+
+/* ---- topics ---- */
+
+struct uuid restore_topic_id(const Cairn__Native__RestoreSpec *spec, const struct uuid *source_id)
+{
+    uint8_t input[RESTORE_SALT_SIZE + sizeof source_id->bytes];
+    uint8_t hash[SHA256_SIZE];
+    uint64_t words[2] = {0};
+
+    memcpy(input, spec->salt.data, RESTORE_SALT_SIZE);
+    memcpy(input + RESTORE_SALT_SIZE, source_id->bytes, sizeof source_id->bytes);
+    object_hash(input, sizeof input, hash);
+    for (size_t i = 0; i < sizeof words; i++) {
+        words[i / 8] = words[i / 8] << 8 | hash[i];
+    }
+    return uuid_from_random(words[0], words[1]);
+}
+
+/* The topic keeps the defaults of its old cluster where this one's differ. Otherwise "keep for ever" could become seven
+ * days. */
+static void collect_configs(const struct restore_step *step, const struct metadata_topic *t, struct settings *out)
+{
+    for (uint32_t i = 0; i < t->n_configs; i++) {
+        add_setting(out, t->configs[i].key, t->configs[i].value);
+    }
+    for (size_t id = CLUSTER_CONFIG_FOR_TOPICS; id < CLUSTER_CONFIGS && out->n < METADATA_CONFIGS_MAX; id++) {
+        const char *key = cluster_config_rows[id].topic_key;
+        if (key == NULL || metadata_topic_config_set(t, key) != NULL) {
+            continue;
+        }
+        const char *here = cluster_config_topic_default(service_metadata(step->service), key);
+        const char *there = metadata_topic_config(t, key);
+        here = here != NULL ? here : metadata_config_default(key);
+        if (there != NULL && here != NULL && there[0] != '\0' && strcmp(here, there) != 0) {
+            add_setting(out, key, there);
+        }
+    }
+}
+
+static int propose_topic(struct restore_step *step, const struct metadata_topic *t, struct uuid *id,
+                         const Cairn__Command__MetadataCommand *placed)
+{
+    Cairn__Command__MetadataCommand command = *placed;
+    Cairn__Command__CreateTopic create = *placed->create_topic;
+    Cairn__Native__RestoredTopic restored = CAIRN__NATIVE__RESTORED_TOPIC__INIT;
+    struct settings configs = {.n = 0};
+
+    restored.job = step->job->id;
+    restored.source_groups = calloc(t->n_partitions, sizeof *restored.source_groups);
+    if (restored.source_groups == NULL) {
+        return ERR_NOMEM;
+    }
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        restored.source_groups[restored.n_source_groups++] = t->partitions[i].group;
+    }
+    collect_configs(step, t, &configs);
+    create.topic_id = (ProtobufCBinaryData){sizeof id->bytes, id->bytes};
+    create.configs = configs.pointers;
+    create.n_configs = configs.n;
+    create.restored = &restored;
+    command.create_topic = &create;
+    int rv = propose(step, &command);
+    free(restored.source_groups);
+    return rv;
+}
+
+int restore_next_topic(struct restore_step *step)
+{
+    const struct list *all = metadata_fsm_topics(step->saved->metadata);
+    const struct list *before = step->cursor.begun ? step->cursor.at : all;
+    const Cairn__Native__RestoreSpec *spec = step->job->spec;
+    struct service *s = step->service;
+    Cairn__Command__MetadataCommand *placed;
+
+    step->cursor = (struct restore_cursor){.begun = true, .at = before->next, .ended = before->next == all};
+    if (step->cursor.ended) {
+        return 0;
+    }
+    const struct metadata_topic *t = list_entry(before->next, struct metadata_topic, link);
+    struct uuid id = restore_topic_id(spec, &t->id);
+    if (!restore_selects(step->saved, spec, t) || metadata_fsm_topic(service_metadata(s), &id) != NULL) {
+        return 0;
+    }
+    int rv = control_place_topic(s->control, restore_name(spec, t), t->n_partitions, restore_replication(s, t), &placed,
+                                 step->text);
+    if (rv == 0) {
+        rv = propose_topic(step, t, &id, placed);
+        cairn__command__metadata_command__free_unpacked(placed, NULL);
+    }
+    return rv;
+}

@@ -1,0 +1,271 @@
+/* Answers the requests. Each begins with a barrier, so that it sees what earlier requests did on other nodes. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/service/restore/restore_internal.h"
+
+#define TIMEOUT_MAX_MS 10000u
+#define PREVIEW_WAIT_MS 1000u /* then the client is told to ask again */
+
+static void fail(struct service_restore *r, int error, const char *text)
+{
+    r->done(r, error, text, NULL);
+}
+
+static const struct restore_job *job_of(const struct service_restore *r)
+{
+    return metadata_fsm_restore_job(service_metadata(r->service));
+}
+
+/* ---- status ---- */
+
+static void describe_topic(const struct service_restore *r, const struct metadata_topic *t, size_t *next_end,
+                           Cairn__Native__RestoreTopic *out)
+{
+    const struct cluster_log_end *ends = r->ends.ends;
+
+    cairn__native__restore_topic__init(out);
+    out->name = (char *)(uintptr_t)t->name;
+    out->partitions = t->n_partitions;
+    out->replicas = t->replication;
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const struct cluster_log_end *end = *next_end < r->ends.n ? &ends[*next_end] : NULL;
+        bool asked = end != NULL && end->group == t->partitions[i].group;
+        *next_end += asked;
+        if (!asked || end->error != 0) {
+            out->expired_records = -1;
+            continue;
+        }
+        out->bytes += (uint64_t)end->bytes;
+        out->records += (uint64_t)(end->high_watermark - end->log_start);
+        out->expired_records += out->expired_records >= 0 ? end->expired_records : 0;
+    }
+}
+
+static void answer_status(struct service_restore *r)
+{
+    Cairn__Native__RestoreResponse response = CAIRN__NATIVE__RESTORE_RESPONSE__INIT;
+    const struct metadata_fsm *m = service_metadata(r->service);
+    size_t n = r->ends.n > 0 ? metadata_fsm_topic_count(m) : 0;
+    Cairn__Native__RestoreTopic *topics = calloc(n + 1, sizeof *topics);
+    Cairn__Native__RestoreTopic **pointers = (Cairn__Native__RestoreTopic **)calloc(n + 1, sizeof *pointers);
+    struct restore_job_message message;
+    size_t next_end = 0;
+
+    if (job_of(r) != NULL) {
+        response.job = restore_job_encode(job_of(r), &message);
+        response.job->n_groups = response.job->n_source_groups = 0;
+    }
+    if (topics == NULL || pointers == NULL) {
+        fail(r, ERR_NOMEM, "");
+    } else {
+        list_for_each (pos, metadata_fsm_topics(m)) {
+            const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+            if (n > 0 && restore_job_has_topic(m, t)) {
+                pointers[response.n_topics] = &topics[response.n_topics];
+                describe_topic(r, t, &next_end, pointers[response.n_topics++]);
+            }
+        }
+        response.topics = pointers;
+        r->done(r, 0, "", &response);
+    }
+    free(topics);
+    free((void *)pointers);
+}
+
+static void on_ends(struct cluster_log_ends *ends)
+{
+    answer_status(container_of(ends, struct service_restore, ends));
+}
+
+/* Retention spares old records for a while after their append, but not for long. */
+static void ask_leaders(struct service_restore *r)
+{
+    struct service *s = r->service;
+    const struct metadata_fsm *m = service_metadata(s);
+
+    r->ends.ends = calloc(metadata_fsm_partition_count(m) + 1, sizeof *r->ends.ends);
+    if (r->ends.ends == NULL) {
+        fail(r, ERR_NOMEM, "");
+        return;
+    }
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        struct cluster_log_end end = {
+            .offset = INT64_MAX,
+            .preview = {{t->rules.retention_ms, t->rules.retention_bytes},
+                        cluster_wall_ms(s->cluster) + RETENTION_STAY_MS},
+        };
+        for (uint32_t i = 0; i < t->n_partitions && restore_job_has_topic(m, t); i++) {
+            end.group = t->partitions[i].group;
+            r->ends.ends[r->ends.n++] = end;
+        }
+    }
+    r->ends.done = on_ends;
+    cluster_log_ends(s->cluster, &r->ends);
+}
+
+/* ---- plan and start ---- */
+
+static bool has_started(const struct service_restore *r)
+{
+    return r->request->action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START && job_of(r) != NULL &&
+           job_of(r)->spec->request_id == r->request->request_id;
+}
+
+/* Answers with the preview, and frees it. @error: of the start. */
+static void answer_preview(struct service_restore *r, int error, const char *text)
+{
+    struct restore_preview *p = restore_preview_find(r->service, r->request->request_id);
+    Cairn__Native__RestoreResponse *plan = restore_preview_result(p);
+
+    if (error != 0 && !has_started(r)) {
+        fail(r, error, text);
+    } else if (plan == NULL || (plan->error != 0 && has_started(r))) {
+        answer_status(r); /* the request was repeated */
+    } else {
+        if (has_started(r)) {
+            plan->job->id = job_of(r)->id;
+            plan->job->phase = job_of(r)->phase;
+        }
+        r->done(r, 0, "", plan);
+    }
+    if (p != NULL) {
+        restore_preview_free(p);
+    }
+}
+
+static void on_started(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    struct service_restore *r = container_of(proposal, struct service_restore, proposal);
+
+    restore_job_step(r->service);
+    answer_preview(r, error, reply->text);
+}
+
+static Cairn__Native__RestoreResponse *plan_of(const struct service_restore *r)
+{
+    return restore_preview_result(restore_preview_find(r->service, r->request->request_id));
+}
+
+static bool has_plan(struct service *s, struct service_wait *wait)
+{
+    return plan_of(container_of(wait, struct service_restore, wait)) != NULL;
+}
+
+static void on_previewed(struct service_wait *wait, int error)
+{
+    struct service_restore *r = container_of(wait, struct service_restore, wait);
+    Cairn__Native__RestoreResponse pending = CAIRN__NATIVE__RESTORE_RESPONSE__INIT;
+    Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
+
+    if (error == ERR_SHUTDOWN) {
+        fail(r, error, "");
+    } else if (error != 0) {
+        pending.pending = true;
+        r->done(r, 0, "", &pending);
+    } else if (plan_of(r)->error != 0 || r->request->action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN) {
+        answer_preview(r, 0, "");
+    } else {
+        change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_START;
+        change.start = plan_of(r)->job->spec;
+        r->proposal.done = on_started;
+        restore_propose(r->service, &change, &r->proposal);
+    }
+}
+
+static void preview(struct service_restore *r)
+{
+    char text[ERRMSG_SIZE];
+    int rv = restore_preview_ask(r->service, r->request, text);
+
+    r->wait.holds = has_plan;
+    r->wait.done = on_previewed;
+    if (rv != 0) {
+        fail(r, rv, text);
+    } else if (!service_await(r->service, &r->wait, MIN(r->timeout_ms / 2, PREVIEW_WAIT_MS))) {
+        fail(r, ERR_SHUTDOWN, "");
+    }
+}
+
+/* ---- finish and cancel ---- */
+
+static void on_ended(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    struct service_restore *r = container_of(proposal, struct service_restore, proposal);
+
+    if (error != 0) {
+        fail(r, error, reply->text);
+    } else {
+        answer_status(r);
+    }
+}
+
+static void end_job(struct service_restore *r, bool finish)
+{
+    Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
+
+    if (job_of(r) == NULL) {
+        fail(r, ERR_NOT_FOUND, "no restore is in progress");
+        return;
+    }
+    change.id = job_of(r)->id;
+    if (finish) {
+        change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH;
+        change.finish = true;
+    } else {
+        change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL;
+        change.cancel = true;
+    }
+    r->proposal.done = on_ended;
+    r->proposal.everywhere = true;
+    restore_propose(r->service, &change, &r->proposal);
+}
+
+/* ---- all requests ---- */
+
+static void on_current(struct cluster_barrier *barrier, int error)
+{
+    struct service_restore *r = container_of(barrier, struct service_restore, barrier);
+    Cairn__Native__RestoreAction action = r->request->action;
+
+    if (error != 0 || r->service->ending) {
+        fail(r, error != 0 ? error : ERR_SHUTDOWN, error == ERR_SHUTDOWN || error == 0 ? "" : SERVICE_NO_QUORUM);
+    } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_STATUS) {
+        if (r->request->retention && job_of(r) != NULL && job_of(r)->phase == RESTORE_READY) {
+            ask_leaders(r);
+        } else {
+            answer_status(r);
+        }
+    } else if (has_started(r)) {
+        answer_status(r);
+    } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN ||
+               action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START) {
+        preview(r);
+    } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH ||
+               action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL) {
+        end_job(r, action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH);
+    } else {
+        fail(r, ERR_INVALID, "this node does not know the action");
+    }
+}
+
+void service_restore(struct service *s, const struct service_context *ctx, struct service_restore *r)
+{
+    service_enter(ctx);
+    r->service = s;
+    r->timeout_ms = r->request->timeout_ms != 0 ? MIN(r->request->timeout_ms, TIMEOUT_MAX_MS) : TIMEOUT_MAX_MS;
+    r->proposal.user = ctx->who->principal;
+    r->proposal.timeout_ms = r->timeout_ms;
+    r->barrier.done = on_current;
+    r->barrier.timeout_ms = r->timeout_ms;
+    cluster_barrier(s->cluster, &r->barrier);
+}
+
+void service_restore_release(struct service_restore *r)
+{
+    free(r->ends.ends);
+    r->ends.ends = NULL;
+}
