@@ -44,6 +44,8 @@ const struct command *const cli_commands[] = {
     &command_topic_describe,
     &command_topic_alter,
     &command_topic_delete,
+    &command_topic_undelete,
+    &command_topic_purge,
     &command_topic_delete_records,
     &command_partition_list,
     &command_partition_move,

@@ -174,7 +174,7 @@ out:
 /* A replica that has a successor is gone, even if its group has written nothing since. */
 static void drop_replaced(const struct cluster *c, struct partition_lag *lag)
 {
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata.fsm, lag->group);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata.fsm, lag->group);
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < lag->n_level; i++) {

@@ -77,7 +77,7 @@ static bool give_back(struct control *c)
     uint32_t n = 0;
     while (n < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
-            group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
+            group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
         if (p != NULL && p->preferred_node != c->node && !p->moves && balance_may_lead(c, p->preferred_node) &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
             transfer(c, p, p->preferred_node, false);
@@ -131,7 +131,7 @@ static void leave(struct control *c)
     }
     while (n < CONTROL_LEAVE_BATCH && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
-            group == METADATA_GROUP ? NULL : metadata_fsm_partition_of_group(c->metadata, group);
+            group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
         uint32_t node = p == NULL ? 0 : successor(c, p);
         if (node != 0) {
             transfer(c, p, node, is_cut);
@@ -189,7 +189,7 @@ static bool leads_what_others_could(const struct control *c)
             }
             continue;
         }
-        p = metadata_fsm_partition_of_group(c->metadata, group);
+        p = metadata_fsm_stored_partition(c->metadata, group);
         if (p != NULL && p->n_replicas > 1) {
             return true;
         }

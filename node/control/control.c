@@ -36,6 +36,7 @@ static void on_tick(void *data, uint64_t now_ms)
         replace_tick(c, now_ms);
         moves_tick(c, now_ms);
         forget_tick(c, now_ms);
+        purge_tick(c, now_ms);
     }
     balance_tick(c, now_ms); /* must be last: when it has finished, the owner may close this node */
 }

@@ -59,6 +59,7 @@ bool control_node_waits(const struct control *c, const struct metadata_node *n, 
 struct control_move {
     const char *topic; /* borrowed. The coordinators' internal groups move, too: as __consumer_offsets */
     uint32_t partition;
+    uint64_t group; /* not 0: it names the partition instead, also one of a restorable topic */
     uint32_t nodes[METADATA_REPLICAS_MAX]; /* the preferred leader first */
     uint32_t n_nodes;
     /* Without nodes: how many replicas the partition should have. The cluster chooses, and keeps those that are there. 0:
@@ -74,5 +75,8 @@ int control_move(struct control *c, struct control_move *moves, size_t n, Cairn_
 
 /* Propose the highest cluster version that all nodes know. The caller sets @proposal->done. */
 void control_finalize(struct cluster *cluster, struct cluster_proposal *proposal);
+
+/* When the restorable topic @t is purged at the latest, in ms since 1970. */
+int64_t control_purge_time_ms(const struct control *c, const struct metadata_topic *t);
 
 #endif

@@ -173,6 +173,20 @@ void forget_init(struct control *c);
 void forget_tick(struct control *c, uint64_t now_ms);
 void forget_free(struct control *c);
 
+/* ---- purge.c: ends the time in which deleted topics are restorable --------------------------------------------------- */
+
+struct purge {
+    uint64_t next_ms;
+    bool busy; /* with @op or @proposal */
+    struct shard_op op;
+    uint32_t shard;   /* whose log @op measures */
+    bool needs_space; /* the result */
+    size_t purged;    /* topics purged for space since all logs last had enough */
+    struct cluster_proposal proposal;
+};
+
+void purge_tick(struct control *c, uint64_t now_ms);
+
 /* ---- placement.c: nodes for new partitions ------------------------------------------------------------------- */
 
 /* What the nodes had when it was last counted, with the partitions that were placed since. */
@@ -202,6 +216,7 @@ struct control {
     struct moves moves;
     struct balance balance;
     struct forget forget;
+    struct purge purge;
     struct placement_load load;
     bool closing;
     void (*closed)(void *data);

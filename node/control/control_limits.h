@@ -30,6 +30,11 @@
 #define CONTROL_LEAVE_BATCH 256     /* leaderships given away in a round */
 #define CONTROL_SERVING_MS 1000     /* a node that still starts hands over to those that have served for so long */
 #define CONTROL_HAND_OVER_AGAIN_MS 500
+#define CONTROL_PURGE_MS 100          /* how often the logs are measured while deleted topics are restorable */
+#define CONTROL_PURGE_BATCH 256       /* topics purged by one command */
+#define CONTROL_PURGE_LIVE_PERCENT 75 /* they are purged when so much of a log's limit is live, ... */
+#define CONTROL_PURGE_USED_PERCENT 90 /* ... or so much is used, with what the cleaner has not freed yet */
+#define CONTROL_RESTORABLE_PARTITIONS_MAX 10000
 #define CONTROL_FORGET_MS 5000 /* how often to look for offsets of deleted topics, if anything has changed */
 /* replicas of each internal group of the coordinators, or one per node if there are fewer nodes */
 #define CONTROL_COORDINATOR_REPLICAS 3

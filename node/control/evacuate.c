@@ -52,16 +52,6 @@ static const char *healing_held(const struct round *r)
                                  : NULL;
 }
 
-static void round_begin(const struct control *c, struct round *r)
-{
-    r->control = c;
-    r->n = placement_gather(c, r->nodes);
-    r->held = healing_held(r);
-    for (struct placement_node *p = r->nodes; p < r->nodes + r->n; p++) {
-        p->alive = p->alive && !p->leaving && !cluster_node_full(c->cluster, p->node);
-    }
-}
-
 static struct placement_node *find(struct round *r, uint32_t node)
 {
     struct placement_node *p = r->nodes;
@@ -69,6 +59,22 @@ static struct placement_node *find(struct round *r, uint32_t node)
         p++;
     }
     return p;
+}
+
+static void round_begin(const struct control *c, struct round *r)
+{
+    r->control = c;
+    r->n = placement_gather(c, r->nodes);
+    for (const struct metadata_partition *p = metadata_fsm_stored_partition_after(c->metadata, NULL);
+         p != NULL && p->topic->deleted_ms != 0; p = metadata_fsm_stored_partition_after(c->metadata, p)) {
+        for (uint32_t i = 0; i < p->n_replicas; i++) {
+            find(r, p->replicas[i].node)->replicas++; /* placement leaves out restorable topics */
+        }
+    }
+    r->held = healing_held(r);
+    for (struct placement_node *p = r->nodes; p < r->nodes + r->n; p++) {
+        p->alive = p->alive && !p->leaving && !cluster_node_full(c->cluster, p->node);
+    }
 }
 
 static bool must_go(const struct round *r, uint32_t node)
@@ -124,7 +130,7 @@ static void prefer(struct round *r, struct control_move *m)
 /* The goal of @p with another node in place of @node. False: there is none. */
 static bool goal_without(struct round *r, const struct metadata_partition *p, uint32_t node, struct control_move *m)
 {
-    *m = (struct control_move){.topic = p->topic->name, .partition = p->partition};
+    *m = (struct control_move){.group = p->group};
     for (uint32_t i = 0; i < metadata_partition_wanted(p); i++) {
         if (p->replicas[i].node != node) {
             m->nodes[m->n_nodes++] = p->replicas[i].node;
@@ -181,7 +187,7 @@ static void propose_moves(struct control *c, struct control_move *moves, uint32_
     body = command->move_partitions;
     command->version = METADATA_NODES_VERSION;
     for (size_t i = 0; i < body->n_moves; i++) {
-        const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, body->moves[i]->group);
+        const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, body->moves[i]->group);
         body->moves[i]->automatic = p->automatic || !p->moves; /* an operator's move is never cancelled */
     }
     if (body->n_moves > 0) {
@@ -197,13 +203,13 @@ static void move_some(struct control *c, struct round *r)
     uint32_t running = 0;
     uint32_t n = 0;
 
-    metadata_for_each_partition (p, c->metadata) {
+    metadata_for_each_stored_partition (p, c->metadata) {
         running += p->automatic && is_led(c, p) && stuck_target(r, p) == NULL;
         if (p->replicas[0].node != p->preferred_node) {
             find(r, p->replicas[0].node)->leaders++; /* it will be preferred after the move */
         }
     }
-    metadata_for_each_partition (p, c->metadata) {
+    metadata_for_each_stored_partition (p, c->metadata) {
         uint32_t node = n + (p->moves ? 0 : running) < CONTROL_EVACUATE_BATCH ? next_to_go(r, p) : 0;
         if (node != 0 && is_led(c, p) && goal_without(r, p, node, &moves[n])) {
             n++;
@@ -290,6 +296,10 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
     } else {
         return false;
     }
+    if (p->topic->deleted_ms != 0) {
+        snprintf(why, ERRMSG_SIZE, "the deleted topic %.150s is still restorable, and cannot be moved", p->topic->name);
+        snprintf(help, ERRMSG_SIZE, "cairn topic purge %.200s", p->topic->name);
+    }
     return true;
 }
 
@@ -306,7 +316,7 @@ bool control_node_waits(const struct control *c, const struct metadata_node *n, 
         snprintf(help, ERRMSG_SIZE, "cairn node decommission %u", n->node);
         return true;
     }
-    metadata_for_each_partition (p, c->metadata) {
+    metadata_for_each_stored_partition (p, c->metadata) {
         const struct metadata_replica *own = metadata_replica_on(p, n->node);
         if (own != NULL && partition_waits(&r, p, own, why, help)) {
             return true;

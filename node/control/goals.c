@@ -55,6 +55,11 @@ const struct metadata_partition *goals_partition(const struct control *c, const 
     return metadata_topic_partition(t, partition);
 }
 
+static const struct metadata_partition *partition_of(const struct control *c, const struct control_move *m)
+{
+    return m->group != 0 ? metadata_fsm_stored_partition(c->metadata, m->group) : goals_partition(c, m->topic, m->partition);
+}
+
 /* What the cluster's nodes have; counted when it is needed for the first time. */
 struct nodes {
     struct placement_node all[METADATA_NODES_MAX];
@@ -86,7 +91,7 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
 
 static int check_move(const struct control *c, struct nodes *nodes, struct control_move *m)
 {
-    const struct metadata_partition *p = goals_partition(c, m->topic, m->partition);
+    const struct metadata_partition *p = partition_of(c, m);
     int rv = metadata_fsm_require(c->metadata, METADATA_MOVES_VERSION, "moves of partitions", m->text);
 
     if (rv != 0) {
@@ -117,7 +122,7 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
 
 static Cairn__Command__PartitionMove *goal_new(const struct control *c, const struct control_move *m)
 {
-    const struct metadata_partition *p = goals_partition(c, m->topic, m->partition);
+    const struct metadata_partition *p = partition_of(c, m);
     Cairn__Command__PartitionMove *goal = calloc(1, sizeof *goal);
     if (goal == NULL) {
         return NULL;

@@ -207,14 +207,14 @@ static void propose_end(struct members_op *op)
 /* False: the partition has another goal by now. */
 static bool propose_cancel(struct members_op *op)
 {
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(op->control->metadata, op->group);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(op->control->metadata, op->group);
     Cairn__Command__MetadataCommand *command;
     struct control_move move;
 
     if (p == NULL || p->revision != op->revision) {
         return false;
     }
-    move = (struct control_move){.topic = p->topic->name, .partition = p->partition};
+    move = (struct control_move){.group = p->group};
     if (control_move(op->control, &move, 1, &command) != 0) {
         return false;
     }
@@ -295,7 +295,7 @@ static uint64_t newest_replica(const struct metadata_partition *p)
 /* Fill in what the metadata wants by now. False: the group was deleted meanwhile. */
 static bool aim(struct control *c, struct members_op *op)
 {
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, op->group);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, op->group);
 
     if (p == NULL) {
         return false;
@@ -344,7 +344,7 @@ static const struct metadata_partition *next_unsettled(const struct control *c, 
     uint64_t group;
 
     while (cluster_led_next(c->cluster, at, &group)) {
-        const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, group);
+        const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);
         *l = reconcile_find(c, group);
         if (p != NULL && *l != NULL && (p->moves || (*l)->members_settled < newest_replica(p))) {
             return p;

@@ -269,7 +269,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
     return a->message_max_bytes == b->message_max_bytes && a->retention.ms == b->retention.ms &&
            a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
-           memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
+           a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
 static struct partition_settings settings_of(const struct control *c, const struct metadata_topic *t)
@@ -281,6 +281,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .hold = rules.hold,
         .compaction = rules.compaction,
         .once = rules.once,
+        .topic_deleted = t->deleted_ms != 0,
         .follow_goal = rules.follow_goal,
         .own_ids = producer_ids_issued(c->metadata),
     };
@@ -379,6 +380,18 @@ static bool match_topic(struct control *c, const struct metadata_topic *t, const
     return true;
 }
 
+static bool match_topics(struct control *c, const struct list *topics)
+{
+    list_for_each (pos, topics) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        struct partition_settings settings = settings_of(c, t);
+        if (!match_topic(c, t, &settings)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void pass(struct control *c)
 {
     static const struct partition_settings none; /* coordinators have no settings */
@@ -400,12 +413,9 @@ static void pass(struct control *c)
             delete_replica(c, l);
         }
     }
-    list_for_each (pos, metadata_fsm_topics(c->metadata)) {
-        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        struct partition_settings settings = settings_of(c, t);
-        if (!match_topic(c, t, &settings)) {
-            goto more;
-        }
+    if (!match_topics(c, metadata_fsm_topics(c->metadata)) ||
+        !match_topics(c, metadata_fsm_restorable_topics(c->metadata))) {
+        goto more;
     }
     if (coordinators != NULL && !match_topic(c, coordinators, &none)) {
         goto more;
@@ -428,7 +438,7 @@ static void match_unfinished(struct control *c)
         struct partition_settings settings = {0};
 
         r->n_unfinished--;
-        p = metadata_fsm_partition_of_group(c->metadata, r->unfinished[r->n_unfinished]);
+        p = metadata_fsm_stored_partition(c->metadata, r->unfinished[r->n_unfinished]);
         if (p == NULL) {
             continue;
         }

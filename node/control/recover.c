@@ -104,7 +104,7 @@ static size_t choose_nodes(const struct control_recover *r, uint32_t nodes[METAD
 
 static void grow(struct control_recover *r)
 {
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(r->control->metadata, r->question.group);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(r->control->metadata, r->question.group);
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__MovePartitions body = CAIRN__COMMAND__MOVE_PARTITIONS__INIT;
     Cairn__Command__PartitionMove move = CAIRN__COMMAND__PARTITION_MOVE__INIT;

@@ -65,7 +65,7 @@ static void replace_corrupt(struct control *c)
         if (l->state != LOCAL_FAILED || !l->corrupt) {
             continue;
         }
-        p = metadata_fsm_partition_of_group(c->metadata, l->group);
+        p = metadata_fsm_stored_partition(c->metadata, l->group);
         mine = p == NULL ? NULL : reconcile_own_replica(c, p);
         if (mine == NULL || mine->replica != l->replica || mine->removing) {
             continue; /* deleted, already replaced, or about to go */

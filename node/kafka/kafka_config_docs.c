@@ -31,6 +31,7 @@ static const struct doc docs[] = {
      "How stored records are compressed. \"producer\" keeps the compression that the producer used."},
     {"delete.retention.ms", "log.cleaner.delete.retention.ms",
      "How long the marker of a deleted key is kept in a compacted topic, in milliseconds."},
+    {"deletion.protection", NULL, "Whether requests to delete the topic or its records are refused."},
     {"errors.deadletterqueue.group.enable", NULL,
      "Whether nodes may use this topic for the dead letters or the retries of a group."},
     {"file.delete.delay.ms", "log.segment.delete.delay.ms",

@@ -29,6 +29,14 @@ static char *explain_read_only(struct delete_request *r, const struct uuid *topi
     return uuid_equal(r->read_only, topic_id) ? r->why : (char *)(uintptr_t)err_text(ERR_READ_ONLY);
 }
 
+static const char *refusal(const struct service *s, const struct uuid *topic_id)
+{
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), topic_id);
+
+    return t != NULL && t->rules.deletion_protected ? "the topic is protected: set deletion.protection=false first"
+                                                    : "records can be deleted only if cleanup.policy includes \"delete\"";
+}
+
 static void fill_result(struct native_request *request, struct service_part *part,
                         Cairn__Native__DeleteRecordsResult *out)
 {
@@ -39,7 +47,7 @@ static void fill_result(struct native_request *request, struct service_part *par
     out->log_start = part->error == 0 ? part->where.log_start : -1;
     if (part->error == ERR_REFUSED) {
         out->error = ERR_INVALID_CONFIG;
-        out->error_text = (char *)(uintptr_t)"records can be deleted only if cleanup.policy includes \"delete\"";
+        out->error_text = (char *)(uintptr_t)refusal(request->session->service, &part->topic_id);
     } else if (part->error == ERR_READ_ONLY) {
         out->error_text = explain_read_only(container_of(request, struct delete_request, request), &part->topic_id);
     } else if (part->error == ERR_NOT_LEADER || part->error == ERR_UNKNOWN_TOPIC) {

@@ -17,6 +17,7 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     const Cairn__Native__ChangeNodeRequest *node = message;
     const Cairn__Native__CommitOffsetsRequest *commit = message;
     const Cairn__Native__GroupLagRequest *lag = message;
+    const Cairn__Native__DeletedTopicsRequest *deleted = message;
 
     switch (handler->call) {
     case CALL_CLUSTER_CONFIG:
@@ -27,6 +28,11 @@ static const struct service_call *row_of(const struct native_handler *handler, c
         return node->change == 0 ? &service_call_list_nodes : handler->row;
     case CALL_DEAD_LETTERS:
         return letters->action == 0 ? &service_call_list_dead_letters : handler->row;
+    case CALL_DELETED_TOPICS:
+        if (deleted->action == DELETED_TOPICS_LIST) {
+            return handler->row;
+        }
+        return deleted->action == DELETED_TOPICS_PURGE ? &service_call_purge_topic : &service_call_undelete_topic;
     case CALL_DRAIN_NODE:
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
     case CALL_GROUP_LAG:

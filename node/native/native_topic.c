@@ -163,6 +163,7 @@ int native_delete_topic(struct native_session *session, struct native_call *call
         return 0;
     }
     native_limit(&r->request, m->timeout_ms);
+    r->topic.purge = m->purge;
     r->topic.done = deleted;
     service_delete_topic(session->service, &r->request.ctx, &r->topic);
     return 0;

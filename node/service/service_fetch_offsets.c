@@ -61,7 +61,7 @@ static bool knows_topics(const struct metadata_fsm *m, const struct offsets_page
     for (uint32_t i = 0; i < page->n; i++) {
         const struct offsets_record *record = &page->records[i];
         if (record->partition != OFFSETS_GROUP_METADATA && metadata_readable_topic(m, &record->topic) == NULL &&
-            !metadata_fsm_topic_deleted(m, &record->topic)) {
+            metadata_fsm_restorable_topic(m, &record->topic) == NULL && !metadata_fsm_topic_deleted(m, &record->topic)) {
             return false;
         }
     }

@@ -37,7 +37,7 @@ static int begin_trim(const struct service *s, struct service_part *part)
     if (rv != 0) {
         return rv;
     }
-    return t != NULL && !t->rules.deletes ? ERR_REFUSED : 0;
+    return t != NULL && (!t->rules.deletes || t->rules.deletion_protected) ? ERR_REFUSED : 0;
 }
 
 struct verb {

@@ -36,6 +36,7 @@ static const struct shape shapes[] = {
     {OF(topic_summary), "topic_id", "id", PLAIN},
     {OF(describe_topic_response), "topic", "topic", ONLY},
     {OF(topic_info), "topic_id", "id", PLAIN},
+    {OF(deleted_topic), "topic_id", "id", PLAIN},
     {OF(partition_info), "leader_node", "leader", PLAIN},
     {OF(partition_info), "preferred_node", "preferred", PLAIN},
     {OF(partition_info), "kept", NULL, INLINE},

@@ -65,6 +65,7 @@
     X(SURVEY, survey, 35, 1, 1)                                                                                        \
     X(REPORT, report, 36, 1, 1)                                                                                        \
     X(DELETE_RECORDS, delete_records, 58, 1, 1)                                                                        \
+    X(DELETED_TOPICS, deleted_topics, 51, 1, 1)                                                                        \
     X(LIST_CLIENTS, list_clients, 50, 1, 1)
 
 /* The calls between nodes. */
@@ -86,6 +87,8 @@ enum call {
     CALL_TABLE(X)
 #undef X
 };
+
+enum deleted_topics_action { DELETED_TOPICS_LIST, DELETED_TOPICS_UNDELETE, DELETED_TOPICS_PURGE };
 
 /* The symbol, e.g. "PRODUCE"; "UNKNOWN_CALL" for a number that is not in the table. Static storage. */
 const char *call_name(uint16_t call);

@@ -108,7 +108,7 @@ def tls(build, cluster, seconds):
             r = json.loads(smith.run("bench %s --topic %s --seconds %d --json" % (what, topic, seconds), way))
             sums.setdefault("%s-%s" % (way, what), []).append(r["mb_per_second"])
             sums.setdefault("%s-%s-cpu_s/GB" % (way, what), []).append((cpu() - before) / (r["records"] * 1024e-9))
-        cluster.delete_topic(topic)
+        cluster.delete_topic(topic, purge=True)
     found = {key: statistics.median(values) for key, values in sums.items()}
     for what in ("produce", "consume"):
         found["tls/plain-" + what] = found["tls-" + what] / found["plain-" + what]

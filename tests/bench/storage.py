@@ -131,7 +131,7 @@ def through(args):
                 what, produced / 1024 / MIB, produced / 1e6 / (time.monotonic() - begin),
                 b.metric("log_full_refusals_total"), (b.metric("log_flushed_bytes_total") - before) / produced,
                 (b.metric("log_carried_bytes_total") - carried) / produced), flush=True)
-            b.cluster.delete_topic("t0")
+            b.cluster.delete_topic("t0", purge=True)
 
 
 def device_reads(path):

@@ -8,6 +8,7 @@ FURTHER_CONFIGS = (
     "schema.validation.*",
     "once.*",
     "retention.hold.*",
+    "deletion.protection",
     "message.downconversion.*",
     "*.difference.max.ms",
 )

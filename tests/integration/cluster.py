@@ -295,12 +295,12 @@ class Cluster:
         wait_until("topic %s is created" % name, create, limit_s)
         return self.wait_leaders(name)
 
-    def delete_topic(self, name, limit_s=20.0):
+    def delete_topic(self, name, limit_s=20.0, purge=False):
         def delete():
             for node in self.running():
                 try:
                     with node.client(12.0) as client:
-                        client.delete_topic(name)
+                        client.delete_topic(name, purge=purge)
                     return True
                 except native.NativeError as e:
                     if e.name == "UNKNOWN_TOPIC":

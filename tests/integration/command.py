@@ -149,6 +149,9 @@ def ready(program, example):
         prepare(program)
     if example.name == "topic create":
         program.expect(0, ["topic", "delete", "orders"])
+    if example.name in ("topic undelete", "topic purge"):
+        for line in "topic purge refunds", "topic create refunds --if-missing", "topic delete refunds":
+            program.run(line.split())
     if example.name in BEFORE:
         program.run(BEFORE[example.name].split())
     program.changed = changes

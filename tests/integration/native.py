@@ -197,8 +197,8 @@ class Client:
         fields += [(4, encode((1, k), (2, v))) for k, v in configs]
         return self.call(CREATE_TOPIC, encode(*fields))
 
-    def delete_topic(self, name, timeout_ms=10000):
-        return self.call(DELETE_TOPIC, encode((1, name), (3, timeout_ms)))
+    def delete_topic(self, name, timeout_ms=10000, purge=False):
+        return self.call(DELETE_TOPIC, encode((1, name), (3, timeout_ms), (4, int(purge))))
 
     def list_topics(self):
         m = self.call(LIST_TOPICS)

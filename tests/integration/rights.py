@@ -90,6 +90,8 @@ class Scene:
         cluster.cairn("quota set --user spare --produce 1M")
         cluster.cairn("config set authentication=optional authorization=enforce --force")
         check(not self.root.plain("root", PASSWORD).errors(), "the administrator cannot log in")
+        self.must("create_topic", name="secret-gone", partitions=1, configs=[])
+        self.must("delete_topic", name="secret-gone")
         self.restore()
         self.guid = json.loads(self.must("registry", method="GET", target="/schemas/ids/1").all("body")[0])["guid"]
 

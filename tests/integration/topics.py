@@ -18,7 +18,7 @@ def recreate(env):
                 victim.kill()
                 say("node %d is down meanwhile" % victim.id)
                 load.wait_more(CHUNK // 10)
-            cluster.delete_topic("t")
+            cluster.delete_topic("t", purge=True)
             summary = load.finish(60)
             check(summary["gone"], "the checker did not notice the deletion: %s" % summary)
             say("turn %d: topic %s deleted with %d acknowledged" % (turn, topic["id"], summary["acknowledged"]))
@@ -33,7 +33,7 @@ def recreate(env):
                 summary = load.finish()
                 tell(summary)
                 check(summary["unknown"] == 0, "unknown: %d" % summary["unknown"])
-                cluster.delete_topic("t")
+                cluster.delete_topic("t", purge=True)
         for node in cluster.running():
             wait_until("node %d forgets the topic" % node.id, lambda: not cluster.status(node)["topics"])
             wait_until("node %d forgets its groups" % node.id,

@@ -1,4 +1,4 @@
-/* cairn topic create|describe|alter|delete */
+/* cairn topic create|describe|alter */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -560,21 +560,6 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     return rv != EXIT_OK ? rv : cli_done(cli, "topic", name, "altered");
 }
 
-static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
-{
-    struct cairn_error error;
-    const char *name = NULL;
-    int rv = cli_begin(cli, command, argc, argv, NULL, "topic", &name);
-
-    if (rv >= 0) {
-        return rv;
-    }
-    if (cairn_admin_delete_topic(cli->client, name, cli_left_ms(cli), &error) != 0) {
-        return cli_fail(&error);
-    }
-    return cli_done(cli, "topic", name, "deleted");
-}
-
 const struct command command_topic_create = {
     .name = "topic create",
     .summary = "Create a topic",
@@ -608,13 +593,4 @@ const struct command command_topic_alter = {
     .notes = "\"cairn partition list --moving\" shows the partitions whose replicas are still changing.",
     .args = alter_table,
     .run = run_alter,
-};
-
-const struct command command_topic_delete = {
-    .name = "topic delete",
-    .summary = "Delete a topic and all its records",
-    .operands = "NAME",
-    .examples = "  cairn topic delete orders\n",
-    .confirm = "Delete topic",
-    .run = run_delete,
 };

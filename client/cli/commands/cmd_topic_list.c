@@ -9,19 +9,24 @@
 #include "client/cli/json.h"
 #include "proto/native/native.pb-c.h"
 
-static const struct arg list_table[] = {
-    {"regex", 'r', ARG_FLAG, 0, NULL, "PATTERN is an extended regular expression for the whole name"},
-    {0},
-};
-
 struct pattern {
     const char *text; /* NULL: all topics */
     bool is_regex;
+    bool deleted;
     regex_t regex;
 };
 
-static bool matches(const struct pattern *p, const char *name)
+static const struct arg list_table[] = {
+    {"regex", 'r', ARG_FLAG, offsetof(struct pattern, is_regex), NULL,
+     "PATTERN is an extended regular expression for the whole name"},
+    {"deleted", 0, ARG_FLAG, offsetof(struct pattern, deleted), NULL,
+     "list the deleted topics that can still be undeleted, oldest first"},
+    {0},
+};
+
+static bool matches(const void *pattern, const char *name)
 {
+    const struct pattern *p = pattern;
     regmatch_t match;
 
     if (p->is_regex) {
@@ -57,6 +62,9 @@ static int list(struct cli *cli, const struct pattern *p)
     struct cairn_error error;
 
     cli_answered(cli); /* starts the time limit */
+    if (p->deleted) {
+        return topic_list_deleted(cli, matches, p);
+    }
     if (cairn_admin_list_topics(cli->client, cli_left_ms(cli), &all, &error) != 0) {
         return cli_fail(&error);
     }
@@ -91,7 +99,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 {
     struct pattern p = {0};
     int first;
-    int rv = cli_parse(cli, command, argc, argv, &p.is_regex, &first);
+    int rv = cli_parse(cli, command, argc, argv, &p, &first);
 
     if (rv >= 0) {
         return rv;

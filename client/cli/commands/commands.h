@@ -18,6 +18,8 @@ extern const struct command command_topic_list;
 extern const struct command command_topic_alter;
 extern const struct command command_topic_describe;
 extern const struct command command_topic_delete;
+extern const struct command command_topic_undelete;
+extern const struct command command_topic_purge;
 extern const struct command command_topic_delete_records;
 extern const struct command command_node_drain;
 extern const struct command command_node_undrain;
@@ -77,5 +79,8 @@ extern const struct command command_profile_list;
 extern const struct command command_profile_use;
 extern const struct command command_profile_delete;
 extern const struct command command_completion;
+
+/* Prints the restorable topics whose names match. Returns the exit code. */
+int topic_list_deleted(struct cli *cli, bool (*matches)(const void *pattern, const char *name), const void *pattern);
 
 #endif

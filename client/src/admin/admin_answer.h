@@ -20,4 +20,11 @@ int admin_search(struct cairn_client *client, const Cairn__Native__SearchRequest
 int admin_restore(struct cairn_client *client, const Cairn__Native__RestoreRequest *request,
                   Cairn__Native__RestoreResponse **answer, struct cairn_error *error);
 
+/* cairn_admin_delete_topic(). With @purge the topic does not stay restorable. */
+int admin_delete_topic(struct cairn_client *client, const char *name, bool purge, uint32_t timeout_ms,
+                       struct cairn_error *error);
+/* List, undelete or purge deleted topics. Free *@answer with message_free(). Errors: those of the call. */
+int admin_deleted_topics(struct cairn_client *client, const Cairn__Native__DeletedTopicsRequest *request,
+                         Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error);
+
 #endif

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/src/admin/admin_answer.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/native.pb-c.h"
 
@@ -116,6 +117,28 @@ int cairn_admin_check_topic_change(struct cairn_client *client, const char *name
 int cairn_admin_delete_topic(struct cairn_client *client, const char *name, uint32_t timeout_ms,
                              struct cairn_error *error)
 {
+    return admin_delete_topic(client, name, false, timeout_ms, error);
+}
+
+int admin_deleted_topics(struct cairn_client *client, const Cairn__Native__DeletedTopicsRequest *request,
+                         Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error)
+{
+    bool lists = request->action == DELETED_TOPICS_LIST;
+    struct admin_call a = {
+        .client = client, .call = CALL_DELETED_TOPICS, .timeout_ms = request->timeout_ms, .repeatable = lists};
+    char what[160] = "list deleted topics";
+
+    if (!lists) {
+        snprintf(what, sizeof what, "%s topic %.100s", request->action == DELETED_TOPICS_PURGE ? "purge" : "undelete",
+                 request->name);
+    }
+    return admin_ask(&a, &request->base, &cairn__native__deleted_topics_response__descriptor, what,
+                     (ProtobufCMessage **)answer, error);
+}
+
+int admin_delete_topic(struct cairn_client *client, const char *name, bool purge, uint32_t timeout_ms,
+                       struct cairn_error *error)
+{
     struct admin_call a = {.client = client, .call = CALL_DELETE_TOPIC, .timeout_ms = timeout_ms};
     Cairn__Native__DeleteTopicRequest m = CAIRN__NATIVE__DELETE_TOPIC_REQUEST__INIT;
     char what[160];
@@ -125,6 +148,7 @@ int cairn_admin_delete_topic(struct cairn_client *client, const char *name, uint
         return rv;
     }
     snprintf(what, sizeof what, "delete topic %.100s", name);
+    m.purge = purge;
     m.name = admin_borrow(name);
     m.timeout_ms = timeout_ms;
     rv = admin_run_packed(&a, &m.base, what, error);

@@ -335,6 +335,9 @@ int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__Met
         list_for_each (pos, &m->topics) {
             topic_rules_derive(list_entry(pos, struct metadata_topic, link));
         }
+        list_for_each (pos, &m->restorable) {
+            topic_rules_derive(list_entry(pos, struct metadata_topic, link));
+        }
     }
     return rv;
 }

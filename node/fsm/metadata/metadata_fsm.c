@@ -16,6 +16,7 @@ struct metadata_fsm *metadata_fsm_new(void)
         return NULL;
     }
     list_init(&m->topics);
+    list_init(&m->restorable);
     m->replica_next = METADATA_ID_FIRST;
     m->group_next = METADATA_ID_FIRST;
     m->producer_id_next = 1;
@@ -59,6 +60,10 @@ void metadata_fsm_free(struct metadata_fsm *m)
     list_for_each_safe(pos, &m->topics)
     {
         metadata_topic_free(container_of(list_entry(pos, struct metadata_topic, link), struct topic_item, topic));
+    }
+    HASH_CLEAR(by_id, m->restorable_by_id);
+    list_for_each_safe (pos, &m->restorable) {
+        metadata_topic_free(list_entry(pos, struct topic_item, topic.link));
     }
     if (m->coordinators != NULL) {
         metadata_topic_free(m->coordinators);
@@ -497,6 +502,10 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     }
     list_for_each (pos, &m->topics) {
         crc = digest_topic(crc, list_entry(pos, struct metadata_topic, link));
+    }
+    list_for_each (pos, &m->restorable) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        crc = digest_topic(crc32c(crc, &t->deleted_ms, sizeof t->deleted_ms), t);
     }
     if (m->coordinators != NULL) {
         crc = digest_topic(crc, &m->coordinators->topic);

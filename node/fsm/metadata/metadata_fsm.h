@@ -42,6 +42,8 @@
 #define METADATA_NODES_VERSION 6
 /* From this cluster version on, cleanup.policy may be "none", and the two lags of compaction must fit each other. */
 #define METADATA_POLICIES_VERSION 7
+/* From this cluster version on, deleted topics stay restorable for a while, and deletion.protection counts. */
+#define METADATA_UNDELETE_VERSION 8
 /* The cluster's version rises up to this one by itself, as soon as all nodes know it. Older programs do this, so it
  * must stay. Newer versions need an operator. */
 #define METADATA_AUTOMATIC_VERSION 2
@@ -152,6 +154,7 @@ struct metadata_topic_rules {
     struct once_rule once; /* complete only from metadata_fsm_rules() */
     enum follow_goal follow_goal; /* only from metadata_fsm_rules() */
     bool deletes;  /* old records may be deleted */
+    bool deletion_protected; /* no request may delete the topic or its records */
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */
     struct retention_hold hold;
@@ -178,7 +181,8 @@ struct metadata_topic {
     struct topic_mirroring mirroring;
     uint64_t restored_by; /* the id of the restore job that created it; 0: none */
     uint64_t created_index;
-    struct list link; /* all topics, in order of creation */
+    int64_t deleted_ms; /* when it was deleted, if it is restorable; 0: it exists */
+    struct list link; /* all topics, in order of creation; or the restorable ones, in order of deletion */
 };
 
 /* The result of a command, for its proposer on whichever node it is. */
@@ -238,9 +242,23 @@ bool metadata_partition_needs(const struct metadata_partition *p, uint32_t node)
 /* The nodes with which the present move began, the preferred one first: the goal that cancels it. Returns how many. */
 uint32_t metadata_partition_origin(const struct metadata_partition *p, uint32_t nodes[METADATA_REPLICAS_MAX]);
 uint64_t metadata_fsm_issued(const struct metadata_fsm *m); /* all replica ids below this one were issued */
-/* True when @group belonged to a topic that was deleted. */
+/* A topic that is deleted but not purged yet is *restorable*. Its groups still run, but the functions above do not find
+ * it. Only code that looks after replicas needs these. */
+const struct list *metadata_fsm_restorable_topics(const struct metadata_fsm *m); /* the oldest deletion first */
+uint32_t metadata_fsm_restorable_partitions(const struct metadata_fsm *m);
+const struct metadata_topic *metadata_fsm_restorable_topic(const struct metadata_fsm *m, const struct uuid *id);
+bool metadata_fsm_group_restorable(const struct metadata_fsm *m, uint64_t group);
+/* Like metadata_fsm_partition_of_group() and metadata_for_each_partition(), with those of restorable topics. */
+const struct metadata_partition *metadata_fsm_stored_partition(const struct metadata_fsm *m, uint64_t group);
+const struct metadata_partition *metadata_fsm_stored_partition_after(const struct metadata_fsm *m,
+                                                                     const struct metadata_partition *p);
+#define metadata_for_each_stored_partition(p, m)                                                                       \
+    for (const struct metadata_partition *p = NULL; (p = metadata_fsm_stored_partition_after(m, p)) != NULL;)
+/* Errors, with @text: ERR_REFUSED the topic has deletion.protection. */
+int metadata_check_deletion(const struct metadata_topic *t, char *text) MUST_USE;
+/* True when @group belonged to a topic that was deleted and purged. */
 bool metadata_fsm_group_deleted(const struct metadata_fsm *m, uint64_t group);
-/* Whether the topic was deleted. Ids of deleted topics are remembered, so that data which refers to them (committed
+/* Whether the topic was deleted and purged. Ids of such topics are remembered, so that data which refers to them (committed
  * offsets) can be removed. */
 bool metadata_fsm_topic_deleted(const struct metadata_fsm *m, const struct uuid *id);
 uint32_t metadata_fsm_deleted_topics(const struct metadata_fsm *m); /* how many */

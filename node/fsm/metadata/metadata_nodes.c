@@ -26,6 +26,19 @@ const struct metadata_partition *metadata_fsm_partition_after(const struct metad
                                     0);
 }
 
+const struct metadata_partition *metadata_fsm_stored_partition_after(const struct metadata_fsm *m,
+                                                                     const struct metadata_partition *p)
+{
+    struct list *link;
+
+    if (p != NULL && (p->topic->deleted_ms == 0 || p->partition + 1 < p->topic->n_partitions)) {
+        return metadata_fsm_partition_after(m, p);
+    }
+    link = p == NULL ? m->restorable.next : p->topic->link.next;
+    return link == &m->restorable ? metadata_fsm_partition_after(m, NULL)
+                                  : list_entry(link, struct metadata_topic, link)->partitions;
+}
+
 const struct metadata_replica *metadata_replica_on(const struct metadata_partition *p, uint32_t node)
 {
     for (uint32_t i = 0; i < p->n_replicas; i++) {
@@ -100,7 +113,7 @@ int metadata_check_tombstones(const struct metadata_fsm *m, uint32_t node, const
 
 void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node *n, uint64_t index)
 {
-    metadata_for_each_partition (found, m) {
+    metadata_for_each_stored_partition (found, m) {
         const struct metadata_replica *old = metadata_replica_on(found, n->node);
         struct metadata_partition *p = &found->topic->partitions[found->partition];
         struct metadata_replica *r;
@@ -126,7 +139,7 @@ static bool may_leave(const struct metadata_fsm *m, const struct metadata_node *
         metadata_refuse(reply, ERR_REFUSED, "node %u is the last node of the cluster", n->node);
         return false;
     }
-    metadata_for_each_partition (p, m) {
+    metadata_for_each_stored_partition (p, m) {
         if (metadata_partition_wanted(p) > left) {
             metadata_refuse(reply, ERR_REFUSED, "%u nodes would be left for the %u replicas of %s/%u", left,
                             metadata_partition_wanted(p), p->topic->name, p->partition);
@@ -144,7 +157,7 @@ static int remove_node(struct metadata_fsm *m, struct metadata_node *n, struct m
         metadata_refuse(reply, ERR_REFUSED, "node %u is not being decommissioned", n->node);
         return 0;
     }
-    metadata_for_each_partition (p, m) {
+    metadata_for_each_stored_partition (p, m) {
         if (metadata_replica_on(p, n->node) != NULL) {
             metadata_refuse(reply, ERR_BUSY, "node %u still has a replica of %s/%u", n->node, p->topic->name,
                             p->partition);

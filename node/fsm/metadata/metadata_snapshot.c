@@ -124,6 +124,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.n_configs = t->n_configs;
     topic.coordinators = coordinators;
     topic.restored_by = t->restored_by;
+    topic.deleted_ms = t->deleted_ms;
     topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
     item.topic = &topic;
@@ -261,6 +262,10 @@ static int encode(const void *fsm, struct snapshot *s)
     case STEP_TOPICS: {
         struct list *link = (struct list *)(uintptr_t)s->at;
         if (link == &m->topics) {
+            go_to(s, STEP_TOPICS, m->restorable.next);
+            return 0;
+        }
+        if (link == &m->restorable) {
             go_to(s, STEP_COORDINATORS, NULL);
             return 0;
         }
@@ -372,6 +377,12 @@ static int take_node(struct metadata_fsm *m, const Cairn__State__MetadataNode *f
     return 0;
 }
 
+static bool is_listed(const struct metadata_fsm *m, const struct uuid *id, const Cairn__State__MetadataTopic *from)
+{
+    return metadata_fsm_topic(m, id) != NULL || metadata_fsm_restorable_topic(m, id) != NULL ||
+           (from->deleted_ms == 0 && metadata_fsm_topic_named(m, from->name) != NULL);
+}
+
 static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic *from)
 {
     uint32_t partitions_max = from->coordinators ? METADATA_COORDINATORS_MAX : METADATA_PARTITIONS_MAX;
@@ -396,9 +407,7 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
         return ERR_NOMEM;
     }
     if (!get_uuid(&from->topic_id, &t->id) ||
-        (from->coordinators
-             ? m->coordinators != NULL
-             : metadata_fsm_topic(m, &t->id) != NULL || metadata_fsm_topic_named(m, from->name) != NULL)) {
+        (from->coordinators ? m->coordinators != NULL || from->deleted_ms != 0 : is_listed(m, &t->id, from))) {
         return ERR_MALFORMED;
     }
     if (from->mirrored != NULL && metadata_mirroring_restore(m, &t->mirroring, from->mirrored) != 0) {
@@ -408,6 +417,7 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     t->replication = from->replication;
     t->created_index = from->created_index;
     t->restored_by = from->restored_by;
+    t->deleted_ms = from->deleted_ms;
     m->restoring.n_partitions = from->partitions;
     return from->coordinators ? 0 : metadata_restore_configs(t, from->configs, from->n_configs);
 }
@@ -418,7 +428,7 @@ static int take_partition(struct metadata_fsm *m, const Cairn__State__MetadataPa
     struct metadata_partition *p;
 
     if (item == NULL || from->n_replicas == 0 || from->n_replicas > METADATA_LISTED_MAX ||
-        metadata_fsm_partition_of_group(m, from->group) != NULL) {
+        metadata_find_partition(m, from->group) != NULL) {
         return ERR_MALFORMED;
     }
     p = &item->topic.partitions[item->topic.n_partitions];

@@ -20,7 +20,7 @@ struct topic_item {
     char *likeness; /* the name with '_' for each '.' */
 };
 
-/* Group id -> partition. An id that was issued and is missing here belonged to a deleted topic. */
+/* Group id -> partition. An id that was issued and is missing here belonged to a purged topic. */
 struct group_item {
     uint64_t group;
     struct metadata_partition *partition;
@@ -79,6 +79,9 @@ struct metadata_fsm {
     struct topic_item *topics_by_likeness;
     struct list topics;
     uint32_t n_partitions;
+    struct topic_item *restorable_by_id; /* deleted, but not purged; they are in none of the tables above */
+    struct list restorable;
+    uint32_t n_restorable_partitions;
     struct group_item *groups;
     struct deleted_topic *deleted;
     struct topic_item *coordinators; /* not in the topic tables; NULL: not created yet */
@@ -118,6 +121,8 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(REGISTER_NODE, register_node, 1)                                                                                 \
     X(CREATE_TOPIC, create_topic, 1)                                                                                   \
     X(DELETE_TOPIC, delete_topic, 1)                                                                                   \
+    X(UNDELETE_TOPIC, undelete_topic, METADATA_UNDELETE_VERSION)                                                       \
+    X(PURGE_TOPICS, purge_topics, METADATA_UNDELETE_VERSION)                                                           \
     X(ALTER_TOPIC, alter_topic, 1)                                                                                     \
     X(ALLOCATE_PRODUCER_IDS, allocate_producer_ids, 1)                                                                 \
     X(ISSUE_METADATA_REPLICA, issue_metadata_replica, 1)                                                               \
@@ -150,6 +155,15 @@ METADATA_COMMANDS(X)
 /* Call it after each change of the nodes. It raises the cluster's version as far as that needs no operator. */
 void metadata_version_follow(struct metadata_fsm *m);
 void metadata_topic_free(struct topic_item *item);
+/* The topic with the id in @bytes. NULL: there is none, and the refusal is written to @reply. */
+struct topic_item *metadata_topic_of(const struct metadata_fsm *m, const ProtobufCBinaryData *bytes,
+                                     struct metadata_reply *reply);
+/* Whether one more topic may have @name. A refusal is written to @reply. */
+bool metadata_topic_fits(const struct metadata_fsm *m, const char *name, uint32_t version, struct metadata_reply *reply);
+/* Add @item, without its groups, to the tables of existing or of restorable topics. Errors: ERR_NOMEM. */
+int metadata_link_topic(struct metadata_fsm *m, struct topic_item *item) MUST_USE;
+int metadata_link_restorable(struct metadata_fsm *m, struct topic_item *item) MUST_USE;
+void metadata_unlink_group(struct metadata_fsm *m, uint64_t group);
 
 /* For snapshots. Set the configs of a new topic, and the rules that follow from them. Errors: ERR_NOMEM. */
 int metadata_restore_configs(struct metadata_topic *t, Cairn__Command__Setting *const *configs, size_t n) MUST_USE;

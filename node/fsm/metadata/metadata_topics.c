@@ -87,7 +87,20 @@ struct metadata_partition *metadata_find_partition(const struct metadata_fsm *m,
 
 const struct metadata_partition *metadata_fsm_partition_of_group(const struct metadata_fsm *m, uint64_t group)
 {
+    const struct metadata_partition *p = metadata_find_partition(m, group);
+    return p != NULL && p->topic->deleted_ms == 0 ? p : NULL;
+}
+
+const struct metadata_partition *metadata_fsm_stored_partition(const struct metadata_fsm *m, uint64_t group)
+{
     return metadata_find_partition(m, group);
+}
+
+void metadata_unlink_group(struct metadata_fsm *m, uint64_t group)
+{
+    struct group_item *g = find_group(m, group);
+    HASH_DELETE(hh, m->groups, g);
+    free(g);
 }
 
 bool metadata_fsm_group_deleted(const struct metadata_fsm *m, uint64_t group)
@@ -162,23 +175,28 @@ static bool configs_fit(Cairn__Command__Setting *const *configs, size_t n, uint3
     return true;
 }
 
-static bool create_fits(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c, uint32_t version,
-                        struct uuid *id, struct metadata_reply *reply)
+bool metadata_topic_fits(const struct metadata_fsm *m, const char *name, uint32_t version, struct metadata_reply *reply)
 {
-    int rv = metadata_check_topic_name(c->name, reply->text);
-    if (rv != 0) {
-        reply->error = rv;
-        return false;
-    }
-    if (!name_is_free(m, c->name, version, reply)) {
-        return false;
-    }
-    if (!metadata_uuid(&c->topic_id, id) || metadata_fsm_topic(m, id) != NULL) {
-        metadata_refuse(reply, ERR_INVALID, "a topic needs an id of its own");
+    reply->error = metadata_check_topic_name(name, reply->text);
+    if (reply->error != 0 || !name_is_free(m, name, version, reply)) {
         return false;
     }
     if (metadata_fsm_topic_count(m) >= METADATA_TOPICS_MAX) {
         metadata_refuse(reply, ERR_BUSY, "the cluster has %u topics, its limit", METADATA_TOPICS_MAX);
+        return false;
+    }
+    return true;
+}
+
+static bool create_fits(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c, uint32_t version,
+                        struct uuid *id, struct metadata_reply *reply)
+{
+    if (!metadata_topic_fits(m, c->name, version, reply)) {
+        return false;
+    }
+    if (!metadata_uuid(&c->topic_id, id) || metadata_fsm_topic(m, id) != NULL ||
+        metadata_fsm_restorable_topic(m, id) != NULL) {
+        metadata_refuse(reply, ERR_INVALID, "a topic needs an id of its own");
         return false;
     }
     if (c->n_partitions == 0 || c->n_partitions > METADATA_PARTITIONS_MAX) {
@@ -270,7 +288,7 @@ static int link_groups(struct metadata_fsm *m, struct topic_item *item)
 }
 
 /* If memory runs out between two tables, nothing is undone: the caller stops this replica. */
-static int link_topic(struct metadata_fsm *m, struct topic_item *item)
+int metadata_link_topic(struct metadata_fsm *m, struct topic_item *item)
 {
     item->topic.cluster = m;
     topic_rules_derive(&item->topic);
@@ -286,7 +304,13 @@ static int link_topic(struct metadata_fsm *m, struct topic_item *item)
         return ERR_NOMEM;
     }
     m->n_partitions += item->topic.n_partitions;
-    return link_groups(m, item);
+    return 0;
+}
+
+static int link_topic(struct metadata_fsm *m, struct topic_item *item)
+{
+    int rv = metadata_link_topic(m, item);
+    return rv != 0 ? rv : link_groups(m, item);
 }
 
 static void place_partition(struct metadata_fsm *m, struct metadata_topic *t, uint32_t i, uint64_t group,
@@ -416,10 +440,10 @@ int metadata_apply_create_coordinators(struct metadata_fsm *m, const Cairn__Comm
     return link_groups(m, item);
 }
 
-/* ---- delete, alter ----------------------------------------------------------------------------------------------- */
+/* ---- alter ------------------------------------------------------------------------------------------------------- */
 
-static struct topic_item *topic_of(const struct metadata_fsm *m, const ProtobufCBinaryData *bytes,
-                                   struct metadata_reply *reply)
+struct topic_item *metadata_topic_of(const struct metadata_fsm *m, const ProtobufCBinaryData *bytes,
+                                     struct metadata_reply *reply)
 {
     struct topic_item *item = NULL;
     struct uuid id;
@@ -459,7 +483,7 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
                                      uint64_t index, struct metadata_reply *reply)
 {
     const Cairn__Command__CreatePartitions *c = command->create_partitions;
-    struct topic_item *item = topic_of(m, &c->topic_id, reply);
+    struct topic_item *item = metadata_topic_of(m, &c->topic_id, reply);
     struct metadata_partition *partitions;
     struct metadata_topic *t;
 
@@ -490,53 +514,6 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
     return 0;
 }
 
-int metadata_remember_deleted(struct metadata_fsm *m, const struct uuid *id, const char *name)
-{
-    struct deleted_topic *del = calloc(1, sizeof *del + strlen(name) + 1);
-    if (del == NULL) {
-        return ERR_NOMEM;
-    }
-    del->id = *id;
-    strcpy(del->name, name);
-    HASH_ADD(hh, m->deleted, id, sizeof del->id, del);
-    if (del->hh.tbl == NULL) {
-        free(del);
-        return ERR_NOMEM;
-    }
-    return 0;
-}
-
-int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
-                                struct metadata_reply *reply)
-{
-    const Cairn__Command__DeleteTopic *c = command->delete_topic;
-    struct topic_item *item = topic_of(m, &c->topic_id, reply);
-    int rv;
-    if (item == NULL) {
-        return 0;
-    }
-    rv = metadata_remember_deleted(m, &item->topic.id,
-                                   metadata_fsm_version(m) >= OFFSETS_TOPIC_VERSION ? item->topic.name : "");
-    if (rv == 0) {
-        rv = metadata_mirror_topic_deleted(m, &item->topic, index);
-    }
-    if (rv != 0) {
-        return rv;
-    }
-    for (uint32_t i = 0; i < item->topic.n_partitions; i++) {
-        struct group_item *g = find_group(m, item->topic.partitions[i].group);
-        HASH_DELETE(hh, m->groups, g);
-        free(g);
-    }
-    m->n_partitions -= item->topic.n_partitions;
-    HASH_DELETE(by_id, m->topics_by_id, item);
-    HASH_DELETE(by_name, m->topics_by_name, item);
-    HASH_DELETE(by_likeness, m->topics_by_likeness, item);
-    list_remove(&item->topic.link);
-    metadata_topic_free(item);
-    return 0;
-}
-
 /* How many configs the command adds. For older command versions, configs that are only changed or unset count too, as
  * older nodes do it. */
 static size_t configs_added(const struct metadata_topic *t, const Cairn__Command__AlterTopic *c, uint32_t version)
@@ -553,7 +530,7 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
                                struct metadata_reply *reply)
 {
     const Cairn__Command__AlterTopic *c = command->alter_topic;
-    struct topic_item *item = topic_of(m, &c->topic_id, reply);
+    struct topic_item *item = metadata_topic_of(m, &c->topic_id, reply);
     if (item == NULL) {
         return 0;
     }
@@ -597,6 +574,12 @@ int metadata_restore_topic(struct metadata_fsm *m, struct topic_item *item, bool
         m->coordinators = item;
         offsets_topic_derive(m);
         return link_groups(m, item);
+    }
+    if (item->topic.deleted_ms != 0) {
+        item->topic.cluster = m;
+        topic_rules_derive(&item->topic);
+        rv = metadata_link_restorable(m, item);
+        return rv != 0 ? rv : link_groups(m, item);
     }
     rv = link_topic(m, item);
     if (item->likeness == NULL) { /* it came into no table */

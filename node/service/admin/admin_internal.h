@@ -32,6 +32,9 @@ uint32_t service_topic_timeout_ms(const struct service_topic *t);
  * first. */
 void service_topic_wait_init(struct service_topic *t);
 void service_topic_await_leaders(struct service_topic *t);
+/* Callbacks of t->proposal. The first one waits for the topic's leaders. */
+void service_topic_created(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply);
+void service_topic_deleted(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply);
 int service_topic_check_configs(struct service_topic *t, bool alter) MUST_USE;
 /* The version for a command whose configs were checked by the proposer, so that every node stores them as they are. 0:
  * some nodes are too old for that. */

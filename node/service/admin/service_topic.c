@@ -120,7 +120,7 @@ void service_abandon_topics(struct service *s)
     }
 }
 
-static void created(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+void service_topic_created(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     struct service_topic *t = container_of(proposal, struct service_topic, proposal);
     if (error != 0) {
@@ -343,7 +343,7 @@ static void create_known(struct cluster_barrier *barrier, int error)
         return;
     }
     command->version = service_topic_command_version(t);
-    t->proposal.done = created;
+    t->proposal.done = service_topic_created;
     t->proposal.timeout_ms = t->deadline_ms > now_ms ? (uint32_t)(t->deadline_ms - now_ms) : 1;
     cluster_propose(s->cluster, command, &t->proposal);
     cairn__command__metadata_command__free_unpacked(command, NULL);
@@ -364,7 +364,7 @@ void service_create_topic(struct service *s, const struct service_context *ctx, 
 
 /* ---- delete ------------------------------------------------------------------------------------------------------------- */
 
-static void deleted(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+void service_topic_deleted(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     struct service_topic *t = container_of(proposal, struct service_topic, proposal);
     service_topic_finish(t, error, reply == NULL ? NULL : reply->text);
@@ -404,7 +404,12 @@ static void delete_known(struct cluster_barrier *barrier, int error)
     del.topic_id.len = sizeof t->topic_id.bytes;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_DELETE_TOPIC;
     command.delete_topic = &del;
-    t->proposal.done = deleted;
+    if (!t->purge && metadata_fsm_version(service_metadata(t->service)) >= METADATA_UNDELETE_VERSION &&
+        cluster_config_number(service_metadata(t->service), CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS) > 0) {
+        command.version = METADATA_UNDELETE_VERSION;
+        del.deleted_ms = cluster_wall_ms(t->service->cluster);
+    }
+    t->proposal.done = service_topic_deleted;
     t->proposal.timeout_ms = service_topic_timeout_ms(t);
     cluster_propose(t->service->cluster, &command, &t->proposal);
 }

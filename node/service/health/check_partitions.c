@@ -127,6 +127,14 @@ void check_partitions(struct check *c)
         }
         check_places(c, p, racks);
     }
+    metadata_for_each_stored_partition (p, service_metadata(c->service)) {
+        if (p->topic->deleted_ms != 0 && service_leader_of(c->service, p->group, NULL) == 0) {
+            check_concerns(check_add(c, CHECK_WARNING, "deleted_topic_leaderless",
+                                     "start their nodes, or: cairn topic purge TOPIC",
+                                     "Partitions of deleted topics that are still restorable have no leader"),
+                           p);
+        }
+    }
 }
 
 void check_evenness(struct check *c)

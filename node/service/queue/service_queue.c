@@ -253,8 +253,9 @@ static void send_piece(void *data, int error, Cairn__Native__QueueAnswer *answer
 static void carry(void *data, struct queue_parcel *parcel)
 {
     struct service *s = data;
-    struct carrying *c =
-        s->queues->carrying_bytes < CARRYING_MAX_BYTES ? queue_task_new(s, sizeof *c, carrying_close) : NULL;
+    bool waits = s->queues->carrying_bytes >= CARRYING_MAX_BYTES ||
+                 metadata_fsm_group_restorable(service_metadata(s), parcel->from); /* nothing leaves a deleted topic */
+    struct carrying *c = waits ? NULL : queue_task_new(s, sizeof *c, carrying_close);
 
     parcel->owner = c;
     if (c == NULL) {

@@ -69,7 +69,8 @@ static bool may_show(const struct describing *d, Cairn__Native__QueueStatus *q)
     while (q->n_keys > 0 && !service_may(s, d->ctx, ACL_READ, ACL_TOPIC, q->topic)) {
         cairn__native__queue_key__free_unpacked(q->keys[--q->n_keys], NULL);
     }
-    return !metadata_fsm_group_deleted(service_metadata(s), q->raft_group) && service_sees_topic(s, d->ctx, q->topic);
+    return !metadata_fsm_group_deleted(service_metadata(s), q->raft_group) &&
+           !metadata_fsm_group_restorable(service_metadata(s), q->raft_group) && service_sees_topic(s, d->ctx, q->topic);
 }
 
 static size_t merge(const struct describing *d, Cairn__Native__QueueStatus **all)

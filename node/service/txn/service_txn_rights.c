@@ -30,7 +30,7 @@ bool service_txn_censor(const struct service *s, const struct service_context *c
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < txn->n_partitions; i++) {
-        const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(s), txn->partitions[i]);
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), txn->partitions[i]);
         if (p == NULL || service_sees_topic(s, ctx, p->topic->name)) {
             txn->partitions[kept++] = txn->partitions[i];
         }

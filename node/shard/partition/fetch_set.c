@@ -66,7 +66,7 @@ static void read_done(struct shard_op *op)
     struct fetch_cursor *c = r->cursor;
     struct fetch_set *set = c->set;
     struct partition *p = partition_find(op->shard, c->group);
-    bool serves = p != NULL && partition_check_leading(p) == 0;
+    bool serves = p != NULL && !p->settings.topic_deleted && partition_check_leading(p) == 0;
 
     set->reads--;
     c->where = r->fetch.where;
@@ -149,7 +149,7 @@ static void visit(struct fetch_set *set, struct fetch_cursor *c)
     if (c->read != NULL && set->state != FETCH_SET_WAITING) {
         return;
     }
-    if (c->read != NULL || p == NULL || partition_check_leading(p) != 0) {
+    if (c->read != NULL || p == NULL || p->settings.topic_deleted || partition_check_leading(p) != 0) {
         begin_read(set, c);
         return;
     }

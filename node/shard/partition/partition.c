@@ -361,6 +361,9 @@ void partition_configure_run(struct shard *shard, struct shard_op *op)
     if (p != NULL) {
         p->settings = configure->settings;
         partition_retention_due(p);
+        if (p->settings.topic_deleted) {
+            partition_mark_watchers(p);
+        }
     }
     shard_op_complete(op);
 }

@@ -227,6 +227,7 @@ struct partition_settings {
     struct retention_hold hold;
     struct compaction_rules compaction;
     struct once_rule once;
+    bool topic_deleted; /* but still restorable */
     enum follow_goal follow_goal;
     struct producer_id_ranges own_ids; /* issued when the settings were made, or later */
 };

@@ -448,7 +448,7 @@ void partition_fetch_run(struct shard *shard, struct shard_op *op)
     if (fetch->n == 0) {
         fetch->position = fetch->offset;
     }
-    if (p == NULL) {
+    if (p == NULL || p->settings.topic_deleted) {
         fetch->error = ERR_UNKNOWN_TOPIC;
         shard_op_complete(op);
         return;

@@ -121,6 +121,7 @@ static void delete_topic(struct admin *a, unsigned topic, unsigned node)
     oracle_topic_doomed(a->w->oracle, &a->doomed);
     m.topic_id = (ProtobufCBinaryData){sizeof a->doomed.bytes, a->doomed.bytes};
     m.name = (char *)(uintptr_t)"";
+    m.purge = client_random(a->net, 2) == 0;
     m.timeout_ms = a->w->request_timeout_ms;
     a->topic = topic;
     a->asking += client_request(a->net, node, CALL_DELETE_TOPIC, &m.base, NULL, 0, a->w->request_timeout_ms + 500, on_deleted,

@@ -362,7 +362,7 @@ static void a_topic_that_is_created_again_keeps_its_commits(void **state)
     commit("t", 0, 10);
     commit("t", 1, 20);
     expect_from(0, "0:g/t/0=10 1:g/t/1=20 ");
-    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    assert_int_equal(door_purge_topic(&d, "t"), 0);
     assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
     commit("t", 1, 1);
     door_run(&d, 20000);
@@ -380,7 +380,7 @@ static void a_reader_continues_after_a_failover_and_a_restart(void **state)
     commit("gone", 0, 7);
     commit("t", 0, 10);
     expect_from(0, "0:g/gone/0=7 1:g/t/0=10 ");
-    assert_int_equal(door_delete_topic(&d, "gone"), 0);
+    assert_int_equal(door_purge_topic(&d, "gone"), 0);
     door_run(&d, 20000);
     connect_to(first % 3 + 1);
     assert_int_equal(fetch_from(NEWEST, 2, 0).error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);

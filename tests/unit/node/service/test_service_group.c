@@ -682,7 +682,7 @@ static void offsets_of_deleted_topics_go(void **state)
     topic = kept;
     door_run(&d, 1000);
     assert_int_equal(offsets_of(1, "g"), 2);
-    assert_int_equal(door_delete_topic(&d, "other"), 0);
+    assert_int_equal(door_purge_topic(&d, "other"), 0);
     assert_true(door_until(&d, has_one_offset, group, 20000));
     door_run(&d, 20000);
     assert_int_equal(offsets_of(1, "g"), 1);

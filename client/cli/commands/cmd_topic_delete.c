@@ -1,0 +1,174 @@
+/* cairn topic delete|undelete|purge, and topic list --deleted */
+#include <time.h>
+
+#include "client/cli/cli.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/json.h"
+#include "client/src/admin/admin_answer.h"
+#include "proto/native/calls.h"
+#include "proto/native/merge.h"
+#include "proto/native/native.pb-c.h"
+
+static const struct arg delete_table[] = {
+    {"purge", 0, ARG_FLAG, 0, NULL, "free its space at once; it cannot be undeleted"},
+    {0},
+};
+
+static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct cairn_error error;
+    const char *name = NULL;
+    bool purge = false;
+    int rv = cli_begin(cli, command, argc, argv, &purge, "topic", &name);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (admin_delete_topic(cli->client, name, purge, cli_left_ms(cli), &error) != 0) {
+        return cli_fail(&error);
+    }
+    return cli_done(cli, "topic", name, "deleted");
+}
+
+struct choice {
+    const char *id;
+    const char *new_name;
+};
+
+static const struct arg undelete_table[] = {
+    {"as", 0, ARG_TEXT, offsetof(struct choice, new_name), "NAME", "give it this name, if its own is in use again"},
+    {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "which one, if several deleted topics have the name"},
+    {0},
+};
+
+static const struct arg purge_table[] = {
+    {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "only this one of the deleted topics with the name"},
+    {0},
+};
+
+static int run_change(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *answer;
+    struct cairn_error error;
+    struct choice a = {0};
+    const char *name = NULL;
+    bool purge = command == &command_topic_purge;
+    int rv = cli_begin(cli, command, argc, argv, &a, "topic", &name);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if ((a.id != NULL && a.id[0] == '\0') || (a.new_name != NULL && a.new_name[0] == '\0')) {
+        return cli_usage(command, "--%s is empty", a.id != NULL && a.id[0] == '\0' ? "id" : "as");
+    }
+    request.action = purge ? DELETED_TOPICS_PURGE : DELETED_TOPICS_UNDELETE;
+    request.name = (char *)(uintptr_t)name;
+    request.id = (char *)(uintptr_t)(a.id != NULL ? a.id : "");
+    request.new_name = (char *)(uintptr_t)(a.new_name != NULL ? a.new_name : "");
+    request.timeout_ms = cli_left_ms(cli);
+    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
+        return cli_fail(&error);
+    }
+    message_free(answer);
+    return cli_done(cli, "topic", a.new_name != NULL ? a.new_name : name, purge ? "purged" : "undeleted");
+}
+
+static const char *utc_text(int64_t time_ms, char out[32])
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm parts;
+
+    if (gmtime_r(&seconds, &parts) == NULL || strftime(out, 32, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0) {
+        return "-";
+    }
+    return out;
+}
+
+static void print_deleted(const struct cli *cli, const Cairn__Native__DeletedTopicsResponse *m)
+{
+    static const char *const titles[] = {"TOPIC", "PARTITIONS", "DELETED", "KEPT-UNTIL", "ID"};
+    struct table *t = table_new(titles, "lrlll");
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const Cairn__Native__DeletedTopic *topic = m->topics[i];
+        char cells[3][32];
+        char id[37] = "-";
+
+        snprintf(cells[0], sizeof cells[0], "%u", topic->partitions);
+        if (topic->topic_id.len == CAIRN_ID_SIZE) {
+            id_text(topic->topic_id.data, id);
+        }
+        table_add(t, topic->name, cells[0], utc_text(topic->deleted_ms, cells[1]), utc_text(topic->purge_ms, cells[2]),
+                  id);
+    }
+    table_print(t, cli);
+    table_free(t);
+}
+
+int topic_list_deleted(struct cli *cli, bool (*matches)(const void *pattern, const char *name), const void *pattern)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *answer;
+    Cairn__Native__DeletedTopicsResponse shown;
+    struct cairn_error error;
+
+    request.long_answer = true;
+    request.timeout_ms = cli_left_ms(cli);
+    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
+        return cli_fail(&error);
+    }
+    /* The matches move to the front. The others stay in the answer, which frees them. */
+    shown = *answer;
+    shown.n_topics = 0;
+    for (size_t i = 0; i < answer->n_topics; i++) {
+        Cairn__Native__DeletedTopic *topic = shown.topics[i];
+
+        if (matches(pattern, topic->name)) {
+            shown.topics[i] = shown.topics[shown.n_topics];
+            shown.topics[shown.n_topics++] = topic;
+        }
+    }
+    if (cli->json) {
+        json_print(message_json(&shown.base));
+    } else if (shown.n_topics > 0) {
+        print_deleted(cli, &shown);
+    } else {
+        printf(answer->n_topics > 0 ? "No deleted topic matches.\n" : "No deleted topic can be restored.\n");
+    }
+    message_free(answer);
+    return EXIT_OK;
+}
+
+const struct command command_topic_delete = {
+    .name = "topic delete",
+    .summary = "Delete a topic and all its records",
+    .operands = "NAME",
+    .examples = "  cairn topic delete orders\n",
+    .notes = "\"cairn topic undelete\" brings it back within deleted.topic.retention.ms (one hour), unless a node "
+             "needs its space earlier. A topic with deletion.protection=true cannot be deleted.",
+    .args = delete_table,
+    .confirm = "Delete topic",
+    .run = run_delete,
+};
+
+const struct command command_topic_undelete = {
+    .name = "topic undelete",
+    .summary = "Restore a deleted topic with its records, configs and groups' offsets",
+    .operands = "NAME",
+    .examples = "  cairn topic undelete refunds\n  cairn topic undelete refunds --as refunds-old\n",
+    .notes = "\"cairn topic list --deleted\" shows which topics can be restored, and until when.",
+    .args = undelete_table,
+    .run = run_change,
+};
+
+const struct command command_topic_purge = {
+    .name = "topic purge",
+    .summary = "Free the space of a deleted topic, so that it cannot be undeleted",
+    .operands = "NAME",
+    .examples = "  cairn topic purge refunds\n",
+    .notes = "A topic that has this name now is not affected.",
+    .args = purge_table,
+    .confirm = "Purge the deleted topic",
+    .run = run_change,
+};

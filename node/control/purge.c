@@ -1,0 +1,164 @@
+/* Purges deleted topics, oldest first. The metadata's leader does so when their time is over, or when there are too
+ * many of them. Any node does so when one of its logs needs the space. */
+#include <stdlib.h>
+
+#include "node/control/control_internal.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
+
+int64_t control_purge_time_ms(const struct control *c, const struct metadata_topic *t)
+{
+    return t->deleted_ms + cluster_config_number(c->metadata, CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS);
+}
+
+static void proposed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    container_of(proposal, struct purge, proposal)->busy = false;
+}
+
+struct batch {
+    ProtobufCBinaryData ids[CONTROL_PURGE_BATCH];
+    size_t n;
+};
+
+static void add(struct control *c, struct batch *b, const struct metadata_topic *t, const char *reason)
+{
+    log_event(c->env->logger, LOG_INFO, "topic_purging", "topic=%s reason=%s", t->name, reason);
+    b->ids[b->n++] = (ProtobufCBinaryData){sizeof t->id.bytes, (uint8_t *)(uintptr_t)t->id.bytes};
+}
+
+static void propose(struct control *c, struct batch *b)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__PurgeTopics body = CAIRN__COMMAND__PURGE_TOPICS__INIT;
+
+    if (b->n == 0) {
+        return;
+    }
+    body.topic_ids = b->ids;
+    body.n_topic_ids = b->n;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_PURGE_TOPICS;
+    command.purge_topics = &body;
+    c->purge.busy = true;
+    c->purge.proposal.done = proposed;
+    c->purge.proposal.timeout_ms = CONTROL_PROPOSAL_TIMEOUT_MS;
+    cluster_propose(c->cluster, &command, &c->purge.proposal);
+}
+
+static void purge_expired(struct control *c)
+{
+    uint32_t partitions = metadata_fsm_restorable_partitions(c->metadata);
+    struct batch b = {.n = 0};
+
+    list_for_each (pos, metadata_fsm_restorable_topics(c->metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        bool expired = cluster_wall_ms(c->cluster) >= control_purge_time_ms(c, t);
+
+        if (b.n == CONTROL_PURGE_BATCH || (!expired && partitions <= CONTROL_RESTORABLE_PARTITIONS_MAX)) {
+            break;
+        }
+        add(c, &b, t, expired ? "expired" : "too_many_partitions");
+        partitions -= t->n_partitions;
+    }
+    propose(c, &b);
+}
+
+/* ---- space --------------------------------------------------------------------------------------------------------
+ */
+
+static void measure(struct shard *shard, struct shard_op *op)
+{
+    struct purge *p = container_of(op, struct purge, op);
+    struct wal_space space;
+
+    wal_space(shard_wal(shard), &space);
+    p->needs_space = space.used_bytes - space.dead_bytes >= space.limit_bytes / 100 * CONTROL_PURGE_LIVE_PERCENT ||
+                     space.used_bytes >= space.limit_bytes / 100 * CONTROL_PURGE_USED_PERCENT;
+    shard_op_complete(op);
+}
+
+static bool is_on_shard(const struct control *c, const struct metadata_topic *t, uint32_t shard)
+{
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const struct metadata_partition *p = &t->partitions[i];
+
+        if (p->group % shards_count(c->shards) == shard && reconcile_own_replica(c, p) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The sizes of the topics are not known here, so each round takes twice as many until the log has room. */
+static void purge_for_space(struct control *c)
+{
+    struct purge *p = &c->purge;
+    struct batch b = {.n = 0};
+
+    list_for_each (pos, metadata_fsm_restorable_topics(c->metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+
+        if (b.n == CONTROL_PURGE_BATCH || b.n > p->purged) {
+            break;
+        }
+        if (is_on_shard(c, t, p->shard)) {
+            add(c, &b, t, "log_needs_space");
+        }
+    }
+    p->purged += b.n;
+    propose(c, &b);
+}
+
+static void measure_next(struct control *c);
+
+static void measured(struct shard_op *op)
+{
+    struct control *c = container_of(op, struct control, purge.op);
+    struct purge *p = &c->purge;
+
+    p->busy = false;
+    if (c->closing) {
+        return;
+    }
+    if (p->needs_space && !MUTANT(DELETED_TOPIC_KEEPS_SPACE)) {
+        purge_for_space(c);
+    }
+    if (p->busy) {
+        return;
+    }
+    p->shard++;
+    if (p->shard < shards_count(c->shards)) {
+        measure_next(c);
+    } else {
+        p->purged = 0;
+    }
+}
+
+static void measure_next(struct control *c)
+{
+    c->purge.busy = true;
+    c->purge.op = (struct shard_op){.run = measure, .done = measured};
+    shards_submit(c->shards, c->purge.shard, &c->purge.op); /* group id i is on shard i */
+}
+
+void purge_tick(struct control *c, uint64_t now_ms)
+{
+    struct purge *p = &c->purge;
+
+    if (p->busy || now_ms < p->next_ms || !cluster_metadata_confirmed(c->cluster)) {
+        return;
+    }
+    p->next_ms = now_ms + CONTROL_PURGE_MS;
+    if (list_empty(metadata_fsm_restorable_topics(c->metadata))) {
+        p->purged = 0;
+        return;
+    }
+    if (cluster_leads_metadata(c->cluster)) {
+        purge_expired(c);
+    }
+    if (!p->busy) {
+        p->shard = 0;
+        measure_next(c);
+    }
+}

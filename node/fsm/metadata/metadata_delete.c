@@ -1,0 +1,178 @@
+/* Deleting topics. A deleted topic first becomes restorable: it leaves the tables by which clients find topics, but
+ * keeps its ids and its groups, which are replicated and repaired like any others. Purging it ends that. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/offsets_topic.h"
+
+const struct list *metadata_fsm_restorable_topics(const struct metadata_fsm *m)
+{
+    return &m->restorable;
+}
+
+uint32_t metadata_fsm_restorable_partitions(const struct metadata_fsm *m)
+{
+    return m->n_restorable_partitions;
+}
+
+static struct topic_item *find_restorable(const struct metadata_fsm *m, const struct uuid *id)
+{
+    struct topic_item *item;
+
+    HASH_FIND(by_id, m->restorable_by_id, id, sizeof *id, item);
+    return item;
+}
+
+const struct metadata_topic *metadata_fsm_restorable_topic(const struct metadata_fsm *m, const struct uuid *id)
+{
+    const struct topic_item *item = find_restorable(m, id);
+
+    return item == NULL ? NULL : &item->topic;
+}
+
+bool metadata_fsm_group_restorable(const struct metadata_fsm *m, uint64_t group)
+{
+    const struct metadata_partition *p = metadata_find_partition(m, group);
+
+    return p != NULL && p->topic->deleted_ms != 0;
+}
+
+int metadata_link_restorable(struct metadata_fsm *m, struct topic_item *item)
+{
+    HASH_ADD(by_id, m->restorable_by_id, topic.id, sizeof item->topic.id, item);
+    list_push_back(&m->restorable, &item->topic.link);
+    m->n_restorable_partitions += item->topic.n_partitions;
+    return item->by_id.tbl == NULL ? ERR_NOMEM : 0;
+}
+
+static void unlink_restorable(struct metadata_fsm *m, struct topic_item *item)
+{
+    HASH_DELETE(by_id, m->restorable_by_id, item);
+    list_remove(&item->topic.link);
+    m->n_restorable_partitions -= item->topic.n_partitions;
+}
+
+static void unlink_topic(struct metadata_fsm *m, struct topic_item *item)
+{
+    HASH_DELETE(by_id, m->topics_by_id, item);
+    HASH_DELETE(by_name, m->topics_by_name, item);
+    HASH_DELETE(by_likeness, m->topics_by_likeness, item);
+    list_remove(&item->topic.link);
+    m->n_partitions -= item->topic.n_partitions;
+    free(item->likeness);
+    item->likeness = NULL;
+}
+
+int metadata_remember_deleted(struct metadata_fsm *m, const struct uuid *id, const char *name)
+{
+    size_t size = strlen(name) + 1;
+    struct deleted_topic *del = calloc(1, sizeof *del + size);
+
+    if (del == NULL) {
+        return ERR_NOMEM;
+    }
+    del->id = *id;
+    memcpy(del->name, name, size);
+    HASH_ADD(hh, m->deleted, id, sizeof del->id, del);
+    if (del->hh.tbl == NULL) {
+        free(del);
+        return ERR_NOMEM;
+    }
+    return 0;
+}
+
+/* Frees @item, which is in no table of topics. */
+static int purge(struct metadata_fsm *m, struct topic_item *item)
+{
+    const struct metadata_topic *t = &item->topic;
+    int rv = metadata_remember_deleted(m, &t->id, metadata_fsm_version(m) >= OFFSETS_TOPIC_VERSION ? t->name : "");
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        metadata_unlink_group(m, t->partitions[i].group);
+    }
+    metadata_topic_free(item);
+    return rv;
+}
+
+int metadata_check_deletion(const struct metadata_topic *t, char *text)
+{
+    if (!t->rules.deletion_protected) {
+        return 0;
+    }
+    snprintf(text, ERRMSG_SIZE,
+             "topic \"%.150s\" is protected: to delete it or its records, set deletion.protection=false", t->name);
+    return ERR_REFUSED;
+}
+
+int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                                struct metadata_reply *reply)
+{
+    const Cairn__Command__DeleteTopic *c = command->delete_topic;
+    struct topic_item *item = metadata_topic_of(m, &c->topic_id, reply);
+
+    if (item == NULL) {
+        return 0;
+    }
+    if (metadata_fsm_version(m) >= METADATA_UNDELETE_VERSION) {
+        reply->error = metadata_check_deletion(&item->topic, reply->text);
+        if (reply->error != 0) {
+            return 0;
+        }
+    }
+    if (metadata_mirror_topic_deleted(m, &item->topic, index) != 0) {
+        return ERR_NOMEM;
+    }
+    unlink_topic(m, item);
+    if (c->deleted_ms == 0 || topic_follows(&item->topic.mirroring)) { /* its mirror copies it again */
+        return purge(m, item);
+    }
+    item->topic.mirroring.mirror = NULL; /* the mirror may be deleted before this topic is back */
+    item->topic.deleted_ms = c->deleted_ms;
+    return metadata_link_restorable(m, item);
+}
+
+int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
+                                  uint64_t index, struct metadata_reply *reply)
+{
+    const Cairn__Command__UndeleteTopic *c = command->undelete_topic;
+    struct uuid id;
+    struct topic_item *item = metadata_uuid(&c->topic_id, &id) ? find_restorable(m, &id) : NULL;
+
+    if (item == NULL) {
+        metadata_refuse(reply, ERR_UNKNOWN_TOPIC, "the topic has just been purged or undeleted");
+        return 0;
+    }
+    if (!metadata_topic_fits(m, c->name, command->version, reply)) {
+        return 0;
+    }
+    unlink_restorable(m, item);
+    item->topic.deleted_ms = 0;
+    snprintf(item->topic.name, sizeof item->topic.name, "%s", c->name);
+    reply->topic_id = id;
+    return metadata_link_topic(m, item);
+}
+
+/* A topic that was undeleted since the proposal is left alone. */
+int metadata_apply_purge_topics(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                                struct metadata_reply *reply)
+{
+    const Cairn__Command__PurgeTopics *c = command->purge_topics;
+    int rv = 0;
+
+    for (size_t i = 0; i < c->n_topic_ids && rv == 0; i++) {
+        struct uuid id;
+        struct topic_item *item = metadata_uuid(&c->topic_ids[i], &id) ? find_restorable(m, &id) : NULL;
+
+        if (item != NULL) {
+            unlink_restorable(m, item);
+            rv = purge(m, item);
+            reply->value++;
+        }
+    }
+    if (reply->value == 0) {
+        metadata_refuse(reply, ERR_UNKNOWN_TOPIC, "the topic has just been purged or undeleted");
+    }
+    return rv;
+}

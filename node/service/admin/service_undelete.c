@@ -1,0 +1,158 @@
+#include "node/service/admin/service_undelete.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "node/fsm/metadata/offsets_topic.h"
+#include "node/service/admin/admin_internal.h"
+
+int64_t service_purge_time_ms(const struct service *s, const struct metadata_topic *t)
+{
+    return control_purge_time_ms(s->control, t);
+}
+
+static bool is_chosen(const struct service_undelete *u, const struct metadata_topic *t)
+{
+    char id[UUID_TEXT_SIZE];
+
+    return strcmp(t->name, u->topic.name) == 0 && (u->id[0] == '\0' || strcasecmp(uuid_format(&t->id, id), u->id) == 0);
+}
+
+/* The ids of the topics that @u chooses; they point into the metadata. Free *@ids, also after an error. */
+static int choose(struct service_undelete *u, ProtobufCBinaryData **ids, size_t *n)
+{
+    const struct metadata_fsm *m = service_metadata(u->topic.service);
+    int rv = metadata_fsm_require(m, METADATA_UNDELETE_VERSION, "restorable topics", u->topic.text);
+
+    if (rv != 0) {
+        return rv;
+    }
+    *ids = calloc(metadata_fsm_restorable_partitions(m) + 1, sizeof **ids);
+    if (*ids == NULL) {
+        return ERR_NOMEM;
+    }
+    list_for_each (pos, metadata_fsm_restorable_topics(m)) {
+        struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+
+        if (is_chosen(u, t)) {
+            (*ids)[(*n)++] = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+        }
+    }
+    if (*n == 0) {
+        snprintf(u->topic.text, sizeof u->topic.text,
+                 "there is no deleted topic \"%.100s\"%s: it was not deleted, or has been purged; see cairn topic "
+                 "list --deleted",
+                 u->topic.name, u->id[0] != '\0' ? " with this id" : "");
+        return ERR_UNKNOWN_TOPIC;
+    }
+    return 0;
+}
+
+static void propose(struct service_topic *t, Cairn__Command__MetadataCommand *command,
+                    void (*done)(struct cluster_proposal *, int, const struct metadata_reply *))
+{
+    t->proposal.done = done;
+    t->proposal.timeout_ms = service_topic_timeout_ms(t);
+    cluster_propose(t->service->cluster, command, &t->proposal);
+}
+
+/* @known runs when the metadata is current. */
+static void begin(struct service *s, const struct service_context *ctx, struct service_topic *t,
+                  void (*known)(struct cluster_barrier *, int))
+{
+    service_topic_begin(s, ctx, t);
+    if (service_topic_authorize(t, ACL_DELETE)) {
+        t->barrier.done = known;
+        t->barrier.timeout_ms = service_topic_timeout_ms(t);
+        cluster_barrier(s->cluster, &t->barrier);
+    }
+}
+
+/* ---- undelete -----------------------------------------------------------------------------------------------------
+ */
+
+static int check_name(struct service_undelete *u, const char *name)
+{
+    struct service_topic *t = &u->topic;
+    const struct metadata_fsm *m = service_metadata(t->service);
+    int rv = service_authorize_as(t->service, t->ctx, ACL_CREATE, ACL_TOPIC, name);
+
+    if (rv == 0 && strcmp(name, t->name) != 0) { /* the new name may have other readers */
+        rv = service_authorize_as(t->service, t->ctx, ACL_READ, ACL_TOPIC, t->name);
+    }
+    if (rv == 0 && (metadata_fsm_topic_named(m, name) != NULL || offsets_topic_owns_name(m, name))) {
+        snprintf(t->text, sizeof t->text,
+                 "another topic is named \"%.150s\" now: delete that one, or undelete under a new name (--as)", name);
+        return ERR_TOPIC_EXISTS;
+    }
+    return rv;
+}
+
+static void undelete_known(struct cluster_barrier *barrier, int error)
+{
+    struct service_undelete *u = container_of(barrier, struct service_undelete, topic.barrier);
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__UndeleteTopic body = CAIRN__COMMAND__UNDELETE_TOPIC__INIT;
+    ProtobufCBinaryData *ids = NULL;
+    size_t n = 0;
+
+    body.name = (char *)(uintptr_t)(u->new_name[0] != '\0' ? u->new_name : u->topic.name);
+    if (error == 0) {
+        error = choose(u, &ids, &n);
+    }
+    if (error == 0 && n > 1) {
+        snprintf(
+            u->topic.text, sizeof u->topic.text,
+            "%zu deleted topics are named \"%.120s\": choose one by its id (--id), from cairn topic list --deleted", n,
+            u->topic.name);
+        error = ERR_INVALID;
+    }
+    if (error == 0) {
+        error = check_name(u, body.name);
+    }
+    if (error == 0) {
+        body.topic_id = ids[0];
+        command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_UNDELETE_TOPIC;
+        command.undelete_topic = &body;
+        u->topic.deadline_ms = env_now_ms(u->topic.service->env) + service_topic_timeout_ms(&u->topic);
+        propose(&u->topic, &command, service_topic_created);
+    } else {
+        service_topic_finish(&u->topic, error, NULL);
+    }
+    free(ids);
+}
+
+void service_undelete_topic(struct service *s, const struct service_context *ctx, struct service_undelete *u)
+{
+    service_topic_wait_init(&u->topic);
+    begin(s, ctx, &u->topic, undelete_known);
+}
+
+/* ---- purge --------------------------------------------------------------------------------------------------------
+ */
+
+static void purge_known(struct cluster_barrier *barrier, int error)
+{
+    struct service_undelete *u = container_of(barrier, struct service_undelete, topic.barrier);
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__PurgeTopics body = CAIRN__COMMAND__PURGE_TOPICS__INIT;
+
+    if (error == 0) {
+        error = choose(u, &body.topic_ids, &body.n_topic_ids);
+    }
+    if (error == 0) {
+        command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_PURGE_TOPICS;
+        command.purge_topics = &body;
+        propose(&u->topic, &command, service_topic_deleted);
+    } else {
+        service_topic_finish(&u->topic, error, NULL);
+    }
+    free(body.topic_ids);
+}
+
+void service_purge_topic(struct service *s, const struct service_context *ctx, struct service_undelete *u)
+{
+    begin(s, ctx, &u->topic, purge_known);
+}
