@@ -1,1 +1,1 @@
-cairn_room(cairn_group FOLDERS . LIBS cairn_core cairn_wal cairn_transport cairn_env)
+cairn_room(cairn_group FOLDERS . LIBS cairn_bucket_proto cairn_core cairn_wal cairn_transport cairn_env)

@@ -50,6 +50,7 @@ static struct group *group_new(struct group_host *host, const struct group_param
     list_init(&g->wheel_link);
     list_init(&g->link);
     list_init(&g->stand_link);
+    list_init(&g->kept_link);
     return g;
 }
 
@@ -176,6 +177,7 @@ void group_close(struct group *g)
     list_remove(&g->stand_link);
     wheel_remove(g);
     ios_orphan(g);
+    exports_orphan(g);
     writes_orphan(g);
     load_drop(g);
     apply_drop(g);

@@ -176,6 +176,7 @@ int group_host_open(const struct group_host_params *params, struct group_host **
     host->wal = params->wal;
     list_init(&host->dirty);
     list_init(&host->standing);
+    list_init(&host->keeping);
     list_init(&host->write_pool);
     list_init(&host->orphans);
     list_init(&host->orphan_ios);

@@ -113,6 +113,7 @@ struct group_snapshot {
     uint32_t parts;
     uint64_t bytes;     /* of the state */
     uint64_t log_bytes; /* the value of group_snapshots.log_bytes at @index */
+    uint64_t taken_ms;  /* 0: before this start, or by another replica */
 };
 
 /* The last entry of a snapshot. */
@@ -249,6 +250,8 @@ struct group {
     struct group_sealed *sealed;   /* NULL: the owner has no such files */
     struct group_install *install; /* a snapshot that the leader offers; NULL: none */
     struct group_repair *repair;   /* NULL: nothing has rotted */
+    struct group_export *exports;  /* export.h */
+    struct list kept_link;         /* of host.keeping */
     int64_t time_ms; /* newest entry time known */
     uint64_t uncommitted_bytes;
     uint64_t no_room_last; /* batches after this entry were refused, and are not committed, */
@@ -325,6 +328,9 @@ struct group_host {
     struct group_copies copies;
     const struct group *encoding; /* the one that encodes its state; NULL: none */
     uint64_t applied_bytes;       /* since snapshots_sweep() looked at all groups */
+    uint64_t keep_ms;             /* these two: group_host_keep() */
+    bool keeps_for_exports;
+    struct list keeping; /* groups that would free entries without them */
     struct {
         uint64_t replica; /* a damaged one, whose entries before @next could be read */
         uint64_t next;
@@ -450,6 +456,12 @@ bool snapshots_hold_state(const struct group *g); /* it is being encoded: nothin
 void snapshots_stop(struct group *g); /* give up the snapshot that is being taken */
 void snapshots_free(struct group *g);
 uint32_t snapshots_part_bytes(const struct group *g);
+uint32_t snapshots_find_base(const struct group *g); /* one past its place in the ladder; 0: none can be the base */
+
+/* export.c */
+uint32_t exports_limit_base(struct group *g, uint32_t end); /* lowers snapshots_find_base() by what is kept for backups */
+void exports_trim_extract(struct group *g);                 /* frees the older extracts that no export reads */
+void exports_orphan(struct group *g);
 
 /* extract.c: kinds of the extract log's own entries */
 #define EXTRACT_LABEL ENTRY_CHANGE

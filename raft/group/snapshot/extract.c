@@ -163,7 +163,7 @@ static int publish(struct group *g, const struct entry *head)
     x->now = next;
     x->print = (next.end - next.first) << 32 | crc32c(0, head->data, head->length);
     follow_cut(x);
-    wal_group_trim(g->host->wal, x->log, next.first);
+    exports_trim_extract(g);
     g->snapshots.asked = true;
     group_dirty(g);
     return extract_tell(g);

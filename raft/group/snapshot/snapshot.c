@@ -326,6 +326,7 @@ static void begin(struct group *g)
     head->at.term = head->meta.term;
     head->at.first = state_log_last(g) + 1;
     head->at.log_bytes = g->snapshots.log_bytes;
+    head->at.taken_ms = g->host->now_ms;
     if (bytes_since(&g->snapshots) > (uint64_t)SNAPSHOT_GAP * least_bytes(g) &&
         bytes_since(&g->snapshots) > g->snapshots.log_bytes / 4) {
         g->snapshots.gap = true;
@@ -345,7 +346,7 @@ bool snapshots_hold_state(const struct group *g)
 
 /* The newest snapshot that covers nothing which the owner needs. The last one of all is used only if the owner needs
  * nothing: otherwise followers that are a little late still find their entries. */
-static uint32_t find_base(const struct group *g)
+uint32_t snapshots_find_base(const struct group *g)
 {
     const struct group_snapshots *s = &g->snapshots;
     uint32_t i = s->n == 0 || needs_nothing(g) || s->tight ? s->n : s->n - 1;
@@ -361,7 +362,7 @@ static uint32_t find_base(const struct group *g)
 static void cut(struct group *g)
 {
     struct group_snapshots *s = &g->snapshots;
-    uint32_t end = find_base(g);
+    uint32_t end = exports_limit_base(g, snapshots_find_base(g));
     const struct group_snapshot *base = end > 0 ? &s->ladder[end - 1] : NULL;
     uint64_t bytes;
 

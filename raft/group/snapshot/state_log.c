@@ -166,6 +166,7 @@ int state_log_take_head(const struct entry *entry, struct state_head *head)
     head->at.bytes = cursor_u64(&c);
     head->at.head = entry->index;
     head->at.log_bytes = 0;
+    head->at.taken_ms = 0;
     config = cursor_bytes(&c, size);
     if (config == NULL || cursor_left(&c) > 0 || head->at.parts == 0) {
         return ERR_MALFORMED;
