@@ -19,6 +19,7 @@ static const struct doc docs[] = {
     {"consumer.session.timeout.ms", NULL,
      "A member with group.protocol=consumer that sends nothing for this long is removed from the group."},
     /* topics */
+    {"backup.enable", NULL, "Whether the topic is part of the cluster's backup, if the cluster has a bucket.url."},
     {"cleanup.policy", "log.cleanup.policy",
      "What happens to old records: \"delete\" removes them by age and size, \"compact\" keeps the newest of each "
      "key. An empty list keeps all records."},

@@ -238,6 +238,18 @@
     X(RESTORED_NOT_FROZEN, "retention runs before a restore is finished")                                              \
     X(RESTORED_MOVE_REPEATS, "a queue's move that had arrived is repeated after a restore")                            \
     X(RESTORED_ONCE_KEEPS_INDEX, "a restored once.by rule keeps the source's metadata index")                          \
+    X(POINT_COMMITS_NOT_PAUSED, "transactions commit while a restore point is chosen")                                 \
+    X(POINT_QUEUES_NOT_PAUSED, "queues are served while a restore point is chosen")                                    \
+    X(POINT_WITHOUT_DECIDED_COMMITS, "a restore point does not list the commits that are decided")                     \
+    X(POINT_WITHOUT_BARRIERS, "leaders report for a restore point without a barrier")                                  \
+    X(POINT_PARTITIONS_FIRST, "partitions report for a restore point before the coordinators")                         \
+    X(VOID_ATTEMPT_COUNTS, "a restore point is taken although a pause ran out or a leader changed")                    \
+    X(CLONE_IS_NOT_NOTICED, "a cluster writes to a bucket that has restore points of another one")                     \
+    X(LAST_COMPLETE_POINT_EXPIRES, "the newest complete restore point expires like any other")                         \
+    X(DELETE_WITHOUT_DELAY, "the objects of a restore point are deleted as soon as it expires")                        \
+    X(DELETE_NEEDED_PACKS, "packs before the oldest restore point are deleted although it needs them")                 \
+    X(DELETE_USED_COPY, "full copies before the oldest restore point are deleted although it uses them")               \
+    X(DELETE_COPIES_OF_NEW_GROUPS, "full copies of groups that the oldest restore point lacks are deleted")            \
     X(MISSING_START_IGNORED, "a copy is taken back once its start counter has passed the original's")                  \
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \

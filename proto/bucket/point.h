@@ -13,6 +13,8 @@ struct full_copy {
     uint64_t bytes; /* of the blocks of all parts */
 };
 
+#define POINT_ROW_LOST (-1)
+
 struct point_row {
     uint64_t group;
     uint64_t index; /* the group is restored up to this entry; 0: the bucket has nothing of it */
@@ -26,7 +28,7 @@ struct point_row {
     uint64_t pack_bytes;   /* of its blocks in these packs */
     /* For the source cluster. */
     uint64_t since;         /* all points from this one on have had the row. It never uses older objects */
-    int64_t changed_age_ms; /* the age of the point @first_pack */
+    int64_t changed_age_ms; /* the age of the point @first_pack; POINT_ROW_LOST: an object that it needs is missing */
 };
 
 /* A transaction whose commit was decided, but whose markers may be missing in some groups. */
@@ -51,13 +53,13 @@ struct point_expiry {
     struct object_ref floor;      /* everything is deleted that neither this point nor a later one needs */
     struct object_ref complete;   /* the newest complete point before this one, ... */
     int64_t complete_ms;          /* ... and its time */
-    int64_t checked_age_ms;       /* when the last check for missing objects was due */
+    int64_t checked_age_ms;       /* when a check last found no object missing */
 };
 
 struct point {
     struct object_ref self;
     /* From the footer. */
-    int64_t time_ms; /* by the cluster's clock, when the nodes paused */
+    int64_t time_ms; /* by the cluster's clock, just after its indexes were chosen */
     int64_t age_ms;  /* node/fsm/age.h, counted from point to point */
     bool complete;   /* no row is stale */
     uint32_t cluster_version;

@@ -4,6 +4,7 @@ deploy/site/kafka-compatibility.md, and its patterns (with * and ?) match the li
 UNSERVED_APIS = 34, 38, 39, 40, 41, 64, 80, 81, 83, 84, 85, 86, 87, 88, 89, 93, 94
 UNSERVED_FEATURES = "kraft", "metadata", "streams", "eligible.leader.replicas"
 FURTHER_CONFIGS = (
+    "backup.enable",
     "confluent.*",
     "schema.validation.*",
     "once.*",

@@ -361,7 +361,7 @@ int metadata_fsm_apply(struct metadata_fsm *m, const struct entry *entry, struct
         return ERR_MALFORMED;
     }
     rv = c->version > METADATA_COMMAND_VERSION ? ERR_VERSION : apply_command(m, c, entry->index, reply);
-    silent = concerns_registry(c);
+    silent = concerns_registry(c) || c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN;
     cairn__command__metadata_command__free_unpacked(c, NULL);
     if (rv != 0) {
         return rv;
@@ -515,6 +515,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     }
     crc = metadata_mirrors_digest(m, crc);
     crc = restore_job_digest(m, crc);
+    crc = metadata_backup_digest(&m->backup, crc);
     return registry_digest(&m->registry, access_digest(&m->access, crc));
 }
 

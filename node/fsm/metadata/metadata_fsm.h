@@ -158,6 +158,7 @@ struct metadata_topic_rules {
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */
     struct retention_hold hold;
+    bool without_backup;
     bool append_time;          /* records get the time of their append, and the next two do not count */
     int64_t timestamp_before_max_ms; /* a record's time may be this long before that of the node; INT64_MAX: any time */
     int64_t timestamp_after_max_ms;  /* ... after that of the node */
@@ -202,7 +203,7 @@ void metadata_fsm_free(struct metadata_fsm *m);
 int metadata_fsm_apply(struct metadata_fsm *m, const struct entry *entry, struct metadata_reply *reply) MUST_USE;
 
 uint64_t metadata_fsm_index(const struct metadata_fsm *m);    /* of the newest applied entry */
-/* Index of the newest entry that changed the state. The schema registry does not count. */
+/* Index of the newest entry that changed the state. The schema registry and restore points do not count. */
 uint64_t metadata_fsm_revision(const struct metadata_fsm *m);
 const struct uuid *metadata_fsm_cluster_id(const struct metadata_fsm *m); /* nil before FoundCluster */
 uint32_t metadata_fsm_digest(const struct metadata_fsm *m);

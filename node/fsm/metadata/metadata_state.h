@@ -4,6 +4,7 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/schema/registry.h"
@@ -88,6 +89,7 @@ struct metadata_fsm {
     struct metadata_topic offsets_topic; /* derived from @coordinators, whose partitions it borrows */
     struct access access;
     struct registry registry;
+    struct metadata_backup backup;
     struct metadata_mirror *mirrors[MIRRORS_MAX]; /* in order of creation */
     uint32_t n_mirrors;
     struct restore_job *restore_job; /* NULL: none */
@@ -136,6 +138,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \
     X(SET_SCHEMA_RULES, set_schema_rules, REGISTRY_VERSION)                                                            \
     X(SET_CONFIGS, set_configs, CLUSTER_CONFIG_VERSION)                                                                \
+    X(POINT_TAKEN, point_taken, BACKUP_VERSION)                                                                        \
     X(CHANGE_NODE, change_node, METADATA_NODES_VERSION)                                                                \
     X(MOVE_PARTITIONS, move_partitions, METADATA_MOVES_VERSION)                                                        \
     X(FINISH_MOVE, finish_move, METADATA_MOVES_VERSION)                                                                \

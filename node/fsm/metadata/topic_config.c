@@ -17,6 +17,7 @@
 #define NO_POLICY "none" /* stands alone */
 
 static const struct topic_config_key keys[] = {
+    {"backup.enable", "true", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 8},
     {"cleanup.policy", "delete", TOPIC_CONFIG_LIST, 0, 0, "compact|delete|none", 2},
     {"compression.gzip.level", "-1", TOPIC_CONFIG_INT, -1, 9, NULL, 3},
     {"compression.lz4.level", "9", TOPIC_CONFIG_INT, 1, 17, NULL, 3},
@@ -457,6 +458,7 @@ void topic_rules_derive(struct metadata_topic *t)
         .retention_ms = deletes ? config_number(t, "retention.ms") : -1,
         .retention_bytes = deletes ? config_number(t, "retention.bytes") : -1,
         .hold = retention_hold(t),
+        .without_backup = strcmp(metadata_topic_config(t, "backup.enable"), "false") == 0,
         .codec = config_codec(t),
         .codec_level = config_codec_level(t),
         .key_validation = config_validation(t, "schema.validation.key", "confluent.key.schema.validation"),
