@@ -64,7 +64,8 @@ static void identified(struct mirror_connection *k, const struct kafka_metadata_
         client_conn_fail(k, ERR_NOT_FORMED, "the broker does not know its cluster id yet");
         return;
     }
-    if (expected[0] != '\0' && !kafka_string_equal(m->cluster_id, kafka_string(expected)) && !MUTANT(MIRROR_IGNORES_CLUSTER_ID)) {
+    if (expected[0] != '\0' && !kafka_string_equal(m->cluster_id, kafka_string(expected)) &&
+        !MUTANT(MIRROR_IGNORES_CLUSTER_ID)) {
         client_conn_fail(k, ERR_CLUSTER_MISMATCH, "the broker belongs to the cluster %.*s, not to %s",
                          (int)MIN(m->cluster_id.length, 64), m->cluster_id.data, expected);
         return;

@@ -350,7 +350,8 @@ static void local_state_read(struct copy_partition *p, const struct partition_co
         prepare(p, p->cause);
     } else if (stored != 0 && !copier_is_stopped(p)) {
         bool known = stored_reason(stored) != NULL; /* a newer node may know more causes */
-        copier_trouble(p, known ? (enum mirror_cause)stored : MIRROR_CAUSE_CORRUPT, "%s; the copy ends at offset %" PRId64,
+        copier_trouble(p, known ? (enum mirror_cause)stored : MIRROR_CAUSE_CORRUPT,
+                       "%s; the copy ends at offset %" PRId64,
                        known ? stored_reason(stored) : "another node has stopped the partition", p->end);
     } else if (copier_is_stopped(p) || c->paused || c->client == NULL) {
         p->phase = PHASE_RESTING;

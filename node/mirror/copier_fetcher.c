@@ -10,10 +10,10 @@
 
 #define FETCH_MAX_BYTES (4u << 20)
 #define FETCH_LEAST_BYTES (32u << 10)
-#define FETCH_VERSION_MIN 10  /* older ones cannot carry zstd */
+#define FETCH_VERSION_MIN 10   /* older ones cannot carry zstd */
 #define FETCH_VERSION_NAMES 12 /* the last one that names topics */
-#define FETCHES_PER_SECOND 5  /* under a rate limit */
-#define EMPTY_FETCH_GAP_MS 20 /* between fetches that the source answers at once, but without records */
+#define FETCHES_PER_SECOND 5   /* under a rate limit */
+#define EMPTY_FETCH_GAP_MS 20  /* between fetches that the source answers at once, but without records */
 #define MEMORY_WAIT_MS 20
 
 /* ---- failures ---------------------------------------------------------------------------------------------------- */

@@ -10,9 +10,9 @@
 #include "proto/kafka/messages/metadata.h"
 #include "proto/kafka/messages/offset_for_leader_epoch.h"
 
-#define COPIER_RETRY_MS 100          /* after a failure that usually passes at once */
-#define COPIER_SLOW_RETRY_MS 1000    /* after one that needs an operator */
-#define COPIER_FETCHES_IN_FLIGHT 4   /* responses of one broker that may wait for their replication */
+#define COPIER_RETRY_MS 100        /* after a failure that usually passes at once */
+#define COPIER_SLOW_RETRY_MS 1000  /* after one that needs an operator */
+#define COPIER_FETCHES_IN_FLIGHT 4 /* responses of one broker that may wait for their replication */
 #define COPIER_FETCH_LANE 1
 #define COPIER_METADATA_LANE 2
 
@@ -53,11 +53,11 @@ struct copy_partition {
     /* here */
     uint64_t term;
     int64_t log_start;
-    int64_t end;                 /* committed; -1: not known */
-    int64_t next;                /* the end with the ops under way */
-    struct follow_state follow;  /* with the ops under way */
-    bool first_copy_done;        /* committed */
-    uint64_t log_start_due_ms;   /* no new log start is proposed before this time */
+    int64_t end;                /* committed; -1: not known */
+    int64_t next;               /* the end with the ops under way */
+    struct follow_state follow; /* with the ops under way */
+    bool first_copy_done;       /* committed */
+    uint64_t log_start_due_ms;  /* no new log start is proposed before this time */
 
     /* at the source */
     int32_t leader; /* -1: not known */
@@ -110,8 +110,8 @@ struct fetcher {
     bool session_outdated; /* a partition has left, so the next Fetch is a full one */
     uint64_t bytes_in_flight;
     uint64_t sent_ms;
-    uint64_t heard_ms;   /* when the last Fetch that was answered in full was sent */
-    uint64_t resume_ms;  /* no Fetch before this time */
+    uint64_t heard_ms;  /* when the last Fetch that was answered in full was sent */
+    uint64_t resume_ms; /* no Fetch before this time */
     struct mirror_request request;
     struct arena arena; /* of the request's body */
     union {

@@ -76,7 +76,8 @@ static void answered(struct mirror_request *r)
             take_topic(t, &m->topics[i]);
         }
     }
-    /* Those that still wait: the request failed, the response left them out, or they began to wait after it was sent. */
+    /* Those that still wait: the request failed, the response left them out, or they began to wait after it was sent.
+     */
     for (struct copy_topic *t = c->by_name; t != NULL; t = t->by_name.next) {
         for (uint32_t i = 0; (r->error != 0 || !t->wants_metadata) && i < t->n_partitions; i++) {
             if (waits_for_leader(t->partitions[i]) && r->error != 0) {

@@ -5,9 +5,9 @@
 
 #include "node/mirror/copier_internal.h"
 
-#define MEMORY_PART 6               /* of the node's memory for buffers, for all mirrors together */
+#define MEMORY_PART 6 /* of the node's memory for buffers, for all mirrors together */
 #define MEMORY_MAX_BYTES (512u << 20)
-#define OP_SLOW_MS 2000             /* a partition that commits more slowly must not hold up its broker's others */
+#define OP_SLOW_MS 2000 /* a partition that commits more slowly must not hold up its broker's others */
 #define RATES_EVERY_MS 2000
 #define TROUBLE_SHOWN_AFTER_MS 2000 /* a change of leaders at the source is no news */
 #define SOURCE_SILENT_MS 1000

@@ -19,6 +19,7 @@
 
 struct note {
     struct list link;
+    const char *code;
     char topic[METADATA_NAME_MAX + 1];
     char text[2 * ERRMSG_SIZE];
 };
@@ -47,7 +48,7 @@ struct mirror_discovery {
     /* the round under way */
     struct survey *survey; /* NULL: there is none */
     struct list new_notes;
-    uint32_t n_new_notes;
+    uint32_t n_new_notes[2];
     struct kafka_metadata_request all_topics;
     int32_t surveyed; /* topics that earlier chunks have covered */
     struct mirror_request configs;
@@ -72,16 +73,20 @@ struct changes {
 
 /* ---- notes ------------------------------------------------------------------------------------------------------- */
 
-static void __attribute__((format(printf, 3, 4)))
-note(struct mirror_discovery *d, const char *topic, const char *format, ...)
+static void __attribute__((format(printf, 4, 5))) note(struct mirror_discovery *d, const char *code, const char *topic,
+                                                       const char *format, ...)
 {
-    struct note *n = d->n_new_notes <= MIRROR_NOTES_MAX ? calloc(1, sizeof *n) : NULL;
+    /* One config may be refused for every topic. That must not crowd out the notes about missing topics. */
+    uint32_t *count = &d->n_new_notes[strcmp(code, "config_not_copied") == 0];
+    struct note *n = *count <= MIRROR_NOTES_MAX ? calloc(1, sizeof *n) : NULL;
     va_list args;
 
     if (n == NULL) {
         return;
     }
-    if (d->n_new_notes++ == MIRROR_NOTES_MAX) {
+    n->code = code;
+    ++*count;
+    if (*count > MIRROR_NOTES_MAX) {
         snprintf(n->text, sizeof n->text, "there are more problems; only the first %d are listed", MIRROR_NOTES_MAX);
     } else {
         snprintf(n->topic, sizeof n->topic, "%s", topic);
@@ -100,12 +105,11 @@ static void free_notes(struct list *notes)
     list_init(notes);
 }
 
-void mirror_discovery_notes(const struct mirror_discovery *d,
-                            void (*each)(void *data, const char *topic, const char *text), void *data)
+void mirror_discovery_notes(const struct mirror_discovery *d, mirror_note_cb each, void *data)
 {
     list_for_each (pos, &d->notes) {
         const struct note *n = list_entry(pos, struct note, link);
-        each(data, n->topic, n->text);
+        each(data, n->code, n->topic, -1, n->text);
     }
 }
 
@@ -132,7 +136,7 @@ static void end_round(struct mirror_discovery *d)
     env_timer_stop(d->service->env, &d->next);
     free_notes(&d->notes);
     list_splice_back(&d->notes, &d->new_notes);
-    d->n_new_notes = 0;
+    d->n_new_notes[0] = d->n_new_notes[1] = 0;
     d->next_round_ms = env_now_ms(d->service->env) + MIRROR_DISCOVERY_EVERY_MS - SERVICE_TICK_MS;
 }
 
@@ -155,7 +159,7 @@ static void proposed(struct cluster_proposal *proposal, int error, const struct 
         return;
     }
     if (error != 0 && !err_retriable(error) && error != ERR_REFUSED) {
-        note(d, d->topic, "cannot be created or changed here: %s",
+        note(d, "topic_refused", d->topic, "cannot be created or changed here: %s",
              reply != NULL && reply->text[0] != '\0' ? reply->text : err_text(error));
     }
     env_timer_start(d->service->env, &d->next, 0);
@@ -190,7 +194,7 @@ static void find_changes(struct mirror_discovery *d, const struct metadata_topic
         struct mirror_config *c = &out->items[out->n];
         enum mirror_config_verdict verdict = mirror_judge_config(&from->configs[i], c);
         if (verdict == MIRROR_CONFIG_REFUSED) {
-            note(d, d->topic, "%s", c->why);
+            note(d, "config_not_copied", d->topic, "%s", c->why);
         } else if (verdict == MIRROR_CONFIG_COPIED && must_set(service_metadata(d->service), t, c)) {
             cairn__command__setting__init(&out->settings[out->n]);
             out->settings[out->n].key = c->key;
@@ -214,7 +218,7 @@ static void create_topic(struct mirror_discovery *d, const struct metadata_mirro
                                  mirror->spec->replication, &placed, text);
 
     if (rv != 0) {
-        note(d, d->topic, "not copied: %s", text[0] != '\0' ? text : err_text(rv));
+        note(d, "topic_refused", d->topic, "not copied: %s", text[0] != '\0' ? text : err_text(rv));
         return;
     }
     mirrored.mirror = mirror->id;
@@ -237,7 +241,8 @@ static void add_partitions(struct mirror_discovery *d, const struct metadata_top
     int rv = control_place_partitions(d->service->control, &t->id, total, &command, text);
 
     if (rv != 0) {
-        note(d, d->topic, "its new partitions are not copied: %s", text[0] != '\0' ? text : err_text(rv));
+        note(d, "topic_refused", d->topic, "its new partitions are not copied: %s",
+             text[0] != '\0' ? text : err_text(rv));
         return;
     }
     propose(d, command);
@@ -273,7 +278,8 @@ static const struct kafka_describe_configs_response_result *configs_of_topic(str
         }
     }
     if (code != KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION) {
-        note(d, d->topic, "%s: %s", is_new ? "not copied, because its configs cannot be read" : "its configs are not copied",
+        note(d, code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED ? "not_authorized" : "source_error", d->topic, "%s: %s",
+             is_new ? "not copied, because its configs cannot be read" : "its configs are not copied",
              code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED
                  ? "the mirror's user needs the DescribeConfigs permission at the source"
                  : kafka_error_name(code));
@@ -292,7 +298,7 @@ static void copy_configs(struct mirror_discovery *d, const struct metadata_mirro
         return;
     }
     if (t == NULL && mirror_is_failed_queue(from, why)) {
-        note(d, d->topic, "%s", why);
+        note(d, "topic_not_copied", d->topic, "%s", why);
         return;
     }
     changes = malloc(sizeof *changes);
@@ -363,9 +369,10 @@ static bool needs_configs(struct mirror_discovery *d, const struct metadata_mirr
         return false;
     }
     if (t != NULL) {
-        note(d, d->topic, "not copied: this cluster already has a topic with this name");
+        note(d, "topic_exists", d->topic, "not copied: this cluster already has a topic with this name");
     } else if (from->error_code != 0 && !kafka_error_retriable(from->error_code)) {
-        note(d, d->topic, "not copied: the source answers Metadata with %s", kafka_error_name(from->error_code));
+        note(d, "source_error", d->topic, "not copied: the source answers Metadata with %s",
+             kafka_error_name(from->error_code));
     }
     return t == NULL && from->error_code == 0 && from->partitions_count > 0;
 }
@@ -375,7 +382,7 @@ static void configs_read(struct mirror_request *r)
     struct mirror_discovery *d = r->data;
 
     if (r->error != 0) {
-        note(d, "", "the topics' configs cannot be read: %s", r->text);
+        note(d, "source_unreachable", "", "the topics' configs cannot be read: %s", r->text);
         end_round(d);
     } else {
         env_timer_start(d->service->env, &d->next, 0);
@@ -443,13 +450,14 @@ static void topics_selected(struct env_work *work)
         return;
     }
     if (v->error != 0) {
-        note(d, "", "the topic patterns cannot be used: %s", err_text(v->error));
+        note(d, "topic_refused", "", "the topic patterns cannot be used: %s", err_text(v->error));
         end_round(d);
         return;
     }
     for (size_t k = 0; k < v->spec->n_topics; k++) {
         if (!v->matched[k]) {
-            note(d, "", "the pattern \"%.200s\" matches no topic that the mirror's user may describe at the source",
+            note(d, "topic_not_copied", "",
+                 "the pattern \"%.200s\" matches no topic that the mirror's user may describe at the source",
                  v->spec->topics[k]);
         }
     }
@@ -468,7 +476,8 @@ static void topics_listed(struct mirror_request *r)
         v->matched = calloc(v->spec->n_topics + 1, sizeof *v->matched);
     }
     if (v->verdicts == NULL || v->matched == NULL) {
-        note(v->owner, "", "the source's topics cannot be listed: %s", r->error != 0 ? r->text : err_text(ERR_NOMEM));
+        note(v->owner, r->error == ERR_AUTHENTICATION ? "not_authorized" : "source_unreachable", "",
+             "the source's topics cannot be listed: %s", r->error != 0 ? r->text : err_text(ERR_NOMEM));
         end_round(v->owner);
         return;
     }
@@ -492,10 +501,8 @@ static void begin_round(struct mirror_discovery *d, const struct metadata_mirror
         return;
     }
     v->owner = d;
-    v->request = (struct mirror_request){.api = KAFKA_API_METADATA,
-                                         .version_min = METADATA_VERSION_MIN,
-                                         .body = &d->all_topics,
-                                         .done = topics_listed};
+    v->request = (struct mirror_request){
+        .api = KAFKA_API_METADATA, .version_min = METADATA_VERSION_MIN, .body = &d->all_topics, .done = topics_listed};
     d->survey = v;
     d->spec_revision = mirror->spec_revision;
     mirror_send(d->client, &v->request);
@@ -512,7 +519,7 @@ void mirror_discovery_tick(struct mirror_discovery *d, const struct metadata_mir
         free_notes(&d->notes);
         d->next_round_ms = 0;
     } else if (d->client == NULL) {
-        note(d, "", "%s", d->problem);
+        note(d, "source_unreachable", "", "%s", d->problem);
         end_round(d);
     } else if (due) {
         begin_round(d, mirror);

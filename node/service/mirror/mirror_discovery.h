@@ -4,6 +4,7 @@
 #define CAIRN_SERVICE_MIRROR_DISCOVERY_H
 
 #include "node/mirror/mirror_client.h"
+#include "node/service/mirror/mirror_progress.h"
 #include "node/service/service.h"
 
 #define MIRROR_DISCOVERY_EVERY_MS 5000
@@ -15,8 +16,7 @@ struct mirror_discovery;
 struct mirror_discovery *mirror_discovery_new(struct service *s, uint64_t mirror, struct mirror_client *client,
                                               const char *problem);
 void mirror_discovery_tick(struct mirror_discovery *d, const struct metadata_mirror *mirror);
-void mirror_discovery_notes(const struct mirror_discovery *d,
-                            void (*each)(void *data, const char *topic, const char *text), void *data);
+void mirror_discovery_notes(const struct mirror_discovery *d, mirror_note_cb each, void *data);
 void mirror_discovery_stop(struct mirror_discovery *d);
 bool mirror_discovery_is_idle(const struct mirror_discovery *d); /* no proposal is under way */
 /* After mirror_discovery_stop(), when it is idle or the cluster is gone. NULL is allowed. */

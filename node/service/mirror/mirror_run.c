@@ -49,8 +49,7 @@ void service_mirror_partitions(struct service *s, const char *mirror_name,
     }
 }
 
-void service_mirror_notes(struct service *s, const char *mirror_name,
-                          void (*each)(void *data, const char *topic, const char *text), void *data)
+void service_mirror_notes(struct service *s, const char *mirror_name, mirror_note_cb each, void *data)
 {
     const struct mirror_run *run = run_named(s, mirror_name);
 
