@@ -96,8 +96,28 @@ static int purge(struct metadata_fsm *m, struct topic_item *item)
     return rv;
 }
 
+int metadata_purge_restored_topics(struct metadata_fsm *m, uint64_t job)
+{
+    int rv = 0;
+
+    list_for_each_safe (pos, &m->topics) {
+        struct topic_item *item = list_entry(pos, struct topic_item, topic.link);
+        if (item->topic.restored_by == job && rv == 0) {
+            unlink_topic(m, item);
+            rv = purge(m, item);
+        }
+    }
+    return rv;
+}
+
 int metadata_check_deletion(const struct metadata_topic *t, char *text)
 {
+    if (t->cluster != NULL && restore_job_has_topic(t->cluster, t)) {
+        snprintf(text, ERRMSG_SIZE,
+                 "topic \"%.120s\" is being restored: run \"cairn restore finish\" or \"cairn restore cancel\" first",
+                 t->name);
+        return ERR_REFUSED;
+    }
     if (!t->rules.deletion_protected) {
         return 0;
     }

@@ -195,25 +195,6 @@ static bool take_report(const struct metadata_fsm *m, struct restore_job *job, c
     return true;
 }
 
-static int cancel(struct metadata_fsm *m, uint64_t index)
-{
-    uint64_t id = m->restore_job->id;
-    int rv = 0;
-
-    restore_job_free(m);
-    list_for_each_safe (pos, &m->topics) {
-        struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        if (t->restored_by == id && rv == 0) {
-            Cairn__Command__DeleteTopic deletion = CAIRN__COMMAND__DELETE_TOPIC__INIT;
-            Cairn__Command__MetadataCommand command = {.delete_topic = &deletion};
-            struct metadata_reply reply = {0};
-            deletion.topic_id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
-            rv = metadata_apply_delete_topic(m, &command, index, &reply);
-        }
-    }
-    return rv;
-}
-
 static int start(struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec, uint64_t index,
                  struct metadata_reply *reply)
 {
@@ -260,7 +241,8 @@ int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__
         }
         return 0;
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL:
-        return cancel(m, index);
+        restore_job_free(m);
+        return metadata_purge_restored_topics(m, c->id);
     default:
         metadata_refuse(reply, ERR_INVALID, "not a known change of a restore");
         return 0;

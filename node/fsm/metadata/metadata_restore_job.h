@@ -52,6 +52,9 @@ bool restore_job_has_topic(const struct metadata_fsm *m, const struct metadata_t
 /* Whether the founders of @group get their logs from the backup, and so must not found it. */
 bool restore_job_imports(const struct metadata_fsm *m, uint64_t group);
 
+/* For the state machine: removes the topics of a cancelled @job, even protected ones. Errors: ERR_NOMEM. */
+int metadata_purge_restored_topics(struct metadata_fsm *m, uint64_t job);
+
 /* A RestoreJob message that borrows from the job. It must not be moved. */
 struct restore_job_message {
     Cairn__Native__RestoreJob job;

@@ -65,6 +65,7 @@ static int next_versions(struct restore_step *step, const struct registry_subjec
     if (cursor->i == from->n) {
         *cursor = (struct restore_cursor){.begun = true, .at = from->hh.next};
     }
+    size_t n = subject.n_versions;
     subject.name = from->name;
     subject.last = from->version_last;
     subject.versions = pointers;
@@ -72,8 +73,8 @@ static int next_versions(struct restore_step *step, const struct registry_subjec
     if (rv == 0) {
         rv = propose_subject(step, &subject);
     }
-    for (size_t i = 0; i < subject.n_versions; i++) {
-        free(versions[i].content.data);
+    for (size_t i = 0; i < n; i++) {
+        free(pointers[i]->content.data);
     }
     return rv;
 }
