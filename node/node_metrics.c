@@ -99,7 +99,7 @@ void node_io_metrics(const struct io_threads *io, struct metrics_text *text)
                   "Connections that moved from the main thread to an I/O thread.", (int64_t)s.moves);
     metrics_value(text, "cairn_io_buffers_bytes", METRICS_GAUGE, "Receive buffers of the I/O threads that are in use.",
                   (int64_t)s.buffers_bytes);
-    for (size_t row = 0; s.count > 0 && row < sizeof thread_rows / sizeof thread_rows[0]; row++) {
+    for (size_t row = 0; row < sizeof thread_rows / sizeof thread_rows[0]; row++) {
         metrics_family(text, thread_rows[row].name, thread_rows[row].type, thread_rows[row].help);
         for (uint32_t i = 0; i < s.count; i++) {
             char index[16];
