@@ -61,6 +61,10 @@ const struct command *const cli_commands[] = {
     &command_rebalance_pause,
     &command_rebalance_resume,
     &command_rebalance_cancel,
+    &command_restore_status,
+    &command_restore_finish,
+    &command_restore_cancel,
+    &command_restore, /* after the others, because the first match wins */
     &command_produce,
     &command_consume,
     &command_group_list,

@@ -15,6 +15,7 @@
 #include "proto/native/merge.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/recover.pb-c.h"
+#include "proto/native/restore.pb-c.h"
 
 static const struct native_handler handlers[] = {
 #define X(NAME, name, number, version_min, version_max)                                                                \

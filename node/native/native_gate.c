@@ -4,6 +4,7 @@
 #include "node/native/native_internal.h"
 #include "node/service/service_quota.h"
 #include "proto/native/operate.pb-c.h"
+#include "proto/native/restore.pb-c.h"
 
 #define THROTTLE_MAX_MS 1000 /* then a fetch is answered without records, long before its client gives up */
 
@@ -17,6 +18,7 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     const Cairn__Native__ChangeNodeRequest *node = message;
     const Cairn__Native__CommitOffsetsRequest *commit = message;
     const Cairn__Native__GroupLagRequest *lag = message;
+    const Cairn__Native__RestoreRequest *restore = message;
     const Cairn__Native__DeletedTopicsRequest *deleted = message;
 
     switch (handler->call) {
@@ -37,6 +39,8 @@ static const struct service_call *row_of(const struct native_handler *handler, c
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
     case CALL_GROUP_LAG:
         return lag->acknowledge ? &service_call_acknowledge_loss : handler->row;
+    case CALL_RESTORE:
+        return restore->action == 0 ? &service_call_restore_status : handler->row;
     case CALL_COMMIT_OFFSETS:
         return commit->generation < 0 ? &service_call_reset_offsets : handler->row;
     default:

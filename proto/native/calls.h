@@ -62,6 +62,7 @@
     X(ACTIVITY, activity, 48, 1, 1)                                                                                    \
     X(HISTORY, history, 49, 1, 1)                                                                                      \
     X(FORWARD, forward, 59, 1, 1)                                                                                      \
+    X(RESTORE, restore, 44, 1, 1)                                                                                      \
     X(SURVEY, survey, 35, 1, 1)                                                                                        \
     X(REPORT, report, 36, 1, 1)                                                                                        \
     X(DELETE_RECORDS, delete_records, 58, 1, 1)                                                                        \

@@ -36,6 +36,7 @@ BEFORE.update({"profile create": "profile delete staging", "profile use": "profi
                "profile delete": "profile create staging"})
 OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "completion",
            "user verifier",)  # they ask no cluster
+NEED_BACKUP = ("restore", "restore finish", "restore cancel")  # restore.py runs them against a cluster
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
 
@@ -309,6 +310,7 @@ def command(env):
                 list(pool.map(lambda example: case(program, example), [e for e in examples if e.name not in OFFLINE]))
                 say("%s: %d commands" % (case.__name__, len(examples)))
         prepare(program)
+        examples = [e for e in examples if e.name not in NEED_BACKUP]
         for case in (descriptors, json_answers, odd_names):
             for example in examples:
                 case(program, example)

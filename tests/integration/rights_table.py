@@ -150,6 +150,7 @@ NATIVE = [
     Case("cluster_status", "describe cluster", "log_bytes_max"),
     Case("upgrade_cluster drain_node change_node list_clients", "describe cluster", node=1),
     Case("upgrade_cluster drain_node change_node move_partitions recover_partition", "alter cluster", node=1, nodes=1, finalize=1, change=2),
+    *(Case("restore", "alter cluster", action=action) for action in range(5)),
     Case("cluster_config", "describe-configs cluster", changes=[]),
     Case("cluster_config", "alter-configs cluster", key="moves.concurrency", value="3"),
     Case("describe_access", "describe cluster", tables=6, check=None),

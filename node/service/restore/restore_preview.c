@@ -50,10 +50,10 @@ __attribute__((format(printf, 3, 4))) static void refuse(struct restore_preview 
     }
 }
 
-/* There is no plan. */
+/* There is no plan. The bucket's ERR_FORBIDDEN must not pass for a right that the client lacks. */
 static void fail(struct restore_preview *p, int error, const char *text)
 {
-    refuse(p, error, "%s", text);
+    refuse(p, error == ERR_FORBIDDEN ? ERR_REFUSED : error, "%s", text);
     p->done = true;
 }
 

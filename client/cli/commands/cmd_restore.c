@@ -1,0 +1,373 @@
+/* Restores a backup: starts the cluster's job, follows it, and ends it. */
+#include <poll.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/restore_print.h"
+#include "client/cli/times.h"
+#include "proto/native/merge.h"
+
+#define LOOK_FIRST_MS 50
+#define LOOK_MAX_MS 500
+#define LINE_EVERY_NS 10000000000ull /* progress, if stderr is no terminal */
+#define POINTS_DEFAULT 10
+
+typedef Cairn__Native__RestoreRequest Request;
+typedef Cairn__Native__RestoreResponse Response;
+
+/* Returns EXIT_OK, or the exit code after it has printed the error. */
+static int ask(struct cli *cli, Request *request, Response **response)
+{
+    struct cairn_error error;
+
+    for (;;) {
+        request->timeout_ms = cli_left_ms(cli);
+        if (admin_restore(cli->client, request, response, &error) != 0) {
+            return cli_fail(&error);
+        }
+        cli_answered(cli);
+        if (!(*response)->pending) {
+            return EXIT_OK;
+        }
+        message_free(*response);
+    }
+}
+
+static int ask_status(struct cli *cli, Response **status)
+{
+    Request request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+
+    request.retention = true;
+    return ask(cli, &request, status);
+}
+
+/* ---- following the job ---- */
+
+struct follower {
+    char problem[1024];
+    uint64_t line_ns;
+};
+
+static void draw(const struct cli *cli, struct follower *f, const Cairn__Native__RestoreJob *job)
+{
+    const char *clear = cli->terminal_err ? "\r\033[K" : "";
+    const char *problem = restore_problem(job);
+    char progress[RESTORE_PROGRESS_SIZE];
+
+    if (problem[0] != '\0' && strncmp(problem, f->problem, sizeof f->problem - 1) != 0) {
+        (void)snprintf(f->problem, sizeof f->problem, "%s", problem);
+        (void)fprintf(stderr, "%scairn: the restore is waiting: %s\n", clear, escaped(problem));
+    }
+    if (cli->terminal_err || clock_ns() - f->line_ns >= LINE_EVERY_NS) {
+        f->line_ns = clock_ns();
+        (void)fprintf(stderr, "%s%s%s", clear, restore_progress(job, progress), cli->terminal_err ? "" : "\n");
+    }
+}
+
+static void tell_how_to_follow(void *arg)
+{
+    stop_text(". The restore goes on: see cairn restore status");
+}
+
+/* Replaces *@status by newer ones, until the job with @id no longer runs. */
+static int follow(struct cli *cli, uint64_t id, Response **status)
+{
+    struct follower f = {.line_ns = clock_ns()};
+    int pause_ms = LOOK_FIRST_MS;
+    int rv = EXIT_OK;
+
+    cli_on_stop(0, tell_how_to_follow, NULL);
+    (void)fflush(stdout);
+    while (rv == EXIT_OK && (*status)->job != NULL && (*status)->job->id == id && (*status)->job->phase < PHASE_READY) {
+        Response *newer;
+        draw(cli, &f, (*status)->job);
+        (void)poll(NULL, 0, pause_ms);
+        pause_ms += pause_ms < LOOK_MAX_MS ? LOOK_FIRST_MS / 2 : 0;
+        cli_answered(cli);
+        rv = ask_status(cli, &newer);
+        if (rv == EXIT_OK) {
+            message_free(*status);
+            *status = newer;
+        }
+    }
+    (void)fputs(cli->terminal_err ? "\r\033[K" : "", stderr);
+    if (rv == EXIT_OK && ((*status)->job == NULL || (*status)->job->id != id)) {
+        (void)fprintf(stderr, "cairn: the restore was cancelled or finished by another command\n");
+        rv = EXIT_FAILED;
+    }
+    return rv;
+}
+
+/* Frees @status. */
+static int show(struct cli *cli, Response *status, bool wait)
+{
+    int rv = wait && status->job != NULL ? follow(cli, status->job->id, &status) : EXIT_OK;
+
+    if (rv == EXIT_OK && cli->json) {
+        json_print(restore_document(status));
+    } else if (rv == EXIT_OK && status->job != NULL) {
+        restore_print_status(cli, status);
+    } else if (rv == EXIT_OK) {
+        printf("No restore is in progress.\n");
+    }
+    if (rv == EXIT_OK && status->job != NULL && status->job->phase == PHASE_FAILED) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "cairn: the restore has failed: %s\n", escaped(status->job->problem));
+        rv = EXIT_FAILED;
+    }
+    message_free(status);
+    return rv;
+}
+
+/* ---- cairn restore ---- */
+
+struct start_args {
+    const char *from;
+    const char *time;
+    uint64_t point;
+    struct arg_list topics;
+    const char *as;
+    const char *cluster;
+    const char *endpoint;
+    const char *region;
+    bool allow_partial;
+    bool dry_run;
+    uint32_t list;
+    bool no_wait;
+};
+
+static const struct arg start_table[] = {
+    {"from", 0, ARG_TEXT, offsetof(struct start_args, from), "URL",
+     "the backup: s3://BUCKET/PREFIX, or file:///PATH on every node"},
+    {"time", 0, ARG_TEXT, offsetof(struct start_args, time), "TIME",
+     "the newest point at or before this time (UTC without a zone) or age (the newest of all)"},
+    {"point", 0, ARG_U64, offsetof(struct start_args, point), "N", "the point with this number, instead of --time"},
+    {"topic", 't', ARG_LIST, offsetof(struct start_args, topics), "NAME", "only this topic; may be repeated"},
+    {"as", 0, ARG_TEXT, offsetof(struct start_args, as), "NEW", "another name for the one topic"},
+    {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
+     "accept partitions that are older than the point, or missing"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
+     "only list restore points and sizes, and check that the restore can start"},
+    {"list", 0, ARG_POSITIVE, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
+    {"no-wait", 0, ARG_FLAG, offsetof(struct start_args, no_wait), NULL, "return as soon as the restore has started"},
+    {"cluster", 0, ARG_TEXT, offsetof(struct start_args, cluster), "ID",
+     "whose backup, if the bucket has those of several clusters"},
+    {"endpoint", 0, ARG_TEXT, offsetof(struct start_args, endpoint), "URL", "of S3 (the config bucket.endpoint)"},
+    {"region", 0, ARG_TEXT, offsetof(struct start_args, region), "NAME", "of S3 (the config bucket.region)"},
+    {0},
+};
+
+static char *borrow(const char *text)
+{
+    return (char *)(uintptr_t)(text != NULL ? text : "");
+}
+
+static int check_start(const struct command *command, const struct start_args *args)
+{
+    if (args->from == NULL) {
+        return cli_usage(command, "which backup? --from URL is missing");
+    }
+    if (args->as != NULL && (args->topics.count != 1 || args->as[0] == '\0')) {
+        return cli_usage(command, "--as needs a name, and exactly one --topic");
+    }
+    if (args->time != NULL && args->point != 0) {
+        return cli_usage(command, "use either --time or --point");
+    }
+    return args->list != 0 && !args->dry_run ? cli_usage(command, "--list needs --dry-run") : EXIT_OK;
+}
+
+/* @topics has room for ARG_LIST_MAX. */
+static int make_request(const struct command *command, const struct start_args *args, char **topics, Request *request)
+{
+    int rv = check_start(command, args);
+
+    if (rv == EXIT_OK && args->time != NULL) {
+        rv = cli_time_or_age(command, "time", args->time, &request->time_ms);
+        request->time_ms = request->time_ms > 0 ? request->time_ms : 1; /* 0 would mean the newest point */
+    }
+    if (getrandom(&request->request_id, sizeof request->request_id, 0) != sizeof request->request_id) {
+        request->request_id = clock_ns();
+    }
+    for (size_t i = 0; i < args->topics.count; i++) {
+        topics[request->n_topics++] = borrow(args->topics.items[i]);
+    }
+    request->action =
+        args->dry_run ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START;
+    request->topics = topics;
+    request->url = borrow(args->from);
+    request->endpoint = borrow(args->endpoint);
+    request->region = borrow(args->region);
+    request->cluster = borrow(args->cluster);
+    request->new_name = borrow(args->as);
+    request->point = args->point;
+    request->allow_partial = args->allow_partial;
+    if (args->dry_run) {
+        request->list_points = args->list != 0 ? args->list : POINTS_DEFAULT;
+    }
+    return rv;
+}
+
+/* After a dry run or a refusal. Frees @plan. */
+static int end_without_job(const struct cli *cli, Response *plan, bool dry_run)
+{
+    int rv = plan->error != 0 ? EXIT_FAILED : EXIT_OK;
+
+    if (cli->json && plan->job != NULL) {
+        json_print(restore_document(plan));
+    } else if (!cli->json && rv == EXIT_OK) {
+        printf("\nNothing was changed. To restore, repeat the command without --dry-run.\n");
+    }
+    if (rv != EXIT_OK) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "cairn: %s: %s\n", dry_run && plan->job != NULL ? "the restore would fail" : "restore",
+                      escaped(plan->refusal));
+    }
+    message_free(plan);
+    return rv;
+}
+
+static int run_start(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Request request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    struct start_args args = {0};
+    char *topics[ARG_LIST_MAX];
+    Response *plan;
+    int operands;
+    int rv = cli_parse(cli, command, argc, argv, &args, &operands);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = make_request(command, &args, topics, &request);
+    if (rv == EXIT_OK) {
+        rv = cli_open(cli);
+    }
+    if (rv == EXIT_OK) {
+        cli_answered(cli);
+        rv = ask(cli, &request, &plan);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    if (!cli->json && plan->job != NULL) {
+        restore_print_plan(cli, plan);
+    }
+    if (plan->error != 0 || args.dry_run) {
+        return end_without_job(cli, plan, args.dry_run);
+    }
+    message_free(plan);
+    rv = ask_status(cli, &plan);
+    return rv != EXIT_OK ? rv : show(cli, plan, !args.no_wait);
+}
+
+const struct command command_restore = {
+    .name = "restore",
+    .summary = "Restore a whole cluster, or some topics, from a backup",
+    .examples = "  cairn restore --from file:///mnt/backup --topic orders --as orders-before --dry-run\n"
+                "  cairn restore --from s3://backups/prod --time '2026-12-24 18:00'\n"
+                "  cairn restore --from s3://backups/prod --time 2h --topic orders --as orders-before\n",
+    .notes = "A whole backup needs a cluster without topics. The nodes read the backup, and never change it. The "
+             "restore goes on if this command is interrupted. Its topics stay read-only until `cairn restore finish`.",
+    .args = start_table,
+    .run = run_start,
+};
+
+/* ---- cairn restore status, finish and cancel ---- */
+
+struct status_args {
+    bool wait;
+};
+
+static const struct arg status_table[] = {
+    {"wait", 0, ARG_FLAG, offsetof(struct status_args, wait), NULL, "wait until the restore is ready or has failed"},
+    {0},
+};
+
+static int run_status(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct status_args args = {0};
+    Response *status;
+    int rv = cli_begin(cli, command, argc, argv, &args, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = ask_status(cli, &status);
+    if (rv == EXIT_OK && !cli->json && status->job != NULL) {
+        restore_print_spec(status->job->spec);
+    }
+    return rv != EXIT_OK ? rv : show(cli, status, args.wait);
+}
+
+const struct command command_restore_status = {
+    .name = "restore status",
+    .summary = "Show the progress of a restore, and what retention will delete after it",
+    .examples = "  cairn restore status\n  cairn restore status --wait\n",
+    .notes = "The exit code is 1 if the restore has failed.",
+    .args = status_table,
+    .run = run_status,
+};
+
+struct end_args {
+    bool yes;
+};
+
+static const struct arg finish_table[] = {{0}};
+static const struct arg cancel_table[] = {
+    {"yes", 'y', ARG_FLAG, offsetof(struct end_args, yes), NULL, "do not ask for confirmation"},
+    {0},
+};
+
+static int run_end(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Request request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    bool finish = command == &command_restore_finish;
+    struct end_args args = {0};
+    Response *response;
+    int rv = cli_begin(cli, command, argc, argv, &args, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    request.action =
+        finish ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL;
+    rv = EXIT_OK;
+    if (!finish) {
+        cli_limit(0);
+        rv = cli_confirm_at_terminal(cli, args.yes, "Delete the restored topics in", cli->cluster);
+        cli_answered(cli);
+    }
+    if (rv == EXIT_OK) {
+        rv = ask(cli, &request, &response);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    message_free(response);
+    if (cli->json) {
+        json_print(json_pack("{s:s}", "state", finish ? "finished" : "cancelled"));
+    } else {
+        printf("%s\n", finish ? "Finished the restore: its topics accept writes. Restart their producers and consumers."
+                              : "Cancelled the restore, and deleted its topics.");
+    }
+    return EXIT_OK;
+}
+
+const struct command command_restore_finish = {
+    .name = "restore finish",
+    .summary = "Open the restored topics for writing, and turn on their retention, compaction and retries",
+    .examples = "  cairn restore finish\n",
+    .notes = "Retention then deletes records that are too old: `cairn restore status` shows how many.",
+    .args = finish_table,
+    .run = run_end,
+};
+
+const struct command command_restore_cancel = {
+    .name = "restore cancel",
+    .summary = "Stop a restore, and delete the topics that it has created",
+    .examples = "  cairn restore cancel\n",
+    .notes = "Restored schemas, users, ACLs, quotas and group configs stay. The backup is not changed.",
+    .args = cancel_table,
+    .run = run_end,
+};
