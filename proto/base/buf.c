@@ -20,7 +20,7 @@ struct buf_pool {
     size_t short_bytes; /* 0: no limit */
     size_t bytes_kept;
     size_t bytes_unneeded; /* the least that was kept since the last trim */
-    size_t bytes_out;
+    _Atomic size_t bytes_out; /* changed under the lock, read without it */
     size_t bufs_out;
     struct buf *free_lists[CLASS_COUNT];
 };
@@ -74,12 +74,7 @@ void buf_pool_free(struct buf_pool *pool)
 
 size_t buf_pool_bytes_out(struct buf_pool *pool)
 {
-    size_t bytes;
-
-    pthread_mutex_lock(&pool->lock);
-    bytes = pool->bytes_out;
-    pthread_mutex_unlock(&pool->lock);
-    return bytes;
+    return atomic_load_explicit(&pool->bytes_out, memory_order_relaxed);
 }
 
 void buf_pool_set_short(struct buf_pool *pool, size_t bytes)
@@ -172,7 +167,7 @@ static struct buf *buf_malloc(size_t capacity, uint32_t size_class)
 static void pool_count_out(struct buf_pool *pool, struct buf *buf)
 {
     buf->pool = pool;
-    pool->bytes_out += buf->capacity;
+    atomic_store_explicit(&pool->bytes_out, buf_pool_bytes_out(pool) + buf->capacity, memory_order_relaxed);
     pool->bufs_out++;
 }
 
@@ -231,8 +226,8 @@ static bool pool_take_back(struct buf_pool *pool, struct buf *buf)
     bool last;
 
     pthread_mutex_lock(&pool->lock);
-    assert(pool->bufs_out > 0 && pool->bytes_out >= buf->capacity);
-    pool->bytes_out -= buf->capacity;
+    assert(pool->bufs_out > 0 && buf_pool_bytes_out(pool) >= buf->capacity);
+    atomic_store_explicit(&pool->bytes_out, buf_pool_bytes_out(pool) - buf->capacity, memory_order_relaxed);
     pool->bufs_out--;
     if (!pool->closed && buf->size_class != CLASS_NONE && buf->capacity <= pool->keep_max_bytes - pool->bytes_kept) {
         buf->next = pool->free_lists[buf->size_class];
