@@ -208,6 +208,7 @@ static void up(struct link *link)
     }
     link->reader.limits = limits;
     link->state = LINK_UP;
+    link->reader.trusts = true; /* a held link is not read before its caller is confirmed */
     link->heard_ms = env_now_ms(t->env);
     link->ping_ms = link->heard_ms;
     log_event(t->env->logger, LOG_INFO, "peer_link_up", "node=%u direction=%s lane=%s peer=%s tls=%d", link->node,
