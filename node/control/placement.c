@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -255,6 +256,18 @@ static int add_partition(Cairn__Command__PartitionPlacement **placements, size_t
     return 0;
 }
 
+/* Leaders rotate through the @nodes, and consecutive groups through the shards. In step, that would put all leaders of a
+ * node on one of its shards. So shuffle each round of the rotation, which keeps neighbouring partitions apart. */
+static void shuffle(Cairn__Command__PartitionPlacement **placements, size_t n, uint32_t nodes, uint64_t salt)
+{
+    for (size_t i = 0; i < n; i++) {
+        size_t other = i - XXH3_64bits_withSeed(&i, sizeof i, salt) % (i % nodes + 1);
+        Cairn__Command__PartitionPlacement *placement = placements[i];
+        placements[i] = placements[other];
+        placements[other] = placement;
+    }
+}
+
 static int check(const struct control *c, const char *name, uint32_t partitions, uint32_t replication, char *text)
 {
     uint32_t n = metadata_fsm_nodes(c->metadata);
@@ -336,6 +349,7 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
             return rv;
         }
     }
+    shuffle(command->create_topic->partitions, partitions, load->n, salt);
     *out = command;
     return 0;
 }
@@ -426,6 +440,7 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
             return rv;
         }
     }
+    shuffle(command->create_partitions->partitions, total - t->n_partitions, load->n, salt);
     *out = command;
     return 0;
 }
@@ -460,6 +475,7 @@ int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command
             return rv == ERR_NOMEM ? rv : ERR_LEADER_NOT_READY;
         }
     }
+    shuffle(create->groups, count, n, salt);
     *out = command;
     return 0;
 }

@@ -47,6 +47,44 @@ static void topics_are_founded_on_all_replicas_and_deleted(void **state)
     }
 }
 
+struct placing {
+    struct control *control;
+    uint32_t partitions;
+    char *text;
+    Cairn__Command__MetadataCommand *command;
+};
+
+static void place(struct env *env, void *data)
+{
+    struct placing *p = data;
+    assert_int_equal(control_place_topic(p->control, "wide", p->partitions, 3, &p->command, p->text), 0);
+}
+
+static void the_leaders_of_a_node_spread_over_its_shards(void **state)
+{
+    enum { NODES = 3, SHARDS = 3, PARTITIONS = 270 };
+    uint32_t leaders[NODES + 1][SHARDS] = {{0}};
+    Cairn__Command__MetadataCommand *command;
+    char text[ERRMSG_SIZE];
+    struct fleet cl;
+    (void)state;
+    fleet_form(&cl, 63, NODES);
+    struct placing placing = {.control = fleet_node(&cl, 1)->control, .partitions = PARTITIONS, .text = text};
+    assert_true(sim_node_call(fleet_node(&cl, 1)->machine, place, &placing));
+    command = placing.command;
+    for (uint32_t i = 0; i < PARTITIONS; i++) { /* consecutive partitions get consecutive groups */
+        leaders[command->create_topic->partitions[i]->nodes[0]][i % SHARDS]++;
+    }
+    for (uint32_t node = 1; node <= NODES; node++) {
+        assert_int_equal(leaders[node][0] + leaders[node][1] + leaders[node][2], PARTITIONS / NODES);
+        for (uint32_t shard = 0; shard < SHARDS; shard++) {
+            assert_in_range(leaders[node][shard], 10, 50);
+        }
+    }
+    cairn__command__metadata_command__free_unpacked(command, NULL);
+    fleet_close(&cl);
+}
+
 static void a_node_that_was_away_founds_and_deletes_what_it_missed(void **state)
 {
     struct fleet cl;
@@ -915,6 +953,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(topics_are_founded_on_all_replicas_and_deleted),
+        cmocka_unit_test(the_leaders_of_a_node_spread_over_its_shards),
         cmocka_unit_test(a_node_that_was_away_founds_and_deletes_what_it_missed),
         cmocka_unit_test(deleted_topics_stay_deleted_over_restarts),
         cmocka_unit_test(deaths_while_groups_are_made_and_deleted),
