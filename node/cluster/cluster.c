@@ -334,6 +334,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .repairs = &c->metadata.repairs,
         .groups = params->groups,
         .replay_bytes_per_s = params->replay_bytes_per_s,
+        .inspect_workers = params->inspect_workers / params->shards,
         .retention_check_ms = params->retention_check_ms,
         .ops = &shards_ops,
         .data = c,

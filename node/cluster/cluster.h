@@ -71,6 +71,7 @@ struct cluster_params {
     struct group_snapshot_limits snapshots;
     const struct coordinator_config *groups; /* settings of consumer groups; NULL: the defaults */
     uint64_t replay_bytes_per_s;             /* see node/shard/partition/replay.h; 0: no limit */
+    uint32_t inspect_workers;                /* that check batches, for all shards; each shard gets at least one */
     uint32_t retention_check_ms;             /* how often partitions are checked for old records; 0: the default */
     uint32_t version_max; /* the newest cluster version that this node says it knows; 0: the true one (simulation) */
     /* gives up this disk's pledge, for the case that a seed never comes up; refused once the cluster is formed */

@@ -6,22 +6,28 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
-void inspect_init(struct inspect *i, struct env *env, struct buf_pool *pool)
+void inspect_init(struct inspect *i, struct env *env, struct buf_pool *pool, uint32_t workers)
 {
-    *i = (struct inspect){.env = env, .pool = pool};
+    *i = (struct inspect){.env = env, .pool = pool, .n_workers = MAX(1, MIN(workers, INSPECT_WORKERS_MAX))};
     list_init(&i->waiting);
-    list_init(&i->job);
-    list_init(&i->looked);
     codec_scratch_init(&i->scratch, INSPECT_INLINE_MAX_BYTES);
-    codec_scratch_init(&i->worker_scratch, CODEC_DECOMPRESSED_MAX);
-    codec_scratch_init(&i->worker_output, CODEC_DECOMPRESSED_MAX);
+    for (uint32_t k = 0; k < i->n_workers; k++) {
+        struct inspect_worker *w = &i->workers[k];
+        w->inspect = i;
+        list_init(&w->job);
+        list_init(&w->looked);
+        codec_scratch_init(&w->scratch, CODEC_DECOMPRESSED_MAX);
+        codec_scratch_init(&w->output, CODEC_DECOMPRESSED_MAX);
+    }
 }
 
 void inspect_close(struct inspect *i)
 {
     codec_scratch_close(&i->scratch);
-    codec_scratch_close(&i->worker_scratch);
-    codec_scratch_close(&i->worker_output);
+    for (uint32_t k = 0; k < i->n_workers; k++) {
+        codec_scratch_close(&i->workers[k].scratch);
+        codec_scratch_close(&i->workers[k].output);
+    }
 }
 
 void inspect_turn_ended(struct inspect *i)
@@ -162,32 +168,32 @@ static bool needs_codec(const struct inspection *inspection)
 
 static void worker_run(struct env_work *work)
 {
-    struct inspect *i = container_of(work, struct inspect, work);
+    struct inspect_worker *w = container_of(work, struct inspect_worker, work);
     size_t opened = 0;
     struct list *pos;
 
-    while (opened < INSPECT_JOB_MAX_BYTES && (pos = list_pop_front(&i->job)) != NULL) {
+    while (opened < INSPECT_JOB_MAX_BYTES && (pos = list_pop_front(&w->job)) != NULL) {
         struct inspection *inspection = list_entry(pos, struct inspection, link);
-        look(inspection, &i->worker_scratch);
+        look(inspection, &w->scratch);
         if (inspection->error == 0 && needs_codec(inspection)) {
-            i->worker_output.level = inspection->codec_level;
+            w->output.level = inspection->codec_level;
             inspection->error =
-                record_recode(inspection->bytes, &inspection->batch, (uint8_t)inspection->codec, &i->worker_scratch,
-                              &i->worker_output, i->pool, &inspection->recoded, &inspection->recoded_size);
+                record_recode(inspection->bytes, &inspection->batch, (uint8_t)inspection->codec, &w->scratch,
+                              &w->output, w->inspect->pool, &inspection->recoded, &inspection->recoded_size);
         }
         inspection->opened = inspection->error == 0 ? inspection->facts.size
-                                                    : i->worker_scratch.capacity + inspection->batch.size;
+                                                    : w->scratch.capacity + inspection->batch.size;
         opened += inspection->opened;
         if (inspection->error == ERR_TOO_BIG) {
             inspection->error = ERR_BATCH_TOO_BIG;
         }
-        list_push_back(&i->looked, pos);
+        list_push_back(&w->looked, pos);
     }
-    if (i->worker_scratch.capacity > INSPECT_JOB_MAX_BYTES) {
-        codec_scratch_close(&i->worker_scratch);
+    if (w->scratch.capacity > INSPECT_JOB_MAX_BYTES) {
+        codec_scratch_close(&w->scratch);
     }
-    if (i->worker_output.capacity > INSPECT_JOB_MAX_BYTES) {
-        codec_scratch_close(&i->worker_output);
+    if (w->output.capacity > INSPECT_JOB_MAX_BYTES) {
+        codec_scratch_close(&w->output);
     }
 }
 
@@ -216,7 +222,7 @@ static void count_opened(struct inspect *i, const struct inspection *inspection)
 }
 
 /* Give the worker all batches of one client. Many connections of a host share its turn. */
-static void choose(struct inspect *i)
+static void choose(struct inspect *i, struct inspect_worker *w)
 {
     uint64_t least = UINT64_MAX;
     uint64_t client = 0;
@@ -232,52 +238,58 @@ static void choose(struct inspect *i)
     list_for_each_safe (pos, &i->waiting) {
         if (list_entry(pos, struct inspection, link)->client == client) {
             list_remove(pos);
-            list_push_back(&i->job, pos);
+            list_push_back(&w->job, pos);
         }
     }
 }
 
 static void worker_done(struct env_work *work);
 
-static void worker_start(struct inspect *i)
+static void workers_start(struct inspect *i)
 {
-    if (i->working || list_empty(&i->waiting)) {
-        return;
+    for (uint32_t k = 0; k < i->n_workers && !list_empty(&i->waiting); k++) {
+        struct inspect_worker *w = &i->workers[k];
+        if (w->working) {
+            continue;
+        }
+        w->working = true;
+        i->n_working++;
+        choose(i, w);
+        w->work.run = worker_run;
+        w->work.done = worker_done;
+        env_work(i->env, ENV_QUEUE_POOL, &w->work);
     }
-    i->working = true;
-    choose(i);
-    i->work.run = worker_run;
-    i->work.done = worker_done;
-    env_work(i->env, ENV_QUEUE_POOL, &i->work);
 }
 
 static void worker_done(struct env_work *work)
 {
-    struct inspect *i = container_of(work, struct inspect, work);
+    struct inspect_worker *w = container_of(work, struct inspect_worker, work);
+    struct inspect *i = w->inspect;
     struct list looked;
     struct list *pos;
 
     list_init(&looked);
-    list_splice_back(&looked, &i->looked);
+    list_splice_back(&looked, &w->looked);
     list_for_each (at, &looked) {
         count_opened(i, list_entry(at, struct inspection, link));
     }
-    list_splice_back(&i->job, &i->waiting); /* what the worker did not get to stays in front */
-    list_splice_back(&i->waiting, &i->job);
-    i->working = false;
-    worker_start(i);
+    list_splice_back(&w->job, &i->waiting); /* what the worker did not get to stays in front */
+    list_splice_back(&i->waiting, &w->job);
+    w->working = false;
+    i->n_working--;
+    workers_start(i);
     while ((pos = list_pop_front(&looked)) != NULL) {
         struct inspection *inspection = list_entry(pos, struct inspection, link);
         inspection->done(inspection);
     }
-    if (!i->working && i->idle != NULL) {
+    if (i->n_working == 0 && i->idle != NULL) {
         i->idle(i->idle_data);
     }
 }
 
 void inspect_when_idle(struct inspect *i, void (*idle)(void *data), void *data)
 {
-    if (!i->working) {
+    if (i->n_working == 0) {
         idle(data);
         return;
     }
@@ -286,6 +298,18 @@ void inspect_when_idle(struct inspect *i, void (*idle)(void *data), void *data)
 }
 
 /* ---- begin ------------------------------------------------------------------------------------------------------- */
+
+/* Handing a batch to a worker costs two thread switches, which only pays when the loop has much to do. */
+static bool loop_has_time(struct inspect *i)
+{
+    uint64_t now_ms = env_now_ms(i->env);
+
+    if (now_ms - i->second_ms >= 1000) {
+        i->second_ms = now_ms;
+        i->second_bytes = 0;
+    }
+    return i->turn_bytes < INSPECT_TURN_MAX_BYTES && i->second_bytes < INSPECT_SECOND_MAX_BYTES;
+}
 
 bool inspect_begin(struct inspect *i, struct inspection *inspection)
 {
@@ -296,15 +320,17 @@ bool inspect_begin(struct inspect *i, struct inspection *inspection)
         look(inspection, NULL);
         return true;
     }
-    if (i->turn_bytes < INSPECT_TURN_MAX_BYTES && !by_worker) {
+    if (!by_worker && loop_has_time(i)) {
         look(inspection, &i->scratch);
-        i->turn_bytes += inspection->error == 0 ? (uint32_t)inspection->facts.size : INSPECT_INLINE_MAX_BYTES;
+        uint32_t bytes = inspection->error == 0 ? (uint32_t)inspection->facts.size : INSPECT_INLINE_MAX_BYTES;
+        i->turn_bytes += bytes;
+        i->second_bytes += bytes;
         env_wake(i->env); /* for inspect_turn_ended() */
         if (inspection->error != ERR_TOO_BIG) {
             return true;
         }
     }
     list_push_back(&i->waiting, &inspection->link);
-    worker_start(i);
+    workers_start(i);
     return false;
 }

@@ -12,6 +12,8 @@
 
 #define INSPECT_INLINE_MAX_BYTES (256u << 10) /* the largest batch that is decompressed on the loop, ... */
 #define INSPECT_TURN_MAX_BYTES (1u << 20)     /* ... and the most for all batches of a turn: about 3 ms of gzip */
+#define INSPECT_SECOND_MAX_BYTES (64u << 20)  /* ... and for those of a second; the rest is left to workers */
+#define INSPECT_WORKERS_MAX 16
 #define INSPECT_JOB_MAX_BYTES (8u << 20)      /* decompressed by a worker before it reports; it keeps as much memory */
 #define INSPECT_CLIENTS 1024                  /* counters of what clients have used the worker for */
 #define INSPECT_COUNT_MAX_BYTES (256u << 20)  /* after so much for all clients together, the counters are halved */
@@ -86,30 +88,40 @@ struct inspection {
     size_t opened; /* bytes that the worker has decompressed */
 };
 
-/* Each shard has one, for its loop's thread. It uses only one worker at a time, because reads need the others. Next is
- * the client for whom it has decompressed least, so that a few clients with large batches do not delay all others. */
+struct inspect_worker {
+    struct env_work work;
+    struct inspect *inspect;
+    bool working;
+    struct list job; /* inspections that it has; it moves those that are done to @looked */
+    struct list looked;
+    struct codec_scratch scratch;
+    struct codec_scratch output; /* of batches that get another codec */
+};
+
+/* Each shard has one, for its loop's thread. A free worker takes the batches of the client for whom least was
+ * decompressed, so that a few clients with large batches do not delay all others. Inspections may end in any order. */
 struct inspect {
     struct env *env;
     struct codec_scratch scratch;
     uint32_t batches;    /* so far; it seeds their samples */
     uint32_t turn_bytes; /* decompressed in this turn */
-    struct list waiting; /* struct inspection: for the worker, in the order in which they came */
+    uint64_t second_ms;    /* when the present second began */
+    uint32_t second_bytes; /* decompressed on the loop since then */
+    struct list waiting; /* struct inspection: for the workers, in the order in which they came */
     uint64_t hosts[INSPECT_CLIENTS];   /* bytes decompressed for clients, by a hash of their host ... */
     uint64_t clients[INSPECT_CLIENTS]; /* ... and by a hash of their connection */
     uint64_t counted;                  /* since the counters were halved */
-    struct env_work work;
-    bool working;
-    struct list job; /* inspections that the worker has; it moves those that are done to @looked */
-    struct list looked;
-    struct codec_scratch worker_scratch;
-    struct codec_scratch worker_output; /* of batches that get another codec */
-    struct buf_pool *pool;              /* for them */
+    struct inspect_worker workers[INSPECT_WORKERS_MAX];
+    uint32_t n_workers;
+    uint32_t n_working;
+    struct buf_pool *pool; /* for batches that get another codec */
     void (*idle)(void *data); /* inspect_when_idle() */
     void *idle_data;
 };
 
-void inspect_init(struct inspect *i, struct env *env, struct buf_pool *pool);
-void inspect_close(struct inspect *i); /* the worker must not be running */
+/* It uses at most @workers threads of the pool at a time, but at least one. */
+void inspect_init(struct inspect *i, struct env *env, struct buf_pool *pool, uint32_t workers);
+void inspect_close(struct inspect *i); /* no worker may be running */
 void inspect_turn_ended(struct inspect *i);
 
 /* True: the results are filled in, and @done is not called. False: @done is called once, later. */

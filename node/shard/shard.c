@@ -308,6 +308,7 @@ static int shard_resume(const struct shards_params *params, struct shard *shard,
         .env = shard->env,
         .pool = params->pool,
         .node = params->node,
+        .hosts = params->count,
         .election_timeout_ms = params->election_timeout_ms,
         .heartbeat_ms = params->heartbeat_ms,
         .crowd_groups = params->crowd_groups,
@@ -363,7 +364,7 @@ static int make_shard(struct shards *set, uint32_t id)
             return rv;
         }
     }
-    inspect_init(&shard->inspect, shard->env, set->pool);
+    inspect_init(&shard->inspect, shard->env, set->pool, set->inspect_workers);
     set->shards[id] = shard;
     for (size_t kind = 0; kind < REPLICA_KINDS && rv == 0; kind++) {
         list_init(&shard->dirty[kind]);
@@ -426,6 +427,7 @@ int shards_open(const struct shards_params *params, struct shards **out, char *e
     }
     set->clock = params->clock;
     set->replay_bytes_per_s = params->replay_bytes_per_s;
+    set->inspect_workers = params->inspect_workers;
     set->retention_check_ms = params->retention_check_ms != 0 ? params->retention_check_ms : SHARD_RETENTION_CHECK_MS;
     set->count = params->count;
     set->node = params->node;

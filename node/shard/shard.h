@@ -71,6 +71,7 @@ struct shards_params {
     const _Atomic(enum group_repairs) *repairs;
     const struct coordinator_config *groups; /* settings of consumer groups; copied; NULL: the defaults */
     uint64_t replay_bytes_per_s;             /* see replay.h; 0: no limit */
+    uint32_t inspect_workers;                /* for each shard, see inspect.h; 0: one */
     uint32_t retention_check_ms; /* how often each partition is checked for old records; 0: SHARD_RETENTION_CHECK_MS */
     const struct shards_ops *ops;
     void *data;

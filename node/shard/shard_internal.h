@@ -45,6 +45,7 @@ struct shards {
     const struct group_clock *clock; /* NULL: the wall clock */
     uint32_t retention_check_ms;
     uint64_t replay_bytes_per_s;
+    uint32_t inspect_workers;
     struct group_throttle throttle;
     _Atomic uint64_t age; /* the last one that shards_next_age() gave out */
     uint32_t count;

@@ -76,6 +76,7 @@ struct group_host_params {
     struct wal *wal;
     struct buf_pool *pool;
     uint32_t node; /* own node id: "node.replica" */
+    uint32_t hosts; /* of this node, which share its links to the peers. 0: one */
     uint32_t election_timeout_ms; /* 0: CORE_ELECTION_TIMEOUT_MS */
     uint32_t heartbeat_ms;        /* 0: CORE_HEARTBEAT_MS */
     uint32_t crowd_groups;        /* with so many groups, heartbeats are saved (sleep.c). 0: CROWD_GROUPS */

@@ -8,9 +8,11 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define WINDOW_MIN_BYTES (64u << 10)
 #define WINDOW_MAX_BYTES (32u << 20)
+#define WINDOWS_MAX_BYTES (48u << 20) /* of all hosts to one node: they share the transport's queue of 64 MiB */
 #define WINDOW_LATE_MS 500 /* acknowledgements on a slow connection take about this long */
 
 /* NULL: out of memory. */
@@ -100,6 +102,7 @@ uint64_t window_room(struct group_peer *peer)
 /* Everything that was on the way at the mark has been acknowledged, after @took_ms. */
 static void resize(struct group_window *w, uint64_t took_ms)
 {
+    uint64_t most = MIN(WINDOW_MAX_BYTES, WINDOWS_MAX_BYTES / MAX(w->host->params.hosts, 1));
     uint64_t limit = w->limit_bytes;
 
     w->trip_ms = took_ms;
@@ -108,7 +111,7 @@ static void resize(struct group_window *w, uint64_t took_ms)
     } else if (took_ms <= WINDOW_LATE_MS / 2 && limit < 2 * w->mark_bytes) {
         limit = 2 * w->mark_bytes;
     }
-    w->limit_bytes = limit < WINDOW_MIN_BYTES ? WINDOW_MIN_BYTES : limit > WINDOW_MAX_BYTES ? WINDOW_MAX_BYTES : limit;
+    w->limit_bytes = MAX(WINDOW_MIN_BYTES, MIN(limit, most));
 }
 
 static void opened(struct group_window *w)

@@ -64,6 +64,7 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
         .default_replication = c->n < 3 ? c->n : 3,
         .cluster.groups = &c->config.groups,
         .cluster.replay_bytes_per_s = 1u << 20,
+        .cluster.inspect_workers = (uint32_t)(c->params->seed % 9),
         .cluster.retention_check_ms = 500,
     };
     for (unsigned i = 0; i < seeds; i++) {

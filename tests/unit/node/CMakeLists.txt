@@ -15,6 +15,7 @@ foreach(part clock copy mismatch stranger)
     cairn_test(test_cluster_${part} SOURCES cluster/test_cluster_${part}.c LIBS cairn_test_control)
 endforeach()
 cairn_test(test_control_placement SOURCES control/test_control_placement.c LIBS cairn_control)
+cairn_test(test_inspect SOURCES test_inspect.c LIBS cairn_shard cairn_sim_env)
 cairn_test(test_move_plan SOURCES control/test_move_plan.c LIBS cairn_control)
 if(CAIRN_MUTANTS) # tests/sim/mutants/run
     foreach(part copy mismatch stranger)
