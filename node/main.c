@@ -25,6 +25,7 @@
 #include "node/report.h"
 #include "node/safety.h"
 #include "proto/base/address.h"
+#include "proto/record/codec.h"
 #include "raft/core/core.h"
 #include "raft/env/env_download.h"
 #include "raft/env/env_uv.h"
@@ -124,6 +125,14 @@ static void fill_security(struct program *p)
     };
 }
 
+/* All workers but one, which reads need. Each may hold a decompressed batch and its recompressed copy, and together they
+ * must not need more than half of memory.max.bytes. */
+static uint32_t inspect_workers(const struct config *c)
+{
+    uint64_t fitting = c->memory_max_bytes / 2 / (2 * (uint64_t)CODEC_DECOMPRESSED_MAX);
+    return fitting < c->threads_pool - 1 ? (uint32_t)fitting : c->threads_pool - 1;
+}
+
 static void fill_params(struct program *p)
 {
     const struct config *c = &p->config;
@@ -157,6 +166,7 @@ static void fill_params(struct program *p)
                                        .threshold_bytes_per_s = c->io_threshold_bytes_per_s,
                                        .buffers_max_bytes = c->memory_max_bytes / 16};
     n->connections_max = c->connections_max;
+    n->socket_buffer_bytes = (uint32_t)c->socket_buffer_bytes;
     n->gate = (struct conn_gate){.handshakes_per_second = c->tls_handshakes_per_second,
                                  .newcomers_max = c->connections_unauthenticated_max,
                                  .timeout_ms = c->authentication_timeout_ms};
@@ -196,6 +206,7 @@ static void fill_params(struct program *p)
         .default_replication = c->topic_default_replication,
         .cluster.groups = &p->groups,
         .cluster.replay_bytes_per_s = c->log_replay_bytes_per_s,
+        .cluster.inspect_workers = inspect_workers(c),
         .cluster.retention_check_ms = c->retention_check_ms,
         .cluster.forget_pledge = c->cluster_forget_pledge,
     };

@@ -10,7 +10,7 @@
 #include "node/node_metrics.h"
 #include "node/service/access/service_login.h"
 
-#define POOL_KEEP_MAX_BYTES (256u << 20) /* freed buffers kept for reuse; at most a third of the memory */
+#define POOL_KEEP_SHARE 3 /* freed buffers of up to this part of the clients' memory are kept for reuse */
 
 struct node {
     struct env *env;
@@ -92,6 +92,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
         .env = params->env,
         .memory_max_bytes = params->memory_max_bytes,
         .connections_max = params->connections_max,
+        .socket_buffer_bytes = params->socket_buffer_bytes,
         .idle_timeout_ms = params->idle_timeout_ms,
         .gate = params->gate,
         .kafka = {.auto_create_topics = params->auto_create_topics,
@@ -111,8 +112,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     }
     *control_params = params->control;
     n->env = params->env;
-    n->pool = buf_pool_new(params->memory_max_bytes / 3 < POOL_KEEP_MAX_BYTES ? (size_t)(params->memory_max_bytes / 3)
-                                                                              : POOL_KEEP_MAX_BYTES);
+    n->pool = buf_pool_new((size_t)(params->memory_max_bytes / POOL_KEEP_SHARE));
     if (n->pool == NULL) {
         goto err;
     }

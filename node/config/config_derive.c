@@ -5,6 +5,10 @@
 
 #define MIB (UINT64_C(1) << 20)
 #define MEMORY_DEFAULT_BYTES (1024 * MIB) /* not more, because several nodes may share a machine */
+#define CONNECTIONS_DEFAULT 10000
+#define CONNECTION_MEMORY_BYTES (MIB / 4) /* of a cgroup's limit, for each connection */
+#define SOCKET_BUFFER_SHARE 8192          /* a socket buffer gets this part of a cgroup's limit, ... */
+#define SOCKET_LIMIT_MAX_BYTES (4096 * MIB) /* ... if that is at most this */
 #define POOL_THREADS_MIN 2
 #define POOL_THREADS_MAX 8
 #define IO_THREADS_MIN_CORES 4 /* with fewer, passing bytes between threads costs more than it gains */
@@ -57,9 +61,23 @@ static void derive_memory(struct config *c)
     }
 }
 
+/* A connection's TLS session and socket buffers are outside memory.max.bytes, but count against a cgroup's limit. */
+static void derive_connections(struct config *c)
+{
+    uint64_t limit = c->machine.cgroup_memory_bytes;
+
+    if (is_default(c, CONFIG_PLACE_connections_max)) {
+        c->connections_max = (uint32_t)clamp(limit / CONNECTION_MEMORY_BYTES, 1, CONNECTIONS_DEFAULT);
+    }
+    if (is_default(c, CONFIG_PLACE_socket_buffer_bytes) && limit <= SOCKET_LIMIT_MAX_BYTES) {
+        c->socket_buffer_bytes = limit / SOCKET_BUFFER_SHARE;
+    }
+}
+
 int config_derive(struct config *c, char *errmsg)
 {
     derive_memory(c);
+    derive_connections(c);
     if (is_default(c, CONFIG_PLACE_threads_pool)) {
         c->threads_pool = (uint32_t)clamp(c->machine.cores / 4, POOL_THREADS_MIN, POOL_THREADS_MAX);
     }

@@ -69,6 +69,9 @@ int conns_serve(struct conns *c, struct service *service, char *errmsg)
     service_fetch_sessions_limit(service, c->params.memory_max_bytes / FETCH_SESSION_MEMORY_SHARE);
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         struct conn_listener *l = &c->listeners[i];
+        if (c->params.socket_buffer_bytes != 0) {
+            env_listener_limit_buffers(c->env, l->listener, c->params.socket_buffer_bytes);
+        }
         int rv = env_listener_start(c->env, l->listener, conn_accept, l, errmsg);
         if (rv != 0) {
             return rv;

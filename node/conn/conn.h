@@ -78,6 +78,7 @@ struct conns_params {
     struct io_threads *io; /* for clients that have authenticated; NULL: none */
     uint64_t memory_max_bytes;
     uint32_t connections_max;
+    uint32_t socket_buffer_bytes; /* of clients' sockets; 0: the kernel chooses */
     uint32_t idle_timeout_ms; /* 0: never */
     struct conn_gate gate;
     struct kafka_settings kafka;

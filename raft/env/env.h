@@ -155,6 +155,7 @@ struct env_ops {
     int (*bind)(struct env *env, const char *address, struct env_listener **out, char *errmsg);
     int (*listener_start)(struct env_listener *listener, env_accept_cb accept, void *data, char *errmsg);
     const char *(*listener_address)(struct env_listener *listener);
+    void (*listener_limit_buffers)(struct env_listener *listener, uint32_t bytes);
     void (*listener_close)(struct env_listener *listener);
     int (*connect)(struct env *env, const char *address, env_connect_cb cb, void *data);
     void (*conn_read_start)(struct env_conn *conn, const struct env_conn_callbacks *callbacks, void *data);
@@ -300,6 +301,8 @@ MUST_USE static inline int env_connect(struct env *env, const char *address, env
 
 /* These calls take @env only to look like the others: the object already knows its environment. */
 #define env_listener_address(env, listener) ((env)->ops->listener_address(listener)) /* with the real port: "127.0.0.1:41234" */
+/* Fix the kernel's send and receive buffers of the connections that it accepts from now on, instead of letting them grow. */
+#define env_listener_limit_buffers(env, listener, bytes) ((env)->ops->listener_limit_buffers(listener, bytes))
 #define env_listener_close(env, listener) ((env)->ops->listener_close(listener))
 
 /* env_bind() and env_listener_start() in one call. */

@@ -366,6 +366,7 @@ static const struct env_ops env_uv_ops = {
     .bind = env_uv_bind,
     .listener_start = env_uv_listener_start,
     .listener_address = env_uv_listener_address,
+    .listener_limit_buffers = env_uv_listener_limit_buffers,
     .listener_close = env_uv_listener_close,
     .connect = env_uv_connect,
     .conn_read_start = env_uv_conn_read_start,

@@ -137,6 +137,7 @@ void env_uv_connects_cancel(struct env_uv *e); /* the loop is being freed */
 int env_uv_bind(struct env *env, const char *address, struct env_listener **out, char *errmsg) MUST_USE;
 int env_uv_listener_start(struct env_listener *listener, env_accept_cb accept, void *data, char *errmsg) MUST_USE;
 const char *env_uv_listener_address(struct env_listener *listener);
+void env_uv_listener_limit_buffers(struct env_listener *listener, uint32_t bytes);
 void env_uv_listener_close(struct env_listener *listener);
 void env_uv_listeners_free(struct env_uv *e); /* after the loop's handles are closed */
 

@@ -340,6 +340,16 @@ static void on_closed(uv_handle_t *handle)
     }
 }
 
+/* Accepted sockets inherit both sizes. */
+void env_uv_listener_limit_buffers(struct env_listener *listener, uint32_t bytes)
+{
+    int size = (int)bytes;
+    for (size_t i = 0; i < listener->n_sockets; i++) {
+        (void)setsockopt(listener->sockets[i].fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
+        (void)setsockopt(listener->sockets[i].fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
+    }
+}
+
 void env_uv_listener_close(struct env_listener *listener)
 {
     env_timer_stop(&listener->e->env, &listener->pause);

@@ -508,6 +508,11 @@ __attribute__((noreturn)) static void op_fatal(struct env *env, const char *reas
     sim_die(node, SIM_END_FATAL);
 }
 
+/* The buffers of simulated sockets never grow. */
+static void keep_socket_buffers(struct env_listener *listener, uint32_t bytes)
+{
+}
+
 const struct env_ops sim_ops = {
     .now_ns = op_now_ns,
     .wall_ms = op_wall_ms,
@@ -519,6 +524,7 @@ const struct env_ops sim_ops = {
     .bind = sim_bind,
     .listener_start = sim_listener_start,
     .listener_address = sim_listener_address,
+    .listener_limit_buffers = keep_socket_buffers,
     .listener_close = sim_listener_close,
     .connect = sim_connect,
     .conn_read_start = sim_conn_read_start,

@@ -727,6 +727,24 @@ static void memory_follows_the_machine_and_warns_if_it_cannot_fit(void **state)
     assert_memory(f, FLAGS(NODE, SEEDS), 128, 32, "needs at least 256M");
 }
 
+static void connections_and_their_buffers_follow_the_cgroup(void **state)
+{
+    struct fixture *f = *state;
+    static const uint32_t mib_connections_kib[][3] = {{512, 2048, 64}, {4096, 10000, 512}, {8192, 10000, 0}};
+    assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+    assert_int_equal(f->config.socket_buffer_bytes, 0);
+    for (size_t i = 0; i < sizeof mib_connections_kib / sizeof mib_connections_kib[0]; i++) {
+        limit_memory(f, mib_connections_kib[i][0]);
+        assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+        assert_int_equal(f->config.connections_max, mib_connections_kib[i][1]);
+        assert_int_equal(f->config.socket_buffer_bytes, mib_connections_kib[i][2] << 10);
+    }
+    limit_memory(f, 512);
+    assert_loads(f, FLAGS(NODE, SEEDS, "--connections.max=9000", "--socket.buffer.bytes=0"), NULL);
+    assert_int_equal(f->config.connections_max, 9000);
+    assert_int_equal(f->config.socket_buffer_bytes, 0);
+}
+
 static void the_pool_follows_the_cores(void **state)
 {
     struct fixture *f = *state;
@@ -890,6 +908,7 @@ int main(void)
         TEST(a_full_disk_is_no_wrong_configuration),
         TEST(what_is_printed_reads_back_the_same),
         TEST(memory_follows_the_machine_and_warns_if_it_cannot_fit),
+        TEST(connections_and_their_buffers_follow_the_cgroup),
         TEST(the_pool_follows_the_cores),
         TEST(io_threads_follow_the_cores),
         TEST(auto_is_printed_as_auto_and_can_be_overridden),
