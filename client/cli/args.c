@@ -17,6 +17,7 @@ const struct arg_alias arg_aliases[] = {
     {"bootstrap-server", "bootstrap", NULL},
     {"bootstrap-servers", "bootstrap", NULL},
     {"brokers", "bootstrap", NULL},
+    {"command-config", "source-config", NULL},
     {"context", "profile", NULL},
     {"replication-factor", "replication", NULL},
     {"replication-factor", "replicas", NULL},

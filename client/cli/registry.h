@@ -28,4 +28,17 @@ char *registry_read_file(const char *path);
 /* A schema's text for people: JSON is indented. free() it. */
 char *registry_pretty(const json_t *version);
 
+/* The members of @array, sorted by id, because a schema has a higher id than those that it refers to. free() it. */
+json_t **registry_sorted(const json_t *array);
+
+/* Write one record of the topic _schemas as `cairn produce --json` reads it, and free @key and @value. */
+void registry_write_record(FILE *out, json_t *key, json_t *value);
+
+struct registry_import {
+    size_t n_imported;
+    size_t n_refused; /* schemas and rules; each was printed */
+};
+/* Import such records, one on each line. Overwrites @records. Returns EXIT_OK, or the exit code. */
+int registry_import(struct cli *cli, char *records, struct registry_import *result);
+
 #endif

@@ -132,8 +132,35 @@ groups:
           summary: "Consumer group {{ $labels.group }} is behind: {{ $labels.code }}"
           description: "To see the partitions and their members: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupBehind"
+      - alert: CairnMirrorStopped
+        expr: count by (job, mirror, topic, cause) (cairn_mirror_partition_problem{state="stopped"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $labels.topic }}: {{ $labels.cause }}"
+          description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorStopped"
+      - alert: CairnMirrorBehind
+        expr: >-
+          max by (job, mirror) (cairn_mirror_lag_seconds) > 300
+          or max by (job, mirror) (cairn_mirror_offsets_age_seconds) > 300
+          or max by (job, mirror) (min_over_time(cairn_mirror_partitions{state="waiting"}[5m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is more than five minutes behind its source"
+          description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorBehind"
+      - alert: CairnMirrorSourceWritten
+        expr: max by (job, mirror) (cairn_mirror_problems{code="source_still_written"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The source of mirror {{ $labels.mirror }} has records that came after the promotion"
+          description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorSourceWritten"
       - alert: CairnOtherFinding
-        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|upgrade_not_finalized"})
+        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

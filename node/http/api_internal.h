@@ -92,6 +92,10 @@ json_t *api_topic(struct api_call *c);
 json_t *api_topics(struct api_call *c);
 json_t *api_whole(struct api_call *c); /* the error of any item is that of the request */
 
+/* api_mirrors.c */
+json_t *api_mirrors(struct api_call *c);
+json_t *api_mirror(struct api_call *c);
+
 /* api_records.c */
 void api_ask_produce(struct api_call *c);
 void api_ask_delete_records(struct api_call *c);

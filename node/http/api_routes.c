@@ -1,5 +1,6 @@
 /* The addresses of the API. A GET changes nothing, because its row does not take the fields that would. */
 #include "node/http/api_internal.h"
+#include "proto/native/mirror_calls.pb-c.h"
 #include "proto/native/queue.pb-c.h"
 
 #define KIND(name) &cairn__native__##name##__descriptor
@@ -90,6 +91,16 @@ const struct api_route api_routes[] = {
      .command = "rebalance plan", .ask = api_ask_survey, .answer = api_plan, .shown = KIND(any_document)},
     {"POST", "moves", "Start or validate reassignments", NATIVE(MOVE_PARTITIONS, move_partitions), .fixed = PATIENT,
      .takes = "goals trials"},
+
+    {"GET", "mirrors", "The mirrors, without their topics", NATIVE(DESCRIBE_MIRRORS, describe_mirrors),
+     .command = "mirror list", .ask = api_ask_all, .answer = api_mirrors},
+    {"GET", "mirrors/{name}", "A mirror with its topics and partitions", NATIVE(DESCRIBE_MIRRORS, describe_mirrors),
+     .command = "mirror status NAME", .paged = true, .ask = api_ask_all, .answer = api_mirror,
+     .shown = KIND(mirror_status)},
+    {"POST", "mirrors/{name}/pause", "Pause a mirror", NATIVE(CHANGE_MIRROR, change_mirror),
+     .fixed = "action=pause&" PATIENT},
+    {"DELETE", "mirrors/{name}/pause", "Resume a mirror", NATIVE(CHANGE_MIRROR, change_mirror),
+     .fixed = "action=resume&" PATIENT},
 
     {"GET", "transactions", "The open transactions, the oldest first", CALL_LIST_TRANSACTIONS, KIND(transaction_query),
      KIND(list_transactions_response), .takes = "all", .command = "txn list", .paged = true, .ask = api_ask_transactions,

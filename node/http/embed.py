@@ -25,9 +25,9 @@ def row(path, data):
 
 
 def console_files():
-    """Comment lines are emptied, not removed, so that a browser's line numbers match the source."""
+    """Indentation is removed. Comment lines are emptied, not removed, so that a browser's line numbers match the source."""
     console = HERE / "console"
-    return {"/%s" % p.relative_to(console): re.sub(rb"(?m)^ *//.*", b"", p.read_bytes())
+    return {"/%s" % p.relative_to(console): re.sub(rb"(?m)^ *(//.*)?", b"", p.read_bytes())
             for p in console.rglob("*") if p.suffix in TYPES}
 
 

@@ -90,6 +90,7 @@ static void render(struct metrics *m)
         m->more(m->more_data, &m->text);
     }
     metrics_partitions(m);
+    metrics_mirrors(m);
     metrics_lag(m);
     metrics_group_status(m);
 }

@@ -13,6 +13,7 @@
 #include "proto/native/console.pb-c.h"
 #include "proto/native/forward.pb-c.h"
 #include "proto/native/merge.h"
+#include "proto/native/mirror_calls.pb-c.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/recover.pb-c.h"
 #include "proto/native/restore.pb-c.h"

@@ -7,6 +7,7 @@
 #include "proto/kafka/kafka_consumer.h"
 #include "proto/native/console.pb-c.h"
 #include "proto/native/merge.h"
+#include "proto/native/mirror_calls.pb-c.h"
 
 #define ASSIGNMENT_MEMORY_BYTES (16u << 20)
 
@@ -79,6 +80,14 @@ static const struct shape shapes[] = {
     {OF(partition_lag), "offset", "committed", PLAIN},
     {OF(partition_lag), "end_offset", "end", PLAIN},
     {OF(partition_lag), "lag_ms", "lag_seconds", SECONDS},
+    {OF(describe_mirrors_response), "mirrors", "mirrors", ONLY},
+    {OF(mirror_status), "totals", NULL, INLINE},
+    {OF(mirror_status), "offsets_age_ms", "offsets_age_seconds", SECONDS},
+    {OF(mirror_topic), "totals", NULL, INLINE},
+    {OF(mirror_totals), "lag_ms", "lag_seconds", SECONDS},
+    {OF(mirror_totals), "time_left_ms", "time_left_seconds", SECONDS},
+    {OF(mirror_partition), "lag_ms", "lag_seconds", SECONDS},
+    {OF(mirror_note), "severity", "severity", SEVERITY},
     {OF(group_activity), "lag_ms", "lag_seconds", SECONDS},
 };
 

@@ -64,6 +64,9 @@
     X(FORWARD, forward, 59, 1, 1)                                                                                      \
     X(RESTORE, restore, 44, 1, 1)                                                                                      \
     X(SURVEY, survey, 35, 1, 1)                                                                                        \
+    X(DESCRIBE_MIRRORS, describe_mirrors, 40, 1, 1)                                                                    \
+    X(CHANGE_MIRROR, change_mirror, 41, 1, 1)                                                                          \
+    X(CHECK_MIRROR, check_mirror, 42, 1, 1)                                                                            \
     X(REPORT, report, 36, 1, 1)                                                                                        \
     X(DELETE_RECORDS, delete_records, 58, 1, 1)                                                                        \
     X(DELETED_TOPICS, deleted_topics, 51, 1, 1)                                                                        \

@@ -38,7 +38,7 @@ def described_and_like_the_command(s):
     for path, methods in s.api("openapi.json")["paths"].items():
         operation = methods.get("get")
         content = operation and operation["responses"]["200"]["content"].get("application/json")
-        if not content:
+        if not content or path.endswith("/mirrors/{name}"):  # tests/mirror compares that one
             continue
         name = "billing" if "groups" in path else "2" if "nodes" in path else "orders"
         path = re.sub("{.*}", name, path)
@@ -48,7 +48,7 @@ def described_and_like_the_command(s):
             wait_until("%s is like: %s" % (path, command), lambda: timeless(json.loads(s.run(command, status=None))) in
                        [timeless(s.api(path, node=node)) for node in s.nodes], 60, 0.5)
             compared += 1
-    same("commands that were compared", compared, 12)
+    same("commands that were compared", compared, 13)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")

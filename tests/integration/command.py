@@ -34,6 +34,9 @@ BEFORE = {"user create": "user delete billing", "user alter": "user create billi
 BEFORE.update({"dead " + verb: "group retries billing on" for verb in ("list", "show", "redrive", "discard")})
 BEFORE.update({"profile create": "profile delete staging", "profile use": "profile create staging",
                "profile delete": "profile create staging"})
+BEFORE.update({"mirror " + verb: "mirror create old --from kafka1:9092 --topics none"
+               for verb in ("add", "update", "status", "pause", "resume", "promote", "delete")})
+BEFORE["mirror create"] = "mirror delete old"
 OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "completion",
            "user verifier",)  # they ask no cluster
 NEED_BACKUP = ("restore", "restore finish", "restore cancel")  # restore.py runs them against a cluster
@@ -53,6 +56,10 @@ class Example:
         self.arguments = [ONE_NODE.get(w, w) for w in words[1:]]
         if self.name in ("node decommission", "node replace"):  # the only node must stay; members.py does the rest
             self.arguments.append("--cancel")
+        if self.name == "mirror promote":  # without the ten seconds that it waits; tests/mirror does the rest
+            self.arguments.append("--force")
+        if self.name == "mirror export":
+            self.arguments[2] = "promoted"
         self.input = INPUTS.get(self.name)  # None: the command does not read its standard input
         if any(o["name"] == "seconds" for o in command["options"]):
             self.arguments += ["--seconds", "200ms"]
@@ -135,6 +142,15 @@ def prepare(program):
     open_transaction(program, "billing-1")
 
 
+def prepare_mirror(program, source):
+    """The examples get a source without topics. One topic has come from it and was promoted."""
+    ONE_NODE["kafka1:9092"] = source.nodes[1].kafka_address
+    program.expect(0, ["topic", "create", "moved"], bootstrap=source.bootstrap(), timeout_s=60)
+    program.expect(0, ["mirror", "create", "promoted", "--from", ONE_NODE["kafka1:9092"]], timeout_s=60)
+    program.expect(0, ["mirror", "promote", "promoted", "--force"], timeout_s=60)
+    program.expect(0, ["topic", "delete", "moved"], bootstrap=source.bootstrap(), timeout_s=60)
+
+
 def open_transaction(program, name):
     """The producer begins a transaction, and then does nothing."""
     with program.cluster.nodes[1].client() as client:
@@ -154,7 +170,7 @@ def ready(program, example):
         for line in "topic purge refunds", "topic create refunds --if-missing", "topic delete refunds":
             program.run(line.split())
     if example.name in BEFORE:
-        program.run(BEFORE[example.name].split())
+        program.run([ONE_NODE.get(w, w) for w in BEFORE[example.name].split()])
     program.changed = changes
 
 
@@ -298,10 +314,12 @@ def full_ack_log(program):
 
 
 def command(env):
-    with Cluster(env.cairnd, nodes=1) as cluster:
-        cluster.start()
-        cluster.wait_formed()
+    with Cluster(env.cairnd, nodes=1) as cluster, Cluster(env.cairnd, nodes=1) as source:
+        for one in (cluster, source):
+            one.start()
+            one.wait_formed()
         program = Program(env, cluster)
+        prepare_mirror(program, source)
         table = parse(program.expect(0, ["help", "--json"])[0], "help")
         examples = [Example(c) for c in table["commands"] if c["name"] != "try"]  # it never ends: see trial.py
         check(len(examples) >= 15, "the table has %d commands" % len(examples))

@@ -144,6 +144,8 @@ NATIVE = [
     Case("history", "describe topic, describe group"),
     Case("history", "describe cluster", topic=None, group=None),
     Case("survey", "describe cluster"),
+    Case("describe_mirrors", "describe cluster"),
+    Case("change_mirror check_mirror", "alter cluster", action="pause"),
     Case("report", "alter cluster"),
     Case("forward", "alter cluster", **{"ForwardRequest.call": NATIVE_CALLS["cluster_status"]}),
     Case("cluster_status", ""),

@@ -24,6 +24,7 @@ import groups  # noqa: E402
 import io_threads  # noqa: E402
 import limits  # noqa: E402
 import members  # noqa: E402
+import mirrors  # noqa: E402
 import monitoring  # noqa: E402
 import moves  # noqa: E402
 import names  # noqa: E402
@@ -46,6 +47,7 @@ TESTS = dict(disks.TESTS, **tls.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                balance, load_balance, compaction, monitoring, operating, record_files, schemas, transactions):
     TESTS.update(module.TESTS)
+TESTS.update(mirrors.TESTS)
 TESTS.update(trial.TESTS)
 TESTS.update(io_threads.TESTS)
 TESTS.update(client_certificates.TESTS, **names.TESTS, **oauth.TESTS)

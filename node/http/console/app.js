@@ -3,6 +3,7 @@ import {button, closeChange, field, html, isLoading, note, on, paintChange, plac
   from './common.js'
 import {acls, users} from './access.js'
 import {group, groups} from './groups.js'
+import {mirror, mirrors} from './mirrors.js'
 import {nodes} from './nodes.js'
 import {overview} from './overview.js'
 import {schemas, subjectPage} from './schemas.js'
@@ -13,7 +14,7 @@ import {transactions} from './transactions.js'
 // [address, title, the list, one of its items]
 const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
   ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes],
-  ['users', 'Users', users], ['acls', 'ACLs', acls]]
+  ['mirrors', 'Mirrors', mirrors, mirror], ['users', 'Users', users], ['acls', 'ACLs', acls]]
 const main = document.querySelector('main')
 let shown, isChecking
 

@@ -58,6 +58,11 @@ void check_skew(struct check *c);
 void check_groups(struct check *c);
 /* check_identity.c */
 void check_identity(struct check *c);
+/* check_mirrors.c */
+struct Cairn__Native__DescribeMirrorsResponse;
+/* service_mirror_describe() with the partitions of @survey. */
+struct Cairn__Native__DescribeMirrorsResponse *survey_mirrors(const struct service_survey *survey, const char *name);
+void check_mirrors(struct check *c);
 /* check_nodes.c */
 void check_logs(struct check *c);
 void check_programs(struct check *c);

@@ -1,0 +1,236 @@
+/* cairn mirror export: the records that only one side has after a promotion. */
+#include <string.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/mirror/mirrors.h"
+#include "client/cli/output.h"
+#include "client/cli/record_print.h"
+#include "proto/native/merge.h"
+
+#define POLL_MS 50
+
+struct export_args {
+    struct arg_list topics;
+    const char *source;
+    const char *source_profile;
+};
+
+static const struct arg export_table[] = {
+    {"topic", 't', ARG_LIST, offsetof(struct export_args, topics), "NAME",
+     "only this topic; may be repeated (all that are promoted)"},
+    {"source", 0, ARG_TEXT, offsetof(struct export_args, source), "HOST:PORT[,..]",
+     "instead write the records that the source has and the mirror did not copy; it must be a Cairn cluster"},
+    {"source-profile", 0, ARG_TEXT, offsetof(struct export_args, source_profile), "NAME|FILE",
+     "the same, with a profile for the source"},
+    {0},
+};
+
+struct export
+{
+    struct cli *reader; /* this cluster, or the source */
+    bool from_source;
+    struct cairn_consumer *consumer;
+    unsigned long long records;
+    bool incomplete;
+};
+
+static bool print_records(struct export *e, struct cairn_records *records, int64_t end)
+{
+    struct cairn_record record;
+
+    while (cairn_records_next(records, &record)) {
+        if (record.offset < end) {
+            record_print_json(stdout, cairn_records_topic(records), cairn_records_partition(records), &record);
+            e->records++;
+        }
+    }
+    return !ferror(stdout) && !output_reader_left();
+}
+
+/* Reads the committed records before @end. An open transaction is waited for, so that none is left out silently. */
+static int read_until(struct export *e, const char *topic, int32_t partition, int64_t end)
+{
+    uint64_t quiet_ns = e->reader->timeout_ms * 1000000ull;
+    uint64_t deadline_ns = clock_ns() + quiet_ns;
+
+    for (;;) {
+        struct cairn_records *records;
+        struct cairn_error error;
+        int64_t position;
+
+        if (cairn_consumer_poll(e->consumer, POLL_MS, &records, &error) != 0) {
+            return cli_fail(&error);
+        }
+        if (records != NULL) {
+            if (!print_records(e, records, end)) {
+                return EXIT_FAILED;
+            }
+            deadline_ns = clock_ns() + quiet_ns;
+        }
+        if (cairn_consumer_position(e->consumer, topic, partition, &position) == 0 && position >= end) {
+            return EXIT_OK;
+        }
+        if (clock_ns() > deadline_ns) {
+            fprintf(stderr, "cairn: %s/%d returns no more records before its end: is a transaction open there?\n",
+                    topic, partition);
+            return EXIT_FAILED;
+        }
+    }
+}
+
+static int export_partition(struct export *e, const char *topic, const MirrorPartition *p)
+{
+    int64_t begin = e->from_source ? p->end : p->promoted_at;
+    int32_t partition = (int32_t)p->partition;
+    struct cairn_offsets offsets;
+    struct cairn_error error;
+    int rv;
+
+    if (p->promoted_at < 0) {
+        fprintf(stderr, "cairn: %s/%d has no leader, or is still being promoted: try again\n", topic, partition);
+        return EXIT_FAILED;
+    }
+    if (cairn_admin_offsets(e->reader->client, topic, partition, e->reader->timeout_ms, &offsets, &error) != 0) {
+        return cli_fail(&error);
+    }
+    if (offsets.log_start > begin) {
+        fprintf(stderr,
+                "cairn: %s/%d: the records from offset %lld to %lld were deleted, and are missing in the export\n",
+                topic, partition, (long long)begin, (long long)offsets.log_start - 1);
+        e->incomplete = true;
+        begin = offsets.log_start;
+    }
+    if (begin >= offsets.high_watermark) {
+        return EXIT_OK;
+    }
+    if (cairn_consumer_assign(e->consumer, topic, partition, begin, &error) != 0) {
+        return cli_fail(&error);
+    }
+    rv = read_until(e, topic, partition, offsets.high_watermark);
+    (void)cairn_consumer_unassign(e->consumer, topic, partition);
+    return rv;
+}
+
+static bool is_promoted(const MirrorTopic *topic)
+{
+    return strcmp(topic->promotion, "done") == 0 || strcmp(topic->promotion, "forced") == 0;
+}
+
+static bool is_named(const struct arg_list *names, const char *topic)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        if (strcmp(names->items[i], topic) == 0) {
+            return true;
+        }
+    }
+    return names->count == 0;
+}
+
+/* Whether the mirror has a promoted topic @name, or with NULL any. */
+static bool has_promoted(const MirrorStatus *m, const char *name)
+{
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (is_promoted(m->topics[i]) && (name == NULL || strcmp(m->topics[i]->name, name) == 0)) {
+            return true;
+        }
+    }
+    fprintf(stderr, "cairn: mirror \"%s\" has no promoted topic%s%s\n", m->name, name != NULL ? " " : "",
+            name != NULL ? escaped(name) : "s");
+    return false;
+}
+
+static int export_topics(struct export *e, const MirrorStatus *m, const struct arg_list *names)
+{
+    struct cairn_error error;
+    int rv = has_promoted(m, NULL) ? EXIT_OK : EXIT_FAILED;
+
+    for (size_t i = 0; i < names->count && rv == EXIT_OK; i++) {
+        rv = has_promoted(m, names->items[i]) ? EXIT_OK : EXIT_FAILED;
+    }
+    if (rv == EXIT_OK && cairn_consumer_open(e->reader->client, NULL, &e->consumer, &error) != 0) {
+        rv = cli_fail(&error);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const MirrorTopic *t = m->topics[i];
+
+        for (size_t k = 0; rv == EXIT_OK && is_promoted(t) && is_named(names, t->name) && k < t->n_partitions; k++) {
+            rv = export_partition(e, t->name, t->partitions[k]);
+        }
+    }
+    (void)cairn_consumer_close(e->consumer);
+    if (rv == EXIT_OK) {
+        fprintf(stderr, "Exported %llu record%s.\n", e->records, e->records == 1 ? "" : "s");
+    }
+    return rv == EXIT_OK && e->incomplete ? EXIT_FAILED : rv;
+}
+
+/* Offsets mean nothing in any other cluster. */
+static int open_source(struct cli *source, const MirrorStatus *m)
+{
+    struct cairn_cluster_status *status;
+    struct cairn_error error;
+    char id[37];
+    int rv = cli_open(source);
+
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    if (cairn_admin_cluster_status(source->client, source->timeout_ms, &status, &error) != 0) {
+        return cli_fail(&error);
+    }
+    id_text(status->cluster_id, id);
+    cairn_cluster_status_free(status);
+    if (strcmp(id, m->source_cluster) != 0) {
+        fprintf(stderr, "cairn: %s is not the source of mirror \"%s\"\n", escaped(source->bootstrap), m->name);
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+static int run_export(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Cairn__Native__DescribeMirrorsResponse *all;
+    struct export_args a = {0};
+    struct export e = {.reader = cli};
+    struct cli source;
+    const char *name;
+    int rv = cli_begin(cli, command, argc, argv, &a, "mirror", &name);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = mirrors_describe(cli, name, &all);
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    source = (struct cli){
+        .bootstrap = a.source, .profile = a.source_profile, .timeout_ms = cli->timeout_ms, .command = command};
+    e.from_source = a.source != NULL || a.source_profile != NULL;
+    if (e.from_source) {
+        e.reader = &source;
+        rv = open_source(&source, all->mirrors[0]);
+    }
+    if (rv == EXIT_OK) {
+        rv = export_topics(&e, all->mirrors[0], &a.topics);
+    }
+    if (source.client != NULL) {
+        cairn_client_close(source.client);
+    }
+    message_free(all);
+    return rv;
+}
+
+const struct command command_mirror_export = {
+    .name = "mirror export",
+    .summary = "Write the records that were produced here since the promotion, to take them back to the source",
+    .operands = "NAME",
+    .examples = "  cairn mirror export old > records.jsonl\n"
+                "  cairn mirror export east --source east1:7400 > not-copied.jsonl\n",
+    .notes = "Each line is a committed record, as \"cairn consume --json\" writes it. Stop the producers first. The "
+             "command exits with 1 if retention has already deleted some of the records.",
+    .args = export_table,
+    .run = run_export,
+};

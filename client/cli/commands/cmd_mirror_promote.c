@@ -1,0 +1,342 @@
+/* cairn mirror promote. The promotion is a job of the cluster: this command only starts it and reports on it. */
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/json.h"
+#include "client/cli/mirror/mirrors.h"
+#include "proto/native/merge.h"
+
+#define POLL_US 500000
+#define TELL_EVERY_MS 5000
+#define WAIT_FOR_EVER UINT32_MAX
+
+struct promote_args {
+    struct arg_list topics;
+    bool force;
+    bool cancel;
+    bool yes;
+    uint32_t wait_ms;
+};
+
+static const struct arg promote_table[] = {
+    {"topics", 0, ARG_LIST, offsetof(struct promote_args, topics), "REGEX[,..]",
+     "only the topics whose whole name matches (all)"},
+    {"force", 0, ARG_FLAG, offsetof(struct promote_args, force), NULL,
+     "do not wait for the source: what was not copied is lost, and open transactions are aborted"},
+    {"cancel", 0, ARG_FLAG, offsetof(struct promote_args, cancel), NULL, "cancel a promotion that is still waiting"},
+    {"wait", 0, ARG_DURATION_MS, offsetof(struct promote_args, wait_ms), "TIME",
+     "wait at most this long for the promotion, which then continues in the cluster; 0: only start it"},
+    {"yes", 'y', ARG_FLAG, offsetof(struct promote_args, yes), NULL, "with --force: do not ask for confirmation"},
+    {0},
+};
+
+struct promotion {
+    struct cli *cli;
+    const struct promote_args *args;
+    const char *name;
+    json_t *chosen;                                 /* topic names, as keys; NULL: all */
+    Cairn__Native__DescribeMirrorsResponse *before; /* with --force */
+    Cairn__Native__DescribeMirrorsResponse *now;
+    uint64_t revision; /* of the metadata, once the promotion was started */
+    json_t *told;      /* texts of notes, as keys */
+    uint64_t tell_ms;
+};
+
+static bool is_chosen(const struct promotion *p, const MirrorTopic *topic)
+{
+    return p->chosen == NULL || json_object_get(p->chosen, topic->name) != NULL;
+}
+
+/* The chosen topics whose promotion is @promotion, or with NULL those that do not admit producers everywhere yet. */
+static size_t count_topics(const struct promotion *p, const char *promotion)
+{
+    const MirrorStatus *m = p->now->mirrors[0];
+    size_t n = 0;
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const MirrorTopic *t = m->topics[i];
+        n += is_chosen(p, t) &&
+             (promotion != NULL ? strcmp(t->promotion, promotion) == 0 : strcmp(t->totals->state, "promoted") != 0);
+    }
+    return n;
+}
+
+static bool is_done(const struct promotion *p)
+{
+    return count_topics(p, NULL) == 0 && (p->chosen != NULL || strcmp(p->now->mirrors[0]->promotion, "done") == 0);
+}
+
+static bool is_cancelled(const struct promotion *p)
+{
+    /* The answer may come from a node that has not applied the start yet. */
+    return p->now->revision >= p->revision &&
+           (count_topics(p, "none") > 0 || (p->chosen == NULL && strcmp(p->now->mirrors[0]->promotion, "none") == 0));
+}
+
+/* Each note once, and not too often, because the numbers in them change. */
+static void tell_progress(struct promotion *p)
+{
+    const MirrorStatus *m = p->now->mirrors[0];
+    uint64_t now_ms = clock_ns() / 1000000;
+
+    for (size_t i = 0; i < m->n_notes; i++) {
+        const Cairn__Native__MirrorNote *note = m->notes[i];
+        bool waits = strcmp(note->code, "promotion_waits") == 0;
+
+        if (strncmp(note->code, "promotion_", strlen("promotion_")) != 0 || (waits && now_ms < p->tell_ms) ||
+            json_object_get(p->told, note->text) != NULL) {
+            continue;
+        }
+        json_object_set_new(p->told, note->text, json_true());
+        mirrors_print_notes(p->cli, stderr, &m->notes[i], 1, CAIRN_SEVERITY_NOTE);
+        p->tell_ms = waits ? now_ms + TELL_EVERY_MS : p->tell_ms;
+    }
+}
+
+static void tell_stop(void *arg)
+{
+    stop_text("; the promotion continues in the cluster, unless you run it again with --cancel");
+}
+
+static int await_promotion(struct promotion *p)
+{
+    uint64_t begin_ms = clock_ns() / 1000000;
+
+    cli_on_stop(0, tell_stop, NULL);
+    for (;;) {
+        int rv;
+
+        message_free(p->now);
+        rv = mirrors_describe(p->cli, p->name, &p->now);
+        if (rv != EXIT_OK) {
+            return rv;
+        }
+        tell_progress(p);
+        if (is_done(p) || p->args->wait_ms == 0) {
+            return EXIT_OK;
+        }
+        if (is_cancelled(p)) {
+            fprintf(stderr, "cairn: the promotion was cancelled\n");
+            return EXIT_FAILED;
+        }
+        if (p->args->wait_ms != WAIT_FOR_EVER && clock_ns() / 1000000 - begin_ms >= p->args->wait_ms) {
+            fprintf(stderr,
+                    "cairn: the promotion is not finished, and continues in the cluster: cairn mirror status %s\n",
+                    p->name);
+            return EXIT_FAILED;
+        }
+        usleep(POLL_US);
+    }
+}
+
+/* ---- what a forced promotion has cost ---- */
+
+static const MirrorTopic *topic_before(const struct promotion *p, const char *name)
+{
+    const MirrorStatus *m = p->before->mirrors[0];
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (strcmp(m->topics[i]->name, name) == 0) {
+            return m->topics[i];
+        }
+    }
+    return NULL;
+}
+
+static void list_losses(const struct promotion *p, const MirrorTopic *topic, json_t *missing, json_t *aborted)
+{
+    const MirrorTopic *before = topic_before(p, topic->name);
+
+    if (before != NULL && strcmp(before->totals->state, "promoted") == 0) {
+        return;
+    }
+    for (size_t i = 0; i < topic->n_partitions; i++) {
+        const MirrorPartition *now = topic->partitions[i];
+        int64_t source_end = before != NULL && i < before->n_partitions ? before->partitions[i]->source_end : -1;
+
+        if (source_end < 0 || source_end > now->end) {
+            json_array_append_new(missing,
+                                  json_pack("{s:s, s:I, s:I, s:o}", "topic", topic->name, "partition",
+                                            (json_int_t)now->partition, "from_offset", (json_int_t)now->end, "records",
+                                            source_end < 0 ? json_null() : json_integer(source_end - now->end)));
+        }
+        for (size_t k = 0; k < now->n_aborted; k++) {
+            json_t *item = json_pack("{s:s, s:I}", "topic", topic->name, "partition", (json_int_t)now->partition);
+
+            json_object_update_new(item, message_json(now->aborted[k]));
+            json_array_append_new(aborted, item);
+        }
+    }
+}
+
+static long long number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static void print_losses(const json_t *missing, const json_t *aborted)
+{
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach(missing, i, item)
+    {
+        printf("%s/%lld: ", json_string_value(json_object_get(item, "topic")), number_of(item, "partition"));
+        if (json_is_null(json_object_get(item, "records"))) {
+            printf("the source's end is not known; any records from offset %lld on were not copied.\n",
+                   number_of(item, "from_offset"));
+        } else {
+            printf("at least %lld records from offset %lld on were not copied.\n", number_of(item, "records"),
+                   number_of(item, "from_offset"));
+        }
+    }
+    json_array_foreach(aborted, i, item)
+    {
+        printf("%s/%lld: aborted the transaction of producer %lld that began at offset %lld.\n",
+               json_string_value(json_object_get(item, "topic")), number_of(item, "partition"),
+               number_of(item, "producer_id"), number_of(item, "first_offset"));
+    }
+    if (json_array_size(aborted) > 0) {
+        printf("These transactions may have been committed in other partitions.\n");
+    }
+    printf("Records that the source received after the mirror's last contact are missing too.\n");
+}
+
+static void print_result(const struct promotion *p)
+{
+    const MirrorStatus *m = p->now->mirrors[0];
+    bool done = is_done(p);
+    json_t *topics = json_array();
+    json_t *missing = json_array();
+    json_t *aborted = json_array();
+    json_t *document = json_pack("{s:s, s:b, s:b, s:o, s:o, s:o}", "mirror", p->name, "promoted", done, "forced",
+                                 p->args->force, "topics", topics, "missing", missing, "aborted", aborted);
+    size_t n;
+
+    for (size_t i = 0; document != NULL && i < m->n_topics; i++) {
+        if (is_chosen(p, m->topics[i])) {
+            json_array_append_new(topics, json_string(m->topics[i]->name));
+            if (done && p->args->force) {
+                list_losses(p, m->topics[i], missing, aborted);
+            }
+        }
+    }
+    if (p->cli->json || document == NULL) {
+        json_print(document);
+        return;
+    }
+    n = json_array_size(topics);
+    if (done && p->args->force) {
+        print_losses(missing, aborted);
+    }
+    printf("%s %zu topic%s of mirror %s.%s\n", done ? "Promoted" : "Started to promote", n, n == 1 ? "" : "s", p->name,
+           done ? " Producers can write now." : "");
+    json_decref(document);
+}
+
+/* ---- the command ---- */
+
+static int start(struct promotion *p, const char *action)
+{
+    Cairn__Native__ChangeMirrorResponse *answer = NULL;
+    MirrorChange *request = mirrors_request(p->name, action);
+    int rv = request == NULL
+                 ? EXIT_FAILED
+                 : mirrors_patterns(p->cli->command, &p->args->topics, &request->topics, &request->n_topics);
+
+    if (rv == EXIT_OK) {
+        rv = mirrors_change(p->cli, request, &answer);
+    }
+    if (rv == EXIT_OK) {
+        p->revision = answer->revision;
+        p->chosen = request->n_topics > 0 ? json_object() : NULL;
+        for (size_t i = 0; i < answer->n_topics; i++) {
+            json_object_set_new(p->chosen, answer->topics[i], json_true());
+        }
+    }
+    message_free(answer);
+    message_free(request);
+    return rv;
+}
+
+static int cancel(struct promotion *p)
+{
+    size_t late;
+    int rv = start(p, "cancel");
+
+    if (rv == EXIT_OK) {
+        rv = mirrors_describe(p->cli, p->name, &p->now);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    late = count_topics(p, "done") + count_topics(p, "forced");
+    if (late > 0 && count_topics(p, "none") == 0) {
+        fprintf(stderr, "cairn: the topics are promoted already, which cannot be undone\n");
+        return EXIT_FAILED;
+    }
+    if (p->cli->json) {
+        json_print(
+            json_pack("{s:s, s:b, s:I}", "mirror", p->name, "cancelled", true, "already_promoted", (json_int_t)late));
+    } else {
+        printf("Cancelled the promotion of mirror %s. Topics that were promoted already: %zu.\n", p->name, late);
+    }
+    return EXIT_OK;
+}
+
+static int promote(struct promotion *p)
+{
+    int rv = EXIT_OK;
+
+    if (p->args->force) {
+        rv = cli_confirm_at_terminal(p->cli, p->args->yes, "Lose what was not copied, and promote mirror", p->name);
+        if (rv == EXIT_OK) {
+            rv = mirrors_describe(p->cli, p->name, &p->before);
+        }
+    }
+    if (rv == EXIT_OK) {
+        rv = start(p, p->args->force ? "force" : "promote");
+    }
+    if (rv == EXIT_OK) {
+        rv = await_promotion(p);
+    }
+    if (rv == EXIT_OK) {
+        print_result(p);
+    }
+    return rv;
+}
+
+static int run_promote(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct promote_args a = {.wait_ms = WAIT_FOR_EVER};
+    struct promotion p = {.cli = cli, .args = &a};
+    int rv = cli_begin(cli, command, argc, argv, &a, "mirror", &p.name);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (a.force && a.cancel) {
+        return cli_usage(command, "--force and --cancel contradict each other");
+    }
+    p.told = json_object();
+    rv = a.cancel ? cancel(&p) : promote(&p);
+    json_decref(p.told);
+    json_decref(p.chosen);
+    message_free(p.before);
+    message_free(p.now);
+    return rv;
+}
+
+const struct command command_mirror_promote = {
+    .name = "mirror promote",
+    .summary = "Wait until nothing can be lost, then stop copying and admit producers",
+    .operands = "NAME",
+    .examples = "  cairn mirror promote old\n  cairn mirror promote old --topics 'orders.*'\n"
+                "  cairn mirror promote old --force\n",
+    .notes = "First deny writes at the source and stop its consumers. The promotion waits until the source has had no "
+             "new record for 10 seconds, no transaction is open, and the groups have no members there. It cannot be "
+             "undone. Promote topics together that share transactions or consumer groups.",
+    .args = promote_table,
+    .run = run_promote,
+};

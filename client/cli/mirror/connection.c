@@ -1,0 +1,413 @@
+#include "client/cli/mirror/connection.h"
+
+#include <limits.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/mirror/keystore.h"
+#include "client/cli/mirror/properties.h"
+#include "proto/native/merge.h"
+
+#define ADDRESSES_MAX 32
+#define KEY_SIZE 96
+
+struct reader {
+    const struct command *command;
+    const char *path;
+    struct properties properties;
+    const char *prefix; /* of the keys for TLS: "" or "schema.registry." */
+    struct connection *out;
+};
+
+/* These functions return false after they have printed the error. */
+
+__attribute__((format(printf, 2, 3))) static bool refuse(const struct reader *r, const char *format, ...)
+{
+    char text[2 * PATH_MAX];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    fprintf(stderr, "cairn: %s: ", escaped(r->path != NULL ? r->path : r->command->name));
+    fprintf(stderr, "%s\n", escaped(text));
+    return false;
+}
+
+static bool copy(const struct reader *r, char **to, const char *text)
+{
+    *to = strdup(text);
+    return *to != NULL || refuse(r, "out of memory");
+}
+
+/* NULL also for an empty value. */
+static const char *take(struct reader *r, const char *key)
+{
+    char name[KEY_SIZE];
+    const char *value;
+
+    snprintf(name, sizeof name, "%s%s", r->prefix, key);
+    value = properties_take(&r->properties, name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+static const char *take_either(struct reader *r, const char *key, const char *other)
+{
+    const char *value = take(r, key);
+
+    return value != NULL ? value : take(r, other);
+}
+
+static Cairn__Native__MirrorSecrets *secrets_of(struct reader *r)
+{
+    if (r->out->secrets == NULL) {
+        r->out->secrets = message_new(&cairn__native__mirror_secrets__descriptor);
+    }
+    if (r->out->secrets == NULL) {
+        refuse(r, "out of memory");
+    }
+    return r->out->secrets;
+}
+
+/* Takes over @text. */
+static ProtobufCBinaryData as_bytes(char *text)
+{
+    return (ProtobufCBinaryData){text != NULL ? strlen(text) : 0, (uint8_t *)text};
+}
+
+/* ---- addresses ---- */
+
+static bool is_address(const char *text)
+{
+    const char *colon = strrchr(text, ':');
+    size_t length = colon != NULL ? (size_t)(colon - text) : 0;
+    char *end;
+    long port;
+
+    if (length == 0 || length > 248 || strcspn(text, "/@") < length ||
+        (text[0] == '[' ? colon[-1] != ']' : strchr(text, ':') != colon)) {
+        return false;
+    }
+    port = strtol(colon + 1, &end, 10);
+    return *end == '\0' && port >= 1 && port <= UINT16_MAX;
+}
+
+/* Kafka's clients ignore the "SASL_SSL://" before an address. */
+static bool read_addresses(struct reader *r, const char *name, const char *list)
+{
+    Cairn__Native__MirrorSource *source = r->out->source;
+    char *text = strdup(list);
+    char *rest = text;
+    bool ok;
+
+    source->bootstrap = (char **)calloc(ADDRESSES_MAX, sizeof *source->bootstrap);
+    ok = (text != NULL && source->bootstrap != NULL) || refuse(r, "out of memory");
+    while (ok && rest != NULL) {
+        const char *item = strsep(&rest, ", \t");
+        const char *scheme = strstr(item, "://");
+
+        item = scheme != NULL ? scheme + 3 : item;
+        if (item[0] == '\0') {
+            continue;
+        }
+        if (!is_address(item)) {
+            ok = refuse(r, "%s: \"%s\" is not HOST:PORT, such as kafka1:9092%s", name,
+                        strchr(item, '@') != NULL ? strrchr(item, '@') : item,
+                        strstr(item, ".properties") != NULL ? "; name a file with --source-config" : "");
+        } else if (source->n_bootstrap < ADDRESSES_MAX) { /* any broker names the others */
+            ok = copy(r, &source->bootstrap[source->n_bootstrap++], item);
+        }
+    }
+    free(text);
+    return ok && (source->n_bootstrap > 0 || refuse(r, "%s has no address", name));
+}
+
+/* ---- TLS ---- */
+
+/* Java looks for a relative path in the working directory. If it is not there, look beside the .properties file. */
+static bool add_file(struct reader *r, struct keystore *k, const char *key, struct keystore_passwords passwords)
+{
+    const char *path = take(r, key);
+    const char *slash = strrchr(r->path, '/');
+    char beside[PATH_MAX];
+    char errmsg[ERRMSG_SIZE];
+
+    if (path == NULL) {
+        return true;
+    }
+    if (path[0] != '/' && slash != NULL && access(path, F_OK) != 0) {
+        snprintf(beside, sizeof beside, "%.*s/%s", (int)(slash - r->path), r->path, path);
+        path = access(beside, F_OK) == 0 ? beside : path;
+    }
+    return keystore_add_file(k, path, passwords, errmsg) == 0 ||
+           refuse(r, "%s%s: %s: %s", r->prefix, key, path, errmsg);
+}
+
+static bool add_text(struct reader *r, struct keystore *k, const char *key, const char *password)
+{
+    const char *text = take(r, key);
+    char errmsg[ERRMSG_SIZE];
+
+    return text == NULL || keystore_add_pem(k, text, password, errmsg) == 0 ||
+           refuse(r, "%s%s: %s", r->prefix, key, errmsg);
+}
+
+/* *@pem stays NULL if no trust store is named. */
+static bool read_trust(struct reader *r, char **pem)
+{
+    struct keystore_passwords passwords = {.store = take(r, "ssl.truststore.password")};
+    struct keystore k = {0};
+    bool ok = add_file(r, &k, "ssl.truststore.location", passwords) && add_file(r, &k, "ssl.ca.location", passwords) &&
+              add_text(r, &k, "ssl.truststore.certificates", NULL) && add_text(r, &k, "ssl.ca.pem", NULL);
+
+    (void)take(r, "ssl.truststore.type");
+    if (ok && sk_X509_num(k.certificates) > 0) {
+        *pem = keystore_certificates_pem(&k);
+        ok = *pem != NULL || refuse(r, "out of memory");
+    } else if (ok && (take_either(r, "ssl.truststore.location", "ssl.ca.location") != NULL ||
+                      take_either(r, "ssl.truststore.certificates", "ssl.ca.pem") != NULL)) {
+        ok = refuse(r, "the trust store has no certificate");
+    }
+    keystore_close(&k);
+    return ok;
+}
+
+/* The results stay NULL if no key store is named. */
+static bool read_identity(struct reader *r, char **certificate_pem, char **key_pem)
+{
+    struct keystore_passwords passwords = {take(r, "ssl.keystore.password"), take(r, "ssl.key.password")};
+    struct keystore k = {.wants_key = true};
+    bool ok = add_file(r, &k, "ssl.keystore.location", passwords) && add_file(r, &k, "ssl.key.location", passwords) &&
+              add_file(r, &k, "ssl.certificate.location", passwords) &&
+              add_text(r, &k, "ssl.keystore.key", passwords.key) && add_text(r, &k, "ssl.key.pem", passwords.key) &&
+              add_text(r, &k, "ssl.keystore.certificate.chain", NULL) && add_text(r, &k, "ssl.certificate.pem", NULL);
+
+    (void)take(r, "ssl.keystore.type");
+    if (ok && keystore_order_chain(&k)) {
+        *certificate_pem = keystore_certificates_pem(&k);
+        *key_pem = keystore_key_pem(&k);
+        ok = (*certificate_pem != NULL && *key_pem != NULL) || refuse(r, "out of memory");
+    } else if (ok && k.key != NULL) {
+        ok = refuse(r, "the key store has no certificate that belongs to its private key");
+    } else if (ok && (k.certificates != NULL || take(r, "ssl.keystore.location") != NULL)) {
+        ok = refuse(r, "the key store has no private key");
+    }
+    keystore_close(&k);
+    return ok;
+}
+
+static bool read_tls(struct reader *r)
+{
+    const char *algorithm = properties_take(&r->properties, "ssl.endpoint.identification.algorithm");
+    const char *verification = take(r, "enable.ssl.certificate.verification");
+    Cairn__Native__MirrorSource *source = r->out->source;
+    char *certificate = NULL;
+    char *key = NULL;
+    char *ca = NULL;
+    bool ok;
+
+    if (verification != NULL && strcasecmp(verification, "false") == 0) {
+        return refuse(r,
+                      "a mirror always verifies the source's certificate: name its CA in ssl.ca.location, and remove "
+                      "enable.ssl.certificate.verification=false");
+    }
+    source->tls = true;
+    source->any_host_name = algorithm != NULL && (algorithm[0] == '\0' || strcasecmp(algorithm, "none") == 0);
+    if (algorithm != NULL && !source->any_host_name && strcasecmp(algorithm, "https") != 0) {
+        return refuse(r, "ssl.endpoint.identification.algorithm must be https or empty");
+    }
+    ok = read_trust(r, &ca) && read_identity(r, &certificate, &key);
+    if (ca != NULL) {
+        source->ca_pem = ca;
+    }
+    if (ok && key != NULL && secrets_of(r) != NULL) {
+        r->out->secrets->certificate_pem = as_bytes(certificate);
+        r->out->secrets->key_pem = as_bytes(key);
+        return true;
+    }
+    ok = ok && key == NULL;
+    free(certificate);
+    free(key);
+    return ok;
+}
+
+/* ---- SASL ---- */
+
+static bool set_login(struct reader *r, const struct jaas_login *login)
+{
+    static const char *const mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
+    const char *mechanism = take_either(r, "sasl.mechanism", "sasl.mechanisms");
+    const char *known = NULL;
+    char *password;
+
+    if (mechanism == NULL && login->module != NULL && strstr(login->module, "PlainLoginModule") != NULL) {
+        mechanism = "PLAIN";
+    }
+    if (mechanism == NULL) {
+        return refuse(r, "sasl.mechanism is missing: set it to PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
+    }
+    for (size_t i = 0; i < sizeof mechanisms / sizeof mechanisms[0]; i++) {
+        known = strcasecmp(mechanisms[i], mechanism) == 0 ? mechanisms[i] : known;
+    }
+    if (known == NULL) {
+        return refuse(
+            r, "sasl.mechanism=%.32s is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or a client certificate",
+            mechanism);
+    }
+    if (login->tokenauth != NULL && strcasecmp(login->tokenauth, "true") == 0) {
+        return refuse(r, "delegation tokens (tokenauth=true) are not supported");
+    }
+    if (login->username == NULL || login->username[0] == '\0' || login->password == NULL) {
+        return refuse(r, "a user name and a password are needed, in sasl.jaas.config or in sasl.username and "
+                         "sasl.password; a value that continues on the next line must end with \\");
+    }
+    if (secrets_of(r) == NULL || !copy(r, &password, login->password)) {
+        return false;
+    }
+    r->out->secrets->sasl_password = as_bytes(password);
+    return copy(r, &r->out->source->sasl_mechanism, known) && copy(r, &r->out->source->sasl_user, login->username);
+}
+
+static bool read_sasl(struct reader *r)
+{
+    const char *jaas = take(r, "sasl.jaas.config");
+    struct jaas_login login = {0};
+    const char *wrong;
+    char *line;
+    bool ok;
+
+    if (jaas == NULL) {
+        login.username = take(r, "sasl.username");
+        login.password = take(r, "sasl.password");
+        return set_login(r, &login);
+    }
+    if (!copy(r, &line, jaas)) {
+        return false;
+    }
+    wrong = jaas_parse(line, &login);
+    ok = wrong != NULL ? refuse(r, "sasl.jaas.config: %s", wrong) : set_login(r, &login);
+    explicit_bzero(line, strlen(jaas));
+    free(line);
+    return ok;
+}
+
+/* ---- the file ---- */
+
+static bool read_protocol(struct reader *r)
+{
+    const char *protocol = take(r, "security.protocol");
+
+    if (protocol == NULL || strcasecmp(protocol, "PLAINTEXT") == 0) {
+        return true;
+    }
+    if (strcasecmp(protocol, "SSL") == 0) {
+        return read_tls(r);
+    }
+    if (strcasecmp(protocol, "SASL_PLAINTEXT") == 0) {
+        return read_sasl(r);
+    }
+    if (strcasecmp(protocol, "SASL_SSL") == 0) {
+        return read_sasl(r) && read_tls(r);
+    }
+    return refuse(r,
+                  "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment");
+}
+
+static bool read_registry(struct reader *r)
+{
+    struct registry_source *registry = &r->out->registry;
+    const char *credentials = take_either(r, "schema.registry.basic.auth.user.info", "basic.auth.user.info");
+    const char *token = take_either(r, "schema.registry.bearer.auth.token", "bearer.auth.token");
+    bool ok;
+
+    (void)take_either(r, "schema.registry.basic.auth.credentials.source", "basic.auth.credentials.source");
+    r->prefix = "schema.registry.";
+    ok = (credentials == NULL || copy(r, &registry->credentials, credentials)) &&
+         (token == NULL || copy(r, &registry->token, token)) && read_trust(r, &registry->ca_pem) &&
+         read_identity(r, &registry->certificate_pem, &registry->key_pem);
+    r->prefix = "";
+    return ok;
+}
+
+/* The rest of a broken value may be a secret, and looks like a key. So only what looks like a Kafka key is named. */
+static void report_unused(const struct reader *r)
+{
+    for (size_t i = 0; i < r->properties.count; i++) {
+        const struct property *p = &r->properties.items[i];
+        bool named = p->key[strspn(p->key, "abcdefghijklmnopqrstuvwxyz.")] == '\0' &&
+                     (strchr(p->key, '.') != NULL ? p->value[0] != '\0' : strcmp(p->key, "acks") == 0);
+        bool other_protocol = (strncmp(p->key, "ssl.", 4) == 0 && !r->out->source->tls) ||
+                              (strncmp(p->key, "sasl.", 5) == 0 && r->out->source->sasl_mechanism[0] == '\0');
+
+        if (!p->used) {
+            fprintf(stderr, "cairn: warning: %s, line %u: %s is ignored%s\n", escaped(r->path), p->line,
+                    named ? p->key : "the line",
+                    other_protocol ? ", because security.protocol does not ask for it" : "");
+        }
+    }
+}
+
+static bool has_no_providers(struct reader *r)
+{
+    for (size_t i = 0; take(r, "config.providers") != NULL && i < r->properties.count; i++) {
+        if (strstr(r->properties.items[i].value, "${") != NULL) {
+            return refuse(r, "line %u: config providers are not supported: replace ${...} with the value",
+                          r->properties.items[i].line);
+        }
+    }
+    return true;
+}
+
+static bool read_file(struct reader *r)
+{
+    struct registry_source *registry = &r->out->registry;
+    char errmsg[ERRMSG_SIZE];
+    const char *servers;
+    const char *url;
+
+    if (properties_read(r->path, &r->properties, errmsg) != 0) {
+        return refuse(r, "%s", errmsg);
+    }
+    servers = take_either(r, "bootstrap.servers", "metadata.broker.list");
+    url = take(r, "schema.registry.url");
+    if (!has_no_providers(r) || !read_protocol(r) ||
+        (servers != NULL && r->out->source->n_bootstrap == 0 && !read_addresses(r, "bootstrap.servers", servers)) ||
+        (url != NULL && registry->url == NULL && !copy(r, &registry->url, url)) ||
+        (registry->url != NULL && !read_registry(r))) {
+        return false;
+    }
+    report_unused(r);
+    return true;
+}
+
+int connection_read(const struct command *command, const struct connection_args *args, struct connection *out)
+{
+    struct reader r = {.command = command, .prefix = "", .out = out};
+    bool ok;
+
+    *out = (struct connection){.source = message_new(&cairn__native__mirror_source__descriptor)};
+    if (out->source == NULL) {
+        refuse(&r, "out of memory");
+        return EXIT_FAILED;
+    }
+    ok = (args->from == NULL || read_addresses(&r, "--from", args->from)) &&
+         (args->registry == NULL || copy(&r, &out->registry.url, args->registry));
+    r.path = args->file;
+    ok = ok && (args->file == NULL || read_file(&r));
+    properties_close(&r.properties);
+    return ok ? EXIT_OK : EXIT_USAGE;
+}
+
+void connection_close(struct connection *c)
+{
+    message_free(c->source);
+    message_free(c->secrets);
+    free(c->registry.url);
+    free(c->registry.credentials);
+    free(c->registry.token);
+    free(c->registry.ca_pem);
+    free(c->registry.certificate_pem);
+    free(c->registry.key_pem);
+}

@@ -1,0 +1,143 @@
+/* Requests about mirrors. */
+#include "client/cli/mirror/mirrors.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/api/mirror_merge.h"
+#include "proto/base/text.h"
+#include "proto/native/merge.h"
+
+static int out_of_memory(void)
+{
+    fprintf(stderr, "cairn: out of memory\n");
+    return EXIT_FAILED;
+}
+
+int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all)
+{
+    Cairn__Native__DescribeMirrorsResponse **answers;
+    struct cairn_error error;
+    size_t count;
+
+    *all = NULL;
+    cli_limit(0); /* each node has a time limit of its own */
+    if (admin_describe_mirrors(cli->client, name, cli->timeout_ms, &answers, &count, &error) != 0) {
+        return cli_fail(&error);
+    }
+    *all = mirror_merge(answers, count);
+    for (size_t i = 0; i < count; i++) {
+        message_free(answers[i] != *all ? answers[i] : NULL);
+    }
+    free((void *)answers);
+    if (*all == NULL) {
+        return out_of_memory();
+    }
+    if (name != NULL && ((*all)->n_mirrors == 0 || name[0] == '\0')) {
+        fprintf(stderr, "cairn: mirror \"%s\" does not exist\n", escaped(name));
+        message_free(*all);
+        *all = NULL;
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+MirrorChange *mirrors_request(const char *name, const char *action)
+{
+    MirrorChange *request = message_new(&cairn__native__change_mirror_request__descriptor);
+
+    if (request != NULL) {
+        request->name = strdup(name);
+        request->action = strdup(action);
+    }
+    if (request == NULL || request->name == NULL || request->action == NULL) {
+        message_free(request);
+        out_of_memory();
+        return NULL;
+    }
+    return request;
+}
+
+/* Up to the next comma that is not a part of the expression, as that of a{1,3} is. */
+static size_t pattern_length(const char *text)
+{
+    int depth = 0;
+    size_t i = 0;
+
+    for (; text[i] != '\0' && (text[i] != ',' || depth > 0); i++) {
+        if (text[i] == '\\' && text[i + 1] != '\0') {
+            i++;
+        } else if (strchr("([{", text[i]) != NULL) {
+            depth++;
+        } else if (strchr(")]}", text[i]) != NULL) {
+            depth--;
+        }
+    }
+    return i;
+}
+
+static bool add_pattern(const char *text, size_t length, char ***patterns, size_t *count)
+{
+    char **grown = (char **)realloc((void *)*patterns, (*count + 1) * sizeof *grown);
+    char *pattern;
+    char *trimmed;
+
+    if (grown == NULL) {
+        return false;
+    }
+    *patterns = grown;
+    pattern = strndup(text, length);
+    if (pattern == NULL) {
+        return false;
+    }
+    trimmed = text_trim(pattern);
+    grown[(*count)++] = memmove(pattern, trimmed, strlen(trimmed) + 1);
+    return true;
+}
+
+int mirrors_patterns(const struct command *command, const struct arg_list *values, char ***patterns, size_t *count)
+{
+    for (size_t i = 0; i < values->count; i++) {
+        const char *rest = values->items[i];
+
+        do {
+            size_t length = pattern_length(rest);
+
+            if (!add_pattern(rest, length, patterns, count)) {
+                return out_of_memory();
+            }
+            if ((*patterns)[*count - 1][0] == '\0') {
+                return cli_usage(command, "\"%s\" has an empty topic pattern", values->items[i]);
+            }
+            rest += length + (rest[length] == ',');
+        } while (*rest != '\0');
+    }
+    return EXIT_OK;
+}
+
+int mirrors_change(struct cli *cli, MirrorChange *request, Cairn__Native__ChangeMirrorResponse **answer)
+{
+    Cairn__Native__ChangeMirrorResponse *response;
+    struct cairn_error error;
+
+    cli_answered(cli);
+    request->timeout_ms = cli->timeout_ms;
+    if (admin_change_mirror(cli->client, request, &response, &error) != 0) {
+        return cli_fail(&error);
+    }
+    if (answer != NULL) {
+        *answer = response;
+    } else {
+        message_free(response);
+    }
+    return EXIT_OK;
+}
+
+int mirrors_act(struct cli *cli, const char *name, const char *action)
+{
+    MirrorChange *request = mirrors_request(name, action);
+    int rv = request != NULL ? mirrors_change(cli, request, NULL) : EXIT_FAILED;
+
+    message_free(request);
+    return rv;
+}

@@ -1,0 +1,33 @@
+/* What the commands for mirrors share. Functions that return int return EXIT_OK, or the exit code after they have
+ * printed the error. */
+#ifndef CAIRN_CLI_MIRROR_MIRRORS_H
+#define CAIRN_CLI_MIRROR_MIRRORS_H
+
+#include "client/cli/cli.h"
+#include "client/src/admin/admin_mirror.h"
+
+typedef Cairn__Native__ChangeMirrorRequest MirrorChange;
+typedef Cairn__Native__MirrorStatus MirrorStatus;
+typedef Cairn__Native__MirrorTopic MirrorTopic;
+typedef Cairn__Native__MirrorPartition MirrorPartition;
+
+/* The status of the mirror @name, which is then (*@all)->mirrors[0], or with NULL of all mirrors. Free *@all with
+ * message_free(). */
+int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all);
+
+/* A request without settings. Free it with message_free(). NULL after an error. */
+MirrorChange *mirrors_request(const char *name, const char *action);
+/* Set a list of a request to the patterns of an option, whose values may be separated by commas. */
+int mirrors_patterns(const struct command *command, const struct arg_list *values, char ***patterns, size_t *count);
+/* @answer may be NULL. */
+int mirrors_change(struct cli *cli, MirrorChange *request, Cairn__Native__ChangeMirrorResponse **answer);
+/* The same for an action that has no settings. */
+int mirrors_act(struct cli *cli, const char *name, const char *action);
+
+/* Notes with the same text become one, with a list of their topics. Those below @severity_min are left out. */
+void mirrors_print_notes(const struct cli *cli, FILE *out, Cairn__Native__MirrorNote *const *notes, size_t n,
+                         enum cairn_severity severity_min);
+void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirrorsResponse *all);
+void mirrors_print_status(const struct cli *cli, const MirrorStatus *mirror, bool partitions);
+
+#endif

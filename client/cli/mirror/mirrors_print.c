@@ -1,0 +1,241 @@
+/* Prints mirrors for people. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/cli/mirror/mirrors.h"
+#include "client/cli/survey.h"
+
+#define NAMED_MAX 8     /* topics under one note */
+#define PROBLEMS_MAX 20 /* partitions whose problems are printed without --partitions */
+
+typedef Cairn__Native__MirrorNote Note;
+
+/* ---- notes ---- */
+
+static int by_text(const void *left, const void *right)
+{
+    const Note *a = *(Note *const *)left;
+    const Note *b = *(Note *const *)right;
+    int order = a->severity != b->severity ? (int)b->severity - (int)a->severity : strcmp(a->text, b->text);
+
+    if (order == 0) {
+        order = strcmp(a->topic, b->topic);
+    }
+    return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static void print_equal_notes(const struct cli *cli, FILE *out, Note *const *notes, size_t n)
+{
+    enum colour colour = notes[0]->severity > CAIRN_SEVERITY_NOTE ? COLOUR_BAD : COLOUR_DIM;
+    const char *severity = severity_text(notes[0]->severity);
+    char word[128];
+
+    fprintf(out, "%s: %s.\n", out == stdout ? coloured(cli, colour, severity, word) : severity,
+            escaped(notes[0]->text));
+    if (notes[0]->topic[0] == '\0') {
+        return;
+    }
+    fprintf(out, "  Which:");
+    for (size_t i = 0; i < n && i < NAMED_MAX; i++) {
+        fprintf(out, " %s", escaped(notes[i]->topic));
+        if (notes[i]->partition >= 0) {
+            fprintf(out, "/%lld", (long long)notes[i]->partition);
+        }
+    }
+    if (n > NAMED_MAX) {
+        fprintf(out, " and %zu more (--json lists all)", n - NAMED_MAX);
+    }
+    fprintf(out, "\n");
+}
+
+void mirrors_print_notes(const struct cli *cli, FILE *out, Note *const *notes, size_t n,
+                         enum cairn_severity severity_min)
+{
+    Note **sorted = (Note **)calloc(n + 1, sizeof *sorted);
+    size_t end;
+
+    if (sorted == NULL || n == 0) {
+        free((void *)sorted);
+        return;
+    }
+    memcpy((void *)sorted, (const void *)notes, n * sizeof *sorted);
+    qsort((void *)sorted, n, sizeof *sorted, by_text);
+    for (size_t begin = 0; begin < n && sorted[begin]->severity >= severity_min; begin = end) {
+        end = begin + 1;
+        while (end < n && strcmp(sorted[end]->text, sorted[begin]->text) == 0) {
+            end++;
+        }
+        print_equal_notes(cli, out, sorted + begin, end - begin);
+    }
+    free((void *)sorted);
+}
+
+/* ---- figures ---- */
+
+struct cells {
+    char state[128];
+    char partitions[HUMAN_SIZE];
+    char lag[HUMAN_SIZE];
+    char lag_time[HUMAN_SIZE];
+    char rate[HUMAN_SIZE + 2];
+    char left[HUMAN_SIZE];
+};
+
+static const char *number_text(int64_t n, char out[HUMAN_SIZE])
+{
+    snprintf(out, HUMAN_SIZE, n < 0 ? "?" : "%lld", (long long)n);
+    return out;
+}
+
+static const char *seconds_text(int64_t ms, char out[HUMAN_SIZE])
+{
+    snprintf(out, HUMAN_SIZE, ms < 0 ? "?" : "%.1f s", (double)ms / 1000);
+    return out;
+}
+
+static const char *state_text(const struct cli *cli, const char *state, char out[128])
+{
+    bool bad = strcmp(state, "stopped") == 0 || strcmp(state, "waiting") == 0 || strcmp(state, "unknown") == 0;
+
+    if (bad) {
+        return coloured(cli, COLOUR_BAD, state, out);
+    }
+    snprintf(out, 128, "%s", strcmp(state, "first_copy") == 0 ? "first copy" : state);
+    return out;
+}
+
+static void fill(const struct cli *cli, const Cairn__Native__MirrorTotals *t, struct cells *out)
+{
+    char text[128];
+
+    snprintf(out->state, sizeof out->state, "%s", state_text(cli, t->state, text));
+    number_text(t->partition_count, out->partitions);
+    number_text(t->lag_records, out->lag);
+    seconds_text(t->lag_ms, out->lag_time);
+    snprintf(out->rate, sizeof out->rate, "%s/s", human_bytes((double)t->bytes_per_s, text));
+    if (t->time_left_ms > 0) {
+        human_time((double)(t->time_left_ms + 999) / 1000, out->left);
+    } else {
+        snprintf(out->left, sizeof out->left, t->time_left_ms < 0 ? "?" : "-");
+    }
+}
+
+void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirrorsResponse *all)
+{
+    static const char *const titles[] = {"MIRROR", "SOURCE", "STATE", "TOPICS", "PARTITIONS", "LAG", "LAG TIME", NULL};
+    struct table *table = table_new(titles, "lllrrrr");
+
+    for (size_t i = 0; i < all->n_mirrors; i++) {
+        const MirrorStatus *m = all->mirrors[i];
+        char topics[HUMAN_SIZE];
+        struct cells c;
+
+        fill(cli, m->totals, &c);
+        table_add(table, m->name, m->n_source > 0 ? m->source[0] : "", c.state,
+                  number_text((int64_t)m->n_topics, topics), c.partitions, c.lag, c.lag_time);
+    }
+    table_print(table, cli);
+    table_free(table);
+}
+
+static void print_words(const char *before, char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        printf("%s%s", i == 0 ? before : ", ", escaped(words[i]));
+    }
+}
+
+static void print_head(const struct cli *cli, const MirrorStatus *m)
+{
+    char text[HUMAN_SIZE];
+    struct cells c;
+
+    fill(cli, m->totals, &c);
+    printf("Mirror:         %s, %s\n", m->name, c.state);
+    print_words("Source:         ", m->source, m->n_source);
+    printf(" (%s%s%s)\n", m->security_protocol, m->user[0] != '\0' ? " as " : "", escaped(m->user));
+    print_words("Topics:         ", m->patterns, m->n_patterns);
+    print_words(" except ", m->excluded, m->n_excluded);
+    printf("%sLag:            %s records, %s\n", m->n_patterns + m->n_excluded > 0 ? "\n" : "", c.lag, c.lag_time);
+    printf("Rate:           %s", c.rate);
+    if (m->rate_limit > 0) {
+        printf(", limited to %s/s", human_bytes((double)m->rate_limit, text));
+    }
+    printf("\n");
+    if (m->totals->time_left_ms != 0) {
+        printf("Time left:      %s for the first copy\n", c.left);
+    }
+    if (m->offsets_age_ms >= 0) {
+        printf("Group offsets:  copied %s ago\n", seconds_text(m->offsets_age_ms, text));
+    } else if (strcmp(m->totals->state, "promoted") != 0) {
+        printf("Group offsets:  not copied yet\n");
+    }
+}
+
+static void print_topics(const struct cli *cli, const MirrorStatus *m)
+{
+    static const char *const titles[] = {"TOPIC", "STATE", "PARTITIONS", "LAG", "LAG TIME", "RATE", "TIME LEFT", NULL};
+    struct table *table = table_new(titles, "llrrrrr");
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        struct cells c;
+
+        fill(cli, m->topics[i]->totals, &c);
+        table_add(table, m->topics[i]->name, c.state, c.partitions, c.lag, c.lag_time, c.rate, c.left);
+    }
+    table_print(table, cli);
+    table_free(table);
+}
+
+static void print_partitions(const struct cli *cli, const MirrorStatus *m)
+{
+    static const char *const titles[] = {"TOPIC", "PARTITION", "STATE", "END", "SOURCE END", "LAG", "LAG TIME", NULL};
+    struct table *table = table_new(titles, "lrlrrrr");
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        for (size_t k = 0; k < m->topics[i]->n_partitions; k++) {
+            const MirrorPartition *p = m->topics[i]->partitions[k];
+            char cells[5][HUMAN_SIZE];
+            char state[128];
+
+            table_add(table, m->topics[i]->name, number_text(p->partition, cells[0]), state_text(cli, p->state, state),
+                      number_text(p->end, cells[1]), number_text(p->source_end, cells[2]),
+                      number_text(p->lag_records, cells[3]), seconds_text(p->lag_ms, cells[4]));
+        }
+    }
+    table_print(table, cli);
+    table_free(table);
+}
+
+static void print_problems(const MirrorStatus *m, size_t max)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        for (size_t k = 0; k < m->topics[i]->n_partitions; k++) {
+            const MirrorPartition *p = m->topics[i]->partitions[k];
+            if (p->reason[0] != '\0' && n++ < max) {
+                printf("%s%s/%u: %s\n", n == 1 ? "\n" : "", m->topics[i]->name, p->partition, escaped(p->reason));
+            }
+        }
+    }
+    if (n > max) {
+        printf("%zu more partitions have problems; --partitions lists them.\n", n - max);
+    }
+}
+
+void mirrors_print_status(const struct cli *cli, const MirrorStatus *m, bool partitions)
+{
+    print_head(cli, m);
+    printf("\n");
+    if (m->n_topics == 0) {
+        printf("The mirror has no topics yet.\n");
+    } else if (partitions) {
+        print_partitions(cli, m);
+    } else {
+        print_topics(cli, m);
+    }
+    print_problems(m, partitions ? SIZE_MAX : PROBLEMS_MAX);
+    printf("%s", m->n_notes > 0 ? "\n" : "");
+    mirrors_print_notes(cli, stdout, m->notes, m->n_notes, CAIRN_SEVERITY_NOTE);
+}

@@ -1,0 +1,626 @@
+/* "cairn mirror check": asks a source what a mirror would copy, and notes what would not carry over. It sends one
+ * request at a time: Metadata; DescribeConfigs for the selected topics; then to each broker DescribeLogDirs, ListGroups
+ * and DescribeGroups. So every advertised address is tried too. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/service/mirror/mirror_admin.h"
+#include "node/service/mirror/mirror_rules.h"
+#include "node/service/mirror/mirror_secrets.h"
+#include "node/service/service_internal.h"
+#include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/describe_groups.h"
+#include "proto/kafka/messages/describe_log_dirs.h"
+#include "proto/kafka/messages/list_groups.h"
+#include "proto/native/merge.h"
+
+#define CHECKS_MAX 8 /* at the same time, on one node */
+#define REQUEST_TIMEOUT_MS 15000
+#define BATCH 100 /* topics or groups in one request */
+#define NOTES_MAX 20000
+
+typedef Cairn__Native__CheckMirrorResponse Response;
+
+struct mirror_checks {
+    struct list running;
+    uint32_t n;
+};
+
+struct source_topic {
+    char name[METADATA_NAME_MAX + 1];
+    const struct kafka_metadata_response_topic *metadata;
+    bool added;    /* the mirror would create it */
+    int64_t bytes; /* of its leaders' logs */
+    int32_t sized; /* partitions that count in @bytes */
+};
+
+struct source_check {
+    struct service *service;
+    struct list link;
+    service_mirror_checked done; /* NULL: it has run */
+    void *data;
+    uint64_t mirror; /* its id; 0: it is only planned */
+    Cairn__Native__MirrorSpec *spec;
+    Response *response;
+    bool out_of_memory;
+    struct mirror_client *client;
+
+    struct mirror_request metadata; /* its response is kept until the end */
+    struct kafka_metadata_request metadata_body;
+    struct env_work selection;
+    bool selecting;
+    int selection_error;
+    enum mirror_topic_verdict *verdicts;
+    bool matched[MIRROR_PATTERNS_MAX];
+    struct source_topic *topics; /* sorted by name */
+    size_t n_topics;
+
+    size_t next;    /* topic or group */
+    int32_t broker; /* index in the Metadata response */
+    bool cluster_forbidden;
+    struct mirror_request request;
+    struct mirror_request groups; /* ListGroups, whose response is kept while its groups are described */
+    struct kafka_list_groups_request groups_body;
+    union {
+        struct kafka_describe_configs_request configs;
+        struct kafka_describe_log_dirs_request log_dirs;
+        struct kafka_describe_groups_request described;
+    } body;
+    struct kafka_describe_configs_request_resource resources[BATCH];
+    struct kafka_string group_ids[BATCH];
+};
+
+#define NOTE(c, severity, code, topic, ...)                                                                            \
+    ((c)->out_of_memory |=                                                                                             \
+     (c)->response->n_notes < NOTES_MAX && mirror_add_note((c)->response, severity, code, topic, __VA_ARGS__) == NULL)
+
+static const struct kafka_metadata_response *source_of(const struct source_check *c)
+{
+    return c->metadata.response;
+}
+
+static bool string_is(struct kafka_string s, const char *text)
+{
+    return kafka_string_equal(s, kafka_string(text));
+}
+
+static const char *text_of(struct kafka_string s, char *out, size_t size)
+{
+    snprintf(out, size, "%.*s", s.length > 0 ? s.length : 0, s.length > 0 ? s.data : "");
+    return out;
+}
+
+/* ---- the end ---- */
+
+static void check_free(struct source_check *c)
+{
+    mirror_request_release(&c->metadata);
+    mirror_request_release(&c->request);
+    mirror_request_release(&c->groups);
+    message_free(c->spec);
+    message_free(c->response);
+    free(c->verdicts);
+    free(c->topics);
+    free(c);
+}
+
+static void finish(struct source_check *c, int error, const char *text)
+{
+    list_remove(&c->link);
+    c->service->mirror_checks->n--;
+    mirror_client_close(c->client);
+    c->done(c->data, error, text, error == 0 ? c->response : NULL);
+    c->done = NULL;
+    if (!c->selecting) {
+        check_free(c);
+    }
+}
+
+static void list_added_topics(struct source_check *c)
+{
+    Response *r = c->response;
+
+    for (size_t i = 0; i < c->n_topics && !c->out_of_memory; i++) {
+        const struct source_topic *t = &c->topics[i];
+        Cairn__Native__CheckedTopic *out;
+
+        if (!t->added) {
+            continue;
+        }
+        out = message_add(r, "topics");
+        if (out != NULL) {
+            out->name = strdup(t->name);
+            out->partitions = (uint32_t)t->metadata->partitions_count;
+            out->bytes = t->sized >= t->metadata->partitions_count ? t->bytes : -1;
+            r->bytes = r->bytes < 0 || out->bytes < 0 ? -1 : r->bytes + out->bytes;
+        }
+        c->out_of_memory = out == NULL || out->name == NULL;
+    }
+}
+
+/* Placing a topic changes nothing, and applies the cluster's defaults. */
+static void find_replication(struct source_check *c)
+{
+    Cairn__Command__MetadataCommand *command = NULL;
+    char text[ERRMSG_SIZE];
+
+    if (control_place_topic(c->service->control, "cairn-mirror-check", 1, c->spec->replication, &command, text) == 0) {
+        c->response->replication = (uint32_t)command->create_topic->partitions[0]->n_nodes;
+        message_free(command);
+    } else {
+        NOTE(c, MIRROR_ERROR, "cannot_create_topics", NULL, "This cluster cannot create topics now: %s", text);
+    }
+}
+
+static void conclude(struct source_check *c)
+{
+    if (c->cluster_forbidden) {
+        NOTE(c, c->spec->copy_acls ? MIRROR_ERROR : MIRROR_WARNING, "not_authorized", NULL,
+             "The source's user lacks Describe on the cluster, so sizes are not known, %sgroups on which it lacks "
+             "Describe go unnoticed",
+             c->spec->copy_acls ? "ACLs cannot be copied, and " : "and ");
+    }
+    list_added_topics(c);
+    find_replication(c);
+    finish(c, c->out_of_memory ? ERR_NOMEM : 0, NULL);
+}
+
+/* ---- brokers and groups ---- */
+
+static void send_to(struct source_check *c, struct mirror_request *request, int16_t api, const void *body,
+                    void (*done)(struct mirror_request *request))
+{
+    bool any = api == KAFKA_API_METADATA || api == KAFKA_API_DESCRIBE_CONFIGS;
+
+    request->target = any ? MIRROR_TO_ANY : MIRROR_TO_BROKER;
+    request->broker = any ? 0 : source_of(c)->brokers[c->broker].node_id;
+    request->api = api;
+    request->body = body;
+    request->timeout_ms = REQUEST_TIMEOUT_MS;
+    request->done = done;
+    request->data = c;
+    mirror_send(c->client, request);
+}
+
+static void ask_broker(struct source_check *c);
+
+static void next_broker(struct source_check *c)
+{
+    c->broker++;
+    ask_broker(c);
+}
+
+/* True: the request has failed, and the check goes on with the next broker. */
+static bool broker_failed(struct source_check *c, const struct mirror_request *request)
+{
+    if (request->error == 0) {
+        return false;
+    }
+    NOTE(c, MIRROR_ERROR, "source_unreachable", NULL, "Node %u cannot use broker %d of the source: %s",
+         service_self(c->service), request->broker, request->text);
+    next_broker(c);
+    return true;
+}
+
+static void groups_described(struct mirror_request *request);
+
+static void describe_groups(struct source_check *c)
+{
+    const struct kafka_list_groups_response *listed = c->groups.response;
+    struct kafka_describe_groups_request *body = &c->body.described;
+
+    kafka_describe_groups_request_init(body);
+    body->groups = c->group_ids;
+    while (c->next < (size_t)listed->groups_count && body->groups_count < BATCH) {
+        c->group_ids[body->groups_count++] = listed->groups[c->next++].group_id;
+    }
+    if (body->groups_count == 0) {
+        next_broker(c);
+    } else {
+        send_to(c, &c->request, KAFKA_API_DESCRIBE_GROUPS, body, groups_described);
+    }
+}
+
+static void groups_described(struct mirror_request *request)
+{
+    const struct kafka_describe_groups_response *m = request->response;
+    struct source_check *c = request->data;
+    char group[ERRMSG_SIZE];
+
+    if (broker_failed(c, request)) {
+        return;
+    }
+    for (int32_t i = 0; i < m->groups_count; i++) {
+        if (m->groups[i].error_code == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED) {
+            NOTE(c, MIRROR_ERROR, "not_authorized", NULL,
+                 "The source's user lacks Describe on group \"%s\", so its offsets cannot be copied",
+                 text_of(m->groups[i].group_id, group, sizeof group));
+        }
+    }
+    describe_groups(c);
+}
+
+static void groups_listed(struct mirror_request *request)
+{
+    const struct kafka_list_groups_response *m = request->response;
+    struct source_check *c = request->data;
+    char group[ERRMSG_SIZE];
+
+    if (broker_failed(c, request)) {
+        return;
+    }
+    if (m->error_code != 0) {
+        NOTE(c, MIRROR_WARNING, "source_error", NULL, "Broker %d of the source does not list its groups: %s",
+             request->broker, kafka_error_name(m->error_code));
+    }
+    for (int32_t i = 0; i < m->groups_count; i++) {
+        text_of(m->groups[i].group_id, group, sizeof group);
+        if (string_is(m->groups[i].group_type, "streams")) {
+            NOTE(c, MIRROR_WARNING, "streams_protocol", NULL,
+                 "Group \"%s\" uses group.protocol=streams, which Cairn does not have: set group.protocol=classic when "
+                 "it moves",
+                 group);
+        } else if (string_is(m->groups[i].group_type, "share")) {
+            NOTE(c, MIRROR_NOTE, "share_group", NULL,
+                 "Share group \"%s\" will continue at its oldest unfinished record, so it may get finished records "
+                 "again",
+                 group);
+        }
+    }
+    c->response->groups += m->groups_count;
+    c->next = 0;
+    describe_groups(c);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(a, b); /* a source_topic begins with its name */
+}
+
+static struct source_topic *find_topic(const struct source_check *c, struct kafka_string name)
+{
+    char text[METADATA_NAME_MAX + 2];
+
+    return bsearch(text_of(name, text, sizeof text), c->topics, c->n_topics, sizeof *c->topics, by_name);
+}
+
+static bool leads(const struct kafka_metadata_response_topic *t, int32_t partition, int32_t broker)
+{
+    for (int32_t i = 0; i < t->partitions_count; i++) {
+        if (t->partitions[i].partition_index == partition) {
+            return t->partitions[i].leader_id == broker;
+        }
+    }
+    return false;
+}
+
+static void add_sizes(struct source_check *c, const struct kafka_describe_log_dirs_response_result *dir, int32_t broker)
+{
+    for (int32_t i = 0; i < dir->topics_count; i++) {
+        struct source_topic *t = find_topic(c, dir->topics[i].name);
+
+        for (int32_t k = 0; t != NULL && k < dir->topics[i].partitions_count; k++) {
+            int64_t size = dir->topics[i].partitions[k].partition_size;
+            if (!dir->topics[i].partitions[k].is_future_key && size >= 0 && size < INT64_MAX >> 20 &&
+                leads(t->metadata, dir->topics[i].partitions[k].partition_index, broker)) {
+                t->bytes += size;
+                t->sized++;
+            }
+        }
+    }
+}
+
+static void log_dirs_described(struct mirror_request *request)
+{
+    const struct kafka_describe_log_dirs_response *m = request->response;
+    struct source_check *c = request->data;
+
+    if (request->error != ERR_VERSION && broker_failed(c, request)) { /* some hosted services lack this API */
+        return;
+    }
+    if (request->error == 0) {
+        c->cluster_forbidden |= m->error_code == KAFKA_ERROR_CLUSTER_AUTHORIZATION_FAILED;
+        for (int32_t i = 0; i < m->results_count; i++) {
+            add_sizes(c, &m->results[i], request->broker);
+        }
+    }
+    kafka_list_groups_request_init(&c->groups_body);
+    send_to(c, &c->groups, KAFKA_API_LIST_GROUPS, &c->groups_body, groups_listed);
+}
+
+static void ask_broker(struct source_check *c)
+{
+    if (c->broker >= source_of(c)->brokers_count) {
+        conclude(c);
+        return;
+    }
+    kafka_describe_log_dirs_request_init(&c->body.log_dirs);
+    c->body.log_dirs.topics_count = -1; /* all */
+    send_to(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
+}
+
+/* ---- configs ---- */
+
+static void judge_configs(struct source_check *c, const struct kafka_describe_configs_response_result *result)
+{
+    struct source_topic *t = find_topic(c, result->resource_name);
+    struct mirror_config config;
+
+    if (t == NULL) {
+        return;
+    }
+    if (result->error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED) {
+        NOTE(c, MIRROR_ERROR, "not_authorized", t->name, "The source's user lacks DescribeConfigs on the topic");
+    } else if (result->error_code != 0) {
+        NOTE(c, MIRROR_WARNING, "source_error", t->name, "The source does not describe the topic's configs: %s",
+             kafka_error_name(result->error_code));
+    } else if (mirror_is_failed_queue(result, config.why)) {
+        NOTE(c, MIRROR_WARNING, "topic_not_copied", t->name, "The topic is %s", config.why);
+        t->added = false;
+        return;
+    }
+    for (int32_t i = 0; i < result->configs_count; i++) {
+        if (mirror_judge_config(&result->configs[i], &config) == MIRROR_CONFIG_REFUSED) {
+            NOTE(c, MIRROR_WARNING, "config_not_copied", t->name, "The config %s is %s", config.key, config.why);
+        }
+    }
+}
+
+static void configs_described(struct mirror_request *request);
+
+static void describe_configs(struct source_check *c)
+{
+    struct kafka_describe_configs_request *body = &c->body.configs;
+
+    kafka_describe_configs_request_init(body);
+    body->resources = c->resources;
+    while (c->next < c->n_topics && body->resources_count < BATCH) {
+        c->resources[body->resources_count++] =
+            (struct kafka_describe_configs_request_resource){.resource_type = MIRROR_RESOURCE_TOPIC,
+                                                             .resource_name = kafka_string(c->topics[c->next++].name),
+                                                             .configuration_keys_count = -1};
+    }
+    if (body->resources_count == 0) {
+        ask_broker(c);
+    } else {
+        send_to(c, &c->request, KAFKA_API_DESCRIBE_CONFIGS, body, configs_described);
+    }
+}
+
+static void configs_described(struct mirror_request *request)
+{
+    const struct kafka_describe_configs_response *m = request->response;
+    struct source_check *c = request->data;
+
+    if (request->error != 0) {
+        NOTE(c, MIRROR_ERROR, "source_unreachable", NULL, "The configs of the topics cannot be read: %s",
+             request->text);
+        ask_broker(c);
+        return;
+    }
+    for (int32_t i = 0; i < m->results_count; i++) {
+        judge_configs(c, &m->results[i]);
+    }
+    describe_configs(c);
+}
+
+/* ---- topics ---- */
+
+/* Whether the mirror copies @t, or would. Sets t->added. */
+static bool is_copied(struct source_check *c, struct source_topic *t)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(m, c->mirror);
+    const struct metadata_topic *here = metadata_fsm_topic_like(m, t->name);
+    char why[ERRMSG_SIZE];
+
+    if (here != NULL && mirror != NULL && here->mirroring.mirror == mirror && strcmp(here->name, t->name) == 0) {
+        return topic_follows(&here->mirroring);
+    }
+    if (here != NULL) {
+        NOTE(
+            c, MIRROR_ERROR, "topic_exists", t->name,
+            "The topic is not copied, because this cluster has a topic with that name%s: delete it here, or exclude it",
+            strcmp(here->name, t->name) == 0 ? "" : ", apart from '.' and '_'");
+    } else if (mirror != NULL && metadata_mirror_retired(mirror, t->name)) {
+        NOTE(c, MIRROR_NOTE, "topic_not_copied", t->name,
+             "The topic is not copied again, because it was promoted and then deleted here");
+    } else if (metadata_check_topic_name(t->name, why) != 0) {
+        NOTE(c, MIRROR_ERROR, "topic_not_copied", t->name, "The topic is not copied: %s", why);
+    } else if (t->metadata->partitions_count > (int32_t)METADATA_PARTITIONS_MAX) {
+        NOTE(c, MIRROR_ERROR, "topic_not_copied", t->name,
+             "The topic is not copied, because it has more than %u partitions", METADATA_PARTITIONS_MAX);
+    } else {
+        t->added = true;
+    }
+    return t->added;
+}
+
+static void take_topic(struct source_check *c, const struct kafka_metadata_response_topic *from,
+                       enum mirror_topic_verdict verdict)
+{
+    struct source_topic *t = &c->topics[c->n_topics];
+    int32_t operations = from->topic_authorized_operations;
+
+    *t = (struct source_topic){.metadata = from};
+    text_of(from->name, t->name, sizeof t->name);
+    if (verdict == MIRROR_TOPIC_INTERNAL) {
+        NOTE(c, MIRROR_NOTE, "internal_topic", t->name, "Internal topics are not copied");
+    } else if (is_copied(c, t)) {
+        c->n_topics++;
+        if (operations != INT32_MIN && (operations & 1 << ACL_READ) == 0) {
+            NOTE(c, MIRROR_ERROR, "not_authorized", t->name, "The source's user lacks Read on the topic");
+        }
+    }
+}
+
+static void select_topics(struct env_work *work)
+{
+    struct source_check *c = container_of(work, struct source_check, selection);
+
+    c->selection_error = mirror_select_topics(c->spec, source_of(c), c->verdicts, c->matched);
+}
+
+static void topics_selected(struct env_work *work)
+{
+    struct source_check *c = container_of(work, struct source_check, selection);
+    const struct kafka_metadata_response *m = source_of(c);
+
+    c->selecting = false;
+    if (c->done == NULL) { /* the node is closing */
+        check_free(c);
+        return;
+    }
+    if (c->selection_error != 0) {
+        finish(c, c->selection_error, NULL);
+        return;
+    }
+    for (int32_t i = 0; i < m->topics_count; i++) {
+        if (c->verdicts[i] != MIRROR_TOPIC_NOT_SELECTED) {
+            take_topic(c, &m->topics[i], c->verdicts[i]);
+        }
+    }
+    for (size_t i = 0; i < c->spec->n_topics; i++) {
+        if (!c->matched[i]) {
+            NOTE(c, MIRROR_WARNING, "pattern_matches_nothing", NULL,
+                 "No topic of the source matches \"%.200s\". A pattern is a regular expression for the whole name, and "
+                 "the source hides topics on which its user lacks Describe",
+                 c->spec->topics[i]);
+        }
+    }
+    if (c->n_topics > 0 && uuid_is_nil(&c->topics[0].metadata->topic_id)) {
+        NOTE(c, MIRROR_WARNING, "no_topic_ids", NULL,
+             "The source has no topic ids, so the mirror may not notice if a topic is deleted and created again there");
+    }
+    qsort(c->topics, c->n_topics, sizeof *c->topics, by_name);
+    describe_configs(c);
+}
+
+/* The error is always ERR_REFUSED: the client would take others for a failure of this cluster, and try again. */
+static void metadata_answered(struct mirror_request *request)
+{
+    const struct kafka_metadata_response *m = request->response;
+    struct source_check *c = request->data;
+    struct uuid own = service_cluster_id(c->service);
+    char id[MIRROR_CLUSTER_ID_SIZE];
+    char text[2 * ERRMSG_SIZE];
+
+    if (request->error != 0) {
+        snprintf(text, sizeof text, "node %u cannot use the source: %s", service_self(c->service), request->text);
+        finish(c, ERR_REFUSED, text);
+        return;
+    }
+    if (string_is(m->cluster_id, uuid_format(&own, id))) {
+        finish(c, ERR_REFUSED,
+               "the source is this cluster itself: --from names the source, and --bootstrap the target");
+        return;
+    }
+    c->response->source_cluster = strdup(text_of(m->cluster_id, id, sizeof id));
+    c->response->brokers = (uint32_t)m->brokers_count;
+    c->verdicts = calloc((size_t)m->topics_count + 1, sizeof *c->verdicts);
+    c->topics = calloc((size_t)m->topics_count + 1, sizeof *c->topics);
+    if (c->response->source_cluster == NULL || c->verdicts == NULL || c->topics == NULL) {
+        finish(c, ERR_NOMEM, NULL);
+        return;
+    }
+    c->selecting = true;
+    c->selection = (struct env_work){.run = select_topics, .done = topics_selected};
+    env_work(c->service->env, ENV_QUEUE_POOL, &c->selection);
+}
+
+static void ask_for_rights(struct mirror_request *request)
+{
+    struct source_check *c = request->data;
+
+    c->metadata_body.include_topic_authorized_operations = request->version >= 8;
+}
+
+static int prepare(struct source_check *c, const Cairn__Native__ChangeMirrorRequest *request, char *text)
+{
+    const Cairn__Native__MirrorSecrets *secrets = request->only_addresses ? NULL : request->secrets;
+    struct mirror_edit e;
+    uint8_t *bytes;
+    size_t size;
+    int rv = mirror_edit(c->service, request, &e, text);
+
+    if (rv != 0) {
+        return rv;
+    }
+    c->mirror = e.mirror != NULL ? e.mirror->id : 0;
+    c->response = message_new(&cairn__native__check_mirror_response__descriptor);
+    bytes = message_pack(&e.spec, &size);
+    if (bytes != NULL) {
+        c->spec = cairn__native__mirror_spec__unpack(NULL, size, bytes);
+        free(bytes);
+    }
+    if (c->spec == NULL || c->response == NULL) {
+        return ERR_NOMEM;
+    }
+    return service_mirror_connect(c->service, c->spec, request->source != NULL ? secrets : NULL, NULL, &c->client,
+                                  text);
+}
+
+void service_mirror_check(struct service *s, const struct service_context *ctx,
+                          const Cairn__Native__ChangeMirrorRequest *request, service_mirror_checked done, void *data)
+{
+    struct source_check *c;
+    char text[ERRMSG_SIZE] = "";
+    int rv;
+
+    service_enter(ctx);
+    if (s->ending || s->mirror_checks->n == CHECKS_MAX) {
+        done(data, s->ending ? ERR_SHUTDOWN : ERR_BUSY, NULL, NULL);
+        return;
+    }
+    c = calloc(1, sizeof *c);
+    if (c == NULL) {
+        done(data, ERR_NOMEM, NULL, NULL);
+        return;
+    }
+    c->service = s;
+    c->done = done;
+    c->data = data;
+    list_push_back(&s->mirror_checks->running, &c->link);
+    s->mirror_checks->n++;
+    rv = prepare(c, request, text);
+    if (rv != 0) {
+        finish(c, rv, text);
+        return;
+    }
+    kafka_metadata_request_init(&c->metadata_body);
+    c->metadata_body.topics_count = -1; /* all */
+    c->metadata.version_min = 1;
+    c->metadata.prepare = ask_for_rights;
+    send_to(c, &c->metadata, KAFKA_API_METADATA, &c->metadata_body, metadata_answered);
+}
+
+/* ---- life ---- */
+
+int service_init_mirror_checks(struct service *s)
+{
+    s->mirror_checks = calloc(1, sizeof *s->mirror_checks);
+    if (s->mirror_checks == NULL) {
+        return ERR_NOMEM;
+    }
+    list_init(&s->mirror_checks->running);
+    return 0;
+}
+
+void service_end_mirror_checks(struct service *s)
+{
+    list_for_each_safe (pos, &s->mirror_checks->running) {
+        finish(list_entry(pos, struct source_check, link), ERR_SHUTDOWN, NULL);
+    }
+}
+
+void service_abandon_mirror_checks(struct service *s)
+{
+    list_for_each_safe (pos, &s->mirror_checks->running) {
+        struct source_check *c = list_entry(pos, struct source_check, link);
+
+        list_remove(pos);
+        mirror_client_abandon(c->client);
+        check_free(c);
+    }
+}

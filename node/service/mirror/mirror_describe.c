@@ -1,0 +1,256 @@
+/* This node's part of the status of mirrors. The native call, the findings and the metrics all read it from here. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/service/mirror/mirror_admin.h"
+#include "node/service/mirror/mirror_progress.h"
+#include "node/service/mirror/mirror_run.h"
+#include "node/service/service_internal.h"
+#include "node/shard/partition/partition_lag.h"
+#include "proto/native/merge.h"
+
+typedef Cairn__Native__MirrorTopic Topic;
+typedef Cairn__Native__MirrorPartition Partition;
+
+struct description {
+    struct service *service;
+    const struct metadata_mirror *mirror;
+    mirror_led_cb led;
+    const void *data;
+    Cairn__Native__MirrorStatus *out;
+    bool failed; /* out of memory */
+};
+
+Cairn__Native__MirrorNote *mirror_add_note(void *message, enum mirror_severity severity, const char *code,
+                                           const char *topic, const char *format, ...)
+{
+    Cairn__Native__MirrorNote *note = message_add(message, "notes");
+    char text[2 * ERRMSG_SIZE];
+    va_list args;
+
+    if (note == NULL) {
+        return NULL;
+    }
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    note->severity = severity;
+    note->partition = -1;
+    note->code = strdup(code);
+    note->topic = strdup(topic != NULL ? topic : "");
+    note->text = strdup(text);
+    return note->code != NULL && note->topic != NULL && note->text != NULL ? note : NULL;
+}
+
+static char *copy(struct description *d, const char *text)
+{
+    char *out = strdup(text);
+
+    d->failed |= out == NULL;
+    return out;
+}
+
+static void *add(struct description *d, void *message, const char *list)
+{
+    void *item = message_add(message, list);
+
+    d->failed |= item == NULL;
+    return item;
+}
+
+/* ---- topics and partitions ---- */
+
+static const char *promotion_name(const struct topic_mirroring *t)
+{
+    if (t->state == MIRROR_PROMOTED) {
+        return t->forced ? "forced" : "done";
+    }
+    return t->state == MIRROR_PROMOTING ? "waiting" : "none";
+}
+
+static void add_promoted(struct description *d, Topic *topic, uint32_t partition, const struct partition_size *size)
+{
+    bool open = size->follow.mode == FOLLOW_OPENED;
+    Partition *p = add(d, topic, "partitions");
+
+    if (p == NULL) {
+        return;
+    }
+    p->partition = partition;
+    p->leader = service_self(d->service);
+    p->state = copy(d, open ? "promoted" : "opening");
+    p->first_copy_done = true;
+    p->end = open ? size->follow.copied_end : -1;
+    p->source_end = -1;
+    p->promoted_at = open ? size->follow.opened_at : -1;
+    for (uint32_t i = 0; i < size->n_aborted; i++) {
+        Cairn__Native__MirrorAbortedTransaction *aborted = add(d, p, "aborted");
+        if (aborted != NULL) {
+            aborted->producer_id = size->aborted[i].producer_id;
+            aborted->first_offset = size->aborted[i].first_offset;
+        }
+    }
+}
+
+static void add_topic(struct description *d, const struct metadata_topic *t)
+{
+    Topic *topic = add(d, d->out, "topics");
+
+    if (topic == NULL) {
+        return;
+    }
+    topic->name = copy(d, t->name);
+    topic->promotion = copy(d, promotion_name(&t->mirroring));
+    topic->totals = message_new(&cairn__native__mirror_totals__descriptor);
+    if (topic->totals == NULL) {
+        d->failed = true;
+        return;
+    }
+    topic->totals->partition_count = t->n_partitions;
+    for (uint32_t i = 0; t->mirroring.state == MIRROR_PROMOTED && i < t->n_partitions; i++) {
+        const struct partition_size *size = d->led(d->data, t->partitions[i].group);
+        if (size != NULL) {
+            add_promoted(d, topic, i, size);
+        }
+    }
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const Topic *)a)->name, ((const Topic *)b)->name);
+}
+
+static int has_name(const void *name, const void *topic)
+{
+    return strcmp(name, (*(Topic *const *)topic)->name);
+}
+
+static void add_following(void *data, const struct mirror_partition_status *status)
+{
+    struct description *d = data;
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(d->service), &status->topic);
+    Partition *p = NULL;
+
+    if (t != NULL && t->mirroring.mirror == d->mirror && topic_follows(&t->mirroring)) {
+        p = add(d, *(Topic **)bsearch(t->name, (void *)d->out->topics, d->out->n_topics, sizeof(Topic *), has_name),
+                "partitions");
+    }
+    if (p == NULL) {
+        return;
+    }
+    p->partition = status->partition;
+    p->leader = service_self(d->service);
+    p->state = copy(d, mirror_copy_state_name(status->state));
+    p->cause = copy(d, mirror_cause_name(status->cause));
+    p->reason = copy(d, status->reason);
+    p->first_copy_done = status->first_copy_done;
+    p->end = status->end;
+    p->source_end = status->source_end;
+    p->lag_records = status->lag_records;
+    p->lag_ms = status->lag_ms;
+    p->records_per_s = status->records_per_s;
+    p->bytes_per_s = status->bytes_per_s;
+    p->promoted_at = -1;
+}
+
+/* ---- the mirror ---- */
+
+static enum mirror_severity severity_of(const char *code)
+{
+    if (strcmp(code, "source_still_written") == 0) {
+        return MIRROR_ERROR;
+    }
+    if (strcmp(code, "promotion_waits") == 0 || strcmp(code, "config_not_copied") == 0 ||
+        strcmp(code, "topic_not_copied") == 0) {
+        return MIRROR_NOTE;
+    }
+    return MIRROR_WARNING;
+}
+
+static void add_note(void *data, const char *code, const char *topic, int32_t partition, const char *text)
+{
+    struct description *d = data;
+    Cairn__Native__MirrorNote *note = mirror_add_note(d->out, severity_of(code), code, topic, "%s", text);
+
+    if (note == NULL) {
+        d->failed = true;
+    } else {
+        note->partition = partition;
+    }
+}
+
+static char **copy_list(struct description *d, char *const *texts, size_t n, size_t *count)
+{
+    char **out = (char **)calloc(n + 1, sizeof *out);
+
+    d->failed |= out == NULL;
+    for (*count = 0; out != NULL && *count < n; (*count)++) {
+        out[*count] = copy(d, texts[*count]);
+    }
+    return out;
+}
+
+static void describe_settings(struct description *d)
+{
+    static const char *const protocols[2][2] = {{"PLAINTEXT", "SSL"}, {"SASL_PLAINTEXT", "SASL_SSL"}};
+    const Cairn__Native__MirrorSpec *spec = d->mirror->spec;
+    Cairn__Native__MirrorStatus *out = d->out;
+
+    out->name = copy(d, spec->name);
+    out->paused = spec->paused;
+    out->promotion = copy(d, promotion_name(&(struct topic_mirroring){.state = d->mirror->state}));
+    out->source = copy_list(d, spec->source->bootstrap, spec->source->n_bootstrap, &out->n_source);
+    out->source_cluster = copy(d, spec->source_cluster_id);
+    out->security_protocol = copy(d, protocols[spec->source->sasl_mechanism[0] != '\0'][spec->source->tls != 0]);
+    out->user = copy(d, spec->source->sasl_user);
+    out->patterns = copy_list(d, spec->topics, spec->n_topics, &out->n_patterns);
+    out->excluded = copy_list(d, spec->excluded, spec->n_excluded, &out->n_excluded);
+    out->rate_limit = spec->bytes_per_second;
+    out->copy_acls = spec->copy_acls;
+}
+
+static void describe(struct description *d)
+{
+    struct service *s = d->service;
+
+    describe_settings(d);
+    list_for_each (pos, metadata_fsm_topics(service_metadata(s))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (t->mirroring.mirror == d->mirror) {
+            add_topic(d, t);
+        }
+    }
+    if (d->failed) {
+        return;
+    }
+    message_sort(d->out, "topics", by_name, false);
+    service_mirror_partitions(s, d->mirror->spec->name, add_following, d);
+    service_mirror_notes(s, d->mirror->spec->name, add_note, d);
+    service_mirror_job_notes(s, d->mirror, add_note, d);
+    d->out->offsets_age_ms = service_mirror_offsets_age_ms(s, d->mirror);
+}
+
+Cairn__Native__DescribeMirrorsResponse *service_mirror_describe(struct service *s, const char *name, mirror_led_cb led,
+                                                                const void *data)
+{
+    Cairn__Native__DescribeMirrorsResponse *response =
+        message_new(&cairn__native__describe_mirrors_response__descriptor);
+    const struct metadata_fsm *m = service_metadata(s);
+    struct description d = {.service = s, .led = led, .data = data, .failed = response == NULL};
+
+    for (uint32_t i = 0; i < metadata_fsm_mirrors(m) && !d.failed; i++) {
+        d.mirror = metadata_fsm_mirror_at(m, i);
+        d.out = name[0] == '\0' || strcmp(name, d.mirror->spec->name) == 0 ? add(&d, response, "mirrors") : NULL;
+        if (d.out != NULL) {
+            describe(&d);
+        }
+    }
+    if (d.failed) {
+        message_free(response);
+        return NULL;
+    }
+    response->revision = metadata_fsm_revision(m);
+    return response;
+}
