@@ -12,10 +12,27 @@ static struct partition *partition_of(struct replica *r)
     return container_of(r, struct partition, replica);
 }
 
+/* Group ids are consecutive, so the partitions of a shard rarely share a slot. */
+static struct partition **found_slot(const struct shard *shard, uint64_t group)
+{
+    return &shard_partitions(shard)->found[(uint32_t)group / shard->set->count % PARTITION_FOUND_SLOTS];
+}
+
+/* Each step along a chain of the hash table is a cache miss, and a fetch may look up thousands of partitions. */
 struct partition *partition_find(struct shard *shard, uint64_t group)
 {
-    struct replica *r = replica_find(shard, group, &partition_kind);
-    return r == NULL ? NULL : partition_of(r);
+    struct partition **slot = found_slot(shard, group);
+    struct replica *r;
+
+    if (*slot != NULL && (*slot)->replica.id == group) {
+        return *slot;
+    }
+    r = replica_find(shard, group, &partition_kind);
+    if (r == NULL) {
+        return NULL;
+    }
+    *slot = partition_of(r);
+    return *slot;
 }
 
 struct partition *partition_next(const struct shard *shard, const struct partition *p)
@@ -272,6 +289,7 @@ static struct replica *partition_new(struct shard *shard)
 static void partition_free(struct replica *r)
 {
     struct partition *p = partition_of(r);
+    *found_slot(r->shard, r->id) = NULL;
     compactor_forget(p);
     FEATURES_TELL(free, p);
     batch_index_close(&p->index);

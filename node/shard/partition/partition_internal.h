@@ -21,6 +21,7 @@
 #define LIST_OFFSETS_BATCHES_MAX 100       /* that a lookup by time searches; then it answers with an earlier offset */
 #define SHARD_READING_MIN_BYTES (1u << 20) /* each read counts as at least this much */
 
+#define PARTITION_FOUND_SLOTS 4096
 #define PARTITION_READERS 8     /* consumers that read at different places, and whose places a partition remembers */
 #define RETENTION_STEPS 16      /* the partitions are checked in so many steps, spread over the interval */
 #define RETENTION_HURRY_MS 1000 /* at most from step to step while the log is nearly full */
@@ -92,6 +93,7 @@ struct shard_partitions {
     struct list held_for_cleaner;        /* struct partition */
     struct shard_retention retention;
     void *features[PARTITION_FEATURES]; /* the state of each for the whole shard, or NULL */
+    struct partition *found[PARTITION_FOUND_SLOTS]; /* by partition_find(), most recently; may be NULL */
 };
 
 static inline struct shard_partitions *shard_partitions(const struct shard *shard)
