@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/src/engine/conn.h"
+#include "client/src/engine/consumer_session.h"
 #include "proto/base/mutant.h"
 
 #define TROUBLE_TELL_MS 3000 /* how long a topic may be unknown before the program gets an error */
@@ -15,6 +16,7 @@ void consumer_config_init(struct consumer_config *config)
     config->fetch_max_bytes = CONSUMER_FETCH_MAX_BYTES;
     config->prefetch_max_bytes = CONSUMER_PREFETCH_MAX_BYTES;
     config->fetch_max_wait_ms = CONSUMER_FETCH_WAIT_MS;
+    config->session_partitions_min = CONSUMER_SESSION_PARTITIONS_MIN;
     membership_config_init(&config->group);
 }
 
@@ -30,6 +32,7 @@ int consumer_new(struct engine *engine, struct consumer_host *host, const struct
     c->host = host;
     c->config = *config;
     list_init(&c->partitions);
+    list_init(&c->sessions);
     list_init(&c->chunks);
     if (config->group.id[0] != '\0') {
         c->group = membership_new(c, &config->group);
@@ -82,6 +85,7 @@ static void partition_free(struct consumer_partition *p)
 {
     list_remove(&p->link);
     index_remove(p);
+    consumer_session_leave(p);
     marks_clear(&p->marks);
     if (p->meta != NULL) {
         meta_topic_release(p->consumer->engine, p->meta);
@@ -94,6 +98,7 @@ void consumer_destroy(struct consumer *c)
     while (!list_empty(&c->partitions)) {
         partition_free(list_entry(c->partitions.next, struct consumer_partition, link));
     }
+    consumer_sessions_free(c);
     free(c->picks);
     free(c);
 }
@@ -337,6 +342,7 @@ static void partition_renew(struct consumer *c, struct consumer_partition *p)
     if (p->meta->partition_count == 0 || (p->topic_known && !renewed)) {
         return;
     }
+    consumer_session_leave(p);
     memcpy(p->topic_id, p->meta->id, sizeof p->topic_id);
     p->topic_known = true;
     if (!renewed || p->state == CONSUME_STOPPED) {
@@ -362,6 +368,7 @@ static void partition_renew(struct consumer *c, struct consumer_partition *p)
 static bool partition_follow(struct consumer *c, struct consumer_partition *p)
 {
     if (p->removed) {
+        consumer_session_leave(p);
         if (p->refs == 0) {
             partition_free(p);
         }

@@ -13,6 +13,7 @@
 #include "client/src/engine/marks.h"
 #include "client/src/engine/membership.h"
 
+struct consumer_session;
 struct request;
 struct frame;
 
@@ -26,6 +27,7 @@ struct consumer_config {
     uint32_t fetch_max_bytes;
     uint64_t prefetch_max_bytes; /* a partition */
     uint32_t fetch_max_wait_ms;
+    uint32_t session_partitions_min; /* a consumer with so many partitions uses fetch sessions */
     bool uncommitted;    /* also the records of open and aborted transactions */
     bool done_by_record; /* the program reports for each record that it is done with it, in any order */
     struct membership_config group;
@@ -89,11 +91,20 @@ struct consumer_partition {
     unsigned attempts;
     uint64_t retry_ns;
     uint64_t trouble_ns; /* since when nodes say that the topic does not exist; 0: they do not say so */
+    struct consumer_session *session; /* NULL: it is in none */
+    struct {
+        struct list link; /* session->members */
+        bool known;       /* the node has it in the session, since a request with ... */
+        int64_t offset;   /* ... this offset, in ... */
+        uint64_t generation; /* ... this generation */
+        bool wanted;         /* by the request that is being made */
+    } in_session;
 };
 
 struct consumer_pick {
     struct consumer_partition *partition;
     struct conn *conn; /* NULL once asked for */
+    struct consumer_session *session;
 };
 
 struct consumer {
@@ -103,6 +114,7 @@ struct consumer {
     struct consumer_config config;
     struct membership *group; /* NULL: in none */
     struct list partitions;
+    struct list sessions;
     struct consumer_partition *index; /* shared: partitions by topic and number */
     struct list chunks;               /* shared: ready for the program */
     bool attention;     /* shared: somebody changed something */

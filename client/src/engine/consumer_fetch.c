@@ -4,6 +4,7 @@
 
 #include "client/src/engine/conn.h"
 #include "client/src/engine/consumer.h"
+#include "client/src/engine/consumer_session.h"
 #include "proto/native/native.pb-c.h"
 #include "proto/record/record_batch.h"
 
@@ -15,6 +16,7 @@ struct consumer_entry {
 };
 
 struct consumer_extra {
+    struct consumer_session *session; /* NULL: none. Valid until the answer has been handled */
     uint32_t count;
     struct consumer_entry entries[];
 };
@@ -131,6 +133,16 @@ static int slice_scan(const uint8_t **bytes, size_t *size, int64_t want, int64_t
     return 0;
 }
 
+/* An empty answer that came too early must not be followed by the next request at once. */
+static void pause_if_early(struct consumer_partition *p, const struct request *r)
+{
+    uint64_t now_ns = p->consumer->engine->now_ns;
+
+    if (now_ns - r->sent_ns < CONSUMER_EMPTY_RETRY_MS * NS_PER_MS) {
+        p->retry_ns = now_ns + CONSUMER_EMPTY_RETRY_MS * NS_PER_MS;
+    }
+}
+
 static void partition_received(struct consumer_partition *p, const struct request *r, struct buf *buf,
                                const uint8_t *bytes, size_t size)
 {
@@ -145,8 +157,8 @@ static void partition_received(struct consumer_partition *p, const struct reques
     }
     p->attempts = 0;
     if (size == 0) {
-        if (c->engine->now_ns - r->sent_ns < CONSUMER_EMPTY_RETRY_MS * NS_PER_MS) {
-            p->retry_ns = c->engine->now_ns + CONSUMER_EMPTY_RETRY_MS * NS_PER_MS;
+        if (((const struct consumer_extra *)r->extra)->session == NULL) {
+            pause_if_early(p, r);
         }
         return;
     }
@@ -165,6 +177,42 @@ static void partition_received(struct consumer_partition *p, const struct reques
     consumer_give(c, chunk);
 }
 
+/* The entry that @result answers, or NULL. Results mostly have the order of the entries, so the search begins at
+ * *@next, after the last one. */
+static struct consumer_entry *entry_of(struct consumer_extra *extra, const Cairn__Native__FetchPartitionResult *result,
+                                       uint32_t *next)
+{
+    for (uint32_t i = *next; i < *next + extra->count && result->topic_id.len == 16; i++) {
+        struct consumer_entry *e = &extra->entries[i < extra->count ? i : i - extra->count];
+        const struct consumer_partition *p = e->partition;
+
+        if (p->partition == result->partition && p->meta != NULL &&
+            memcmp(p->meta->id, result->topic_id.data, 16) == 0) {
+            *next = (uint32_t)(e - extra->entries) + 1;
+            return e;
+        }
+    }
+    return NULL;
+}
+
+/* In a session, the partitions that the answer leaves out have nothing new. They pause only together, because a
+ * partition that misses a fetch has to leave the session and to come back. */
+static void session_apply(const struct request *r, bool has_records)
+{
+    const struct consumer_extra *extra = r->extra;
+    bool was_to_wait = extra->session->epoch != 0 && !extra->session->interrupted;
+
+    for (uint32_t i = 0; i < extra->count; i++) {
+        struct consumer_partition *p = entry_live(&extra->entries[i]);
+        if (p != NULL) {
+            p->asking = false;
+            if (was_to_wait && !has_records) {
+                pause_if_early(p, r);
+            }
+        }
+    }
+}
+
 static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Native__FetchResponse *m,
                         const struct frame *frame)
 {
@@ -172,22 +220,18 @@ static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Nati
     size_t at = 0;
     uint32_t next = 0;
 
+    if (extra->session != NULL) {
+        session_apply(r, frame->header.payload_length > 0);
+    }
     for (size_t i = 0; i < m->n_partitions; i++) {
         const Cairn__Native__FetchPartitionResult *result = m->partitions[i];
-        struct consumer_partition *p = NULL;
-        uint32_t k;
+        const struct consumer_entry *e = entry_of(extra, result, &next);
+        struct consumer_partition *p = e == NULL ? NULL : entry_live(e);
 
         if (result->size > frame->header.payload_length - at) {
             break;
         }
-        for (k = next; k < extra->count && p == NULL; k++) { /* answers have the same order as the questions */
-            p = extra->entries[k].partition;
-            if (p->partition != result->partition || result->topic_id.len != 16 || p->meta == NULL ||
-                memcmp(p->meta->id, result->topic_id.data, 16) != 0) {
-                p = NULL;
-            }
-        }
-        if (p != NULL && entry_live(&extra->entries[k - 1]) != NULL) {
+        if (p != NULL) {
             p->asking = false;
             if (result->error != 0) {
                 partition_failed(p, r, (int)result->error, result->leader_node, result->leader_address,
@@ -198,7 +242,6 @@ static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Nati
                 partition_received(p, r, frame->buf, frame->payload + at, result->size);
             }
         }
-        next = p != NULL ? k : next;
         at += result->size;
     }
     for (uint32_t i = 0; i < extra->count; i++) { /* partitions that are missing in the answer */
@@ -213,6 +256,7 @@ static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Nati
 static void fetch_answer(struct request *r, int status, const struct frame *frame)
 {
     struct consumer *c = r->owner;
+    struct consumer_session *session = ((struct consumer_extra *)r->extra)->session;
     Cairn__Native__FetchResponse *m = NULL;
 
     if (c->closed) {
@@ -220,7 +264,9 @@ static void fetch_answer(struct request *r, int status, const struct frame *fram
     }
     consumer_lock(c);
     c->attention = true;
-    if (frame == NULL || status != 0) {
+    if (frame != NULL && session != NULL && (status == ERR_SESSION_NOT_FOUND || status == ERR_SESSION_EPOCH)) {
+        session_apply(r, false); /* nothing is wrong with the partitions */
+    } else if (frame == NULL || status != 0) {
         request_failed(c, r, frame == NULL ? ERR_CLOSED : status);
     } else {
         m = cairn__native__fetch_response__unpack(NULL, frame->header.message_length, frame->message);
@@ -229,8 +275,13 @@ static void fetch_answer(struct request *r, int status, const struct frame *fram
             conn_drop(r->conn, ERR_MALFORMED);
         } else {
             fetch_apply(c, r, m, frame);
-            cairn__native__fetch_response__free_unpacked(m, NULL);
         }
+    }
+    if (session != NULL) {
+        consumer_session_answered(session, c, m);
+    }
+    if (m != NULL) {
+        cairn__native__fetch_response__free_unpacked(m, NULL);
     }
     consumer_unlock(c);
 }
@@ -332,21 +383,23 @@ static void offsets_ask(struct consumer *c, struct consumer_partition *p, struct
     consumer_request(c, conn, r, c->engine->config.request_timeout_ms);
 }
 
-/* Sends one request to @conn for all picks with this connection. Returns false if out of memory. */
+/* Sends one request to @conn for all picks with the connection and the session of the first. Returns false if out of memory. */
 static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
 {
     Cairn__Native__FetchRequest m = CAIRN__NATIVE__FETCH_REQUEST__INIT;
+    struct consumer_session *session = c->picks[first].session;
     size_t max = c->picks_count - first;
     Cairn__Native__FetchPartition *items = malloc(max * sizeof *items);
     Cairn__Native__FetchPartition **pointers = malloc(max * sizeof *pointers);
     struct consumer_partition **partitions = malloc(max * sizeof *partitions);
     struct request *r = NULL;
+    size_t extra_size;
     size_t n = 0;
 
     if (items != NULL && pointers != NULL && partitions != NULL) {
         for (size_t i = first; i < c->picks_count && n < CONSUMER_REQUEST_PARTITIONS_MAX; i++) {
             struct consumer_partition *p = c->picks[i].partition;
-            if (c->picks[i].conn != conn) {
+            if (c->picks[i].conn != conn || c->picks[i].session != session) {
                 continue;
             }
             c->picks[i].conn = NULL;
@@ -366,11 +419,12 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
         m.min_bytes = 1;
         m.uncommitted = c->config.uncommitted;
         m.max_bytes = CONSUMER_REQUEST_BYTES_MAX;
-        r = request_new(CALL_FETCH, cairn__native__fetch_request__get_packed_size(&m), 0,
-                        sizeof(struct consumer_extra) + n * sizeof(struct consumer_entry));
+        extra_size = sizeof(struct consumer_extra) + n * sizeof(struct consumer_entry);
+        r = session != NULL ? consumer_session_request(session, &m, partitions, extra_size)
+                            : consumer_fetch_request(&m, extra_size);
     }
     if (r != NULL) {
-        cairn__native__fetch_request__pack(&m, request_message(r));
+        ((struct consumer_extra *)r->extra)->session = session;
         r->done = fetch_answer;
         r->patient = true;
         for (size_t i = 0; i < n; i++) {
@@ -418,12 +472,18 @@ void consumer_ask(struct consumer *c)
     list_for_each (pos, &c->partitions) {
         struct consumer_partition *p = list_entry(pos, struct consumer_partition, link);
         struct conn *conn = partition_due(c, p);
+        struct consumer_session *session;
 
         if (conn == NULL) {
             continue;
         }
         if (p->state == CONSUME_RESOLVE) {
             offsets_ask(c, p, conn);
+            continue;
+        }
+        session = consumer_session_join(p, conn);
+        if (session != NULL && session->busy) {
+            consumer_session_interrupt(session, c, conn); /* its answer starts a turn */
             continue;
         }
         if (c->picks_count == c->picks_capacity) {
@@ -436,7 +496,7 @@ void consumer_ask(struct consumer *c)
             c->picks = picks;
             c->picks_capacity = capacity;
         }
-        c->picks[c->picks_count++] = (struct consumer_pick){.partition = p, .conn = conn};
+        c->picks[c->picks_count++] = (struct consumer_pick){.partition = p, .conn = conn, .session = session};
     }
     for (size_t i = 0; i < c->picks_count; i++) {
         struct conn *conn = c->picks[i].conn;

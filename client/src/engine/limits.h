@@ -64,7 +64,10 @@
 #define CONSUMER_FETCH_MAX_BYTES (2u << 20)      /* default, for one partition in one answer */
 #define CONSUMER_PREFETCH_MAX_BYTES (8ull << 20) /* default: of one partition */
 #define CONSUMER_FETCH_WAIT_MS 500               /* default */
-#define CONSUMER_REQUEST_PARTITIONS_MAX 512
+#define CONSUMER_REQUEST_PARTITIONS_MAX 512      /* also in one fetch session */
+/* With fewer partitions, a session saves little, and several fetches at a time are worth more. */
+#define CONSUMER_SESSION_PARTITIONS_MIN 32
+#define CONSUMER_SESSION_RETRY_MS 30000 /* after a node has declined to open a session */
 /* records of a partition after the first one that is not processed; then reading stops */
 #define CONSUMER_UNFINISHED_MAX 100000
 #define CONSUMER_REQUEST_BYTES_MAX (32u << 20)
