@@ -272,6 +272,7 @@ struct real_consumer *real_consumer_new(struct real_driver *d, struct workload *
     config.fetch_max_bytes = sizes[real_draw(c->env, 0, 2)];
     config.prefetch_max_bytes = config.fetch_max_bytes * real_draw(c->env, 1, 4);
     config.fetch_max_wait_ms = (uint32_t)real_draw(c->env, 0, 500);
+    config.session_partitions_min = (uint32_t)real_draw(c->env, 0, 3); /* with and without fetch sessions */
     rv = consumer_new(&d->engine, NULL, &config, &c->lib);
     assert(rv == 0);
     (void)rv;

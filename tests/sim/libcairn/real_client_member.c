@@ -543,6 +543,7 @@ static void member_open(struct members *all, struct member *m, const char *group
     }
     real_driver_start(&m->driver, all->env, &engine, after_turn);
     consumer_config_init(&config);
+    config.session_partitions_min = 2;
     config.on_out_of_range = POLICY_EARLIEST;
     config.fetch_max_bytes = 200000;
     snprintf(config.group.id, sizeof config.group.id, "%s", group);

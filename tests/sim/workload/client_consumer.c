@@ -1,5 +1,5 @@
-/* Consumers. They follow every partition with long polls, and sometimes begin again at 0. The verifier reads
- * everything once with strict checks, when nothing is written any more. */
+/* Consumers. They follow every partition with long polls, mostly in fetch sessions, and sometimes begin again at 0.
+ * The verifier reads everything once with strict checks, when nothing is written any more. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "tests/sim/workload/client.h"
+#include "tests/sim/workload/client_session.h"
 
 #define TICK_MS 10
 #define BACKOFF_MS 50
@@ -39,6 +40,7 @@ struct fetch {
     unsigned node;
     unsigned n;
     bool listing;
+    struct client_session *session; /* NULL: none */
     uint64_t asked_ns;
     uint32_t wait_ms;
     uint32_t max_bytes[PARTS_MAX];
@@ -56,6 +58,7 @@ struct consumer {
     struct follow follows[PARTS_MAX];
     uint32_t lives[PARTS_MAX];       /* a reader that begins again counts as a new one */
     unsigned busy[ORACLE_NODES_MAX]; /* fetches under way */
+    struct client_session sessions[ORACLE_NODES_MAX];
     struct list fetches;
     unsigned missed; /* answers that lacked existing records */
     unsigned found;  /* ... and with records; FOUND_MANY of these make up for one without */
@@ -112,7 +115,7 @@ static struct follow *asker(struct fetch *fetch, unsigned k)
 
 /* The answer has whole batches up to the size that was asked for, but at least one. It may be empty only if there
  * are no records, and then it must come in time. */
-static void check_measure(struct fetch *fetch, const Cairn__Native__FetchResponse *m, uint32_t payload)
+static void check_measure(struct fetch *fetch, Cairn__Native__FetchPartitionResult *const *results, uint32_t payload)
 {
     struct consumer *c = fetch->consumer;
     uint64_t waited_ms = (env_now_ns(c->env) - fetch->asked_ns) / SIM_MS;
@@ -121,7 +124,7 @@ static void check_measure(struct fetch *fetch, const Cairn__Native__FetchRespons
 
     for (unsigned k = 0; k < fetch->n; k++) {
         const struct follow *f = asker(fetch, k);
-        const Cairn__Native__FetchPartitionResult *r = m->partitions[k];
+        const Cairn__Native__FetchPartitionResult *r = results[k];
         failed |= r->error != 0;
         missed |= f != NULL && r->error == 0 && payload == 0 && r->high_watermark > f->reader.offset;
     }
@@ -149,14 +152,22 @@ static void take_fetched(struct fetch *fetch, const struct frame *frame)
     struct oracle *o = c->w->oracle;
     Cairn__Native__FetchResponse *m =
         cairn__native__fetch_response__unpack(NULL, frame->header.message_length, frame->message);
+    Cairn__Native__FetchPartitionResult *of_session[PARTS_MAX];
+    Cairn__Native__FetchPartitionResult **results;
+    uint8_t *reordered = NULL;
     size_t position = 0;
 
-    if (m == NULL || m->n_partitions != fetch->n) {
+    if (m == NULL || (fetch->session == NULL && m->n_partitions != fetch->n)) {
         oracle_violation(o, "a fetch answer that cannot be read");
     }
-    check_measure(fetch, m, frame->header.payload_length);
+    results = m->partitions;
+    if (fetch->session != NULL) {
+        reordered = client_session_answered(fetch->session, o, m, frame, of_session);
+        results = of_session;
+    }
+    check_measure(fetch, results, frame->header.payload_length);
     for (unsigned k = 0; k < fetch->n; k++) {
-        const Cairn__Native__FetchPartitionResult *r = m->partitions[k];
+        const Cairn__Native__FetchPartitionResult *r = results[k];
         struct follow *f = asker(fetch, k);
         if (r->size > frame->header.payload_length - position) {
             oracle_violation(o, "a fetch answer whose payload is too short");
@@ -171,7 +182,8 @@ static void take_fetched(struct fetch *fetch, const struct frame *frame)
                          fetch->node, f->topic, f->partition, f->reader.offset, r->size, r->high_watermark, r->leader_epoch);
             oracle_answered(o, f->reader.part, fetch->node, r->leader_epoch);
             if (oracle_fetched(o, &f->reader, r->leader_epoch, r->high_watermark, r->log_start_offset,
-                               frame->payload + position, r->size) > 1 && r->size > fetch->max_bytes[k]) {
+                               (reordered != NULL ? reordered : frame->payload) + position, r->size) > 1 &&
+                r->size > fetch->max_bytes[k]) {
                 oracle_violation(o, "topic %u partition %u: %u bytes, no more than %u were asked for", f->topic, f->partition,
                                  r->size, fetch->max_bytes[k]);
             }
@@ -181,6 +193,7 @@ static void take_fetched(struct fetch *fetch, const struct frame *frame)
     if (position != frame->header.payload_length) {
         oracle_violation(o, "a fetch answer whose payload is too long");
     }
+    free(reordered);
     cairn__native__fetch_response__free_unpacked(m, NULL);
 }
 
@@ -234,6 +247,9 @@ static void on_answer(void *data, int status, const struct frame *frame)
             }
         }
     }
+    if (status != 0 && fetch->session != NULL) {
+        client_session_failed(fetch->session);
+    }
     if (status == 0 && fetch->listing) {
         take_listed(fetch, frame);
     } else if (status == 0) {
@@ -241,6 +257,26 @@ static void on_answer(void *data, int status, const struct frame *frame)
     }
     list_remove(&fetch->link);
     free(fetch);
+}
+
+/* Responses are often too small for all partitions, which then have to take turns. */
+static int send_in_session(struct consumer *c, struct fetch *fetch, Cairn__Native__FetchRequest *m)
+{
+    int rv;
+
+    fetch->session = &c->sessions[fetch->node - 1];
+    if (client_random(c->net, 100) == 0) {
+        client_session_failed(fetch->session); /* replace it */
+    }
+    if (client_random(c->net, 2) == 0) {
+        m->max_bytes = 1 + (uint32_t)client_random(c->net, c->w->fetch_max_bytes);
+    }
+    rv = client_session_fetch(fetch->session, c->net, fetch->node, m, m->max_wait_ms + c->w->request_timeout_ms,
+                              on_answer, fetch);
+    for (unsigned k = 0; k < fetch->n; k++) {
+        fetch->max_bytes[k] = m->partitions[k]->max_bytes;
+    }
+    return rv;
 }
 
 static int send_fetch(struct consumer *c, struct fetch *fetch)
@@ -267,6 +303,9 @@ static int send_fetch(struct consumer *c, struct fetch *fetch)
     fetch->asked_ns = env_now_ns(c->env);
     m.min_bytes = 1;
     m.max_bytes = c->verifier ? 4 * VERIFIER_BYTES : 4 * c->w->fetch_max_bytes;
+    if (!c->verifier && !c->sessions[fetch->node - 1].busy && client_random(c->net, 5) != 0) {
+        return send_in_session(c, fetch, &m);
+    }
     return client_request(c->net, fetch->node, CALL_FETCH, &m.base, NULL, 0,
                           m.max_wait_ms + c->w->request_timeout_ms + (c->verifier ? VERIFIER_WAIT_MS : 0), on_answer, fetch);
 }
