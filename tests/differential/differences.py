@@ -78,6 +78,9 @@ DELIBERATE = {
     "Share group configs have no broker-level defaults": [
         "describing_configs: DescribeConfigs of a group/*/share.record.lock.duration.ms/synonyms: *"
     ],
+    "can be used and closed only by the user who opened it": [
+        "fetch_sessions: Fetch session of another user */error_code: 0 -> 70"
+    ],
     "The Fetch request fields that Kafka uses for replication are ignored": [
         "fetching: Fetch last epoch ends earlier/*",
         "fetching: Fetch last epoch is unknown/*",
