@@ -21,7 +21,7 @@ static int ask(struct cli *cli, Request *request, Response **response)
 {
     struct cairn_error error;
 
-    for (;;) {
+    for (bool told = false;; told = true) {
         request->timeout_ms = cli_left_ms(cli);
         if (admin_restore(cli->client, request, response, &error) != 0) {
             return cli_fail(&error);
@@ -31,6 +31,9 @@ static int ask(struct cli *cli, Request *request, Response **response)
             return EXIT_OK;
         }
         message_free(*response);
+        if (!told && cli->terminal_err) {
+            (void)fprintf(stderr, "Reading the backup...\n");
+        }
     }
 }
 

@@ -31,8 +31,8 @@ struct restore_feature {
 void restore_job_step(struct service *s);
 void restore_propose(struct service *s, Cairn__Native__ChangeRestore *change, struct cluster_proposal *proposal);
 /* Errors, with @errmsg: those of source_open(). */
-int restore_source_open(struct service *s, const Cairn__Native__RestoreSpec *spec, struct source *source,
-                        char *errmsg) MUST_USE;
+int restore_source_of_preview(struct service *s, const Cairn__Native__RestoreSpec *spec, struct source *source,
+                              char *errmsg) MUST_USE;
 /* The same for a job, whose reads wait while the bucket is down. Also decodes its @point. */
 int restore_source_of_job(struct service *s, const struct restore_job *job, struct source *source,
                           struct object_ref *point, char *errmsg) MUST_USE;

@@ -5,25 +5,41 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/restore/restore_internal.h"
 
 #define REPORT_INTERVAL_MS 2000u /* each report is an entry of the metadata */
 #define PREVIEW_KEPT_MS 30000u
+#define PREVIEW_ATTEMPTS 4 /* a person is waiting */
+#define PREVIEW_TIMEOUT_MS 15000u
 
 static int64_t clock_ms(void *data)
 {
     return cluster_wall_ms(((struct service *)data)->cluster);
 }
 
-int restore_source_open(struct service *s, const Cairn__Native__RestoreSpec *spec, struct source *source, char *errmsg)
+static const char *or_config(const struct service *s, const char *value, enum cluster_config id)
 {
-    struct bucket_params params = {.endpoint = "", .region = "", .clock_ms = clock_ms, .clock_data = s};
+    return value[0] != '\0' ? value : cluster_config_text(service_metadata(s), id);
+}
 
+static int open_source(struct service *s, const Cairn__Native__RestoreSpec *spec, struct bucket_params params,
+                       struct source *source, char *errmsg)
+{
     params.url = spec->url;
-    params.endpoint = spec->endpoint[0] != '\0' ? spec->endpoint : params.endpoint;
-    params.region = spec->region[0] != '\0' ? spec->region : params.region;
+    params.endpoint = or_config(s, spec->endpoint, CLUSTER_CONFIG_BUCKET_ENDPOINT);
+    params.region = or_config(s, spec->region, CLUSTER_CONFIG_BUCKET_REGION);
     params.pool = shards_pool(cluster_shards(s->cluster));
+    params.clock_ms = clock_ms;
+    params.clock_data = s;
     return source_open(source, s->env, &params, errmsg);
+}
+
+int restore_source_of_preview(struct service *s, const Cairn__Native__RestoreSpec *spec, struct source *source,
+                              char *errmsg)
+{
+    return open_source(s, spec, (struct bucket_params){.attempts = PREVIEW_ATTEMPTS, .timeout_ms = PREVIEW_TIMEOUT_MS},
+                       source, errmsg);
 }
 
 int restore_source_of_job(struct service *s, const struct restore_job *job, struct source *source,
@@ -33,7 +49,7 @@ int restore_source_of_job(struct service *s, const struct restore_job *job, stru
         (void)snprintf(errmsg, ERRMSG_SIZE, "the job names no valid restore point");
         return ERR_MALFORMED;
     }
-    int rv = restore_source_open(s, job->spec, source, errmsg);
+    int rv = open_source(s, job->spec, (struct bucket_params){0}, source, errmsg);
     memcpy(source->cluster.bytes, job->spec->cluster.data, sizeof source->cluster.bytes);
     source->patient = true;
     return rv;

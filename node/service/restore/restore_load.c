@@ -8,6 +8,7 @@
 
 #include "node/control/control_import.h"
 #include "node/service/restore/restore_internal.h"
+#include "node/shard/log_space.h"
 #include "node/shard/restore/partition_import.h"
 
 #define OP_BYTES 1024 /* what a block costs in memory beside its bytes */
@@ -81,7 +82,10 @@ static void op_failed(struct restore_load *load, const struct load_op *op)
     (void)snprintf(what, sizeof what, "cannot be restored to %s/%u: %s", p != NULL ? p->topic->name : "a topic",
                    p != NULL ? p->partition : 0, err_text(op->op.error));
     if (op->op.error == ERR_NO_SPACE) {
-        give_up(load, "the log is nearly full: add disk space or nodes, or restore fewer topics");
+        (void)snprintf(text, sizeof text,
+                       "its log is over %u %% full: add disk space or nodes, or restore fewer topics",
+                       load->shared.fill_percent);
+        give_up(load, text);
     } else if (op->op.buf != NULL) {
         source_describe(&load->source, &op->object, what, text);
         give_up(load, text);
@@ -206,6 +210,8 @@ static void on_timer(struct timer *timer)
 static void share_job(struct import_job *shared, const struct restore_job *job)
 {
     shared->time_ms = job->spec->time_ms;
+    /* Beside other topics, it leaves room for their producers. */
+    shared->fill_percent = restore_is_whole(job->spec) ? LOG_SPACE_AGAIN_PERCENT : LOG_SPACE_WARN_PERCENT;
     shared->drops_queues = job->spec->new_name[0] != '\0';
     for (size_t i = 0; i < sizeof shared->salt; i++) {
         shared->salt = shared->salt << 8 | job->spec->salt.data[i];

@@ -339,7 +339,7 @@ static int begin(struct service *s, const Cairn__Native__RestoreRequest *request
     p->asked_ms = env_now_ms(s->env);
     list_push_back(&s->restore->previews, &p->link);
     init_plan(p);
-    int rv = restore_source_open(s, &p->spec, &p->source, text);
+    int rv = restore_source_of_preview(s, &p->spec, &p->source, text);
     if (rv != 0) {
         restore_preview_free(p);
         return rv;

@@ -7,7 +7,6 @@
 #include "node/fsm/partition/restored.h"
 #include "node/fsm/partition/transactions.h"
 #include "node/fsm/queue/queue.h"
-#include "node/shard/log_space.h"
 #include "node/shard/replica.h"
 #include "proto/base/mutant.h"
 #include "proto/record/record_marker.h"
@@ -39,14 +38,13 @@ static int begin(struct shard *shard, struct partition_import *import)
 
 /* ---- the source's entries ---- */
 
-/* The rest of the log stays for the topics that are in use. */
-static bool is_nearly_full(struct shard *shard)
+static bool is_nearly_full(struct shard *shard, const struct import_job *job)
 {
     struct wal_space space;
 
     wal_space(shard_wal(shard), &space);
-    return wal_accepts(shard_wal(shard)) != 0 || space.used_bytes - MIN(space.dead_bytes, space.used_bytes) >
-                                                     space.limit_bytes / 100 * LOG_SPACE_AGAIN_PERCENT;
+    uint64_t live_bytes = space.used_bytes - MIN(space.dead_bytes, space.used_bytes);
+    return wal_accepts(shard_wal(shard)) != 0 || live_bytes > space.limit_bytes / 100 * job->fill_percent;
 }
 
 static int add_block(struct partition_import *import, const struct partition_import_op *op)
@@ -200,7 +198,7 @@ static int write_out(struct shard *shard, struct partition_import_op *op)
         return rv;
     }
     if (op->buf != NULL) {
-        rv = is_nearly_full(shard) ? ERR_NO_SPACE : add_block(import, op);
+        rv = is_nearly_full(shard, import->job) ? ERR_NO_SPACE : add_block(import, op);
     } else {
         rv = add_ending(import);
         partition_import_close(import);

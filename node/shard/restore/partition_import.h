@@ -21,6 +21,7 @@ struct import_job {
     int64_t time_ms; /* of the point */
     uint64_t salt;
     bool drops_queues;
+    unsigned fill_percent; /* of a shard log that may be in use */
     struct point_commit *commits;
     size_t n_commits;
     struct import_pair *pairs; /* all restored partitions, sorted by import_pair_compare() */
