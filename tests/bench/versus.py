@@ -1,11 +1,13 @@
 """Cairn beside Apache Kafka, for `run.py --versus`: three nodes each, on this machine, with Kafka's Java client.
 
-Both clusters run all the time. They are warmed up, and then get each work by turns. Kafka is measured twice: as it comes
+Both clusters run all the time, each node in a memory cgroup of the same size, which also bounds its page cache. They are
+warmed up with every workload, and then get each one by turns. Kafka is measured twice: as it comes
 (acks=all, nothing is synced), and with flush.messages=1, where it promises what Cairn does."""
 import collections
 import contextlib
 import json
 import os
+import pathlib
 import shutil
 import statistics
 import subprocess
@@ -18,21 +20,38 @@ sys.path += [os.path.join(HERE, "..", "integration"), os.path.join(HERE, "..", "
 
 from clients import CACHE  # noqa: E402
 from cluster import PAGE, Cluster, check, free_ports  # noqa: E402
+from locksmith import Locksmith  # noqa: E402
+from memory_cgroup import memory_cgroup  # noqa: E402
 from meters import cpu_seconds, idle_percent  # noqa: E402
 
 VERSION = "4.4.0"
 # Those of kafka-server-start.sh.
 JVM = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
 SYNCED = "flush.messages=1"
-WORKS = {  # commands of kafka/Load.java
-    "produce 1 KiB, batches of 1 MB": ("produce", 1024, 1000000),
-    "produce 1 KiB, batches of 16 KiB": ("produce", 1024, 16384),
-    "one record at a time": ("latency", 100),
-    "consume from the beginning": ("consume",),
-}
-WARM_UP = (("produce", 1024, 1000000), ("produce", 1024, 16384), ("latency", 100), ("produce", 1024, 16384))
+NODE_MEMORY_BYTES = 2 << 30  # half of it is Kafka's heap, and Cairn's memory.max.bytes
+RETENTION = ["retention.bytes=16000000", "segment.bytes=8000000"]
 
-Side = collections.namedtuple("Side", "name servers pids topic configs")
+# @command is one of kafka/Load.java, and @units names figures of its answer. The topic "history" is filled once; the others
+# are created for each measurement.
+Work = collections.namedtuple("Work", "title command units topic tls from_disk", defaults=("fresh", False, False))
+RATE = {"mb_per_second": "MB/s", "cpu": "CPU, s/GB"}
+WORKS = {
+    "produce-1m": Work("produce 1 KiB, batches of 1 MB", ("produce", 1024, 1000000), RATE),
+    "produce-16k": Work("produce 1 KiB, batches of 16 KiB", ("produce", 1024, 16384), RATE),
+    "one": Work("one record at a time", ("latency", 100), {"p50": "p50, us", "p99": "p99, us"}),
+    "keyed": Work("50 producers, keyed records", ("keyed", 50), RATE),
+    "produce-tls": Work("produce with TLS, batches of 128 KiB", ("produce", 1024, 131072), RATE, tls=True),
+    "retention": Work("produce with retention at its limit", ("produce", 1024, 131072), RATE, "limited"),
+    "groups": Work("one producer, three consumer groups", ("groups", 3), RATE),
+    "paced": Work("end to end at 5,000 records/s", ("paced", 5000), {"p50": "p50, us", "p99.9": "p99.9, us"}),
+    "consume": Work("consume from disk", ("consume",), RATE, "history", from_disk=True),
+    "consume-again": Work("consume the same again", ("consume",), RATE, "history"),
+    "consume-tls": Work("consume the same with TLS", ("consume",), RATE, "history", tls=True),
+    "drain": Work("drain a backlog from disk beside 5,000 records/s", ("drain", 5000),
+                  {"mb_per_second": "MB/s", "p99": "produce p99, us"}, "history", from_disk=True),
+}
+
+Side = collections.namedtuple("Side", "name servers tls_servers pids directory topic configs")
 
 
 def note(text):
@@ -58,36 +77,72 @@ def start(stack, command, **options):
     return process
 
 
-def start_kafka(stack, java):
-    """Three brokers that are also the controllers."""
+def memory_limits(stack):
+    """One for each node. Enter them before the nodes start, so that they are removed after the nodes have ended."""
+    try:
+        return [stack.enter_context(memory_cgroup(NODE_MEMORY_BYTES)) / "cgroup.procs" for _ in range(3)]
+    except OSError as e:
+        sys.exit("--versus gives all nodes the same memory, so it needs the right to create cgroups: %s" % e)
+
+
+def start_kafka(stack, java, smith):
+    """Three brokers that are also the controllers. They use the certificate of Cairn's first node."""
     directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-bench-"))
-    addresses = ["127.0.0.1:%d" % port for port in free_ports(6)]
+    limits = memory_limits(stack)
+    addresses = ["127.0.0.1:%d" % port for port in free_ports(9)]
     paths = [os.path.join(directory, "%d.properties" % i) for i in range(3)]
+    keystore = pathlib.Path(directory, "keystore.pem")
+    keystore.write_text("".join((smith.certs / "node-1" / name).read_text() for name in ("node.key", "node.crt")))
     for i, path in enumerate(paths):
         config = {"process.roles": "broker,controller", "node.id": i, "log.dirs": os.path.join(directory, str(i)),
-                  "listeners": "PLAINTEXT://%s,CONTROLLER://%s" % (addresses[i], addresses[3 + i]),
+                  "listeners": "PLAINTEXT://%s,CONTROLLER://%s,SSL://%s" % tuple(addresses[i::3]),
                   "controller.listener.names": "CONTROLLER", "min.insync.replicas": 2,
-                  "auto.create.topics.enable": "false",
-                  "controller.quorum.voters": ",".join("%d@%s" % voter for voter in enumerate(addresses[3:]))}
+                  "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+                  "auto.create.topics.enable": "false", "ssl.keystore.type": "PEM", "ssl.keystore.location": keystore,
+                  "log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 1000,
+                  "log.segment.delete.delay.ms": 100,
+                  "controller.quorum.voters": ",".join("%d@%s" % voter for voter in enumerate(addresses[3:6]))}
         with open(path, "w") as f:
             f.writelines("%s=%s\n" % item for item in config.items())
         subprocess.run(java + ["kafka.tools.StorageTool", "format", "-t", "Y2Fpcm4tYmVuY2gtMDAwMQ", "-c", path],
                        check=True, stdout=subprocess.DEVNULL)
-    pids = [start(stack, java + JVM + ["kafka.Kafka", path], stdout=sys.stderr).pid for path in paths]
-    servers = ",".join(addresses[:3])
-    return [Side("Kafka", servers, pids, "six", []), Side("Kafka, synced", servers, pids, "synced", [SYNCED])]
+    pids = []
+    for path, limit in zip(paths, limits):
+        pids.append(start(stack, java + JVM + ["kafka.Kafka", path], stdout=sys.stderr).pid)
+        limit.write_text(str(pids[-1]))
+    tls_servers = "%s@%s" % (",".join(addresses[6:]), smith.authority)
+    side = Side("Kafka", ",".join(addresses[:3]), tls_servers, pids, directory, "", [])
+    return [side, side._replace(name="Kafka, synced", configs=[SYNCED])]
 
 
 def start_client(stack):
-    return start(stack, ["java", "-cp", class_path(), "-Xmx512M", "-XX:+UseSerialGC", os.path.join(HERE, "kafka", "Load.java")],
+    return start(stack, ["java", "-cp", class_path(), "-Xms1G", "-Xmx1G", "-XX:+UseSerialGC", os.path.join(HERE, "kafka", "Load.java")],
                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def start_cairn(stack, name, build, config):
-    cluster = stack.enter_context(Cluster(os.path.join(os.path.abspath(build), "node", "cairnd"), config=config))
+    build = os.path.abspath(build)
+    limits = memory_limits(stack)
+    config = {**config, "memory.max.bytes": NODE_MEMORY_BYTES // 2, "retention.check.interval.ms": 1000}
+    cluster = stack.enter_context(Cluster(os.path.join(build, "node", "cairnd"), config=config))
     cluster.start()
+    pids = [node.process.pid for node in cluster.running()]
+    for pid, limit in zip(pids, limits):
+        limit.write_text(str(pid))
     cluster.wait_formed()
-    return Side(name, cluster.kafka_bootstrap(), [node.process.pid for node in cluster.running()], "six", [])
+    smith = Locksmith(build, cluster)
+    smith.run("cluster cert --dir certs")
+    smith.copy_certificates()
+    smith.set("tls=accepted")
+    smith.attempt("config set deleted.topic.retention.ms=0")  # as in Kafka, and in builds that do not know it
+    servers = cluster.kafka_bootstrap()
+    return Side(name, servers, "%s@%s" % (servers, smith.authority), pids, cluster.dir, "", []), smith
+
+
+def drop_page_cache(directory):
+    for path in pathlib.Path(directory).rglob("*"):
+        with contextlib.suppress(OSError), open(path, "rb") as f:  # not for sockets, or files that have just gone
+            os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def resident_mb(pid):
@@ -100,6 +155,8 @@ class Match:
         self.client = client
         self.sides = sides
         self.args = args
+        self.works = [work for name, work in WORKS.items() if not args.work or name in args.work]
+        self.topics = 0
         self.rows = collections.defaultdict(lambda: collections.defaultdict(list))
 
     def ask(self, side, verb, *words):
@@ -108,30 +165,50 @@ class Match:
         check(line, "the client failed at '%s' with %s; its message is above" % (verb, side.name))
         return json.loads(line)
 
-    def measure(self, side, work, verb, *words):
+    def perform(self, side, work, seconds):
         os.sync()  # what Kafka has left in the page cache must not be written in another's turn
+        if work.from_disk:
+            drop_page_cache(side.directory)
         cpu = cpu_seconds(side.pids)
-        r = self.ask(side, verb, self.args.seconds, *words)
-        cpu = cpu_seconds(side.pids) - cpu
-        found = ({"p50, us": r["p50"], "p99, us": r["p99"]} if verb == "latency" else
-                 {"MB/s": r["mb_per_second"], "CPU, s/GB": cpu / r["bytes"] * 1e9})
-        note("%s: %s: %s" % (side.name, work, "  ".join("%s %.4g" % item for item in found.items())))
-        for unit, value in found.items():
-            self.rows[work, unit][side.name].append(value)
+        verb, *words = work.command
+        found = self.ask(side._replace(servers=side.tls_servers) if work.tls else side, verb, seconds, *words)
+        return {**found, "cpu": (cpu_seconds(side.pids) - cpu) / found.get("bytes", 1) * 1e9}
+
+    def perform_on_its_topic(self, side, work, seconds):
+        if work.topic == "history":
+            return self.perform(side._replace(topic="history-%d" % len(side.configs)), work, seconds)
+        self.topics += 1
+        side = side._replace(topic="fresh-%d" % self.topics)
+        self.ask(side, "create", 6, *side.configs, *(RETENTION if work.topic == "limited" else []))
+        if work.topic == "limited":
+            self.ask(side, "fill", 100, 131072)
+        found = self.perform(side, work, seconds)
+        self.ask(side, "delete")
+        return found
+
+    def record(self, side, work, found):
+        note("%s: %s: %s" % (side.name, work.title, "  ".join("%s %.4g" % (u, found[k]) for k, u in work.units.items())))
+        for key, unit in work.units.items():
+            self.rows[work.title, unit][side.name].append(found[key])
 
     def warm_up(self):
         for side in self.sides:
-            self.ask(side, "create", 6, *side.configs)
+            self.ask(side._replace(topic="history-%d" % len(side.configs)), "create", 6)
             self.rows["after the start", "MB a node"][side.name] = [resident_mb(pid) for pid in side.pids]
         for side in self.sides:
             note("%s warms up" % side.name)
-            for verb, *words in WARM_UP:
-                self.ask(side, verb, self.args.warm_up / len(WARM_UP), *words)
+            if any(work.topic == "history" for work in self.works):
+                history = side._replace(topic="history-%d" % len(side.configs))
+                self.ask(history, "fill", self.args.history, self.args.history_batch)
+                if side.configs:
+                    self.ask(history, "alter", *side.configs)
+            for work in self.works:
+                self.perform_on_its_topic(side, work, self.args.warm_up)
 
     def one_round(self, number):
-        for work, command in WORKS.items():
+        for work in self.works:
             for side in reversed(self.sides) if number % 2 else self.sides:
-                self.measure(side, work, *command)
+                self.record(side, work, self.perform_on_its_topic(side, work, self.args.seconds))
 
     def many(self, side):
         """Not by turns, and Kafka comes last: with so many partitions it disturbs others even while it rests."""
@@ -145,7 +222,8 @@ class Match:
         self.ask(side, "produce", self.args.seconds, 1024, 16384)
         time.sleep(5)
         self.rows[work + " at rest", "% of a core a node"][side.name].append(idle_percent(side.pids, 5))
-        self.measure(side, "produce 1 KiB over " + work, "produce", 1024, 16384)
+        spread = Work("produce 1 KiB over " + work, ("produce", 1024, 16384), RATE)
+        self.record(side, spread, self.perform(side, spread, self.args.seconds))
 
 
 def table(rows):
@@ -169,10 +247,11 @@ def run(args, config):
     """Returns the rows of the table."""
     java = ["java", "-cp", class_path()]
     with contextlib.ExitStack() as stack:
-        sides = [start_cairn(stack, "Cairn", args.build_dir, config)]
+        side, smith = start_cairn(stack, "Cairn", args.build_dir, config)
+        sides = [side]
         if args.other_build:
-            sides.append(start_cairn(stack, "other build", args.other_build, config))
-        sides += start_kafka(stack, java)
+            sides.append(start_cairn(stack, "other build", args.other_build, config)[0])
+        sides += start_kafka(stack, java, smith)
         match = Match(start_client(stack), sides, args)
         match.warm_up()
         for number in range(args.rounds):

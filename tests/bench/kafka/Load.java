@@ -1,7 +1,10 @@
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.*;
-import java.util.concurrent.Future;
-import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.*;
+import java.util.concurrent.atomic.*;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.*;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
@@ -22,7 +25,15 @@ import org.apache.kafka.common.serialization.*;
  *                                                    partition of each acknowledgement (for death.py)
  * offsets SERVERS TOPIC                              like steady, but the admin client asks for end offsets
  * consume SERVERS TOPIC SECONDS                      from the beginning
+ * fill    SERVERS TOPIC MEGABYTES BATCH_BYTES        records of 1 KiB
+ * keyed   SERVERS TOPIC SECONDS PRODUCERS            records of 1 KiB with random keys
+ * groups  SERVERS TOPIC SECONDS GROUPS               one producer; ends when each group has read everything
+ * drain   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   consume, beside a producer at a fixed rate
+ * paced   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   from the time at which a record is due to its arrival at a consumer
+ * delete  SERVERS TOPIC
  * </pre>
+ *
+ * With SERVERS@CA_FILE the clients use TLS.
  */
 public class Load
 {
@@ -94,6 +105,24 @@ public class Load
             this.value = new byte[size];
             this.partitions = producer.partitionsFor(topic).size();
             new Random(1).nextBytes(value);
+        }
+
+        /** Sends on a fixed schedule, however slow the answers are. Each value begins with the time when it was due. */
+        void pace(int perSecond, BooleanSupplier goesOn, LongConsumer acknowledgedAfterNs) throws Exception
+        {
+            long begin = System.nanoTime();
+            for (long i = 0; goesOn.getAsBoolean(); i++) {
+                long due = begin + i * 1_000_000_000L / perSecond;
+                while (System.nanoTime() < due) {
+                    LockSupport.parkNanos(due - System.nanoTime());
+                }
+                ByteBuffer.wrap(value).putLong(due);
+                send((where, error) -> {
+                    failure.compareAndSet(null, error);
+                    acknowledgedAfterNs.accept(System.nanoTime() - due);
+                });
+            }
+            flush();
         }
 
         Future<RecordMetadata> send(Callback told)
@@ -176,12 +205,17 @@ public class Load
         return "{}";
     }
 
+    static long sum(Map<TopicPartition, Long> offsets)
+    {
+        return offsets.values().stream().mapToLong(offset -> offset).sum();
+    }
+
     static String consume(Properties settings, String topic, double seconds)
     {
         try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             var all =
                 consumer.partitionsFor(topic).stream().map(p -> new TopicPartition(topic, p.partition())).toList();
-            long left = consumer.endOffsets(all).values().stream().mapToLong(end -> end).sum();
+            long left = sum(consumer.endOffsets(all));
             long bytes = 0;
             consumer.assign(all);
             all.forEach(partition -> consumer.seek(partition, 0));
@@ -196,12 +230,163 @@ public class Load
         }
     }
 
+    static String fill(Properties settings, String topic, int megabytes, String batch) throws Exception
+    {
+        settings.put("batch.size", batch);
+        settings.put("linger.ms", "100"); // so that the batches are full
+        try (Writer writer = new Writer(settings, topic, 1024)) {
+            while (writer.sent * 1024 < megabytes * 1_000_000L) {
+                writer.send();
+            }
+            writer.flush();
+        }
+        return "{}";
+    }
+
+    static String keyed(Properties settings, String topic, double seconds, int producers) throws Exception
+    {
+        List<Writer> writers = new ArrayList<>();
+        Random random = new Random(1);
+        long sent = 0;
+        settings.put("buffer.memory", "1048576");
+        while (writers.size() < producers) {
+            writers.add(new Writer(settings, topic, 1024));
+            writers.get(writers.size() - 1).send().get();
+        }
+        double begin = now();
+        while (now() < begin + seconds) {
+            Writer w = writers.get((int)(sent++ % producers));
+            byte[] key = ("customer-" + random.nextInt(1_000_000)).getBytes();
+            w.producer.send(new ProducerRecord<>(topic, key, w.value), (where, e) -> w.failure.compareAndSet(null, e));
+        }
+        for (Writer writer : writers) {
+            writer.flush();
+        }
+        String result = rate(sent * 1024, begin);
+        writers.forEach(Writer::close);
+        return result;
+    }
+
+    static final ExecutorService threads = Executors.newCachedThreadPool(task -> {
+        Thread thread = new Thread(task);
+        thread.setDaemon(true);
+        return thread;
+    });
+
+    /** A new group's only member. It has joined, and stands at the end of the topic. */
+    static KafkaConsumer<byte[], byte[]> member(Properties settings, String topic)
+    {
+        Properties own = (Properties)settings.clone();
+        own.put("group.id", UUID.randomUUID().toString());
+        own.put("group.protocol", "consumer");
+        var consumer = new KafkaConsumer<>(own, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+        consumer.subscribe(List.of(topic));
+        while (consumer.assignment().isEmpty()) {
+            consumer.poll(Duration.ofMillis(20));
+        }
+        consumer.assignment().forEach(consumer::position);
+        return consumer;
+    }
+
+    /** Reads until @total, which the producer sets at its end, is reached. */
+    static Future<?> follow(KafkaConsumer<byte[], byte[]> consumer, AtomicLong total, LongConsumer dueAtNs)
+    {
+        return threads.submit(() -> {
+            for (long read = 0; read < total.get();) {
+                for (var record : consumer.poll(Duration.ofMillis(10))) {
+                    dueAtNs.accept(ByteBuffer.wrap(record.value()).getLong());
+                    read++;
+                }
+            }
+        });
+    }
+
+    static String groups(Properties settings, String topic, double seconds, int groups) throws Exception
+    {
+        List<KafkaConsumer<byte[], byte[]>> members = new ArrayList<>();
+        AtomicLong total = new AtomicLong(Long.MAX_VALUE);
+        settings.put("batch.size", "131072");
+        try (Writer writer = new Writer(settings, topic, 1024)) {
+            writer.send().get();
+            while (members.size() < groups) {
+                members.add(member(settings, topic));
+            }
+            var readers = members.stream().map(member -> follow(member, total, due -> {})).toList();
+            double begin = now();
+            while (now() < begin + seconds) {
+                writer.send();
+            }
+            writer.flush();
+            total.set(writer.sent - 1);
+            for (var reader : readers) {
+                reader.get(10, TimeUnit.MINUTES);
+            }
+            String result = rate(total.get() * 1024, begin);
+            members.forEach(KafkaConsumer::close);
+            return result;
+        }
+    }
+
+    static String percentiles(List<Long> ns)
+    {
+        Collections.sort(ns);
+        IntFunction<Long> us = permille -> ns.get((int)((long)ns.size() * permille / 1000)) / 1000;
+        return "\"p50\": " + us.apply(500) + ", \"p99\": " + us.apply(990) + ", \"p99.9\": " + us.apply(999) + "}";
+    }
+
+    static String drain(Properties settings, String topic, double seconds, int perSecond) throws Exception
+    {
+        List<Long> times = new ArrayList<>();
+        try (Writer writer = new Writer(settings, topic, 1024)) {
+            writer.send().get();
+            Future<String> reader = threads.submit(() -> consume(settings, topic, seconds));
+            writer.pace(perSecond, () -> !reader.isDone(), times::add);
+            return reader.get().replace("}", ", ") + percentiles(times);
+        }
+    }
+
+    static String paced(Properties settings, String topic, double seconds, int perSecond) throws Exception
+    {
+        List<Long> times = new ArrayList<>();
+        AtomicLong total = new AtomicLong(Long.MAX_VALUE);
+        try (Writer writer = new Writer(settings, topic, 1024)) {
+            writer.send().get();
+            try (var consumer = member(settings, topic)) {
+                var reader = follow(consumer, total, due -> times.add(System.nanoTime() - due));
+                double end = now() + seconds;
+                writer.pace(perSecond, () -> now() < end, ns -> {});
+                total.set(writer.sent - 1);
+                reader.get(10, TimeUnit.MINUTES);
+            }
+        }
+        return "{" + percentiles(times);
+    }
+
+    static String delete(Properties settings, String topic) throws Exception
+    {
+        try (Admin admin = Admin.create(settings)) {
+            admin.deleteTopics(List.of(topic)).all().get();
+        }
+        return "{}";
+    }
+
+    static Properties settingsFor(String[] serversAndCa)
+    {
+        Properties settings = new Properties();
+        settings.put("bootstrap.servers", serversAndCa[0]);
+        if (serversAndCa.length > 1) {
+            settings.put("security.protocol", "SSL");
+            settings.put("ssl.truststore.type", "PEM");
+            settings.put("ssl.truststore.location", serversAndCa[1]);
+        }
+        return settings;
+    }
+
     public static void main(String[] arguments) throws Exception
     {
         for (Scanner in = new Scanner(System.in); in.hasNextLine();) {
             String[] w = in.nextLine().split(" ");
-            Properties settings = new Properties();
-            settings.put("bootstrap.servers", w[1]);
+            Properties settings = settingsFor(w[1].split("@"));
             System.out.println(switch (w[0]) {
                 case "create" -> create(settings, w[2], Integer.parseInt(w[3]), List.of(w).subList(4, w.length));
                 case "alter" -> alter(settings, w[2], w[3].split("="));
@@ -210,6 +395,12 @@ public class Load
                 case "steady" -> steady(settings, w[2], in);
                 case "offsets" -> offsets(settings, w[2], in);
                 case "consume" -> consume(settings, w[2], Double.parseDouble(w[3]));
+                case "fill" -> fill(settings, w[2], Integer.parseInt(w[3]), w[4]);
+                case "keyed" -> keyed(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "groups" -> groups(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "drain" -> drain(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "paced" -> paced(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "delete" -> delete(settings, w[2]);
                 default -> throw new IllegalArgumentException("no such command: " + w[0]);
             });
         }
