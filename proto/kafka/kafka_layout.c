@@ -114,10 +114,23 @@ void kafka_struct_init(const struct kafka_struct *s, void *out)
     }
 }
 
+/* Each partition of a Fetch response has three tagged structs of plain integers, so these are compared in place. */
 static bool struct_is_default(const struct kafka_struct *s, const uint8_t *in)
 {
     for (uint32_t i = 0; i < s->fields_count; i++) {
-        if (!kafka_field_is_default(&s->fields[i], in)) {
+        const struct kafka_field *f = &s->fields[i];
+        const void *at = in + f->offset;
+        bool is_single = (f->flags & KAFKA_FIELD_ARRAY) == 0;
+        bool is_default;
+
+        if (is_single && f->type == KAFKA_TYPE_INT32) {
+            is_default = *(const int32_t *)at == f->default_value;
+        } else if (is_single && f->type == KAFKA_TYPE_INT64) {
+            is_default = *(const int64_t *)at == f->default_value;
+        } else {
+            is_default = kafka_field_is_default(f, in);
+        }
+        if (!is_default) {
             return false;
         }
     }

@@ -6,6 +6,7 @@
 
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 
 struct cursor_read {
     struct partition_fetch fetch; /* first, because cursor->read is freed */
@@ -193,6 +194,22 @@ static void end_memory_waits(struct fetch_set *set)
     }
 }
 
+/* A visit to an idle partition consists mostly of cache misses, so they should overlap with the visit before it. */
+static void prefetch_next(const struct fetch_set *set)
+{
+    const struct partition *p =
+        list_empty(&set->ready)
+            ? NULL
+            : partition_find(set->op.shard, list_entry(set->ready.next, struct fetch_cursor, link)->group);
+
+    if (p != NULL) {
+        prefetch(p->fsm, 2 * (size_t)PREFETCH_LINE_BYTES);
+        prefetch(p->replica.group, 2 * (size_t)PREFETCH_LINE_BYTES);
+        prefetch(&p->traffic.out, sizeof p->traffic.out);
+        prefetch(&p->watchers, sizeof p->watchers);
+    }
+}
+
 /* May end the operation, after which @set must not be used. */
 static void advance(struct fetch_set *set)
 {
@@ -204,6 +221,7 @@ static void advance(struct fetch_set *set)
     }
     set->visiting = true;
     while ((pos = list_pop_front(&set->ready)) != NULL) {
+        prefetch_next(set);
         visit(set, list_entry(pos, struct fetch_cursor, link));
     }
     if (set->state == FETCH_SET_STOPPING) {
