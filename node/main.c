@@ -24,6 +24,7 @@
 #include "node/replaced.h"
 #include "node/report.h"
 #include "node/safety.h"
+#include "node/shard/partition/replay.h"
 #include "proto/base/address.h"
 #include "proto/record/codec.h"
 #include "raft/core/core.h"
@@ -205,7 +206,8 @@ static void fill_params(struct program *p)
         .default_partitions = c->topic_default_partitions,
         .default_replication = c->topic_default_replication,
         .cluster.groups = &p->groups,
-        .cluster.replay_bytes_per_s = c->log_replay_bytes_per_s,
+        .cluster.replay_bytes_per_s =
+            c->origin[CONFIG_PLACE_log_replay_bytes_per_s].automatic ? REPLAY_AUTO : c->log_replay_bytes_per_s,
         .cluster.inspect_workers = inspect_workers(c),
         .cluster.retention_check_ms = c->retention_check_ms,
         .cluster.forget_pledge = c->cluster_forget_pledge,

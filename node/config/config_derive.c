@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "node/config/config_internal.h"
+#include "node/shard/partition/replay.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define MEMORY_DEFAULT_BYTES (1024 * MIB) /* not more, because several nodes may share a machine */
@@ -78,6 +79,9 @@ int config_derive(struct config *c, char *errmsg)
 {
     derive_memory(c);
     derive_connections(c);
+    if (c->origin[CONFIG_PLACE_log_replay_bytes_per_s].automatic) {
+        c->log_replay_bytes_per_s = REPLAY_AUTO_MIN_BYTES_PER_S;
+    }
     if (is_default(c, CONFIG_PLACE_threads_pool)) {
         c->threads_pool = (uint32_t)clamp(c->machine.cores / 4, POOL_THREADS_MIN, POOL_THREADS_MAX);
     }

@@ -78,6 +78,7 @@ struct partition_produce {
     struct partition_where where;
     /* the partition's */
     struct group_proposal proposal;
+    uint64_t proposed_ns;
     struct inspection inspection;
     enum produce_stage stage;
     struct once_batch *once; /* NULL at first; once_finish() frees it */

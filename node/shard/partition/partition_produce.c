@@ -167,6 +167,7 @@ static void proposal_done(struct group_proposal *proposal, int status)
     if (p != NULL) {
         p->produced_bytes += produce->size;
         p->produced_records += (uint64_t)produce->inspection.batch.count;
+        replay_committed(p, (env_now_ns(produce->op.shard->env) - produce->proposed_ns) / 1000);
     }
     produce->op.shard->stats.produced_batches += status == 0;
     produce->op.shard->stats.produced_bytes += status == 0 ? produce->size : 0;
@@ -205,6 +206,7 @@ static int propose(struct partition *p, struct partition_produce *produce, const
     entry->base_offset = produce->base_offset;
     produce->proposal.entry = entry;
     produce->proposal.done = proposal_done;
+    produce->proposed_ns = env_now_ns(p->replica.shard->env);
     rv = group_propose(p->replica.group, &produce->proposal);
     if (rv != 0) {
         entry_release(entry);

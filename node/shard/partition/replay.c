@@ -11,6 +11,44 @@
 #define FAST_BYTES_PER_US 500 /* a read counts as what a disk of this speed gives in its time, */
 #define SLOW_FACTOR_MAX 4     /* but at most so many times its bytes */
 #define CATCH_UP 4 /* pauses let each reader be so many times as fast as its partition grows */
+#define PERIOD_MS 100
+#define PERIOD_COMMITS_MIN 10
+#define TOLERATED_PERCENT 10 /* by so much reads may lengthen a commit, */
+#define TOLERATED_US 2000    /* and by so much more */
+#define DOUBLINGS_UNLIMITED 5
+
+void replay_committed(struct partition *p, uint64_t took_us)
+{
+    struct replay *r = &shard_partitions(p->replica.shard)->replay;
+    uint64_t now_ms = env_now_ms(p->replica.shard->env);
+
+    r->period.commits++;
+    r->period.commit_us += took_us;
+    if (now_ms < r->period.begin_ms + PERIOD_MS || r->period.commits < PERIOD_COMMITS_MIN) {
+        return;
+    }
+    uint64_t mean_us = r->period.commit_us / r->period.commits;
+    if (!r->period.read) {
+        r->undisturbed_us = (3 * r->undisturbed_us + mean_us) / 4;
+        r->doublings -= r->doublings > 0;
+    } else if (mean_us <= r->undisturbed_us * (100 + TOLERATED_PERCENT) / 100 + TOLERATED_US) {
+        r->doublings += r->doublings < DOUBLINGS_UNLIMITED;
+    } else {
+        r->doublings -= MIN(r->doublings, 2);
+    }
+    r->period = (typeof(r->period)){.begin_ms = now_ms};
+}
+
+/* 0: no limit. */
+static uint64_t base_bytes_per_s(struct shard *shard)
+{
+    unsigned doublings = shard_partitions(shard)->replay.doublings;
+
+    if (shard->set->replay_bytes_per_s != REPLAY_AUTO) {
+        return shard->set->replay_bytes_per_s;
+    }
+    return doublings == DOUBLINGS_UNLIMITED ? 0 : (uint64_t)REPLAY_AUTO_MIN_BYTES_PER_S << doublings;
+}
 
 static uint64_t per_second(struct replay_rate *rate, uint64_t count, uint64_t now_ms)
 {
@@ -30,7 +68,7 @@ static uint64_t allowed_bytes_per_s(struct shard *shard)
     uint64_t written = per_second(&r->byte_rate, r->bytes, now_ms);
     bool busy = per_second(&r->entry_rate, r->entries, now_ms) >= BUSY_ENTRIES_PER_S;
 
-    return busy && shard->set->replay_bytes_per_s != 0 ? shard->set->replay_bytes_per_s + written : 0;
+    return busy && base_bytes_per_s(shard) != 0 ? base_bytes_per_s(shard) + written : 0;
 }
 
 bool replay_is_limited(struct partition *p)
@@ -42,8 +80,9 @@ uint32_t replay_piece(struct partition *p, uint32_t bytes)
 {
     struct shard *shard = p->replica.shard;
     uint64_t growth = per_second(&p->growth, (uint64_t)p->index.bytes, env_now_ms(shard->env));
-    uint64_t piece = growth > PIECE_BYTES ? growth : PIECE_BYTES;
+    uint64_t piece = MAX(growth, MAX(PIECE_BYTES, base_bytes_per_s(shard) / REPLAY_AUTO_MIN_BYTES_PER_S * PIECE_BYTES));
 
+    shard_partitions(shard)->replay.period.read = true; /* also if it was read ahead */
     return allowed_bytes_per_s(shard) != 0 && piece < bytes ? (uint32_t)piece : bytes;
 }
 
@@ -61,6 +100,7 @@ uint32_t replay_pause_ms(struct partition *p, uint32_t bytes, uint64_t took_us)
     uint64_t owed_us = r->paid_us > now_us ? r->paid_us - now_us : 0;
     uint64_t most_us = bytes * 1000000ull / (CATCH_UP * p->growth.per_s + 1);
 
+    r->period.read = true;
     if (allowed == 0) {
         return 0;
     }

@@ -2,12 +2,18 @@
  * shared. So while a shard is busy with new records, it reads old ones in small pieces, and delays the answers to keep
  * within a rate: log.replay.bytes.per.second, plus what is written. A slow read shows that the disk or the processor
  * has little to spare, so it counts for more than its bytes. Each reader still gets several times what its partition
- * grows by, so all of them catch up. The shard's thread only. */
+ * grows by, so all of them catch up.
+ *
+ * With REPLAY_AUTO the rate follows its effect on producers. It doubles while their batches are committed nearly as fast
+ * as when nothing old is read, until there is no limit, and falls again when they are not. The shard's thread only. */
 #ifndef CAIRN_SHARD_REPLAY_H
 #define CAIRN_SHARD_REPLAY_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#define REPLAY_AUTO UINT64_MAX /* in place of a rate */
+#define REPLAY_AUTO_MIN_BYTES_PER_S (32u << 20)
 
 /* How fast a counter grows. It begins zeroed. */
 struct replay_rate {
@@ -22,10 +28,20 @@ struct replay {
     struct replay_rate entry_rate;
     struct replay_rate byte_rate;
     uint64_t paid_us; /* what was read so far fits the rate from this time on */
+    struct {
+        uint64_t begin_ms;
+        uint64_t commits;
+        uint64_t commit_us; /* their sum */
+        bool read;          /* old records were read */
+    } period;
+    uint64_t undisturbed_us; /* the mean time of a commit in recent periods without such reads */
+    unsigned doublings;      /* of the automatic rate */
 };
 
 struct partition;
 
+/* A producer's batch was committed @took_us after it was proposed. */
+void replay_committed(struct partition *p, uint64_t took_us);
 /* Whether producers keep the shard so busy that the rate is limited now. */
 bool replay_is_limited(struct partition *p);
 /* How much of @bytes a fetch may read from disk at once. */

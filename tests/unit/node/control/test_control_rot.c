@@ -606,6 +606,52 @@ static void old_readers_yield_only_while_producers_are_busy(void **state)
     fleet_close(&cl);
 }
 
+static uint64_t commit_us;
+static bool reads, limited;
+
+/* A period of the shard, besides the few real commits. */
+static void commit_many(struct env *env, void *data)
+{
+    struct shards *shards = ((struct control *)data)->shards;
+    struct partition *quiet = partition_find(shards_at(shards, 0), partition + 1);
+
+    shards->replay_bytes_per_s = REPLAY_AUTO;
+    for (int i = 0; i < 1000; i++) {
+        replay_committed(quiet, commit_us);
+    }
+    if (reads) {
+        (void)replay_pause_ms(quiet, 1, 0);
+    }
+    limited = replay_is_limited(quiet);
+}
+
+static void commit_for_two_seconds(uint64_t took_us, bool while_reading)
+{
+    struct sim_node *machine;
+    struct control *c = leader_control(&machine);
+
+    commit_us = took_us;
+    reads = while_reading;
+    for (int i = 0; i < 200; i++) {
+        assert_true(sim_node_call(machine, produce, c));
+        assert_true(sim_node_call(machine, produce, c));
+        assert_true(sim_node_call(machine, commit_many, c));
+        fleet_run(&cl, 10);
+    }
+}
+
+static void the_automatic_rate_follows_the_producers_latency(void **state)
+{
+    build();
+    commit_for_two_seconds(20000, false);
+    assert_true(limited);
+    commit_for_two_seconds(23000, true);
+    assert_false(limited);
+    commit_for_two_seconds(26000, true);
+    assert_true(limited);
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -617,6 +663,7 @@ int main(void)
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
         cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
         cmocka_unit_test(producers_leave_room_for_compaction),
+        cmocka_unit_test(the_automatic_rate_follows_the_producers_latency),
         cmocka_unit_test(old_readers_yield_only_while_producers_are_busy),
         cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
