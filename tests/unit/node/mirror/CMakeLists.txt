@@ -1,0 +1,9 @@
+# Mirrors on simulated nodes, with the scripted source of tests/sim/source.
+cairn_room(cairn_test_mirror SOURCES ../fixture/mirror_world.c ../fixture/mirror_oracle.c
+           FOLDERS ${PROJECT_SOURCE_DIR}/tests/sim/source LIBS cairn_test_door PkgConfig::CMOCKA)
+file(GLOB tests CONFIGURE_DEPENDS test_*.c)
+foreach(source ${tests})
+    cmake_path(GET source STEM name)
+    cairn_test(${name} SOURCES ${source} ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c LIBS cairn_test_mirror TIMEOUT 600)
+    cairn_label(sim ${name})
+endforeach()

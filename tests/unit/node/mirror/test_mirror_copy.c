@@ -1,0 +1,642 @@
+/* A mirror copies a scripted source: each rule of copying, and each case in which a partition waits or stops. Every
+ * wait ends with the oracle for I14. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/fsm/partition/follow.h"
+#include "proto/kafka/kafka_error.h"
+#include "proto/record/record_batch.h"
+#include "proto/record/record_wire.h"
+#include "tests/unit/node/fixture/mirror_world.h"
+
+#define WRITE(p, ...) source_append(p, &(struct source_write){__VA_ARGS__})
+#define MAGIC_AT 16
+
+static struct mirror_world w;
+static struct source_topic *topic;
+static struct source_partition *p;     /* the one that a test is about */
+static struct source_partition *other; /* on the same broker; it must go on whatever happens to @p */
+
+static void open_world(unsigned nodes)
+{
+    mirror_world_open(&w, nodes);
+    topic = source_create(&w.source, "t", 1);
+    p = topic->partitions[0];
+    other = source_create(&w.source, "other", 1)->partitions[0];
+}
+
+static int three_nodes(void **state)
+{
+    door_defaults(&w.door);
+    w.door.shards = 2;
+    open_world(3);
+    return 0;
+}
+
+static int one_node(void **state)
+{
+    door_defaults(&w.door);
+    open_world(1);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    mirror_world_close(&w);
+    return 0;
+}
+
+static void start(void)
+{
+    mirror_world_save(&w);
+    mirror_await_copied(&w, p);
+}
+
+static const struct partition_fsm *copy(void)
+{
+    const struct partition_fsm *state = NULL;
+
+    assert_int_not_equal(mirror_world_leader(&w, p, &state), 0);
+    return state;
+}
+
+/* @p has @cause with @text in its reason, and ends at @end. Other partitions are still copied. */
+static void expect(enum mirror_cause cause, const char *text, int64_t end)
+{
+    mirror_await_cause(&w, p, cause);
+    assert_non_null(strstr(mirror_world_status(&w, p)->reason, text));
+    assert_int_equal(mirror_world_status(&w, p)->state,
+                     cause >= MIRROR_CAUSE_CLUSTER_CHANGED ? MIRROR_COPY_STOPPED : MIRROR_COPY_WAITING);
+    WRITE(other, .records = 1);
+    mirror_await_copied(&w, other);
+    assert_int_equal(partition_fsm_high_watermark(copy()), end);
+}
+
+static void seal(struct source_batch *b)
+{
+    record_batch_set_max_timestamp(b->bytes, b->size, sim_world_wall_ms(w.door.world));
+}
+
+/* ---- copying ----------------------------------------------------------------------------------------------------- */
+
+static void all_codecs_are_copied_from_responses_that_end_inside_a_batch(void **state)
+{
+    w.source.partition_max_bytes = 700;
+    for (uint8_t i = 0; i < 50; i++) {
+        WRITE(p, .records = 1 + i % 7, .value_bytes = 100, .codec = i % 5);
+    }
+    start();
+    assert_int_equal(mirror_world_status(&w, p)->copied_records, p->end);
+    WRITE(p, .records = 3);
+    door_run(&w.door, 100);
+    assert_int_equal(partition_fsm_high_watermark(copy()), p->end);
+    assert_int_equal(mirror_world_status(&w, p)->lag_ms, 0);
+}
+
+static void gaps_are_filled_and_emptied_markers_replaced(void **state)
+{
+    source_skip(p, 5);
+    for (uint32_t i = 0; i < 30; i++) {
+        WRITE(p, .records = 3, .key = i % 4, .transactional = true, .producer = 7, .sequence = 3 * (int32_t)i);
+        source_end_transaction(p, 7, i % 3 != 0);
+    }
+    source_skip(p, 5 * (INT64_C(1) << 30));
+    WRITE(p, .key = 99, .transactional = true, .producer = 8);
+    source_end_transaction(p, 8, false);
+    source_compact(p, true);
+    start();
+}
+
+static void an_unknown_control_batch_is_replaced(void **state)
+{
+    struct source_batch *b = source_end_transaction(p, 7, true);
+
+    b->bytes[RECORD_BATCH_HEADER_SIZE + 8] = 9; /* the low byte of its type */
+    seal(b);
+    WRITE(p, .records = 2);
+    start();
+}
+
+static void an_open_transaction_holds_readers_back_across_a_change_of_leaders(void **state)
+{
+    WRITE(p, .records = 2);
+    WRITE(p, .records = 2, .transactional = true, .producer = 1);
+    WRITE(p, .records = 2, .transactional = true, .producer = 2);
+    source_end_transaction(p, 2, false);
+    start();
+    assert_int_equal(partition_fsm_last_stable(copy()), 2);
+    mirror_world_replace_leader(&w, p);
+    WRITE(p, .transactional = true, .producer = 1, .sequence = 2);
+    mirror_await_copied(&w, p);
+    assert_int_equal(partition_fsm_last_stable(copy()), 2);
+    source_end_transaction(p, 1, true);
+    mirror_await_copied(&w, p);
+}
+
+static void the_log_may_start_inside_a_batch(void **state)
+{
+    WRITE(p, .records = 10);
+    WRITE(p, .records = 10);
+    source_delete_records(p, 14);
+    start();
+    assert_int_equal(partition_fsm_log_start(copy()), 14);
+    mirror_world_pause(&w, true); /* nothing is lost if the batch at our end is still served */
+    WRITE(p, .records = 10);
+    source_delete_records(p, 25);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+    assert_int_equal(partition_fsm_log_start(copy()), 25);
+}
+
+/* Redpanda's issue 30996. */
+static void an_idle_mirror_follows_delete_records(void **state)
+{
+    WRITE(p, .records = 10);
+    start();
+    door_run(&w.door, 20000);
+    source_delete_records(p, 4);
+    mirror_await_copied(&w, p);
+    source_delete_records(p, 10);
+    mirror_await_copied(&w, p);
+    assert_int_equal(partition_fsm_log_start(copy()), 10);
+}
+
+static void a_first_copy_starts_afresh_when_retention_overtakes_it(void **state)
+{
+    w.spec.bytes_per_second = 20000;
+    w.source.partition_max_bytes = 5000;
+    WRITE(p, .transactional = true, .producer = 1);
+    for (int i = 0; i < 100; i++) {
+        WRITE(p, .records = 10, .value_bytes = 400);
+        if (i == 50) {
+            source_end_transaction(p, 1, true);
+        }
+    }
+    mirror_world_save(&w);
+    door_run(&w.door, 5000);
+    assert_int_equal(mirror_world_status(&w, p)->state, MIRROR_COPY_FIRST);
+    assert_in_range(partition_fsm_high_watermark(copy()), 1, 400);
+    source_delete_records(p, 905);
+    mirror_await_copied(&w, p);
+    mirror_world_replace_leader(&w, p);
+    mirror_await_copied(&w, p);
+    assert_int_equal(partition_fsm_log_start(copy()), 905);
+}
+
+static void clean_elections_and_restarts_at_the_source_stop_nothing(void **state)
+{
+    start();
+    for (int32_t i = 0; i < 8; i++) {
+        w.source.without_fencing = i >= 4;
+        WRITE(p, .records = 2);
+        source_elect(p, i / 2 % 2 + 1);
+        WRITE(p, .records = 2);
+        mirror_await_copied(&w, p);
+        source_kill(&w.source, i % 2 + 1);
+        source_start(&w.source, i % 2 + 1);
+    }
+}
+
+static void an_old_source_is_fetched_by_name_and_without_sessions(void **state)
+{
+    w.source.fetch_version_max = 11;
+    w.source.without_sessions = true;
+    WRITE(p, .records = 5);
+    start();
+    WRITE(p, .records = 5);
+    mirror_await_copied(&w, p);
+}
+
+/* ---- stops ------------------------------------------------------------------------------------------------------- */
+
+static void copy_three_batches(void)
+{
+    for (int i = 0; i < 3; i++) {
+        WRITE(p, .records = 10);
+    }
+    start();
+}
+
+static void refill(void)
+{
+    for (int i = 0; i < 4; i++) {
+        WRITE(p, .records = 10);
+    }
+}
+
+static void another_cluster_at_the_address_is_not_copied(void **state)
+{
+    copy_three_batches();
+    w.source.cluster_id = "stranger";
+    for (int32_t broker = 1; broker <= SOURCE_BROKERS; broker++) {
+        source_kill(&w.source, broker);
+        source_start(&w.source, broker);
+    }
+    refill();
+    mirror_await_cause(&w, p, MIRROR_CAUSE_CLUSTER_CHANGED);
+    assert_int_equal(partition_fsm_high_watermark(copy()), 30);
+    w.source.cluster_id = "source"; /* somebody has corrected the DNS */
+    mirror_await_copied(&w, p);
+}
+
+static void a_topic_that_was_created_again_is_not_copied(void **state)
+{
+    struct source_partition *again;
+
+    w.source.fetch_version_max = 12;
+    copy_three_batches();
+    topic->deleted = true;
+    expect(MIRROR_CAUSE_TOPIC_MISSING, "does not have this topic", 30);
+    again = source_create(&w.source, "t", 1)->partitions[0];
+    for (int i = 0; i < 4; i++) {
+        WRITE(again, .records = 10);
+    }
+    expect(MIRROR_CAUSE_TOPIC_CHANGED, "created again", 30);
+
+    assert_int_equal(door_delete_topic(&w.door, "t"), 0); /* the operator's way to copy it again */
+    mirror_await_copied(&w, again);
+}
+
+static void an_unclean_election_stops_it(void **state)
+{
+    copy_three_batches();
+    mirror_world_replace_leader(&w, p); /* the new one has only the recorded epoch */
+    mirror_world_pause(&w, true);
+    source_truncate(p, 20);
+    source_elect(p, 2);
+    refill();
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TRUNCATED, "ends at offset 20", 30);
+}
+
+static void a_new_epoch_is_checked_without_fencing(void **state)
+{
+    w.source.without_fencing = true;
+    copy_three_batches();
+    source_truncate(p, 20);
+    source_elect(p, 1);
+    refill();
+    expect(MIRROR_CAUSE_TRUNCATED, "ends at offset 20", 30);
+}
+
+/* The new leader's log is long enough, but it never had the epoch of our last batches. */
+static void a_leader_without_the_copied_epoch_stops_it(void **state)
+{
+    WRITE(p, .records = 10);
+    source_elect(p, 2);
+    WRITE(p, .records = 10);
+    start();
+    source_truncate(p, 10);
+    p->epoch--;
+    refill();
+    p->epoch++;
+    source_elect(p, 1);
+    expect(MIRROR_CAUSE_TRUNCATED, "truncated", 20);
+}
+
+static void a_truncation_is_remembered_when_its_evidence_is_gone(void **state)
+{
+    copy_three_batches();
+    source_kill(&w.source, 1); /* it loses its page cache, and keeps its epoch */
+    source_truncate(p, 20);
+    source_start(&w.source, 1);
+    expect(MIRROR_CAUSE_TRUNCATED, "ends at offset 20", 30);
+    refill();
+    mirror_world_replace_leader(&w, p);
+    mirror_world_pause(&w, true);
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TRUNCATED, "truncated", 30);
+}
+
+static void records_that_were_deleted_before_they_were_copied_stop_it(void **state)
+{
+    copy_three_batches();
+    mirror_world_pause(&w, true);
+    assert_int_equal(mirror_world_status(&w, p)->state, MIRROR_COPY_PAUSED);
+    refill();
+    source_delete_records(p, 45);
+    mirror_world_replace_leader(&w, p);
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_RECORDS_DELETED, "from offset 30 to 39", 30);
+    assert_int_equal(partition_fsm_log_start(copy()), 0);
+}
+
+static void copy_compacted(void)
+{
+    source_set_config(topic, "cleanup.policy", "compact");
+    source_set_config(topic, "delete.retention.ms", "20000");
+    WRITE(p, .records = 10);
+    start();
+}
+
+static void being_behind_for_longer_than_tombstones_stay_stops_it(void **state)
+{
+    copy_compacted();
+    mirror_world_pause(&w, true);
+    WRITE(p, .key = 3, .tombstones = true);
+    WRITE(p, .key = 50);
+    door_run(&w.door, 21000);
+    assert_true(mirror_world_status(&w, p)->lag_ms > 21000);
+    source_compact(p, true);
+    mirror_world_replace_leader(&w, p);
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "delete.retention.ms", 10);
+}
+
+static void it_goes_on_if_no_tombstone_can_be_missing(void **state)
+{
+    copy_compacted();
+    mirror_world_pause(&w, true); /* behind for long, but nothing was removed */
+    WRITE(p, .key = 3, .tombstones = true);
+    door_run(&w.door, 21000);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+
+    door_run(&w.door, 21000); /* records were removed, but the new leader knows that it was caught up recently */
+    mirror_world_pause(&w, true);
+    WRITE(p, .key = 4);
+    WRITE(p, .key = 4);
+    source_compact(p, false);
+    mirror_world_replace_leader(&w, p);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+}
+
+static void an_emptied_marker_of_an_open_transaction_stops_it(void **state)
+{
+    WRITE(p, .transactional = true, .producer = 1);
+    start();
+    source_end_transaction(p, 1, false);
+    source_compact(p, true);
+    expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "marker", 1);
+}
+
+static void a_batch_that_overlaps_the_end_stops_it(void **state)
+{
+    copy_three_batches();
+    record_batch_set_base_offset(WRITE(p, .records = 10)->bytes, 25);
+    expect(MIRROR_CAUSE_OVERLAP, "offset 25", 30);
+}
+
+static void a_corrupt_batch_stops_it_until_it_is_resumed(void **state)
+{
+    WRITE(p, .records = 10);
+    WRITE(p, .records = 10)->bytes[RECORD_BATCH_HEADER_SIZE + 12] ^= 1;
+    WRITE(p, .records = 10);
+    mirror_world_save(&w);
+    expect(MIRROR_CAUSE_CORRUPT, "offset 10 has a wrong checksum", 10);
+    p->batches[1].bytes[RECORD_BATCH_HEADER_SIZE + 12] ^= 1;
+    mirror_world_pause(&w, true);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+}
+
+static void undecodable_records_stop_a_topic_with_once_by(void **state)
+{
+    struct source_batch *b;
+
+    source_set_config(topic, "once.by", "key");
+    WRITE(p, .records = 10);
+    WRITE(p, .records = 10); /* repeated keys are copied all the same */
+    start();
+    b = WRITE(p, .records = 10);
+    b->bytes[RECORD_BATCH_HEADER_SIZE] = 0x7e; /* the first record's length */
+    seal(b);
+    expect(MIRROR_CAUSE_CORRUPT, "cannot be decoded", 20);
+}
+
+static void an_old_message_format_stops_it(void **state)
+{
+    WRITE(p, .records = 10);
+    WRITE(p, .records = 10)->bytes[MAGIC_AT] = 1;
+    mirror_world_save(&w);
+    expect(MIRROR_CAUSE_OLD_FORMAT, "offset 10", 10);
+}
+
+static void a_batch_above_16_mib_stops_it(void **state)
+{
+    struct source_batch *b;
+    uint8_t *bytes = calloc(1, RECORD_BATCH_SIZE_MAX + 1);
+
+    assert_non_null(bytes);
+    WRITE(p, .value_bytes = 5u << 20); /* larger than a response and than max.message.bytes, but it fits */
+    b = WRITE(p, .records = 1);
+    memcpy(bytes, b->bytes, b->size);
+    free(b->bytes);
+    b->bytes = bytes;
+    b->size = RECORD_BATCH_SIZE_MAX + 1;
+    wire_put_be32(bytes + 8, b->size - RECORD_BATCH_LENGTH_END);
+    mirror_world_save(&w);
+    expect(MIRROR_CAUSE_BATCH_TOO_BIG, "16777217 bytes", 1);
+}
+
+/* ---- waits ------------------------------------------------------------------------------------------------------- */
+
+static void missing_rights_and_a_lost_source_are_reported_and_pass(void **state)
+{
+    copy_three_batches();
+    p->error = KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
+    refill();
+    expect(MIRROR_CAUSE_FORBIDDEN, "may not read", 30);
+    p->error = 0;
+    source_kill(&w.source, 1);
+    source_kill(&w.source, 2);
+    mirror_await_cause(&w, p, MIRROR_CAUSE_UNREACHABLE);
+    door_run(&w.door, 15000);
+    assert_non_null(strstr(mirror_world_status(&w, p)->reason, ":9092: cannot connect: connection refused"));
+    assert_true(mirror_world_has_note(&w, "source_unreachable", "", "connection refused"));
+    source_start(&w.source, 2); /* the first bootstrap address stays down */
+    source_elect(p, 2);
+    mirror_await_copied(&w, p);
+}
+
+static void a_broker_that_falls_silent_is_left(void **state)
+{
+    copy_three_batches();
+    sim_node_pause(w.source.brokers[0].machine);
+    source_elect(p, 2);
+    refill();
+    mirror_await_copied(&w, p);
+}
+
+static void it_logs_in_again_before_the_session_ends(void **state)
+{
+    uint64_t connections;
+
+    w.source.password = "secret";
+    w.source.session_lifetime_ms = 5000;
+    mirror_world_log_in(&w, "secret");
+    copy_three_batches();
+    door_run(&w.door, 10000);
+    connections = w.source.counts.connections;
+    w.source.counts.logins = 0;
+    door_run(&w.door, 20000);
+    assert_int_equal(w.source.counts.connections, connections);
+    assert_true(w.source.counts.logins >= 4);
+
+    w.source.password = "changed";
+    mirror_await_cause(&w, p, MIRROR_CAUSE_AUTHENTICATION);
+    assert_non_null(strstr(mirror_world_status(&w, p)->reason, "\"mirror\" was refused: wrong password"));
+    mirror_world_log_in(&w, "changed");
+    refill();
+    start();
+}
+
+static void it_pauses_while_the_log_is_nearly_full(void **state)
+{
+    struct door_conn *c;
+    struct uuid local;
+
+    door_defaults(&w.door);
+    w.door.log_max_bytes = 48u << 20;
+    w.door.memory_max_bytes = 32u << 20;
+    w.door.cache_bytes = 4u << 20;
+    open_world(1);
+    assert_int_equal(door_create_topic(&w.door, "local", 1, 1, &local), 0);
+    for (int i = 0; i < 110; i++) {
+        WRITE(p, .value_bytes = 500000);
+    }
+    mirror_world_save(&w);
+    mirror_await_cause(&w, p, MIRROR_CAUSE_LOG_FULL);
+    assert_null(strstr(w.door.log_space, "log_full"));
+    c = door_connect(&w.door, 1);
+    assert_int_equal(door_produce(c, &local, 0, 1000), 0);
+    source_set_config(topic, "retention.bytes", "1000000");
+    while (mirror_world_status(&w, p)->end < p->end) {
+        assert_true(sim_world_now(w.door.world) < 600 * UINT64_C(1000000000));
+        door_run(&w.door, 1000);
+    }
+}
+
+/* ---- load -------------------------------------------------------------------------------------------------------- */
+
+static void the_rate_limit_holds_for_the_whole_cluster(void **state)
+{
+    source_add_partitions(topic, 6);
+    for (int i = 0; i < 6 * 100; i++) {
+        WRITE(topic->partitions[i % 6], .value_bytes = 10000);
+    }
+    w.spec.bytes_per_second = 300000;
+    mirror_world_save(&w);
+    door_run(&w.door, 4000);
+    w.source.counts.fetched_bytes = 0;
+    door_run(&w.door, 10000);
+    assert_in_range(w.source.counts.fetched_bytes, 2000000, 3300000);
+    for (int i = 0; i < 6; i++) { /* none starves */
+        assert_in_range(mirror_world_status(&w, topic->partitions[i])->end, 20, 99);
+    }
+    w.spec.bytes_per_second = 0;
+    start();
+}
+
+static void idle_partitions_are_not_named_again(void **state)
+{
+    source_add_partitions(topic, 100);
+    start();
+    door_run(&w.door, 5000);
+    w.source.counts.fetch_entries = w.source.counts.fetches = 0;
+    WRITE(p, .records = 1);
+    door_run(&w.door, 5000);
+    assert_int_equal(w.source.counts.fetch_entries, 1);
+    assert_in_range(w.source.counts.fetches, 1, 50);
+    assert_int_equal(mirror_world_status(&w, topic->partitions[99])->lag_ms, 0);
+}
+
+/* ---- discovery --------------------------------------------------------------------------------------------------- */
+
+static void new_topics_partitions_and_effective_configs_are_copied(void **state)
+{
+    struct source_topic *later;
+
+    source_set_config(topic, "retention.ms", "-1");
+    topic->configs[0].is_default = true;
+    source_set_config(topic, "remote.storage.enable", "true");
+    source_set_config(topic, "leader.replication.throttled.replicas", "0:1");
+    start();
+    assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "retention.ms"), "-1");
+    assert_int_equal(mirror_world_topic(&w, "t")->n_configs, 1);
+    assert_false(uuid_equal(&mirror_world_topic(&w, "t")->id, &topic->id));
+    assert_true(mirror_world_has_note(&w, "config_not_copied", "t", "remote.storage.enable=true"));
+
+    source_set_config(topic, "retention.ms", "604800000");
+    source_set_config(topic, "cleanup.policy", "");
+    source_add_partitions(topic, 3);
+    WRITE(topic->partitions[2], .records = 2);
+    later = source_create(&w.source, "later", 2);
+    WRITE(later->partitions[1], .records = 2);
+    mirror_await_copied(&w, topic->partitions[2]);
+    mirror_await_copied(&w, later->partitions[1]);
+    assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "retention.ms"), "604800000");
+    assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "cleanup.policy"), "none");
+}
+
+static void topics_that_are_not_copied_are_reported(void **state)
+{
+    static char excluded[] = "oth.*";
+    char *patterns[] = {excluded};
+    struct uuid id;
+
+    w.spec.excluded = patterns;
+    w.spec.n_excluded = 1;
+    source_create(&w.source, "__consumer_offsets", 1)->internal = true;
+    source_create(&w.source, "secret", 1)->configs_error = KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
+    source_set_config(source_create(&w.source, "group.failed", 1), "errors.deadletterqueue.group.enable", "true");
+    source_create(&w.source, "payments.failed", 1);
+    source_create(&w.source, "taken", 1);
+    assert_int_equal(door_create_topic(&w.door, "taken", 1, 1, &id), 0);
+    start();
+    door_run(&w.door, 6000);
+    assert_int_equal(metadata_fsm_topic_count(cluster_metadata(node_cluster(w.door.nodes[0].node))), 3);
+    assert_non_null(mirror_world_topic(&w, "payments.failed"));
+    assert_true(mirror_world_has_note(&w, "not_authorized", "secret", "DescribeConfigs"));
+    assert_true(mirror_world_has_note(&w, "topic_not_copied", "group.failed", "drain"));
+    assert_true(mirror_world_has_note(&w, "topic_exists", "taken", "already has"));
+}
+
+int main(int argc, char **argv)
+{
+#define ON(setup, test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        ON(three_nodes, all_codecs_are_copied_from_responses_that_end_inside_a_batch),
+        ON(one_node, gaps_are_filled_and_emptied_markers_replaced),
+        ON(one_node, an_unknown_control_batch_is_replaced),
+        ON(three_nodes, an_open_transaction_holds_readers_back_across_a_change_of_leaders),
+        ON(one_node, the_log_may_start_inside_a_batch),
+        ON(three_nodes, an_idle_mirror_follows_delete_records),
+        ON(three_nodes, a_first_copy_starts_afresh_when_retention_overtakes_it),
+        ON(one_node, clean_elections_and_restarts_at_the_source_stop_nothing),
+        ON(one_node, an_old_source_is_fetched_by_name_and_without_sessions),
+        ON(one_node, another_cluster_at_the_address_is_not_copied),
+        ON(one_node, a_topic_that_was_created_again_is_not_copied),
+        ON(three_nodes, an_unclean_election_stops_it),
+        ON(one_node, a_new_epoch_is_checked_without_fencing),
+        ON(one_node, a_leader_without_the_copied_epoch_stops_it),
+        ON(three_nodes, a_truncation_is_remembered_when_its_evidence_is_gone),
+        ON(three_nodes, records_that_were_deleted_before_they_were_copied_stop_it),
+        ON(three_nodes, being_behind_for_longer_than_tombstones_stay_stops_it),
+        ON(three_nodes, it_goes_on_if_no_tombstone_can_be_missing),
+        ON(one_node, an_emptied_marker_of_an_open_transaction_stops_it),
+        ON(one_node, a_batch_that_overlaps_the_end_stops_it),
+        ON(one_node, a_corrupt_batch_stops_it_until_it_is_resumed),
+        ON(one_node, undecodable_records_stop_a_topic_with_once_by),
+        ON(one_node, an_old_message_format_stops_it),
+        ON(one_node, a_batch_above_16_mib_stops_it),
+        ON(one_node, missing_rights_and_a_lost_source_are_reported_and_pass),
+        ON(one_node, a_broker_that_falls_silent_is_left),
+        ON(one_node, it_logs_in_again_before_the_session_ends),
+        ON(NULL, it_pauses_while_the_log_is_nearly_full),
+        ON(three_nodes, the_rate_limit_holds_for_the_whole_cluster),
+        ON(one_node, idle_partitions_are_not_named_again),
+        ON(three_nodes, new_topics_partitions_and_effective_configs_are_copied),
+        ON(one_node, topics_that_are_not_copied_are_reported),
+    };
+
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
