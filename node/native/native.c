@@ -9,6 +9,7 @@
 #include "node/service/service_fetch.h"
 #include "node/service/service_bulk.h"
 #include "node/service/service_quota.h"
+#include "proto/native/backup.pb-c.h"
 #include "proto/native/census.pb-c.h"
 #include "proto/native/console.pb-c.h"
 #include "proto/native/forward.pb-c.h"

@@ -3,6 +3,7 @@
 
 #include "node/native/native_internal.h"
 #include "node/service/service_quota.h"
+#include "proto/native/backup.pb-c.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/restore.pb-c.h"
 
@@ -18,6 +19,7 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     const Cairn__Native__ChangeNodeRequest *node = message;
     const Cairn__Native__CommitOffsetsRequest *commit = message;
     const Cairn__Native__GroupLagRequest *lag = message;
+    const Cairn__Native__BackupRequest *backup = message;
     const Cairn__Native__RestoreRequest *restore = message;
     const Cairn__Native__DeletedTopicsRequest *deleted = message;
 
@@ -37,6 +39,8 @@ static const struct service_call *row_of(const struct native_handler *handler, c
         return deleted->action == DELETED_TOPICS_PURGE ? &service_call_purge_topic : &service_call_undelete_topic;
     case CALL_DRAIN_NODE:
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
+    case CALL_BACKUP:
+        return backup->action == 0 ? &service_call_inspect_cluster : handler->row;
     case CALL_GROUP_LAG:
         return lag->acknowledge ? &service_call_acknowledge_loss : handler->row;
     case CALL_RESTORE:

@@ -14,7 +14,7 @@
 #include <uthash.h>
 
 /* At the end of a turn, waiting requests continue in this order of kinds. */
-enum replica_kind_id { REPLICA_PARTITION, REPLICA_COORDINATOR, REPLICA_KINDS };
+enum replica_kind_id { REPLICA_PARTITION, REPLICA_COORDINATOR, REPLICA_BACKUP /* has no replicas */, REPLICA_KINDS };
 
 /* The struct of each kind embeds it. */
 struct replica {
@@ -27,6 +27,7 @@ struct replica {
     bool leading;
     bool ready;        /* leads and may serve */
     bool failed;       /* stopped for good */
+    bool awaits_resume; /* it has put off work because shard.paused is set, and is woken when that ends */
     uint64_t term;     /* of the newest leadership */
     struct state_copy copy; /* for snapshots */
     struct list dirty; /* link in the shard's list: kind->wake() runs at the end of the turn */

@@ -31,6 +31,7 @@ struct shard {
     uint64_t log_watched_ms;        /* ... and since when it has run without a pause */
     bool log_still;                 /* a write does not end */
     bool told_full;                 /* the hub knows that this log is full or stands still */
+    bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */
     struct log_growth log_growth;
     struct shard_stats stats;
 };

@@ -1,4 +1,5 @@
 /* The kinds of replicas, and the features of a partition. The rest of the shard reaches them only through these. */
+#include "node/shard/backup/backup.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/follow/promotion.h"
 #include "node/shard/hold/retention_hold.h"
@@ -9,6 +10,7 @@
 const struct replica_kind *const replica_kinds[REPLICA_KINDS] = {
     [REPLICA_PARTITION] = &partition_kind,
     [REPLICA_COORDINATOR] = &coordinator_kind,
+    [REPLICA_BACKUP] = &backup_kind,
 };
 
 const struct partition_feature *const partition_features[PARTITION_FEATURES] = {

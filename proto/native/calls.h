@@ -63,6 +63,7 @@
     X(HISTORY, history, 49, 1, 1)                                                                                      \
     X(FORWARD, forward, 59, 1, 1)                                                                                      \
     X(RESTORE, restore, 44, 1, 1)                                                                                      \
+    X(BACKUP, backup, 43, 1, 1)                                                                                        \
     X(SURVEY, survey, 35, 1, 1)                                                                                        \
     X(DESCRIBE_MIRRORS, describe_mirrors, 40, 1, 1)                                                                    \
     X(CHANGE_MIRROR, change_mirror, 41, 1, 1)                                                                          \

@@ -201,13 +201,30 @@ static void propose(struct service_config *c)
     service_propose_change(c->service, &c->changing, &command, &c->proposal);
 }
 
-static void checked(struct service_config *c, int error)
+static void bucket_checked(struct service_bucket_check *check, int error)
 {
+    struct service_config *c = container_of(check, struct service_config, bucket);
+
     if (error != 0 || c->validate_only) {
         finish(c, error);
         return;
     }
     propose(c);
+}
+
+static void checked(struct service_config *c, int error)
+{
+    if (error != 0) {
+        finish(c, error);
+        return;
+    }
+    c->bucket = (struct service_bucket_check){.changes = c->changes,
+                                              .n_changes = c->n_changes,
+                                              .only_syntax = c->validate_only,
+                                              .force = c->force,
+                                              .text = c->text,
+                                              .done = bucket_checked};
+    service_check_bucket(c->service, &c->bucket);
 }
 
 static void counted(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)

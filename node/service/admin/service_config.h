@@ -3,6 +3,7 @@
 #define CAIRN_SERVICE_CONFIG_H
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/service/backup/service_backup.h"
 #include "node/service/service.h"
 
 #define SERVICE_CONFIG_CHANGES_MAX 64u /* in one request */
@@ -23,6 +24,7 @@ struct service_config {
     struct service *service;
     const struct service_context *ctx;
     struct cluster_barrier barrier;
+    struct service_bucket_check bucket;
     struct cluster_proposal proposal;
     struct service_change changing;
 };

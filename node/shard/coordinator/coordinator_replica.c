@@ -243,6 +243,7 @@ static void on_wake(struct replica *replica)
     arm(r);
     complete_answers(r);
     offsets_server_wake(&r->offsets);
+    txn_coordinator_wake(coordinator_replica_txns(r));
 }
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */

@@ -38,6 +38,7 @@ struct txn_coordinator {
     struct list savings;   /* struct saving */
     uint64_t age_min;      /* older connections were made before this leadership */
     uint64_t forget_at_ms; /* when to look for unused ids */
+    bool holds_commits;    /* because the shard is paused */
 };
 
 static uint64_t now_ms(const struct txn_coordinator *c)
@@ -317,6 +318,11 @@ static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct
         return true;
     } else if (v->save && txn == NULL && txns_count(txns_of(c)) >= TXNS_MAX) {
         op->error = ERR_BUSY;
+    } else if (v->save && v->next.state == TXN_PREPARE_COMMIT && c->replica->shard->paused &&
+               !MUTANT(POINT_COMMITS_NOT_PAUSED)) {
+        c->holds_commits = c->replica->awaits_resume = true;
+        hold(c, op);
+        return true;
     } else if (v->next.state == TXN_PREPARE_COMMIT && l->marked != v->next.number && MUTANT(MARKER_BEFORE_DECISION)) {
         if (l->writing_ms != 0) {
             hold(c, op);
@@ -411,6 +417,26 @@ void txn_op_run(struct shard *shard, struct shard_op *shard_op)
         return;
     }
     act(coordinator_replica_txns(r), op, &coordinator_replica_txns(r)->held);
+}
+
+void txn_coordinator_wake(struct txn_coordinator *c)
+{
+    struct list held;
+    struct list *pos;
+
+    if (!c->holds_commits) {
+        return;
+    }
+    if (c->replica->shard->paused) {
+        c->replica->awaits_resume = true;
+        return;
+    }
+    c->holds_commits = false;
+    list_init(&held);
+    list_splice_back(&held, &c->held);
+    while ((pos = list_pop_front(&held)) != NULL) {
+        txn_op_run(c->replica->shard, &list_entry(pos, struct txn_op, link)->op);
+    }
 }
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */

@@ -63,6 +63,7 @@ void txn_coordinator_free(struct txn_coordinator *c);
 /* This replica leads and is ready. */
 void txn_coordinator_lead(struct txn_coordinator *c);
 void txn_coordinator_step_down(struct txn_coordinator *c); /* answers what waits */
+void txn_coordinator_wake(struct txn_coordinator *c);      /* commits go on after the pause of a restore point */
 void txn_coordinator_abandon(struct txn_coordinator *c);
 /* Whether offsets for a transaction may be committed through a connection of this @age. */
 bool txn_coordinator_admits(struct txn_coordinator *c, const char *group, int64_t producer_id, uint64_t age);

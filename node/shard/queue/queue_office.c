@@ -385,6 +385,10 @@ static void partition_queues_wake(struct partition *p)
     if (o == NULL) {
         return;
     }
+    if (o->shard->paused && !MUTANT(POINT_QUEUES_NOT_PAUSED)) {
+        p->replica.awaits_resume = true;
+        return;
+    }
     o->queues = partition_fsm_queues(p->fsm);
     o->now_ms = env_now_ms(o->shard->env);
     o->wake_ms = UINT64_MAX;

@@ -1,0 +1,141 @@
+/* cairn backup now, cairn bucket claim: take a restore point, and wait for it. */
+#include <inttypes.h>
+#include <poll.h>
+
+#include "client/cli/cli.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/json.h"
+#include "client/src/admin/admin_backup.h"
+#include "proto/native/merge.h"
+
+#define POLL_MS 100
+#define STATUS CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS
+
+typedef Cairn__Native__BackupResponse Status;
+
+static bool has_point(const Status *status)
+{
+    return status->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_RUNNING && status->newest != NULL;
+}
+
+/* The leader takes further points by itself while groups wait for their full copies. */
+static bool awaits_copies(const Status *status)
+{
+    for (size_t i = 0; has_point(status) && !status->newest->complete && i < status->n_nodes; i++) {
+        if (status->nodes[i]->copies_needed > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int report(const struct cli *cli, const Status *status)
+{
+    const Cairn__Native__BackupPoint *point = status->newest;
+
+    if (!has_point(status)) {
+        (void)fprintf(stderr, "cairn: no restore point was taken: %s\n",
+                      status->last_error[0] != '\0' ? status->last_error : "backups were switched off");
+        return EXIT_FAILED;
+    }
+    if (cli->json) {
+        json_print(json_pack("{s:I, s:I, s:b, s:i, s:i, s:s}", "point", (json_int_t)point->number, "time_ms",
+                             (json_int_t)point->time_ms, "complete", point->complete, "groups", (int)status->groups,
+                             "stale_groups", (int)status->stale_groups, "url", status->url));
+    } else if (point->complete) {
+        printf("Took restore point %" PRIu64 " in %s.\n", point->number, status->url);
+    }
+    if (point->complete) {
+        return EXIT_OK;
+    }
+    (void)fprintf(stderr,
+                  "cairn: restore point %" PRIu64 " is incomplete: %" PRIu32 " of %" PRIu32
+                  " Raft groups have no leader, or their upload has not ended\n",
+                  point->number, status->stale_groups, status->groups);
+    return EXIT_FAILED;
+}
+
+/* Without --timeout, only each answer has a time limit: uploads may take long. */
+static int take_point(struct cli *cli, Cairn__Native__BackupAction action)
+{
+    Cairn__Native__BackupAction next = action;
+    uint64_t ticket = 0;
+    uint64_t term = 0;
+    int rv = -1;
+
+    while (rv < 0) {
+        struct cairn_error error;
+        Status *status;
+        if (admin_backup(cli->client, next, cli_left_ms(cli), &status, &error) != 0) {
+            return cli_fail(&error);
+        }
+        if (next != STATUS) {
+            ticket = status->ticket;
+            term = status->leader_term;
+        }
+        next = status->leader_term == term ? STATUS : action;
+        if (next == STATUS && status->runs_ended >= ticket && !awaits_copies(status)) {
+            rv = report(cli, status);
+        }
+        message_free(status);
+        if (!cli->timeout_given) {
+            cli_answered(cli);
+        }
+        if (rv < 0 && cli_left_ms(cli) <= 2 * POLL_MS) {
+            (void)fprintf(stderr, "cairn: the restore point is not complete within --timeout; the cluster goes on\n");
+            rv = EXIT_FAILED;
+        }
+        if (rv < 0 && poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, POLL_MS) > 0) {
+            rv = EXIT_FAILED;
+        }
+    }
+    return rv;
+}
+
+static int run_now(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
+
+    return rv >= 0 ? rv : take_point(cli, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_NOW);
+}
+
+const struct command command_backup_now = {
+    .name = "backup now",
+    .summary = "Take a restore point, and wait until it is in the bucket",
+    .examples = "  cairn backup now\n",
+    .notes = "The point has everything that was acknowledged before the command began. If partitions need a full copy "
+             "first, the command waits for that too. The exit code is 1 unless the point is complete.",
+    .run = run_now,
+};
+
+struct claim_args {
+    bool yes;
+};
+
+static const struct arg claim_table[] = {
+    {"yes", 'y', ARG_FLAG, offsetof(struct claim_args, yes), NULL, "claim the bucket without asking"},
+    {0},
+};
+
+static int run_claim(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct claim_args args = {0};
+    int rv = cli_begin(cli, command, argc, argv, &args, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = cli_confirm_at_terminal(cli, args.yes, "Claim the bucket in", "bucket.url");
+    return rv != EXIT_OK ? rv : take_point(cli, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM);
+}
+
+const struct command command_bucket_claim = {
+    .name = "bucket claim",
+    .summary = "Continue backups in a bucket that has restore points of another cluster with the same id",
+    .examples = "  cairn bucket claim\n",
+    .notes = "Backups stop when the bucket has a restore point that this cluster did not take: it is a clone, has a "
+             "clone, or its metadata was recovered. First make sure that no other cluster uses the bucket. This "
+             "cluster then uploads all its data again, and deletes the older points when they expire.",
+    .args = claim_table,
+    .run = run_claim,
+};

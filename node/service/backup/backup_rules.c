@@ -1,0 +1,161 @@
+#include "node/service/backup/backup_rules.h"
+
+#include <string.h>
+
+#include "node/fsm/age.h"
+
+#define MARKS_PER_RETENTION 128 /* so a point may expire this part of the retention late */
+#define SPREAD_STEPS 1024u
+
+/* ---- rows -------------------------------------------------------------------------------------------------------- */
+
+struct point_row backup_row_inherit(const struct point *point, const struct point *base, uint64_t group, bool empty)
+{
+    const struct point_row *old = base == NULL ? NULL : point_row(base, group);
+    struct point_row row;
+
+    if (old == NULL) {
+        return (struct point_row){.group = group, .stale = !empty, .since = point->self.name.point};
+    }
+    row = *old;
+    row.stale = true;
+    row.fresh_ms = old->stale ? old->fresh_ms : base->time_ms;
+    return row;
+}
+
+bool backup_row_wants_copy(const struct point *point, const struct point_row *row, int64_t full_interval_ms,
+                           uint64_t full_after_bytes)
+{
+    /* Groups that began together get their copies during the second half of the interval. */
+    int64_t spread = (int64_t)((row->group * UINT64_C(0x9e3779b97f4a7c15) >> 32) % SPREAD_STEPS);
+    int64_t due_ms = full_interval_ms - full_interval_ms / 2 * spread / SPREAD_STEPS;
+
+    if (row->changed_age_ms == POINT_ROW_LOST) {
+        return true;
+    }
+    return row->first_pack != 0 && (point->age_ms - row->changed_age_ms >= due_ms ||
+                                    (row->pack_bytes > row->copy.bytes && row->pack_bytes > full_after_bytes));
+}
+
+uint64_t backup_row_copy_min(const struct point_row *row)
+{
+    uint64_t used = row->copy.last_part.name.point;
+
+    return used >= row->since ? used + 1 : row->since;
+}
+
+bool backup_row_advance(const struct point *point, struct point_row *row, const Cairn__Backup__ResultRow *result)
+{
+    struct point_row next = *row;
+
+    if (result->copy != NULL) {
+        next = (struct point_row){.group = row->group, .fresh_ms = row->fresh_ms, .since = row->since};
+        if (!full_copy_decode(result->copy, row->group, &next.copy) ||
+            next.copy.last_part.name.point < backup_row_copy_min(row) ||
+            next.copy.last_part.name.point > point->self.name.point) {
+            return false;
+        }
+        next.index = next.copy.index;
+    }
+    if (result->index < next.index || (result->index > next.index) != (result->bytes > 0)) {
+        return false;
+    }
+    if (result->bytes > 0 && next.first_pack == 0) {
+        next.first_pack = point->self.name.point;
+        next.changed_age_ms = next.changed_age_ms == POINT_ROW_LOST ? POINT_ROW_LOST : point->age_ms;
+    }
+    next.pack_bytes += result->bytes;
+    next.index = result->index;
+    next.term = result->term;
+    next.stale = !result->fresh && (row->stale || next.index > 0);
+    next.fresh_ms = next.stale ? next.fresh_ms : 0;
+    *row = next;
+    return true;
+}
+
+/* ---- expiry ------------------------------------------------------------------------------------------------------ */
+
+void backup_point_follow(struct point *point, const struct point *base)
+{
+    struct age age;
+
+    if (base == NULL) {
+        return;
+    }
+    age = (struct age){base->time_ms, base->age_ms};
+    age_advance(&age, point->time_ms);
+    point->age_ms = age.ms;
+    point->previous = base->self;
+    point->expiry = base->expiry;
+    if (base->complete) {
+        point->expiry.complete = base->self;
+        point->expiry.complete_ms = base->time_ms;
+    }
+}
+
+static void add_mark(struct point_expiry *e, const struct point *base, int64_t retention_ms)
+{
+    if (e->n_marks > 0 && base->age_ms - e->marks[e->n_marks - 1].age_ms < retention_ms / MARKS_PER_RETENTION) {
+        return;
+    }
+    if (e->n_marks == POINT_MARKS_MAX) { /* the retention was raised, or no point has been complete for long */
+        e->n_marks /= 2;
+        for (size_t i = 0; i < e->n_marks; i++) {
+            e->marks[i] = e->marks[2 * i];
+        }
+    }
+    e->marks[e->n_marks++] = (struct point_mark){base->self, base->age_ms};
+}
+
+/* The oldest point is the newest mark that has reached the retention, so that every time since then has a point. */
+void backup_point_expire(struct point *point, const struct point *base, int64_t retention_ms, int64_t delay_ms)
+{
+    struct point_expiry *e = &point->expiry;
+    bool keeps_complete = !point->complete && e->complete.name.point != 0 && !MUTANT(LAST_COMPLETE_POINT_EXPIRES);
+    uint32_t n = 0;
+
+    if (base != NULL) {
+        add_mark(e, base, retention_ms);
+    }
+    while (n < e->n_marks && point->age_ms - e->marks[n].age_ms >= retention_ms &&
+           (!keeps_complete || e->marks[n].point.name.point <= e->complete.name.point)) {
+        e->oldest = e->marks[n++].point;
+    }
+    e->n_marks -= n;
+    memmove(e->marks, e->marks + n, e->n_marks * sizeof *e->marks);
+    point->oldest = e->oldest.name.point;
+    if (point->age_ms - e->next_floor.age_ms >= delay_ms) {
+        e->floor = MUTANT(DELETE_WITHOUT_DELAY) ? e->oldest : e->next_floor.point;
+        e->next_floor = (struct point_mark){e->oldest, point->age_ms};
+    }
+}
+
+/* ---- deletion ---------------------------------------------------------------------------------------------------- */
+
+uint64_t backup_first_needed(const struct point *floor)
+{
+    uint64_t first = floor->self.name.point;
+
+    for (size_t i = 0; i < floor->n_rows && !MUTANT(DELETE_NEEDED_PACKS); i++) {
+        if (floor->rows[i].first_pack != 0 && floor->rows[i].first_pack < first) {
+            first = floor->rows[i].first_pack;
+        }
+    }
+    return first;
+}
+
+bool backup_may_delete(const struct point *floor, uint64_t first_needed, const struct object_name *name)
+{
+    const struct point_row *row;
+    uint64_t used;
+
+    if (name->kind != OBJECT_FULL) {
+        return name->point < first_needed;
+    }
+    row = point_row(floor, name->group);
+    if (row == NULL) { /* it was deleted or left out then, or did not exist yet. A later row begins anew */
+        return name->point < floor->self.name.point || MUTANT(DELETE_COPIES_OF_NEW_GROUPS);
+    }
+    used = MUTANT(DELETE_USED_COPY) ? floor->self.name.point : row->copy.last_part.name.point;
+    return name->point < used || name->point < row->since;
+}

@@ -1,0 +1,31 @@
+/* Continuous backup of the cluster to a bucket. README.md explains how it works. Hub thread. */
+#ifndef CAIRN_SERVICE_BACKUP_H
+#define CAIRN_SERVICE_BACKUP_H
+
+#include "node/service/service.h"
+#include "proto/native/backup.pb-c.h"
+
+/* Ask the metadata leader for the status, for a point, or to claim the bucket. @done runs once, perhaps inside the
+ * call; @response and @text are borrowed. Errors: ERR_LEADER_NOT_READY; ERR_INVALID_CONFIG an action while bucket.url
+ * is not set; ERR_NOMEM. */
+struct service_backup {
+    Cairn__Native__BackupAction action;
+    void (*done)(struct service_backup *call, int error, const char *text,
+                 const Cairn__Native__BackupResponse *response);
+};
+void service_backup(struct service *s, const struct service_context *ctx, struct service_backup *call);
+
+/* Check the bucket that the cluster would have after @changes of its configs: each node writes a test object, and reads
+ * those of all others. @done runs once, perhaps inside the call, and at once if no change concerns the bucket.
+ * Errors, with @text: ERR_INVALID_CONFIG, ERR_SHUTDOWN, ERR_NOMEM. */
+struct service_bucket_check {
+    const struct metadata_setting *changes; /* borrowed, like @text */
+    uint32_t n_changes;
+    bool only_syntax;
+    bool force; /* leave out the nodes that are down */
+    char *text; /* ERRMSG_SIZE */
+    void (*done)(struct service_bucket_check *check, int error);
+};
+void service_check_bucket(struct service *s, struct service_bucket_check *check);
+
+#endif

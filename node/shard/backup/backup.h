@@ -1,0 +1,39 @@
+/* A shard's part in a backup: it answers the rounds that choose a restore point's indexes, and uploads packs and full
+ * copies of the groups that it leads. node/service/backup/README.md describes the whole. */
+#ifndef CAIRN_SHARD_BACKUP_H
+#define CAIRN_SHARD_BACKUP_H
+
+#include "node/shard/replica.h"
+#include "proto/native/backup_peer.pb-c.h"
+#include "raft/bucket/bucket.h"
+
+#define BACKUP_PREPARE_MS 1000u /* the longest wait for barriers before the pause */
+#define BACKUP_POLL_MS 1000u    /* STEP_UPLOAD is answered after this time, even if the packs are not stored yet */
+#define BACKUP_KEEP_INTERVALS 5 /* for how long replicas keep their entries */
+
+/* A question of the metadata leader, from STEP_PREPARE to STEP_UPLOAD. */
+struct backup_op {
+    struct shard_op op;
+    const Cairn__Backup__Ask *ask; /* borrowed until op.done */
+    uint8_t *answer;               /* a packed Answer, which the caller frees. NULL: there is none */
+    size_t size;
+};
+void backup_op_run(struct shard *shard, struct shard_op *op);
+
+/* Submit it to each shard about once a second while backups are on, and once more when they are switched off. */
+struct backup_tick {
+    struct shard_op op;
+    uint64_t interval_ms; /* 0: they are off */
+};
+void backup_tick_run(struct shard *shard, struct shard_op *op);
+
+/* Open the bucket at @location for the loop of @shard, with this node's credentials and the cluster's clock. @params
+ * may have limits. Errors: those of bucket_open(). */
+int backup_bucket_open(struct shard *shard, const Cairn__Backup__Location *location, struct bucket_params params,
+                       struct bucket **out, char *errmsg) MUST_USE;
+/* Add the counters of @bucket, which may be NULL. */
+void backup_count_requests(const struct bucket *bucket, Cairn__Native__BackupNode *stats);
+
+extern const struct replica_kind backup_kind; /* it has no replicas, only the hooks of a shard */
+
+#endif

@@ -1,0 +1,152 @@
+/* The state of a backup on one shard, shared by the files of this folder. Shard thread. */
+#ifndef CAIRN_SHARD_BACKUP_INTERNAL_H
+#define CAIRN_SHARD_BACKUP_INTERNAL_H
+
+#include "node/shard/backup/backup.h"
+#include "node/shard/shard_internal.h"
+#include "proto/bucket/point.h"
+#include "raft/group/export.h"
+
+#define PACKS_AT_ONCE 2 /* one is filled while the other is sent */
+
+struct backup_shard;
+
+/* ---- backup_rounds.c ---- */
+
+/* A group that this shard leads, at the time of a round. */
+struct report {
+    uint64_t group;
+    uint64_t lead_term;
+    uint64_t index;
+};
+
+struct reports {
+    struct report *items;
+    size_t n;
+    size_t capacity;
+};
+
+struct backup_rounds {
+    uint64_t attempt;
+    Cairn__Backup__Step step; /* the last one that was asked for */
+    int error;                /* not 0: the attempt is void, ... */
+    const char *why;          /* ... for this reason */
+    bool unconfirmed;
+    uint64_t pause_began_ms;
+    uint32_t pause_max_ms;
+    uint32_t paused_ms; /* once the pause has ended */
+    struct timer pause_timer;
+    struct reports guarded; /* coordinators and partitions with queues, as of round 1; sorted after it */
+    struct reports reported; /* sorted after round 4 */
+    struct point_commit *commits;
+    size_t n_commits;
+    struct list barriers; /* under way, also those of earlier rounds */
+    uint32_t awaited;     /* of this round */
+    uint64_t serial;      /* counts the rounds */
+};
+
+void rounds_init(struct backup_shard *b);
+void rounds_ask(struct backup_shard *b, const Cairn__Backup__Ask *ask); /* answers now, or by rounds_answer() */
+void rounds_answer(struct backup_shard *b);                             /* waits for no more barriers */
+void rounds_free(struct backup_shard *b);
+const struct report *rounds_report(const struct backup_shard *b, uint64_t group); /* NULL: it was not reported */
+
+/* ---- backup_upload.c ---- */
+
+enum upload_state {
+    UPLOAD_FILLING, /* its owner adds entries */
+    UPLOAD_HASHING, /* a worker has it */
+    UPLOAD_SENDING, /* the PUT is repeated until it succeeds */
+    UPLOAD_STORED,
+    UPLOAD_FAILED /* it could not be encoded */
+};
+
+/* One object on its way to the bucket. backup_wake() is called when it is stored or has failed. */
+struct upload {
+    struct backup_shard *backup;
+    struct list link;
+    enum upload_state state;
+    struct object_writer writer;
+    struct object_ref ref; /* once it is stored */
+    /* private */
+    bool dropped;
+    int error;
+    struct object_footer_fields fields;
+    struct object_ref *references;
+    struct env_work work;
+    struct buf *buf;
+    struct bucket_request request;
+    struct timer retry;
+};
+
+struct upload *upload_new(struct backup_shard *b) MUST_USE; /* NULL: out of memory */
+bool upload_is_full(const struct upload *u);
+/* @references are copied. */
+void upload_send(struct upload *u, const struct object_name *name, const struct object_ref *references, size_t n);
+void upload_drop(struct upload *u); /* in any state; NULL is allowed */
+void uploads_free(struct backup_shard *b); /* no worker runs any more */
+
+/* ---- backup_packs.c ---- */
+
+struct packs;
+/* Replaces the packs of an earlier attempt. Errors: ERR_NOMEM. */
+int packs_begin(struct backup_shard *b, uint64_t attempt, const Cairn__Backup__Order *order) MUST_USE;
+bool packs_are_of(const struct backup_shard *b, uint64_t attempt);
+void packs_step(struct backup_shard *b);
+void packs_stop(struct backup_shard *b); /* end with what is stored */
+bool packs_are_done(const struct backup_shard *b);
+void packs_answer(struct backup_shard *b);
+uint64_t packs_waiting_bytes(const struct backup_shard *b);
+void packs_free(struct backup_shard *b);
+
+/* ---- backup_copies.c ---- */
+
+struct copy;
+/* Forget the full copy of @group, finished or not, if it is named for a point before @point. */
+void full_copies_forget(struct backup_shard *b, uint64_t group, uint64_t point);
+/* Have a full copy uploaded, unless there is one. @needed: the group is stale until then. */
+void full_copies_want(struct backup_shard *b, struct group *g, uint64_t point, bool needed);
+const struct full_copy *full_copies_finished(const struct backup_shard *b, uint64_t group); /* NULL: there is none */
+void full_copies_step(struct backup_shard *b);
+void full_copies_tick(struct backup_shard *b, uint64_t patience_ms);
+void full_copies_count(const struct backup_shard *b, Cairn__Native__BackupNode *stats);
+void full_copies_free(struct backup_shard *b);
+
+/* ---- backup_shard.c ---- */
+
+struct backup_shard {
+    struct shard *shard;
+    bool stopped;
+    struct backup_op *op;  /* the question that waits; NULL: none */
+    struct timer op_timer; /* its time limit */
+    struct timer wake;
+    struct backup_rounds rounds;
+
+    /* From the last order. */
+    struct bucket *bucket;
+    uint8_t *location; /* packed */
+    size_t location_size;
+    struct uuid cluster;
+    uint64_t object_bytes;
+    uint64_t full_bytes_per_s;
+
+    struct packs *packs; /* of the last order */
+    struct copy *copies; /* by group */
+    struct copy *copying; /* the one that has a part under way */
+    uint64_t copy_after_ms; /* the throttle */
+    struct timer copy_timer;
+    struct list uploads;
+    uint32_t hashing;
+    void (*idle)(void *data); /* waits until nothing is hashed */
+    void *idle_data;
+    char error[BUCKET_ERRMSG_SIZE];
+    int64_t error_ms;
+};
+
+/* Answer the question that waits, and add the shard's counters. @answer NULL: it gets no answer. */
+void backup_answer(struct backup_shard *b, Cairn__Backup__Answer *answer);
+void backup_answer_error(struct backup_shard *b, int error, const char *text);
+void backup_wake(struct backup_shard *b); /* packs and copies go on in the next turn */
+void backup_note_error(struct backup_shard *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+#endif
