@@ -307,6 +307,7 @@ static int child_new(struct env *env, const char *name, bool has_writer, struct 
     int rv = loop_make(env->logger, env_uv_of(env)->pool, has_writer, &child);
     if (rv == 0) {
         snprintf(child->name, sizeof child->name, "%s", name);
+        child->env.bucket_drivers = env->bucket_drivers;
         *out = &child->env;
     }
     return rv;
