@@ -12,6 +12,7 @@
 #define CAUGHT_UP_LEAST_MS 1000
 /* The log's cache would keep a whole response in memory for a batch this small. */
 #define OWN_BUFFER_BELOW_BYTES 4096
+#define BATCH_OVERHEAD_BYTES 256 /* its entry and its proposal */
 
 /* ---- ops --------------------------------------------------------------------------------------------------------- */
 
@@ -66,7 +67,7 @@ static void submit_command(struct copy_partition *p, const struct follow_command
 void copier_op_uncharge(struct copy_op *op)
 {
     if (op->charged != NULL) {
-        op->charged->bytes_in_flight -= op->copy.size;
+        op->charged->bytes_in_flight -= op->cost_bytes;
         op->charged = NULL;
     }
 }
@@ -163,6 +164,7 @@ void copier_note_if_due(struct copy_partition *p)
 struct batches {
     const uint8_t *data;
     uint32_t size;
+    uint32_t count;
     struct record_batch_header first;
     struct record_batch_header last;
 };
@@ -190,6 +192,7 @@ static int find_batches(const struct copy_partition *p, struct kafka_bytes recor
         out->first = out->size == 0 ? h : out->first;
         out->last = h;
         out->size += h.size;
+        out->count++;
     }
     return rv == 0 ? ERR_TORN : rv;
 }
@@ -247,7 +250,8 @@ static bool append(struct copy_partition *p, const struct batches *b, struct buf
     op->copy.refuses_holes = may_miss_tombstones(p);
     op->copy.has_command = take_notes(p, end, &op->copy.command);
     op->charged = p->fetcher;
-    p->fetcher->bytes_in_flight += b->size;
+    op->cost_bytes = sizeof *op + b->size + (uint64_t)b->count * BATCH_OVERHEAD_BYTES;
+    p->fetcher->bytes_in_flight += op->cost_bytes;
     /* The shard checks the offsets. If it refuses a batch, these two are read again. */
     p->next = MAX(end, p->next);
     p->follow.source_epoch = b->last.leader_epoch;
@@ -355,6 +359,7 @@ static void local_state_read(struct copy_partition *p, const struct partition_co
                        known ? stored_reason(stored) : "another node has stopped the partition", p->end);
     } else if (copier_is_stopped(p) || c->paused || c->client == NULL) {
         p->phase = PHASE_RESTING;
+        p->leader = -1; /* afterwards the topic's id must be checked again */
     } else if (copy->nearly_full) {
         copier_trouble(p, MIRROR_CAUSE_LOG_FULL, "%s", copy->text);
     } else if (copy->should_pause) {

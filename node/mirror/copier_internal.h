@@ -91,6 +91,7 @@ struct copy_op {
     struct copy_partition *partition; /* NULL: this node does not copy it any more */
     struct list partition_link;
     struct fetcher *charged; /* whose bytes in flight include it; NULL: nobody's */
+    uint64_t cost_bytes;     /* the memory that it takes until its batches are committed */
     uint64_t submitted_ms;
 };
 

@@ -24,18 +24,23 @@ static bool waits_for_leader(const struct copy_partition *p)
     return p != NULL && p->phase == PHASE_FIND_LEADER;
 }
 
+static void set_leader(struct copy_partition *p, const struct kafka_metadata_response_partition *in)
+{
+    p->leader = in->leader_id;
+    p->leader_epoch = in->leader_epoch;
+    p->out_of_range = false; /* this leader's log may start earlier, which would look like a truncation */
+}
+
 static void take_leader(struct copy_partition *p, const struct kafka_metadata_response_partition *in)
 {
     if (waits_for_leader(p) && in->leader_id < 0) {
         copier_source_error(p, "Metadata", in->error_code != 0 ? in->error_code : KAFKA_ERROR_LEADER_NOT_AVAILABLE);
     } else if (waits_for_leader(p)) {
-        p->leader = in->leader_id;
-        p->leader_epoch = in->leader_epoch;
+        set_leader(p, in);
         fetcher_add(p);
     } else if (p != NULL && p->fetcher != NULL && in->leader_id >= 0 && in->leader_epoch > p->leader_epoch) {
         /* The old leader may be unreachable, and then cannot say so itself. */
-        p->leader = in->leader_id;
-        p->leader_epoch = in->leader_epoch;
+        set_leader(p, in);
         copier_restart(p, 0);
     }
 }
@@ -55,8 +60,10 @@ static void take_topic(struct copy_topic *t, const struct kafka_metadata_respons
     }
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         struct copy_partition *p = t->partitions[i];
+        if (p != NULL && (another || in->error_code == KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION)) {
+            p->leader = -1; /* also if it is not being fetched now */
+        }
         if (another && p != NULL && (waits_for_leader(p) || p->fetcher != NULL)) {
-            p->leader = -1;
             copier_trouble(p, MIRROR_CAUSE_TOPIC_CHANGED, "the topic was deleted and created again at the source");
         } else if (waits_for_leader(p)) {
             copier_source_error(p, "Metadata",

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
@@ -11,6 +12,7 @@
 struct copy_proposal {
     struct group_proposal proposal;
     struct partition_copy *copy;
+    struct list link;
 };
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
@@ -45,21 +47,28 @@ static void finish(struct partition_copy *copy)
 
 static void proposal_done(struct group_proposal *proposal, int status)
 {
-    struct partition_copy *copy = container_of(proposal, struct copy_proposal, proposal)->copy;
+    struct copy_proposal *c = container_of(proposal, struct copy_proposal, proposal);
+    struct partition_copy *copy = c->copy;
 
+    list_remove(&c->link);
+    free(c);
     /* A batch was judged against the ones before it. If those are lost, so is the verdict. */
     if (status != 0) {
         copy->error = status;
     }
-    copy->pending--;
-    if (copy->pending == 0) {
+    if (list_empty(&copy->proposals) && !copy->proposing) {
         finish(copy);
     }
 }
 
 void partition_copy_release(struct partition_copy *copy)
 {
-    arena_close(&copy->proposals);
+    if (copy->proposals.next == NULL) {
+        return; /* it has never run */
+    }
+    list_for_each_safe (pos, &copy->proposals) {
+        free(list_entry(pos, struct copy_proposal, link));
+    }
 }
 
 /* ---- proposing --------------------------------------------------------------------------------------------------- */
@@ -67,19 +76,19 @@ void partition_copy_release(struct partition_copy *copy)
 /* Takes over @entry (NULL: out of memory). */
 static int propose(struct partition *p, struct partition_copy *copy, struct entry *entry)
 {
-    void *memory = NULL;
-    int rv = entry == NULL ? ERR_NOMEM : arena_alloc(&copy->proposals, 1, sizeof(struct copy_proposal), &memory);
-    struct copy_proposal *c = memory;
+    struct copy_proposal *c = malloc(sizeof *c);
+    int rv = ERR_NOMEM;
 
-    if (rv == 0) {
+    if (c != NULL && entry != NULL) {
         *c = (struct copy_proposal){.proposal = {.entry = entry, .done = proposal_done}, .copy = copy};
         rv = group_propose(p->replica.group, &c->proposal);
     }
     if (rv != 0) {
         entry_release(entry);
+        free(c);
         return rv;
     }
-    copy->pending++;
+    list_push_back(&copy->proposals, &c->link);
     return 0;
 }
 
@@ -305,16 +314,16 @@ void partition_copy_run(struct shard *shard, struct shard_op *op)
     struct partition *p = partition_find(shard, copy->group);
     int rv = check_partition(p, copy);
 
-    arena_init(&copy->proposals, SIZE_MAX / 2);
-    copy->pending = 1; /* so that it cannot end while it proposes */
+    list_init(&copy->proposals);
+    copy->proposing = true;
     if (rv == 0) {
         rv = copy_all(p, copy);
     }
     if (copy->error == 0) {
         copy->error = rv;
     }
-    copy->pending--;
-    if (copy->pending == 0) {
+    copy->proposing = false;
+    if (list_empty(&copy->proposals)) {
         finish(copy);
     }
 }

@@ -5,7 +5,6 @@
 
 #include "node/fsm/partition/follow.h"
 #include "node/shard/partition/partition.h"
-#include "proto/base/arena.h"
 
 #define COPY_GAP_MAX (INT64_C(1) << 40) /* offsets. The checksum does not cover a batch's base offset */
 
@@ -40,10 +39,10 @@ struct partition_copy {
     bool should_pause; /* compaction cannot keep up */
 
     /* the partition's */
-    struct arena proposals;
-    uint32_t pending;
+    struct list proposals; /* under way */
+    bool proposing;
 };
 void partition_copy_run(struct shard *shard, struct shard_op *op);
-void partition_copy_release(struct partition_copy *copy); /* after op.done, or when the shard is gone */
+void partition_copy_release(struct partition_copy *copy); /* needed if the shard is gone before op.done */
 
 #endif

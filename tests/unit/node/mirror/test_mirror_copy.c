@@ -261,6 +261,22 @@ static void a_topic_that_was_created_again_is_not_copied(void **state)
     mirror_await_copied(&w, again);
 }
 
+static void a_topic_that_was_created_again_during_a_pause_is_not_copied(void **state)
+{
+    struct source_partition *again;
+
+    w.source.fetch_version_max = 12;
+    copy_three_batches();
+    mirror_world_pause(&w, true);
+    topic->deleted = true;
+    again = source_create(&w.source, "t", 1)->partitions[0];
+    for (int i = 0; i < 4; i++) {
+        WRITE(again, .records = 10);
+    }
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TOPIC_CHANGED, "created again", 30);
+}
+
 static void an_unclean_election_stops_it(void **state)
 {
     copy_three_batches();
@@ -612,6 +628,7 @@ int main(int argc, char **argv)
         ON(one_node, an_old_source_is_fetched_by_name_and_without_sessions),
         ON(one_node, another_cluster_at_the_address_is_not_copied),
         ON(one_node, a_topic_that_was_created_again_is_not_copied),
+        ON(one_node, a_topic_that_was_created_again_during_a_pause_is_not_copied),
         ON(three_nodes, an_unclean_election_stops_it),
         ON(one_node, a_new_epoch_is_checked_without_fencing),
         ON(one_node, a_leader_without_the_copied_epoch_stops_it),
