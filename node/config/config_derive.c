@@ -7,8 +7,8 @@
 #define MIB (UINT64_C(1) << 20)
 #define MEMORY_DEFAULT_BYTES (1024 * MIB) /* not more, because several nodes may share a machine */
 #define CONNECTIONS_DEFAULT 10000
-#define CONNECTION_MEMORY_BYTES (MIB / 4) /* of a cgroup's limit, for each connection */
-#define SOCKET_BUFFER_SHARE 8192          /* a socket buffer gets this part of a cgroup's limit, ... */
+#define CONNECTION_MEMORY_BYTES (MIB / 4)   /* of a cgroup's limit, for each connection */
+#define SOCKET_BUFFER_SHARE 8192            /* a socket buffer gets this part of a cgroup's limit, ... */
 #define SOCKET_LIMIT_MAX_BYTES (4096 * MIB) /* ... if that is at most this */
 #define POOL_THREADS_MIN 2
 #define POOL_THREADS_MAX 8

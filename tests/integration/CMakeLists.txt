@@ -71,6 +71,10 @@ set_tests_properties(integration_command_habits PROPERTIES LABELS integration TI
 add_test(NAME integration_full_disks
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)
+add_test(NAME integration_small_container
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/small_container.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_small_container
+                     PROPERTIES LABELS "integration;slow;full" TIMEOUT 1200 RUN_SERIAL ON SKIP_RETURN_CODE 77)
 set_tests_properties(integration_locks integration_safe_defaults PROPERTIES LABELS "integration;slow")
 set_tests_properties(integration_safe_defaults integration_client_addresses integration_listener_addresses
                      integration_name_servers PROPERTIES SKIP_REGULAR_EXPRESSION "SKIPPED")
