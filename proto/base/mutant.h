@@ -31,6 +31,7 @@
     X(REPLAY_KEEPS_REPLACED, "at recovery an entry that replaced another one leaves the entries after it in the log")  \
     X(CARRIED_BEFORE_SYNC, "the cleaner's copy of an entry counts before it is synced")                                \
     X(RECYCLE_UNDER_READER, "a file is overwritten although a read of it is under way")                                \
+    X(PREFETCH_KEEPS_REPLACED, "entries that were read ahead are served after the log has replaced them")              \
     X(REPLACED_COMES_BACK, "at recovery an old file brings back entries that were cut off")                            \
     X(TOC_HAS_REPLACED, "a file's table of contents has an entry that was replaced in the same file")                  \
     /* raft/core, raft/group: the protocol */                                                                          \

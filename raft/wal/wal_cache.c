@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
 /* ---- live and dead entries --------------------------------------------------------------------------------------- */
@@ -72,7 +73,7 @@ static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, ui
 /* Drop the entries above @last. */
 void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last)
 {
-    if (last < g->index.last) {
+    if (last < g->index.last && !MUTANT(PREFETCH_KEEPS_REPLACED)) {
         wal_prefetch_forget(wal, g);
     }
     entries_die(wal, g, last + 1, UINT64_MAX);
