@@ -111,7 +111,7 @@ class KafkaConsumer:
 
 class LibcairnConsumer:
     def __init__(self, node, cairn):
-        command = [cairn, "consume", TOPIC, "--follow", "--from", "earliest", "--bootstrap", node.address]
+        command = [cairn, "consume", "-t", TOPIC, "--follow", "--from", "earliest", "--bootstrap", node.address]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.socket = self.process.stdout
         self.records = 0
