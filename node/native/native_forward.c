@@ -24,6 +24,7 @@ static bool can_be_forwarded(uint32_t call)
     case CALL_DESCRIBE_ACCESS:
     case CALL_LIST_GROUPS:
     case CALL_LIST_TRANSACTIONS:
+    case CALL_DESCRIBE_MIRRORS:
         return true;
     default:
         return false;

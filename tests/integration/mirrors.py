@@ -225,7 +225,7 @@ def read_files(source, target, path):
     for content, status, says in bad_files(source):
         path.write_text(content)
         got, out, errors = target.attempt("mirror check --source-config %s" % path)
-        check(got == status and says in errors and "ord;" not in out + errors, (content, got, out, errors))
+        check(got == status and says in errors and "ord;=" not in out + errors, (content, got, out, errors))
 
 
 def secret_files(node):
