@@ -279,6 +279,7 @@ static void a_topic_that_was_created_again_during_a_pause_is_not_copied(void **s
 
 static void an_unclean_election_stops_it(void **state)
 {
+    start();
     copy_three_batches();
     mirror_world_replace_leader(&w, p); /* the new one has only the recorded epoch */
     mirror_world_pause(&w, true);
