@@ -3,8 +3,8 @@
 
     reading.py build/release/node/cairnd OTHER/cairnd --batch-size 16384 --partitions 6
 
-The topic is written once. The programs then take turns on the same data: each reads it from the disk ("cold"), and
-again from the page cache ("warm"). List the oldest program last, because it writes the data.
+The topic is written once. The programs then take turns on the same data: each reads it three times, beginning
+with an empty page cache. List the oldest program last, because it writes the data.
 """
 
 import argparse
@@ -78,8 +78,8 @@ def measure(args, cluster):
         for cairnd in args.cairnd[:: -1 if number % 2 else 1]:
             restart(cluster, cairnd)
             drop_page_cache(cluster)
-            rows["cold", cairnd].append(consume(args, cluster))
-            rows["warm", cairnd].append(consume(args, cluster))
+            for read in ("first", "second", "third"):
+                rows[read, cairnd].append(consume(args, cluster))
     return rows
 
 
@@ -100,10 +100,10 @@ def main():
         cluster.create_topic("old", args.partitions)
         cairn(args, cluster, f"bench produce --topic old --batch-size {args.batch_size} --records {args.mib * 1024}")
         rows = measure(args, cluster)
-    print("| | program | " + " | ".join(COLUMNS) + " |\n" + "|---" * (2 + len(COLUMNS)) + "|")
-    for (cache, cairnd), rounds in sorted(rows.items()):
+    print("| read | program | " + " | ".join(COLUMNS) + " |\n" + "|---" * (2 + len(COLUMNS)) + "|")
+    for (read, cairnd), rounds in sorted(rows.items()):
         medians = (f"{statistics.median(values):.2f}" for values in zip(*rounds, strict=True))
-        print(f"| {cache} | {cairnd} | " + " | ".join(medians) + " |")
+        print(f"| {read} | {cairnd} | " + " | ".join(medians) + " |")
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ from memory_cgroup import memory_cgroup
 
 LIMIT = 512 * MIB
 OLD_RECORDS = 200000  # of 1 KiB: more than the cache holds
-IDLE_CLIENTS = 3000  # more than the node lets in
+IDLE_CLIENTS = 2200  # more than the node lets in
 LOAD_S = 30
 SKIPPED = 77
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, -1)
@@ -68,20 +68,30 @@ class Load:
         self.address = ("127.0.0.1", node.kafka_port)
         self.context = context
         self.stop = threading.Event()
+        self.go = threading.Event()
+        self.handshakes = threading.Semaphore(8)  # hundreds at once would all time out on a slow machine
         self.threads = []
 
     def connect(self):
-        return self.context.wrap_socket(socket.create_connection(self.address, 20), server_hostname="127.0.0.1")
+        with self.handshakes:
+            return self.context.wrap_socket(socket.create_connection(self.address, 20), server_hostname="127.0.0.1")
 
     def start(self, count, client, *arguments):
+        """Returns when all have connected. They begin at self.go, because their load would slow that down."""
+        connected = threading.Semaphore(0)
+
         def run():
             while not self.stop.wait(0.1):
                 with contextlib.suppress(OSError), self.connect() as sock:
+                    connected.release()
+                    self.go.wait()
                     client(sock, *arguments)
 
         for _ in range(count):
             self.threads.append(threading.Thread(target=run, daemon=True))
             self.threads[-1].start()
+        for _ in range(count):
+            check(connected.acquire(timeout=120), "a client cannot connect")
 
     def send(self, sock, request):
         """Does not wait for responses."""
@@ -112,6 +122,7 @@ class Load:
 
     def end(self):
         self.stop.set()
+        self.go.set()
         for thread in self.threads:
             thread.join(60)
 
@@ -143,6 +154,7 @@ def overload(cluster, smith, containers):
         load.start(50, load.consume, fetches(old.encode(), 100))
         load.start(200, load.hang, fetches(old.encode(), 100))
         probe = smith.start("bench produce --topic probe --records 1000 --rate 50", "tls")
+        load.go.set()
         end = time.monotonic() + LOAD_S
         while time.monotonic() < end:
             cluster.check_running()
