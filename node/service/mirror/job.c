@@ -89,7 +89,8 @@ const struct job_topic *job_find_topic(const struct job *job, struct kafka_strin
 
 static bool is_selected(const struct job *job, const struct metadata_topic *t, int64_t wall_ms)
 {
-    return t->mirroring.mirror != NULL && t->mirroring.mirror->id == job->mirror && job->kind->selects(t, wall_ms);
+    return job->kind->selects != NULL && t->mirroring.mirror != NULL && t->mirroring.mirror->id == job->mirror &&
+           job->kind->selects(t, wall_ms);
 }
 
 static void list_partitions(struct job *job, struct job_topic *topic)
@@ -107,8 +108,8 @@ static void list_partitions(struct job *job, struct job_topic *topic)
     }
 }
 
-/* The round works on a copy, because the metadata changes meanwhile. False: it has no topics. */
-static bool list_topics(struct job *job)
+/* The round works on a copy, because the metadata changes meanwhile. */
+static void list_topics(struct job *job)
 {
     const struct list *all = metadata_fsm_topics(service_metadata(job->service));
     int64_t wall_ms = service_wall_ms(job->service);
@@ -122,9 +123,6 @@ static bool list_topics(struct job *job)
             n_topics++;
             n_partitions += t->n_partitions;
         }
-    }
-    if (n_topics == 0) {
-        return false;
     }
     round->topics = job_alloc(job, n_topics, sizeof *round->topics);
     round->partitions = job_alloc(job, n_partitions, sizeof *round->partitions);
@@ -144,7 +142,6 @@ static bool list_topics(struct job *job)
     for (uint32_t i = 0; !job->ended && i < round->n_topics; i++) {
         list_partitions(job, &round->topics[i]);
     }
-    return true;
 }
 
 /* ---- operations ---- */
@@ -254,7 +251,10 @@ void job_start(struct job *job, const struct metadata_mirror *mirror, uint64_t n
     job->round = (struct job_round){
         .number = number, .began_ms = env_now_ms(job->service->env), .topics_revision = mirror->topics_revision};
     job->ended = false;
-    if ((kind->wanted != NULL && !kind->wanted(mirror)) || (kind->selects != NULL && !list_topics(job))) {
+    list_topics(job);
+    if (!job->ended && !kind->wanted(mirror, job->round.n_topics)) {
+        arena_reset(&job->arena);
+        job->round = (struct job_round){0};
         disconnect(job);
         job->next_ms = UINT64_MAX; /* until the mirror changes */
         if (!kind->keeps_notes) {

@@ -23,14 +23,13 @@ typedef void job_step(struct job *job);
 
 struct job_kind {
     const char *code; /* of the notes that say why a round is incomplete; NULL: it has none */
-    /* The topics of a round; without any there is no round. NULL: it needs none. */
-    bool (*selects)(const struct metadata_topic *t, int64_t wall_ms);
-    bool (*wanted)(const struct metadata_mirror *mirror); /* NULL: always */
-    job_step *const *steps;                               /* ends with NULL */
-    uint32_t pause_ms;                                    /* between two rounds */
-    bool keeps_notes;                                     /* also when it is no longer wanted */
-    size_t state_size;                                    /* of job.state */
-    void (*free_state)(void *state);                      /* what it points at; may be NULL */
+    bool (*selects)(const struct metadata_topic *t, int64_t wall_ms);        /* for a round; NULL: none */
+    bool (*wanted)(const struct metadata_mirror *mirror, uint32_t n_topics); /* whether there is a round */
+    job_step *const *steps;                                                  /* ends with NULL */
+    uint32_t pause_ms;                                                       /* between two rounds */
+    bool keeps_notes;                                                        /* also when it is no longer wanted */
+    size_t state_size;                                                       /* of job.state */
+    void (*free_state)(void *state);                                         /* what it points at; may be NULL */
 };
 
 struct job_partition {

@@ -188,7 +188,7 @@ static void clear_request(struct job *job)
     cluster_propose(job->service->cluster, &command, &c->done);
 }
 
-static bool is_requested(const struct metadata_mirror *mirror)
+static bool is_requested(const struct metadata_mirror *mirror, uint32_t n_topics)
 {
     return mirror->spec->copy_acls;
 }

@@ -167,9 +167,9 @@ static bool follows(const struct metadata_topic *t, int64_t wall_ms)
     return topic_follows(&t->mirroring);
 }
 
-static bool is_running(const struct metadata_mirror *mirror)
+static bool is_running(const struct metadata_mirror *mirror, uint32_t n_topics)
 {
-    return !mirror->spec->paused;
+    return n_topics > 0 && !mirror->spec->paused;
 }
 
 static void free_copying(void *state)

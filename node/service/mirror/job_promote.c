@@ -49,8 +49,9 @@ static void check_partition(struct job *job, const struct job_partition *p)
     } else if (p->here.end > p->source_end) {
         job_fail(
             job, name, number,
-            "%s-%d is longer than the source said a moment ago: it is still written, or the source has lost records",
-            name, number);
+            "%s-%d is still being written at the source, or the source has lost records: it ended at offset %" PRId64
+            " there, and ends at %" PRId64 " here",
+            name, number, p->source_end, p->here.end);
     } else if (p->here.open_producer >= 0) {
         job_fail(job, name, number, "producer %" PRId64 " has a transaction open in %s-%d at the source",
                  p->here.open_producer, name, number);
@@ -222,6 +223,12 @@ static bool is_promoting(const struct metadata_topic *t, int64_t wall_ms)
     return t->mirroring.state == MIRROR_PROMOTING;
 }
 
+/* A mirror is also promoted as a whole if it has no topics, or all of them are promoted already. */
+static bool is_requested(const struct metadata_mirror *mirror, uint32_t n_topics)
+{
+    return n_topics > 0 || mirror->state == MIRROR_PROMOTING;
+}
+
 static job_step *const steps[] = {
     begin, job_read_topics, job_read_groups, job_read_ends, job_read_positions, check, job_store_groups, decide, NULL,
 };
@@ -229,6 +236,7 @@ static job_step *const steps[] = {
 const struct job_kind job_promote = {
     .code = "promotion_waits",
     .selects = is_promoting,
+    .wanted = is_requested,
     .steps = steps,
     .pause_ms = PAUSE_MS,
     .state_size = sizeof(struct promoting),

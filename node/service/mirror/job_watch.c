@@ -39,7 +39,12 @@ static bool is_watched(const struct metadata_topic *t, int64_t wall_ms)
     return t->mirroring.state == MIRROR_PROMOTED && wall_ms - t->mirroring.since_ms < WATCH_MS;
 }
 
+static bool has_topics(const struct metadata_mirror *mirror, uint32_t n_topics)
+{
+    return n_topics > 0;
+}
+
 static job_step *const steps[] = {choose_pause, job_read_topics, job_read_ends, job_read_positions, compare, NULL};
 
 /* It has no code: after a promotion, a source that cannot be reached is no fault. */
-const struct job_kind job_watch = {.selects = is_watched, .steps = steps, .pause_ms = PAUSE_MS};
+const struct job_kind job_watch = {.selects = is_watched, .wanted = has_topics, .steps = steps, .pause_ms = PAUSE_MS};

@@ -104,7 +104,7 @@ static bool is_promoting(const struct service *s, const struct metadata_mirror *
             return true;
         }
     }
-    return false;
+    return mirror->state == MIRROR_PROMOTING;
 }
 
 void service_mirror_job_notes(const struct service *s, const struct metadata_mirror *mirror, mirror_note_cb each,
