@@ -15,6 +15,7 @@
 
 #include <openssl/rand.h>
 
+#include "node/bucket_tool.h"
 #include "node/config/config.h"
 #include "node/disk_check.h"
 #include "node/fsck.h"
@@ -413,7 +414,7 @@ static int run(struct program *p)
         status = complain(p->errmsg, EXIT_FAILURE);
         goto out;
     }
-    env_add_s3(p->env);
+    env_add_s3(p->env, p->config.bucket_credentials_file);
     env_uv_end_connections_on_crash();
     timer_init(&p->stuck, on_stuck);
     status = run_node(p);
@@ -467,6 +468,9 @@ int main(int argc, char **argv, char **envp)
     env_s3_init();
     if (argc > 1 && strcmp(argv[1], "fsck") == 0) {
         return fsck_main(argc - 2, argv + 2);
+    }
+    if (argc > 1 && strcmp(argv[1], "bucket") == 0) {
+        return bucket_tool_main(argc - 1, argv + 1);
     }
     struct program *p = calloc(1, sizeof *p);
     log_file_block_signal();

@@ -109,6 +109,7 @@ const char *coloured(const struct cli *cli, enum colour colour, const char *text
 const char *human_bytes(double bytes, char out[HUMAN_SIZE]);  /* 1.2 MB: powers of 1000 */
 const char *human_count(double count, char out[HUMAN_SIZE]);  /* 1.2 M */
 const char *human_time(double seconds, char out[HUMAN_SIZE]); /* 01:02:03 */
+const char *human_utc(int64_t time_ms, char out[HUMAN_SIZE]); /* 2026-12-24 18:00:00 UTC */
 void id_text(const uint8_t id[CAIRN_ID_SIZE], char out[37]);
 
 /* The width of the terminal @fd in columns, or 80. */

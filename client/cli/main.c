@@ -39,6 +39,7 @@ const struct command *const cli_commands[] = {
     &command_client_list,
     &command_config_get,
     &command_config_set,
+    &command_backup_status,
     &command_backup_now,
     &command_bucket_claim,
     &command_topic_create,

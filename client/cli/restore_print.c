@@ -2,19 +2,10 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 #include "proto/api/json_bytes.h"
 
 #define ROWS_MAX 20 /* of a table for people */
-
-static const char *time_text(int64_t time_ms, char out[HUMAN_SIZE])
-{
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm tm;
-
-    return gmtime_r(&seconds, &tm) == NULL || strftime(out, HUMAN_SIZE, "%F %T UTC", &tm) == 0 ? "-" : out;
-}
 
 static const char *phase_name(uint32_t phase)
 {
@@ -74,7 +65,7 @@ void restore_print_spec(const Cairn__Native__RestoreSpec *spec)
 
     id_text(spec->cluster.data, cluster);
     printf("Backup:   %s, of cluster %s\n", escaped(spec->url), cluster);
-    printf("Point:    %" PRIu64 ", from %s%s\n", spec->point->name->point, time_text(spec->time_ms, texts[0]),
+    printf("Point:    %" PRIu64 ", from %s%s\n", spec->point->name->point, human_utc(spec->time_ms, texts[0]),
            spec->partial ? " (incomplete)" : "");
     printf("Contents: %u topic%s with %u partition%s, and the groups' offsets%s\n", spec->topic_count,
            plural(spec->topic_count), spec->partition_count, plural(spec->partition_count),
@@ -102,7 +93,7 @@ static void print_points(const struct cli *cli, const Cairn__Native__RestoreResp
         const Cairn__Native__RestorePoint *p = plan->points[i];
         char cells[3][HUMAN_SIZE];
         (void)snprintf(cells[0], HUMAN_SIZE, "%" PRIu64, p->number);
-        table_add(t, cells[0], time_text(p->time_ms, cells[1]),
+        table_add(t, cells[0], human_utc(p->time_ms, cells[1]),
                   p->bytes > 0 ? human_bytes((double)p->bytes, cells[2]) : "-", p->complete ? "complete" : "incomplete",
                   p->number == plan->job->spec->point->name->point ? "chosen" : "");
     }
@@ -123,7 +114,7 @@ static void print_gaps(const struct cli *cli, const Cairn__Native__RestoreRespon
         char time[HUMAN_SIZE];
         char state[2 * HUMAN_SIZE];
         (void)snprintf(partition, sizeof partition, "%u", gap->partition);
-        (void)snprintf(state, sizeof state, "as of %s", time_text(gap->time_ms, time));
+        (void)snprintf(state, sizeof state, "as of %s", human_utc(gap->time_ms, time));
         table_add(t, gap->topic, partition, gap->time_ms == 0 ? "empty" : state);
     }
     end_table(cli, t, plan->n_gaps);

@@ -193,6 +193,14 @@ const char *human_count(double count, char out[HUMAN_SIZE])
     return human(count, "", out);
 }
 
+const char *human_utc(int64_t time_ms, char out[HUMAN_SIZE])
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm tm;
+
+    return gmtime_r(&seconds, &tm) == NULL || strftime(out, HUMAN_SIZE, "%F %T UTC", &tm) == 0 ? "-" : out;
+}
+
 const char *human_time(double seconds, char out[HUMAN_SIZE])
 {
     unsigned s = seconds < 0 ? 0 : seconds > 359999 ? 359999 : (unsigned)(seconds + 0.5);

@@ -159,8 +159,16 @@ groups:
           summary: "The source of mirror {{ $labels.mirror }} has records that came after the promotion"
           description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorSourceWritten"
+      - alert: CairnBackupFailing
+        expr: max by (job, code) (cairn_check_finding{code=~"backup_.*|bucket_unclaimed"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup is failing or behind: {{ $labels.code }}"
+          description: "To see the cause: cairn backup status"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnBackupFailing"
       - alert: CairnOtherFinding
-        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|backup_.*|bucket_unclaimed|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

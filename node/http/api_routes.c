@@ -1,5 +1,6 @@
 /* The addresses of the API. A GET changes nothing, because its row does not take the fields that would. */
 #include "node/http/api_internal.h"
+#include "proto/native/backup.pb-c.h"
 #include "proto/native/mirror_calls.pb-c.h"
 #include "proto/native/queue.pb-c.h"
 
@@ -92,6 +93,7 @@ const struct api_route api_routes[] = {
     {"POST", "moves", "Start or validate reassignments", NATIVE(MOVE_PARTITIONS, move_partitions), .fixed = PATIENT,
      .takes = "goals trials"},
 
+    {"GET", "backup", "The newest restore point, uploads and errors", NATIVE(BACKUP, backup), .command = "backup status"},
     {"GET", "mirrors", "The mirrors, without their topics", NATIVE(DESCRIBE_MIRRORS, describe_mirrors),
      .command = "mirror list", .ask = api_ask_all, .answer = api_mirrors},
     {"GET", "mirrors/{name}", "A mirror with its topics and partitions", NATIVE(DESCRIBE_MIRRORS, describe_mirrors),

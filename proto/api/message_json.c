@@ -1,9 +1,12 @@
 #include "proto/api/message_json.h"
 
+#include <ctype.h>
 #include <math.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/base/uuid.h"
+#include "proto/native/backup.pb-c.h"
 #include "proto/kafka/kafka_consumer.h"
 #include "proto/native/console.pb-c.h"
 #include "proto/native/merge.h"
@@ -21,6 +24,7 @@ enum form {
     SEVERITY,   /* a word */
     PROTOCOL,   /* as the option group.protocol calls it */
     ASSIGNMENT, /* a list of partitions */
+    WORD,       /* of an enum: BACKUP_OFF becomes "off" */
     ERROR_NAME
 };
 
@@ -37,6 +41,10 @@ static const struct shape shapes[] = {
     {OF(topic_summary), "topic_id", "id", PLAIN},
     {OF(describe_topic_response), "topic", "topic", ONLY},
     {OF(topic_info), "topic_id", "id", PLAIN},
+    {OF(backup_response), "state", "state", WORD},
+    {OF(backup_response), "leader_term", NULL, HIDDEN},
+    {OF(backup_response), "ticket", NULL, HIDDEN},
+    {OF(backup_response), "runs_ended", NULL, HIDDEN},
     {OF(deleted_topic), "topic_id", "id", PLAIN},
     {OF(partition_info), "leader_node", "leader", PLAIN},
     {OF(partition_info), "preferred_node", "preferred", PLAIN},
@@ -184,6 +192,18 @@ static json_t *list_json(const ProtobufCFieldDescriptor *f, const char *items, s
     return out;
 }
 
+static json_t *word_json(const ProtobufCEnumDescriptor *kind, int number)
+{
+    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(kind, number);
+    char word[64];
+
+    snprintf(word, sizeof word, "%s", value != NULL ? strchr(value->name, '_') + 1 : "unknown");
+    for (char *c = word; *c != '\0'; c++) {
+        *c = (char)tolower((unsigned char)*c);
+    }
+    return json_string(word);
+}
+
 /* NULL: it is left out. */
 static json_t *field_json(const char *message, const ProtobufCFieldDescriptor *f, enum form form)
 {
@@ -196,6 +216,8 @@ static json_t *field_json(const char *message, const ProtobufCFieldDescriptor *f
         return NULL;
     case SECONDS:
         return *(const int64_t *)at < 0 ? json_null() : json_real((double)*(const int64_t *)at / 1000);
+    case WORD:
+        return word_json(f->descriptor, *(const int *)at);
     case SEVERITY:
         return json_string(*number >= 3 ? "error" : *number == 2 ? "warning" : "note");
     case PROTOCOL:
@@ -283,7 +305,7 @@ static json_t *field_schema(const ProtobufCFieldDescriptor *f, enum form form, b
     if (form == SECONDS) {
         return type_schema("number", true);
     }
-    if (form == SEVERITY || form == PROTOCOL || form == ERROR_NAME) {
+    if (form == SEVERITY || form == WORD || form == PROTOCOL || form == ERROR_NAME) {
         return type_schema("string", false);
     }
     if (field_is_map(f)) {

@@ -413,7 +413,6 @@ static int open_store(struct bucket *b, const struct bucket_params *params, char
         .location = b->url + location,
         .endpoint = or_empty(params->endpoint),
         .region = or_empty(params->region),
-        .credentials_file = or_empty(params->credentials_file),
         .concurrency = b->params.concurrency,
     };
     return b->driver->open(b->env, &config, &b->store, errmsg);

@@ -19,7 +19,6 @@ struct bucket_params {
     const char *url; /* s3://BUCKET[/PREFIX] or file:///PATH; taken literally, without percent-decoding */
     const char *endpoint;
     const char *region;
-    const char *credentials_file;
     struct buf_pool *pool; /* for the results of GETs */
     unsigned concurrency;  /* requests under way at once; it shrinks while the store throttles */
     unsigned attempts;     /* for each request; the pauses between them double from 100 ms */

@@ -200,7 +200,8 @@ struct env {
     struct logger *logger;  /* borrowed */
     struct timers timers;
     struct list hooks;
-    const struct env_bucket_driver *const *bucket_drivers; /* ends with NULL; new loops inherit it */
+    const struct env_bucket_driver *const *bucket_drivers; /* ends with NULL; new loops inherit it, ... */
+    const char *bucket_credentials_file;                   /* ... and this; NULL or empty: none */
 };
 
 /* Monotonic time. Any thread. */

@@ -57,9 +57,8 @@ struct env_bucket_call {
 
 struct env_bucket_config {
     const char *location; /* the URL after "scheme://", without a slash at the end */
-    const char *endpoint; /* these three are never NULL, but may be empty */
+    const char *endpoint; /* these two are never NULL, but may be empty */
     const char *region;
-    const char *credentials_file;
     unsigned concurrency; /* the most calls that are under way at once */
 };
 

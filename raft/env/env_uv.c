@@ -308,6 +308,7 @@ static int child_new(struct env *env, const char *name, bool has_writer, struct 
     if (rv == 0) {
         snprintf(child->name, sizeof child->name, "%s", name);
         child->env.bucket_drivers = env->bucket_drivers;
+        child->env.bucket_credentials_file = env->bucket_credentials_file;
         *out = &child->env;
     }
     return rv;

@@ -30,7 +30,7 @@ def without_traffic(text):
 
 
 def timeless(document):
-    return re.sub(r'"(lag_seconds|loss_in_seconds|uptime_ms|log_\w+|scrub_\w+|load|mean|before|after)": [\d.]+', "", without_traffic(json.dumps(document)))
+    return re.sub(r'"(lag_seconds|loss_in_seconds|uptime_ms|now_ms|log_\w+|scrub_\w+|load|mean|before|after)": [\d.]+', "", without_traffic(json.dumps(document)))
 
 
 def described_and_like_the_command(s):
@@ -48,7 +48,7 @@ def described_and_like_the_command(s):
             wait_until("%s is like: %s" % (path, command), lambda: timeless(json.loads(s.run(command, status=None))) in
                        [timeless(s.api(path, node=node)) for node in s.nodes], 60, 0.5)
             compared += 1
-    same("commands that were compared", compared, 13)
+    same("commands that were compared", compared, 15)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")

@@ -15,7 +15,8 @@ from scene import AVRO, HOSTILE, LARGE, MARKUP, PASSWORD, Scene, b64, check, sam
 
 LOOKS = [("light", 1280), ("dark", 1280), ("dark", 400), ("light", 400)]
 LISTS = {"": "All partitions are online", "topics": "30 days", "groups": MARKUP, "nodes": "3 of 3 nodes up", "schemas": "payments-value",
-         "transactions": "No transactions", "users": "No users", "acls": "No ACLs", "mirrors": "No mirrors"}
+         "transactions": "No transactions", "users": "No users", "acls": "No ACLs", "mirrors": "No mirrors",
+         "backup": "No backups"}
 TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
         "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/settings": "retention.ms"}
 PAGES = {**LISTS, **TABS, "groups/billing": "Lag: 2,400 records", "schemas/payments-value": '"Payment"'}

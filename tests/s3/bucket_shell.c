@@ -95,13 +95,9 @@ int main(int argc, char **argv)
     if (argc != 5 || env_uv_new(&(struct env_uv_params){.logger = &logger}, &env) != 0) {
         return 2;
     }
-    env_add_s3(env);
-    struct bucket_params params = {.url = argv[1],
-                                   .endpoint = argv[2],
-                                   .region = argv[3],
-                                   .credentials_file = argv[4],
-                                   .attempts = 2,
-                                   .clock_ms = clock_ms};
+    env_add_s3(env, argv[4]);
+    struct bucket_params params = {
+        .url = argv[1], .endpoint = argv[2], .region = argv[3], .attempts = 2, .clock_ms = clock_ms};
     if (bucket_open(env, &params, &b, errmsg) != 0) {
         printf("INVALID %s\n", errmsg);
     }

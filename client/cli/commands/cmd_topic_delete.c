@@ -1,6 +1,4 @@
 /* cairn topic delete|undelete|purge, and topic list --deleted */
-#include <time.h>
-
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
@@ -74,17 +72,6 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     return cli_done(cli, "topic", a.new_name != NULL ? a.new_name : name, purge ? "purged" : "undeleted");
 }
 
-static const char *utc_text(int64_t time_ms, char out[32])
-{
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm parts;
-
-    if (gmtime_r(&seconds, &parts) == NULL || strftime(out, 32, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0) {
-        return "-";
-    }
-    return out;
-}
-
 static void print_deleted(const struct cli *cli, const Cairn__Native__DeletedTopicsResponse *m)
 {
     static const char *const titles[] = {"TOPIC", "PARTITIONS", "DELETED", "KEPT-UNTIL", "ID"};
@@ -99,8 +86,8 @@ static void print_deleted(const struct cli *cli, const Cairn__Native__DeletedTop
         if (topic->topic_id.len == CAIRN_ID_SIZE) {
             id_text(topic->topic_id.data, id);
         }
-        table_add(t, topic->name, cells[0], utc_text(topic->deleted_ms, cells[1]), utc_text(topic->purge_ms, cells[2]),
-                  id);
+        table_add(t, topic->name, cells[0], human_utc(topic->deleted_ms, cells[1]),
+                  human_utc(topic->purge_ms, cells[2]), id);
     }
     table_print(t, cli);
     table_free(t);

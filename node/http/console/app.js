@@ -2,6 +2,7 @@
 import {button, closeChange, field, html, isLoading, note, on, paintChange, place, post, redraw, session, show, start, utf8}
   from './common.js'
 import {acls, users} from './access.js'
+import {backup} from './backup.js'
 import {group, groups} from './groups.js'
 import {mirror, mirrors} from './mirrors.js'
 import {nodes} from './nodes.js'
@@ -14,7 +15,7 @@ import {transactions} from './transactions.js'
 // [address, title, the list, one of its items]
 const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
   ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes],
-  ['mirrors', 'Mirrors', mirrors, mirror], ['users', 'Users', users], ['acls', 'ACLs', acls]]
+  ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users], ['acls', 'ACLs', acls]]
 const main = document.querySelector('main')
 let shown, isChecking
 

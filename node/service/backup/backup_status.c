@@ -9,7 +9,7 @@
 /* ---- on the metadata leader -------------------------------------------------------------------------------------- */
 
 struct status {
-    Cairn__Native__BackupResponse response;
+    Cairn__Native__BackupResponse response; /* first */
     struct named_point {
         Cairn__Native__BackupPoint point;
         char name[OBJECT_NAME_SIZE];
@@ -149,6 +149,17 @@ static void describe(struct backup_leader *l, struct status *st)
     describe_nodes(l, st);
 }
 
+Cairn__Native__BackupResponse *service_backup_status(struct service *s)
+{
+    struct status *st = s->backup->leader != NULL ? malloc(sizeof *st) : NULL;
+
+    if (st == NULL) {
+        return NULL;
+    }
+    describe(s->backup->leader, st);
+    return &st->response;
+}
+
 void backup_status_serve(struct backup_feature *f, uint32_t node, uint64_t id, Cairn__Native__BackupAction action)
 {
     BackupAnswer answer = CAIRN__BACKUP__ANSWER__INIT;
@@ -200,7 +211,7 @@ void service_backup(struct service *s, const struct service_context *ctx, struct
     } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
         call->done(call, 0, "", &off);
     } else {
-        call->done(call, ERR_INVALID_CONFIG, "backups are off: choose a bucket with \"cairn config set bucket.url=URL\"",
-                   NULL);
+        call->done(call, ERR_INVALID_CONFIG,
+                   "backups are off: choose a bucket with \"cairn config set bucket.url=URL\"", NULL);
     }
 }

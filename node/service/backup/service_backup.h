@@ -14,6 +14,9 @@ struct service_backup {
                  const Cairn__Native__BackupResponse *response);
 };
 void service_backup(struct service *s, const struct service_context *ctx, struct service_backup *call);
+/* The status, without asking another node. Free it with free(), in this turn. NULL: this node does not lead the
+ * metadata, backups are off, or there is no memory. */
+Cairn__Native__BackupResponse *service_backup_status(struct service *s);
 
 /* Check the bucket that the cluster would have after @changes of its configs: each node writes a test object, and reads
  * those of all others. @done runs once, perhaps inside the call, and at once if no change concerns the bucket.

@@ -1,6 +1,7 @@
 /* Findings about partitions, their moves and their places. */
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 
@@ -110,6 +111,10 @@ void check_partitions(struct check *c)
     struct survey_partition part;
 
     metadata_for_each_partition (p, service_metadata(c->service)) {
+        if (restore_job_imports(service_metadata(c->service), p->group) &&
+            service_leader_of(c->service, p->group, NULL) == 0) {
+            continue; /* it gets a leader when its records are there */
+        }
         if (p->lost && !p->moves) { /* a move may have made enough new copies before */
             check_concerns(check_add(c, CHECK_ERROR, "majority_lost",
                                      "cairn partition recover TOPIC/PARTITION --dry-run",

@@ -13,7 +13,7 @@
 static void (*const local_checks[])(struct check *c) = {
     check_once_refusals,
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
-    check_queues, check_groups, check_identity, check_holds, check_mirrors,
+    check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup,
 };
 
 /* ... and these on one. */
@@ -23,6 +23,7 @@ static void (*const cluster_checks[])(struct check *c) = {
     check_partitions,
     check_evenness,
     check_skew,
+    check_restore,
 };
 
 struct check_finding *check_add(struct check *c, enum check_severity severity, const char *code, const char *fix,

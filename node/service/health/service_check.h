@@ -47,6 +47,9 @@ void service_on_check(struct service *s, struct check_hook *hook);
 /* Runs the local checks, and with @whole those of the whole cluster. */
 void service_check(const struct service_survey *survey, bool whole, struct check *c);
 
+/* check_backup.c */
+void check_backup(struct check *c);
+void check_restore(struct check *c);
 /* check_damage.c */
 void check_damage(struct check *c);
 /* check_holds.c */

@@ -143,7 +143,6 @@ static const char *take_config(struct s3_store *s, const struct env_bucket_confi
         return "bucket.region must be a name like eu-central-1";
     }
     (void)snprintf(s->region, sizeof s->region, "%s", region);
-    (void)snprintf(s->credentials.file, sizeof s->credentials.file, "%s", config->credentials_file);
     return take_endpoint(s, config->endpoint);
 }
 
@@ -154,6 +153,8 @@ static int s3_open(struct env *env, const struct env_bucket_config *config, void
 
     if (s != NULL) {
         pthread_mutex_init(&s->credentials.mutex, NULL);
+        (void)snprintf(s->credentials.file, sizeof s->credentials.file, "%s",
+                       env->bucket_credentials_file != NULL ? env->bucket_credentials_file : "");
         const char *fault = take_config(s, config);
         if (fault != NULL) {
             (void)snprintf(errmsg, ERRMSG_SIZE, "%s", fault);
@@ -164,12 +165,13 @@ static int s3_open(struct env *env, const struct env_bucket_config *config, void
     return env_bucket_threads_open(env, &worker, s, store, errmsg);
 }
 
-void env_add_s3(struct env *env)
+void env_add_s3(struct env *env, const char *credentials_file)
 {
     static const struct env_bucket_driver s3 = {"s3", s3_open, env_bucket_threads_start, env_bucket_threads_close};
     static const struct env_bucket_driver *const drivers[] = {&env_bucket_directory, &s3, NULL};
 
     env->bucket_drivers = drivers;
+    env->bucket_credentials_file = credentials_file;
 }
 
 void env_s3_init(void)

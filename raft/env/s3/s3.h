@@ -4,8 +4,9 @@
 
 #include "raft/env/env_bucket.h"
 
-/* Lets @env, and the loops that it creates later, open s3:// URLs as well as file:// ones. */
-void env_add_s3(struct env *env);
+/* Lets @env, and the loops that it creates later, open s3:// URLs as well as file:// ones. @credentials_file is
+ * borrowed; NULL or empty: the keys are in the environment. */
+void env_add_s3(struct env *env, const char *credentials_file);
 
 /* Call it first in main(). The driver's threads are not joined, so OpenSSL must not be torn down at exit. */
 void env_s3_init(void);

@@ -1,0 +1,148 @@
+/* cairn backup status */
+#include <inttypes.h>
+
+#include "client/cli/cli.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/json.h"
+#include "client/src/admin/admin_backup.h"
+#include "proto/native/merge.h"
+
+#define STALE_SHOWN 10
+
+typedef Cairn__Native__BackupResponse Status;
+
+static bool has_failed(const Status *s)
+{
+    return s->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING ||
+           s->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_UNCLAIMED;
+}
+
+static void print_time(const Status *s, int64_t time_ms)
+{
+    char time[HUMAN_SIZE];
+    char age[HUMAN_SIZE];
+
+    printf("%s (%s ago)", human_utc(time_ms, time),
+           human_time(s->now_ms > time_ms ? (double)(s->now_ms - time_ms) / 1000 : 0, age));
+}
+
+static void print_point(const Status *s, const char *title, const Cairn__Native__BackupPoint *point)
+{
+    printf("%-23s", title);
+    if (point == NULL) {
+        printf("none yet\n");
+        return;
+    }
+    printf("%" PRIu64 ", ", point->number);
+    print_time(s, point->time_ms);
+    printf("\n");
+}
+
+static void print_stale(const Status *s)
+{
+    printf("\n%" PRIu32 " of %" PRIu32 " Raft groups have no leader, or their upload has not ended:\n", s->stale_groups,
+           s->groups);
+    for (size_t i = 0; i < s->n_stale && i < STALE_SHOWN; i++) {
+        const Cairn__Native__BackupStaleGroup *g = s->stale[i];
+
+        if (g->topic[0] != '\0') {
+            printf("  %s/%" PRIu32 ": ", escaped(g->topic), g->partition);
+        } else {
+            printf("  %s (group %" PRIu64 "): ", g->group == 0 ? "the metadata" : "a coordinator", g->group);
+        }
+        if (g->has_data && g->fresh_ms != 0) {
+            printf("backed up until ");
+            print_time(s, g->fresh_ms);
+        } else {
+            printf(g->has_data ? "partly backed up" : "not backed up yet");
+        }
+        printf("\n");
+    }
+}
+
+static void print_nodes(const struct cli *cli, const Status *s)
+{
+    static const char *const titles[] = {"NODE", "UPLOADED", "WAITING", "PUTS", "OTHER-REQUESTS", "ERRORS"};
+    struct table *t = table_new(titles, "rrrrrr");
+
+    for (size_t i = 0; i < s->n_nodes; i++) {
+        const Cairn__Native__BackupNode *n = s->nodes[i];
+        char cells[6][HUMAN_SIZE];
+
+        (void)snprintf(cells[0], HUMAN_SIZE, "%" PRIu32, n->node);
+        (void)snprintf(cells[3], HUMAN_SIZE, "%" PRIu64, n->puts);
+        (void)snprintf(cells[4], HUMAN_SIZE, "%" PRIu64, n->other_requests);
+        (void)snprintf(cells[5], HUMAN_SIZE, "%" PRIu64, n->errors);
+        table_add(t, cells[0], human_bytes((double)n->bytes_written, cells[1]),
+                  human_bytes((double)n->bytes_waiting, cells[2]), cells[3], cells[4], cells[5]);
+    }
+    printf("\n");
+    table_print(t, cli);
+    table_free(t);
+    for (size_t i = 0; i < s->n_nodes; i++) {
+        if (s->nodes[i]->last_error[0] != '\0') {
+            printf("Last error of node %" PRIu32 ", ", s->nodes[i]->node);
+            print_time(s, s->nodes[i]->last_error_ms);
+            printf(": %s\n", escaped(s->nodes[i]->last_error));
+        }
+    }
+}
+
+static void print_status(const struct cli *cli, const Status *s)
+{
+    static const char *const states[] = {"off", "starting", "running", "failing",
+                                         "stopped until the bucket is claimed"};
+
+    printf("%-23s%s\n", "Bucket:", escaped(s->url));
+    printf("%-23s%s\n", "State:", (size_t)s->state < sizeof states / sizeof states[0] ? states[s->state] : "unknown");
+    print_point(s, "Newest complete point:", s->newest_complete);
+    if (s->newest != NULL && !s->newest->complete) {
+        print_point(s, "Newest point:", s->newest);
+    }
+    printf("%-23s%" PRIu32 " ms, at most %" PRIu32 " ms\n", "Pause of transactions:", s->pause_last_ms,
+           s->pause_max_ms);
+    if (s->last_error[0] != '\0') {
+        printf("%-23s", "Last error:");
+        print_time(s, s->last_error_ms);
+        printf(": %s\n", escaped(s->last_error));
+    }
+    if (s->n_missing > 0) {
+        printf("%-23s%" PRIu64 ", such as %s\n", "Missing objects:", s->missing_objects, escaped(s->missing[0]));
+    }
+    if (s->stale_groups > 0) {
+        print_stale(s);
+    }
+    print_nodes(cli, s);
+}
+
+static int run_status(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct cairn_error error;
+    Status *s;
+    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (admin_backup(cli->client, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS, cli_left_ms(cli), &s, &error) != 0) {
+        return cli_fail(&error);
+    }
+    if (cli->json) {
+        json_print(message_json(&s->base));
+    } else if (s->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_OFF) {
+        printf("Backups are off. To turn them on: cairn config set bucket.url=s3://BUCKET/PREFIX\n");
+    } else {
+        print_status(cli, s);
+    }
+    rv = has_failed(s) || s->missing_objects > 0 ? EXIT_FAILED : EXIT_OK;
+    message_free(s);
+    return rv;
+}
+
+const struct command command_backup_status = {
+    .name = "backup status",
+    .summary = "Show the newest restore point, what waits for upload, and errors",
+    .examples = "  cairn backup status\n",
+    .notes = "The exit code is 1 if backups are failing or have stopped, or if objects are missing from the bucket.",
+    .run = run_status,
+};

@@ -1,0 +1,202 @@
+#include "node/bucket_tool.h"
+
+#include <getopt.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "raft/bucket/read/backup_verify.h"
+#include "raft/env/env_uv.h"
+#include "raft/env/s3/s3.h"
+
+enum { INTACT = 0, DAMAGED = 1, NOT_CHECKED = 2 };
+
+static const char help[] =
+    "Usage: cairnd bucket verify URL [OPTION]...    check that every unexpired restore point can be restored\n"
+    "       cairnd bucket ls URL [OPTION]...        list the unexpired restore points, newest first\n"
+    "\n"
+    "URL is s3://BUCKET/PREFIX or file:///PATH. Neither command needs a cluster or changes the bucket.\n"
+    "\n"
+    "  --quick                  verify: check that all objects exist, without reading their records\n"
+    "  --cluster ID             whose backup, if the bucket has those of several clusters\n"
+    "  --endpoint URL           of an S3-compatible server\n"
+    "  --region NAME            of the S3 bucket (us-east-1)\n"
+    "  --credentials-file FILE  otherwise AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used\n"
+    "  --json                   print JSON\n"
+    "\n"
+    "Exit status: 0 intact; 1 an object is missing or corrupt; 2 the backup could not be read.\n";
+
+struct tool {
+    struct backup_verify verify;
+    struct env *env;
+    struct bucket_params params;
+    const char *credentials_file;
+    bool as_json;
+    json_t *points;
+    json_t *damage;
+    size_t complete_points;
+    int status;
+};
+
+static int refuse(const char *text)
+{
+    (void)fprintf(stderr, "cairnd bucket: %s\n", text);
+    return NOT_CHECKED;
+}
+
+static void on_point(struct backup_verify *v, const struct point *point)
+{
+    struct tool *t = container_of(v, struct tool, verify);
+    char time[POINT_TIME_SIZE];
+    char name[OBJECT_NAME_SIZE];
+    char hash[2 * SHA256_SIZE + 1];
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < point->n_rows; i++) {
+        bytes += point->rows[i].copy.bytes + point->rows[i].pack_bytes;
+    }
+    for (size_t i = 0; i < SHA256_SIZE; i++) {
+        (void)snprintf(hash + 2 * i, 3, "%02x", point->self.footer_sha256[i]);
+    }
+    t->complete_points += point->complete;
+    json_array_append_new(
+        t->points, json_pack("{s:I, s:I, s:b, s:I, s:s, s:s}", "point", (json_int_t)point->self.name.point, "time_ms",
+                             (json_int_t)point->time_ms, "complete", point->complete, "bytes", (json_int_t)bytes,
+                             "name", object_name_format(&v->source->cluster, &point->self.name, name), "sha256", hash));
+    if (!t->as_json && v->depth == VERIFY_POINTS) {
+        if (json_array_size(t->points) == 1) {
+            printf("%12s  %-23s  %-8s  %15s\n", "POINT", "TIME", "COMPLETE", "BYTES");
+        }
+        printf("%12" PRIu64 "  %s  %-8s  %15" PRIu64 "\n", point->self.name.point,
+               point_time_format(point->time_ms, time), point->complete ? "yes" : "no", bytes);
+    }
+}
+
+static void on_damage(struct backup_verify *v, const char *text)
+{
+    struct tool *t = container_of(v, struct tool, verify);
+    json_t *item = json_string(text);
+
+    t->status = DAMAGED;
+    json_array_append_new(t->damage, item != NULL ? item : json_string("an object whose URL is not UTF-8"));
+    if (!t->as_json) {
+        printf("Damage: %s\n", text);
+    }
+}
+
+static void print_summary(const struct tool *t)
+{
+    const struct backup_verify *v = &t->verify;
+    json_t *newest = json_array_get(t->points, 0);
+    char time[POINT_TIME_SIZE];
+
+    printf("Restore points: %zu, of which %zu complete\n", json_array_size(t->points), t->complete_points);
+    if (newest != NULL) {
+        printf("Newest point:   %" JSON_INTEGER_FORMAT " of %s, SHA-256 %s\n",
+               json_integer_value(json_object_get(newest, "point")),
+               point_time_format(json_integer_value(json_object_get(newest, "time_ms")), time),
+               json_string_value(json_object_get(newest, "sha256")));
+    }
+    printf("Checked:        %" PRIu64 " objects of %" PRIu64 " bytes%s\n", v->objects, v->bytes,
+           v->depth == VERIFY_BLOCKS ? "" : ", without their records");
+    if (t->status == INTACT) {
+        printf("The backup is intact.\n");
+    } else {
+        printf("The backup is damaged. Missing or corrupt objects: %zu\n", json_array_size(t->damage));
+    }
+}
+
+static void on_done(struct backup_verify *v, int status, const char *errmsg)
+{
+    struct tool *t = container_of(v, struct tool, verify);
+
+    env_loop_stop(t->env);
+    if (status != 0) {
+        t->status = refuse(errmsg);
+    } else if (t->as_json) {
+        json_t *out =
+            json_pack("{s:b, s:I, s:I, s:O, s:O}", "intact", t->status == INTACT, "objects", (json_int_t)v->objects,
+                      "bytes", (json_int_t)v->bytes, "damage", t->damage, "points", t->points);
+        (void)json_dumpf(out, stdout, 0);
+        printf("\n");
+        json_decref(out);
+    } else if (v->depth != VERIFY_POINTS) {
+        print_summary(t);
+    }
+}
+
+static int run(struct tool *t)
+{
+    struct source source = {0};
+    char errmsg[ERRMSG_SIZE];
+
+    if (env_uv_new(&(struct env_uv_params){.pool_threads = 4}, &t->env) != 0) {
+        return refuse("the event loop cannot be created");
+    }
+    env_add_s3(t->env, t->credentials_file);
+    if (source_open(&source, t->env, &t->params, errmsg) != 0) {
+        env_uv_free(t->env);
+        return refuse(errmsg);
+    }
+    t->points = json_array();
+    t->damage = json_array();
+    backup_verify_start(&t->verify, &source);
+    env_uv_run(t->env);
+    backup_verify_close(&t->verify);
+    source_close(&source);
+    json_decref(t->points);
+    json_decref(t->damage);
+    env_uv_free(t->env);
+    return t->status;
+}
+
+int bucket_tool_main(int argc, char **argv)
+{
+    static const struct option options[] = {{"quick", no_argument, NULL, 'q'},
+                                            {"cluster", required_argument, NULL, 'c'},
+                                            {"endpoint", required_argument, NULL, 'e'},
+                                            {"region", required_argument, NULL, 'r'},
+                                            {"credentials-file", required_argument, NULL, 'f'},
+                                            {"json", no_argument, NULL, 'j'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {0}};
+    static struct tool t = {
+        .verify = {.cluster = "", .depth = VERIFY_BLOCKS, .point = on_point, .damage = on_damage, .done = on_done}};
+
+    for (int c; (c = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
+        switch (c) {
+        case 'q':
+            t.verify.depth = VERIFY_FOOTERS;
+            break;
+        case 'c':
+            t.verify.cluster = optarg;
+            break;
+        case 'e':
+            t.params.endpoint = optarg;
+            break;
+        case 'r':
+            t.params.region = optarg;
+            break;
+        case 'f':
+            t.credentials_file = optarg;
+            break;
+        case 'j':
+            t.as_json = true;
+            break;
+        case 'h':
+            return fputs(help, stdout) < 0 ? NOT_CHECKED : 0;
+        default:
+            return refuse("see cairnd bucket --help");
+        }
+    }
+    if (argc - optind != 2 || (strcmp(argv[optind], "verify") != 0 && strcmp(argv[optind], "ls") != 0)) {
+        return refuse("expected \"verify URL\" or \"ls URL\"; see cairnd bucket --help");
+    }
+    if (strcmp(argv[optind], "ls") == 0) {
+        t.verify.depth = VERIFY_POINTS;
+    }
+    t.params.url = argv[optind + 1];
+    return run(&t);
+}

@@ -1,0 +1,90 @@
+/* Backups that fail or fall behind, as the metadata's leader knows them, and restores that wait for an operator. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/service/backup/service_backup.h"
+#include "node/service/health/service_check.h"
+
+#define LATE_INTERVALS 3 /* the newest complete point is late at this age, */
+#define LATE_MS 30000    /* and so much more */
+
+typedef Cairn__Native__BackupResponse Status;
+
+static const char *upload_error(const Status *status, int64_t since_ms)
+{
+    const Cairn__Native__BackupNode *newest = NULL;
+
+    for (size_t i = 0; i < status->n_nodes; i++) {
+        if (status->nodes[i]->last_error_ms > (newest != NULL ? newest->last_error_ms : since_ms)) {
+            newest = status->nodes[i];
+        }
+    }
+    return newest != NULL ? newest->last_error : NULL;
+}
+
+static void check_points(struct check *c, const Status *status)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    int64_t complete_ms = status->newest_complete != NULL ? status->newest_complete->time_ms : 0;
+    int64_t late_ms = LATE_INTERVALS * cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) + LATE_MS;
+    const char *error = upload_error(status, complete_ms);
+
+    if (status->stale_groups > 0 && error != NULL) {
+        check_add(c, CHECK_WARNING, "backup_failing", "cairn backup status", "Uploads to the bucket fail: %.400s",
+                  error);
+    } else if (complete_ms != 0 && status->now_ms - complete_ms > late_ms) {
+        struct check_finding *f =
+            check_add(c, CHECK_WARNING, "backup_behind", "cairn backup status",
+                      "The newest complete restore point is %" PRId64 " s old", (status->now_ms - complete_ms) / 1000);
+        for (size_t i = 0; i < status->n_stale; i++) {
+            const struct metadata_partition *p = metadata_fsm_partition_of_group(m, status->stale[i]->group);
+            if (p != NULL) {
+                check_concerns(f, p);
+            }
+        }
+    } else if (complete_ms == 0 && status->newest != NULL) {
+        check_add(c, CHECK_WARNING, "backup_behind", "cairn backup status",
+                  "The backup has no complete restore point yet");
+    }
+}
+
+void check_backup(struct check *c)
+{
+    Status *status = service_backup_status(c->service);
+
+    if (status == NULL) {
+        return;
+    }
+    if (status->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_UNCLAIMED) {
+        check_add(c, CHECK_WARNING, "bucket_unclaimed", "if no other cluster uses the bucket: cairn bucket claim",
+                  "Backups have stopped: %.400s", status->last_error);
+    } else if (status->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING) {
+        check_add(c, CHECK_WARNING, "backup_failing", "cairn backup status", "No restore point can be taken: %.400s",
+                  status->last_error);
+    } else {
+        check_points(c, status);
+    }
+    if (status->n_missing > 0) {
+        check_add(c, CHECK_WARNING, "backup_objects_missing", "cairnd bucket verify URL",
+                  "The bucket lacks %" PRIu64 " objects that restore points need, such as %s", status->missing_objects,
+                  status->missing[0]);
+    }
+    free(status);
+}
+
+void check_restore(struct check *c)
+{
+    const struct restore_job *job = metadata_fsm_restore_job(service_metadata(c->service));
+
+    if (job != NULL && job->phase == RESTORE_FAILED) {
+        check_add(c, CHECK_WARNING, "restore_failed", "cairn restore cancel", "A restore has failed: %.400s",
+                  job->problem);
+    } else if (job != NULL) {
+        check_add(c, CHECK_NOTE, "restore_unfinished",
+                  job->phase == RESTORE_READY ? "cairn restore finish" : "cairn restore status",
+                  job->phase == RESTORE_READY ? "Restored topics are read-only until the restore is finished"
+                                              : "A restore is in progress");
+    }
+}

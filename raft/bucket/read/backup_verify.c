@@ -1,0 +1,232 @@
+#include "raft/bucket/read/backup_verify.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+static void end(struct backup_verify *v, int status, const char *errmsg)
+{
+    if (!v->ended) {
+        v->ended = true;
+        v->done(v, status, errmsg);
+    }
+}
+
+static bool is_damage(int status)
+{
+    return status == ERR_NOT_FOUND || status == ERR_CORRUPT;
+}
+
+static void failed(struct backup_verify *v, int status, const char *errmsg)
+{
+    if (is_damage(status)) {
+        v->damage(v, errmsg);
+    } else {
+        end(v, status, errmsg);
+    }
+}
+
+static void enqueue(struct backup_verify *v, const struct object_ref *ref)
+{
+    if (v->depth == VERIFY_POINTS) {
+        return;
+    }
+    if (v->n_queue == v->queue_capacity) {
+        size_t capacity = 2 * v->queue_capacity + 64;
+        struct object_ref *queue = realloc(v->queue, capacity * sizeof *queue);
+        if (queue == NULL) {
+            end(v, ERR_NOMEM, err_text(ERR_NOMEM));
+            return;
+        }
+        v->queue = queue;
+        v->queue_capacity = capacity;
+    }
+    v->queue[v->n_queue++] = *ref;
+}
+
+/* ---- 2. packs and full copies ---- */
+
+static void read_objects(struct backup_verify *v);
+
+static void object_ended(struct source_read *read, int status)
+{
+    struct verify_read *r = container_of(read, struct verify_read, read);
+    struct backup_verify *v = r->verify;
+
+    if (status == 0) {
+        v->objects++;
+        v->bytes += object_size(&r->ref);
+    } else {
+        failed(v, status, read->req.errmsg);
+    }
+    source_cancel(read);
+    object_footer_free(r->footer);
+    r->footer = NULL;
+    r->busy = false;
+    read_objects(v);
+}
+
+static void on_footer(struct source_read *read, int status)
+{
+    struct verify_read *r = container_of(read, struct verify_read, read);
+    struct backup_verify *v = r->verify;
+
+    r->footer = read->footer;
+    read->footer = NULL;
+    for (size_t i = 0; status == 0 && r->ref.name.kind == OBJECT_FULL && i < r->footer->n_references; i++) {
+        struct object_ref part;
+        if (object_ref_decode(r->footer->references[i], OBJECT_FULL, &part)) {
+            enqueue(v, &part);
+        }
+    }
+    if (status != 0 || v->depth != VERIFY_BLOCKS || r->footer->n_blocks == 0) {
+        object_ended(read, status);
+        return;
+    }
+    read->done = object_ended;
+    source_read_blocks(v->source, read, &r->ref.name, r->footer->blocks, r->footer->n_blocks);
+    read_objects(v);
+}
+
+static void read_objects(struct backup_verify *v)
+{
+    bool busy = false;
+
+    for (size_t i = 0; i < VERIFY_READS && !v->ended; i++) {
+        struct verify_read *r = &v->reads[i];
+        if (!r->busy && v->n_queue > 0) {
+            r->busy = true;
+            r->verify = v;
+            r->ref = v->queue[--v->n_queue];
+            r->read.done = on_footer;
+            source_read_footer(v->source, &r->read, &r->ref);
+        }
+        busy |= r->busy;
+    }
+    if (!busy) {
+        end(v, 0, "");
+    }
+}
+
+/* ---- 1. the chain ---- */
+
+static void on_point(struct source_read *read, int status);
+
+static bool is_needed(const struct backup_verify *v, uint64_t number)
+{
+    return number >= v->oldest || (number >= v->first_needed && v->depth != VERIFY_POINTS);
+}
+
+static void read_point(struct backup_verify *v, const struct object_name *name, uint64_t size)
+{
+    v->wanted.name = *name;
+    v->read.done = on_point;
+    source_read_point(v->source, &v->read, name, size);
+}
+
+/* Where the chain is broken, the listing tells what comes before. */
+static void read_listed_before(struct backup_verify *v, uint64_t number)
+{
+    const struct point_chain *chain = &v->search.chain;
+    size_t n = chain->n_listed;
+
+    while (n > 0 && chain->listed[n - 1].name.point >= number) {
+        n--;
+    }
+    v->linked = false;
+    if (n > 0 && is_needed(v, chain->listed[n - 1].name.point)) {
+        read_point(v, &chain->listed[n - 1].name, chain->listed[n - 1].size);
+    } else {
+        read_objects(v);
+    }
+}
+
+/* A row never returns to an older copy, so a copy is new here unless the newer point has it too. */
+static void take_rows(struct backup_verify *v, const struct point *point)
+{
+    for (size_t i = 0; i < point->n_rows; i++) {
+        const struct point_row *row = &point->rows[i];
+        const struct point_row *newer = v->newer == NULL ? NULL : point_row(v->newer, row->group);
+        const struct object_name *copy = &row->copy.last_part.name;
+
+        if (row->first_pack != 0) {
+            v->first_needed = MIN(v->first_needed, row->first_pack);
+        }
+        if (copy->kind != OBJECT_NONE &&
+            (newer == NULL || object_name_compare(copy, &newer->copy.last_part.name) != 0)) {
+            enqueue(v, &row->copy.last_part);
+        }
+    }
+}
+
+static void on_point(struct source_read *read, int status)
+{
+    struct backup_verify *v = container_of(read, struct backup_verify, read);
+    struct point *point = read->point;
+
+    if (status == 0 && v->linked && memcmp(point->self.footer_sha256, v->wanted.footer_sha256, SHA256_SIZE) != 0) {
+        source_describe(v->source, &v->wanted.name, "is not the one that the next point names", read->req.errmsg);
+        status = ERR_CORRUPT;
+    }
+    if (status != 0) {
+        failed(v, status, read->req.errmsg);
+        if (!v->ended) {
+            read_listed_before(v, v->wanted.name.point);
+        }
+        return;
+    }
+    read->point = NULL;
+    v->objects++;
+    v->bytes += object_size(&point->self);
+    v->oldest = v->newer == NULL ? point->oldest : v->oldest;
+    if (point->self.name.point >= v->oldest) {
+        take_rows(v, point);
+        v->point(v, point);
+    }
+    for (size_t i = 0; i < point->n_packs; i++) {
+        enqueue(v, &point->packs[i]);
+    }
+    point_free(v->newer);
+    v->newer = point;
+    v->wanted = point->previous;
+    v->linked = true;
+    if (point->previous.name.kind != OBJECT_NONE && is_needed(v, point->previous.name.point)) {
+        read_point(v, &point->previous.name, object_size(&point->previous));
+    } else {
+        read_objects(v);
+    }
+}
+
+/* The search only chooses the cluster and lists its points. If the newest one is damaged, that is found again. */
+static void on_searched(struct point_search *search, int status)
+{
+    struct backup_verify *v = container_of(search, struct backup_verify, search);
+
+    if (status != 0 && (!is_damage(status) || search->chain.n_listed == 0)) {
+        end(v, status, search->errmsg);
+    } else {
+        read_listed_before(v, UINT64_MAX);
+    }
+}
+
+void backup_verify_start(struct backup_verify *v, struct source *source)
+{
+    v->source = source;
+    v->first_needed = UINT64_MAX;
+    v->search.cluster = v->cluster;
+    v->search.time_ms = INT64_MAX;
+    v->search.done = on_searched;
+    point_search_start(&v->search, source);
+}
+
+void backup_verify_close(struct backup_verify *v)
+{
+    point_search_close(&v->search);
+    source_cancel(&v->read);
+    for (size_t i = 0; i < VERIFY_READS; i++) {
+        source_cancel(&v->reads[i].read);
+        object_footer_free(v->reads[i].footer);
+    }
+    point_free(v->newer);
+    free(v->queue);
+}

@@ -1,0 +1,57 @@
+/* Follows a backup's chain of points, and checks each object that an unexpired point needs against its hashes. Every
+ * object is read once, however many points need it. */
+#ifndef CAIRN_BUCKET_BACKUP_VERIFY_H
+#define CAIRN_BUCKET_BACKUP_VERIFY_H
+
+#include "raft/bucket/read/point_search.h"
+
+#define VERIFY_READS 8 /* objects in memory at once */
+
+enum verify_depth {
+    VERIFY_POINTS,  /* only the chain */
+    VERIFY_FOOTERS, /* also that all other objects exist, with the right footers */
+    VERIFY_BLOCKS   /* also every byte of them */
+};
+
+struct backup_verify;
+
+struct verify_read {
+    struct source_read read;
+    struct backup_verify *verify;
+    struct object_ref ref;
+    Cairn__Bucket__Footer *footer; /* while its blocks are read */
+    bool busy;
+};
+
+/* The caller embeds it, zeroed, and fills in the first part. */
+struct backup_verify {
+    const char *cluster; /* as in struct point_search */
+    enum verify_depth depth;
+    void (*point)(struct backup_verify *v, const struct point *point); /* each unexpired one, newest first */
+    void (*damage)(struct backup_verify *v, const char *text);         /* an object is missing or corrupt */
+    /* Damage is no error. Errors, with @errmsg: the bucket cannot be read, or has no backup. */
+    void (*done)(struct backup_verify *v, int status, const char *errmsg);
+
+    uint64_t objects; /* that are intact */
+    uint64_t bytes;
+
+    /* private */
+    struct source *source;
+    struct point_search search;
+    struct source_read read;
+    struct object_ref wanted; /* the next point; without a hash if its successor is damaged */
+    bool linked;
+    struct point *newer;
+    uint64_t oldest;
+    uint64_t first_needed; /* the oldest point whose packs an unexpired one needs */
+    struct object_ref *queue;
+    size_t n_queue;
+    size_t queue_capacity;
+    struct verify_read reads[VERIFY_READS];
+    bool ended;
+};
+
+void backup_verify_start(struct backup_verify *v, struct source *source);
+void backup_verify_close(struct backup_verify *v); /* not inside a callback */
+
+#endif
