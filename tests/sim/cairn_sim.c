@@ -21,6 +21,7 @@ static int usage(void)
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --queues faults|outage|libcairn [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
+        "Each kind of run also takes --backup.\n"
         "S: at least %d\n"
         "LIST: "
 #define X(name, many) #name ","
@@ -53,6 +54,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--once") == 0) {
             once = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--backup") == 0) {
+            params.backup = true;
             continue;
         }
         if (strcmp(argv[i], "--moves") == 0) {

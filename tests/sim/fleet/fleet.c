@@ -10,6 +10,7 @@
 #include "node/control/control_internal.h"
 #include "node/shard/shard_internal.h"
 #include "raft/wal/wal_internal.h"
+#include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_internal.h"
 
 #define SLOW_SYNC_MAX_NS (500 * SIM_MS)
@@ -676,11 +677,13 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     if (c->workload.members) {
         fleet_members_start(c);
     }
+    fleet_backup_start(c, false);
     safety(c);
     if (c->workload.members) {
         fleet_members_settle(c);
     }
     liveness(c);
+    fleet_backup_end(c);
     verify(c, "v0");
     if (is_whole(c) && !params->light) {
         fleet_sleeps(c);
@@ -701,6 +704,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
         sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
     }
     fleet_check_sends(c);
+    fleet_backup_free(c);
     result->hash = sim_world_hash(c->world);
     result->events = sim_world_events(c->world);
     result->virtual_ns = sim_world_now(c->world);

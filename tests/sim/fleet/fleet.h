@@ -40,6 +40,7 @@ struct fleet_params {
     bool libcairn; /* with --queues: the members of the share group use libcairn */
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
     bool moves; /* partitions move; otherwise drawn from the seed */
+    bool backup; /* fleet_backup.h */
 };
 
 struct fleet_result {

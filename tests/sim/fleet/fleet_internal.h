@@ -101,6 +101,7 @@ struct fleet {
     struct fleet_config config;
     struct workload workload;
     struct fleet_members members;
+    struct fleet_backup *backup; /* NULL: there is none */
     unsigned n;
     struct fleet_node nodes[ORACLE_NODES_MAX];
     unsigned n_machines;

@@ -8,6 +8,14 @@
 #include "raft/core/core_config.h"
 #include "tests/sim/oracle/oracle.h"
 
+/* The state of a transactional id that a coordinator's entry stores. */
+struct seen_txn {
+    uint32_t id; /* a hash; 0: another entry */
+    bool commits;
+    int64_t producer_id;
+    int64_t number;
+};
+
 /* An entry as it was first seen on any node, by (group, index, term). */
 struct seen_entry {
     struct {
@@ -24,12 +32,16 @@ struct seen_entry {
     uint8_t *payload;  /* of a partition's entry */
     int64_t newest_ms; /* of a batch: the time that retention counts from */
     int64_t trim;      /* the log start that a partition's command asks for; -1: another entry */
+    uint64_t event;    /* of the world, in which it was first seen */
+    struct seen_txn txn;
+    bool is_queue_command;
     UT_hash_handle hh;
 };
 
 struct committed {
     uint64_t term;      /* of the entry */
     uint64_t commit_term; /* the term in which it was committed, on the replica that showed this first */
+    uint64_t event;       /* of the world, in which it did */
     const struct seen_entry *entry;
 };
 
@@ -277,6 +289,7 @@ struct partition;
 void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct group *g, const struct partition *p);
 void oracle_keys_free(struct oracle *o);
 void oracle_note_content(const struct seen_group *g, struct seen_entry *e, const struct entry *entry);
+void oracle_note_command(const struct seen_group *g, struct seen_entry *e, const struct entry *entry); /* oracle_cut.c */
 
 /* oracle_invariants.c: at the end of a turn. */
 void oracle_check_partition(struct oracle *o, struct seen_replica *r, struct shard *shard);

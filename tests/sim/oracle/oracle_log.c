@@ -76,6 +76,7 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
         assert(e != NULL);
         e->key.index = index;
         e->key.term = term;
+        e->event = sim_world_events(o->world);
         e->prev_term = UINT64_MAX;
         HASH_ADD(hh, g->entries, key, sizeof e->key, e);
     }
@@ -104,6 +105,7 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
         e->base_offset = entry->base_offset;
         e->time_ms = entry->time_ms;
         oracle_note_content(g, e, entry);
+        oracle_note_command(g, e, entry);
         check_time(o, r, e);
         check_stamps(o, r, entry);
         oracle_check_version(o, g->id, entry);
@@ -222,6 +224,7 @@ static void follow_commit(struct oracle *o, struct seen_replica *r, const struct
             all->committed = oracle_grow(all->committed, &all->capacity, i, sizeof *all->committed);
             all->committed[i].term = r->terms[i];
             all->committed[i].commit_term = core_term(g->core);
+            all->committed[i].event = sim_world_events(o->world);
             all->committed[i].entry = note_entry(o, r, i, r->terms[i], UINT64_MAX, wal_cached(g->wal, i));
             all->n_committed = i;
             o->counts.committed++;

@@ -1,0 +1,226 @@
+#include "tests/sim/fleet/fleet_backup.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/cluster/cluster.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_backup.h"
+#include "tests/sim/world/bucket.h"
+
+#define LOOK_NS (50 * SIM_MS)
+#define LIMIT_NS (150 * SIM_S) /* a request that an outage has swallowed takes two minutes to fail */
+
+/* ---- configs ----------------------------------------------------------------------------------------------------- */
+
+static const enum cluster_config configs[FLEET_BACKUP_CONFIGS] = {
+    CLUSTER_CONFIG_BUCKET_URL,
+    CLUSTER_CONFIG_BACKUP_INTERVAL_MS,
+    CLUSTER_CONFIG_BACKUP_RETENTION_MS,
+    CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS,
+    CLUSTER_CONFIG_BACKUP_CHECK_INTERVAL_MS,
+    CLUSTER_CONFIG_BACKUP_PAUSE_MAX_MS,
+    CLUSTER_CONFIG_BACKUP_FULL_INTERVAL_MS,
+    CLUSTER_CONFIG_BACKUP_FULL_AFTER_BYTES,
+    CLUSTER_CONFIG_BACKUP_FULL_RATE,
+    CLUSTER_CONFIG_BACKUP_OBJECT_BYTES,
+};
+
+static int64_t draw(struct fleet_backup *b, uint64_t low, uint64_t high)
+{
+    return (int64_t)sim_rng_range(&b->rng, low, high);
+}
+
+static void draw_configs(struct fleet_backup *b)
+{
+    int64_t values[FLEET_BACKUP_CONFIGS];
+
+    values[1] = b->dense ? draw(b, 5, 40) : draw(b, 100, 600);
+    values[2] = b->oracle.retention_ms = values[1] * draw(b, 2, 10) + 2 * (int64_t)(LOOK_NS / SIM_MS);
+    values[3] = b->oracle.delay_ms = values[1] * draw(b, 1, 4);
+    values[4] = values[1] * draw(b, 5, 30);
+    values[5] = draw(b, 0, 3) == 0 ? 1000 : 250;
+    values[6] = values[1] * draw(b, 3, 30);
+    values[7] = INT64_C(1024) << draw(b, 0, 8);
+    values[8] = INT64_C(65536) << draw(b, 0, 8);
+    values[9] = INT64_C(1024) << draw(b, 1, 8);
+    for (size_t i = 1; i < FLEET_BACKUP_CONFIGS; i++) {
+        snprintf(b->values[i], sizeof b->values[i], "%" PRId64, values[i]);
+    }
+}
+
+static void proposed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    container_of(proposal, struct fleet_proposer, proposal)->life_ns = UINT64_MAX;
+}
+
+static void propose(struct env *env, void *data)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    Cairn__Command__Setting settings[FLEET_BACKUP_CONFIGS];
+    Cairn__Command__Setting *pointers[FLEET_BACKUP_CONFIGS];
+    struct fleet_proposer *p = data;
+    struct fleet_backup *b = p->backup;
+
+    snprintf(b->values[0], sizeof b->values[0], "%s", b->on ? ORACLE_BUCKET_URL : "");
+    for (size_t i = 0; i < FLEET_BACKUP_CONFIGS; i++) {
+        cairn__command__setting__init(&settings[i]);
+        settings[i].key = (char *)(uintptr_t)cluster_config_rows[configs[i]].rule.key;
+        settings[i].value = b->values[i];
+        pointers[i] = &settings[i];
+    }
+    body.set = pointers;
+    body.n_set = FLEET_BACKUP_CONFIGS;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &body;
+    p->life_ns = p->node->begun_ns;
+    p->proposal = (struct cluster_proposal){.done = proposed};
+    cluster_propose(node_cluster(p->node->node), &command, &p->proposal);
+}
+
+/* NULL: the node does not lead the metadata, or cannot act now. */
+static const struct metadata_fsm *led_metadata(const struct fleet_node *n)
+{
+    bool leads = n->node != NULL && !n->stopping && !sim_node_paused(n->machine) &&
+                 cluster_leads_metadata(node_cluster(n->node));
+
+    return leads ? cluster_metadata(node_cluster(n->node)) : NULL;
+}
+
+static bool is_on(const struct metadata_fsm *m)
+{
+    return cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0';
+}
+
+static void configure(struct fleet_backup *b)
+{
+    for (unsigned i = 0; i < b->fleet->n; i++) {
+        const struct fleet_node *n = &b->fleet->nodes[i];
+        const struct metadata_fsm *m = led_metadata(n);
+        if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && is_on(m) != b->on &&
+            b->proposers[i].life_ns != n->begun_ns) {
+            (void)sim_node_call(n->machine, propose, &b->proposers[i]);
+        }
+    }
+}
+
+/* ---- the bucket's faults ----------------------------------------------------------------------------------------- */
+
+static uint32_t draw_ppm(struct fleet_backup *b)
+{
+    return draw(b, 0, 2) == 0 ? (uint32_t)draw(b, 1000, 150000) : 0;
+}
+
+static void change_faults(struct fleet_backup *b)
+{
+    struct sim_bucket_knobs *k = sim_bucket_knobs(b->fleet->world);
+    uint64_t now_ns = sim_world_now(b->fleet->world);
+    int64_t dice = draw(b, 0, 9);
+
+    b->fault_ns = now_ns + (uint64_t)draw(b, 200, 3000) * SIM_MS;
+    *k = (struct sim_bucket_knobs){.latency_max_ns = SIM_MS, .page_max = (size_t)draw(b, 0, 1) * 7};
+    if (b->healed || dice < 4) {
+        return;
+    }
+    k->latency_max_ns = (uint64_t)draw(b, 1, dice == 4 ? 300 : 20) * SIM_MS;
+    k->down_until_ns = dice == 5 ? b->fault_ns : 0;
+    k->full = dice == 6;
+    k->error_ppm = draw_ppm(b);
+    k->lost_ppm = draw_ppm(b);
+    k->late_ppm = draw_ppm(b);
+    k->late_max_ns = (uint64_t)draw(b, 100, 8000) * SIM_MS;
+    k->short_ppm = draw_ppm(b);
+    k->damaged_ppm = draw_ppm(b);
+}
+
+/* ---- the run ----------------------------------------------------------------------------------------------------- */
+
+static void look(struct sim_world *world, void *data)
+{
+    struct fleet_backup *b = data;
+
+    if (b->over) {
+        return;
+    }
+    configure(b);
+    if (sim_world_now(world) >= b->fault_ns) {
+        change_faults(b);
+    }
+    oracle_backup_look(&b->oracle);
+    sim_world_at(world, sim_world_now(world) + LOOK_NS, look, b);
+}
+
+void fleet_backup_start(struct fleet *c, bool dense)
+{
+    struct fleet_backup *b = c->params->backup ? calloc(1, sizeof *b) : NULL;
+
+    if (!c->params->backup) {
+        return;
+    }
+    assert(b != NULL);
+    c->backup = b;
+    b->fleet = c;
+    b->on = true;
+    b->dense = dense;
+    b->oracle.oracle = c->oracle;
+    sim_rng_init(&b->rng, c->params->seed ^ 0xbac0);
+    draw_configs(b);
+    for (unsigned i = 0; i < ORACLE_NODES_MAX; i++) {
+        b->proposers[i] = (struct fleet_proposer){.backup = b, .node = &c->nodes[i], .life_ns = UINT64_MAX};
+    }
+    sim_world_at(c->world, 0, look, b);
+}
+
+static bool has_reached(const struct fleet_backup *b, uint64_t after)
+{
+    const struct point *newest = oracle_backup_newest(&b->oracle);
+
+    for (unsigned i = 0; i < b->fleet->n; i++) {
+        const struct metadata_fsm *m = led_metadata(&b->fleet->nodes[i]);
+        if (m != NULL && (metadata_fsm_version(m) < BACKUP_VERSION || (!b->on && !is_on(m)))) {
+            return true;
+        }
+    }
+    return b->on && newest != NULL && newest->complete && newest->rows[0].index > after;
+}
+
+static void await(struct fleet_backup *b, const char *complaint)
+{
+    struct fleet *c = b->fleet;
+    uint64_t after = oracle_committed(c->oracle, METADATA_GROUP);
+
+    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; !has_reached(b, after);) {
+        if (sim_world_now(c->world) > end_ns) {
+            oracle_violation(c->oracle, "backup: %s", complaint);
+        }
+        sim_world_run_for(c->world, LOOK_NS);
+    }
+}
+
+void fleet_backup_end(struct fleet *c)
+{
+    struct fleet_backup *b = c->backup;
+
+    if (b == NULL) {
+        return;
+    }
+    b->healed = true;
+    change_faults(b);
+    await(b, "no complete point follows the healing");
+    b->on = false;
+    await(b, "it is not switched off");
+    oracle_backup_look(&b->oracle);
+    b->over = true;
+}
+
+void fleet_backup_free(struct fleet *c)
+{
+    if (c->backup != NULL) {
+        oracle_backup_close(&c->backup->oracle);
+        free(c->backup);
+        c->backup = NULL;
+    }
+}

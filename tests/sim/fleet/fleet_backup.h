@@ -1,0 +1,36 @@
+/* cairn-sim --backup, beside any other kind of run: the cluster is backed up to a bucket that fails in many ways. Points
+ * follow each other quickly, and expire within seconds. */
+#ifndef CAIRN_SIM_FLEET_BACKUP_H
+#define CAIRN_SIM_FLEET_BACKUP_H
+
+#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/oracle/oracle_backup.h"
+
+#define FLEET_BACKUP_CONFIGS 10
+
+struct fleet_backup {
+    struct fleet *fleet;
+    struct sim_rng rng;
+    struct oracle_backup oracle;
+    bool healed; /* the bucket has no more faults */
+    bool on;     /* what bucket.url is to be */
+    bool over;
+    bool dense;
+    uint64_t fault_ns; /* when the bucket's faults change next */
+    char values[FLEET_BACKUP_CONFIGS][32];
+    struct fleet_proposer {
+        struct cluster_proposal proposal;
+        struct fleet_backup *backup;
+        const struct fleet_node *node;
+        uint64_t life_ns; /* begun_ns of the node's life in which the proposal is under way; UINT64_MAX: none is */
+    } proposers[ORACLE_NODES_MAX];
+};
+
+/* All three do nothing without --backup. */
+/* After fleet_node_init(). @dense: for short runs, a point every few milliseconds. */
+void fleet_backup_start(struct fleet *c, bool dense);
+/* The cluster has healed: a complete point must follow. Then backups are switched off, and the objects stay. */
+void fleet_backup_end(struct fleet *c);
+void fleet_backup_free(struct fleet *c); /* when all nodes are down */
+
+#endif

@@ -1,0 +1,128 @@
+/* Whether the indexes of a restore point fit each other (I13). A restore would show a wrong cut only if clients happened
+ * to do the right thing within a millisecond. So this checks the order of events that rules such harm out:
+ *
+ *   1. No offset and no queue command in the point was appended after a record that the point lacks was committed.
+ *   2. No commit of a transaction that the point lacks was appended before an entry in the point was committed.
+ *   3. The point lists each commit that is decided and not complete. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/txn/txns.h"
+#include "proto/base/crc32c.h"
+#include "tests/sim/oracle/oracle_backup.h"
+#include "tests/sim/oracle/oracle_internal.h"
+
+#define IDS_MAX 256 /* transactional ids of a coordinator that are followed */
+
+void oracle_note_command(const struct seen_group *g, struct seen_entry *e, const struct entry *entry)
+{
+    if (entry->kind != ENTRY_COMMAND || g->id == METADATA_GROUP) {
+        return;
+    }
+    if (metadata_is_coordinator(g->id)) {
+        Cairn__Command__ConsumerGroupCommand *c =
+            cairn__command__consumer_group_command__unpack(NULL, entry->length, entry->data);
+        if (c != NULL && c->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION) {
+            const Cairn__Command__TransactionSave *save = c->save_transaction;
+            e->txn = (struct seen_txn){crc32c(0, save->id, strlen(save->id)) | 1, save->state == TXN_PREPARE_COMMIT,
+                                       save->producer_id, save->number};
+        }
+        cairn__command__consumer_group_command__free_unpacked(c, NULL);
+    } else {
+        Cairn__Command__PartitionCommand *c = cairn__command__partition_command__unpack(NULL, entry->length, entry->data);
+        e->is_queue_command = c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
+        cairn__command__partition_command__free_unpacked(c, NULL);
+    }
+}
+
+/* In events of the world. */
+struct cut_times {
+    uint64_t first_lacked; /* the earliest commit of a partition's entry that the point lacks */
+    uint64_t last_held;    /* the latest commit of an entry that it has */
+};
+
+static struct cut_times times_of(struct oracle *o, const struct point *point)
+{
+    struct cut_times t = {UINT64_MAX, 0};
+
+    for (size_t i = 1; i < point->n_rows; i++) {
+        const struct point_row *row = &point->rows[i];
+        const struct seen_group *g = oracle_group(o, row->group);
+        if (row->index > 0 && g->committed[row->index].event > t.last_held) {
+            t.last_held = g->committed[row->index].event;
+        }
+        if (!metadata_is_coordinator(row->group) && row->index < g->n_committed &&
+            g->committed[row->index + 1].event < t.first_lacked) {
+            t.first_lacked = g->committed[row->index + 1].event;
+        }
+    }
+    return t;
+}
+
+static void complain(struct oracle *o, const struct point *point, const struct seen_group *g, uint64_t index,
+                     const char *what)
+{
+    oracle_violation(o, "backup: point %" PRIu64 ", entry %" PRIu64 " of group %" PRIu64 ": %s", point->self.name.point,
+                     index, g->id, what);
+}
+
+static bool is_listed(const struct point *point, const struct seen_txn *txn)
+{
+    for (size_t i = 0; i < point->n_commits; i++) {
+        if (point->commits[i].producer_id == txn->producer_id && point->commits[i].number == txn->number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_decided(struct oracle *o, const struct point *point, const struct seen_group *g, uint64_t last)
+{
+    uint32_t ids[IDS_MAX];
+    size_t n = 0;
+
+    for (uint64_t i = last; i > 0 && n < IDS_MAX && g->committed[i].entry->has_crc; i--) {
+        const struct seen_txn *txn = &g->committed[i].entry->txn;
+        size_t k = 0;
+        while (k < n && ids[k] != txn->id) {
+            k++;
+        }
+        if (txn->id == 0 || k < n) {
+            continue;
+        }
+        ids[n++] = txn->id;
+        if (txn->commits && !is_listed(point, txn)) {
+            complain(o, point, g, i, "the commit is decided, but not listed");
+        }
+    }
+}
+
+static void check_group(struct oracle *o, const struct point *point, const struct point_row *row, struct cut_times t)
+{
+    const struct seen_group *g = oracle_group(o, row->group);
+    bool coordinator = metadata_is_coordinator(row->group);
+
+    for (uint64_t i = row->index; i > 0 && g->committed[i].entry->event > t.first_lacked; i--) {
+        if (coordinator || g->committed[i].entry->is_queue_command) {
+            complain(o, point, g, i, "it may tell of progress whose records the point lacks");
+        }
+    }
+    for (uint64_t i = row->index + 1; i <= g->n_committed && g->committed[i].entry->event < t.last_held; i++) {
+        if (g->committed[i].entry->txn.commits) {
+            complain(o, point, g, i, "the point lacks this commit, but may have some of its markers");
+        }
+    }
+    if (coordinator) {
+        check_decided(o, point, g, row->index);
+    }
+}
+
+void oracle_check_cut(struct oracle *o, const struct point *point)
+{
+    struct cut_times t = times_of(o, point);
+
+    for (size_t i = 1; i < point->n_rows; i++) {
+        check_group(o, point, &point->rows[i], t);
+    }
+}
