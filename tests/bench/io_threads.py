@@ -57,27 +57,28 @@ def cpu_seconds(smith: Locksmith) -> tuple[float, float]:
     return main, total
 
 
-def cost(smith: Locksmith, load: str, commands: list[str]) -> Figures:
-    before = cpu_seconds(smith)
+def cost(smith: Locksmith, idle: Locksmith, load: str, commands: list[str]) -> Figures:
+    """What the idle cluster uses meanwhile is subtracted: timers and pings cost per second, not per GB."""
+    before = cpu_seconds(smith), cpu_seconds(idle)
     records = sum(json.loads(smith.run(f"bench {command} --json", "tls"))["records"] for command in commands)
-    after = cpu_seconds(smith)
+    after = cpu_seconds(smith), cpu_seconds(idle)
     gb = records * RECORD_BYTES / 1e9
     return {
-        f"{load}: main thread, s/GB": (after[0] - before[0]) / gb,
-        f"{load}: all threads, s/GB": (after[1] - before[1]) / gb,
+        f"{load}: {threads}, s/GB": ((after[0][i] - before[0][i]) - (after[1][i] - before[1][i])) / gb
+        for i, threads in enumerate(("main thread", "all threads"))
     }
 
 
-def throughput_costs(smith: Locksmith, turn: int, megabytes: int) -> Figures:
+def throughput_costs(smith: Locksmith, idle: Locksmith, turn: int, megabytes: int) -> Figures:
     figures: Figures = {}
     for load, batch_bytes, share in (("produce, 1 MB batches", 1000000, 1), ("produce, 16 KiB batches", 16384, 2)):
         topic = f"turn-{turn}-{batch_bytes}"
         options = f"--topic {topic} --records {megabytes * 1000000 // RECORD_BYTES // share}"
         smith.run(f"topic create {topic} --partitions {PARTITIONS} --replication 3", "tls")
         batches = f"--size {RECORD_BYTES} --batch-size {batch_bytes} --linger 50"
-        figures |= cost(smith, load, [f"produce {options} {batches}"])
+        figures |= cost(smith, idle, load, [f"produce {options} {batches}"])
         if share == 1:
-            figures |= cost(smith, "consume", [f"consume {options}"] * READS)
+            figures |= cost(smith, idle, "consume", [f"consume {options}"] * READS)
         smith.run(f"topic delete {topic} --yes", "tls")
     return figures
 
@@ -122,7 +123,7 @@ def main() -> None:
         # Turn 0 is not counted: in it the nodes touch their memory and create their log files.
         for turn in range(args.rounds + 1 if args.rounds > 0 else 0):
             order = [old, moved] if turn % 2 == 0 else [moved, old]
-            costs = {smith: throughput_costs(smith, turn, args.megabytes) for smith in order}
+            costs = {smith: throughput_costs(smith, quiet, turn, args.megabytes) for smith in order}
             for name in costs[old] if turn > 0 else ():
                 pairs.setdefault(name, []).append((costs[old][name], costs[moved][name]))
     print_table(pairs)
