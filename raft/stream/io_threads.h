@@ -19,7 +19,8 @@ struct io_threads_params {
     uint64_t threshold_bytes_per_s;
     /* For bytes that were read and wait for their owners. Above it, each stream reads one TLS record at a time. */
     uint64_t buffers_max_bytes;
-    /* If this much of a frame is missing, the thread reads it into the owner's memory. 0: the default, 64 KiB. */
+    /* Inside a frame, the thread reads into the owner's memory if the owner has this much room, or this much of the
+     * frame is missing. 0: the default, 64 KiB. */
     size_t loan_min_bytes;
 };
 

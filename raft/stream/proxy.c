@@ -39,7 +39,7 @@ int proxy_start(struct stream *s, struct io_thread *thread)
     }
     p->outer = s;
     p->thread = thread;
-    p->read_bytes = PROXY_READ_MIN_BYTES;
+    p->read_bytes = PROXY_READ_BYTES;
     list_init(&p->ready_link);
 
     stream_init(&p->inner, &thread->streams, NULL, &proxy_thread_ops, p);
@@ -69,18 +69,24 @@ int proxy_start(struct stream *s, struct io_thread *thread)
 void proxy_ask(struct proxy *p)
 {
     struct stream *s = p->outer;
+    size_t loan_min = p->thread->io->params.loan_min_bytes;
     size_t missing = s->ops->missing != NULL ? s->ops->missing(s->data) : 0;
     struct proxy_read read = {.max = p->read_bytes};
 
     assert(p->state == PROXY_IDLE && !s->ended);
     /* Only inside a frame does the owner keep its buffer until more bytes arrive. */
-    if (missing >= p->thread->io->params.loan_min_bytes || (missing == 0 && MUTANT(LOAN_BETWEEN_FRAMES))) {
-        size_t room = stream_room(s, &read.loan);
+    if (missing > 0 || MUTANT(LOAN_BETWEEN_FRAMES)) {
+        uint8_t *base;
+        size_t room = stream_room(s, &base);
         if (room == 0) {
             return;
         }
-        read.max = missing > 0 ? MIN(room, missing) : room;
-        p->read_bytes = PROXY_READ_MIN_BYTES;
+        if (MAX(room, missing) >= loan_min) {
+            read = (struct proxy_read){.loan = base, .min = MIN(room, missing), .max = room};
+        }
+        if (missing >= loan_min) {
+            p->read_bytes = TLS_RECORD_BYTES; /* the next frame is probably large too: copy little of it */
+        }
     }
     p->read = read;
     p->delivered = 0;

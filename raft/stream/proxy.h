@@ -5,7 +5,8 @@
 #include "raft/stream/internal.h"
 #include "raft/stream/io_threads.h"
 
-#define PROXY_READ_MIN_BYTES (64U << 10) /* of a read into a buffer; it doubles while small frames fill the buffers */
+#define PROXY_READ_BYTES                                                                                               \
+    (64U << 10) /* of the first read into a buffer; it doubles while small frames fill the buffers */
 #define PROXY_LOAN_MIN_BYTES (64U << 10) /* the default of io_threads_params.loan_min_bytes */
 #define PROXY_LOAN_MS 10                 /* a loan returns at the latest this long after its first byte */
 
@@ -48,6 +49,7 @@ struct io_threads {
 struct proxy_read {
     struct env_message message;
     uint8_t *loan;   /* the owner's memory to read into; NULL: the thread provides @buf */
+    size_t min;      /* a loan returns at once when it has this many bytes: the rest of the frame */
     size_t max;      /* bytes to read at most */
     struct buf *buf; /* NULL if @size is 0 */
     size_t size;     /* bytes that were read */

@@ -98,7 +98,7 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     if (p->read.loan == NULL) {
         p->read.buf = take_spare(p->thread, (size_t)n);
         return_read(p);
-    } else if (p->read.size == p->read.max) {
+    } else if (p->read.size >= p->read.min) {
         return_read(p);
     } else if (!timer_active(&p->loan_timer) && !MUTANT(LOAN_WITHOUT_DEADLINE)) {
         env_timer_start(p->thread->env, &p->loan_timer,

@@ -133,7 +133,7 @@ static void move_one(struct fleet_node *n, struct io_threads *io)
 
 /* ---- rules ---- */
 
-/* Lent memory is the rest of the frame that its owner is receiving, for as long as the thread has it. */
+/* Lent memory begins with the rest of the frame that its owner is receiving, for as long as the thread has it. */
 static void check_loan(struct fleet_node *n, const struct stream *s, const struct buf *buf, size_t end, size_t missing)
 {
     const struct proxy_read *read = has_loan(s) ? &s->proxy->read : NULL;
@@ -142,7 +142,8 @@ static void check_loan(struct fleet_node *n, const struct stream *s, const struc
         return;
     }
     oracle_counts(n->cluster->oracle)->io_loan_turns++;
-    if (buf == NULL || read->loan != buf->data + end || read->max > missing || read->max > buf->capacity - end) {
+    if (buf == NULL || read->loan != buf->data + end || missing == 0 || read->min > missing ||
+        read->max > buf->capacity - end) {
         oracle_violation(n->cluster->oracle, "node %u: an I/O thread has memory that is not the rest of a frame of %s",
                          n->i + 1, stream_peer(s));
     }

@@ -331,6 +331,21 @@ static void a_loan_shows_the_progress_of_a_slow_sender(void **state)
     }
 }
 
+static void a_loan_returns_at_the_end_of_its_frame_with_what_follows(void **state)
+{
+    start_server(0, 1U << 20);
+    struct pair p = moved_pair(false);
+    const struct proxy_read *read = &p.server->stream.proxy->read;
+
+    send_and_wait(p.client, FRAME_BYTES - 11);
+    assert_true(read->loan != NULL && read->min == 10 && read->max > FRAME_BYTES);
+    send_more(p.client, 1000);
+    run_ms(PROXY_LOAN_MS / 2);
+    assert_true(p.server->received >= FRAME_BYTES);
+    run_ms(200);
+    assert_int_equal(p.server->received, FRAME_BYTES + 990);
+}
+
 static void an_idle_buffer_is_not_lent(void **state)
 {
     start_server(0, 1U << 20);
@@ -497,7 +512,7 @@ static void paused_streams_hold_one_record_above_the_budget(void **state)
         send_and_wait(p[i].client, FRAME_BYTES);
     }
     io_threads_stats(t.io, &stats);
-    assert_in_range(stats.buffers_bytes, 1, BUDGET_BYTES + PROXY_READ_MIN_BYTES + (PAIRS + THREADS) * TLS_RECORD_BYTES);
+    assert_in_range(stats.buffers_bytes, 1, BUDGET_BYTES + PROXY_READ_BYTES + (PAIRS + THREADS) * TLS_RECORD_BYTES);
     for (int i = 0; i < PAIRS; i++) {
         p[i].server->pause_at = BYTES;
         stream_resume(&p[i].server->stream);
@@ -570,6 +585,7 @@ int main(void)
         TEST(bytes_keep_their_order_whenever_the_stream_moves),
         TEST(unread_bytes_move_with_the_stream),
         TEST(a_loan_shows_the_progress_of_a_slow_sender),
+        TEST(a_loan_returns_at_the_end_of_its_frame_with_what_follows),
         TEST(an_idle_buffer_is_not_lent),
         TEST(the_end_follows_the_last_bytes),
         TEST(a_paused_owner_hears_of_the_end_when_it_resumes),
