@@ -31,7 +31,7 @@ class Node:
     """@number: its place in the network, which a later node may get. @id: its node id, which none gets."""
 
     def __init__(self, cluster, number, id, seeds):
-        self.cluster, self.number, self.id, self.name = cluster, number, id, "n%d" % id
+        self.cluster, self.number, self.id, self.name = cluster, number, id, "%s%d" % (cluster.prefix, id)
         self.seeds = ",".join("%d@%s:%d" % (id, address(number), PEER) for number, id in seeds)
         self.leaving = False   # the cluster was told to remove it
         self.disk = Disk(cluster.folder.disks, self.name)
@@ -151,7 +151,9 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, folder, build, recorder, nodes=3, no_sync=False, mutant=None, io_threads=None):
+    """@clusters: for how many the network has room. A second one shares the network of the cluster that it is @beside."""
+
+    def __init__(self, folder, build, recorder, nodes=3, no_sync=False, mutant=None, io_threads=None, clusters=1, beside=None):
         self.folder, self.recorder, self.no_sync = folder, recorder, no_sync
         self.cairnd = os.path.join(build, "node", "cairnd")
         self.cairn = os.path.join(build, "client", "cairn")
@@ -165,8 +167,11 @@ class Cluster:
         self.unexpected = Counter()  # what no fault explains, and how often
         self.lock = threading.Lock()
         self.healthy = self.written = False
-        self.network = Network(os.path.join(build, "jepsen", "jepsen_switch"), NODES_MAX)
-        seeds = [(n, n) for n in range(1, nodes + 1)]
+        self.beside = beside
+        self.prefix, first = ("s", NODES_MAX + 1) if beside else ("n", 1)
+        self.numbers = range(first, first + NODES_MAX)
+        self.network = beside.network if beside else Network(os.path.join(build, "jepsen", "jepsen_switch"), clusters * NODES_MAX)
+        seeds = list(zip(self.numbers, range(1, nodes + 1)))
         self.nodes = [Node(self, *seed, seeds) for seed in seeds]
 
     def start(self, limit_s=30):
@@ -180,7 +185,7 @@ class Cluster:
 
     def join(self):
         """One more node joins. It gets replicas of new topics, and of nodes that leave."""
-        number = min(set(range(1, NODES_MAX + 1)) - {node.number for node in self.nodes})
+        number = min(set(self.numbers) - {node.number for node in self.nodes})
         node = Node(self, number, next(self.ids), [(n.number, n.id) for n in self.nodes])
         self.nodes = self.nodes + [node]
         node.start()
@@ -206,7 +211,7 @@ class Cluster:
         with self.lock:
             self.written = self.written if written is None else written
             good = [n.number for n in self.nodes if n.serves and not n.impaired and not n.rotten]
-            cut = {pair for pair, link in self.network.links.items() if link == CUT}
+            cut = {pair for pair, link in self.network.links.items() if link == CUT and set(pair) <= {0, *self.numbers}}
             healthy = self.written and not any(0 in pair for pair in cut) and any(
                 not any((a, b) in cut for a in group for b in group)
                 for group in itertools.combinations(good, len(self.nodes) - 1))
@@ -215,7 +220,7 @@ class Cluster:
                 self.recorder.add("nemesis", "info", "healthy", healthy)
 
     def set_links(self, links):
-        self.network.set(links)
+        self.network.set(links, self)
         self.note_health()
 
     def ask(self, *command, **options):
@@ -241,4 +246,5 @@ class Cluster:
     def close(self):
         for node in self.nodes:
             node.close()
-        self.network.close()
+        if not self.beside:
+            self.network.close()

@@ -17,6 +17,7 @@ class Network:
     def __init__(self, switch, nodes):
         self.ports = range(nodes + 1)
         self.links = {}
+        self.asked = {}  # owner -> links
         self.lock = threading.Lock()
         for port in self.ports[1:]:
             subprocess.run(["ip", "netns", "add", "n%d" % port], check=True)
@@ -35,10 +36,12 @@ class Network:
     def namespace(port):
         return "/run/netns/n%d" % port
 
-    def set(self, links):
+    def set(self, links, owner=None):
         """@links: {(from, to): (loss permille, delay us, jitter us, repeat permille, bytes per second)}; all others work
-        well."""
+        well. They replace only those of the same @owner, so that faults can overlap."""
         with self.lock:
+            self.asked[owner] = links
+            links = {pair: link for each in self.asked.values() for pair, link in each.items()}
             for a in self.ports:
                 for b in self.ports:
                     wanted = links.get((a, b), NOTHING if a and b else FAR)

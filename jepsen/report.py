@@ -2,7 +2,7 @@
 import html
 
 import measure
-from checkers import CHECKERS
+from checkers import CHECKERS, failover
 from checkers.cycles import write_cycles
 from checkers.service import SECOND
 from history import Op, write_op
@@ -130,7 +130,7 @@ def verdicts(verdict, history):
     for name, bad in verdict.items():
         yield '<tr><td>%s</td><td class="%s">%s</td><td class="note">%s</td></tr>' % (
             name, "bad" if bad else "good", len(bad) or "nothing",
-            text(" ".join((CHECKERS[name].__doc__ or "").split())))
+            text(" ".join(({**CHECKERS, **failover.CHECKERS}[name].__doc__ or "").split())))
     yield "</table>"
     for name, bad in verdict.items():
         for anomaly in bad[:ANOMALIES_MAX]:

@@ -66,7 +66,7 @@ class Folder:
         shutil.rmtree(self.disks, ignore_errors=True)
         os.makedirs(self.disks)
         for name in os.listdir(self.path):  # an earlier run's verdict must not stand beside this run's history
-            if name in ("report.html", "verdict.json") or re.fullmatch(r"(clients|n\d+)\.log", name):
+            if name in ("report.html", "verdict.json") or re.fullmatch(r"(clients|[ns]\d+)\.log|standby\.(edn|json)", name):
                 os.remove(os.path.join(self.path, name))
         for name in os.listdir(above):
             self._clean(os.path.join(above, name))

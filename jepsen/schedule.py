@@ -15,10 +15,10 @@ LATE_S = PAUSE_S / (1 - SOON_SHARE) - SOON_S / 4
 class Schedule(threading.Thread):
     """@faults and @targets: names to choose from. @topic() names a topic that is written now, @groups the consumer groups."""
 
-    def __init__(self, cluster, faults, targets, rng, topic, groups):
+    def __init__(self, cluster, faults, targets, rng, topic, groups, known=FAULTS):
         super().__init__(daemon=True)
         self.cluster, self.names, self.ways, self.rng = cluster, faults, targets, rng
-        self.topic, self.groups = topic, groups
+        self.topic, self.groups, self.known = topic, groups, known
         self.over = threading.Event()
         self.error = None
 
@@ -82,7 +82,7 @@ class Schedule(threading.Thread):
             node.check_alive()
 
     def strike(self, name):
-        fault = FAULTS[name]
+        fault = self.known[name]
         self.check_nodes()
         nodes = [] if fault in NO_TARGETS else [node for node in self.targets() if node.alive()]
         record = self.cluster.recorder.add
