@@ -40,7 +40,9 @@ class KafkaSource:
         self.controller = "127.0.0.1:%d" % free_ports(1)[0]
         self.processes = {}
         self.bootstrap = self.bootstrap_of("PLAINTEXT")
-        self.ca, self.client_cert, self.client_key = (self.dir / name for name in ("ca.crt", "client.crt", "client.key"))
+        self.ca, self.client_cert, self.client_key = (
+            self.dir / name for name in ("ca.crt", "client.crt", "client.key")
+        )
 
     def bootstrap_of(self, protocol):
         return ",".join("127.0.0.1:%d" % ports[protocol] for ports in self.ports.values())
@@ -100,7 +102,9 @@ class KafkaSource:
             "node.id": broker,
             "log.dirs": self.dir / ("data%d" % broker),
             "listeners": ",".join(listeners + ["CONTROLLER://" + self.controller] * (broker == 1)),
-            "listener.security.protocol.map": ",".join(["CONTROLLER:PLAINTEXT", *(p + ":" + p for p in self.ports[broker])]),
+            "listener.security.protocol.map": ",".join(
+                ["CONTROLLER:PLAINTEXT", *(p + ":" + p for p in self.ports[broker])]
+            ),
             "controller.listener.names": "CONTROLLER",
             "controller.quorum.voters": "1@" + self.controller,
             "initial.broker.registration.timeout.ms": START_LIMIT_S * 1000,
@@ -112,7 +116,11 @@ class KafkaSource:
             "offsets.topic.num.partitions": 2,
         }
         for topic in "transaction.state.log", "share.coordinator.state.topic":
-            config |= {topic + ".replication.factor": len(self.ports), topic + ".min.isr": 1, topic + ".num.partitions": 2}
+            config |= {
+                topic + ".replication.factor": len(self.ports),
+                topic + ".min.isr": 1,
+                topic + ".num.partitions": 2,
+            }
         return config | (self._security() if self.secure else {}) | self.properties
 
     def _security(self):
