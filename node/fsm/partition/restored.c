@@ -48,7 +48,8 @@ int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestor
         return ERR_MALFORMED;
     }
     if (p->once != NULL && !MUTANT(RESTORED_ONCE_KEEPS_INDEX)) {
-        p->once->rule.as_of = 0; /* an index of the source's metadata would block every later change */
+        /* An index of the source's metadata would block every later change, and 0 stands for a batch without hashes. */
+        p->once->rule.as_of = 1;
     }
     if (c->drops_queues) {
         queues_close(&p->queues);

@@ -174,7 +174,7 @@ static void the_rule_of_once_by_can_change_again(void **state)
 
     apply(&t.source, once_rule_entry(&rule, (const uint64_t[]){1, 2}, 16));
     restore(&t.source, OLD_SOURCE, 0, 0, false);
-    assert_int_equal(once_state_of(t.source)->rule.as_of, 0);
+    assert_int_equal(once_state_of(t.source)->rule.as_of, 1);
     assert_true(once_rule_equal(&once_state_of(t.source)->rule, &rule));
 }
 
