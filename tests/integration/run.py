@@ -32,6 +32,7 @@ import oauth  # noqa: E402
 import operating  # noqa: E402
 import queues  # noqa: E402
 import record_files  # noqa: E402
+import restore  # noqa: E402
 import retention  # noqa: E402
 import schemas  # noqa: E402
 import rights  # noqa: E402
@@ -47,7 +48,7 @@ TESTS = dict(disks.TESTS, **tls.TESTS)
 for module in (faults, formation, members, topics, groups, bad_input, configuration, examples, command, limits, moves, retention,
                balance, load_balance, compaction, monitoring, operating, record_files, schemas, transactions):
     TESTS.update(module.TESTS)
-TESTS.update(mirrors.TESTS)
+TESTS.update(mirrors.TESTS, **restore.TESTS)
 TESTS.update(trial.TESTS)
 TESTS.update(io_threads.TESTS)
 TESTS.update(client_certificates.TESTS, **names.TESTS, **oauth.TESTS)
