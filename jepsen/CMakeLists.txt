@@ -25,3 +25,7 @@ add_test(NAME jepsen_standby
                  --out ${CMAKE_BINARY_DIR}/jepsen/runs/standby --workload txn --standby
                  --faults kill,pause,partition,slow,power --allow unavailable)
 set_tests_properties(jepsen_standby PROPERTIES LABELS "jepsen;slow;full" TIMEOUT 1500 SKIP_RETURN_CODE 77)
+add_test(NAME jepsen_restore
+         COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/restore --build-dir ${CMAKE_BINARY_DIR} --seconds 90
+                 --out ${CMAKE_BINARY_DIR}/jepsen/runs/restore)
+set_tests_properties(jepsen_restore PROPERTIES LABELS "jepsen;slow;full" TIMEOUT 1800 SKIP_RETURN_CODE 77)
