@@ -33,8 +33,9 @@ static const char *refusal(const struct service *s, const struct uuid *topic_id)
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), topic_id);
 
-    return t != NULL && t->rules.deletion_protected ? "the topic is protected: set deletion.protection=false first"
-                                                    : "records can be deleted only if cleanup.policy includes \"delete\"";
+    return t != NULL && t->rules.deletion_protected
+               ? "the topic is protected: set deletion.protection=false first"
+               : "records can be deleted only if cleanup.policy includes \"delete\"";
 }
 
 static void fill_result(struct native_request *request, struct service_part *part,

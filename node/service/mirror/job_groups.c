@@ -37,6 +37,7 @@ struct source_offset {
     int64_t offset;
     struct kafka_string metadata;
     int16_t error_code;
+    bool drained;
 };
 
 static void fail_group(struct job *job, const struct job_group *g, int16_t error_code)
@@ -69,10 +70,12 @@ static void take_offset(struct job *job, struct job_group *g, struct source_offs
     }
     if (g->offsets == NULL) {
         g->offsets = job_alloc(job, room, sizeof *g->offsets);
+        g->drained = job_alloc(job, room, sizeof *g->drained);
     }
-    if (g->offsets == NULL) {
+    if (job->ended) {
         return;
     }
+    g->drained[g->n_offsets] = from.drained;
     to = &g->offsets[g->n_offsets++];
     *to = (struct imported_offset){.topic = t->id, .partition = from.partition, .offset = from.offset};
     if (from.metadata.length > 0) {
@@ -120,8 +123,10 @@ static void keep_group(struct job *job, struct job_group *g)
         }                                                                                                              \
         keep_group(job, g);                                                                                            \
     } while (0)
-#define COMMITTED ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code})
-#define STARTED ((struct source_offset){t->topic_name, p->partition_index, p->start_offset, {NULL, 0}, p->error_code})
+#define COMMITTED                                                                                                      \
+    ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code, false})
+#define STARTED                                                                                                        \
+    ((struct source_offset){t->topic_name, p->partition_index, p->start_offset, {NULL, 0}, p->error_code, p->lag == 0})
 
 static void take_committed(struct reader *reader, struct job_group *g)
 {

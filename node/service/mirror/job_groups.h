@@ -14,6 +14,7 @@ struct job_group {
     bool unstable;      /* an offset is left out, because an open transaction changes it */
     const char *other;  /* a topic outside the round in which it has offsets; NULL: none */
     struct imported_offset *offsets;
+    bool *drained; /* for each of @offsets: a share group had finished all of the partition's records */
     uint32_t n_offsets;
     uint64_t digest; /* of its name and offsets */
     bool to_store;   /* job_store_groups() takes it, and clears this on success */

@@ -175,6 +175,22 @@ static void check(struct job *job)
     }
 }
 
+/* Kafka stores a share group's start offset one acknowledgement late, but its lag is exact. Only now, when the ends
+ * have not moved for a while, does a lag of 0 say which records are finished. */
+static void skip_finished_records(struct job *job)
+{
+    for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+        for (uint32_t i = 0; g->share && i < g->n_offsets; i++) {
+            struct imported_offset *o = &g->offsets[i];
+            const struct metadata_topic *known = metadata_fsm_topic(service_metadata(job->service), &o->topic);
+            const struct job_topic *t = known == NULL ? NULL : job_find_topic(job, kafka_string(known->name));
+            if (t != NULL && g->drained[i]) {
+                o->offset = t->partitions[o->partition].source_end;
+            }
+        }
+    }
+}
+
 static void decided(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     struct job *job = container_of(proposal, struct promoting, decision)->job;
@@ -230,7 +246,8 @@ static bool is_requested(const struct metadata_mirror *mirror, uint32_t n_topics
 }
 
 static job_step *const steps[] = {
-    begin, job_read_topics, job_read_groups, job_read_ends, job_read_positions, check, job_store_groups, decide, NULL,
+    begin, job_read_topics,       job_read_groups,  job_read_ends, job_read_positions,
+    check, skip_finished_records, job_store_groups, decide,        NULL,
 };
 
 const struct job_kind job_promote = {

@@ -362,7 +362,12 @@ static void share_groups_start_where_they_were(void **state)
     member_close(&m);
     commit_at_source("moved", 4);
     commit_at_source("stays", 4);
+    source_group(&groups, "drained")->share = true;
+    commit_at_source("drained", 4);
+    source_group(&groups, "drained")->offsets[0].drained = true;
+    AWAIT(share_start("drained") == 4);
     promote(MIRROR_PROMOTING);
+    assert_int_equal(share_start("drained"), 10);
     assert_int_equal(share_start("moved"), 10);
     assert_int_equal(share_start("stays"), 4);
 }
