@@ -41,7 +41,7 @@ static void draw_configs(struct fleet_backup *b)
     values[2] = b->oracle.retention_ms = values[1] * draw(b, 2, 10) + 2 * (int64_t)(LOOK_NS / SIM_MS);
     values[3] = b->oracle.delay_ms = values[1] * draw(b, 1, 4);
     values[4] = values[1] * draw(b, 5, 30);
-    values[5] = draw(b, 0, 3) == 0 ? 1000 : 250;
+    values[5] = b->dense && draw(b, 0, 1) == 0 ? draw(b, 10, 40) : 250;
     values[6] = values[1] * draw(b, 3, 30);
     values[7] = INT64_C(1024) << draw(b, 0, 8);
     values[8] = INT64_C(65536) << draw(b, 0, 8);
@@ -114,20 +114,32 @@ static uint32_t draw_ppm(struct fleet_backup *b)
     return draw(b, 0, 2) == 0 ? (uint32_t)draw(b, 1000, 150000) : 0;
 }
 
+/* Rounds take a millisecond. Only if some of their messages are late can much happen between them. */
+static void delay_some_segments(struct fleet_backup *b)
+{
+    struct sim_net_knobs *net = &sim_world_knobs(b->fleet->world)->net;
+
+    net->spike_ppm = b->healed ? 0 : (uint32_t)draw(b, 10000, 80000);
+    net->spike_max_ns = (uint64_t)draw(b, 5, 40) * SIM_MS;
+}
+
 static void change_faults(struct fleet_backup *b)
 {
     struct sim_bucket_knobs *k = sim_bucket_knobs(b->fleet->world);
     uint64_t now_ns = sim_world_now(b->fleet->world);
     int64_t dice = draw(b, 0, 9);
 
-    b->fault_ns = now_ns + (uint64_t)draw(b, 200, 3000) * SIM_MS;
+    b->fault_ns = now_ns + (uint64_t)draw(b, 200, 3000) * SIM_MS / (b->dense ? 10 : 1);
     *k = (struct sim_bucket_knobs){.latency_max_ns = SIM_MS, .page_max = (size_t)draw(b, 0, 1) * 7};
-    if (b->healed || dice < 4) {
+    if (b->dense) {
+        delay_some_segments(b);
+    }
+    if (b->healed || dice < (b->dense ? 7 : 4)) {
         return;
     }
-    k->latency_max_ns = (uint64_t)draw(b, 1, dice == 4 ? 300 : 20) * SIM_MS;
-    k->down_until_ns = dice == 5 ? b->fault_ns : 0;
-    k->full = dice == 6;
+    k->latency_max_ns = (uint64_t)draw(b, 1, dice == 7 ? 300 : 20) * SIM_MS;
+    k->down_until_ns = dice == 8 ? b->fault_ns : 0;
+    k->full = dice == 9;
     k->error_ppm = draw_ppm(b);
     k->lost_ppm = draw_ppm(b);
     k->late_ppm = draw_ppm(b);
@@ -153,27 +165,6 @@ static void look(struct sim_world *world, void *data)
     sim_world_at(world, sim_world_now(world) + LOOK_NS, look, b);
 }
 
-void fleet_backup_start(struct fleet *c, bool dense)
-{
-    struct fleet_backup *b = c->params->backup ? calloc(1, sizeof *b) : NULL;
-
-    if (!c->params->backup) {
-        return;
-    }
-    assert(b != NULL);
-    c->backup = b;
-    b->fleet = c;
-    b->on = true;
-    b->dense = dense;
-    b->oracle.oracle = c->oracle;
-    sim_rng_init(&b->rng, c->params->seed ^ 0xbac0);
-    draw_configs(b);
-    for (unsigned i = 0; i < ORACLE_NODES_MAX; i++) {
-        b->proposers[i] = (struct fleet_proposer){.backup = b, .node = &c->nodes[i], .life_ns = UINT64_MAX};
-    }
-    sim_world_at(c->world, 0, look, b);
-}
-
 static bool has_reached(const struct fleet_backup *b, uint64_t after)
 {
     const struct point *newest = oracle_backup_newest(&b->oracle);
@@ -197,6 +188,30 @@ static void await(struct fleet_backup *b, const char *complaint)
             oracle_violation(c->oracle, "backup: %s", complaint);
         }
         sim_world_run_for(c->world, LOOK_NS);
+    }
+}
+
+void fleet_backup_start(struct fleet *c, bool dense)
+{
+    struct fleet_backup *b = c->params->backup ? calloc(1, sizeof *b) : NULL;
+
+    if (!c->params->backup) {
+        return;
+    }
+    assert(b != NULL);
+    c->backup = b;
+    b->fleet = c;
+    b->on = true;
+    b->dense = dense;
+    b->oracle.oracle = c->oracle;
+    sim_rng_init(&b->rng, c->params->seed ^ 0xbac0);
+    draw_configs(b);
+    for (unsigned i = 0; i < ORACLE_NODES_MAX; i++) {
+        b->proposers[i] = (struct fleet_proposer){.backup = b, .node = &c->nodes[i], .life_ns = UINT64_MAX};
+    }
+    sim_world_at(c->world, 0, look, b);
+    if (dense) {
+        await(b, "the first point does not come"); /* or the run would be over by then */
     }
 }
 
