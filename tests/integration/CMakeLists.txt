@@ -43,7 +43,7 @@ endif()
 foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance stalled_moves throttled_table
              locks certificates safe_defaults io_threads
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
-             queues mirror_commands mirror_credentials restore
+             backup_directory backup_clone queues mirror_commands mirror_credentials restore
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
              start_orders start_deaths grow grow_from_one rolling_restart wiped_disk second_cluster recreate group_failover bad_input schema_limits schema_import config_errors examples exactly_once command
              record_files command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)

@@ -9,6 +9,7 @@ import traceback
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import backup  # noqa: E402
 import bad_input  # noqa: E402
 import balance  # noqa: E402
 import load_balance  # noqa: E402
@@ -49,6 +50,7 @@ for module in (faults, formation, members, topics, groups, bad_input, configurat
                balance, load_balance, compaction, monitoring, operating, record_files, schemas, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(mirrors.TESTS, **restore.TESTS)
+TESTS.update(backup.TESTS)
 TESTS.update(trial.TESTS)
 TESTS.update(io_threads.TESTS)
 TESTS.update(client_certificates.TESTS, **names.TESTS, **oauth.TESTS)

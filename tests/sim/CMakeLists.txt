@@ -36,6 +36,13 @@ foreach(kind "light;--seconds=8;--extra=--light" "once;--extra=--once" "bank_old
     sim_test(${name} "" --seeds ${short_seeds} --jobs 1 ${kind})
     sim_test(${name}_long full --seeds 200 ${kind})
 endforeach()
+foreach(kind "bank;--extra=--backup --bank new" "queues;--extra=--backup --queues faults" "once;--extra=--backup --once"
+             "light;--seconds=8;--extra=--backup --light")
+    list(POP_FRONT kind name)
+    sim_test(backup_${name} "" --seeds 3 --jobs 1 ${kind})
+    sim_test(backup_${name}_long full --seeds 200 ${kind})
+endforeach()
+sim_test(backup_long full --seeds 50 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 --jobs 1 "--extra=--queues libcairn")
 sim_test(queues_libcairn_long full --seeds 200 "--extra=--queues libcairn")
 add_test(NAME sim_cluster_too_short COMMAND cairn-sim --seed 1 --seconds 6)
