@@ -329,7 +329,7 @@ static void one_group_without_rights_does_not_stop_the_others(void **state)
     mirror_all();
     AWAIT(has_note("offsets_not_copied", "\"g5\" at the source: GROUP_AUTHORIZATION_FAILED"));
     for (int i = 0; i < SOURCE_GROUPS_MAX; i++) {
-        assert_int_equal(stored_offset(groups.items[i].name, "in", 0), i == 5 ? -1 : i);
+        AWAIT(stored_offset(groups.items[i].name, "in", 0) == (i == 5 ? -1 : i));
     }
     change_topics(NULL, MIRROR_PROMOTING);
     AWAIT(has_note(WAITS, "GROUP_AUTHORIZATION_FAILED"));
