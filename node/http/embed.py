@@ -24,11 +24,16 @@ def row(path, data):
     return '    {"%s", "%s; charset=utf-8", "\\"%s\\"", ""%s,\n     %d},\n' % (path, kind, etag, text, len(data))
 
 
+def shrink(path):
+    """Removes indentation, and the blanks around operators that no text for people has. Comment lines are emptied, not
+    removed, so that a browser's line numbers match the source."""
+    data = re.sub(rb"(?m)^ *(//.*)?", b"", path.read_bytes())
+    return re.sub(rb" (=>|===|!==|&&|\|\||\?\?) ", rb"\1", data) if path.suffix == ".js" else data
+
+
 def console_files():
-    """Indentation is removed. Comment lines are emptied, not removed, so that a browser's line numbers match the source."""
     console = HERE / "console"
-    return {"/%s" % p.relative_to(console): re.sub(rb"(?m)^ *(//.*)?", b"", p.read_bytes())
-            for p in console.rglob("*") if p.suffix in TYPES}
+    return {"/%s" % p.relative_to(console): shrink(p) for p in console.rglob("*") if p.suffix in TYPES}
 
 
 def main():

@@ -1,7 +1,7 @@
 add_test(NAME console_api COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/api.py ${CMAKE_BINARY_DIR})
 # Debian's selenium is for Debian's Python.
 add_test(NAME console_pages COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
-         --without create_with_configs schemas resend transactions access)
+         --without create_with_configs schemas resend transactions mirrors access)
 add_test(NAME console_dialogs COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
          --without full loading search hostile_records hostile_page no_majority)
 set_tests_properties(console_dialogs PROPERTIES LABELS full TIMEOUT 900)

@@ -316,6 +316,24 @@ class Tour:
         b.press("Show completed")
         b.shows("tx/1", where="table")
 
+    def mirrors(self):
+        b, s = self.b, self.s
+        with Scene(self.args.build_dir, 1) as source:
+            source.begin()
+            for topic in "copied", "new":
+                source.run("topic create %s --partitions 2" % topic)
+            s.run("mirror create old --from " + source.kafka_bootstrap())
+            b.visit("mirrors")
+            b.shows("old", "following")
+            b.visit("mirrors/old")
+            b.shows("copied 1 following", "already has a topic")
+            self.judge("mirror")
+            b.press("Pause")
+            b.shows("cairn mirror pause old")
+            b.submit()
+            b.shows('Paused "old"', "copied 1 paused")
+            s.run("mirror delete old --delete-topics")
+
     def access(self):
         b, s = self.b, self.s
         b.visit("users")
@@ -433,7 +451,7 @@ class Tour:
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting create_with_configs schemas changes commands_in_findings
-               produce resend transactions nodes dead_letters login access one_node_down no_majority""".split()
+               produce resend transactions mirrors nodes dead_letters login access one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")
     parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")
