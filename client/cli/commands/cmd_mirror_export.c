@@ -32,9 +32,10 @@ struct export
     struct cairn_consumer *consumer;
     unsigned long long records;
     bool incomplete;
+    bool ended; /* the output; output_end() tells whether that is an error */
 };
 
-static bool print_records(struct export *e, struct cairn_records *records, int64_t end)
+static void print_records(struct export *e, struct cairn_records *records, int64_t end)
 {
     struct cairn_record record;
 
@@ -44,7 +45,7 @@ static bool print_records(struct export *e, struct cairn_records *records, int64
             e->records++;
         }
     }
-    return !ferror(stdout) && !output_reader_left();
+    e->ended = ferror(stdout) || output_reader_left();
 }
 
 /* Reads the committed records before @end. An open transaction is waited for, so that none is left out silently. */
@@ -62,12 +63,10 @@ static int read_until(struct export *e, const char *topic, int32_t partition, in
             return cli_fail(&error);
         }
         if (records != NULL) {
-            if (!print_records(e, records, end)) {
-                return EXIT_FAILED;
-            }
+            print_records(e, records, end);
             deadline_ns = clock_ns() + quiet_ns;
         }
-        if (cairn_consumer_position(e->consumer, topic, partition, &position) == 0 && position >= end) {
+        if (e->ended || (cairn_consumer_position(e->consumer, topic, partition, &position) == 0 && position >= end)) {
             return EXIT_OK;
         }
         if (clock_ns() > deadline_ns) {
@@ -86,6 +85,9 @@ static int export_partition(struct export *e, const char *topic, const MirrorPar
     struct cairn_error error;
     int rv;
 
+    if (e->ended) {
+        return EXIT_OK;
+    }
     if (p->promoted_at < 0) {
         fprintf(stderr, "cairn: %s/%d has no leader, or is still being promoted: try again\n", topic, partition);
         return EXIT_FAILED;
@@ -161,7 +163,7 @@ static int export_topics(struct export *e, const MirrorStatus *m, const struct a
         }
     }
     (void)cairn_consumer_close(e->consumer);
-    if (rv == EXIT_OK) {
+    if (rv == EXIT_OK && !e->ended && fflush(stdout) == 0) {
         fprintf(stderr, "Exported %llu record%s.\n", e->records, e->records == 1 ? "" : "s");
     }
     return rv == EXIT_OK && e->incomplete ? EXIT_FAILED : rv;
