@@ -16,12 +16,28 @@ PASSWORD = 'pä ss"w\\ord;=#'
 ROTATED = "the next password"
 
 
+class Target(Locksmith):
+    """Its commands use the ports by default, because admin.sock serves only the partitions that its node leads."""
+
+    def way_in(self, profile):
+        return super().way_in(None if profile == "socket" else profile or "plain")
+
+
 def same(what, got, wanted):
     check(got == wanted, "%s: %s, not %s" % (what, got, wanted))
 
 
 def ask(side, line, status=0):
-    return json.loads(side.run(line + " --json", status=status))
+    """Node 1 answers, and it knows of each change that was made through it."""
+    return json.loads(side.run(line + " --json", "socket", status=status))
+
+
+def exported(target, options=""):
+    """The command fails while a partition has no leader."""
+    done = wait_until(
+        "the export works", lambda: (r := target.attempt("mirror export old " + options))[0] == 0 and r, LIMIT_S
+    )
+    return [(record["topic"], record["value"]) for record in map(json.loads, done[1].splitlines())]
 
 
 def http(side, node):
@@ -90,18 +106,18 @@ def fill(source):
 
 def check_and_create(source, target, address):
     options = "--from %s --topics 'orders.*' --registry %s" % (address, http(source, source.cluster.nodes[1]))
-    target.run("topic create orders.taken")
+    target.run("topic create orders.taken", "socket")
     seen = ask(target, "mirror check " + options, status=1)
     same("the topics to copy", [t["name"] for t in seen["topics"]], ["orders", "orders.eu"])
     check(("topic_exists", "orders.taken") in notes(seen), seen)
     check(seen["bytes"] > 0 and seen["disk_bytes_needed"] == 3 * seen["bytes"] and seen["schemas"] == 3, seen)
 
-    target.run("mirror create old " + options, says="orders.taken")
-    target.run("mirror create old --from " + address, status=1, says="already exists")
+    target.run("mirror create old " + options, "socket", says="orders.taken")
+    target.run("mirror create old --from " + address, "socket", status=1, says="already exists")
     same("the schemas", target.run("schema export"), source.run("schema export"))
     wait_finding(target, "mirror_incomplete", "orders.taken")
     target.run("mirror update old --exclude orders.taken --rate 10MB")
-    target.run("mirror add old --topics 'pay[a-z]{1,9},nothing'", says='matches "nothing"')
+    target.run("mirror add old --topics 'pay[a-z]{1,9},nothing'", "socket", says='matches "nothing"')
     for topic in "orders", "orders.eu", "payments":
         wait_equal(source, target, topic)
     same("the topic that was here", records(target, "orders.taken"), [])
@@ -111,7 +127,7 @@ def observe(source, target):
     status = wait_state(target, "following")
     same("the status", (status["partition_count"], status["rate_limit"]), (6, 10_000_000))
     target.run("mirror status old --partitions", says="orders.eu")
-    target.run("mirror list", says="following")
+    target.until("mirror list", "following")
     target.run("produce --topic orders", status=1, says="old", stdin="refused\n")
     target.run("mirror delete old", status=1, says="still mirrored")
     target.run("mirror export old", status=1, says="no promoted topics")
@@ -133,24 +149,27 @@ def observe(source, target):
 def promote(source, target):
     watch = target.start("mirror status old --watch --json", stdout=subprocess.PIPE)
     same("promoted", ask(target, "mirror promote old")["topics"], ["orders", "orders.eu", "payments"])
-    same("what --watch ends with", json.loads(watch.communicate(timeout=LIMIT_S)[0].splitlines()[-1])["state"], "promoted")
+    same(
+        "what --watch ends with",
+        json.loads(watch.communicate(timeout=LIMIT_S)[0].splitlines()[-1])["state"],
+        "promoted",
+    )
     same("what the group reads", target.run("consume --topic orders --group billing"), "after the pause\n")
     target.run("mirror promote old --cancel", status=1, says="cannot be undone")
     target.run("produce --topic payments", stdin="new\n")
-    exported = [json.loads(line) for line in target.run("mirror export old").splitlines()]
-    same("the export", [(r["topic"], r["value"]) for r in exported], [("payments", "new")])
+    same("the export", exported(target), [("payments", "new")])
 
     source.run("produce --topic orders.eu --partition 1", stdin="forgotten\n")
     wait_finding(target, "mirror_source_written", "orders.eu/1")
-    left = target.run("mirror export old --source " + source.cluster.bootstrap())
-    same("what stayed at the source", [json.loads(line)["value"] for line in left.splitlines()], ["forgotten"])
+    left = exported(target, "--source " + source.cluster.bootstrap())
+    same("what stayed at the source", left, [("orders.eu", "forgotten")])
     target.run("mirror export old --source " + target.cluster.bootstrap(), status=1, says="is not the source")
     target.run("mirror delete old")
     target.run("produce --topic orders", stdin="still here\n")
 
 
 def mirror_commands(env):
-    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 3) as target:
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 3) as target:
         address = source.cluster.kafka_bootstrap()
         for side in source, target:
             side.until("cluster upgrade", "version 8")
@@ -232,9 +251,16 @@ def secret_files(node):
     return list(pathlib.Path(node.data_dir).glob("mirror-secrets-" + "?" * 16))
 
 
+def has_only_rotated(node):
+    try:
+        return {ROTATED.encode() in path.read_bytes() for path in secret_files(node)} == {True}
+    except FileNotFoundError:
+        return False
+
+
 def nothing_leaks(target):
     for node in target.cluster.nodes.values():
-        wait_until("the node has one file of secrets", lambda node=node: len(secret_files(node)) == 1, LIMIT_S)
+        wait_until("the node has only the new password", lambda node=node: has_only_rotated(node), LIMIT_S)
         same("its mode", stat.S_IMODE(secret_files(node)[0].stat().st_mode), 0o600)
         check(ROTATED not in scrape(node), "the metrics have the password")
     found = subprocess.run(["grep", "-rlF", ROTATED, target.cluster.dir], capture_output=True, text=True).stdout
@@ -243,7 +269,7 @@ def nothing_leaks(target):
 
 
 def mirror_credentials(env):
-    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 2) as target:
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 2) as target:
         path = pathlib.Path(source.cluster.dir, "client.properties")
         for side in source, target:
             side.until("cluster upgrade", "version 8")
