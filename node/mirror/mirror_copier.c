@@ -11,6 +11,7 @@
 #define RATES_EVERY_MS 2000
 #define TROUBLE_SHOWN_AFTER_MS 2000 /* a change of leaders at the source is no news */
 #define SOURCE_SILENT_MS 1000
+#define LAG_UNKNOWN_MS 60000 /* after that, a lower bound is more useful, because alerts can fire */
 
 /* ---- steps ------------------------------------------------------------------------------------------------------- */
 
@@ -291,7 +292,11 @@ static int64_t lag_ms_of(const struct copy_partition *p, uint64_t now_ms)
     if (p->follow.caught_up_ms != 0) {
         noted_ms = p->follow.caught_up_ms + (int64_t)copier_note_interval_ms(p->topic);
     }
-    return noted_ms != 0 ? MAX(lag_ms, cluster_wall_ms(c->cluster) - noted_ms) : lag_ms;
+    if (noted_ms != 0) {
+        lag_ms = MAX(lag_ms, cluster_wall_ms(c->cluster) - noted_ms);
+    }
+    /* That is only a lower bound. Right after a change of leaders, it would promise a failover almost without loss. */
+    return p->follow.caught_up_ms != 0 && lag_ms < LAG_UNKNOWN_MS ? -1 : lag_ms;
 }
 
 static void fill_state(const struct copy_partition *p, uint64_t now_ms, struct mirror_partition_status *out)

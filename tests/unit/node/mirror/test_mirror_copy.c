@@ -471,6 +471,20 @@ static void missing_rights_and_a_lost_source_are_reported_and_pass(void **state)
     mirror_await_copied(&w, p);
 }
 
+static void a_new_leader_does_not_report_a_small_lag_that_it_cannot_know(void **state)
+{
+    copy_three_batches();
+    source_kill(&w.source, 1);
+    source_kill(&w.source, 2);
+    door_run(&w.door, 20000);
+    assert_true(mirror_world_status(&w, p)->lag_ms >= 20000);
+    mirror_world_replace_leader(&w, p);
+    mirror_await_cause(&w, p, MIRROR_CAUSE_UNREACHABLE);
+    assert_int_equal(mirror_world_status(&w, p)->lag_ms, -1);
+    door_run(&w.door, 120000); /* the leadership returns meanwhile */
+    assert_true(mirror_world_status(&w, p)->lag_ms >= 60000);
+}
+
 static void a_broker_that_falls_silent_is_left(void **state)
 {
     copy_three_batches();
@@ -644,6 +658,7 @@ int main(int argc, char **argv)
         ON(one_node, an_old_message_format_stops_it),
         ON(one_node, a_batch_above_16_mib_stops_it),
         ON(one_node, missing_rights_and_a_lost_source_are_reported_and_pass),
+        ON(three_nodes, a_new_leader_does_not_report_a_small_lag_that_it_cannot_know),
         ON(one_node, a_broker_that_falls_silent_is_left),
         ON(one_node, it_logs_in_again_before_the_session_ends),
         ON(NULL, it_pauses_while_the_log_is_nearly_full),
