@@ -147,7 +147,11 @@ def prepare_mirror(program, source):
     ONE_NODE["kafka1:9092"] = source.nodes[1].kafka_address
     program.expect(0, ["topic", "create", "moved"], bootstrap=source.bootstrap(), timeout_s=60)
     program.expect(0, ["mirror", "create", "promoted", "--from", ONE_NODE["kafka1:9092"]], timeout_s=60)
+    wait_until("the topic is mirrored", lambda: program.run(["topic", "describe", "moved"])[0] == 0, 60, 0.2)
     program.expect(0, ["mirror", "promote", "promoted", "--force"], timeout_s=60)
+    again, _ = program.expect(0, ["mirror", "promote", "promoted", "--force", "--json"], timeout_s=60)
+    check({item["topic"] for item in json.loads(again)["missing"]} == {"moved"}, "a second report omits the losses: %s" % again)
+    program.expect(0, ["produce", "--topic", "moved"], timeout_s=60)
     program.expect(0, ["topic", "delete", "moved"], bootstrap=source.bootstrap(), timeout_s=60)
 
 

@@ -148,7 +148,8 @@ static void list_losses(const struct promotion *p, const MirrorTopic *topic, jso
 {
     const MirrorTopic *before = topic_before(p, topic->name);
 
-    if (before != NULL && strcmp(before->totals->state, "promoted") == 0) {
+    /* Also of an earlier forced promotion: the command that started it may have ended without a report. */
+    if (strcmp(topic->promotion, "forced") != 0) {
         return;
     }
     for (size_t i = 0; i < topic->n_partitions; i++) {
