@@ -30,6 +30,7 @@ import org.apache.kafka.common.serialization.*;
  * groups  SERVERS TOPIC SECONDS GROUPS               one producer; ends when each group has read everything
  * drain   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   consume, beside a producer at a fixed rate
  * paced   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   from the time at which a record is due to its arrival at a consumer
+ * feed    SERVERS TOPIC SECONDS RECORDS_PER_SECOND   records of 1 KiB at a fixed rate, without a consumer
  * delete  SERVERS TOPIC
  * </pre>
  *
@@ -362,6 +363,17 @@ public class Load
         return "{" + percentiles(times);
     }
 
+    static String feed(Properties settings, String topic, double seconds, int perSecond) throws Exception
+    {
+        settings.put("batch.size", "131072");
+        try (Writer writer = new Writer(settings, topic, 1024)) {
+            writer.send().get();
+            double begin = now();
+            writer.pace(perSecond, () -> now() < begin + seconds, ns -> {});
+            return rate((writer.sent - 1) * 1024, begin);
+        }
+    }
+
     static String delete(Properties settings, String topic) throws Exception
     {
         try (Admin admin = Admin.create(settings)) {
@@ -400,6 +412,7 @@ public class Load
                 case "groups" -> groups(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "drain" -> drain(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "paced" -> paced(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "feed" -> feed(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "delete" -> delete(settings, w[2]);
                 default -> throw new IllegalArgumentException("no such command: " + w[0]);
             });
