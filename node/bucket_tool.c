@@ -102,7 +102,7 @@ static void print_summary(const struct tool *t)
     printf("Checked:        %" PRIu64 " objects of %" PRIu64 " bytes%s\n", v->objects, v->bytes,
            v->depth == VERIFY_BLOCKS ? "" : ", without their records");
     if (t->status == INTACT) {
-        printf("The backup is intact.\n");
+        printf(v->depth == VERIFY_BLOCKS ? "The backup is intact.\n" : "No object is missing.\n");
     } else {
         printf("The backup is damaged. Missing or corrupt objects: %zu\n", json_array_size(t->damage));
     }

@@ -38,7 +38,8 @@ static const struct arg operand_args[][2] = {{{"topic", 0, ARG_TEXT, 0, "NAME", 
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)
 {
-    return strcmp(arg->name, alias->name) == 0 && (alias->value == NULL || arg->kind == ARG_TEXT);
+    return strcmp(arg->name, alias->name) == 0 &&
+           (alias->value == NULL || (arg->kind == ARG_TEXT && strstr(arg->help, alias->value) != NULL));
 }
 
 struct slot {

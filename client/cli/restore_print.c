@@ -122,7 +122,7 @@ static void print_gaps(const struct cli *cli, const Cairn__Native__RestoreRespon
 
 static void print_topics(const struct cli *cli, const Cairn__Native__RestoreResponse *r, bool restored)
 {
-    static const char *const titles[] = {"TOPIC", "PARTITIONS", "REPLICAS", "SIZE", "RECORDS", "PAST RETENTION"};
+    static const char *const titles[] = {"TOPIC", "PARTITIONS", "REPLICAS", "SIZE", "OFFSETS", "PAST RETENTION"};
     struct table *t = table_new(titles, restored ? "lrrrrr" : "lrrr");
 
     for (size_t i = 0; i < r->n_topics && i < ROWS_MAX; i++) {

@@ -4,6 +4,7 @@
 import json
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from cluster import check, wait_until
@@ -39,6 +40,9 @@ def while_running(smith, folder):
         write_and_take_point(smith)
     status = json.loads(smith.run("backup status --json"))
     check(status["state"] == "running" and status["newest_complete"]["number"] > 0, status)
+    shown = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(status["newest_complete"]["time_ms"] // 1000))
+    plan = smith.run(f"restore --from file://{folder} --time '{shown}' --topic orders --as copy --dry-run --json")
+    check(json.loads(plan)["point"] >= status["newest_complete"]["number"], f"{shown} chooses an older point: {plan}")
     smith.run("backup status", says="Newest complete point: ")
     check("\ncairn_backup_age_seconds " in scrape(smith.cluster.nodes[1]), "no age among the metrics")
     check(not any("backup" in code for code in findings(smith)), "a finding about a healthy backup")

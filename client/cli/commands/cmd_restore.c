@@ -144,12 +144,12 @@ static const struct arg start_table[] = {
     {"from", 0, ARG_TEXT, offsetof(struct start_args, from), "URL",
      "the backup: s3://BUCKET/PREFIX, or file:///PATH on every node"},
     {"time", 0, ARG_TEXT, offsetof(struct start_args, time), "TIME",
-     "the newest point at or before this time (UTC without a zone) or age (the newest of all)"},
+     "the newest point at or before this time (UTC by default), or this long ago, as in 2h"},
     {"point", 0, ARG_U64, offsetof(struct start_args, point), "N", "the point with this number, instead of --time"},
     {"topic", 't', ARG_LIST, offsetof(struct start_args, topics), "NAME", "only this topic; may be repeated"},
     {"as", 0, ARG_TEXT, offsetof(struct start_args, as), "NEW", "another name for the one topic"},
     {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
-     "accept partitions that are older than the point, or missing"},
+     "accept an incomplete point, in which some partitions are older or empty"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
      "only list restore points and sizes, and check that the restore can start"},
     {"list", 0, ARG_POSITIVE, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
@@ -187,6 +187,9 @@ static int make_request(const struct command *command, const struct start_args *
 
     if (rv == EXIT_OK && args->time != NULL) {
         rv = cli_time_or_age(command, "time", args->time, &request->time_ms);
+        if (strchr(args->time, ':') != NULL && strchr(args->time, '.') == NULL) {
+            request->time_ms += 999; /* points are shown to the second, and a shown time must choose its point */
+        }
         request->time_ms = request->time_ms > 0 ? request->time_ms : 1; /* 0 would mean the newest point */
     }
     if (getrandom(&request->request_id, sizeof request->request_id, 0) != sizeof request->request_id) {

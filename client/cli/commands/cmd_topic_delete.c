@@ -40,7 +40,7 @@ static const struct arg undelete_table[] = {
 };
 
 static const struct arg purge_table[] = {
-    {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "only this one of the deleted topics with the name"},
+    {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "which one, if several deleted topics have the name"},
     {0},
 };
 

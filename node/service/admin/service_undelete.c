@@ -1,7 +1,6 @@
 #include "node/service/admin/service_undelete.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -20,32 +19,37 @@ static bool is_chosen(const struct service_undelete *u, const struct metadata_to
     return strcmp(t->name, u->topic.name) == 0 && (u->id[0] == '\0' || strcasecmp(uuid_format(&t->id, id), u->id) == 0);
 }
 
-/* The ids of the topics that @u chooses; they point into the metadata. Free *@ids, also after an error. */
-static int choose(struct service_undelete *u, ProtobufCBinaryData **ids, size_t *n)
+/* *@id points into the metadata. */
+static int choose(struct service_undelete *u, ProtobufCBinaryData *id)
 {
     const struct metadata_fsm *m = service_metadata(u->topic.service);
     int rv = metadata_fsm_require(m, METADATA_UNDELETE_VERSION, "restorable topics", u->topic.text);
+    size_t n = 0;
 
     if (rv != 0) {
         return rv;
-    }
-    *ids = calloc(metadata_fsm_restorable_partitions(m) + 1, sizeof **ids);
-    if (*ids == NULL) {
-        return ERR_NOMEM;
     }
     list_for_each (pos, metadata_fsm_restorable_topics(m)) {
         struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
 
         if (is_chosen(u, t)) {
-            (*ids)[(*n)++] = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+            *id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+            n++;
         }
     }
-    if (*n == 0) {
+    if (n == 0) {
         snprintf(u->topic.text, sizeof u->topic.text,
                  "there is no deleted topic \"%.100s\"%s: it was not deleted, or has been purged; see cairn topic "
                  "list --deleted",
                  u->topic.name, u->id[0] != '\0' ? " with this id" : "");
         return ERR_UNKNOWN_TOPIC;
+    }
+    if (n > 1) {
+        snprintf(
+            u->topic.text, sizeof u->topic.text,
+            "%zu deleted topics are named \"%.120s\": choose one by its id (--id), from cairn topic list --deleted", n,
+            u->topic.name);
+        return ERR_INVALID;
     }
     return 0;
 }
@@ -95,25 +99,15 @@ static void undelete_known(struct cluster_barrier *barrier, int error)
     struct service_undelete *u = container_of(barrier, struct service_undelete, topic.barrier);
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__UndeleteTopic body = CAIRN__COMMAND__UNDELETE_TOPIC__INIT;
-    ProtobufCBinaryData *ids = NULL;
-    size_t n = 0;
 
     body.name = (char *)(uintptr_t)(u->new_name[0] != '\0' ? u->new_name : u->topic.name);
     if (error == 0) {
-        error = choose(u, &ids, &n);
-    }
-    if (error == 0 && n > 1) {
-        snprintf(
-            u->topic.text, sizeof u->topic.text,
-            "%zu deleted topics are named \"%.120s\": choose one by its id (--id), from cairn topic list --deleted", n,
-            u->topic.name);
-        error = ERR_INVALID;
+        error = choose(u, &body.topic_id);
     }
     if (error == 0) {
         error = check_name(u, body.name);
     }
     if (error == 0) {
-        body.topic_id = ids[0];
         command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_UNDELETE_TOPIC;
         command.undelete_topic = &body;
         u->topic.deadline_ms = env_now_ms(u->topic.service->env) + service_topic_timeout_ms(&u->topic);
@@ -121,7 +115,6 @@ static void undelete_known(struct cluster_barrier *barrier, int error)
     } else {
         service_topic_finish(&u->topic, error, NULL);
     }
-    free(ids);
 }
 
 void service_undelete_topic(struct service *s, const struct service_context *ctx, struct service_undelete *u)
@@ -138,18 +131,20 @@ static void purge_known(struct cluster_barrier *barrier, int error)
     struct service_undelete *u = container_of(barrier, struct service_undelete, topic.barrier);
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__PurgeTopics body = CAIRN__COMMAND__PURGE_TOPICS__INIT;
+    ProtobufCBinaryData id;
 
     if (error == 0) {
-        error = choose(u, &body.topic_ids, &body.n_topic_ids);
+        error = choose(u, &id);
     }
     if (error == 0) {
         command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_PURGE_TOPICS;
+        body.topic_ids = &id;
+        body.n_topic_ids = 1;
         command.purge_topics = &body;
         propose(&u->topic, &command, service_topic_deleted);
     } else {
         service_topic_finish(&u->topic, error, NULL);
     }
-    free(body.topic_ids);
 }
 
 void service_purge_topic(struct service *s, const struct service_context *ctx, struct service_undelete *u)

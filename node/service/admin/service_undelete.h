@@ -13,7 +13,7 @@ struct service_undelete {
 /* Ends like service_create_topic(). Errors: ERR_UNKNOWN_TOPIC, ERR_TOPIC_EXISTS, ERR_INVALID the choice is ambiguous.
  */
 void service_undelete_topic(struct service *s, const struct service_context *ctx, struct service_undelete *u);
-/* Without an id, it purges all deleted topics of the name. Errors: ERR_UNKNOWN_TOPIC. */
+/* Errors: ERR_UNKNOWN_TOPIC, ERR_INVALID. */
 void service_purge_topic(struct service *s, const struct service_context *ctx, struct service_undelete *u);
 /* When the restorable topic @t is purged at the latest, in ms since 1970. */
 int64_t service_purge_time_ms(const struct service *s, const struct metadata_topic *t);

@@ -55,12 +55,21 @@ static size_t probe_name(const struct probe *p, uint32_t node, char name[OBJECT_
     char cluster[UUID_TEXT_SIZE];
 
     uuid_format(cluster_uuid(p->feature->service->cluster), cluster);
-    return (size_t)snprintf(name, OBJECT_NAME_SIZE, "%s/probes/%016" PRIx64 "-%" PRIu32, cluster, p->ask->attempt, node);
+    return (size_t)snprintf(name, OBJECT_NAME_SIZE, "%s/probes/%016" PRIx64 "-%" PRIu32, cluster, p->ask->attempt,
+                            node);
+}
+
+/* Without the name of the test object, which would leave no room for the cause. */
+static const char *cause_of(const struct bucket_request *request)
+{
+    const char *name = request->name[0] != '\0' ? strstr(request->errmsg, request->name) : NULL;
+
+    return name != NULL ? name + strlen(request->name) + strlen(": ") : request->errmsg;
 }
 
 static void last_request_ended(struct bucket_request *request, int status)
 {
-    probe_end(container_of(request, struct probe, request), status, status != 0 ? request->errmsg : "");
+    probe_end(container_of(request, struct probe, request), status, status != 0 ? cause_of(request) : "");
 }
 
 static void write_own(struct bucket_request *request, int status)
@@ -70,7 +79,7 @@ static void write_own(struct bucket_request *request, int status)
     size_t size;
 
     if (buf == NULL) {
-        probe_end(p, status != 0 ? status : ERR_NOMEM, status != 0 ? request->errmsg : err_text(ERR_NOMEM));
+        probe_end(p, status != 0 ? status : ERR_NOMEM, status != 0 ? cause_of(request) : err_text(ERR_NOMEM));
         return;
     }
     size = probe_name(p, service_self(p->feature->service), (char *)buf->data);
@@ -97,7 +106,7 @@ static void object_read(struct bucket_request *request, int status)
                  p->ask->nodes[p->next]);
         probe_end(p, ERR_NOT_FOUND, text);
     } else {
-        probe_end(p, status, request->errmsg);
+        probe_end(p, status, cause_of(request));
     }
 }
 
@@ -286,7 +295,8 @@ static int choose_nodes(struct check *c)
             c->nodes[c->n_nodes++] = node;
         } else if (!c->request->force) {
             snprintf(c->request->text, ERRMSG_SIZE,
-                     "node %" PRIu32 " is down, so it cannot test the bucket. Start it, or use --force to go on without it",
+                     "node %" PRIu32
+                     " is down, so it cannot test the bucket. Start it, or use --force to go on without it",
                      node);
             return ERR_INVALID_CONFIG;
         }

@@ -68,8 +68,8 @@ void check_backup(struct check *c)
     }
     if (status->n_missing > 0) {
         check_add(c, CHECK_WARNING, "backup_objects_missing", "cairnd bucket verify URL",
-                  "The bucket lacks %" PRIu64 " objects that restore points need, such as %s", status->missing_objects,
-                  status->missing[0]);
+                  "Objects that restore points need are missing from the bucket (%" PRIu64 "), such as %s",
+                  status->missing_objects, status->missing[0]);
     }
     free(status);
 }

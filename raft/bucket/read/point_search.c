@@ -193,8 +193,8 @@ static void choose_cluster(struct point_search *s)
         }
     }
     if (s->n_clusters == 0) {
-        fail(s, ERR_NOT_FOUND, "%s has no restore points%s%.64s", bucket_url(s->source->bucket),
-             s->cluster[0] != '\0' ? " of cluster " : "", s->cluster);
+        fail(s, ERR_NOT_FOUND, "%s has no restore points%s%.64s; the URL must be what bucket.url was",
+             bucket_url(s->source->bucket), s->cluster[0] != '\0' ? " of cluster " : "", s->cluster);
     } else if (s->n_clusters > 1) {
         fail_ambiguous(s);
     } else {

@@ -153,7 +153,7 @@ static const struct {
     const char *text; /* NULL: the server's */
 } outcomes[] = {
     {"NoSuchKey", 0, ERR_NOT_FOUND, false, "the object does not exist"},
-    {"NoSuchBucket", 0, ERR_IO, false, "the bucket does not exist: create it first"},
+    {"NoSuchBucket", 0, ERR_IO, false, "the bucket does not exist"},
     {NULL, 416, ERR_TORN, false, "the object is shorter than expected"},
     {"InvalidObjectState", 0, ERR_IO, false, "the object is archived: restore it, and remove the lifecycle rule"},
     {"RequestTimeTooSkewed", 0, ERR_FORBIDDEN, false, "the clocks of the cluster and of the store differ too much"},

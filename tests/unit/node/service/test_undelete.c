@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "proto/kafka/messages/alter_configs.h"
 #include "proto/native/operate.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/queue_calls.h"
@@ -148,6 +149,7 @@ static void the_name_is_free_and_ids_tell_topics_apart(void **state)
     assert_int_equal(change(DELETED_TOPICS_UNDELETE, "t", NULL, "__consumer_offsets"), ERR_TOPIC_EXISTS);
     assert_int_equal(door_delete_topic(&d, "t"), 0);
     assert_int_equal(undelete("t"), ERR_INVALID);
+    assert_int_equal(change(DELETED_TOPICS_PURGE, "t", NULL, ""), ERR_INVALID);
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &third), 0);
     assert_int_equal(change(DELETED_TOPICS_UNDELETE, "t", &topic, "old"), 0);
     assert_int_equal(end_of(&topic), 5);
@@ -172,6 +174,20 @@ static void a_topic_is_purged_when_its_time_is_over(void **state)
     assert_int_equal(restorable(), 0);
 }
 
+/* Kafka's older call, which resets all configs that it does not name. */
+static void reset_all_configs(void)
+{
+    struct kafka_alter_configs_request_resource resource = {.resource_type = 2, .resource_name = kafka_string("t")};
+    struct kafka_alter_configs_request m = {.resources = &resource, .resources_count = 1};
+    struct kafka_alter_configs_response r;
+    struct kafka_door k;
+
+    kafka_door_open(&k, &d, 1);
+    kafka_door_ask(&k, KAFKA_API_ALTER_CONFIGS, 1, &m, &r);
+    assert_int_equal(r.responses[0].error_code, 0);
+    kafka_door_close(&k);
+}
+
 static void a_protected_topic_keeps_its_records(void **state)
 {
     Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
@@ -181,6 +197,7 @@ static void a_protected_topic_keeps_its_records(void **state)
 
     write_records(&topic, 0, 5);
     set_topic_config("t", "deletion.protection", "TRUE");
+    reset_all_configs();
     assert_int_equal(door_delete_topic(&d, "t"), ERR_REFUSED);
     assert_int_equal(door_purge_topic(&d, "t"), ERR_REFUSED);
     part.topic_id = (ProtobufCBinaryData){sizeof topic.bytes, topic.bytes};
