@@ -38,7 +38,7 @@ def described_and_like_the_command(s):
     for path, methods in s.api("openapi.json")["paths"].items():
         operation = methods.get("get")
         content = operation and operation["responses"]["200"]["content"].get("application/json")
-        if not content or path.endswith("/mirrors/{name}"):  # tests/mirror compares that one
+        if not content or path.endswith("/mirrors/{name}"):  # tests/integration/mirrors.py has a mirror
             continue
         name = "billing" if "groups" in path else "2" if "nodes" in path else "orders"
         path = re.sub("{.*}", name, path)
