@@ -13,11 +13,13 @@ puts      PUTs a minute for many partitions that each get one record per point
 
 import argparse
 import contextlib
+import itertools
 import json
 import mmap
 import os
 import re
 import statistics
+import struct
 import subprocess
 import sys
 import tempfile
@@ -175,6 +177,27 @@ def restore(args, folder, bucket):
     report(f"restore: a node's peak RSS was {peak:.0f} MiB", f"at most {args.memory_mib} MiB", peak <= args.memory_mib)
 
 
+def murmur2(key):
+    """Kafka's hash of a key whose length is a multiple of 4."""
+    m, mask = 0x5BD1E995, 0xFFFFFFFF
+    h = 0x9747B28C ^ len(key)
+    for (word,) in struct.iter_unpack("<I", key):
+        k = word * m & mask
+        h = (h * m ^ (k ^ k >> 24) * m) & mask
+    h = (h ^ h >> 13) * m & mask
+    return (h ^ h >> 15) & 0x7FFFFFFF
+
+
+def record_for_each(partitions):
+    """As lines with keys, because records without keys stay in one partition until their batch is full."""
+    lines = {}
+    keys = (f"{number:08}" for number in itertools.count())
+    while len(lines) < partitions:
+        key = next(keys)
+        lines[murmur2(key.encode()) % partitions] = f"{key}={'x' * 100}\n"
+    return "".join(lines.values())
+
+
 def puts(args, bucket):
     """The default is one point a minute. Here each point is asked for as soon as every partition has a new record."""
     with new_cluster(args) as cairn:
@@ -188,7 +211,7 @@ def puts(args, bucket):
         for _ in range(args.points):
             before = set(bucket.rglob("*"))
             for topic, partitions in topics.items():
-                cairn.run(f"produce {topic}", ("x" * 100 + "\n") * partitions)  # round-robin
+                cairn.run(f"produce {topic} -K =", record_for_each(partitions))
             cairn.take_point()
             objects = [path for path in set(bucket.rglob("*")) - before if path.is_file()]
             counts.append(len(objects))
