@@ -217,7 +217,7 @@ static void a_protected_topic_keeps_its_records(void **state)
 static void a_deleted_topic_is_healed(void **state)
 {
     const struct metadata_partition *p;
-    unsigned victims[2];
+    unsigned victims[2] = {0};
     unsigned n = 0;
 
     write_records(&topic, 0, 5);
