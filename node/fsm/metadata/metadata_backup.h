@@ -22,7 +22,7 @@ struct metadata_backup {
     struct backup_point_id base; /* the one that the newest continues. It is on the chain for good */
     /* Not 0: the bucket was claimed when its points went up to this number, and @base is not this cluster's. */
     uint64_t claimed;
-    uint64_t complete; /* the newest complete point up to @base, ... */
+    uint64_t complete;   /* the newest complete point up to @base, ... */
     int64_t complete_ms; /* ... and its time */
 };
 
@@ -43,6 +43,7 @@ struct metadata_backup_message {
 /* NULL: no point was ever taken. */
 Cairn__State__MetadataBackup *metadata_backup_encode(const struct metadata_backup *b,
                                                      struct metadata_backup_message *out);
-bool metadata_backup_restore(struct metadata_backup *b, const Cairn__State__MetadataBackup *from); /* false: malformed */
+bool metadata_backup_restore(struct metadata_backup *b,
+                             const Cairn__State__MetadataBackup *from); /* false: malformed */
 
 #endif

@@ -51,7 +51,8 @@ static void chosen_read(struct bucket_request *request, int status)
         run->claimed = run->newest.name.point;
         continue_from(l, NULL);
     } else {
-        backup_run_failed(l, FAILING, "the newest restore point %s cannot be read: %s. \"cairn bucket claim\" begins a new backup",
+        backup_run_failed(l, FAILING,
+                          "the newest restore point %s cannot be read: %s. \"cairn bucket claim\" begins a new backup",
                           request->name, err_text(status));
     }
 }

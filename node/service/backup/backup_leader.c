@@ -52,7 +52,8 @@ static void run_begin(struct timer *timer)
     l->run.claims = l->claim_wanted;
     l->wanted = l->claim_wanted = false;
     l->due_from_ms = env_now_ms(l->service->env);
-    if (l->bucket == NULL && backup_bucket_open(hub, &l->location, (struct bucket_params){0}, &l->bucket, errmsg) != 0) {
+    if (l->bucket == NULL &&
+        backup_bucket_open(hub, &l->location, (struct bucket_params){0}, &l->bucket, errmsg) != 0) {
         backup_run_failed(l, CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING, "%s", errmsg);
         return;
     }
@@ -100,8 +101,8 @@ static void audit(struct backup_leader *l)
         .who = &service_identity_node, .call = &service_call_backup, .listener = "", .client = "", .address = ""};
     char detail[SERVICE_AUDIT_DETAIL_SIZE];
     char name[OBJECT_NAME_SIZE];
-    int n = snprintf(detail, sizeof detail, "point=%s complete=%s sha256=",
-                     object_name_format(backup_cluster(l), &l->base->self.name, name),
+    int n = snprintf(detail, sizeof detail,
+                     "point=%s complete=%s sha256=", object_name_format(backup_cluster(l), &l->base->self.name, name),
                      l->base->complete ? "true" : "false");
 
     for (size_t i = 0; i < SHA256_SIZE; i++) {

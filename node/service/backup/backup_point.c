@@ -282,7 +282,8 @@ static void draft_point(struct backup_leader *l, uint64_t number)
     add_rows(l, point);
     assign_rows(l);
     run->metadata_index = metadata_fsm_index(m);
-    run->upload_until_ms = env_now_ms(l->service->env) + (interval_ms > UPLOAD_LEAST_MS ? interval_ms : UPLOAD_LEAST_MS);
+    run->upload_until_ms =
+        env_now_ms(l->service->env) + (interval_ms > UPLOAD_LEAST_MS ? interval_ms : UPLOAD_LEAST_MS);
     backup_continue(l, poll_members, 0);
 }
 

@@ -95,7 +95,7 @@ static void answered(void *owner, uint32_t tag, BackupAnswer *answer)
     /* Who does not answer before the pause is left out, and cannot make it run out. */
     member->active = answer != NULL && answer->error == 0;
     backup_member_note_stats(member, answer);
-    for (uint32_t i = 1; member->active && member->shard == 0 && i < answer->shards && i < SHARDS_MAX; i++) {
+    for (uint32_t i = 1; answer != NULL && member->shard == 0 && i < answer->shards && i < SHARDS_MAX; i++) {
         add_member(l, member->node, i);
     }
     message_free(answer);

@@ -36,7 +36,7 @@ struct backup_rounds {
     uint32_t pause_max_ms;
     uint32_t paused_ms; /* once the pause has ended */
     struct timer pause_timer;
-    struct reports guarded; /* coordinators and partitions with queues, as of round 1; sorted after it */
+    struct reports guarded;  /* coordinators and partitions with queues, as of round 1; sorted after it */
     struct reports reported; /* sorted after round 4 */
     struct point_commit *commits;
     size_t n_commits;
@@ -61,13 +61,14 @@ enum upload_state {
     UPLOAD_FAILED /* it could not be encoded */
 };
 
-/* One object on its way to the bucket. backup_wake() is called when it is stored or has failed. */
+/* One object on its way to the bucket. backup_wake() is called when it is stored, and after each failure. */
 struct upload {
     struct backup_shard *backup;
     struct list link;
     enum upload_state state;
     struct object_writer writer;
     struct object_ref ref; /* once it is stored */
+    uint32_t failures;     /* of its PUT, each after the bucket's own retries */
     /* private */
     bool dropped;
     int error;
@@ -83,7 +84,7 @@ struct upload *upload_new(struct backup_shard *b) MUST_USE; /* NULL: out of memo
 bool upload_is_full(const struct upload *u);
 /* @references are copied. */
 void upload_send(struct upload *u, const struct object_name *name, const struct object_ref *references, size_t n);
-void upload_drop(struct upload *u); /* in any state; NULL is allowed */
+void upload_drop(struct upload *u);        /* in any state; NULL is allowed */
 void uploads_free(struct backup_shard *b); /* no worker runs any more */
 
 /* ---- backup_packs.c ---- */
@@ -130,9 +131,9 @@ struct backup_shard {
     uint64_t object_bytes;
     uint64_t full_bytes_per_s;
 
-    struct packs *packs; /* of the last order */
-    struct copy *copies; /* by group */
-    struct copy *copying; /* the one that has a part under way */
+    struct packs *packs;    /* of the last order */
+    struct copy *copies;    /* by group */
+    struct copy *copying;   /* the one that has a part under way */
     uint64_t copy_after_ms; /* the throttle */
     struct timer copy_timer;
     struct list uploads;

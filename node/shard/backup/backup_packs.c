@@ -9,9 +9,10 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/backup/backup_internal.h"
 
-/* A log that begins with entry 1 needs no full copy if it has at most backup.full.after.bytes divided by this. That of a
- * new group may be as many times larger: it holds recent traffic, which packs would have carried anyway. */
+/* A log that begins with entry 1 needs no full copy if it has at most backup.full.after.bytes divided by this. That of
+ * a new group may be as many times larger: it holds recent traffic, which packs would have carried anyway. */
 #define FROM_START_FACTOR 16
+#define FAILURES_MAX 3 /* of one pack. Then the point ends, so that its error shows without waiting for an interval */
 
 struct progress {
     uint64_t index;
@@ -187,16 +188,25 @@ void packs_free(struct backup_shard *b)
 
 /* ---- reading and sending ----------------------------------------------------------------------------------------- */
 
+static bool add_stored(struct packs *p, const struct object_ref *ref)
+{
+    struct object_ref *stored = realloc(p->stored, (p->n_stored + 1) * sizeof *stored);
+
+    if (stored == NULL) {
+        return false;
+    }
+    p->stored = stored;
+    stored[p->n_stored++] = *ref;
+    return true;
+}
+
 /* False: a pack has failed, so later ones are of no use. */
 static bool collect_stored(struct packs *p)
 {
     while (p->n_sent > 0 && p->sent[0].upload->state == UPLOAD_STORED) {
-        struct object_ref *stored = realloc(p->stored, (p->n_stored + 1) * sizeof *stored);
-        if (stored == NULL) {
+        if (!add_stored(p, &p->sent[0].upload->ref)) {
             return false;
         }
-        p->stored = stored;
-        stored[p->n_stored++] = p->sent[0].upload->ref;
         p->stored_end = p->sent[0].end;
         upload_drop(p->sent[0].upload);
         for (uint32_t i = 1; i < p->n_sent; i++) {
@@ -204,7 +214,7 @@ static bool collect_stored(struct packs *p)
         }
         p->n_sent--;
     }
-    return p->n_sent == 0 || p->sent[0].upload->state != UPLOAD_FAILED;
+    return p->n_sent == 0 || (p->sent[0].upload->state != UPLOAD_FAILED && p->sent[0].upload->failures < FAILURES_MAX);
 }
 
 static void send_pack(struct packs *p)

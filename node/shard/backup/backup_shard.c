@@ -8,10 +8,12 @@
 #include "node/shard/backup/backup_internal.h"
 #include "proto/native/merge.h"
 
-#define MEMORY_SHARE 12             /* an object takes at most this part of a shard's memory for buffers, ... */
+#define MEMORY_SHARE 12               /* an object takes at most this part of a shard's memory for buffers, ... */
 #define OBJECT_LEAST_BYTES (1u << 20) /* ... unless that is less than this */
-#define COPY_PATIENCE_LEAST_MS 60000u /* a full copy is given up if no part is stored for so long, or five intervals */
-#define ERROR_LOG_MS 60000            /* errors are logged at most this often */
+#define COPY_PATIENCE_LEAST_MS                                                                                         \
+    60000u                 /* a full copy is given up if no part is stored for so long, or five intervals              \
+                            */
+#define ERROR_LOG_MS 60000 /* errors are logged at most this often */
 
 static struct backup_shard *backup_of(const struct shard *shard)
 {
@@ -79,8 +81,8 @@ void backup_answer(struct backup_shard *b, Cairn__Backup__Answer *answer)
     }
     b->op = NULL;
     env_timer_stop(b->shard->env, &b->op_timer);
-    if (answer != NULL && (op->ask->step == CAIRN__BACKUP__STEP__STEP_PREPARE ||
-                           op->ask->step == CAIRN__BACKUP__STEP__STEP_UPLOAD)) {
+    if (answer != NULL &&
+        (op->ask->step == CAIRN__BACKUP__STEP__STEP_PREPARE || op->ask->step == CAIRN__BACKUP__STEP__STEP_UPLOAD)) {
         backup_count_requests(b->bucket, &stats);
         full_copies_count(b, &stats);
         stats.bytes_waiting += packs_waiting_bytes(b);

@@ -6,7 +6,7 @@
 #include "node/shard/backup/backup_internal.h"
 
 #define RETRY_MS 1000
-#define BLOCKS_MAX 65536                  /* keeps the footer below 5 MiB */
+#define BLOCKS_MAX 65536                 /* keeps the footer below 5 MiB */
 #define SHORT_OF_MEMORY_BYTES (1u << 20) /* an object ends at this size while the pool is short */
 
 struct upload *upload_new(struct backup_shard *b)
@@ -66,7 +66,9 @@ static void put_ended(struct bucket_request *request, int status)
 
     if (status != 0) {
         backup_note_error(u->backup, "%s", request->errmsg);
+        u->failures++;
         env_timer_start(u->backup->shard->env, &u->retry, RETRY_MS);
+        backup_wake(u->backup);
         return;
     }
     buf_release(u->buf);

@@ -1,5 +1,5 @@
-/* cairn-sim --backup, beside any other kind of run: the cluster is backed up to a bucket that fails in many ways. Points
- * follow each other quickly, and expire within seconds. */
+/* cairn-sim --backup, beside any other kind of run: the cluster is backed up to a bucket that fails in many ways.
+ * Points follow each other quickly, and expire within seconds. */
 #ifndef CAIRN_SIM_FLEET_BACKUP_H
 #define CAIRN_SIM_FLEET_BACKUP_H
 

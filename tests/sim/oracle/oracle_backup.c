@@ -23,7 +23,8 @@ static const struct sim_bucket_object *need(const struct oracle_backup *b, const
     snprintf(key, sizeof key, ORACLE_BUCKET_KEY "%s", object_name_format(&b->cluster, name, text));
     object = sim_bucket_find(b->oracle->world, key);
     if (object == NULL) {
-        oracle_violation(b->oracle, "backup: point %" PRIu64 " needs %s, which is missing", point->self.name.point, key);
+        oracle_violation(b->oracle, "backup: point %" PRIu64 " needs %s, which is missing", point->self.name.point,
+                         key);
     }
     return object;
 }
@@ -238,14 +239,16 @@ static void check_promised(const struct oracle_backup *b)
 static void add_point(struct oracle_backup *b, const struct object_name *name, const struct sim_bucket_object *object)
 {
     const struct point *previous;
+    struct point **points;
     struct point *point;
     size_t at = b->n_points;
 
     if (point_decode(&b->cluster, name, object->data, object->size, &point) != 0) {
         oracle_violation(b->oracle, "backup: %s cannot be read", object->key);
     }
-    b->points = (struct point **)realloc((void *)b->points, ++b->n_points * sizeof(void *));
-    assert(b->points != NULL);
+    points = (struct point **)realloc((void *)b->points, ++b->n_points * sizeof(void *));
+    assert(points != NULL);
+    b->points = points;
     for (; at > 0 && b->points[at - 1]->self.name.point > name->point; at--) {
         b->points[at] = b->points[at - 1];
     }

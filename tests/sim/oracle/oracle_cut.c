@@ -1,5 +1,5 @@
-/* Whether the indexes of a restore point fit each other (I13). A restore would show a wrong cut only if clients happened
- * to do the right thing within a millisecond. So this checks the order of events that rules such harm out:
+/* Whether the indexes of a restore point fit each other (I13). A restore would show a wrong cut only if clients
+ * happened to do the right thing within a millisecond. So this checks the order of events that rules such harm out:
  *
  *   1. No offset and no queue command in the point was appended after a record that the point lacks was committed.
  *   2. No commit of a transaction that the point lacks was appended before an entry in the point was committed.
@@ -30,7 +30,8 @@ void oracle_note_command(const struct seen_group *g, struct seen_entry *e, const
         }
         cairn__command__consumer_group_command__free_unpacked(c, NULL);
     } else {
-        Cairn__Command__PartitionCommand *c = cairn__command__partition_command__unpack(NULL, entry->length, entry->data);
+        Cairn__Command__PartitionCommand *c =
+            cairn__command__partition_command__unpack(NULL, entry->length, entry->data);
         e->is_queue_command = c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
         cairn__command__partition_command__free_unpacked(c, NULL);
     }

@@ -292,11 +292,14 @@ static void a_bucket_that_is_down_delays_no_record(void **state)
 
 static void a_full_bucket_is_reported(void **state)
 {
-    set_config("backup.interval.ms", "2000");
+    uint64_t began_ns;
+
     switch_on();
     sim_bucket_knobs(d.world)->full = true;
     fill(&topic, 1);
+    began_ns = sim_world_now(d.world);
     run(ACTION(NOW));
+    assert_true(sim_world_now(d.world) - began_ns < 30 * SIM_S); /* long before the interval has passed */
     assert_int_equal(status->state, STATE(FAILING));
     assert_non_null(strstr(status->last_error, "PUT " URL));
     assert_non_null(status->newest_complete);

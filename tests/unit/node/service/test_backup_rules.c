@@ -13,7 +13,8 @@ static struct point *next_point(struct point *base, int64_t step_ms, bool comple
 {
     struct point *point = calloc(1, sizeof *point);
 
-    point->self.name = (struct object_name){.kind = OBJECT_POINT, .point = base == NULL ? 1 : base->self.name.point + 1};
+    point->self.name =
+        (struct object_name){.kind = OBJECT_POINT, .point = base == NULL ? 1 : base->self.name.point + 1};
     point->time_ms = (base == NULL ? 0 : base->time_ms) + step_ms;
     point->complete = complete;
     backup_point_follow(point, base);
@@ -105,7 +106,8 @@ static void only_what_no_later_point_can_need_is_deleted(void **state)
 static void a_row_never_goes_back_to_an_older_copy(void **state)
 {
     struct point point = {.self.name.point = 100};
-    struct point_row row = {.group = 7, .since = 10, .index = 5, .copy = {{{OBJECT_FULL, 0, 7, 50, 1}, 1, 1, {0}}, 5, 1, 9}};
+    struct point_row row = {
+        .group = 7, .since = 10, .index = 5, .copy = {{{OBJECT_FULL, 0, 7, 50, 1}, 1, 1, {0}}, 5, 1, 9}};
     struct full_copy copy = {{{OBJECT_FULL, 0, 7, 50, 2}, 1, 1, {0}}, 8, 1, 9};
     Cairn__Backup__ResultRow result = CAIRN__BACKUP__RESULT_ROW__INIT;
     struct full_copy_message message;
