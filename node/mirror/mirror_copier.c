@@ -104,7 +104,7 @@ static void topic_remove(struct copy_topic *t)
         HASH_DELETE(by_source_id, c->by_source_id, t);
     }
     HASH_DELETE(by_name, c->by_name, t);
-    free(t->partitions);
+    free((void *)t->partitions);
     free(t);
 }
 
@@ -150,7 +150,8 @@ static struct copy_topic *topic_for(struct mirror_copier *c, const struct metada
     if (t == NULL || t->n_partitions >= from->n_partitions) {
         return t;
     }
-    grown = realloc(t->partitions, from->n_partitions * sizeof(struct copy_partition *));
+    grown =
+        (struct copy_partition **)realloc((void *)t->partitions, from->n_partitions * sizeof(struct copy_partition *));
     if (grown == NULL) {
         return NULL;
     }

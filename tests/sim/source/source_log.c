@@ -13,8 +13,9 @@
 void *source_grow(void *items, size_t count, size_t size)
 {
     if ((count & (count - 1)) == 0) {
-        items = realloc(items, MAX(2 * count, 1) * size);
-        assert(items != NULL);
+        void *grown = realloc(items, MAX(2 * count, 1) * size);
+        assert(grown != NULL);
+        return grown;
     }
     return items;
 }
@@ -40,7 +41,8 @@ void source_add_partitions(struct source_topic *t, int32_t total)
         struct source_partition *p = calloc(1, sizeof *p);
         assert(p != NULL);
         *p = (struct source_partition){.topic = t, .index = t->n_partitions, .epoch = SOURCE_FIRST_EPOCH - 1};
-        t->partitions = source_grow(t->partitions, (size_t)t->n_partitions, sizeof(struct source_partition *));
+        t->partitions = (struct source_partition **)source_grow((void *)t->partitions, (size_t)t->n_partitions,
+                                                                sizeof(struct source_partition *));
         t->partitions[t->n_partitions] = p;
         source_elect(p, p->index % SOURCE_BROKERS + 1);
     }
@@ -80,7 +82,7 @@ void source_free_topics(struct source *s)
             free(p->epochs);
             free(p);
         }
-        free(s->topics[i]->partitions);
+        free((void *)s->topics[i]->partitions);
         free(s->topics[i]);
     }
 }
