@@ -162,6 +162,7 @@ static void look(struct sim_world *world, void *data)
         change_faults(b);
     }
     oracle_backup_look(&b->oracle);
+    drill_choose(&b->drill, &b->oracle, world, &b->rng);
     sim_world_at(world, sim_world_now(world) + LOOK_NS, look, b);
 }
 
@@ -234,6 +235,7 @@ void fleet_backup_end(struct fleet *c)
 void fleet_backup_free(struct fleet *c)
 {
     if (c->backup != NULL) {
+        drill_run(&c->backup->drill, c);
         oracle_backup_close(&c->backup->oracle);
         free(c->backup);
         c->backup = NULL;

@@ -3,6 +3,7 @@
 #ifndef CAIRN_SIM_FLEET_BACKUP_H
 #define CAIRN_SIM_FLEET_BACKUP_H
 
+#include "tests/sim/fleet/drill.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/oracle/oracle_backup.h"
 
@@ -12,6 +13,7 @@ struct fleet_backup {
     struct fleet *fleet;
     struct sim_rng rng;
     struct oracle_backup oracle;
+    struct drill_points drill;
     bool healed; /* the bucket has no more faults */
     bool on;     /* what bucket.url is to be */
     bool over;
@@ -31,6 +33,6 @@ struct fleet_backup {
 void fleet_backup_start(struct fleet *c, bool dense);
 /* The cluster has healed: a complete point must follow. Then backups are switched off, and the objects stay. */
 void fleet_backup_end(struct fleet *c);
-void fleet_backup_free(struct fleet *c); /* when all nodes are down */
+void fleet_backup_free(struct fleet *c); /* when all nodes are down; first restores some points (drill.h) */
 
 #endif

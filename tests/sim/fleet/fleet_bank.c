@@ -18,6 +18,7 @@
 #define OVERTAKE_EVERY 4     /* seeds */
 #define CUT_STEPS_MAX 8
 #define CUT_MAX_NS (2500 * SIM_MS)
+#define HOLD_NS (100 * SIM_MS)
 #define DOWN_MAX_NS (200 * SIM_MS)
 #define LIMIT_NS (30 * SIM_S) /* for each phase */
 
@@ -140,6 +141,29 @@ static bool overtake_offsets(struct bank *b, struct node *node, const struct tel
     return true;
 }
 
+/* Markers are faster than the rounds of a restore point. So those to one node are held up, while the metadata leader still
+ * reaches everyone, and points have decided transactions that are open in some groups. */
+static bool hold_markers(struct bank *b, struct node *node, const struct teller *t)
+{
+    uint64_t group = service_internal_group(node_service(node), TELLER_ID);
+    unsigned from = group == 0 ? 0 : cluster_leader_of(node_cluster(node), group, NULL);
+    unsigned asker = cluster_leader_of(node_cluster(node), METADATA_GROUP, NULL);
+
+    if (t->step != STEP_END || !t->commit || from == 0 || asker == 0 || fleet_draw(&b->fleet, 0, 2) != 0) {
+        return false;
+    }
+    if (from == asker) {
+        b->group = group;
+        b->from = from;
+        b->to = from % NODES + 1;
+        bank_strike(b, STRIKE_HAND_OVER); /* for the next time */
+        return true;
+    }
+    cut(b, from, 1 + 2 + 3 - from - asker, HOLD_NS);
+    b->cut_steps = CUT_STEPS_MAX;
+    return true;
+}
+
 static bool on_step(struct workload *w, const struct teller *t)
 {
     struct bank *b = container_of(w, struct bank, fleet.workload);
@@ -158,6 +182,9 @@ static bool on_step(struct workload *w, const struct teller *t)
     }
     if (w->healed_ns == 0 && node != NULL && c->params->seed % OVERTAKE_EVERY == 0 && overtake_offsets(b, node, t)) {
         return false; /* the teller must not rest now */
+    }
+    if (w->healed_ns == 0 && node != NULL && c->backup != NULL && hold_markers(b, node, t)) {
+        return false;
     }
     if (w->healed_ns != 0 || node == NULL || fleet_draw(c, 0, 99) >= b->percent) {
         return false;

@@ -33,6 +33,13 @@
     X(txn_successors)                                                                                                  \
     X(queue_attempts)                                                                                                  \
     X(queue_moves) /* records */                                                                                       \
+    X(restores)                                                                                                        \
+    X(restore_strikes)                                                                                                 \
+    X(restored_records)                                                                                                \
+    X(restored_digests)                                                                                                \
+    X(restored_transfers)                                                                                              \
+    X(restored_commits)                                                                                                \
+    X(restored_aborts)                                                                                                 \
     X(txn_zombies)                                                                                                     \
     X(txn_strikes) /* faults that were aimed at a step */                                                              \
     X(acked_records)                                                                                                   \

@@ -88,7 +88,7 @@ void sim_bucket_remove(struct sim_world *world, const char *key)
     }
 }
 
-static void put(struct sim_world *world, const char *key, const uint8_t *data, size_t size)
+void sim_bucket_put(struct sim_world *world, const char *key, const uint8_t *data, size_t size)
 {
     struct sim_bucket *b = bucket_of(world);
     const struct sim_bucket_object *old = sim_bucket_find(world, key);
@@ -111,7 +111,7 @@ static void put(struct sim_world *world, const char *key, const uint8_t *data, s
 static bool apply_write(struct sim_world *world, const struct request *r)
 {
     if (r->op == BUCKET_PUT) {
-        put(world, r->key, r->body, r->size);
+        sim_bucket_put(world, r->key, r->body, r->size);
     } else if (r->op == BUCKET_DELETE) {
         sim_bucket_remove(world, r->key);
     } else if (r->op == BUCKET_COPY) {
@@ -119,7 +119,7 @@ static bool apply_write(struct sim_world *world, const struct request *r)
         if (source == NULL) {
             return false;
         }
-        put(world, r->key, source->data, source->size);
+        sim_bucket_put(world, r->key, source->data, source->size);
     }
     return true;
 }

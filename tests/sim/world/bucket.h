@@ -40,6 +40,7 @@ const struct sim_bucket_counts *sim_bucket_counts(struct sim_world *world);
 size_t sim_bucket_size(struct sim_world *world);
 struct sim_bucket_object *sim_bucket_at(struct sim_world *world, size_t i);
 struct sim_bucket_object *sim_bucket_find(struct sim_world *world, const char *key); /* NULL: there is none */
+void sim_bucket_put(struct sim_world *world, const char *key, const uint8_t *data, size_t size);
 void sim_bucket_remove(struct sim_world *world, const char *key);
 
 /* For the world itself. */

@@ -1,0 +1,359 @@
+#include "tests/sim/fleet/drill.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/shard/partition/partition_internal.h"
+#include "tests/sim/fleet/drill_cluster.h"
+#include "tests/sim/workload/teller.h"
+
+#define START_ATTEMPTS 50
+#define DOWN_MAX_NS (1500 * SIM_MS)
+#define LATE_NS (10 * SIM_S) /* by then, the late requests of the source have arrived */
+#define FAULT_PPM 20000
+
+struct trial {
+    struct drill drill;
+    const struct teller *teller;
+    const struct point *point;
+    uint64_t request_id;
+    enum restore_phase phase; /* that is awaited */
+};
+
+/* ---- choosing points ---- */
+
+static void object_free(struct sim_bucket_object *object)
+{
+    free(object->key);
+    free(object->data);
+}
+
+static void forget(struct drill_point *p)
+{
+    for (size_t i = 0; i < p->n_objects; i++) {
+        object_free(&p->objects[i]);
+    }
+    free(p->objects);
+    *p = (struct drill_point){0};
+}
+
+static void keep(struct drill_point *p, const struct point *point, struct sim_world *world)
+{
+    forget(p);
+    p->point = point;
+    p->n_objects = sim_bucket_size(world);
+    p->objects = calloc(p->n_objects + 1, sizeof *p->objects);
+    assert(p->objects != NULL);
+    for (size_t i = 0; i < p->n_objects; i++) {
+        const struct sim_bucket_object *from = sim_bucket_at(world, i);
+        p->objects[i] = (struct sim_bucket_object){strdup(from->key), malloc(from->size + 1), from->size, 0};
+        assert(p->objects[i].key != NULL && p->objects[i].data != NULL);
+        memcpy(p->objects[i].data, from->data, from->size);
+    }
+}
+
+static void follow_deletions(struct drill_point *p, struct sim_world *world)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < p->n_objects; i++) {
+        if (sim_bucket_find(world, p->objects[i].key) != NULL) {
+            p->objects[kept++] = p->objects[i];
+        } else {
+            object_free(&p->objects[i]);
+        }
+    }
+    p->n_objects = kept;
+}
+
+/* Each kind of point has a reservoir sample of its own, because the later kinds are rare. */
+void drill_choose(struct drill_points *points, const struct oracle_backup *backup, struct sim_world *world,
+                  struct sim_rng *rng)
+{
+    const struct point *newest = oracle_backup_newest(backup);
+
+    for (size_t i = 0; i < DRILL_POINTS; i++) {
+        if (points->chosen[i].point != NULL && points->chosen[i].point->self.name.point >= backup->promised) {
+            follow_deletions(&points->chosen[i], world);
+        }
+    }
+    if (newest == NULL || newest->self.name.point <= points->newest) {
+        return;
+    }
+    /* A point is known to be on the chain when it has a successor. */
+    for (const struct point *p = oracle_backup_previous(backup, newest);
+         p != NULL && p->self.name.point >= points->newest && p->self.name.point >= backup->promised;
+         p = oracle_backup_previous(backup, p)) {
+        size_t kind = p->n_commits == 0 ? 0 : 1 + oracle_point_awaits_markers(backup->oracle, p);
+        uint64_t seen = points->seen[kind];
+        uint64_t place = seen < DRILL_POINTS_OF_KIND ? seen : sim_rng_below(rng, seen + 1);
+        if (p->rows[0].index > 0) {
+            points->seen[kind]++;
+            if (place < DRILL_POINTS_OF_KIND) {
+                keep(&points->chosen[kind * DRILL_POINTS_OF_KIND + place], p, world);
+            }
+        }
+    }
+    points->newest = newest->self.name.point;
+}
+
+/* ---- the job ---- */
+
+static const struct restore_job *job_of(const struct trial *t)
+{
+    const struct metadata_fsm *m = drill_metadata(&t->drill);
+
+    return m == NULL ? NULL : metadata_fsm_restore_job(m);
+}
+
+static bool is_in_phase(void *data)
+{
+    const struct trial *t = data;
+
+    /* A node that has restarted may still be at an earlier job. */
+    return job_of(t) != NULL && job_of(t)->spec->request_id == t->request_id && job_of(t)->phase >= t->phase;
+}
+
+static void await_phase(struct trial *t, enum restore_phase phase)
+{
+    t->phase = phase;
+    drill_await(&t->drill, is_in_phase, t, "the job reaches its next phase");
+}
+
+static void start(struct trial *t)
+{
+    Cairn__Native__RestoreRequest request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    char text[RESTORE_TEXT_SIZE];
+
+    request.action = CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START;
+    request.request_id = t->request_id = sim_rng_next(&t->drill.rng) | 1;
+    request.url = (char *)(uintptr_t)ORACLE_BUCKET_URL;
+    request.point = t->point->self.name.point;
+    request.allow_partial = !t->point->complete;
+    for (unsigned i = 0; drill_request(&t->drill, &request, text) != 0; i++) {
+        if (i == START_ATTEMPTS) { /* the bucket has faults, and a preview does not wait for it */
+            oracle_violation(t->drill.source->oracle, "restore: point %" PRIu64 " does not start: %s", request.point,
+                             text);
+        }
+    }
+}
+
+static void end(struct trial *t, Cairn__Native__RestoreAction action)
+{
+    Cairn__Native__RestoreRequest request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    char text[RESTORE_TEXT_SIZE];
+    int rv;
+
+    request.action = action;
+    do {
+        rv = drill_request(&t->drill, &request, text);
+    } while (err_retriable(rv));
+    if (rv != 0 && rv != ERR_NOT_FOUND) {
+        oracle_violation(t->drill.source->oracle, "restore: the job does not end: %s", text);
+    }
+}
+
+static bool has_single_replicas(const struct trial *t)
+{
+    metadata_for_each_partition (p, drill_metadata(&t->drill)) {
+        if (p->n_replicas < DRILL_NODES) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One node dies, or all of them, in the middle of a phase. One may stay away until the others have finished, or
+ * the bucket may be down as well. */
+static void strike(struct trial *t, enum restore_phase phase)
+{
+    struct drill *d = &t->drill;
+    uint64_t kind = sim_rng_below(&d->rng, 6);
+    enum sim_end how = sim_rng_below(&d->rng, 2) == 0 ? SIM_END_KILL : SIM_END_POWER;
+    struct drill_node *victim = &d->nodes[sim_rng_below(&d->rng, DRILL_NODES)];
+
+    await_phase(t, phase);
+    if (kind > 2) {
+        return;
+    }
+    bool stays_away = kind == 1 && phase == RESTORE_COPYING && !has_single_replicas(t);
+    oracle_counts(d->source->oracle)->restore_strikes++;
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        if (kind == 0 || victim == &d->nodes[i]) {
+            sim_node_kill_at_op(d->nodes[i].machine, sim_rng_skewed(&d->rng, 16), how);
+        }
+    }
+    sim_world_run_for(d->world, sim_rng_below(&d->rng, 600 * SIM_MS));
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        if (kind == 0 || victim == &d->nodes[i]) {
+            sim_node_kill(d->nodes[i].machine, how);
+        }
+    }
+    if (kind == 2) {
+        sim_bucket_knobs(d->world)->down_until_ns = sim_world_now(d->world) + sim_rng_below(&d->rng, 12 * SIM_S);
+    }
+    if (stays_away) {
+        await_phase(t, RESTORE_READY);
+    } else {
+        sim_world_run_for(d->world, sim_rng_skewed(&d->rng, DOWN_MAX_NS));
+    }
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        drill_node_start(&d->nodes[i]);
+    }
+}
+
+/* ---- the checks ---- */
+
+static bool members_match(const struct core_config *config, const struct metadata_partition *p)
+{
+    bool match = config != NULL && config->n == p->n_replicas;
+
+    for (uint32_t i = 0; i < p->n_replicas && match; i++) {
+        match = core_config_find(config, p->replicas[i].replica) != NULL;
+    }
+    return match;
+}
+
+static bool replicas_agree(void *data)
+{
+    const struct trial *t = data;
+    const struct metadata_fsm *m = drill_metadata(&t->drill);
+
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        if (t->drill.nodes[i].node == NULL || !cluster_is_current(node_cluster(t->drill.nodes[i].node))) {
+            return false;
+        }
+    }
+    metadata_for_each_partition (p, m) {
+        const struct partition *first = drill_replica(&t->drill.nodes[p->replicas[0].node - 1], p->group);
+        for (uint32_t i = 0; i < p->n_replicas && !metadata_is_coordinator(p->group); i++) {
+            const struct partition *replica = drill_replica(&t->drill.nodes[p->replicas[i].node - 1], p->group);
+            if (first == NULL || replica == NULL || follow_state_of(replica->fsm)->mode == FOLLOW_NEVER ||
+                partition_fsm_digest(replica->fsm) != partition_fsm_digest(first->fsm) ||
+                !members_match(group_config(replica->replica.group), p) ||
+                follow_is_following(replica->fsm) != (job_of(t) != NULL)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void check_bank(struct trial *t, const struct restored_partition *accounts)
+{
+    bool whole = t->point->complete;
+
+    for (size_t i = 0; i < TRANSFERS_ACCOUNTS; i++) {
+        whole = whole && partition_fsm_log_start(accounts[i].fsm) == 0;
+    }
+    if (whole) {
+        int64_t offset = t->teller != NULL ? drill_group_offset(&t->drill, t->teller->group) : -1;
+        oracle_check_restored_bank(t->drill.source->oracle, accounts, TRANSFERS_ACCOUNTS,
+                                   t->teller != NULL ? &t->teller->transfers : NULL, offset);
+    }
+}
+
+static void check(struct trial *t)
+{
+    drill_await(&t->drill, replicas_agree, t, "all restored replicas are equal");
+    const struct metadata_topic *topic = metadata_fsm_topic_named(drill_metadata(&t->drill), TRANSFERS_TOPIC);
+    uint64_t accounts = topic != NULL && topic->n_partitions == TRANSFERS_ACCOUNTS ? topic->partitions[0].group : 0;
+    size_t n = job_of(t)->n_groups;
+    struct restored_partition *all = calloc(n + 1, sizeof *all);
+
+    assert(all != NULL);
+    for (size_t i = 0; i < n; i++) {
+        all[i] = (struct restored_partition){.point = t->point, .source_group = job_of(t)->source_groups[i]};
+        drill_read(&t->drill, job_of(t)->groups[i], &all[i]);
+        oracle_check_restored(t->drill.source->oracle, &all[i]);
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (job_of(t)->groups[i] == accounts) {
+            check_bank(t, &all[i]);
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        entry_list_free(&all[i].ending);
+        entry_list_free(&all[i].batches);
+    }
+    free(all);
+}
+
+static void fill_bucket(struct drill *d, const struct drill_point *p)
+{
+    uint32_t ppm = sim_rng_below(&d->rng, 2) == 0 ? FAULT_PPM : 0;
+
+    while (sim_bucket_size(d->world) > 0) {
+        sim_bucket_remove(d->world, sim_bucket_at(d->world, sim_bucket_size(d->world) - 1)->key);
+    }
+    for (size_t i = 0; i < p->n_objects; i++) {
+        sim_bucket_put(d->world, p->objects[i].key, p->objects[i].data, p->objects[i].size);
+    }
+    *sim_bucket_knobs(d->world) = (struct sim_bucket_knobs){
+        .page_max = ppm != 0 ? 5 : 0, .error_ppm = ppm, .lost_ppm = ppm, .short_ppm = ppm, .damaged_ppm = ppm / 2};
+    sim_bucket_knobs(d->world)->latency_max_ns = SIM_MS << sim_rng_below(&d->rng, 6);
+}
+
+static uint64_t writes_of(struct sim_world *world)
+{
+    const uint64_t *requests = sim_bucket_counts(world)->requests;
+
+    return requests[BUCKET_PUT] + requests[BUCKET_DELETE] + requests[BUCKET_COPY] + requests[BUCKET_PREPARE];
+}
+
+static void restore(struct trial *t, const struct drill_point *p, bool finishes)
+{
+    struct oracle *o = t->drill.source->oracle;
+    uint64_t number = p->point->self.name.point;
+    uint64_t writes = writes_of(t->drill.world);
+
+    oracle_trace(o, "restore: point %" PRIu64, number);
+    t->point = p->point;
+    fill_bucket(&t->drill, p);
+    start(t);
+    strike(t, RESTORE_PREPARING);
+    strike(t, RESTORE_COPYING);
+    await_phase(t, RESTORE_READY);
+    if (job_of(t)->phase != RESTORE_READY) {
+        oracle_violation(o, "restore: point %" PRIu64 " fails: %s", number, job_of(t)->problem);
+    }
+    check(t);
+    end(t, finishes ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL);
+    drill_await(&t->drill, replicas_agree, t, "the restored partitions are open or gone");
+    if (writes_of(t->drill.world) != writes) {
+        oracle_violation(o, "restore: point %" PRIu64 ": the bucket was written to", number);
+    }
+    oracle_counts(o)->restores++;
+}
+
+/* Only that of --bank lives through the whole run. */
+static const struct teller *teller_of(const struct fleet *c)
+{
+    return c->n_machines == 1 && c->machines[0].kinds[0] == &client_teller ? c->machines[0].clients[0] : NULL;
+}
+
+void drill_run(struct drill_points *points, struct fleet *source)
+{
+    struct trial t = {.teller = teller_of(source)};
+    size_t left = 0;
+
+    for (size_t i = 0; i < DRILL_POINTS; i++) {
+        left += points->chosen[i].point != NULL;
+    }
+    if (left == 0) {
+        return;
+    }
+    sim_world_run_for(source->world, LATE_NS);
+    drill_open(&t.drill, source);
+    for (size_t i = 0; i < DRILL_POINTS; i++) {
+        if (points->chosen[i].point != NULL) {
+            left--;
+            restore(&t, &points->chosen[i], left == 0);
+            forget(&points->chosen[i]);
+        }
+    }
+    drill_close(&t.drill);
+}

@@ -1,0 +1,37 @@
+/* Part of cairn-sim --backup. Some restore points are restored into a second cluster after the first one is destroyed,
+ * while nodes die and the bucket has faults, and are then checked (oracle_restore.h).
+ *
+ * Points expire long before the run ends. So a chosen point keeps a copy of the bucket, from which the source's
+ * deletions are removed too, for as long as the point is promised. It is restored from what was left in its last
+ * moment. */
+#ifndef CAIRN_SIM_DRILL_H
+#define CAIRN_SIM_DRILL_H
+
+#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/oracle/oracle_backup.h"
+#include "tests/sim/world/bucket.h"
+
+#define DRILL_KINDS 3 /* of points: without decided commits, with some, and with some whose markers are missing */
+#define DRILL_POINTS_OF_KIND 2
+#define DRILL_POINTS ((size_t)DRILL_KINDS * DRILL_POINTS_OF_KIND)
+
+struct drill_point {
+    const struct point *point; /* the oracle's; NULL: none */
+    struct sim_bucket_object *objects;
+    size_t n_objects;
+};
+
+/* Zeroed: none are chosen yet. */
+struct drill_points {
+    struct drill_point chosen[DRILL_POINTS];
+    uint64_t newest;            /* the number of the last point that was considered */
+    uint64_t seen[DRILL_KINDS]; /* how many were */
+};
+
+/* Call it after each oracle_backup_look(). */
+void drill_choose(struct drill_points *points, const struct oracle_backup *backup, struct sim_world *world,
+                  struct sim_rng *rng);
+/* When the source's nodes are down. Frees what @points holds. */
+void drill_run(struct drill_points *points, struct fleet *source);
+
+#endif

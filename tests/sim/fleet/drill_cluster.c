@@ -1,0 +1,357 @@
+#include "tests/sim/fleet/drill_cluster.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/service/consumer/service_group.h"
+#include "node/service/restore/service_restore.h"
+#include "node/service/service_internal.h"
+#include "node/shard/coordinator/coordinator_replica.h"
+#include "node/shard/partition/partition_internal.h"
+
+#define LIMIT_NS (120 * SIM_S)
+
+/* ---- nodes ---- */
+
+static void start(struct env *env, void *data)
+{
+    struct drill_node *n = data;
+    struct node_params *p = calloc(1, sizeof *p);
+    char peer[ENV_ADDRESS_MAX];
+    char errmsg[ERRMSG_SIZE];
+
+    assert(p != NULL);
+    (void)snprintf(peer, sizeof peer, "r%u:7500", n->id);
+    p->env = env;
+    p->version = "sim";
+    p->n_listeners = 1;
+    (void)snprintf(p->listeners[0].name, sizeof p->listeners[0].name, "client");
+    (void)snprintf(p->listeners[0].address, sizeof p->listeners[0].address, "r%u:9092", n->id);
+    p->memory_max_bytes = 192u << 20;
+    p->connections_max = 100;
+    p->idle_timeout_ms = 600000;
+    p->control.cluster = (struct cluster_params){
+        .data_dir = "/var/cairn",
+        .node = n->id,
+        .rack = "",
+        .peer_listen = peer,
+        .n_seeds = DRILL_NODES,
+        .tls = {.insecure = true},
+        .shards = n->drill->shards,
+        .log_file_bytes = 1u << 20,
+        .log_max_bytes = 2ull << 30,
+        .log_reserve_bytes = 16u << 20,
+        .cache_max_bytes = 256u << 10,
+        .snapshots = n->drill->source->config.snapshots,
+        .peer_receive_max_bytes = 256u << 20,
+        .retention_check_ms = 100,
+    };
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        struct cluster_seed *seed = &p->control.cluster.seeds[i];
+        seed->node = i + 1;
+        (void)snprintf(seed->address, sizeof seed->address, "r%u:7500", i + 1);
+    }
+    if (node_open(p, &n->node, errmsg) != 0) {
+        oracle_violation(n->drill->source->oracle, "restore: r%u does not start: %s", n->id, errmsg);
+    }
+    free(p);
+}
+
+static void ended(struct sim_node *machine, enum sim_end how, void *data)
+{
+    struct drill_node *n = data;
+
+    if (how == SIM_END_FATAL) {
+        oracle_violation(n->drill->source->oracle, "restore: r%u: fatal: %s", n->id, sim_node_fatal_reason(machine));
+    }
+    if (n->node != NULL) {
+        node_abandon(n->node);
+    }
+    n->node = NULL;
+}
+
+void drill_node_start(struct drill_node *n)
+{
+    if (!sim_node_running(n->machine)) {
+        sim_node_start(n->machine, &(struct sim_program){start, ended, n});
+    }
+}
+
+void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what)
+{
+    uint64_t deadline_ns = sim_world_now(d->world) + LIMIT_NS;
+
+    while (!holds(data)) {
+        if (sim_world_now(d->world) > deadline_ns) {
+            const struct metadata_fsm *m = drill_metadata(d);
+            const struct restore_job *job = m == NULL ? NULL : metadata_fsm_restore_job(m);
+            oracle_violation(d->source->oracle, "restore: waited in vain until %s (phase %d: %s)", what,
+                             job != NULL ? (int)job->phase : 0, job != NULL ? job->problem : "");
+        }
+        sim_world_run_for(d->world, SIM_MS);
+    }
+}
+
+static bool is_formed(void *data)
+{
+    const struct drill *d = data;
+
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        struct cluster *c = d->nodes[i].node == NULL ? NULL : node_cluster(d->nodes[i].node);
+        if (c == NULL || !cluster_is_current(c) || metadata_fsm_version(cluster_metadata(c)) < RESTORE_VERSION) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void drill_open(struct drill *d, struct fleet *source)
+{
+    *d = (struct drill){.source = source, .world = source->world};
+    sim_rng_init(&d->rng, source->params->seed ^ 0xd111);
+    d->shards = 1 + (uint32_t)sim_rng_below(&d->rng, 3);
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        char host[SIM_HOST_MAX];
+        (void)snprintf(host, sizeof host, "r%u", i + 1);
+        d->nodes[i] = (struct drill_node){.drill = d, .machine = sim_node_new(d->world, host), .id = i + 1};
+        sim_node_make_dirs(d->nodes[i].machine, "/var");
+        drill_node_start(&d->nodes[i]);
+    }
+    drill_await(d, is_formed, d, "the second cluster has formed");
+}
+
+void drill_close(struct drill *d)
+{
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        sim_node_kill(d->nodes[i].machine, SIM_END_KILL);
+    }
+}
+
+const struct metadata_fsm *drill_metadata(const struct drill *d)
+{
+    const struct metadata_fsm *newest = NULL;
+
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        const struct metadata_fsm *m =
+            d->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(d->nodes[i].node));
+        if (m != NULL && (newest == NULL || metadata_fsm_index(m) > metadata_fsm_index(newest))) {
+            newest = m;
+        }
+    }
+    return newest;
+}
+
+static bool is_set(void *flag)
+{
+    return *(bool *)flag;
+}
+
+/* ---- requests ---- */
+
+struct request {
+    struct service_restore restore;
+    struct service_context ctx;
+    struct node *node;
+    bool answered;
+    bool pending;
+    int error;
+    char *text;
+};
+
+static void on_answer(struct service_restore *restore, int error, const char *text,
+                      const Cairn__Native__RestoreResponse *response)
+{
+    struct request *r = container_of(restore, struct request, restore);
+
+    r->answered = true;
+    r->pending = error == 0 && response->pending;
+    r->error = error != 0 ? error : (int)response->error;
+    (void)snprintf(r->text, RESTORE_TEXT_SIZE, "%s", error != 0 ? text : response->refusal);
+}
+
+static void send_request(struct env *env, void *data)
+{
+    struct request *r = data;
+
+    service_restore(node_service(r->node), &r->ctx, &r->restore);
+}
+
+int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char *text)
+{
+    struct request r;
+
+    drill_await(d, is_formed, d, "all nodes are back");
+    do {
+        r = (struct request){
+            .restore = {.request = request, .done = on_answer},
+            .ctx = {.who = &service_identity_node, .listener = "client", .client = "", .address = ""},
+            .node = d->nodes[0].node,
+            .text = text,
+        };
+        (void)sim_node_call(d->nodes[0].machine, send_request, &r);
+        drill_await(d, is_set, &r.answered, "a request is answered");
+        service_restore_release(&r.restore);
+    } while (r.pending);
+    return r.error;
+}
+
+/* ---- reading ---- */
+
+static struct shard *shard_of(const struct drill_node *n, uint64_t group)
+{
+    return shards_of_group(cluster_shards(node_cluster(n->node)), group);
+}
+
+const struct partition *drill_replica(const struct drill_node *n, uint64_t group)
+{
+    return n->node == NULL ? NULL : partition_find(shard_of(n, group), group);
+}
+
+struct reading {
+    struct drill *drill;
+    uint64_t group;
+    struct drill_node *leader;
+    struct shard_op *op;
+    bool done;
+    struct partition_fetch fetch;
+    struct shard_op log_op;
+    struct wal_read read;
+    int status;
+};
+
+static bool has_leader(void *data)
+{
+    struct reading *r = data;
+
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        r->leader = &r->drill->nodes[i];
+        const struct replica *replica =
+            r->leader->node == NULL ? NULL : replica_find(shard_of(r->leader, r->group), r->group, NULL);
+        if (replica != NULL && replica->ready) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void submit(struct env *env, void *data)
+{
+    struct reading *r = data;
+
+    shards_submit(cluster_shards(node_cluster(r->leader->node)), r->group, r->op);
+}
+
+static void run_op(struct reading *r, struct shard_op *op)
+{
+    drill_await(r->drill, has_leader, r, "a restored partition has a leader");
+    r->op = op;
+    r->done = false;
+    (void)sim_node_call(r->leader->machine, submit, r);
+    drill_await(r->drill, is_set, &r->done, "a restored partition is read");
+}
+
+static void on_fetched(struct shard_op *op)
+{
+    container_of(op, struct reading, fetch.op)->done = true;
+}
+
+static void fetch_all(struct reading *r, struct entry_list *batches)
+{
+    drill_await(r->drill, has_leader, r, "a restored partition has a leader");
+    const struct partition_fsm *fsm = drill_replica(r->leader, r->group)->fsm;
+    int64_t end = partition_fsm_last_stable(fsm);
+
+    for (int64_t offset = partition_fsm_log_start(fsm); offset < end;) {
+        r->fetch = (struct partition_fetch){
+            .op = {.run = partition_fetch_run, .done = on_fetched},
+            .group = r->group,
+            .offset = offset,
+            .max_bytes = 1u << 20,
+            .stable = true,
+            .drop_aborted = true,
+        };
+        run_op(r, &r->fetch.op);
+        if (r->fetch.error != 0 && !err_retriable(r->fetch.error)) {
+            oracle_violation(r->drill->source->oracle, "restore: offset %" PRId64 " of group %" PRIu64 ": %s", offset,
+                             r->group, err_text(r->fetch.error));
+        }
+        for (uint32_t i = 0; i < r->fetch.n && r->fetch.error == 0; i++) {
+            entry_list_add(batches, entry_acquire(r->fetch.entries[i]));
+        }
+        offset = r->fetch.error == 0 ? r->fetch.position : offset;
+        partition_fetch_release(&r->fetch);
+    }
+}
+
+static void on_log_read(struct wal_read *read, int status)
+{
+    struct reading *r = container_of(read, struct reading, read);
+
+    r->status = status;
+    shard_op_complete(&r->log_op);
+}
+
+static void read_log(struct shard *shard, struct shard_op *op)
+{
+    struct reading *r = container_of(op, struct reading, log_op);
+
+    if (wal_read(shard_wal(shard), &r->read)) {
+        on_log_read(&r->read, 0);
+    }
+}
+
+static void on_log_op(struct shard_op *op)
+{
+    container_of(op, struct reading, log_op)->done = true;
+}
+
+static uint64_t applied_of(const struct reading *r)
+{
+    struct group_info info;
+
+    group_info(drill_replica(r->leader, r->group)->replica.group, &info);
+    return info.applied;
+}
+
+void drill_read(struct drill *d, uint64_t group, struct restored_partition *p)
+{
+    struct reading r = {.drill = d, .group = group};
+    uint64_t next = point_row(p->point, p->source_group)->index + 1;
+
+    fetch_all(&r, &p->batches);
+    while (next <= applied_of(&r)) {
+        r.read = (struct wal_read){.group = group, .first = next, .n_max = 1, .bytes_max = 1, .done = on_log_read};
+        r.log_op = (struct shard_op){.run = read_log, .done = on_log_op};
+        run_op(&r, &r.log_op);
+        if (r.status != 0) {
+            p->is_cut = true;
+            break;
+        }
+        entry_list_add(&p->ending, r.read.entries[0]);
+        free((void *)r.read.entries);
+        next++;
+    }
+    p->is_cut = p->is_cut || next != applied_of(&r) + 1;
+    p->fsm = drill_replica(r.leader, group)->fsm;
+}
+
+int64_t drill_group_offset(struct drill *d, const char *group)
+{
+    struct reading r = {.drill = d, .group = service_internal_group(node_service(d->nodes[0].node), group)};
+
+    if (r.group == 0) {
+        return -1;
+    }
+    drill_await(d, has_leader, &r, "a coordinator has a leader");
+    const struct coordinator_replica *replica = coordinator_replica_find(shard_of(r.leader, r.group), r.group);
+    const struct saved_group *g = consumer_groups_find(coordinator_replica_state(replica), group);
+    const struct consumer_offset *offset = g == NULL ? NULL : consumer_groups_offset_next(g, NULL);
+
+    /* Those of an earlier drill may not be gone yet. */
+    while (offset != NULL && metadata_fsm_topic(drill_metadata(d), &offset->topic) == NULL) {
+        offset = consumer_groups_offset_next(g, offset);
+    }
+    return offset == NULL ? -1 : offset->offset;
+}

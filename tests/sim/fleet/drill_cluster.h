@@ -1,0 +1,43 @@
+/* A second cluster in the world, into which backups are restored. The oracles of the first one do not watch it. Its
+ * functions run the world until they have their result; if that takes too long, they report a violation. */
+#ifndef CAIRN_SIM_DRILL_CLUSTER_H
+#define CAIRN_SIM_DRILL_CLUSTER_H
+
+#include "node/fsm/metadata/metadata_restore_job.h"
+#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/oracle/oracle_restore.h"
+
+#define DRILL_NODES 3
+
+struct drill_node {
+    struct drill *drill;
+    struct sim_node *machine;
+    struct node *node; /* NULL: down */
+    unsigned id;
+};
+
+struct drill {
+    struct fleet *source;
+    struct sim_world *world;
+    struct sim_rng rng;
+    uint32_t shards;
+    struct drill_node nodes[DRILL_NODES];
+};
+
+void drill_open(struct drill *d, struct fleet *source);
+void drill_close(struct drill *d);
+void drill_node_start(struct drill_node *n); /* unless it runs */
+void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what);
+
+/* The newest metadata of a running node. NULL: none runs. */
+const struct metadata_fsm *drill_metadata(const struct drill *d);
+/* Asks node 1, until it is not pending. Returns the error of the call or the response, with @text (RESTORE_TEXT_SIZE).
+ */
+int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char *text);
+
+const struct partition *drill_replica(const struct drill_node *n, uint64_t group); /* NULL: it has none */
+/* Fills in @p->fsm, ending and batches from the leader of @group. */
+void drill_read(struct drill *d, uint64_t group, struct restored_partition *p);
+int64_t drill_group_offset(struct drill *d, const char *group); /* its first one; -1: it has none */
+
+#endif

@@ -1,0 +1,342 @@
+#include "tests/sim/oracle/oracle_restore.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/partition/follow.h"
+#include "node/fsm/partition/transactions.h"
+#include "proto/base/crc32c.h"
+#include "proto/record/record_marker.h"
+#include "tests/sim/oracle/oracle_internal.h"
+
+#define NO_PRODUCER (-1)
+
+void entry_list_add(struct entry_list *list, struct entry *entry)
+{
+    struct entry **items = (struct entry **)realloc((void *)list->items, (list->n + 1) * sizeof *items);
+
+    assert(items != NULL && entry != NULL);
+    list->items = items;
+    list->items[list->n++] = entry;
+}
+
+void entry_list_free(struct entry_list *list)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        entry_release(list->items[i]);
+    }
+    free((void *)list->items);
+    *list = (struct entry_list){0};
+}
+
+#define violation(o, p, format, ...)                                                                                   \
+    oracle_violation(o, "restore: point %" PRIu64 " group %" PRIu64 ": " format, (p)->point->self.name.point,          \
+                     (p)->source_group, __VA_ARGS__)
+
+/* ---- records ---- */
+
+struct seen_record {
+    int64_t offset;
+    int64_t producer; /* whose open transaction has it */
+    bool aborted;
+    bool tombstone;
+    uint32_t key;
+    uint32_t value;
+    uint64_t transfer[3]; /* the value, if it has this size */
+};
+
+struct records {
+    struct seen_record *items;
+    uint64_t n;
+    uint64_t capacity;
+};
+
+static uint32_t crc_of(const uint8_t *bytes, int32_t length)
+{
+    return length > 0 ? crc32c(0, bytes, (size_t)length) : (uint32_t)length;
+}
+
+static void end_transaction(struct records *r, int64_t producer, bool commit)
+{
+    for (uint64_t i = 0; i < r->n; i++) {
+        if (r->items[i].producer == producer) {
+            r->items[i].producer = NO_PRODUCER;
+            r->items[i].aborted = !commit;
+        }
+    }
+}
+
+/* @is_raw: the batches of transactions wait for their markers. */
+static void add_batch(struct oracle *o, struct records *r, const struct entry *entry, bool is_raw)
+{
+    struct record_marker marker;
+    struct record_iter it;
+    struct record record;
+    int rv = record_iter_init(&it, entry->data, entry->length, oracle_real_scratch(o));
+
+    assert(rv == 0);
+    if (record_batch_is_control(&it.batch)) {
+        if (is_raw && record_marker_read(entry->data, entry->length, &marker) == 0) {
+            end_transaction(r, marker.producer_id, marker.commit);
+        }
+        return;
+    }
+    while (record_iter_next(&it, &record)) {
+        r->items = oracle_grow(r->items, &r->capacity, r->n, sizeof *r->items);
+        struct seen_record *seen = &r->items[r->n++];
+        seen->offset = record.offset;
+        seen->producer = is_raw && record_batch_is_transactional(&it.batch) ? it.batch.producer_id : NO_PRODUCER;
+        seen->tombstone = record.value_length < 0;
+        seen->key = crc_of(record.key, record.key_length);
+        seen->value = crc_of(record.value, record.value_length);
+        if (record.value_length == sizeof seen->transfer) {
+            memcpy(seen->transfer, record.value, sizeof seen->transfer);
+        }
+    }
+}
+
+static struct records restored_records(struct oracle *o, const struct restored_partition *p)
+{
+    struct records r = {0};
+
+    for (size_t i = 0; i < p->batches.n; i++) {
+        add_batch(o, &r, p->batches.items[i], false);
+    }
+    return r;
+}
+
+static bool is_compacted(const struct records *source, uint64_t i, int64_t compacted_end)
+{
+    bool gone = source->items[i].tombstone;
+
+    for (uint64_t later = i + 1; later < source->n && source->items[later].offset < compacted_end && !gone; later++) {
+        gone = !source->items[later].aborted && source->items[later].key == source->items[i].key;
+    }
+    return gone && source->items[i].offset < compacted_end;
+}
+
+static void compare_records(struct oracle *o, const struct restored_partition *p, const struct records *source)
+{
+    struct records restored = restored_records(o, p);
+    int64_t log_start = partition_fsm_log_start(p->fsm);
+    uint64_t at = 0;
+
+    while (at < restored.n && restored.items[at].offset < log_start) {
+        at++;
+    }
+    for (uint64_t i = 0; i < source->n; i++) {
+        const struct seen_record *want = &source->items[i];
+        const struct seen_record *got = at < restored.n ? &restored.items[at] : NULL;
+        if (got != NULL && got->offset == want->offset) {
+            if (want->aborted || got->key != want->key || got->value != want->value) {
+                violation(o, p, "offset %" PRId64 " %s", want->offset, want->aborted ? "was not committed" : "differs");
+            }
+            at++;
+        } else if (!want->aborted && want->offset >= log_start &&
+                   !is_compacted(source, i, partition_fsm_marks(p->fsm)->end)) {
+            violation(o, p, "offset %" PRId64 " is missing", want->offset);
+        }
+    }
+    if (at < restored.n) {
+        violation(o, p, "offset %" PRId64 " is not the source's", restored.items[at].offset);
+    }
+    o->counts.restored_records += restored.n;
+    free(restored.items);
+}
+
+/* ---- the state ---- */
+
+static struct entry *committed_entry(const struct committed *c, uint64_t index)
+{
+    const struct seen_entry *seen = c->entry;
+    struct buf *buf = buf_new(NULL, seen->length + 1);
+
+    assert(buf != NULL && (seen->length == 0 || seen->payload != NULL));
+    if (seen->length > 0) {
+        memcpy(buf->data, seen->payload, seen->length);
+    }
+    struct entry *entry = entry_new(seen->kind, buf, buf->data, seen->length);
+    assert(entry != NULL);
+    buf_release(buf);
+    entry->index = index;
+    entry->term = c->term;
+    entry->time_ms = seen->time_ms;
+    entry->base_offset = seen->base_offset;
+    return entry;
+}
+
+static void apply(struct oracle *o, const struct restored_partition *p, struct partition_fsm *fsm,
+                  const struct entry *entry)
+{
+    int rv = partition_fsm_apply(fsm, entry);
+
+    if (rv != 0) {
+        violation(o, p, "entry %" PRIu64 " cannot be applied: %s", entry->index, err_text(rv));
+    }
+}
+
+static struct partition_fsm *copy_of(const struct partition_fsm *fsm)
+{
+    struct partition_fsm *copy = partition_fsm_new();
+    struct snapshot out;
+    struct restore in;
+
+    snapshot_init(&out);
+    restore_init(&in);
+    int rv = snapshot_encode(&out, &partition_fsm_kind, fsm, SIZE_MAX);
+    assert(copy != NULL && rv == 0 && out.done);
+    rv = restore_feed(&in, &partition_fsm_kind, copy, out.data, out.size);
+    assert(rv == 0 && in.done);
+    snapshot_close(&out);
+    restore_close(&in);
+    return copy;
+}
+
+/* A restore holds back how far the replicas have cleaned, so both states first get the source's marks. */
+static void compare_digests(struct oracle *o, const struct restored_partition *p, struct partition_fsm *source)
+{
+    struct partition_fsm *restored = copy_of(p->fsm);
+    struct entry *marks = partition_fsm_compact_entry(partition_fsm_marks(source));
+
+    assert(marks != NULL);
+    for (size_t i = 0; i < p->ending.n; i++) {
+        apply(o, p, source, p->ending.items[i]);
+        marks->term = p->ending.items[i]->term;
+        marks->time_ms = p->ending.items[i]->time_ms;
+    }
+    apply(o, p, source, marks);
+    apply(o, p, restored, marks);
+    if (partition_fsm_digest(source) != partition_fsm_digest(restored)) {
+        violation(o, p, "the restored state differs from the source's, which ends at offset %" PRId64,
+                  partition_fsm_high_watermark(source));
+    }
+    entry_release(marks);
+    partition_fsm_free(restored);
+}
+
+static bool point_commits(const struct point *point, const struct transaction *t)
+{
+    for (size_t i = 0; i < point->n_commits; i++) {
+        if (point->commits[i].producer_id == t->producer_id && point->commits[i].number == t->number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_open_at(const struct seen_group *g, uint64_t index, int64_t producer_id)
+{
+    for (; index > 0; index--) {
+        const struct seen_entry *e = g->committed[index].entry;
+        struct record_batch_header batch;
+        if (e->kind == ENTRY_BATCH && e->payload != NULL && record_batch_peek(e->payload, e->length, &batch) == 0 &&
+            batch.producer_id == producer_id) {
+            return !record_batch_is_control(&batch);
+        }
+    }
+    return false;
+}
+
+bool oracle_point_awaits_markers(struct oracle *o, const struct point *point)
+{
+    for (const struct point_row *row = point->rows; row < point->rows + point->n_rows; row++) {
+        for (size_t i = 0; i < point->n_commits; i++) {
+            if (is_open_at(oracle_group(o, row->group), row->index, point->commits[i].producer_id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The oracle misses entries that leave a small cache within one turn. */
+static bool has_seen_all(const struct seen_group *g, uint64_t index)
+{
+    while (index > 0 && g->committed[index].entry->has_crc) {
+        index--;
+    }
+    return index == 0;
+}
+
+void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
+{
+    const struct point_row *row = point_row(p->point, p->source_group);
+    const struct seen_group *g = oracle_group(o, p->source_group);
+    struct records source = {0};
+
+    assert(row != NULL && row->index <= g->n_committed);
+    if (!has_seen_all(g, row->index)) {
+        return;
+    }
+    struct partition_fsm *fsm = partition_fsm_new();
+    assert(fsm != NULL);
+    for (uint64_t index = 1; index <= row->index; index++) {
+        struct entry *entry = committed_entry(&g->committed[index], index);
+        apply(o, p, fsm, entry);
+        if (entry->kind == ENTRY_BATCH) {
+            add_batch(o, &source, entry, true);
+        }
+        entry_release(entry);
+    }
+    const struct transactions *open = partition_fsm_transactions(fsm);
+    for (const struct transaction *t = transactions_next(open, NULL); t != NULL; t = transactions_next(open, t)) {
+        end_transaction(&source, t->producer_id, point_commits(p->point, t));
+        o->counts.restored_commits += point_commits(p->point, t);
+        o->counts.restored_aborts += !point_commits(p->point, t);
+    }
+    if (!follow_state_of(p->fsm)->frozen || partition_fsm_log_start(p->fsm) != partition_fsm_log_start(fsm) ||
+        partition_fsm_last_stable(p->fsm) != partition_fsm_high_watermark(p->fsm)) {
+        violation(o, p, "it is not frozen at offset %" PRId64 " with all transactions ended",
+                  partition_fsm_log_start(fsm));
+    }
+    compare_records(o, p, &source);
+    if (row->index > 0 && !p->is_cut) {
+        o->counts.restored_digests++;
+        compare_digests(o, p, fsm);
+    }
+    free(source.items);
+    partition_fsm_free(fsm);
+}
+
+/* ---- the bank ---- */
+
+static int compare_transfers(const void *a, const void *b)
+{
+    return memcmp(((const struct seen_record *)a)->transfer, ((const struct seen_record *)b)->transfer,
+                  2 * sizeof(uint64_t));
+}
+
+void oracle_check_restored_bank(struct oracle *o, const struct restored_partition *accounts, size_t n,
+                                const struct transfers *transfers, int64_t offset)
+{
+    struct records all = {0};
+    int64_t newest = -1;
+
+    for (size_t i = 0; i < n; i++) {
+        for (size_t b = 0; b < accounts[i].batches.n; b++) {
+            add_batch(o, &all, accounts[i].batches.items[b], false);
+        }
+    }
+    if (all.n > 0) {
+        qsort(all.items, all.n, sizeof *all.items, compare_transfers);
+    }
+    for (uint64_t i = 0; i < all.n; i += 2) {
+        const uint64_t *value = all.items[i].transfer;
+        if (i + 1 == all.n || compare_transfers(&all.items[i], &all.items[i + 1]) != 0 ||
+            value[2] + all.items[i + 1].transfer[2] != 1) {
+            violation(o, accounts, "transfer %" PRIu64 " is torn or repeated", value[1]);
+        }
+        if (transfers != NULL && value[0] == transfers->self && transfers->v[value[1]].has_offset &&
+            (int64_t)value[1] > newest) {
+            newest = (int64_t)value[1];
+        }
+    }
+    if (transfers != NULL && offset != newest) {
+        violation(o, accounts, "the group's offset is %" PRId64 ", but its records end with transfer %" PRId64, offset,
+                  newest);
+    }
+    o->counts.restored_transfers += all.n / 2;
+    free(all.items);
+}

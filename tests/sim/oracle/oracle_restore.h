@@ -1,0 +1,38 @@
+/* Compares a restored partition with the entries that the source cluster committed up to the restore point. */
+#ifndef CAIRN_SIM_ORACLE_RESTORE_H
+#define CAIRN_SIM_ORACLE_RESTORE_H
+
+#include "node/fsm/partition/partition_fsm.h"
+#include "proto/bucket/point.h"
+#include "tests/sim/oracle/oracle.h"
+#include "tests/sim/workload/transfers.h"
+
+struct entry_list {
+    struct entry **items;
+    size_t n;
+};
+void entry_list_add(struct entry_list *list, struct entry *entry); /* takes the reference */
+void entry_list_free(struct entry_list *list);
+
+struct restored_partition {
+    const struct point *point;
+    uint64_t source_group;
+    const struct partition_fsm *fsm; /* of its leader */
+    struct entry_list ending;        /* the applied entries after the source's */
+    bool is_cut;                     /* ... but a snapshot has replaced them, so its state cannot be compared */
+    struct entry_list batches;       /* what a consumer with read_committed gets */
+};
+
+/* True if the producer of one of its decided commits has an open transaction in one of its partitions. */
+bool oracle_point_awaits_markers(struct oracle *o, const struct point *point);
+
+/* The state must be the one that the source's entries and the ending give. The records must be the source's committed
+ * ones at the same offsets, apart from those that retention or compaction have deleted. */
+void oracle_check_restored(struct oracle *o, const struct restored_partition *p);
+
+/* I13, for all partitions of TRANSFERS_TOPIC: no transfer is there in part. With @transfers, @offset (-1: none) is the
+ * group's offset, and must be that of the newest restored transfer that has committed one. */
+void oracle_check_restored_bank(struct oracle *o, const struct restored_partition *accounts, size_t n,
+                                const struct transfers *transfers, int64_t offset);
+
+#endif
