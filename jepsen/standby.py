@@ -21,7 +21,8 @@ from client import Client, ClientError
 MIRROR = "source"
 LIMIT_S = 120
 SAMPLE_EVERY_S = 1
-LAST_FAULT_S = (0.5, 8)  # how long the link between the clusters is bad before the source is lost
+LAST_FAULT_S = (0.5, 8)  # how long the link between the clusters is bad before its final cut
+RECORDS_LOST = 30
 BAD_LINKS = (CUT, (300, 50000, 20000, 0, 0), (0, 0, 0, 0, 5000))
 
 
@@ -141,6 +142,9 @@ class Standby:
         self._await_recovery()
         _, mend_link = link(self.cluster, [], self.rng)
         time.sleep(self.rng.uniform(*LAST_FAULT_S))
+        self.cluster.set_links({(a, b): CUT for a in self.source.numbers for b in self.cluster.numbers})
+        enough = self.keys.written + RECORDS_LOST
+        retry("the source has records that the standby cannot get", lambda: self.keys.written >= enough or None)
         record, names = self.source.recorder.add, [node.name for node in self.source.nodes]
         record("nemesis", "invoke", "power", names)
         _, restore_source = faults.power(self.source, self.source.nodes, self.rng)
@@ -151,7 +155,9 @@ class Standby:
         )
         self.promoting.set()
         self.sampler.join()
+        earlier = len(self.outcome.samples)
         retry("the standby answers", self._sample)
+        self.outcome.last_samples = self.outcome.samples[earlier:]
         promote = ("mirror", "promote", MIRROR, "--force", "--yes", "--json", "--wait", "%ds" % LIMIT_S)
         report = json.loads(retry("the mirror is promoted", lambda: cairn(self.cluster, *promote)))
         for item in report["missing"]:

@@ -9,6 +9,7 @@ from .facts import found, sends
 SECOND = 1e9
 # A mirror counts an answer as new when it arrives, and reports no lag until the source has been silent for a while.
 LAG_TOLERANCE_S = 15
+SILENT_S = 1  # from this lag on, the source does not answer any more
 
 # What `cairn mirror status` said of one partition. @asked and @answered are times of the history.
 Sample = namedtuple("Sample", "asked answered key end source_end lag_s first_copy_done state reason")
@@ -20,6 +21,7 @@ class Outcome:
 
     lost_at: int = 0  # the time of the history at which the source was lost
     samples: list = field(default_factory=list)
+    last_samples: list = field(default_factory=list)  # those after the loss, directly before the promotion
     missing: dict = field(default_factory=dict)  # as the promotion reported: key -> (first offset, count or None)
     aborted: dict = field(default_factory=dict)  # likewise: key -> the first offsets of aborted transactions
     ends: dict = field(default_factory=dict)  # where the copied records end
@@ -64,6 +66,9 @@ def report(facts, o):
             ends = o.ends[key], o.source_ends[key]
             text = "key %s: %s records from offset %s on are reported missing, but the ends are %s and %s"
             yield found(text % (key, count, first, *ends), key=key)
+    for key, end in o.ends.items():
+        if key not in o.missing and any(s.key == key and (s.lag_s or 0) > SILENT_S for s in o.last_samples):
+            yield found("key %s lags, but the promotion does not report a loss from offset %s on" % (key, end), key=key)
     for s in o.samples:
         if s.end > o.ends.get(s.key, 0):
             yield found("key %s: the status had the end %s, the promotion %s" % (s.key, s.end, o.ends.get(s.key)))

@@ -156,6 +156,9 @@ static void list_losses(const struct promotion *p, const MirrorTopic *topic, jso
         const MirrorPartition *now = topic->partitions[i];
         int64_t source_end = before != NULL && i < before->n_partitions ? before->partitions[i]->source_end : -1;
 
+        if (source_end >= 0 && source_end <= now->end && before->partitions[i]->lag_ms != 0) {
+            source_end = -1; /* it is outdated: the source may have taken records since it last answered */
+        }
         if (source_end < 0 || source_end > now->end) {
             json_array_append_new(missing,
                                   json_pack("{s:s, s:I, s:I, s:o}", "topic", topic->name, "partition",

@@ -61,6 +61,7 @@ FAULTS = [
     ("standby-report", lambda o: o.missing.update({INPUT: (2, 2)})),
     ("standby-report", lambda o: o.missing.update({INPUT: (1, None)})),
     ("standby-report", lambda o: o.samples.append(sample(61, INPUT, 3, 0))),
+    ("standby-report", lambda o: o.last_samples.append(sample(61, OUTPUT, 3, 20))),
     ("standby-lag", lambda o: o.samples.append(sample(61, INPUT, 2, 1))),
     ("standby-stopped", lambda o: o.samples.append(sample(61, INPUT, 2, None, "stopped"))),
     ("standby-offset-ahead", lambda o: o.offsets["g"].update({INPUT: 2})),
