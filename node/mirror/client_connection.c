@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/mirror/client_internal.h"
@@ -93,6 +94,10 @@ void client_conn_fail(struct mirror_connection *k, int error, const char *format
     va_start(args, format);
     vsnprintf(why, sizeof why, format, args);
     va_end(args);
+    if (error == ERR_TIMEOUT && k->state == CONNECTION_VERSIONS) {
+        size_t length = strlen(why);
+        snprintf(why + length, sizeof why - length, "; is this a Kafka listener? Cairn's native port is not");
+    }
     list_remove(&k->link); /* so that no request is routed here again */
     if (!k->was_ready || error == ERR_TIMEOUT) {
         client_note_outcome(k->client, k->address, false);

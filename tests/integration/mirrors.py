@@ -4,6 +4,7 @@ import json
 import pathlib
 import stat
 import subprocess
+import sys
 import urllib.request
 
 from cluster import check, free_ports, wait_until
@@ -14,6 +15,13 @@ LIMIT_S = 120
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 PASSWORD = 'pä ss"w\\ord;=#'
 ROTATED = "the next password"
+MIGRATE_PAGE = pathlib.Path(__file__).resolve().parents[2] / "deploy/site/migrate.md"
+PRINTING_PRODUCER = """
+class Producer:
+    def __init__(self, config): pass
+    def flush(self): pass
+    def produce(self, topic, value, key, partition, headers, **rest): print(topic, value, headers)
+"""
 
 
 class Target(Locksmith):
@@ -112,10 +120,13 @@ def check_and_create(source, target, address):
     check(("topic_exists", "orders.taken") in notes(seen), seen)
     check(seen["bytes"] > 0 and seen["disk_bytes_needed"] == 3 * seen["bytes"] and seen["schemas"] == 3, seen)
 
-    target.run("mirror create old " + options, "socket", says="orders.taken")
-    target.run("mirror create old --from " + address, "socket", status=1, says="already exists")
+    status, out, errors = target.attempt("mirror create old " + options, "socket")
+    check(status == 0 and "cannot copy everything" in out and "orders.taken" in errors, (status, out, errors))
+    check("error:" not in errors, errors)
+    target.run("mirror create old --from " + address, "socket", status=1, says='create: mirror "old" already exists')
     same("the schemas", target.run("schema export"), source.run("schema export"))
     wait_finding(target, "mirror_incomplete", "orders.taken")
+    target.until("mirror list", "warning: mirror old has")
     target.run("mirror update old --exclude orders.taken --rate 10MB")
     target.run("mirror add old --topics 'pay[a-z]{1,9},nothing'", "socket", says='matches "nothing"')
     for topic in "orders", "orders.eu", "payments":
@@ -129,7 +140,8 @@ def observe(source, target):
     target.run("mirror status old --partitions", says="orders.eu")
     target.until("mirror list", "following")
     target.run("produce --topic orders", status=1, says="old", stdin="refused\n")
-    target.run("mirror delete old", status=1, says="still mirrored")
+    target.run("mirror delete old", status=1, says="--delete-topics")
+    target.run("mirror promote old --cancel", says="nothing to cancel")
     target.run("mirror export old", status=1, says="no promoted topics")
     target.run("mirror promote old --topics invoices", status=1, says="invoices")
     following = 'cairn_mirror_partitions{mirror="old",state="following"}'
@@ -146,7 +158,30 @@ def observe(source, target):
     wait_equal(source, target, "orders")
 
 
+def way_back(target):
+    """Runs the manual's script on an export, whose record has no headers, with a producer that only prints."""
+    script = MIGRATE_PAGE.read_text().split("```python\n")[1].split("```")[0]
+    script = script.replace("from confluent_kafka import Producer", PRINTING_PRODUCER)
+    lines = wait_until("the export works", lambda: target.attempt("mirror export old")[1], LIMIT_S)
+    done = subprocess.run([sys.executable, "-c", script, "kafka"], input=lines, capture_output=True, text=True)
+    same("what the script produces", done.stdout + done.stderr, "payments new []\n")
+
+
+def recreate(source, target):
+    """The new topic has more partitions, and ends before the offsets of the promotion."""
+    source.run("topic delete payments --purge --yes")
+    source.run("topic create payments --partitions 3")
+    for partition in 0, 2:
+        source.run("produce --topic payments --partition %d" % partition, stdin="in %d\n" % partition)
+    left = exported(target, "--topic payments --source " + source.cluster.bootstrap())
+    same("the export of a new topic", left, [("payments", "in 0"), ("payments", "in 2")])
+    target.until("mirror status old", "deleted and created again")
+
+
 def promote(source, target):
+    for side in target, source:
+        side.run("topic create orders.both")
+    target.until("mirror status old", "orders.both")
     watch = target.start("mirror status old --watch --json", stdout=subprocess.PIPE)
     same("promoted", ask(target, "mirror promote old")["topics"], ["orders", "orders.eu", "payments"])
     same(
@@ -155,15 +190,20 @@ def promote(source, target):
         "promoted",
     )
     same("what the group reads", target.run("consume --topic orders --group billing"), "after the pause\n")
+    target.until("mirror promote old", "orders.both: not copied")
+    target.until("mirror status old", "orders.both")
+    target.run("mirror promote old", says="3 topics of mirror old were promoted already")
     target.run("mirror promote old --cancel", status=1, says="cannot be undone")
     target.run("produce --topic payments", stdin="new\n")
     same("the export", exported(target), [("payments", "new")])
+    way_back(target)
 
     source.run("produce --topic orders.eu --partition 1", stdin="forgotten\n")
     wait_finding(target, "mirror_source_written", "orders.eu/1")
     left = exported(target, "--source " + source.cluster.bootstrap())
     same("what stayed at the source", left, [("orders.eu", "forgotten")])
     target.run("mirror export old --source " + target.cluster.bootstrap(), status=1, says="is not the source")
+    recreate(source, target)
     target.run("mirror delete old")
     target.run("produce --topic orders", stdin="still here\n")
 

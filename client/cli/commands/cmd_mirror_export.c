@@ -77,10 +77,10 @@ static int read_until(struct export *e, const char *topic, int32_t partition, in
     }
 }
 
-static int export_partition(struct export *e, const char *topic, const MirrorPartition *p)
+/* @p is NULL if the mirror has copied nothing of the partition. */
+static int export_partition(struct export *e, const char *topic, int32_t partition, const MirrorPartition *p)
 {
-    int64_t begin = e->from_source ? p->end : p->promoted_at;
-    int32_t partition = (int32_t)p->partition;
+    int64_t begin = 0;
     struct cairn_offsets offsets;
     struct cairn_error error;
     int rv;
@@ -88,9 +88,12 @@ static int export_partition(struct export *e, const char *topic, const MirrorPar
     if (e->ended) {
         return EXIT_OK;
     }
-    if (p->promoted_at < 0) {
+    if (p != NULL && p->promoted_at < 0) {
         fprintf(stderr, "cairn: %s/%d has no leader, or is still being promoted: try again\n", topic, partition);
         return EXIT_FAILED;
+    }
+    if (p != NULL) {
+        begin = e->from_source ? p->end : p->promoted_at;
     }
     if (cairn_admin_offsets(e->reader->client, topic, partition, e->reader->timeout_ms, &offsets, &error) != 0) {
         return cli_fail(&error);
@@ -110,6 +113,38 @@ static int export_partition(struct export *e, const char *topic, const MirrorPar
     }
     rv = read_until(e, topic, partition, offsets.high_watermark);
     (void)cairn_consumer_unassign(e->consumer, topic, partition);
+    return rv;
+}
+
+/* The source's topic may have got more partitions. If it was created again, the old offsets mean nothing in it. */
+static int export_topic(struct export *e, const MirrorTopic *t)
+{
+    size_t partitions = t->n_partitions;
+    size_t copied = t->n_partitions;
+    int rv = EXIT_OK;
+
+    if (e->from_source) {
+        struct cairn_topic_info *info;
+        struct cairn_error error;
+        char id[37];
+
+        if (cairn_admin_describe_topic(e->reader->client, t->name, e->reader->timeout_ms, &info, &error) != 0) {
+            return cli_fail(&error);
+        }
+        id_text(info->id, id);
+        partitions = info->partition_count;
+        cairn_topic_info_free(info);
+        if (strcmp(id, t->source_topic_id) != 0) {
+            fprintf(stderr,
+                    "cairn: topic %s was deleted and created again at the source, so all records of the new topic are "
+                    "exported\n",
+                    t->name);
+            copied = 0;
+        }
+    }
+    for (size_t i = 0; i < partitions && rv == EXIT_OK; i++) {
+        rv = export_partition(e, t->name, (int32_t)i, i < copied ? t->partitions[i] : NULL);
+    }
     return rv;
 }
 
@@ -155,12 +190,13 @@ static int export_topics(struct export *e, const MirrorStatus *m, const struct a
     if (rv != EXIT_OK) {
         return rv;
     }
-    for (size_t i = 0; i < m->n_topics; i++) {
-        const MirrorTopic *t = m->topics[i];
-
-        for (size_t k = 0; rv == EXIT_OK && is_promoted(t) && is_named(names, t->name) && k < t->n_partitions; k++) {
-            rv = export_partition(e, t->name, t->partitions[k]);
+    for (size_t i = 0; i < m->n_topics && rv == EXIT_OK && !e->ended; i++) {
+        if (is_promoted(m->topics[i]) && is_named(names, m->topics[i]->name)) {
+            rv = export_topic(e, m->topics[i]);
         }
+    }
+    if (e->from_source && names->count == 0) {
+        mirrors_warn_of_left_out(m, "They are not in the export either:");
     }
     (void)cairn_consumer_close(e->consumer);
     if (rv == EXIT_OK && !e->ended && fflush(stdout) == 0) {

@@ -35,8 +35,8 @@ struct promotion {
     struct cli *cli;
     const struct promote_args *args;
     const char *name;
-    json_t *chosen;                                 /* topic names, as keys; NULL: all */
-    Cairn__Native__DescribeMirrorsResponse *before; /* with --force */
+    json_t *chosen; /* topic names, as keys; NULL: all */
+    Cairn__Native__DescribeMirrorsResponse *before;
     Cairn__Native__DescribeMirrorsResponse *now;
     uint64_t revision; /* of the metadata, once the promotion was started */
     json_t *told;      /* texts of notes, as keys */
@@ -204,7 +204,44 @@ static void print_losses(const json_t *missing, const json_t *aborted)
     if (json_array_size(aborted) > 0) {
         printf("These transactions may have been committed in other partitions.\n");
     }
-    printf("Records that the source received after the mirror's last contact are missing too.\n");
+    printf("Any records and topics that the source received after the mirror's last contact were not copied.\n");
+}
+
+/* The chosen topics whose promotion was @promotion before this command. */
+static size_t count_before(const struct promotion *p, const char *promotion)
+{
+    const MirrorStatus *m = p->before->mirrors[0];
+    size_t n = 0;
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        n += is_chosen(p, m->topics[i]) && strcmp(m->topics[i]->promotion, promotion) == 0;
+    }
+    return n;
+}
+
+static void print_summary(const struct promotion *p, size_t n, bool done)
+{
+    size_t earlier = count_before(p, "done") + count_before(p, "forced");
+
+    if (earlier > 0 && earlier >= n) {
+        printf("%zu topic%s of mirror %s %s promoted already.", n, n == 1 ? "" : "s", p->name, n == 1 ? "was" : "were");
+    } else {
+        printf("%s %zu topic%s of mirror %s.", done ? "Promoted" : "Started to promote", n - earlier,
+               n - earlier == 1 ? "" : "s", p->name);
+    }
+    printf("%s\n", done ? " Producers can write now." : "");
+}
+
+static json_t *left_out_json(const MirrorStatus *m)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < m->n_notes; i++) {
+        if (mirrors_is_left_out(m, m->notes[i])) {
+            json_array_append_new(list, message_json(m->notes[i]));
+        }
+    }
+    return list;
 }
 
 static void print_result(const struct promotion *p)
@@ -214,9 +251,9 @@ static void print_result(const struct promotion *p)
     json_t *topics = json_array();
     json_t *missing = json_array();
     json_t *aborted = json_array();
-    json_t *document = json_pack("{s:s, s:b, s:b, s:o, s:o, s:o}", "mirror", p->name, "promoted", done, "forced",
-                                 p->args->force, "topics", topics, "missing", missing, "aborted", aborted);
-    size_t n;
+    json_t *document =
+        json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o}", "mirror", p->name, "promoted", done, "forced", p->args->force,
+                  "topics", topics, "missing", missing, "aborted", aborted, "not_copied", left_out_json(m));
 
     for (size_t i = 0; document != NULL && i < m->n_topics; i++) {
         if (is_chosen(p, m->topics[i])) {
@@ -230,12 +267,10 @@ static void print_result(const struct promotion *p)
         json_print(document);
         return;
     }
-    n = json_array_size(topics);
     if (done && p->args->force) {
         print_losses(missing, aborted);
     }
-    printf("%s %zu topic%s of mirror %s.%s\n", done ? "Promoted" : "Started to promote", n, n == 1 ? "" : "s", p->name,
-           done ? " Producers can write now." : "");
+    print_summary(p, json_array_size(topics), done);
     json_decref(document);
 }
 
@@ -267,8 +302,12 @@ static int start(struct promotion *p, const char *action)
 static int cancel(struct promotion *p)
 {
     size_t late;
-    int rv = start(p, "cancel");
+    bool waited;
+    int rv = mirrors_describe(p->cli, p->name, &p->before);
 
+    if (rv == EXIT_OK) {
+        rv = start(p, "cancel");
+    }
     if (rv == EXIT_OK) {
         rv = mirrors_describe(p->cli, p->name, &p->now);
     }
@@ -280,9 +319,14 @@ static int cancel(struct promotion *p)
         fprintf(stderr, "cairn: the topics are promoted already, which cannot be undone\n");
         return EXIT_FAILED;
     }
+    waited = count_before(p, "waiting") > 0 ||
+             (p->chosen == NULL && strcmp(p->before->mirrors[0]->promotion, "waiting") == 0);
     if (p->cli->json) {
         json_print(
-            json_pack("{s:s, s:b, s:I}", "mirror", p->name, "cancelled", true, "already_promoted", (json_int_t)late));
+            json_pack("{s:s, s:b, s:I}", "mirror", p->name, "cancelled", waited, "already_promoted", (json_int_t)late));
+    } else if (!waited) {
+        printf("There is nothing to cancel: no promotion of %smirror %s is waiting.\n",
+               p->chosen != NULL ? "these topics of " : "", p->name);
     } else {
         printf("Cancelled the promotion of mirror %s. Topics that were promoted already: %zu.\n", p->name, late);
     }
@@ -295,9 +339,9 @@ static int promote(struct promotion *p)
 
     if (p->args->force) {
         rv = cli_confirm_at_terminal(p->cli, p->args->yes, "Lose what was not copied, and promote mirror", p->name);
-        if (rv == EXIT_OK) {
-            rv = mirrors_describe(p->cli, p->name, &p->before);
-        }
+    }
+    if (rv == EXIT_OK) {
+        rv = mirrors_describe(p->cli, p->name, &p->before);
     }
     if (rv == EXIT_OK) {
         rv = start(p, p->args->force ? "force" : "promote");
@@ -307,6 +351,7 @@ static int promote(struct promotion *p)
     }
     if (rv == EXIT_OK) {
         print_result(p);
+        mirrors_warn_of_left_out(p->now->mirrors[0], "Their records are only at the source:");
     }
     return rv;
 }

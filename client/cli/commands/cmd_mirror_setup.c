@@ -174,8 +174,8 @@ static int look_at_source(struct setup *s)
     }
     cairn_cluster_status_free(status);
     cli_limit(0);
-    if (admin_check_mirror(cli->client, s->request, cli->timeout_given ? cli->timeout_ms : CHECK_TIMEOUT_MS, &s->seen,
-                           &error) != 0) {
+    if (admin_check_mirror(cli->client, s->request, cli->timeout_given ? cli->timeout_ms : CHECK_TIMEOUT_MS,
+                           cli->command->name, &s->seen, &error) != 0) {
         return cli_fail(&error);
     }
     return EXIT_OK;
@@ -409,7 +409,14 @@ static void print_result(const struct setup *s, bool creates)
 {
     const Cairn__Native__CheckMirrorResponse *seen = s->seen;
     const char *name = s->request->name;
+    bool incomplete = seen != NULL && has_errors(seen);
 
+    /* The command has succeeded, and the mirror keeps trying whatever it cannot copy yet. */
+    for (size_t i = 0; seen != NULL && i < seen->n_notes; i++) {
+        if (seen->notes[i]->severity > CAIRN_SEVERITY_WARNING) {
+            seen->notes[i]->severity = CAIRN_SEVERITY_WARNING;
+        }
+    }
     if (s->cli->json) {
         json_t *document = json_pack("{s:s, s:b, s:o}", "mirror", name, creates ? "created" : "updated", true,
                                      "schemas", known_json(s->schemas != NULL ? (int64_t)s->n_schemas : -1));
@@ -425,7 +432,8 @@ static void print_result(const struct setup *s, bool creates)
     if (s->schemas != NULL) {
         printf("Imported %zu schema%s.\n", s->n_schemas, plural(s->n_schemas));
     }
-    printf("%s mirror %s.\n", creates ? "Created" : "Updated", name);
+    printf("%s mirror %s.%s\n", creates ? "Created" : "Updated", name,
+           incomplete ? " It cannot copy everything: see the warnings." : "");
     if (seen != NULL && (creates || seen->n_topics > 0)) {
         printf("It adds %zu topic%s with %llu partition%s. To follow its progress: cairn mirror status %s --watch\n",
                seen->n_topics, plural(seen->n_topics), partition_count(seen), plural(partition_count(seen)), name);

@@ -27,6 +27,10 @@ int mirrors_act(struct cli *cli, const char *name, const char *action);
 /* Notes with the same text become one, with a list of their topics. Those below @severity_min are left out. */
 void mirrors_print_notes(const struct cli *cli, FILE *out, Cairn__Native__MirrorNote *const *notes, size_t n,
                          enum cairn_severity severity_min);
+/* Whether @note is about a topic of the source that matches the patterns, and that the mirror does not have. */
+bool mirrors_is_left_out(const MirrorStatus *mirror, const Cairn__Native__MirrorNote *note);
+/* Names all such topics on stderr, followed by @consequence. */
+void mirrors_warn_of_left_out(const MirrorStatus *mirror, const char *consequence);
 void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirrorsResponse *all);
 void mirrors_print_status(const struct cli *cli, const MirrorStatus *mirror, bool partitions);
 

@@ -70,6 +70,75 @@ void mirrors_print_notes(const struct cli *cli, FILE *out, Note *const *notes, s
     free((void *)sorted);
 }
 
+bool mirrors_is_left_out(const MirrorStatus *m, const Note *note)
+{
+    if (note->topic[0] == '\0' || strcmp(note->code, "config_not_copied") == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (strcmp(m->topics[i]->name, note->topic) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void mirrors_warn_of_left_out(const MirrorStatus *m, const char *consequence)
+{
+    size_t n = 0;
+
+    fflush(stdout);
+    for (size_t i = 0; i < m->n_notes; i++) {
+        if (mirrors_is_left_out(m, m->notes[i])) {
+            if (n++ == 0) {
+                fprintf(stderr, "warning: these topics match the mirror, but were NOT copied. %s\n", consequence);
+            }
+            fprintf(stderr, "  %s: ", escaped(m->notes[i]->topic));
+            fprintf(stderr, "%s\n", escaped(m->notes[i]->text));
+        }
+    }
+}
+
+static bool has_note(const MirrorStatus *m, const char *code)
+{
+    for (size_t i = 0; i < m->n_notes; i++) {
+        if (strcmp(m->notes[i]->code, code) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Without a source, no group offsets are copied either. That needs no warning of its own. */
+static bool is_redundant(const MirrorStatus *m, const Note *note)
+{
+    return strcmp(note->code, "offsets_not_copied") == 0 && has_note(m, "source_unreachable");
+}
+
+static size_t count_problems(const MirrorStatus *m)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < m->n_notes; i++) {
+        n += m->notes[i]->severity >= CAIRN_SEVERITY_WARNING && !is_redundant(m, m->notes[i]);
+    }
+    return n;
+}
+
+static void print_status_notes(const struct cli *cli, const MirrorStatus *m)
+{
+    Note **shown = (Note **)calloc(m->n_notes + 1, sizeof *shown);
+    size_t n = 0;
+
+    for (size_t i = 0; shown != NULL && i < m->n_notes; i++) {
+        if (!is_redundant(m, m->notes[i])) {
+            shown[n++] = m->notes[i];
+        }
+    }
+    mirrors_print_notes(cli, stdout, shown, n, CAIRN_SEVERITY_NOTE);
+    free((void *)shown);
+}
+
 /* ---- figures ---- */
 
 struct cells {
@@ -136,6 +205,14 @@ void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirr
     }
     table_print(table, cli);
     table_free(table);
+    for (size_t i = 0; i < all->n_mirrors; i++) {
+        const char *name = all->mirrors[i]->name;
+        size_t n = count_problems(all->mirrors[i]);
+
+        if (n > 0) {
+            printf("warning: mirror %s has %zu problem%s: cairn mirror status %s\n", name, n, n == 1 ? "" : "s", name);
+        }
+    }
 }
 
 static void print_words(const char *before, char *const *words, size_t n)
@@ -237,5 +314,5 @@ void mirrors_print_status(const struct cli *cli, const MirrorStatus *m, bool par
     }
     print_problems(m, partitions ? SIZE_MAX : PROBLEMS_MAX);
     printf("%s", m->n_notes > 0 ? "\n" : "");
-    mirrors_print_notes(cli, stdout, m->notes, m->n_notes, CAIRN_SEVERITY_NOTE);
+    print_status_notes(cli, m);
 }

@@ -60,7 +60,7 @@ int admin_change_mirror(struct cairn_client *client, const Cairn__Native__Change
 }
 
 int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorRequest *change, uint32_t timeout_ms,
-                       Cairn__Native__CheckMirrorResponse **answer, struct cairn_error *error)
+                       const char *what, Cairn__Native__CheckMirrorResponse **answer, struct cairn_error *error)
 {
     /* Not repeatable, because it may take longer than the client waits before it asks again. */
     struct admin_call a = {.client = client, .call = CALL_CHECK_MIRROR, .timeout_ms = timeout_ms};
@@ -69,7 +69,7 @@ int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorR
     int rv;
 
     m.change = change;
-    rv = admin_ask(&a, &m.base, &cairn__native__check_mirror_response__descriptor, "check the source", &message, error);
+    rv = admin_ask(&a, &m.base, &cairn__native__check_mirror_response__descriptor, what, &message, error);
     *answer = (void *)message;
     return rv;
 }

@@ -13,6 +13,6 @@ int admin_describe_mirrors(struct cairn_client *client, const char *name, uint32
 int admin_change_mirror(struct cairn_client *client, const Cairn__Native__ChangeMirrorRequest *request,
                         Cairn__Native__ChangeMirrorResponse **answer, struct cairn_error *error);
 int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorRequest *change, uint32_t timeout_ms,
-                       Cairn__Native__CheckMirrorResponse **answer, struct cairn_error *error);
+                       const char *what, Cairn__Native__CheckMirrorResponse **answer, struct cairn_error *error);
 
 #endif

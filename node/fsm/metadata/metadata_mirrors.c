@@ -252,7 +252,8 @@ int metadata_apply_delete_mirror(struct metadata_fsm *m, const Cairn__Command__M
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         if (t->mirroring.mirror == mirror && topic_follows(&t->mirroring)) {
             metadata_refuse(reply, ERR_REFUSED,
-                            "topic \"%.100s\" is still mirrored: promote the mirror, or pause it and delete its topics",
+                            "topic \"%.100s\" is still mirrored: promote the mirror first, or delete its topics too "
+                            "with --delete-topics",
                             t->name);
             return 0;
         }

@@ -54,6 +54,7 @@ struct job_topic {
     struct job_partition *partitions;
     uint32_t n_partitions;
     enum job_source_topic source;
+    bool recreated; /* with JOB_SOURCE_GONE: the source has another topic with this name */
     uint32_t n_source_partitions;
 };
 

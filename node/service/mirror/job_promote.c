@@ -3,6 +3,7 @@
  *
  * Cairn cannot fence another cluster. So it takes the source as stopped when nothing has changed there for a while. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
 #include "node/fsm/access/access_state.h"
@@ -15,13 +16,26 @@
 #define DECISION_TIMEOUT_MS 10000
 #define WARNING "promotion_warning"
 
+struct topic_activity {
+    struct uuid id;
+    uint64_t ends;       /* the sum of its end offsets at the source */
+    uint64_t changed_ms; /* 0: no change was seen */
+};
+
 struct promoting {
     uint64_t digest;   /* of the source's ends and offsets, ... */
     uint64_t since_ms; /* ... which have not changed since then; 0: the last round found something to wait for */
     uint64_t previous_since_ms;
     struct cluster_proposal decision;
     struct job *job;
+    struct topic_activity *activity; /* in the order of the round's topics */
+    uint32_t n_activity;
 };
+
+static void free_state(void *state)
+{
+    free(((struct promoting *)state)->activity);
+}
 
 /* A round that fails or ends early interrupts the quiet time. */
 static void begin(struct job *job)
@@ -62,8 +76,9 @@ static void check_topic(struct job *job, const struct job_topic *t)
 {
     if (t->source == JOB_SOURCE_GONE) {
         job_fail(job, t->name, -1,
-                 "topic \"%s\" was deleted at the source, so its copy cannot be compared: promote it with --force",
-                 t->name);
+                 "topic \"%s\" was deleted%s at the source, so its copy cannot be compared: promote it with --force%s",
+                 t->name, t->recreated ? " and created again" : "",
+                 t->recreated ? " to keep the old records, or delete it here to copy the new topic" : "");
         return;
     }
     if (t->n_source_partitions > t->n_partitions) {
@@ -96,6 +111,44 @@ static uint64_t digest_source(const struct job *job)
         digest += g->digest;
     }
     return digest;
+}
+
+static void note_if_written(struct job *job, const struct job_topic *t, struct topic_activity *seen)
+{
+    uint64_t now_ms = env_now_ms(job->service->env);
+    uint64_t ends = 0;
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        if (t->partitions[i].source_end < 0) {
+            return;
+        }
+        ends += (uint64_t)t->partitions[i].source_end;
+    }
+    if (!uuid_equal(&seen->id, &t->id)) {
+        *seen = (struct topic_activity){.id = t->id, .ends = ends};
+    } else if (seen->ends != ends) {
+        seen->ends = ends;
+        seen->changed_ms = now_ms;
+    }
+    if (seen->changed_ms != 0 && now_ms < seen->changed_ms + QUIET_MS) {
+        job_note(job, WARNING, t->name, -1, "topic \"%s\" is still being written at the source: stop its producers",
+                 t->name);
+    }
+}
+
+/* This only explains the wait. check_quiet() decides. */
+static void name_written_topics(struct job *job)
+{
+    struct promoting *state = job->state;
+
+    if (state->n_activity != job->round.n_topics) {
+        free(state->activity);
+        state->activity = calloc((size_t)job->round.n_topics + 1, sizeof *state->activity);
+        state->n_activity = state->activity != NULL ? job->round.n_topics : 0;
+    }
+    for (uint32_t i = 0; i < state->n_activity; i++) {
+        note_if_written(job, &job->round.topics[i], &state->activity[i]);
+    }
 }
 
 /* ---- what may surprise afterwards ---- */
@@ -151,13 +204,15 @@ static void check_quiet(struct job *job)
     state->since_ms = same ? state->previous_since_ms : env_now_ms(job->service->env);
     state->digest = digest;
     if (job->round.began_ms < state->since_ms + QUIET_MS) {
-        job_fail(job, NULL, -1, "everything is copied; the source's topics and groups must stay unchanged for %d s",
+        job_fail(job, NULL, -1,
+                 "the topics to promote have caught up; the source's topics and groups must stay unchanged for %d s",
                  QUIET_MS / 1000);
     }
 }
 
 static void check(struct job *job)
 {
+    name_written_topics(job);
     for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
         check_group(job, g);
         g->to_store = !MUTANT(PROMOTE_WITHOUT_OFFSETS);
@@ -257,4 +312,5 @@ const struct job_kind job_promote = {
     .steps = steps,
     .pause_ms = PAUSE_MS,
     .state_size = sizeof(struct promoting),
+    .free_state = free_state,
 };

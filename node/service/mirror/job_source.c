@@ -18,6 +18,7 @@ static void take_topic(struct job *job, struct job_topic *t, const struct kafka_
     if (from->error_code == KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION ||
         (!uuid_is_nil(id) && !uuid_is_nil(&from->topic_id) && !uuid_equal(id, &from->topic_id))) {
         t->source = JOB_SOURCE_GONE;
+        t->recreated = from->error_code != KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
         return;
     }
     if (from->error_code != 0) {

@@ -21,6 +21,12 @@ static void choose_pause(struct job *job)
 
 static void compare(struct job *job)
 {
+    for (uint32_t i = 0; i < job->round.n_topics; i++) {
+        if (job->round.topics[i].recreated) {
+            job_note(job, "source_topic_recreated", job->round.topics[i].name, -1,
+                     "the topic was deleted and created again at the source; no record of the new topic is here");
+        }
+    }
     for (uint32_t i = 0; i < job->round.n_partitions; i++) {
         const struct job_partition *p = &job->round.partitions[i];
         if (p->here.group != 0 && p->here.copied_end >= 0 && p->source_end > p->here.copied_end) {

@@ -97,12 +97,15 @@ static void add_promoted(struct description *d, Topic *topic, uint32_t partition
 static void add_topic(struct description *d, const struct metadata_topic *t)
 {
     Topic *topic = add(d, d->out, "topics");
+    char id[UUID_TEXT_SIZE];
 
     if (topic == NULL) {
         return;
     }
     topic->name = copy(d, t->name);
     topic->promotion = copy(d, promotion_name(&t->mirroring));
+    topic->source_topic_id =
+        copy(d, uuid_is_nil(&t->mirroring.source_id) ? "" : uuid_format(&t->mirroring.source_id, id));
     topic->totals = message_new(&cairn__native__mirror_totals__descriptor);
     if (topic->totals == NULL) {
         d->failed = true;

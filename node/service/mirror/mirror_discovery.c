@@ -1,5 +1,8 @@
 /* A round reads the source's metadata, selects topics on a worker, and then takes them in chunks: it reads a chunk's
- * configs and proposes one change after the other. Whatever fails gets a note, and the next round tries again. */
+ * configs and proposes one change after the other. Whatever fails gets a note, and the next round tries again.
+ *
+ * A mirror that is promoted as a whole adds nothing. It has one more round, to name the topics that it has left out,
+ * and another whenever its settings or the metadata leader change. */
 #include "node/service/mirror/mirror_discovery.h"
 
 #include <stdarg.h>
@@ -42,6 +45,7 @@ struct mirror_discovery {
     struct mirror_client *client;
     char problem[ERRMSG_SIZE];
     uint64_t spec_revision; /* with which the last round began */
+    bool began_promoted;    /* likewise */
     uint64_t next_round_ms;
     struct list notes; /* of the last round */
 
@@ -105,11 +109,33 @@ static void free_notes(struct list *notes)
     list_init(notes);
 }
 
+static bool is_promoted(const struct mirror_discovery *d)
+{
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(d->service), d->mirror);
+
+    return mirror != NULL && mirror->state == MIRROR_PROMOTED;
+}
+
+/* While the source does not answer, the topics that were left out are still missing. */
+static void keep_topic_notes(struct mirror_discovery *d)
+{
+    list_for_each_safe (pos, &d->notes) {
+        if (list_entry(pos, struct note, link)->topic[0] != '\0') {
+            list_remove(pos);
+            list_push_back(&d->new_notes, pos);
+        }
+    }
+}
+
 void mirror_discovery_notes(const struct mirror_discovery *d, mirror_note_cb each, void *data)
 {
+    bool promoted = is_promoted(d); /* then a source that is gone is no fault */
+
     list_for_each (pos, &d->notes) {
         const struct note *n = list_entry(pos, struct note, link);
-        each(data, n->code, n->topic, -1, n->text);
+        if (!promoted || (n->topic[0] != '\0' && strcmp(n->code, "config_not_copied") != 0)) {
+            each(data, n->code, n->topic, -1, n->text);
+        }
     }
 }
 
@@ -301,6 +327,10 @@ static void copy_configs(struct mirror_discovery *d, const struct metadata_mirro
         note(d, "topic_not_copied", d->topic, "%s", why);
         return;
     }
+    if (t == NULL && mirror->state == MIRROR_PROMOTED) {
+        note(d, "topic_left_out", d->topic, "not copied: a promoted mirror adds no topics, until \"cairn mirror add\"");
+        return;
+    }
     changes = malloc(sizeof *changes);
     if (changes == NULL) {
         return;
@@ -365,7 +395,7 @@ static bool needs_configs(struct mirror_discovery *d, const struct metadata_mirr
     if (t != NULL && t->mirroring.mirror == mirror) {
         return from->error_code == 0 && follows(mirror, t, from);
     }
-    if (!selected || mirror->state == MIRROR_PROMOTED || metadata_mirror_retired(mirror, d->topic)) {
+    if (!selected || metadata_mirror_retired(mirror, d->topic)) {
         return false;
     }
     if (t != NULL) {
@@ -478,6 +508,7 @@ static void topics_listed(struct mirror_request *r)
     if (v->verdicts == NULL || v->matched == NULL) {
         note(v->owner, r->error == ERR_AUTHENTICATION ? "not_authorized" : "source_unreachable", "",
              "the source's topics cannot be listed: %s", r->error != 0 ? r->text : err_text(ERR_NOMEM));
+        keep_topic_notes(v->owner);
         end_round(v->owner);
         return;
     }
@@ -505,18 +536,22 @@ static void begin_round(struct mirror_discovery *d, const struct metadata_mirror
         .api = KAFKA_API_METADATA, .version_min = METADATA_VERSION_MIN, .body = &d->all_topics, .done = topics_listed};
     d->survey = v;
     d->spec_revision = mirror->spec_revision;
+    d->began_promoted = mirror->state == MIRROR_PROMOTED;
     mirror_send(d->client, &v->request);
 }
 
 void mirror_discovery_tick(struct mirror_discovery *d, const struct metadata_mirror *mirror)
 {
-    bool due = env_now_ms(d->service->env) >= d->next_round_ms || mirror->spec_revision != d->spec_revision;
+    bool finished = d->began_promoted && mirror->state == MIRROR_PROMOTED;
+    bool due =
+        (!finished && env_now_ms(d->service->env) >= d->next_round_ms) || mirror->spec_revision != d->spec_revision;
 
     if (d->survey != NULL || d->proposing) {
         return;
     }
-    if (active_mirror(d) == NULL || mirror->state == MIRROR_PROMOTED) {
+    if (active_mirror(d) == NULL) {
         free_notes(&d->notes);
+        d->began_promoted = false;
         d->next_round_ms = 0;
     } else if (d->client == NULL) {
         note(d, "source_unreachable", "", "%s", d->problem);

@@ -15,7 +15,7 @@ void service_mirror_partitions(struct service *s, const char *mirror_name,
 
 /* What the last round of discovery could not do. Only the metadata leader has notes. Their codes:
  * config_not_copied, topic_not_copied (both as intended); topic_exists, topic_refused (this cluster cannot create or
- * change it), not_authorized, source_unreachable, source_error. */
+ * change it), topic_left_out (the mirror is promoted), not_authorized, source_unreachable, source_error. */
 void service_mirror_notes(struct service *s, const char *mirror_name, mirror_note_cb each, void *data);
 
 #endif

@@ -413,6 +413,10 @@ static void promotion_says_what_it_waits_for(void **state)
 
     source_start(&source, 1);
     source_start(&source, 2);
+    AWAIT(has_note(WAITS, "must stay unchanged"));
+    append(input, 1);
+    AWAIT(has_note("promotion_warning", "topic \"in\" is still being written"));
+    assert_false(has_note("promotion_warning", "topic \"out\" is still being written"));
     for (int64_t offset = 6; offset <= 13; offset++) { /* a consumer that is no member of its group */
         commit_at_source("g", offset);
         door_run(&d, 4000);
