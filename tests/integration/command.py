@@ -39,7 +39,8 @@ BEFORE.update({"mirror " + verb: "mirror create old --from kafka1:9092 --topics 
 BEFORE["mirror create"] = "mirror delete old"
 OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "completion",
            "user verifier",)  # they ask no cluster
-NEED_BACKUP = ("restore", "restore finish", "restore cancel")  # restore.py runs them against a cluster
+# backup.py and restore.py run these against a cluster that has a bucket.
+NEED_BACKUP = ("backup now", "bucket claim", "restore", "restore finish", "restore cancel")
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
 
