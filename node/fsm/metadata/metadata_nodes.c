@@ -139,7 +139,7 @@ static bool may_leave(const struct metadata_fsm *m, const struct metadata_node *
         metadata_refuse(reply, ERR_REFUSED, "node %u is the last node of the cluster", n->node);
         return false;
     }
-    metadata_for_each_stored_partition (p, m) {
+    metadata_for_each_partition (p, m) {
         if (metadata_partition_wanted(p) > left) {
             metadata_refuse(reply, ERR_REFUSED, "%u nodes would be left for the %u replicas of %s/%u", left,
                             metadata_partition_wanted(p), p->topic->name, p->partition);

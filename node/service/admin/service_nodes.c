@@ -69,19 +69,12 @@ static void check_nodes_left(struct service_nodes *n, const struct metadata_fsm 
         obstacle(n, "No live node would be left. Add one first.");
         return;
     }
-    metadata_for_each_stored_partition (p, m) {
+    metadata_for_each_partition (p, m) {
         const char *name = p->topic->name;
         if (p->topic == named) {
             continue;
         }
-        if (p->topic->deleted_ms != 0) {
-            if (metadata_partition_wanted(p) > left ||
-                (metadata_partition_needs(p, n->node) && !service_node_alive(n->service, n->node))) {
-                obstacle(n, "The deleted topic %s is still restorable, and needs this node. Run: cairn topic purge %s",
-                         name, name);
-                named = p->topic;
-            }
-        } else if (metadata_partition_wanted(p) > left && any_down) { /* a repair must not end with fewer replicas */
+        if (metadata_partition_wanted(p) > left && any_down) { /* a repair must not end with fewer replicas */
             uint32_t lacking = metadata_partition_wanted(p) - left;
             obstacle(n,
                      "Topic %s has %u replicas, but only %u live node%s would be left. Start or add %u node%s, and "
