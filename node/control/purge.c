@@ -1,5 +1,5 @@
-/* Purges deleted topics, oldest first. The metadata's leader does so when their time is over, or when there are too
- * many of them. Any node does so when one of its logs needs the space. */
+/* Purges deleted topics, oldest first. The metadata's leader does so when their time is over, when there are too many
+ * of them, or when they would hold up a decommission. Any node does so when one of its logs needs the space. */
 #include <stdlib.h>
 
 #include "node/control/control_internal.h"
@@ -46,20 +46,48 @@ static void propose(struct control *c, struct batch *b)
     cluster_propose(c->cluster, &command, &c->purge.proposal);
 }
 
-static void purge_expired(struct control *c)
+static bool holds_up_a_node(const struct control *c, const struct metadata_topic *t, uint32_t staying)
+{
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const struct metadata_partition *p = &t->partitions[i];
+
+        for (uint32_t k = 0; k < p->n_replicas; k++) {
+            const struct metadata_node *n = metadata_fsm_node(c->metadata, p->replicas[k].node);
+
+            if (n->leaving && (metadata_partition_wanted(p) > staying ||
+                               (n->missing_ms > 0 && metadata_partition_needs(p, n->node)))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void purge_as_leader(struct control *c)
 {
     uint32_t partitions = metadata_fsm_restorable_partitions(c->metadata);
+    uint32_t staying = metadata_fsm_nodes_staying(c->metadata);
+    bool nodes_leave = staying < metadata_fsm_nodes(c->metadata);
     struct batch b = {.n = 0};
 
     list_for_each (pos, metadata_fsm_restorable_topics(c->metadata)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        bool expired = cluster_wall_ms(c->cluster) >= control_purge_time_ms(c, t);
+        const char *reason = NULL;
 
-        if (b.n == CONTROL_PURGE_BATCH || (!expired && partitions <= CONTROL_RESTORABLE_PARTITIONS_MAX)) {
+        if (cluster_wall_ms(c->cluster) >= control_purge_time_ms(c, t)) {
+            reason = "expired";
+        } else if (partitions > CONTROL_RESTORABLE_PARTITIONS_MAX) {
+            reason = "too_many_partitions";
+        } else if (nodes_leave && holds_up_a_node(c, t, staying)) {
+            reason = "node_leaves";
+        }
+        if (b.n == CONTROL_PURGE_BATCH || (reason == NULL && !nodes_leave)) {
             break;
         }
-        add(c, &b, t, expired ? "expired" : "too_many_partitions");
-        partitions -= t->n_partitions;
+        if (reason != NULL) {
+            add(c, &b, t, reason);
+            partitions -= t->n_partitions;
+        }
     }
     propose(c, &b);
 }
@@ -155,7 +183,7 @@ void purge_tick(struct control *c, uint64_t now_ms)
         return;
     }
     if (cluster_leads_metadata(c->cluster)) {
-        purge_expired(c);
+        purge_as_leader(c);
     }
     if (!p->busy) {
         p->shard = 0;

@@ -273,6 +273,23 @@ static void a_deleted_topic_without_a_leader_is_reported(void **state)
     expect_leaderless("");
 }
 
+static void a_deleted_topic_does_not_hold_up_a_decommission(void **state)
+{
+    Cairn__Native__ChangeNodeRequest m = CAIRN__NATIVE__CHANGE_NODE_REQUEST__INIT;
+    struct uuid wide;
+
+    assert_int_equal(door_create_topic(&d, "wide", 1, d.n, &wide), 0);
+    assert_int_equal(door_delete_topic(&d, "wide"), 0);
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    door_run(&d, SETTLE_MS);
+    m.node = d.n;
+    m.change = METADATA_NODE_LEAVE;
+    assert_int_equal(access_call(admin, CALL_CHANGE_NODE, &m.base), 0);
+    door_run(&d, 1000);
+    assert_int_equal(undelete("wide"), ERR_UNKNOWN_TOPIC);
+    assert_int_equal(undelete("t"), 0);
+}
+
 static int setup_small_log(void **state)
 {
     door_defaults(&d);
@@ -319,6 +336,7 @@ int main(void)
         TEST(a_topic_is_purged_when_its_time_is_over),
         TEST(a_protected_topic_keeps_its_records),
         cmocka_unit_test_setup_teardown(a_deleted_topic_is_healed, setup_snapshots, teardown),
+        cmocka_unit_test_setup_teardown(a_deleted_topic_does_not_hold_up_a_decommission, setup_snapshots, teardown),
         TEST(a_deleted_topic_without_a_leader_is_reported),
         cmocka_unit_test_setup_teardown(space_is_given_up_before_records_are_refused, setup_small_log, teardown),
     };
