@@ -61,7 +61,8 @@ static bool knows_topics(const struct metadata_fsm *m, const struct offsets_page
     for (uint32_t i = 0; i < page->n; i++) {
         const struct offsets_record *record = &page->records[i];
         if (record->partition != OFFSETS_GROUP_METADATA && metadata_readable_topic(m, &record->topic) == NULL &&
-            metadata_fsm_restorable_topic(m, &record->topic) == NULL && !metadata_fsm_topic_deleted(m, &record->topic)) {
+            metadata_fsm_restorable_topic(m, &record->topic) == NULL &&
+            !metadata_fsm_topic_deleted(m, &record->topic)) {
             return false;
         }
     }
@@ -250,11 +251,12 @@ int service_offsets_fetch_submit(struct service_fetch *request, struct service_f
     f->request = request;
     f->part = part;
     f->done = done;
-    f->read = (struct offsets_fetch){.op = {.run = offsets_fetch_run, .done = page_read},
-                                     .group = part->cursor.group,
-                                     .offset = part->cursor.offset,
-                                     .max_bytes = part->cursor.max_bytes == 0 ? share : MIN(part->cursor.max_bytes, share),
-                                     .wait = !request->cancelling};
+    f->read =
+        (struct offsets_fetch){.op = {.run = offsets_fetch_run, .done = page_read},
+                               .group = part->cursor.group,
+                               .offset = part->cursor.offset,
+                               .max_bytes = part->cursor.max_bytes == 0 ? share : MIN(part->cursor.max_bytes, share),
+                               .wait = !request->cancelling};
     shards_submit(cluster_shards(request->service->cluster), f->read.group, &f->read.op);
     return 0;
 }

@@ -5,7 +5,8 @@
 #include "node/service/service_fetch.h"
 
 /* Allocates part->offsets, and runs @done when part->cursor has the results and is marked as visited. Errors, without
- * @done: ERR_INVALID the partition is named twice, which would let a small request copy a page many times; ERR_NOMEM. */
+ * @done: ERR_INVALID the partition is named twice, which would let a small request copy a page many times; ERR_NOMEM.
+ */
 int service_offsets_fetch_submit(struct service_fetch *request, struct service_fetch_part *part,
                                  void (*done)(struct service_fetch *request)) MUST_USE;
 /* Stop waiting. @done still runs; keep the request until @cancelled has run, too. */

@@ -6,7 +6,14 @@
 
 #include "node/shard/partition/partition.h"
 
-enum partition_feature_id { FEATURE_ONCE, FEATURE_QUEUES, FEATURE_KEYS, FEATURE_HOLD, FEATURE_PROMOTION, PARTITION_FEATURES };
+enum partition_feature_id {
+    FEATURE_ONCE,
+    FEATURE_QUEUES,
+    FEATURE_KEYS,
+    FEATURE_HOLD,
+    FEATURE_PROMOTION,
+    PARTITION_FEATURES
+};
 enum { FEATURE_HOLDS = -1 };
 
 struct partition_size;

@@ -83,7 +83,7 @@ struct shard_retention {
 /* What the partitions of a shard share. */
 struct shard_partitions {
     struct shard *shard;
-    struct list readers; /* struct partition_fetch: they wait for their turn to read */
+    struct list readers;    /* struct partition_fetch: they wait for their turn to read */
     struct list woken_sets; /* struct fetch_set: they wait, and have ready cursors */
     uint64_t reading_bytes;
     uint64_t lag_paid_ms; /* when the reads for rough lags no longer count against their rate */
@@ -92,7 +92,7 @@ struct shard_partitions {
     struct inspected_batches *inspected; /* by group and client */
     struct list held_for_cleaner;        /* struct partition */
     struct shard_retention retention;
-    void *features[PARTITION_FEATURES]; /* the state of each for the whole shard, or NULL */
+    void *features[PARTITION_FEATURES];             /* the state of each for the whole shard, or NULL */
     struct partition *found[PARTITION_FOUND_SLOTS]; /* by partition_find(), most recently; may be NULL */
 };
 
