@@ -159,7 +159,8 @@ def try_forbidden(scene, user, door, case, call, version):
         return "is not refused: %s" % answer
     if user.name == "wrong":
         other = scene.ask(user, door, case, call, version, "secre.-")
-        if repr(other).replace("secre.-", "secret-") != repr(answer) or "secret-" in repr(other):
+        texts = [re.sub(r"'session_id', [1-9]\d*", "a random session id", repr(one)) for one in (answer, other)]
+        if texts[1].replace("secre.-", "secret-") != texts[0] or "secret-" in repr(other):
             return "tells what exists: %s and %s" % (answer, other)
     return None
 

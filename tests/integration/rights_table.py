@@ -103,6 +103,7 @@ NATIVE = [
     Case("produce", "write topic", transactional_id=None, size=len(batch()), records=batch()),
     Case("produce", "write topic, " + WRITE_TXN, size=len(batch()), records=batch()),
     Case("fetch", "read topic"),
+    Case("fetch", "read topic", session=None),
     Case("delete_records", "delete topic", offset=1),
     Case("list_offsets describe_topic metadata", "describe topic", topics=TOPIC),
     Case("list_topics metadata", "describe topic", TOPIC),
