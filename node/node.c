@@ -233,6 +233,7 @@ void node_stop(struct node *n, uint32_t limit_ms, void (*closed)(void *data), vo
 void node_abandon(struct node *n)
 {
     assert(n->http == NULL);
+    io_threads_leave_loop(n->io);
     service_abandon(n->service);
     conns_abandon(n->conns);
     control_abandon(n->control);

@@ -250,14 +250,21 @@ int io_threads_start(struct env *env, const struct io_threads_params *params, st
     return 0;
 }
 
+void io_threads_leave_loop(struct io_threads *io)
+{
+    if (io != NULL) {
+        env_hook_remove(&io->hook);
+        env_timer_stop(io->env, &io->balance);
+    }
+}
+
 void io_threads_stop(struct io_threads *io)
 {
     if (io == NULL) {
         return;
     }
     assert(list_empty(&io->allowed) && list_empty(&io->chosen) && list_empty(&io->ready));
-    env_hook_remove(&io->hook);
-    env_timer_stop(io->env, &io->balance);
+    io_threads_leave_loop(io);
     for (uint32_t i = 0; i < io->count; i++) {
         struct io_thread *t = &io->threads[i];
         env_loop_free(t->env);

@@ -42,6 +42,8 @@ struct io_threads_stats {
 int io_threads_start(struct env *env, const struct io_threads_params *params, struct io_threads **out) MUST_USE;
 /* End the threads and free @io (may be NULL). All streams that were allowed to move must have been freed. */
 void io_threads_stop(struct io_threads *io);
+/* After a simulated crash, call it first: other parts free their hooks and timers without taking them off the loop. */
+void io_threads_leave_loop(struct io_threads *io);
 
 /* From now on the open stream @s may move. @probed: io_threads_probe() watches the thread that gets it. Does nothing if
  * @io is NULL, or if it was called for @s before.
