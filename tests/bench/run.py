@@ -202,7 +202,7 @@ def main():
     parser.add_argument("--idle", type=int, default=0, metavar="GROUPS", help="also the CPU of a node with so many idle groups")
     parser.add_argument("--partitions", type=int, default=10000, help="of the work with many partitions; 0 leaves it out")
     parser.add_argument("--versus", action="store_true", help="compare with Apache Kafka (needs Maven, a JDK and root)")
-    parser.add_argument("--warm-up", type=int, default=10, metavar="SECONDS", help="of each workload and column of --versus")
+    parser.add_argument("--warm-up", type=int, default=10, metavar="SECONDS", help="of each workload of --versus")
     parser.add_argument("--work", action="append", choices=list(versus.WORKS), help="only these workloads of --versus")
     parser.add_argument("--history", type=int, default=1500, metavar="MB", help="what the consumers of --versus read")
     parser.add_argument("--history-batch", type=int, default=131072, metavar="BYTES", help="the size of its batches")

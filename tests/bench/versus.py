@@ -140,7 +140,7 @@ def start_cairn(stack, name, build, config):
 
 
 def drop_page_cache(directory):
-    for path in pathlib.Path(directory).rglob("*"):
+    for path in (os.path.join(folder, name) for folder, _, names in os.walk(directory) for name in names):
         with contextlib.suppress(OSError), open(path, "rb") as f:  # not for sockets, or files that have just gone
             os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
@@ -202,8 +202,9 @@ class Match:
                 self.ask(history, "fill", self.args.history, self.args.history_batch)
                 if side.configs:
                     self.ask(history, "alter", *side.configs)
-            for work in self.works:
-                self.perform_on_its_topic(side, work, self.args.warm_up)
+            if side.name == "Kafka":  # that warms the client too, and both of Kafka's columns have the same brokers
+                for work in self.works:
+                    self.perform_on_its_topic(side, work, self.args.warm_up)
 
     def one_round(self, number):
         for work in self.works:
