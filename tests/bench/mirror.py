@@ -213,7 +213,6 @@ def lag_at(now, ours, history):
 
 def measure_lag(args, mirror, client, mb_per_second):
     source, history, lags = mirror.source, [], []
-    ask(client, source, "fill", "live", 1, BATCH_BYTES)
     with mirror.copying("live") as copy, contextlib.ExitStack() as stack:
         theirs, ours = Ends(stack, source.bootstrap, "live"), Ends(stack, mirror.cluster.kafka_bootstrap(), copy)
         wait_until("the mirror follows", lambda: ours.read() == theirs.read(), LIMIT_S, SAMPLE_EVERY_S)
@@ -242,6 +241,7 @@ def rate(args):
         records = sum(Ends(stack, source.bootstrap, "history").read())
         say("Kafka has %d records" % records)
         mirror = Mirror(args, source, cluster)
+        ask(client, source, "fill", "live", 1, BATCH_BYTES)
         with contextlib.ExitStack() as worker:
             mb_per_second = compare_rates(args, [mirror, MirrorMaker(worker, source, cluster)], records)
         measure_lag(args, mirror, client, mb_per_second * args.percent / 100)
