@@ -15,6 +15,10 @@ import render  # noqa: E402
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json",
          ".svg": "image/svg+xml"}
 ESCAPED = [chr(b) if 32 <= b < 127 and chr(b) not in '"\\?' else "\\%03o" % b for b in range(256)]
+TOKEN = re.compile(r"""'(\\.|[^'\\])*'|"(\\.|[^"\\])*"|//.*|[\w$]+|[\s\S]""")
+REGEX = re.compile(r"//.*|/(\\.|\[(\\.|[^]\\])*]|[^/\\])+/\w*")
+TEMPLATE_TEXT = re.compile(r"(?s).(\\.|[^\\])*?(`|\$\{)")  # from ` or } to the next ` or ${
+NEEDS_BLANK = re.compile(r"[\w$]{2}|\+\+|--|//|\d\.|\?\.")
 
 
 def row(path, data):
@@ -24,11 +28,33 @@ def row(path, data):
     return '    {"%s", "%s; charset=utf-8", "\\"%s\\"", ""%s,\n     %d},\n' % (path, kind, etag, text, len(data))
 
 
+def shrink_script(source):
+    """Removes the blanks that separate no tokens. Strings, regular expressions and the text of templates stay as they are."""
+    out, closers, at = [], [], 0  # closers: for each open brace, whether a template goes on after it
+    while at < len(source):
+        char = source[at]
+        if char == "`" or (char == "}" and closers.pop()):
+            token = TEMPLATE_TEXT.match(source, at).group()
+        else:
+            before = next((t for t in reversed(out) if not t.isspace()), "(")
+            is_regex = char == "/" and (before[-1] in "(,=:[!&|?{;>" or before == "return")
+            token = (REGEX if is_regex else TOKEN).match(source, at).group()
+        if token.endswith("{"):
+            closers.append(token != "{")
+        at += len(token)
+        if token != " " or NEEDS_BLANK.fullmatch(out[-1][-1] + source[at]):
+            out.append(token)
+    return "".join(out)
+
+
 def shrink(path):
-    """Removes indentation, and the blanks around operators that no text for people has. Comment lines are emptied, not
-    removed, so that a browser's line numbers match the source."""
-    data = re.sub(rb"(?m)^ *(//.*)?", b"", path.read_bytes())
-    return re.sub(rb" (=>|===|!==|&&|\|\||\?\?) ", rb"\1", data) if path.suffix == ".js" else data
+    """Removes indentation, comment lines and needless blanks. Lines stay, so that a browser's line numbers match the source."""
+    text = re.sub(r"(?m)^ *(//.*)?", "", path.read_text(encoding="utf-8"))
+    if path.suffix == ".js":
+        text = shrink_script(text)
+    elif path.suffix == ".css":
+        text = re.sub(r" ?([{}]) ?|([:;,]) ", r"\1\2", text)
+    return text.encode()
 
 
 def console_files():
