@@ -1,5 +1,6 @@
 #include "proto/bucket/object.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include <openssl/sha.h>
@@ -11,12 +12,25 @@ void object_hash(const uint8_t *bytes, size_t size, uint8_t out[SHA256_SIZE])
     SHA256(bytes, size, out); /* OpenSSL's is several times faster than proto/base/sha256.c */
 }
 
-static bool has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE])
+bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE])
 {
     uint8_t hash[SHA256_SIZE];
 
     object_hash(bytes, size, hash);
     return memcmp(hash, expected, SHA256_SIZE) == 0;
+}
+
+void object_trailer_write(uint8_t *footer, uint32_t footer_size, uint8_t footer_sha256[SHA256_SIZE])
+{
+    struct writer trailer;
+
+    object_hash(footer, footer_size, footer_sha256);
+    writer_init(&trailer, footer + footer_size, OBJECT_TRAILER_SIZE);
+    writer_bytes(&trailer, footer_sha256, SHA256_SIZE);
+    writer_u32(&trailer, footer_size);
+    writer_u32(&trailer, OBJECT_VERSION);
+    writer_bytes(&trailer, OBJECT_MAGIC, strlen(OBJECT_MAGIC));
+    assert(!writer_failed(&trailer) && trailer.position == OBJECT_TRAILER_SIZE);
 }
 
 int object_trailer_read(const uint8_t trailer[OBJECT_TRAILER_SIZE], uint64_t object_size,
@@ -106,7 +120,7 @@ int object_footer_read(const struct uuid *cluster, const struct object_ref *ref,
     struct object_name name;
 
     *out = NULL;
-    if (!has_hash(bytes, ref->footer_size, ref->footer_sha256)) {
+    if (!object_has_hash(bytes, ref->footer_size, ref->footer_sha256)) {
         return ERR_CORRUPT;
     }
     footer = cairn__bucket__footer__unpack(NULL, ref->footer_size, bytes);
@@ -130,7 +144,7 @@ void object_footer_free(Cairn__Bucket__Footer *footer)
 
 int object_block_check(const Cairn__Bucket__Block *block, const uint8_t *bytes)
 {
-    return has_hash(bytes, block->size, block->sha256.data) ? 0 : ERR_CORRUPT;
+    return object_has_hash(bytes, block->size, block->sha256.data) ? 0 : ERR_CORRUPT;
 }
 
 static int take_entry(struct cursor *c, struct buf *buf, uint64_t index, struct entry **out)

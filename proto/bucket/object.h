@@ -27,7 +27,10 @@ enum block_kind {
 };
 
 void object_hash(const uint8_t *bytes, size_t size, uint8_t out[SHA256_SIZE]);
+bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE]);
 
+/* Hash the @footer into @footer_sha256, and write the trailer after it. */
+void object_trailer_write(uint8_t *footer, uint32_t footer_size, uint8_t footer_sha256[SHA256_SIZE]);
 /* The reference to the object @name of @object_size bytes, which ends with @trailer.
  * Errors: ERR_MALFORMED, ERR_VERSION. */
 int object_trailer_read(const uint8_t trailer[OBJECT_TRAILER_SIZE], uint64_t object_size,

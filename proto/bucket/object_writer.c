@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/cursor.h"
-
 struct writer_block {
     Cairn__Bucket__Block message;
     uint8_t sha256[SHA256_SIZE];
@@ -126,7 +124,6 @@ static int write_object(struct object_writer *w, const Cairn__Bucket__Footer *fo
                         struct object_ref *ref)
 {
     size_t footer_size = cairn__bucket__footer__get_packed_size(footer); /* hashes have a fixed size */
-    struct writer trailer;
     struct buf *buf;
     int rv;
 
@@ -142,13 +139,7 @@ static int write_object(struct object_writer *w, const Cairn__Bucket__Footer *fo
         return rv;
     }
     cairn__bucket__footer__pack(footer, buf->data + ref->footer_offset);
-    object_hash(buf->data + ref->footer_offset, footer_size, ref->footer_sha256);
-    writer_init(&trailer, buf->data + ref->footer_offset + footer_size, OBJECT_TRAILER_SIZE);
-    writer_bytes(&trailer, ref->footer_sha256, SHA256_SIZE);
-    writer_u32(&trailer, ref->footer_size);
-    writer_u32(&trailer, OBJECT_VERSION);
-    writer_bytes(&trailer, OBJECT_MAGIC, strlen(OBJECT_MAGIC));
-    assert(!writer_failed(&trailer) && trailer.position == OBJECT_TRAILER_SIZE);
+    object_trailer_write(buf->data + ref->footer_offset, ref->footer_size, ref->footer_sha256);
     *out = buf;
     return 0;
 }

@@ -1,9 +1,10 @@
-/* An object as a bucket returns it, and its name. The first byte chooses the kind of object. The hashes are corrected,
- * because they would keep the fuzzer away from everything behind them. */
+/* An object as a bucket returns it, and its name. The first byte chooses the kind of object, and each is also read as a
+ * segment. The hashes are corrected, because they would keep the fuzzer away from everything behind them. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/bucket/point.h"
+#include "proto/bucket/segment.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -46,13 +47,39 @@ static void read_point(Cairn__Bucket__Footer *footer, uint8_t *object, struct ob
     }
 }
 
+static void read_segment(uint8_t *object, size_t size)
+{
+    struct segment_name name = {.begin = 100, .end = 120, .id = 5};
+    struct segment_footer *footer = NULL;
+    struct segment_ref ref;
+
+    if (size < OBJECT_TRAILER_SIZE ||
+        segment_trailer_read(object + size - OBJECT_TRAILER_SIZE, size, &name, &ref) != 0) {
+        return;
+    }
+    object_hash(object + ref.footer_offset, ref.footer_size, ref.footer_sha256);
+    if (segment_footer_read(&ref, object + ref.footer_offset, &footer) != 0) {
+        return;
+    }
+    for (size_t i = segment_block_find(footer, 0); i < footer->n_blocks; i++) {
+        struct segment_block *block = &footer->blocks[i];
+        object_hash(object + block->offset, block->size, block->sha256);
+        if (segment_block_check(block, object + block->offset) != 0) {
+            break;
+        }
+    }
+    free(footer);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf *buf = size == 0 ? NULL : buf_new(NULL, size);
     struct object_name name;
     Cairn__Bucket__Footer *footer = NULL;
     struct object_ref ref;
+    struct segment_name segment;
     struct uuid parsed;
+    uint64_t group;
 
     if (buf == NULL) {
         return 0;
@@ -60,6 +87,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(buf->data, data + 1, --size);
     buf->data[size] = '\0';
     (void)object_name_parse((const char *)buf->data, &parsed, &name);
+    (void)segment_name_parse((const char *)buf->data, &parsed, &group, &segment);
+    read_segment(buf->data, size);
     name = (struct object_name){.kind = (enum object_kind)(OBJECT_POINT + data[0] % 3), .point = 9, .id = 1};
     if (size >= OBJECT_TRAILER_SIZE &&
         object_trailer_read(buf->data + size - OBJECT_TRAILER_SIZE, size, &name, &ref) == 0) {

@@ -31,7 +31,7 @@ ARROWS = {
     "proto/kafka": {"proto/base", "proto/record"},
     "proto/schema": {"proto/base"},
     "proto/api": PROTO | SCHEMA,
-    "proto/bucket": {"proto/base", "proto/native"},
+    "proto/bucket": {"proto/base", "proto/record", "proto/native"},
     "proto/tls": {"proto/base"},
     "proto/net": {"proto/base"},
     "raft/env": PROTO | {"proto/net"},

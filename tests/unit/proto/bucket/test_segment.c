@@ -1,0 +1,134 @@
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/bucket/segment.h"
+#include "proto/record/record_builder.h"
+#include "tests/unit/proto/base/check.h"
+
+#define CLUSTER_TEXT "01020304-0506-0708-090a-0b0c0d0e0ff0"
+#define BATCHES 10
+
+static const struct uuid cluster = {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 0xf0}};
+static const struct segment_aborted aborted[] = {{7, 90, 103}, {8, 110, 500}};
+
+static void names_have_a_fixed_width(void **state)
+{
+    struct segment_name name = {.begin = 0, .end = INT64_MAX, .id = 0xabc};
+    struct segment_name parsed;
+    struct object_name other;
+    char text[SEGMENT_NAME_SIZE];
+    uint64_t group;
+    struct uuid id;
+
+    assert_string_equal(segment_name_format(&cluster, 1024, &name, text), CLUSTER_TEXT
+                        "/groups/00000000000000001024/seg-0000000000000000000-9223372036854775806-0000000000000abc");
+    assert_true(segment_name_parse(text, &id, &group, &parsed));
+    assert_true(uuid_equal(&id, &cluster) && group == 1024);
+    assert_memory_equal(&parsed, &name, sizeof name);
+    assert_false(object_name_parse(text, &id, &other));
+    for (size_t n = strlen(text); n-- > 0;) {
+        text[n] = '\0';
+        assert_false(segment_name_parse(text, &id, &group, &parsed));
+    }
+}
+
+/* Two records with the timestamp @time_ms, appended at 1000 + @offset. */
+static struct entry *batch_at(int64_t offset, int64_t time_ms)
+{
+    struct buf *buf = buf_new(NULL, 256);
+    struct record_builder b;
+    struct entry *entry;
+    uint8_t *bytes;
+    size_t size;
+
+    record_builder_init(&b, buf->data, 256);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(record_builder_append(&b, NULL, -1, "value", 5, NULL, 0, time_ms), 0);
+    }
+    assert_int_equal(record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, &bytes, &size), 0);
+    record_batch_set_base_offset(bytes, offset);
+    entry = entry_new(ENTRY_BATCH, buf, bytes, (uint32_t)size);
+    entry->base_offset = offset;
+    entry->time_ms = 1000 + offset;
+    buf_release(buf);
+    return entry;
+}
+
+/* The offsets 100 to 119, three batches to a block. The fifth batch is from the future. */
+static int build(int64_t begin, struct buf **buf, struct segment_ref *ref, struct segment_summary *summary)
+{
+    struct entry *batches[BATCHES];
+    struct segment_input in = {5, begin, batches, BATCHES, aborted, ARRAY_SIZE(aborted), 400};
+    int rv;
+
+    for (int i = 0; i < BATCHES; i++) {
+        batches[i] = batch_at(100 + 2 * i, i == 4 ? 9000 : 500 + i);
+    }
+    rv = segment_build(&in, buf, ref, summary);
+    for (int i = 0; i < BATCHES; i++) {
+        entry_release(batches[i]);
+    }
+    return rv;
+}
+
+static void footer_describes_blocks_and_aborted_transactions(void **state)
+{
+    struct segment_summary sum;
+    struct segment_footer *footer;
+    struct segment_ref ref;
+    struct segment_ref again;
+    uint32_t position = 0;
+    struct entry entry;
+    struct buf *buf;
+
+    assert_int_equal(build(101, &buf, &ref, &sum), ERR_MALFORMED);
+    assert_int_equal(build(100, &buf, &ref, &sum), 0);
+    assert_true(ref.name.begin == 100 && ref.name.end == 120 && ref.name.id == 5);
+    assert_true(sum.appended_ms == 1100 && sum.last_ms == 1118 && sum.newest_ms == 1108 && sum.time_max == 9000);
+    assert_int_equal(sum.bytes, ref.footer_offset - BATCHES * ENTRY_HEADER_SIZE);
+    assert_int_equal(segment_trailer_read(buf->data + segment_size(&ref) - OBJECT_TRAILER_SIZE, segment_size(&ref),
+                                          &ref.name, &again),
+                     0);
+    assert_memory_equal(&again, &ref, sizeof ref);
+    assert_int_equal(segment_footer_read(&ref, buf->data + ref.footer_offset, &footer), 0);
+    assert_true(footer->n_blocks == 4 && footer->n_aborted == ARRAY_SIZE(aborted));
+    assert_memory_equal(footer->aborted, aborted, sizeof aborted);
+    assert_true(footer->blocks[0].summary.time_max == 502 && footer->blocks[1].summary.time_max == 9000);
+    assert_true(segment_block_find(footer, 105) == 0 && segment_block_find(footer, 106) == 1);
+    assert_int_equal(segment_block_find(footer, 120), 4);
+    for (int64_t offset = 106; offset < 112; offset += 2) {
+        assert_true(segment_block_next(&footer->blocks[1], buf->data + footer->blocks[1].offset, &position, &entry));
+        assert_true(entry.base_offset == offset && entry.time_ms == 1000 + offset && entry_intact(&entry));
+    }
+    assert_false(segment_block_next(&footer->blocks[1], buf->data + footer->blocks[1].offset, &position, &entry));
+    free(footer);
+    buf_release(buf);
+}
+
+static void damage_and_a_wrong_name_are_noticed(void **state)
+{
+    struct segment_summary sum;
+    struct segment_ref ref;
+    struct buf *buf;
+
+    assert_int_equal(build(100, &buf, &ref, &sum), 0);
+    for (size_t i = 0; i < ref.footer_offset + ref.footer_size; i++) {
+        buf->data[i] ^= 1;
+        assert_int_equal(segment_check(&ref, buf->data), ERR_CORRUPT);
+        buf->data[i] ^= 1;
+    }
+    assert_int_equal(segment_check(&ref, buf->data), 0);
+    ref.name.end++;
+    assert_int_equal(segment_check(&ref, buf->data), ERR_MALFORMED);
+    buf_release(buf);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(names_have_a_fixed_width),
+        cmocka_unit_test(footer_describes_blocks_and_aborted_transactions),
+        cmocka_unit_test(damage_and_a_wrong_name_are_noticed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
