@@ -41,7 +41,7 @@ ARROWS = {
     "raft/wal": PROTO | {"raft/env"},
     "raft/transport": PROTO | TLS | {"raft/env", "raft/stream"},
     "raft/group": PROTO | RAFT,
-    "node/fsm": PROTO,
+    "node/fsm": PROTO | {"proto/bucket"},
     "node/shard": PROTO | RAFT | {"node/fsm"},
     "node/service": SERVICE | SCHEMA | API,
     "node/cluster": CLUSTER,

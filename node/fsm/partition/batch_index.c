@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/partition/partition_tier.h"
 #include "proto/base/cursor.h"
 #include "proto/record/record_batch.h"
 
@@ -163,7 +164,7 @@ static int64_t end_of(const struct batch_index *b, size_t i, const struct partit
 static void forget_deleted(struct batch_index *b, const struct partition_fsm *p)
 {
     size_t n = 0;
-    while (n < b->n && end_of(b, n, p) <= partition_fsm_log_start(p)) {
+    while (n < b->n && end_of(b, n, p) <= partition_fsm_local_start(p)) {
         n++;
     }
     if (n > 0) {
@@ -343,7 +344,7 @@ static void found(const struct batch_index *b, const struct partition_fsm *p, si
 
 const struct batch_part *batch_index_part(const struct batch_index *b, const struct partition_fsm *p, int64_t offset)
 {
-    if (offset < partition_fsm_log_start(p) || offset >= partition_fsm_high_watermark(p) || b->n == 0 ||
+    if (offset < partition_fsm_local_start(p) || offset >= partition_fsm_high_watermark(p) || b->n == 0 ||
         b->parts[0].base_offset > offset) {
         return NULL;
     }
@@ -364,9 +365,9 @@ int batch_index_find_offset(const struct batch_index *b, const struct partition_
 int batch_index_find_time(const struct batch_index *b, const struct partition_fsm *p, int64_t offset, int64_t time_ms,
                           struct batch_place *out)
 {
-    int64_t log_start = partition_fsm_log_start(p);
+    int64_t local_start = partition_fsm_local_start(p);
 
-    offset = offset > log_start ? offset : log_start;
+    offset = offset > local_start ? offset : local_start;
     if (offset >= partition_fsm_high_watermark(p)) {
         return ERR_NOT_FOUND;
     }
@@ -387,9 +388,9 @@ static bool comes_before(int64_t time_max, int64_t base_offset, const struct bat
 
 int batch_index_next_newest(const struct batch_index *b, const struct partition_fsm *p, struct batch_place *place)
 {
-    int64_t log_start = partition_fsm_log_start(p);
+    int64_t local_start = partition_fsm_local_start(p);
     struct batch_place best = {.base_offset = -1};
-    size_t i = b->n == 0 || log_start >= partition_fsm_high_watermark(p) ? b->n : position_of(b, log_start);
+    size_t i = b->n == 0 || local_start >= partition_fsm_high_watermark(p) ? b->n : position_of(b, local_start);
 
     for (; i < b->n; i++) {
         const struct batch_part *part = &b->parts[i];

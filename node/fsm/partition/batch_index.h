@@ -8,7 +8,7 @@
  *
  * The index is not part of the replicated state, because it follows from the log. Beside a snapshot, a replica stores
  * what was added (batch_index_save), so that a start need not read the log again. Lookups see only what the partition
- * @p still has, from its log start to its high watermark. */
+ * @p has on its disks, from its local start (partition_tier.h) to its high watermark. */
 #ifndef CAIRN_FSM_BATCH_INDEX_H
 #define CAIRN_FSM_BATCH_INDEX_H
 
@@ -62,7 +62,7 @@ struct batch_place {
 
 void batch_index_init(struct batch_index *b);
 void batch_index_close(struct batch_index *b);
-/* Add a committed entry that @p has applied, and forget what lies before its log start. Errors: ERR_NOMEM. */
+/* Add a committed entry that @p has applied, and forget what lies before its local start. Errors: ERR_NOMEM. */
 int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, const struct entry *entry) MUST_USE;
 int batch_index_add(struct batch_index *b, const struct entry *batch) MUST_USE; /* just that. Errors: ERR_NOMEM */
 /* An upper bound of the times of a batch's records, ms. */

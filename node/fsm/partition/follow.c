@@ -103,11 +103,8 @@ struct entry *follow_open_entry(const struct producer_id_ranges *own_ids)
 
 void follow_move_log_start(struct partition_fsm *p)
 {
-    int64_t start = MIN(p->follow.log_start, p->high_watermark);
-
-    if (start > p->log_start) {
-        p->log_start = start;
-        transactions_trim(p->transactions, start);
+    if (MIN(p->follow.log_start, p->high_watermark) > p->log_start) {
+        partition_move_log_start(p, p->follow.log_start);
     }
 }
 

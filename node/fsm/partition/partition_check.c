@@ -155,6 +155,32 @@ static const char *check_follow(const struct partition_fsm *p)
     return NULL;
 }
 
+static const char *check_tier(const struct partition_fsm *p)
+{
+    const struct tier_state *t = &p->tier;
+
+    /* The records between them would be nowhere (I12). */
+    if (partition_fsm_local_start(p) > partition_fsm_stored_end(p)) {
+        return "the local start is beyond the stored end";
+    }
+    /* A segment lists the aborted transactions that overlap it, so none of them may still be open. */
+    if (partition_fsm_stored_end(p) > partition_fsm_last_stable(p)) {
+        return "a segment ends after the last stable offset";
+    }
+    if (t->n > 0 && (t->segments[0].ref.name.begin > p->log_start || t->segments[0].ref.name.end <= p->log_start)) {
+        return "the first segment does not contain the log start";
+    }
+    for (size_t i = 1; i < t->n; i++) {
+        if (t->segments[i].ref.name.begin != t->segments[i - 1].ref.name.end) {
+            return "the segments have a gap or overlap";
+        }
+        if (t->segments[i].bytes_end != t->segments[i - 1].bytes_end + t->segments[i].summary.bytes) {
+            return "the sizes of the segments do not add up";
+        }
+    }
+    return NULL;
+}
+
 static const char *check_queues(const struct partition_fsm *p)
 {
     return queues_check(&p->queues, p->high_watermark);
@@ -164,7 +190,7 @@ const char *partition_fsm_check(const struct partition_fsm *p)
 {
     static const char *(*const checks[])(const struct partition_fsm *) = {
         check_offsets, check_epochs, check_producers, check_open_transactions, check_aborted_transactions,
-        check_once,    check_queues, check_follow,
+        check_once,    check_queues, check_follow,    check_tier,
     };
     const char *broken = NULL;
 

@@ -35,6 +35,7 @@ void partition_fsm_free(struct partition_fsm *p)
     if (p == NULL) {
         return;
     }
+    tier_state_close(&p->tier);
     epochs_close(&p->epochs);
     queues_close(&p->queues);
     producers_free(p->applied);
@@ -111,11 +112,12 @@ static int apply_batch(struct partition_fsm *p, const struct entry *entry)
     return 0;
 }
 
-static void apply_trim(struct partition_fsm *p, const Cairn__Command__PartitionTrim *trim)
+void partition_move_log_start(struct partition_fsm *p, int64_t offset)
 {
-    int64_t offset = trim->offset < p->high_watermark ? trim->offset : p->high_watermark;
+    offset = offset < p->high_watermark ? offset : p->high_watermark;
     p->log_start = offset > p->log_start ? offset : p->log_start;
     transactions_trim(p->transactions, p->log_start);
+    tier_trim(&p->tier, p->log_start);
 }
 
 static int apply_begin(struct partition_fsm *p, const Cairn__Command__PartitionBegin *begin)
@@ -141,8 +143,10 @@ static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCo
 {
     switch (c->kind_case) {
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM:
-        apply_trim(p, c->trim);
+        partition_move_log_start(p, c->trim->offset);
         return 0;
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_STORED:
+        return partition_apply_stored(p, c->stored);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE:
         return once_apply_command(&p->once, c->once);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE:
@@ -391,6 +395,7 @@ uint32_t partition_fsm_digest(const struct partition_fsm *p)
     int64_t words[4] = {p->log_start, p->high_watermark, p->bytes, p->time_ms};
     uint32_t crc = epochs_digest(&p->epochs, crc32c(0, words, sizeof words));
     crc = follow_digest(&p->follow, crc);
+    crc = tier_digest(&p->tier, crc);
     crc = once_digest(p->once, crc);
     crc = queues_digest(&p->queues, crc);
     crc = p->marks.end == 0 ? crc : crc32c(crc, &p->marks, sizeof p->marks);

@@ -34,6 +34,8 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
         head.age_ms = producers_age(p->applied)->ms;
         head.compact = p->marks.end > 0 ? &compact : NULL;
         head.follow = p->follow.mode != FOLLOW_NEVER ? &follow : NULL;
+        head.tier_epoch = p->tier.epoch;
+        head.local_start = p->tier.local_start;
         head.epochs = pointers;
         head.n_epochs = p->epochs.n;
         item.kind_case = CAIRN__STATE__PARTITION_ITEM__KIND_HEAD;
@@ -99,7 +101,17 @@ static int put_aborted(const struct aborted_transaction *from, struct snapshot *
     return snapshot_put(s, &item.base);
 }
 
-enum { STEP_HEAD, STEP_QUEUES, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
+static int put_segment(const struct tier_segment *from, struct snapshot *s)
+{
+    Cairn__State__PartitionItem item = CAIRN__STATE__PARTITION_ITEM__INIT;
+    Cairn__Command__TierSegment segment = tier_segment_message(from);
+
+    item.kind_case = CAIRN__STATE__PARTITION_ITEM__KIND_SEGMENT;
+    item.segment = &segment;
+    return snapshot_put(s, &item.base);
+}
+
+enum { STEP_HEAD, STEP_SEGMENTS, STEP_QUEUES, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
 
 /* The transactions, after the producers. Without any, the snapshot is as older programs know it. */
 static int encode_transactions(const struct partition_fsm *p, struct snapshot *s)
@@ -132,8 +144,17 @@ static int encode(const void *fsm, struct snapshot *s)
 
     if (s->step == STEP_HEAD) {
         rv = put_head(p, s);
-        s->step = rv == 0 ? STEP_QUEUES : STEP_HEAD;
+        s->step = rv == 0 ? STEP_SEGMENTS : STEP_HEAD;
         return rv;
+    }
+    if (s->step == STEP_SEGMENTS && s->i < p->tier.n) {
+        rv = put_segment(&p->tier.segments[s->i], s);
+        s->i += rv == 0;
+        return rv;
+    }
+    if (s->step == STEP_SEGMENTS) {
+        s->step = STEP_QUEUES;
+        s->i = 0;
     }
     if (s->step == STEP_QUEUES) {
         bool done;
@@ -171,7 +192,7 @@ static int take_head(struct partition_fsm *p, const Cairn__State__PartitionHead 
     uint64_t epoch = 0;
 
     if (head->version == 0 || head->log_start < 0 || head->high_watermark < head->log_start || head->bytes < 0 ||
-        head->n_epochs > EPOCHS_MAX) {
+        head->n_epochs > EPOCHS_MAX || head->local_start < 0) {
         return ERR_MALFORMED;
     }
     if (head->version > STATE_VERSION) {
@@ -195,6 +216,8 @@ static int take_head(struct partition_fsm *p, const Cairn__State__PartitionHead 
     p->high_watermark = head->high_watermark;
     p->offset_next = head->high_watermark;
     p->bytes = head->bytes;
+    p->tier.epoch = head->tier_epoch;
+    p->tier.local_start = head->local_start;
     p->time_ms = head->time_ms;
     *producers_age(p->applied) = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
     if (head->follow != NULL && follow_restore(p, head->follow) != 0) {
@@ -247,6 +270,17 @@ static int take_aborted(struct partition_fsm *p, const Cairn__State__AbortedTran
     return transactions_restore_aborted(p->transactions, &aborted);
 }
 
+static int take_segment(struct partition_fsm *p, const Cairn__Command__TierSegment *from)
+{
+    struct tier_segment segment;
+
+    if (!tier_segment_read(from, &segment) || segment.ref.name.end > p->high_watermark ||
+        !tier_continues(&p->tier, &segment, p->log_start)) {
+        return ERR_MALFORMED;
+    }
+    return tier_add(&p->tier, &segment);
+}
+
 static int take_item(struct partition_fsm *p, const Cairn__State__PartitionItem *item)
 {
     switch (item->kind_case) {
@@ -262,6 +296,8 @@ static int take_item(struct partition_fsm *p, const Cairn__State__PartitionItem 
         return take_open(p, item->open_transaction);
     case CAIRN__STATE__PARTITION_ITEM__KIND_ABORTED_TRANSACTION:
         return take_aborted(p, item->aborted_transaction);
+    case CAIRN__STATE__PARTITION_ITEM__KIND_SEGMENT:
+        return take_segment(p, item->segment);
     default:
         return ERR_VERSION;
     }
@@ -274,7 +310,7 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
     int rv;
 
     if (bytes == NULL) {
-        return is_first ? ERR_MALFORMED : 0;
+        return is_first || partition_fsm_local_start(fsm) > partition_fsm_stored_end(fsm) ? ERR_MALFORMED : 0;
     }
     item = cairn__state__partition_item__unpack(NULL, size, bytes);
     if (item == NULL) {

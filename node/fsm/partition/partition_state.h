@@ -6,6 +6,7 @@
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/once/once_state.h"
 #include "node/fsm/partition/partition_fsm.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/producers.h"
 #include "node/fsm/partition/refusals.h"
 #include "node/fsm/partition/transactions.h"
@@ -19,6 +20,7 @@ struct partition_fsm {
     int64_t offset_next; /* includes batches in flight */
     int64_t time_ms;     /* of the newest applied entry */
     struct compaction_marks marks;
+    struct tier_state tier;
     struct epochs epochs;
     struct follow_state follow;
     enum follow_mode follow_proposed; /* in flight, if it is after follow.mode */
@@ -35,6 +37,10 @@ struct partition_fsm {
 };
 
 struct entry *partition_command_entry(const Cairn__Command__PartitionCommand *c); /* NULL: out of memory */
+
+void partition_move_log_start(struct partition_fsm *p, int64_t offset); /* never back, and not beyond the end */
+/* partition_tier.c. Errors: ERR_MALFORMED, ERR_NOMEM. */
+int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__PartitionStored *c) MUST_USE;
 
 /* The marks as a message, and back. Errors: ERR_MALFORMED. */
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks);

@@ -51,6 +51,7 @@ int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestor
         /* An index of the source's metadata would block every later change, and 0 stands for a batch without hashes. */
         p->once->rule.as_of = 1;
     }
+    p->tier.epoch = p->tier.epoch != 0; /* the new topic counts from the beginning */
     if (c->drops_queues) {
         queues_close(&p->queues);
     }

@@ -1,5 +1,6 @@
 #include "node/fsm/partition/retention.h"
 
+#include "node/fsm/partition/partition_tier.h"
 #include "proto/base/mutant.h"
 
 /* A timestamp that was in the future, and is not now, may have been right: then the clock of the leader was wrong, and
@@ -26,10 +27,10 @@ static bool is_mutant(const struct batch_index *b, size_t i, const struct retent
     return limits->bytes >= 0 && b->bytes - b->parts[i].bytes_before > limits->bytes && MUTANT(DELETE_TOO_MUCH);
 }
 
-int64_t retention_find_start(const struct batch_index *b, const struct partition_fsm *p,
-                             const struct retention_limits *limits, int64_t now_ms)
+int64_t retention_find_local_start(const struct batch_index *b, const struct partition_fsm *p,
+                                   const struct retention_limits *limits, int64_t now_ms)
 {
-    int64_t start = partition_fsm_log_start(p);
+    int64_t start = partition_fsm_local_start(p);
 
     for (size_t i = 0; i < b->n; i++) {
         bool is_last = i + 1 == b->n;
@@ -42,6 +43,39 @@ int64_t retention_find_start(const struct batch_index *b, const struct partition
         start = is_last ? partition_fsm_high_watermark(p) : b->parts[i + 1].base_offset;
     }
     return start;
+}
+
+/* The same rules for the records that are only in the bucket, by whole segments. */
+static int64_t find_remote_start(const struct partition_fsm *p, const struct retention_limits *limits, int64_t now_ms)
+{
+    const struct tier_state *t = partition_fsm_tier(p);
+    int64_t start = partition_fsm_log_start(p);
+
+    for (size_t i = 0; i < t->n && start < partition_fsm_local_start(p); i++) {
+        const struct tier_segment *s = &t->segments[i];
+        struct batch_part part = {
+            .last_ms = s->summary.last_ms, .newest_ms = s->summary.newest_ms, .time_max = s->summary.time_max};
+        bool is_old = is_older(&part, now_ms, limits->ms) && !is_new(&part, now_ms, limits->ms);
+        bool is_too_much = limits->bytes >= 0 && partition_fsm_bytes(p) - s->bytes_end >= limits->bytes;
+        if (!is_old && !is_too_much) {
+            break;
+        }
+        start = s->ref.name.end;
+    }
+    return start;
+}
+
+int64_t retention_find_start(const struct batch_index *b, const struct partition_fsm *p,
+                             const struct retention_limits *limits, int64_t now_ms)
+{
+    int64_t start = find_remote_start(p, limits, now_ms);
+    int64_t local;
+
+    if (start < partition_fsm_local_start(p)) {
+        return start;
+    }
+    local = retention_find_local_start(b, p, limits, now_ms);
+    return local > start ? local : start;
 }
 
 bool retention_has_grown(struct batch_index *b)

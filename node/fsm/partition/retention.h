@@ -1,5 +1,6 @@
 /* Decides which records of a partition are deleted because of their age, or because the partition is too large
- * (retention.ms and retention.bytes). Only whole parts of the batch index are deleted. */
+ * (retention.ms and retention.bytes). Only whole parts of the batch index, or whole segments of a tiered
+ * partition, are deleted. */
 #ifndef CAIRN_FSM_RETENTION_H
 #define CAIRN_FSM_RETENTION_H
 
@@ -27,6 +28,10 @@ struct retention_limits {
  * shorter. */
 int64_t retention_find_start(const struct batch_index *b, const struct partition_fsm *p,
                              const struct retention_limits *limits, int64_t now_ms);
+
+/* The same for the records on the disks alone (local.retention.ms and local.retention.bytes). */
+int64_t retention_find_local_start(const struct batch_index *b, const struct partition_fsm *p,
+                                   const struct retention_limits *limits, int64_t now_ms);
 
 /* True if an eighth of what is kept was added since this was true last, and at least 1 MiB: time to look again what can
  * be deleted. So a partition exceeds its limits by little, however fast it grows. */

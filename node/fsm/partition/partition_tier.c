@@ -1,0 +1,91 @@
+#include "node/fsm/partition/partition_tier.h"
+
+#include <sys/param.h>
+
+#include "node/fsm/partition/partition_state.h"
+
+#define COMMAND_VERSION 5
+
+const struct tier_state *partition_fsm_tier(const struct partition_fsm *p)
+{
+    return &p->tier;
+}
+
+int64_t partition_fsm_local_start(const struct partition_fsm *p)
+{
+    return MAX(p->log_start, p->tier.local_start);
+}
+
+int64_t partition_fsm_stored_end(const struct partition_fsm *p)
+{
+    return p->tier.n == 0 ? p->log_start : p->tier.segments[p->tier.n - 1].ref.name.end;
+}
+
+struct tier_usage partition_tier_usage(const struct batch_index *b, const struct partition_fsm *p)
+{
+    const struct batch_part *waiting = batch_index_part(b, p, partition_fsm_stored_end(p));
+    const struct tier_state *t = &p->tier;
+    int64_t local_bytes = batch_index_bytes(b);
+    struct tier_usage usage = {local_bytes, 0, local_bytes, local_bytes, waiting == NULL ? -1 : waiting->appended_ms};
+
+    if (t->n > 0) {
+        int64_t bytes_end = t->segments[t->n - 1].bytes_end;
+        usage.remote_bytes = bytes_end - t->segments[0].bytes_end + t->segments[0].summary.bytes;
+        usage.lag_bytes = p->bytes - bytes_end;
+        if (t->local_start > p->log_start) {
+            usage.total_bytes = usage.remote_bytes + usage.lag_bytes;
+        }
+    }
+    return usage;
+}
+
+struct entry *partition_fsm_stored_entry(uint64_t epoch, const struct tier_segment *segment, int64_t local_start)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionStored stored = CAIRN__COMMAND__PARTITION_STORED__INIT;
+    Cairn__Command__TierSegment message;
+
+    if (segment != NULL) {
+        message = tier_segment_message(segment);
+        stored.segment = &message;
+    }
+    stored.epoch = epoch;
+    stored.local_start = local_start;
+    c.version = COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_STORED;
+    c.stored = &stored;
+    return partition_command_entry(&c);
+}
+
+/* A deposed leader or a retry may bring a segment again, or one with other limits. */
+static int apply_segment(struct partition_fsm *p, const Cairn__Command__TierSegment *message)
+{
+    struct tier_segment segment;
+
+    if (!tier_segment_read(message, &segment) || segment.ref.name.end > p->high_watermark || segment.bytes_end > p->bytes) {
+        return ERR_MALFORMED;
+    }
+    return tier_continues(&p->tier, &segment, p->log_start) ? tier_add(&p->tier, &segment) : 0;
+}
+
+int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__PartitionStored *c)
+{
+    struct tier_state *t = &p->tier;
+    int rv = 0;
+
+    if (c->epoch < t->epoch || c->epoch == 0) {
+        return 0;
+    }
+    if (c->epoch > t->epoch) {
+        partition_move_log_start(p, t->local_start);
+        tier_state_close(t);
+        t->epoch = c->epoch;
+    }
+    if (c->segment != NULL) {
+        rv = apply_segment(p, c->segment);
+    }
+    int64_t local_start = MIN(c->local_start, partition_fsm_stored_end(p)); /* I12 */
+    t->local_start = MAX(t->local_start, local_start);
+    transactions_trim(p->transactions, t->local_start);
+    return rv;
+}
