@@ -30,6 +30,7 @@ struct cli {
     bool colour_out;   /* stdout is a terminal */
     bool terminal_err; /* stderr is a terminal, so progress is shown there */
     const struct command *command;
+    const struct arg_list *options; /* of --option, for cli_open(), which takes the client's rack from it; NULL: none */
     struct cairn_client *client;
     uint64_t deadline_ns;    /* for the answers that the command waits for; begins with cli_open */
     int stop_fd;             /* readable after SIGINT or SIGTERM */
@@ -83,7 +84,8 @@ void cli_limit(uint32_t ms);
 /* For main: handles signals. Returns @code, or the exit code for the signal that came. */
 void stop_init(struct cli *cli);
 int stop_end(struct cli *cli, int code);
-/* Adds items "name=value" to @options. Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
+/* Adds items "name=value" to @options, except the client's rack. Returns EXIT_OK, or EXIT_USAGE after it has printed
+ * the error. */
 int cli_options(const struct command *command, const struct arg_list *list, struct cairn_options *options);
 void cli_option_set(struct cairn_options *options, const char *name, unsigned long long value);
 

@@ -202,12 +202,27 @@ int cli_number(const struct command *command, const char *option, const char *te
     return EXIT_OK;
 }
 
+/* The value, if the item "name=value" of --option is the rack. That is an option of the client, not of its producer. */
+static const char *rack_of(const char *item)
+{
+    bool is_rack = strncmp(item, "client.rack=", 12) == 0 || strncmp(item, "client_rack=", 12) == 0;
+
+    return is_rack ? item + 12 : NULL;
+}
+
 int cli_open(struct cli *cli)
 {
     struct cairn_options *options = cairn_options_new();
     struct cairn_error error;
     int rv = profile_read(cli, options);
 
+    for (size_t i = 0; cli->options != NULL && i < cli->options->count; i++) {
+        const char *rack = rack_of(cli->options->items[i]);
+        if (rack != NULL) { /* it replaces the profile's, however that is spelled */
+            (void)cairn_options_set(options, "client.rack", rack);
+            (void)cairn_options_set(options, "client_rack", rack);
+        }
+    }
     profiles_choose_cluster(cli);
     if (rv == EXIT_OK && cairn_client_open(cli->bootstrap, options, &cli->client, &error) != 0) {
         rv = cli_fail(&error);
@@ -269,7 +284,9 @@ int cli_options(const struct command *command, const struct arg_list *list, stru
             return cli_usage(command, "\"%s\" is not NAME=VALUE", list->items[i]);
         }
         snprintf(name, sizeof name, "%.*s", (int)(equals - list->items[i]), list->items[i]);
-        (void)cairn_options_set(options, name, equals + 1);
+        if (rack_of(list->items[i]) == NULL) {
+            (void)cairn_options_set(options, name, equals + 1);
+        }
     }
     return EXIT_OK;
 }

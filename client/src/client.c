@@ -122,6 +122,8 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
     {
         const struct option_field fields[] = {
             {.name = "client_id", .kind = OPTION_TEXT, .target = &config.client_id},
+            {.name = "client_rack", .kind = OPTION_TEXT, .target = &config.rack},
+            {.name = "client.rack", .kind = OPTION_TEXT, .target = &config.rack}, /* Kafka's spelling */
             {.name = "tls", .kind = OPTION_CHOICE, .target = &tls.on, .choices = "false|true"},
             {.name = "tls_ca_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_TRUSTED]},
             {.name = "tls_cert_file", .kind = OPTION_TEXT, .target = &tls.paths[TLS_CERTIFICATE]},
@@ -151,6 +153,10 @@ int cairn_client_open(const char *bootstrap, const struct cairn_options *options
     }
     if (rv != 0) {
         return rv;
+    }
+    if (config.rack != NULL && strlen(config.rack) > CLIENT_RACK_MAX) {
+        return error_set(error, ERR_CONFIG, "option client_rack: \"%.40s...\" is too long, a rack has at most %d bytes",
+                         config.rack, CLIENT_RACK_MAX);
     }
     config.bootstrap = malloc(CLIENT_BOOTSTRAP_MAX * sizeof config.bootstrap[0]);
     client = calloc(1, sizeof *client);

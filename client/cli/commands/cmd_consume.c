@@ -77,7 +77,7 @@ static const struct arg consume_table[] = {
     {"schema", 's', ARG_FLAG, offsetof(struct consume_args, schema), NULL,
      "show keys and values that were written with a schema (Avro, Protobuf, JSON) as JSON"},
     {"option", 'X', ARG_LIST, offsetof(struct consume_args, options), "NAME=VALUE",
-     "any consumer option of <cairn/options.h>"},
+     "any consumer option of <cairn/options.h>, or client.rack=RACK to fetch from a replica in that rack"},
     {0},
 };
 
@@ -585,6 +585,7 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
         return EXIT_FAILED;
     }
     rv = parse_from(&a, command, &from);
+    cli->options = &a.options;
     rv = rv == EXIT_OK ? cli_open(cli) : rv;
     if (rv != EXIT_OK) {
         return rv;

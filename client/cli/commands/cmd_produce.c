@@ -62,7 +62,7 @@ static const struct arg produce_table[] = {
     {"key-schema", 0, ARG_TEXT, offsetof(struct produce_args, key_schema), "SUBJECT",
      "the same for each key (such as TOPIC-key)"},
     {"option", 'X', ARG_LIST, offsetof(struct produce_args, options), "NAME=VALUE",
-     "any producer option of <cairn/options.h>"},
+     "any producer option of <cairn/options.h>, or client.rack"},
     {0},
 };
 
@@ -409,6 +409,7 @@ static int produce_open(struct produce *p, const struct command *command)
             rv = cli_usage(command, "--ack-log %s: %s", p->args->ack_log, strerror(errno));
         }
     }
+    p->cli->options = &p->args->options;
     rv = rv == EXIT_OK ? cli_open(p->cli) : rv;
     if (rv == EXIT_OK && cairn_producer_open(p->cli->client, options, &p->producer, &p->error) != 0) {
         rv = cli_fail(&p->error);

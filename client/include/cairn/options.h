@@ -29,6 +29,8 @@
  *
  * Client
  *   client_id                a name for this client in the logs of the nodes. Default: empty
+ *   client_rack              the rack or zone of this client, as in the nodes' node.rack; also spelled client.rack. Its
+ *                            consumers then fetch from a replica in that rack, which may be a follower. Default: empty
  *   tls                      true: encrypt all connections, and check that a node's certificate names its host. Each
  *                            of the next three options also turns this on. Default: false
  *   tls_ca_file              the authorities that are trusted (PEM). Default: those of the system

@@ -387,6 +387,7 @@ static bool partition_follow(struct consumer *c, struct consumer_partition *p)
         p->state = p->position >= 0 ? CONSUME_FETCH : CONSUME_RESOLVE;
         p->fetch_offset = p->position;
         p->asking = false; /* an answer that is still under way belongs to the old generation */
+        p->follower = 0;   /* only the leader resolves offsets, and knows whether the new one exists */
         p->resolve_to = p->position == CONSUMER_EARLIEST ? POLICY_EARLIEST : POLICY_LATEST;
         p->attempts = 0;
         p->retry_ns = 0;

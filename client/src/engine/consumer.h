@@ -1,6 +1,6 @@
 /* The consumer. It fetches the records of each partition in advance, up to a limit, in order, without gaps or
- * duplicates, from whichever node leads the partition. The program's thread takes chunks of whole batches and
- * decodes them itself.
+ * duplicates, from whichever node leads the partition, or from the follower that this node names
+ * (consumer_follower.h). The program's thread takes chunks of whole batches and decodes them itself.
  * The fields marked "shared" are shared with that thread, under one mutex of the consumer (host->lock; none in the
  * simulator). A chunk costs one small allocation, a record none. */
 #ifndef CAIRN_CLIENT_CONSUMER_H
@@ -91,6 +91,8 @@ struct consumer_partition {
     unsigned attempts;
     uint64_t retry_ns;
     uint64_t trouble_ns; /* since when nodes say that the topic does not exist; 0: they do not say so */
+    uint32_t follower;   /* the node to fetch from in place of the leader; 0: none. It never changes while @asking */
+    uint64_t follower_until_ns;
     struct consumer_session *session; /* NULL: it is in none */
     struct {
         struct list link; /* session->members */

@@ -1,9 +1,11 @@
-/* The consumer's requests to the leaders, and what their answers mean. */
+/* The consumer's requests to leaders and followers, and what their answers mean. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/engine/conn.h"
 #include "client/src/engine/consumer.h"
+#include "client/src/engine/consumer_follower.h"
 #include "client/src/engine/consumer_session.h"
 #include "proto/native/native.pb-c.h"
 #include "proto/record/record_batch.h"
@@ -50,6 +52,10 @@ static void partition_failed(struct consumer_partition *p, const struct request 
     struct consumer *c = p->consumer;
     uint32_t node = r->conn->node != NULL ? r->conn->node->id : 0;
 
+    if (p->follower != 0) {
+        consumer_follower_failed(p);
+        return;
+    }
     if (err == ERR_OFFSET_OUT_OF_RANGE) {
         if (c->config.on_out_of_range == POLICY_ERROR) {
             p->state = CONSUME_STOPPED;
@@ -213,6 +219,25 @@ static void session_apply(const struct request *r, bool has_records)
     }
 }
 
+static void result_apply(struct consumer_partition *p, const struct request *r,
+                         const Cairn__Native__FetchPartitionResult *result, struct buf *buf, const uint8_t *bytes)
+{
+    bool from_follower = p->follower != 0;
+
+    if (result->error != 0) {
+        partition_failed(p, r, (int)result->error, result->leader_node, result->leader_address, result->leader_epoch);
+        return;
+    }
+    /* A follower may know less than the leader has told already. */
+    p->high_watermark = from_follower ? MAX(p->high_watermark, result->high_watermark) : result->high_watermark;
+    p->log_start = from_follower ? MAX(p->log_start, result->log_start_offset) : result->log_start_offset;
+    if (result->read_node != 0 && result->size == 0 && !from_follower) {
+        consumer_follower_use(p, result->read_node, result->read_address);
+    } else {
+        partition_received(p, r, buf, bytes, result->size);
+    }
+}
+
 static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Native__FetchResponse *m,
                         const struct frame *frame)
 {
@@ -233,14 +258,7 @@ static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Nati
         }
         if (p != NULL) {
             p->asking = false;
-            if (result->error != 0) {
-                partition_failed(p, r, (int)result->error, result->leader_node, result->leader_address,
-                                 result->leader_epoch);
-            } else {
-                p->high_watermark = result->high_watermark;
-                p->log_start = result->log_start_offset;
-                partition_received(p, r, frame->buf, frame->payload + at, result->size);
-            }
+            result_apply(p, r, result, frame->buf, frame->payload + at);
         }
         at += result->size;
     }
@@ -248,6 +266,7 @@ static void fetch_apply(struct consumer *c, struct request *r, const Cairn__Nati
         struct consumer_partition *p = entry_live(&extra->entries[i]);
         if (p != NULL && p->asking && p->fetch_offset == extra->entries[i].offset) {
             p->asking = false;
+            p->follower = 0;
             consumer_later(p, false);
         }
     }
@@ -393,6 +412,7 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
     Cairn__Native__FetchPartition **pointers = malloc(max * sizeof *pointers);
     struct consumer_partition **partitions = malloc(max * sizeof *partitions);
     struct request *r = NULL;
+    uint32_t timeout_ms = c->engine->config.request_timeout_ms;
     size_t extra_size;
     size_t n = 0;
 
@@ -411,12 +431,14 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
             items[n].max_bytes = c->config.fetch_max_bytes;
             pointers[n] = &items[n];
             partitions[n] = p;
+            timeout_ms = p->follower != 0 ? MIN(timeout_ms, CONSUMER_FOLLOWER_TIMEOUT_MS) : timeout_ms;
             n++;
         }
         m.n_partitions = n;
         m.partitions = pointers;
         m.max_wait_ms = c->config.fetch_max_wait_ms;
         m.min_bytes = 1;
+        m.rack = c->engine->rack;
         m.uncommitted = c->config.uncommitted;
         m.max_bytes = CONSUMER_REQUEST_BYTES_MAX;
         extra_size = sizeof(struct consumer_extra) + n * sizeof(struct consumer_entry);
@@ -430,7 +452,7 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
         for (size_t i = 0; i < n; i++) {
             entry_fill(r, partitions[i]);
         }
-        consumer_request(c, conn, r, c->config.fetch_max_wait_ms + c->engine->config.request_timeout_ms);
+        consumer_request(c, conn, r, c->config.fetch_max_wait_ms + timeout_ms);
     }
     free(items);
     free(pointers);
@@ -438,7 +460,7 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
     return r != NULL;
 }
 
-/* Returns the connection to the leader of @p if @p must ask now. */
+/* Returns the connection to the leader or the follower of @p, if @p must ask now. */
 static struct conn *partition_due(struct consumer *c, struct consumer_partition *p)
 {
     struct engine *engine = c->engine;
@@ -455,7 +477,8 @@ static struct conn *partition_due(struct consumer *c, struct consumer_partition 
         consumer_wake_at(c, p->retry_ns);
         return NULL;
     }
-    node = meta_leader(engine, p->meta, p->partition);
+    node = consumer_follower_node(p);
+    node = node != NULL ? node : meta_leader(engine, p->meta, p->partition);
     if (node == NULL) {
         return NULL; /* new metadata will start a turn */
     }

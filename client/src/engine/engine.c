@@ -31,6 +31,8 @@ int engine_init(struct engine *engine, struct client_io *io, const struct engine
     engine->config = *config;
     snprintf(engine->client_id, sizeof engine->client_id, "%s", config->client_id != NULL ? config->client_id : "");
     engine->config.client_id = engine->client_id;
+    snprintf(engine->rack, sizeof engine->rack, "%s", config->rack != NULL ? config->rack : "");
+    engine->config.rack = engine->rack;
     engine->config.bootstrap = malloc(bootstrap_bytes);
     if (engine->config.bootstrap == NULL) {
         return ERR_NOMEM;

@@ -46,6 +46,7 @@ struct client_io {
 
 struct engine_config {
     const char *client_id;
+    const char *rack;                       /* copied; NULL or "": none */
     struct login *login;                    /* borrowed; NULL: the client does not authenticate */
     char (*bootstrap)[CLIENT_ADDRESS_SIZE]; /* copied */
     unsigned bootstrap_count;
@@ -65,6 +66,7 @@ struct engine {
     struct client_io *io; /* borrowed */
     struct engine_config config;
     char client_id[64];
+    char rack[CLIENT_RACK_MAX + 1];
     struct buf_pool *pool;
     struct rng rng;
     uint64_t now_ns;      /* of the turn */

@@ -8,6 +8,7 @@
 #define CLIENT_ADDRESS_SIZE 264       /* bytes of HOST:PORT with its NUL */
 #define CLIENT_BOOTSTRAP_MAX 64       /* addresses */
 #define CLIENT_NODES_MAX 4096         /* nodes of a cluster that the client remembers */
+#define CLIENT_RACK_MAX 63            /* bytes, as for node.rack */
 #define CLIENT_TOPIC_NAME_MAX 249     /* bytes */
 #define CLIENT_PARTITIONS_MAX 1000000 /* of a topic; an answer with more is not valid */
 
@@ -74,6 +75,8 @@
 #define CONSUMER_RETRY_MIN_MS 10
 #define CONSUMER_RETRY_MAX_MS 500
 #define CONSUMER_EMPTY_RETRY_MS 5 /* pause after an empty answer that came earlier than asked */
+#define CONSUMER_FOLLOWER_TIMEOUT_MS 3000  /* a follower that is so late with an answer is given up */
+#define CONSUMER_FOLLOWER_MAX_AGE_MS 300000 /* then the leader chooses again */
 
 #define MEMBERSHIP_ID_MAX 32767                /* bytes of a group's or an instance's name */
 #define MEMBERSHIP_MEMBER_ID_SIZE 512          /* bytes, NUL included */

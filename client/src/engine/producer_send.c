@@ -249,6 +249,7 @@ static int build_pack(struct producer *p, size_t index, struct request **out)
         m.partitions = pointers;
         m.timeout_ms = PRODUCER_REQUEST_WAIT_MS;
         m.transactional_id = p->config.transactional_id;
+        m.rack = p->engine->rack;
         m.adds = p->transaction.version_2;
         r = request_new(CALL_PRODUCE, cairn__native__produce_request__get_packed_size(&m), build->count,
                         build->count * sizeof(struct producer_entry));

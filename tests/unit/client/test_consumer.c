@@ -482,7 +482,154 @@ static void unassign_and_close_while_a_fetch_is_under_way(void **state)
     world_close(&w);
 }
 
-static void storm(uint64_t seed)
+/* ---- follower fetching ---- */
+
+/* One partition, which node 1 leads, and a consumer in the rack of node 2 that would skip to the end on a reset. */
+static void follower_begin(struct reader *r, struct world *w)
+{
+    struct consumer_config config;
+
+    consumer_config_init(&config);
+    config.on_out_of_range = POLICY_LATEST;
+    world_init(w, 1, 7);
+    w->follower_fetch = true;
+    strcpy(w->engine.rack, "rack-2");
+    reader_init(r, w, &config);
+    assign(r, 0, 0);
+}
+
+/* Appends records, and returns the one node from which they all arrive within @limit_ms. */
+static uint32_t more_records_come_from(struct reader *r, uint64_t limit_ms)
+{
+    uint64_t *bytes = r->w->fetched_bytes;
+
+    memset(r->w->fetched_bytes, 0, sizeof r->w->fetched_bytes);
+    fill(r->w, 0, 10);
+    r->wanted = total(r->w);
+    assert_true(world_run(r->w, limit_ms, reader_poll, r));
+    r->wanted = 0;
+    assert_int_equal(r->errors, 0);
+    assert_int_equal((bytes[1] > 0) + (bytes[2] > 0) + (bytes[3] > 0), 1);
+    return (bytes[1] > 0) + 2 * (bytes[2] > 0) + 3 * (bytes[3] > 0);
+}
+
+static void follower_end(struct reader *r)
+{
+    reader_close(r);
+    world_close(r->w);
+}
+
+static void a_consumer_stays_with_its_follower_when_the_leader_changes(void **state)
+{
+    struct reader r;
+    struct world w;
+
+    follower_begin(&r, &w);
+    assert_int_equal(more_records_come_from(&r, 200), 2);
+    world_move_leader(&w, 0, 3);
+    assert_int_equal(more_records_come_from(&r, 200), 2);
+    assert_int_equal(w.redirects, 1);
+    w.fetch_wait_ms = 500;
+    (void)world_run(&w, CONSUMER_FOLLOWER_MAX_AGE_MS + 2000, reader_poll, &r);
+    assert_int_equal(w.redirects, 2); /* it has let the leader choose again */
+    assert_int_equal(more_records_come_from(&r, 1000), 2);
+    follower_end(&r);
+}
+
+static void older_nodes_ignore_the_rack(void **state)
+{
+    struct reader r;
+    struct world w;
+
+    follower_begin(&r, &w);
+    w.follower_fetch = false;
+    assert_int_equal(more_records_come_from(&r, 200), 1);
+    follower_end(&r);
+}
+
+static void no_error_of_a_follower_reaches_the_program(void **state)
+{
+    static const int errors[] = {ERR_NOT_LEADER, ERR_OFFSET_OUT_OF_RANGE, ERR_UNKNOWN_TOPIC, ERR_CORRUPT, ERR_BUSY};
+
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        struct reader r;
+        struct world w;
+
+        follower_begin(&r, &w);
+        assert_int_equal(more_records_come_from(&r, 200), 2);
+        w.follower_error = errors[i];
+        assert_int_equal(more_records_come_from(&r, 500), 1);
+        w.follower_error = 0;
+        (void)world_run(&w, 6000, reader_poll, &r);
+        assert_int_equal(more_records_come_from(&r, 200), 2);
+        follower_end(&r);
+    }
+}
+
+static void a_dead_follower_is_left_at_once(void **state)
+{
+    struct reader r;
+    struct world w;
+
+    follower_begin(&r, &w);
+    assert_int_equal(more_records_come_from(&r, 200), 2);
+    world_set_down(&w, 2, true);
+    assert_int_equal(more_records_come_from(&r, 500), 1);
+    (void)world_run(&w, 20000, reader_poll, &r); /* the leader names it again and again */
+    assert_int_equal(more_records_come_from(&r, 500), 1);
+    world_set_down(&w, 2, false);
+    (void)world_run(&w, 12000, reader_poll, &r);
+    assert_int_equal(more_records_come_from(&r, 500), 2);
+    follower_end(&r);
+}
+
+static void a_silent_follower_is_left_long_before_the_request_timeout(void **state)
+{
+    struct reader r;
+    struct world w;
+
+    follower_begin(&r, &w);
+    w.engine.config.request_timeout_ms = 60000;
+    assert_int_equal(more_records_come_from(&r, 200), 2);
+    w.node_deaf[2] = true;
+    assert_int_equal(more_records_come_from(&r, 5000), 1);
+    follower_end(&r);
+}
+
+static void a_follower_that_is_behind_does_not_lower_the_known_end(void **state)
+{
+    struct reader r;
+    struct world w;
+
+    follower_begin(&r, &w);
+    fill(&w, 0, 50);
+    w.follower_lag = 100;
+    (void)world_run(&w, 1000, reader_poll, &r);
+    assert_in_range(r.records, 1, total(&w) - 1);
+    assert_int_equal(consumer_find(r.c, WORLD_TOPIC, 0)->high_watermark, total(&w));
+    w.follower_lag = 0;
+    assert_int_equal(more_records_come_from(&r, 200), 2);
+    follower_end(&r);
+}
+
+static void only_the_leader_says_that_an_offset_is_out_of_range(void **state)
+{
+    struct reader r;
+    struct world w;
+
+    follower_begin(&r, &w);
+    r.c->config.on_out_of_range = POLICY_ERROR;
+    assert_int_equal(more_records_come_from(&r, 200), 2);
+    fill(&w, 0, 10);
+    w.partitions[0].log_start = w.partitions[0].next_offset;
+    assert_true(world_run(&w, 500, reader_failed, &r));
+    assert_int_equal(r.error_last, ERR_OFFSET_OUT_OF_RANGE);
+    follower_end(&r);
+}
+
+/* ---- storms ---- */
+
+static void storm(uint64_t seed, const char *rack)
 {
     struct consumer_config config;
     struct reader r;
@@ -494,6 +641,8 @@ static void storm(uint64_t seed)
     world_init(&w, 1 + (uint32_t)(seed % 4), seed);
     w.faults = (struct world_faults){
         .cut = 30, .refuse = 30, .slow = 30, .move_leader = 40, .fail_connect = 100, .early = 300};
+    w.follower_fetch = true;
+    strcpy(w.engine.rack, rack);
     reader_init(&r, &w, &config);
     for (uint32_t i = 0; i < w.partition_count; i++) {
         assign(&r, i, 0);
@@ -529,7 +678,8 @@ static void storm(uint64_t seed)
 static void storms_leave_nothing_out(void **state)
 {
     for (uint64_t seed = 1; seed <= 60; seed++) {
-        storm(seed);
+        storm(seed, "");
+        storm(seed, "rack-2");
     }
 }
 
@@ -551,6 +701,13 @@ int main(void)
         cmocka_unit_test(a_node_that_is_behind_does_not_bring_the_old_topic_back),
         cmocka_unit_test(another_topic_by_the_name_is_told_without_a_policy),
         cmocka_unit_test(unassign_and_close_while_a_fetch_is_under_way),
+        cmocka_unit_test(a_consumer_stays_with_its_follower_when_the_leader_changes),
+        cmocka_unit_test(older_nodes_ignore_the_rack),
+        cmocka_unit_test(no_error_of_a_follower_reaches_the_program),
+        cmocka_unit_test(a_dead_follower_is_left_at_once),
+        cmocka_unit_test(a_silent_follower_is_left_long_before_the_request_timeout),
+        cmocka_unit_test(a_follower_that_is_behind_does_not_lower_the_known_end),
+        cmocka_unit_test(only_the_leader_says_that_an_offset_is_out_of_range),
         cmocka_unit_test(storms_leave_nothing_out),
     };
 

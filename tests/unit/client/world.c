@@ -691,6 +691,23 @@ static void serve_produce(struct world *w, struct world_link *l, const struct fr
     cairn__native__produce_request__free_unpacked(q, NULL);
 }
 
+/* The node in the rack of the request. 0: none. */
+static uint32_t node_in_rack(const struct world *w, const Cairn__Native__FetchRequest *q)
+{
+    return w->follower_fetch && strncmp(q->rack, "rack-", 5) == 0 ? (uint32_t)(q->rack[5] - '0') : 0;
+}
+
+/* The leader does not know whether the follower works, but notices a consumer that comes back. */
+static bool redirects(struct world *w, struct world_partition *p, int64_t offset)
+{
+    if (p->redirected_at == offset + 1) {
+        p->keep_until_ns = w->now_ns + 5 * NS_PER_S;
+    }
+    p->redirected_at = w->now_ns >= p->keep_until_ns ? offset + 1 : 0;
+    w->redirects += p->redirected_at != 0;
+    return p->redirected_at != 0;
+}
+
 static void serve_fetch(struct world *w, struct world_link *l, const struct frame *f)
 {
     Cairn__Native__FetchRequest *q = cairn__native__fetch_request__unpack(NULL, f->header.message_length, f->message);
@@ -698,6 +715,7 @@ static void serve_fetch(struct world *w, struct world_link *l, const struct fram
     Cairn__Native__FetchPartitionResult *results = calloc(q->n_partitions, sizeof *results);
     Cairn__Native__FetchPartitionResult **pointers = calloc(q->n_partitions, sizeof *pointers);
     uint8_t *payload = w->payload;
+    uint32_t near = node_in_rack(w, q);
     size_t used = 0;
 
     w->fetch_requests++;
@@ -718,14 +736,19 @@ static void serve_fetch(struct world *w, struct world_link *l, const struct fram
         }
         if (memcmp(fp->topic_id.data, w->topic_id, sizeof w->topic_id) != 0) {
             r->error = ERR_UNKNOWN_TOPIC;
-        } else if (p->leader != l->node) {
+        } else if (p->leader != l->node && (near != l->node || fp->offset < p->log_start)) {
             r->error = ERR_NOT_LEADER;
+        } else if (p->leader != l->node && w->follower_error != 0) {
+            r->error = (uint32_t)w->follower_error;
         } else if (chance(w, w->faults.refuse)) {
             r->error = ERR_LEADER_NOT_READY;
         } else if (fp->offset < p->log_start || fp->offset > p->next_offset) {
             r->error = ERR_OFFSET_OUT_OF_RANGE;
+        } else if (near != 0 && near != l->node && redirects(w, p, fp->offset)) {
+            r->read_node = near;
         } else {
-            for (size_t b = 0; b < p->batch_count; b++) {
+            r->high_watermark -= p->leader != l->node ? w->follower_lag : 0;
+            for (size_t b = 0; b < p->batch_count && p->batches[b].base_offset < r->high_watermark; b++) {
                 struct world_batch *wb = &p->batches[b];
                 bool early = b + 1 < p->batch_count && p->batches[b + 1].base_offset <= fp->offset &&
                              p->batches[b + 1].base_offset + p->batches[b + 1].count > fp->offset &&
@@ -742,6 +765,7 @@ static void serve_fetch(struct world *w, struct world_link *l, const struct fram
         }
         r->size = (uint32_t)(used - begin);
     }
+    w->fetched_bytes[l->node] += used;
     m.n_partitions = q->n_partitions;
     m.partitions = pointers;
     to_client_pb(w, l, &f->header, &m.base, payload, used,

@@ -45,6 +45,8 @@ struct world_partition {
     uint64_t epoch;
     struct world_producer producers[WORLD_PRODUCERS_MAX];
     int producer_count;
+    int64_t redirected_at;  /* 1 + the offset at which the consumer was last sent to a follower; 0: it was not */
+    uint64_t keep_until_ns; /* it came back with that offset, so the leader serves it until then */
 };
 
 /* Probabilities in 1/1000, for each request or message. */
@@ -108,6 +110,12 @@ struct world {
     unsigned more_topics;        /* topics "more-0" to "more-<n - 1>" exist, with one partition each */
     uint64_t init_requests;
     uint64_t fetch_requests;
+    /* Follower fetching. Node N is in the rack "rack-N", and has a replica of every partition. */
+    bool follower_fetch;                      /* false: nodes ignore the rack, as older ones do */
+    int follower_error;                       /* followers answer each partition with this error; 0: none */
+    int64_t follower_lag;                     /* followers lack so many records */
+    uint64_t fetched_bytes[WORLD_NODES + 1];  /* by the node that has sent them */
+    uint64_t redirects;
     uint64_t duplicates_seen;
     unsigned spins;
     struct list links;
