@@ -42,8 +42,24 @@ static void family(struct metrics *m, const char *name, enum metrics_type type, 
     }
 }
 
+static void traffic_family(struct metrics *m, const char *name, const uint64_t bytes[METER_TRAFFICS], const char *help)
+{
+    static const char *const kinds[METER_TRAFFICS] = {
+        [METER_REPLICATION] = "replication", [METER_FETCH] = "fetch", [METER_PRODUCE] = "produce"};
+
+    metrics_family(&m->text, name, METRICS_COUNTER, help);
+    for (unsigned i = 0; i < METER_TRAFFICS; i++) {
+        metrics_sample(&m->text, name, &(struct metrics_label){"traffic", kinds[i]}, 1, (int64_t)bytes[i]);
+    }
+}
+
 void metrics_requests(struct metrics *m)
 {
+    meter_collect_replication(m->service);
+    traffic_family(m, "cairn_cross_rack_bytes_total", service_meter(m->service)->cross_rack_bytes,
+                   "Bytes sent to nodes and consumers in other racks, and received from producers in other racks.");
+    traffic_family(m, "cairn_unknown_rack_bytes_total", service_meter(m->service)->unknown_rack_bytes,
+                   "The same where one side has stated no rack. Kafka producers cannot state one.");
     family(m, "cairn_requests_total", METRICS_COUNTER, sample_requests, "Requests of clients.");
     family(m, "cairn_request_errors_total", METRICS_COUNTER, sample_errors,
            "Answers with an error, also for a single partition. The first error of an answer counts.");

@@ -101,6 +101,7 @@ int native_produce(struct native_session *session, struct native_call *call)
     p->refusal = service_throttle_ms(session->service, &request->ctx) > OWED_MAX_MS ? ERR_THROTTLED : 0;
     p->data = request;
     p->done = produced;
+    p->rack = m->rack;
     p->held_back = &session->held_back;
     service_produce(session->service, &request->ctx, p);
     p = NULL;

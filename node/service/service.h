@@ -116,6 +116,7 @@ struct service_produce {
      * client's connection must not read on. May be NULL. */
     uint32_t *held_back;
     char *transaction; /* the transactional id; NULL: none. Freed with the request */
+    const char *rack;  /* the client's, borrowed for service_produce(); NULL or "": it has stated none */
     bool adds;         /* the batches add their partitions to the transaction */
     struct produce_sender *sender; /* for a log line and a finding; only if a topic has once.by */
     int refusal;       /* the door refuses all parts with this error */

@@ -43,3 +43,27 @@ void meter_end(struct service *s, const struct meter_request *r)
         s->meter.under_way--;
     }
 }
+
+void meter_rack_bytes(struct service *s, enum meter_traffic traffic, const char *rack, size_t rack_size, uint64_t bytes)
+{
+    const struct metadata_node *self = metadata_fsm_node(cluster_metadata(s->cluster), cluster_self(s->cluster));
+
+    if (rack_size == 0 || self == NULL || self->rack[0] == '\0') {
+        s->meter.unknown_rack_bytes[traffic] += bytes;
+    } else if (rack_size != strlen(self->rack) || memcmp(rack, self->rack, rack_size) != 0) {
+        s->meter.cross_rack_bytes[traffic] += bytes;
+    }
+}
+
+void meter_collect_replication(struct service *s)
+{
+    const struct metadata_fsm *metadata = cluster_metadata(s->cluster);
+    struct transport *transport = cluster_transport(s->cluster);
+
+    for (uint32_t i = 0; transport != NULL && i < metadata_fsm_nodes(metadata); i++) {
+        const struct metadata_node *peer = metadata_fsm_node_at(metadata, i);
+
+        meter_rack_bytes(s, METER_REPLICATION, peer->rack, strlen(peer->rack),
+                         transport_take_sent_bytes(transport, peer->node));
+    }
+}

@@ -1,6 +1,8 @@
-/* Counts the requests of clients, their durations and their errors, for the metrics. Hub thread. */
+/* Counts the requests of clients, their durations and their errors, and the bytes that cross racks, for the metrics. Hub thread. */
 #ifndef CAIRN_SERVICE_METER_H
 #define CAIRN_SERVICE_METER_H
+
+#include <stddef.h>
 
 #include "proto/base/latency.h"
 
@@ -21,7 +23,11 @@ struct meter_api {
     } errors[METER_CODES];
 };
 
+enum meter_traffic { METER_REPLICATION, METER_FETCH, METER_PRODUCE, METER_TRAFFICS };
+
 struct service_meter {
+    uint64_t cross_rack_bytes[METER_TRAFFICS];
+    uint64_t unknown_rack_bytes[METER_TRAFFICS]; /* this node or the other side has stated no rack */
     struct meter_api apis[METER_PROTOCOLS][METER_APIS];
     uint32_t under_way;
 };
@@ -37,5 +43,10 @@ void meter_begin(struct service *s, struct meter_request *r, enum meter_protocol
                  const char *name);
 void meter_error(const struct meter_request *r, const char *code);
 void meter_end(struct service *s, const struct meter_request *r);
+
+/* Counts @bytes that this node has exchanged with a client or a peer in @rack. @rack_size 0: it has stated none. */
+void meter_rack_bytes(struct service *s, enum meter_traffic traffic, const char *rack, size_t rack_size, uint64_t bytes);
+/* Counts what was sent to the other nodes since the last call. */
+void meter_collect_replication(struct service *s);
 
 #endif

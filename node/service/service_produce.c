@@ -170,11 +170,24 @@ static int find_partition(struct service *s, const struct service_context *ctx, 
     return service_find_group(s, &part->topic_id, part->partition, &part->op.group);
 }
 
+static void count_rack_bytes(struct service *s, const struct service_produce *p)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < p->n; i++) {
+        bytes += p->parts[i].op.size;
+    }
+    meter_rack_bytes(s, METER_PRODUCE, p->rack, p->rack != NULL ? strlen(p->rack) : 0, bytes);
+}
+
 void service_produce(struct service *s, const struct service_context *ctx, struct service_produce *p)
 {
     uint64_t client = service_hash_client(ctx->address);
 
     service_enter(ctx);
+    if (ctx->who->proof != SERVICE_PROOF_LOCAL) { /* not this node's own records, nor those from admin.sock */
+        count_rack_bytes(s, p);
+    }
     if (p->refusal == 0 && p->transaction != NULL) {
         p->refusal = service_authorize(s, ctx, ACL_TRANSACTIONAL_ID, p->transaction);
     }

@@ -19,7 +19,7 @@
 #define TICK_MS TRANSPORT_SIGNAL_MS /* how often time limits of links are checked */
 #define STALL_MS 2000         /* more than this between two ticks: our own loop has stalled */
 #define PING_MS 1000          /* how often the data lane sends a ping; the urgent lane sends one at each tick */
-#define PINGS_KEPT 16u        /* an answer to an older ping than that says nothing about time */
+#define PINGS_KEPT 32u        /* an answer to an older ping than that says nothing about time */
 #define PROBE_FIRST_MS 3      /* a peer's last link has ended: when to look whether its port refuses, */
 #define PROBE_MS 5            /* how often again, */
 #define PROBES_MAX 40         /* and how many times */
@@ -37,6 +37,9 @@
 #define TLS_HANDSHAKES_PER_SECOND 200
 #define TLS_SETTLE_MS 400  /* links outlast a change of the mode by once to twice this, so that all nodes hear of it */
 #define TLS_RETRY_MS 10000 /* where TLS is only preferred and has failed, it is tried again after this time */
+
+_Static_assert(PINGS_KEPT * TICK_MS > TRANSPORT_SILENT_MAX_MS && PONG_MAX_MS > TRANSPORT_SILENT_MAX_MS,
+               "a link and its pings must outlast the longest failure-detection time");
 
 enum link_state {
     LINK_HELLO = 1, /* connected; the peer's hello is awaited */
@@ -132,6 +135,7 @@ struct peer {
     struct link *held[LANES]; /* incoming, too: not confirmed yet */
     uint64_t in_ended;        /* how many links in[TRANSPORT_URGENT] has had before */
     uint64_t heard_ms; /* 0: never */
+    uint64_t sent_bytes; /* see transport_take_sent_bytes() */
     int64_t clock_ahead_ms;
     uint64_t clock_ms; /* when that was measured; 0: never */
     struct life life;
@@ -170,6 +174,7 @@ struct transport {
     struct env_hook hook;
     struct timer tick;
     uint64_t ticked_ms;
+    uint32_t silent_ms;
     struct timer pause;
     uint64_t paused_at_ms; /* since when there is no free memory; 0: there is */
     bool still;            /* another loop of this node stands still: no signals */

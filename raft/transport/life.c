@@ -159,13 +159,12 @@ size_t transport_lives(const struct transport *t, struct transport_life *out, si
 
     for (const struct peer *peer = t->peers; peer != NULL && n < max; peer = peer->hh.next) {
         const struct life *life = &peer->life;
-        bool answers = life->quiet_ms < TRANSPORT_SILENT_MS && transport_peer_up(t, peer->node);
-        bool speaks = life->unheard_ms < TRANSPORT_SILENT_MS && peer->in[TRANSPORT_URGENT] != NULL &&
+        bool answers = life->quiet_ms < t->silent_ms && transport_peer_up(t, peer->node);
+        bool speaks = life->unheard_ms < t->silent_ms && peer->in[TRANSPORT_URGENT] != NULL &&
                       peer->in[TRANSPORT_DATA] != NULL;
         out[n++] = (struct transport_life){.node = peer->node,
                                            .lives = answers && speaks,
-                                           .silent = life->quiet_ms >= TRANSPORT_SILENT_MS &&
-                                                     life->unheard_ms >= TRANSPORT_SILENT_MS,
+                                           .silent = life->quiet_ms >= t->silent_ms && life->unheard_ms >= t->silent_ms,
                                            .answered_ms = life->answered_ms,
                                            .links = life->links};
     }

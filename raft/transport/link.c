@@ -398,6 +398,14 @@ static void on_read(struct env_conn *conn, void *data, ssize_t n)
 
 /* ---- writing ---- */
 
+static void count_sent(struct link *link, uint64_t bytes)
+{
+    link->t->stats.bytes_out += bytes;
+    if (link->peer != NULL) {
+        link->peer->sent_bytes += bytes;
+    }
+}
+
 static void on_said(struct env_write *write, int status)
 {
     struct link *link = container_of(write, struct link, say);
@@ -427,7 +435,7 @@ void link_say(struct link *link, const struct frame_header *h, const uint8_t *me
     iov.iov_len = FRAME_HEADER_SIZE + header.message_length;
     link->say_busy = true;
     link->say.done = on_said;
-    link->t->stats.bytes_out += iov.iov_len;
+    count_sent(link, iov.iov_len);
     stream_write(&link->stream, &link->say, &iov, 1);
 }
 
@@ -445,7 +453,7 @@ void link_flush(struct link *link)
     if (fresh) {
         t->stats.frames_out += link->outbox.flying->frames;
         t->stats.messages_out += link->outbox.flying->messages;
-        t->stats.bytes_out += link->outbox.flying->bytes;
+        count_sent(link, link->outbox.flying->bytes);
     }
     link->write.done = on_written;
     stream_write(&link->stream, &link->write, link->iov, n);

@@ -186,6 +186,18 @@ uint64_t transport_way_back(const struct transport *t, uint32_t node)
     return peer != NULL && peer->in[TRANSPORT_URGENT] != NULL ? peer->in_ended + 1 : 0;
 }
 
+uint64_t transport_take_sent_bytes(struct transport *t, uint32_t node)
+{
+    struct peer *peer = peer_find(t, node);
+    uint64_t bytes = 0;
+
+    if (peer != NULL) {
+        bytes = peer->sent_bytes;
+        peer->sent_bytes = 0;
+    }
+    return bytes;
+}
+
 uint64_t transport_peer_silent_ms(const struct transport *t, uint32_t node)
 {
     const struct peer *peer = peer_find(t, node);
@@ -479,6 +491,8 @@ int transport_open(const struct transport_params *params, struct transport **out
     t->ops = params->ops;
     t->data = params->data;
     t->confirm_callers = params->confirm_callers;
+    t->silent_ms = params->silent_ms != 0 ? params->silent_ms : TRANSPORT_SILENT_MS;
+    assert(t->silent_ms >= TRANSPORT_SILENT_MS && t->silent_ms <= TRANSPORT_SILENT_MAX_MS);
     t->drawn = env_random_uuid(t->env);
     streams_init(&t->streams, t->env, t->pool, TLS_HANDSHAKES_PER_SECOND);
     list_init(&t->links);

@@ -30,7 +30,8 @@ struct transport;
 #define TRANSPORT_BACKOFF_MAX_MS 1000
 #define TRANSPORT_PEERS_MAX 256
 #define TRANSPORT_SIGNAL_MS 100 /* how often nodes ask each other for a sign of life */
-#define TRANSPORT_SILENT_MS 800
+#define TRANSPORT_SILENT_MS 800 /* the default of transport_params.silent_ms, and the least that any node uses */
+#define TRANSPORT_SILENT_MAX_MS 3000
 #define TRANSPORT_VETTING_MS 1000 /* longest wait of a restarted node for its peers to accept or refuse its disk */
 
 /* The identity of a node. Both sides of a link send it first (PeerHello in proto/native/cluster.proto). */
@@ -91,6 +92,7 @@ struct transport_params {
     /* Before more is read from a caller, the node that it claims to be must confirm this start, at the address where
      * this node connects to it. Only for owners that connect to every node that calls. */
     bool confirm_callers;
+    uint32_t silent_ms; /* the failure-detection time, up to TRANSPORT_SILENT_MAX_MS; 0: TRANSPORT_SILENT_MS */
     const struct transport_ops *ops;
     void *data;
 };
@@ -137,8 +139,8 @@ uint64_t transport_way_back(const struct transport *t, uint32_t node);
  * this loop stood still does not count. */
 struct transport_life {
     uint32_t node;
-    bool lives;           /* both hear each other: within TRANSPORT_SILENT_MS, a signal came and one was answered */
-    bool silent;          /* within TRANSPORT_SILENT_MS neither has happened */
+    bool lives;           /* both hear each other: within silent_ms, a signal came and one was answered */
+    bool silent;          /* within silent_ms neither has happened */
     uint64_t answered_ms; /* when the newest signal was sent that it has answered; 0: none */
     uint64_t links;       /* rises with each new link: what was sent on the one before it may be lost */
 };
@@ -148,6 +150,8 @@ size_t transport_lives(const struct transport *t, struct transport_life *out, si
 void transport_stands_still(struct transport *t, bool still);
 /* Milliseconds since the last data from @node; UINT64_MAX if there never was any. */
 uint64_t transport_peer_silent_ms(const struct transport *t, uint32_t node);
+/* The bytes that were sent to @node since the last call for it, without those of TLS. */
+uint64_t transport_take_sent_bytes(struct transport *t, uint32_t node);
 
 /* A peer's wall clock, compared with this node's monotonic one: it shows ahead_ms + env_now_ms(). False: the peer has
  * not sent its time for TRANSPORT_CLOCK_MS. */

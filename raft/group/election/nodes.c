@@ -45,7 +45,8 @@ const struct core_member *nodes_living_leader(const struct group *g)
     return leader != NULL && nodes_lives(g->host, group_address_node(leader->address)) ? leader : NULL;
 }
 
-/* Whoever follows this leader waits for twice as long before it votes for another one. */
+/* Whoever follows this leader waits at least twice as long before it votes for another one. Nodes may have different
+ * failure-detection times, so this and nodes_may_be_late() go by the shortest that is allowed. */
 bool nodes_confirm(const struct group *g)
 {
     const struct core_config *config = core_config(g->core);
