@@ -40,7 +40,7 @@ struct cluster_call {
     uint64_t index;
     struct group_proposal group_proposal;
     struct group_barrier group_barrier;
-    struct cluster_ask ask;        /* while SPREADING */
+    struct spread *spread;         /* while SPREADING */
     bool describe;                 /* the answer to the peer must contain the group's members */
     struct cluster_quorum *quorum; /* where to store the members from the answer; NULL: not requested */
     /* what waits for the answer: one of these two, or a peer */
@@ -64,6 +64,7 @@ int call_try_remote(struct cluster_call *call, uint32_t node) MUST_USE;
 void call_respond(struct cluster_call *call);
 /* This node has applied the command. Answer when the other living nodes have, or after a short time. */
 void call_spread(struct cluster_call *call);
+void call_spread_end(struct cluster_call *call); /* withdraws its questions, if it has any */
 void call_spread_serve(void *cluster, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 
 #endif

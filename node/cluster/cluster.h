@@ -19,7 +19,7 @@
 
 struct cluster;
 
-#define CLUSTER_SEEDS_MAX 64
+#define CLUSTER_SEEDS_MAX METADATA_MEMBERS_MAX
 
 struct cluster_seed {
     uint32_t node;
@@ -67,6 +67,7 @@ struct cluster_params {
     struct io_threads *io; /* for the peer links; NULL: none */
     uint32_t election_timeout_ms; /* 0: the default */
     uint32_t heartbeat_ms;
+    uint32_t failure_detection_ms; /* 0: the default */
     uint32_t crowd_groups; /* see struct group_host_params */
     struct group_snapshot_limits snapshots;
     const struct coordinator_config *groups; /* settings of consumer groups; NULL: the defaults */

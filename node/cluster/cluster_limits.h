@@ -10,7 +10,7 @@
 #define CLUSTER_MISSED_MS 1000           /* how often peers are told which nodes are not heard */
 #define CLUSTER_LINK_CUT_MS 4000         /* a link is cut when peers have reported it for so long, */
 #define CLUSTER_LINK_CUT_GAP_MS 1500     /* without such a pause: two short breaks must not count as one */
-#define CLUSTER_GUESTS_MAX 32            /* nodes that may be joining at the same time, before they are registered */
+#define CLUSTER_GUESTS_MAX 128           /* nodes that may be joining at the same time, before they are registered */
 #define CLUSTER_GUEST_MS 60000           /* how long they are remembered */
 #define CLUSTER_STARTS_RETRY_MS 10000    /* the disk had no room for the file of known starts */
 #define CLUSTER_PROGRESS_MS 1000         /* how often that file is written while the logs of peers grow */

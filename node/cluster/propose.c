@@ -48,7 +48,6 @@ struct cluster_call *call_new(struct cluster *c, enum call_kind kind, uint32_t t
     call->kind = kind;
     call->state = CALL_WAITING;
     call->waiting_for = ERR_LEADER_NOT_READY;
-    list_init(&call->ask.link);
     call->deadline_ms = env_now_ms(c->env) + (timeout_ms > 0 ? timeout_ms : CLUSTER_CALL_TIMEOUT_MS);
     c->calls.n++;
     list_push_back(&c->calls.active, &call->link);
@@ -62,6 +61,7 @@ static void call_free(struct cluster_call *call)
     call->cluster->calls.n--;
     list_remove(&call->link);
     entry_release(call->command);
+    free(call->spread);
     free(call);
 }
 
@@ -70,7 +70,7 @@ void call_finish(struct cluster_call *call, int error)
     struct cluster *c = call->cluster;
     call->error = error;
     call->state = CALL_FINISHED;
-    list_remove(&call->ask.link);
+    call_spread_end(call);
     list_remove(&call->link);
     list_push_back(&c->calls.finished, &call->link);
     cluster_wake(c);

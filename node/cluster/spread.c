@@ -1,7 +1,8 @@
 /* A proposal with @everywhere is answered when the other living nodes have applied it, too. So a client that has made a
  * user, or changed a rule, finds it at whichever node it asks next.
  *
- * The proposing node asks one node after the other to apply the command's index. Such commands are rare. */
+ * The proposing node asks all of them at once to apply the command's index. */
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/cluster/call.h"
@@ -11,56 +12,77 @@
 
 /* ---- the proposing node ------------------------------------------------------------------------------------------ */
 
-/* The living node with the lowest id above @after. 0: there is none. */
-static uint32_t next_node(const struct cluster *c, uint32_t after)
+/* The questions of one call. It is freed with the call, so never inside cluster_ask(). */
+struct spread {
+    uint32_t awaited; /* answers, plus one while the questions are being sent */
+    uint32_t n;
+    struct spread_ask {
+        struct cluster_ask ask;
+        struct cluster_call *call;
+    } asks[];
+};
+
+static void count_down(struct cluster_call *call)
 {
-    const struct metadata_fsm *m = cluster_metadata(c);
-    uint32_t next = 0;
-
-    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        uint32_t node = metadata_fsm_node_at(m, i)->node;
-        if (node > after && (next == 0 || node < next) && node != c->node && cluster_node_alive(c, node)) {
-            next = node;
-        }
-    }
-    return next;
-}
-
-static void ask_next(struct cluster_call *call)
-{
-    uint8_t question[sizeof call->index];
-    struct writer w;
-
-    call->ask.node = next_node(call->cluster, call->ask.node);
-    if (call->ask.node == 0) {
+    call->spread->awaited--;
+    if (call->spread->awaited == 0) {
         call_finish(call, 0);
-        return;
     }
-    writer_init(&w, question, sizeof question);
-    writer_u64(&w, call->index);
-    cluster_ask(call->cluster, &call->ask, question, sizeof question);
 }
 
 /* An error changes nothing: the command is committed, and that node gets it when it can. */
 static void answered(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
 {
-    ask_next(container_of(ask, struct cluster_call, ask));
+    count_down(container_of(ask, struct spread_ask, ask)->call);
+}
+
+static void ask_living_nodes(struct cluster_call *call)
+{
+    struct cluster *c = call->cluster;
+    const struct metadata_fsm *m = cluster_metadata(c);
+    struct spread *spread = call->spread;
+    uint8_t question[sizeof call->index];
+    struct writer w;
+
+    writer_init(&w, question, sizeof question);
+    writer_u64(&w, call->index);
+    spread->awaited = 1;
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        uint32_t node = metadata_fsm_node_at(m, i)->node;
+        if (node != c->node && cluster_node_alive(c, node)) {
+            struct spread_ask *one = &spread->asks[spread->n++];
+            one->call = call;
+            one->ask = (struct cluster_ask){.node = node, .subject = CLUSTER_ASK_APPLY, .done = answered};
+            spread->awaited++;
+            cluster_ask(c, &one->ask, question, sizeof question);
+        }
+    }
+    count_down(call);
+}
+
+void call_spread_end(struct cluster_call *call)
+{
+    for (uint32_t i = 0; call->spread != NULL && i < call->spread->n; i++) {
+        list_remove(&call->spread->asks[i].ask.link);
+    }
 }
 
 void call_spread(struct cluster_call *call)
 {
+    const struct metadata_fsm *m = cluster_metadata(call->cluster);
     uint64_t now_ms = env_now_ms(call->cluster->env);
 
-    if (metadata_fsm_version(cluster_metadata(call->cluster)) < SPREAD_VERSION || now_ms >= call->deadline_ms) {
+    if (metadata_fsm_version(m) >= SPREAD_VERSION && now_ms < call->deadline_ms) {
+        call->spread = calloc(1, sizeof *call->spread + metadata_fsm_nodes(m) * sizeof call->spread->asks[0]);
+    }
+    if (call->spread == NULL) {
         call_finish(call, 0);
         return;
     }
     /* The answer must reach the client before its own time limit, also if a node hangs. */
     call->deadline_ms = now_ms + MIN(CLUSTER_SPREAD_TIMEOUT_MS, (call->deadline_ms - now_ms) / 2);
     call->state = CALL_SPREADING;
-    call->ask.subject = CLUSTER_ASK_APPLY;
-    call->ask.done = answered;
-    ask_next(call);
+    ask_living_nodes(call);
 }
 
 /* ---- the other nodes --------------------------------------------------------------------------------------------- */

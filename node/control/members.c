@@ -7,6 +7,8 @@
 #include "node/control/control_internal.h"
 #include "node/control/voters.h"
 
+_Static_assert(METADATA_MEMBERS_MAX <= CORE_MEMBERS_MAX, "every node is a member");
+
 bool members_is_listed(const struct control *c, const struct core_member *m)
 {
     const struct metadata_node *n = metadata_fsm_node(c->metadata, group_address_node(m->address));
@@ -16,13 +18,15 @@ bool members_is_listed(const struct control *c, const struct core_member *m)
 /* Learners of removed nodes and replaced disks go, and those of new ones come. */
 static struct move_step plan_learners(const struct control *c, const struct core_config *config)
 {
+    uint32_t members_max = metadata_members_max(metadata_fsm_version(c->metadata));
+
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
         if (m->role == CORE_LEARNER && !members_is_listed(c, m)) {
             return (struct move_step){.kind = MOVE_REMOVE, .replica = m->id, .node = group_address_node(m->address)};
         }
     }
-    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && config->n < CORE_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && config->n < members_max; i++) {
         const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
         if (n->metadata_replica != 0 && core_config_find(config, n->metadata_replica) == NULL) {
             return (struct move_step){.kind = MOVE_ADD, .replica = n->metadata_replica, .node = n->node};

@@ -6,7 +6,7 @@
 #include "proto/native/recover.pb-c.h"
 
 #define RECOVER_METADATA_NAME "__cluster_metadata"
-#define RECOVER_COPIES_MAX 32
+#define RECOVER_COPIES_MAX METADATA_MEMBERS_MAX /* every node has a copy of the metadata */
 #define RECOVER_NAMES_SIZE 512
 
 struct recover_copy {

@@ -16,12 +16,12 @@ static void take_nodes(struct plan *plan, const Cairn__Native__SurveyResponse *s
     plan->n_nodes = s->n_nodes < PLAN_NODES_MAX ? (uint32_t)s->n_nodes : PLAN_NODES_MAX;
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         const Cairn__Native__SurveyNode *n = s->nodes[i];
-        plan->nodes[i] = (struct plan_node){.rack = 1u << i,
+        plan->nodes[i] = (struct plan_node){.rack = set128_of(i),
                                             .usable = n->answered && !n->leaving,
                                             .log_bytes = n->answered ? n->log_bytes : 0,
                                             .log_bytes_max = n->answered ? n->log_bytes_max : 0};
         for (uint32_t k = 0; k < plan->n_nodes && n->rack[0] != '\0'; k++) {
-            plan->nodes[i].rack |= (uint32_t)(strcmp(n->rack, s->nodes[k]->rack) == 0) << k;
+            plan->nodes[i].rack |= (set128)(strcmp(n->rack, s->nodes[k]->rack) == 0) << k;
         }
     }
 }
@@ -50,24 +50,24 @@ static void take_partition(struct plan *plan, const Cairn__Native__SurveyRespons
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         uint32_t node = s->nodes[i]->node;
         if (has_node(from->replicas, from->n_replicas, node)) {
-            p->nodes = p->had |= 1u << i;
+            p->nodes = p->had |= set128_of(i);
             p->leader = from->replicas[0] == node ? i : p->leader;
             p->fixed |= !plan->nodes[i].usable;
             plan->nodes[i].log_bytes +=
                 has_node(from->origin, from->n_origin, node) ? 0 : (int64_t)from->left_bytes; /* on its way */
         }
     }
-    p->fixed |= (size_t)__builtin_popcount(p->had) != from->n_replicas;
+    p->fixed |= (size_t)set128_count(p->had) != from->n_replicas;
 }
 
 /* ---- from the planner to the document ---------------------------------------------------------------------------- */
 
-static json_t *load_json(const struct plan *plan, uint32_t set)
+static json_t *load_json(const struct plan *plan, set128 set)
 {
     json_int_t replicas = 0, leaders = 0, coordinators = 0, bytes = 0, load = 0;
 
     for (; set != 0; set &= set - 1) {
-        const struct plan_node *n = &plan->nodes[__builtin_ctz(set)];
+        const struct plan_node *n = &plan->nodes[set128_first(set)];
         replicas += n->replicas[0];
         leaders += n->leaders[0];
         coordinators += n->replicas[1];
@@ -83,13 +83,13 @@ static void add_loads(json_t *document, const Cairn__Native__SurveyResponse *s, 
 {
     for (uint32_t i = 0; i < after->n_nodes; i++) {
         const Cairn__Native__SurveyNode *n = s->nodes[i];
-        uint32_t rack = after->nodes[i].rack;
+        set128 rack = after->nodes[i].rack;
         json_t *item = json_pack("{s:I, s:b, s:o, s:o}", "node", (json_int_t)n->node, "usable", after->nodes[i].usable,
-                                 "before", load_json(before, 1u << i), "after", load_json(after, 1u << i));
+                                 "before", load_json(before, set128_of(i)), "after", load_json(after, set128_of(i)));
 
         json_text_set(item, "rack", n->rack);
         json_array_append_new(json_object_get(document, "nodes"), item);
-        if (n->rack[0] != '\0' && (uint32_t)__builtin_ctz(rack) == i) {
+        if (n->rack[0] != '\0' && set128_first(rack) == i) {
             item = json_pack("{s:o, s:o}", "before", load_json(before, rack), "after", load_json(after, rack));
             json_text_set(item, "rack", n->rack);
             json_array_append_new(json_object_get(document, "racks"), item);
@@ -106,12 +106,12 @@ static json_t *move_json(const Cairn__Native__SurveyResponse *s, const Cairn__Na
     for (size_t i = 0; i < from->n_replicas; i++) {
         json_array_append_new(had, json_integer(from->replicas[i]));
     }
-    for (uint32_t set = p->nodes & ~(1u << p->leader); set != 0; set &= set - 1) {
-        json_array_append_new(to, json_integer(s->nodes[__builtin_ctz(set)]->node));
+    for (set128 set = p->nodes & ~set128_of(p->leader); set != 0; set &= set - 1) {
+        json_array_append_new(to, json_integer(s->nodes[set128_first(set)]->node));
     }
     return json_pack("{s:s, s:I, s:o, s:o, s:i, s:I, s:I, s:I}", "topic", from->topic, "partition",
                      (json_int_t)from->partition, "from", had, "to", to, "copies",
-                     __builtin_popcount(p->nodes & ~p->had), "bytes", bytes, "id", (json_int_t)from->group, "revision",
+                     set128_count(p->nodes & ~p->had), "bytes", bytes, "id", (json_int_t)from->group, "revision",
                      (json_int_t)from->revision);
 }
 
@@ -127,7 +127,7 @@ static double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct 
         for (uint32_t i = 0; i < plan->n_partitions; i++) {
             const struct plan_partition *p = &plan->partitions[i];
             if (s->partitions[i]->leader_node == n->node) {
-                seconds += __builtin_popcount(p->nodes & ~p->had) *
+                seconds += set128_count(p->nodes & ~p->had) *
                            ((rate != 0 ? (double)p->bytes / (double)rate : 0) + 1.0 / MOVES_PER_S);
             }
         }
@@ -144,7 +144,7 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
 
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
         const struct plan_partition *p = &plan->partitions[i];
-        int n = __builtin_popcount(p->nodes & ~p->had);
+        int n = set128_count(p->nodes & ~p->had);
         if (!p->fixed && (n > 0 || s->nodes[p->leader]->node != s->partitions[i]->replicas[0])) {
             json_array_append_new(moves, move_json(s, s->partitions[i], p, n * p->bytes));
         }

@@ -7,20 +7,15 @@
 #define PASSES_MAX 8
 #define NONE PLAN_NODES_MAX
 
-static bool has(uint32_t set, uint32_t node)
-{
-    return (set >> node & 1) != 0;
-}
-
 static void count(struct plan *plan, const struct plan_partition *p, int sign)
 {
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        if (has(p->nodes, i)) {
+        if (set128_has(p->nodes, i)) {
             plan->nodes[i].replicas[p->coordinator] += sign;
             plan->nodes[i].bytes += sign * p->bytes;
             plan->nodes[i].load += sign * p->load;
         }
-        if (has(p->nodes, i) && plan->of_topic != NULL) {
+        if (set128_has(p->nodes, i) && plan->of_topic != NULL) {
             plan->of_topic[p->topic][i] += sign;
         }
     }
@@ -44,7 +39,7 @@ void plan_count(struct plan *plan)
 void plan_move(struct plan *plan, struct plan_partition *p, uint32_t from, uint32_t to)
 {
     count(plan, p, -1);
-    p->nodes ^= 1u << from | 1u << to;
+    p->nodes ^= set128_of(from) | set128_of(to);
     p->leader = p->leader == from ? to : p->leader;
     count(plan, p, 1);
     plan->nodes[from].log_bytes -= p->bytes;
@@ -66,8 +61,8 @@ static int64_t room(const struct plan_node *n)
 /* Above 0: after the move the replicas of @p are spread better over the racks. Below 0: worse. */
 static int rack_gain(const struct plan *plan, const struct plan_partition *p, uint32_t from, uint32_t to)
 {
-    uint32_t others = p->nodes & ~(1u << from);
-    return __builtin_popcount(others & plan->nodes[from].rack) - __builtin_popcount(others & plan->nodes[to].rack);
+    set128 others = p->nodes & ~set128_of(from);
+    return set128_count(others & plan->nodes[from].rack) - set128_count(others & plan->nodes[to].rack);
 }
 
 int64_t plan_replica_load(const struct plan_partition *p, uint32_t from)
@@ -82,7 +77,7 @@ static bool bears(const struct plan *plan, uint32_t node, int64_t load)
 
 bool plan_may_move(const struct plan *plan, const struct plan_partition *p, uint32_t from, uint32_t to)
 {
-    return has(p->nodes, from) && !has(p->nodes, to) && !p->fixed && plan->nodes[from].usable &&
+    return set128_has(p->nodes, from) && !set128_has(p->nodes, to) && !p->fixed && plan->nodes[from].usable &&
            plan->nodes[to].usable && p->bytes <= room(&plan->nodes[to]) && rack_gain(plan, p, from, to) >= 0 &&
            bears(plan, to, plan_replica_load(p, from));
 }
@@ -214,7 +209,7 @@ static struct plan_partition *choose(struct plan *plan, bool kind, uint32_t from
         struct plan_partition *p = &plan->partitions[plan->cursor];
         plan->cursor = (plan->cursor + 1) % plan->n_partitions;
         if (p->coordinator == kind && plan_may_move(plan, p, from, to)) {
-            int64_t cost = has(p->had, from) && !has(p->had, to) ? 1 + llabs(p->bytes - bytes) / alike_bytes : 0;
+            int64_t cost = set128_has(p->had, from) && !set128_has(p->had, to) ? 1 + llabs(p->bytes - bytes) / alike_bytes : 0;
             cost = (cost << 16) + plan->of_topic[p->topic][to] - plan->of_topic[p->topic][from];
             best = cost < least ? p : best;
             least = cost < least ? cost : least;
@@ -285,21 +280,21 @@ static bool step_bytes(struct plan *plan)
 static bool pass_leader(struct plan *plan, bool kind, uint32_t from)
 {
     struct plan_partition *by[PLAN_NODES_MAX] = {NULL}; /* the partition whose leadership a node would get */
-    uint32_t reached = 1u << from;
+    set128 reached = set128_of(from);
     uint32_t to = NONE;
 
-    for (uint32_t before = 0; reached != before && to == NONE;) {
+    for (set128 before = 0; reached != before && to == NONE;) {
         before = reached;
         for_each_partition (p, plan) {
-            uint32_t fresh = p->coordinator == kind && !p->fixed && has(before, p->leader) ? p->nodes & ~reached : 0;
+            set128 fresh = p->coordinator == kind && !p->fixed && set128_has(before, p->leader) ? p->nodes & ~reached : 0;
             for (; fresh != 0; fresh &= fresh - 1) {
-                uint32_t i = (uint32_t)__builtin_ctz(fresh);
+                uint32_t i = set128_first(fresh);
                 const struct plan_node *n = &plan->nodes[i];
                 if (!bears(plan, i, p->leader_load)) {
                     continue;
                 }
                 by[i] = p;
-                reached |= (uint32_t)n->usable << i;
+                reached |= (set128)n->usable << i;
                 if (n->usable && n->leaders[kind] + 1 < plan->nodes[from].leaders[kind] &&
                     (to == NONE || weight(n->leaders, kind) < weight(plan->nodes[to].leaders, kind))) {
                     to = i;

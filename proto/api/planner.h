@@ -8,7 +8,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PLAN_NODES_MAX 32
+#include "proto/base/set128.h"
+
+#define PLAN_NODES_MAX SET128_SIZE
 #define PLAN_ROOM_PERCENT 75          /* no log is filled beyond this, and fuller ones are relieved */
 #define PLAN_MARGIN_PERCENT 20        /* of the mean: nodes whose bytes differ by less are even, ... */
 #define PLAN_MARGIN_BYTES (256 << 20) /* ... and so are those that differ by less than this */
@@ -19,7 +21,7 @@ enum plan_goal { PLAN_RACKS = 1, PLAN_REPLICAS = 2, PLAN_BYTES = 4, PLAN_LEADERS
 
 /* Nodes are named by their place in plan.nodes, and a set of nodes has one bit for each. */
 struct plan_node {
-    uint32_t rack; /* the set of the nodes in its rack, with itself */
+    set128 rack;   /* the set of the nodes in its rack, with itself */
     bool usable;   /* it may give and take */
     int64_t log_bytes;
     int64_t log_bytes_max;
@@ -37,8 +39,8 @@ struct plan_partition {
     int64_t bytes;
     int64_t load;        /* on each of its nodes */
     int64_t leader_load; /* on its leader, in addition */
-    uint32_t had;    /* the set of its nodes */
-    uint32_t nodes;  /* the same at first; then the result */
+    set128 had;      /* the set of its nodes */
+    set128 nodes;    /* the same at first; then the result */
     uint32_t leader; /* the preferred one; then the result */
 };
 

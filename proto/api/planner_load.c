@@ -76,8 +76,8 @@ static bool step_leader(struct plan *plan, int64_t above)
     struct step best = {0};
 
     for_each_partition (p, plan) {
-        for (uint32_t set = p->fixed || plan->nodes[p->leader].load <= above ? 0 : p->nodes; set != 0; set &= set - 1) {
-            consider(plan, (struct step){p, p->leader, (uint32_t)__builtin_ctz(set), 0}, p->leader_load, &best);
+        for (set128 set = p->fixed || plan->nodes[p->leader].load <= above ? 0 : p->nodes; set != 0; set &= set - 1) {
+            consider(plan, (struct step){p, p->leader, set128_first(set), 0}, p->leader_load, &best);
         }
     }
     if (best.partition != NULL) {
@@ -91,8 +91,8 @@ static bool step_replica(struct plan *plan, int64_t above)
     struct step best = {0};
 
     for_each_partition (p, plan) {
-        for (uint32_t set = p->nodes; set != 0; set &= set - 1) {
-            uint32_t from = (uint32_t)__builtin_ctz(set);
+        for (set128 set = p->nodes; set != 0; set &= set - 1) {
+            uint32_t from = set128_first(set);
             for (uint32_t to = 0; to < plan->n_nodes && plan->nodes[from].load > above; to++) {
                 if (plan_may_move(plan, p, from, to)) {
                     consider(plan, (struct step){p, from, to, 0}, plan_replica_load(p, from), &best);
@@ -113,8 +113,8 @@ static struct plan_partition *displace_heaviest(struct plan *plan)
     struct step best = {0};
 
     for_each_partition (p, plan) {
-        for (uint32_t set = p->fixed ? 0 : p->nodes & ~(1U << p->leader); set != 0; set &= set - 1) {
-            struct step step = {p, p->leader, (uint32_t)__builtin_ctz(set), 0};
+        for (set128 set = p->fixed ? 0 : p->nodes & ~set128_of(p->leader); set != 0; set &= set - 1) {
+            struct step step = {p, p->leader, set128_first(set), 0};
             step.gain = (double)p->leader_load * (double)(plan->nodes[step.from].load - plan->nodes[step.to].load);
             if (step.from == from && step.gain > best.gain) {
                 best = step;

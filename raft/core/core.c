@@ -239,11 +239,10 @@ static int remember_start(struct core *core, const struct core_start *s)
     uint64_t config_index = 0;
 
     if (s->snapshot != NULL) {
-        core->snapshot = malloc(sizeof *core->snapshot);
+        core->snapshot = core_snapshot_meta_dup(s->snapshot);
         if (core->snapshot == NULL) {
             return ERR_NOMEM;
         }
-        *core->snapshot = *s->snapshot;
         config_index = s->snapshot->config_index;
     }
     core->change_applied = config_index;
@@ -257,13 +256,22 @@ static int remember_start(struct core *core, const struct core_start *s)
 }
 
 /* The newest configuration in the durable state: libraft puts it in force during RAFT_START. */
-static void restore_config(struct core *core)
+static int restore_config(struct core *core)
 {
+    const struct core_config *newest;
+
     if (core->changes_n > 0) {
-        core->config = core->changes[core->changes_n - 1].config;
+        newest = core->changes[core->changes_n - 1].config;
     } else if (core->snapshot != NULL) {
-        core->config = core->snapshot->config;
+        newest = &core->snapshot->config;
+    } else {
+        return 0;
     }
+    if (core_members_reserve(core, newest->n) != 0) {
+        return ERR_NOMEM;
+    }
+    core_config_copy(core->config, newest);
+    return 0;
 }
 
 /* Rule 16: a replica that is the only voter leads without an election, and libraft leaves it in the term that it is in.
@@ -297,8 +305,10 @@ static int step_start(struct core *core, const struct core_start *s)
 
     core->raft.current_term = s->term;
     core->raft.voted_for = s->vote;
-    restore_config(core);
-    rv = begin_term_alone(core);
+    rv = restore_config(core);
+    if (rv == 0) {
+        rv = begin_term_alone(core);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -344,10 +354,13 @@ int core_open(const struct core_start *s, const struct core_ops *ops, void *data
     if (rv != 0) {
         return rv;
     }
-    core = calloc(1, sizeof *core); /* zeroed for rule 19: libraft does not set all fields */
+    /* Zeroed for rule 19: libraft does not set all fields. */
+    core = calloc(1, sizeof *core + offsetof(struct core_config, members[CORE_MEMBERS_INLINE]));
     if (core == NULL) {
         return ERR_NOMEM;
     }
+    core->config = (struct core_config *)(core + 1);
+    core->sent = core->sent_inline;
     core->ops = ops;
     core->data = data;
     core->now_ms = s->now_ms;
@@ -389,7 +402,9 @@ void core_close(struct core *core)
     core_held_clear(core);
     raft_close(&core->raft, NULL);
     free(core->writes);
+    core_changes_truncate(core, 0);
     free(core->changes);
+    free(core->many);
     free(core->snapshot);
     free(core->install);
     free(core);
@@ -611,7 +626,7 @@ uint64_t core_inflight(const struct core *core)
 
 const struct core_config *core_config(const struct core *core)
 {
-    return &core->config;
+    return core->config;
 }
 
 bool core_config_committed(const struct core *core)

@@ -39,8 +39,10 @@ struct core_snapshot_meta {
     uint64_t index; /* last entry that it covers */
     uint64_t term;  /* of that entry */
     uint64_t config_index; /* of the newest CHANGE entry at or below @index */
-    struct core_config config;
+    struct core_config config; /* last, see core_config_unused_bytes() */
 };
+/* A read-only copy without the unused members; free() it. NULL: out of memory. */
+struct core_snapshot_meta *core_snapshot_meta_dup(const struct core_snapshot_meta *meta);
 
 /* One write of the group's ordered stream of writes. Its parts must become durable together, or in this order: hard
  * state, snapshot, entries. After a crash a prefix of them may be there. (Today's libraft never gives snapshot and

@@ -6,6 +6,11 @@
 
 #define CONFIG_FORMAT 1
 
+void core_config_copy(struct core_config *to, const struct core_config *from)
+{
+    memcpy(to, from, sizeof *from - core_config_unused_bytes(from));
+}
+
 int core_config_add(struct core_config *config, uint64_t id, enum core_member_role role, const char *address)
 {
     struct core_member *member;

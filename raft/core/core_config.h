@@ -8,7 +8,7 @@
 
 #include "proto/base/err.h"
 
-#define CORE_MEMBERS_MAX 16
+#define CORE_MEMBERS_MAX 128 /* only the metadata group comes near it: every node is a member */
 #define CORE_ADDRESS_SIZE 48 /* bytes with the NUL; "node.replica" as decimal numbers takes at most 42 */
 
 enum core_member_role { CORE_LEARNER = 0, CORE_VOTER = 1 };
@@ -19,10 +19,19 @@ struct core_member {
     char address[CORE_ADDRESS_SIZE]; /* the text "node.replica" */
 };
 
+/* The whole struct is large, so a configuration that is kept for each group is allocated without its unused members
+ * (core_config_unused_bytes()). Therefore never assign one that a pointer leads to: use core_config_copy(). */
 struct core_config {
     uint32_t n;
     struct core_member members[CORE_MEMBERS_MAX]; /* in order of joining; ids and addresses are unique */
 };
+
+/* So many bytes may be left off the end of a read-only copy of @config, or of a struct whose last field it is. */
+static inline size_t core_config_unused_bytes(const struct core_config *config)
+{
+    return (CORE_MEMBERS_MAX - config->n) * sizeof config->members[0];
+}
+void core_config_copy(struct core_config *to, const struct core_config *from); /* touches only the used members */
 
 /* Append a member. Errors: ERR_INVALID (id 0, role, address), ERR_EXISTS, ERR_TOO_BIG. */
 int core_config_add(struct core_config *config, uint64_t id, enum core_member_role role, const char *address) MUST_USE;

@@ -81,12 +81,6 @@ static struct core_held *held_at(const struct core *core, uint32_t i)
     return &core->held[(core->held_begin + i) & (core->held_size - 1)];
 }
 
-/* The bytes that this type of message uses; the rest need not be copied. */
-static size_t message_size(const struct core_message *m)
-{
-    return m->type == CORE_INSTALL ? sizeof *m : offsetof(struct core_message, append) + sizeof m->append;
-}
-
 static void hold(struct core *core, const struct core_message *message)
 {
     struct core_message *copy;
@@ -108,11 +102,10 @@ static void hold(struct core *core, const struct core_message *message)
         core->held_size = size;
         core->held_begin = 0;
     }
-    copy = malloc(sizeof *copy);
+    copy = core_message_dup(message);
     if (copy == NULL) {
         return;
     }
-    memcpy(copy, message, message_size(message));
     core->held_n++;
     held_at(core, core->held_n - 1)->sequence = core->sequence_hard;
     held_at(core, core->held_n - 1)->message = copy;

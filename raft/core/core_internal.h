@@ -32,7 +32,23 @@
 /* A CHANGE entry in the log above the snapshot. */
 struct core_change_record {
     uint64_t index;
+    struct core_config *config; /* owned, and without the unused members */
+};
+
+/* What a leader remembers of each member, see core_sent_to(). */
+struct core_sent {
+    uint64_t id;
+    uint64_t at;      /* time of the last AppendEntries */
+    uint64_t offered; /* index of the snapshot that it was last offered; 0: none, or refused since */
+};
+
+/* A core has room for this many members in its own allocation: enough for most partitions, also while they move. */
+#define CORE_MEMBERS_INLINE 8
+
+/* Replaces that room when a group outgrows it. It is kept until the core is closed, so pointers stay valid. */
+struct core_many_members {
     struct core_config config;
+    struct core_sent sent[CORE_MEMBERS_MAX];
 };
 
 /* A write that was given to persist() and is not known to be durable yet. */
@@ -88,14 +104,12 @@ struct core {
     struct core_held *held; /* ring, by rising sequence */
     uint32_t held_begin, held_n, held_size;
 
-    struct core_config config; /* copy of libraft's current one */
-    uint64_t config_seen[2];   /* the committed and uncommitted index when it was copied */
+    struct core_config *config; /* copy of libraft's current one: behind this struct, or in @many */
+    uint64_t config_seen[2];    /* the committed and uncommitted index when it was copied */
     bool config_stale;
-    struct core_sent {
-        uint64_t id;
-        uint64_t at;      /* time of the last AppendEntries */
-        uint64_t offered; /* index of the snapshot that it was last offered; 0: none, or refused since */
-    } sent[CORE_MEMBERS_MAX]; /* see core_sent_to() */
+    struct core_sent *sent; /* @sent_inline, or in @many */
+    struct core_many_members *many;
+    struct core_sent sent_inline[CORE_MEMBERS_INLINE];
     struct core_change_record *changes; /* in the log above the snapshot, by rising index */
     uint32_t changes_n, changes_size;
     uint64_t change_applied; /* last change reported to libraft as RAFT_CONFIGURATION */
@@ -165,7 +179,8 @@ int core_install_offer(struct core *core, const struct core_message *message); /
 
 /* core_members.c */
 int core_config_to_raft(const struct core_config *config, struct raft_configuration *out); /* Errors: ERR_NOMEM */
-void core_config_refresh(struct core *core);
+int core_members_reserve(struct core *core, uint32_t n); /* room for @n members in core->config. Errors: ERR_NOMEM */
+int core_config_refresh(struct core *core);              /* Errors: ERR_NOMEM */
 int core_changes_record(struct core *core, const struct entry *entry); /* Errors: ERR_NOMEM, ERR_MALFORMED */
 void core_changes_truncate(struct core *core, uint64_t first);
 void core_changes_forget(struct core *core, uint64_t index); /* those at or below @index */

@@ -1,6 +1,7 @@
 #include "raft/core/core_message.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/cursor.h"
@@ -8,6 +9,23 @@
 #define MESSAGE_FORMAT 1
 #define FLAG_FIRST 1u    /* disrupt, granted */
 #define FLAG_PRE_VOTE 2u
+
+static size_t used_bytes(const struct core_message *m)
+{
+    return m->type == CORE_INSTALL ? sizeof *m - core_config_unused_bytes(&m->install.config) : CORE_MESSAGE_SHORT_BYTES;
+}
+
+void core_message_copy(struct core_message *to, const struct core_message *from)
+{
+    memcpy(to, from, used_bytes(from));
+}
+
+struct core_message *core_message_dup(const struct core_message *m)
+{
+    void *copy = malloc(used_bytes(m));
+
+    return copy != NULL ? memcpy(copy, m, used_bytes(m)) : NULL;
+}
 
 uint64_t core_append_term_at(const struct core_append *append, uint64_t index)
 {
@@ -32,7 +50,7 @@ void core_append_split(struct core_message *message, uint32_t n, struct core_mes
     uint32_t i = 0;
 
     assert(message->type == CORE_APPEND && n > 0 && n < a->n);
-    *rest = *message;
+    core_message_copy(rest, message);
     while (a->runs[i].n < left) {
         left -= a->runs[i].n;
         i++;

@@ -73,6 +73,7 @@ struct core_timeout_now {
     uint64_t last_term;
 };
 
+/* Large only because of core_install.config, which most messages do not use. Copy one with core_message_copy(). */
 struct core_message {
     uint8_t type;    /* enum core_message_type */
     uint8_t version; /* libraft's message version, passed on unchecked */
@@ -88,6 +89,13 @@ struct core_message {
         struct core_timeout_now timeout_now;
     };
 };
+
+/* The bytes of a message of any type but CORE_INSTALL. */
+#define CORE_MESSAGE_SHORT_BYTES (offsetof(struct core_message, append) + sizeof(struct core_append))
+
+void core_message_copy(struct core_message *to, const struct core_message *from); /* touches only the used bytes */
+/* A read-only copy that has only the used bytes; free() it. NULL: out of memory. */
+struct core_message *core_message_dup(const struct core_message *m);
 
 /* A heartbeat is an AppendEntries without entries. Heartbeats on a link may be merged, but must not wait behind
  * entries. */

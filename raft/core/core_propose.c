@@ -179,17 +179,17 @@ static bool caught_up(const struct core *core, uint64_t replica)
 static int changed_config(const struct core *core, enum core_change_kind kind, uint64_t replica, const char *address,
                           struct core_config *out)
 {
-    const struct core_member *member = core_config_find(&core->config, replica);
+    const struct core_member *member = core_config_find(core->config, replica);
     size_t at;
 
-    *out = core->config;
+    core_config_copy(out, core->config);
     if (kind == CORE_ADD_LEARNER) {
         return address == NULL ? ERR_INVALID : core_config_add(out, replica, CORE_LEARNER, address);
     }
     if (member == NULL) {
         return ERR_NOT_FOUND;
     }
-    at = (size_t)(member - core->config.members);
+    at = (size_t)(member - core->config->members);
     if (kind == CORE_PROMOTE) {
         if (member->role == CORE_VOTER) {
             return ERR_EXISTS;
@@ -315,7 +315,7 @@ int core_catch_up(struct core *core, uint64_t replica)
     if (rv != 0) {
         return rv;
     }
-    member = core_config_find(&core->config, replica);
+    member = core_config_find(core->config, replica);
     if (!core_is_leader(core)) {
         rv = ERR_NOT_LEADER;
     } else if (member == NULL) {
@@ -345,8 +345,8 @@ static uint64_t furthest_voter(const struct core *core)
 {
     uint64_t best = 0;
     uint64_t best_match = 0;
-    for (uint32_t i = 0; i < core->config.n; i++) {
-        const struct core_member *m = &core->config.members[i];
+    for (uint32_t i = 0; i < core->config->n; i++) {
+        const struct core_member *m = &core->config->members[i];
         uint64_t match = 0;
         if (m->id == core->raft.id || m->role != CORE_VOTER || core_match(core, m->id, &match) != 0) {
             continue;
@@ -374,7 +374,7 @@ int core_transfer(struct core *core, uint64_t replica)
     if (replica == 0) {
         replica = furthest_voter(core);
     }
-    member = core_config_find(&core->config, replica);
+    member = core_config_find(core->config, replica);
     if (member == NULL) {
         return core_leave(core, ERR_NOT_FOUND);
     }

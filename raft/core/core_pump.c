@@ -10,9 +10,7 @@ void core_prefetch(const struct core *core)
 {
     const struct raft *r = &core->raft;
 
-    prefetch(core, offsetof(struct core, config.members[3]));
-    prefetch(core->config_seen, 2 * PREFETCH_LINE_BYTES);
-    prefetch(&core->changes, sizeof(*core) - offsetof(struct core, changes));
+    prefetch(core, sizeof *core + offsetof(struct core_config, members[3])); /* see core_open() */
     prefetch(r->trail.records, 1);
     prefetch(r->configuration.servers, 2 * PREFETCH_LINE_BYTES);
     prefetch(r->messages, 3 * PREFETCH_LINE_BYTES);
@@ -192,7 +190,7 @@ int core_feed_change(struct core *core, const struct core_change_record *change)
     memset(&event, 0, sizeof event);
     event.type = RAFT_CONFIGURATION;
     event.configuration.index = change->index;
-    if (core_config_to_raft(&change->config, &event.configuration.conf) != 0) {
+    if (core_config_to_raft(change->config, &event.configuration.conf) != 0) {
         return core_fail(core);
     }
     core->change_applied = change->index;
@@ -221,19 +219,19 @@ static int feed_committed_changes(struct core *core)
 /* The last index that a majority of the voters has, whatever its term. */
 static uint64_t majority_match(const struct core *core)
 {
-    size_t quorum = core_config_voters(&core->config) / 2 + 1;
+    size_t quorum = core_config_voters(core->config) / 2 + 1;
     uint64_t best = 0;
 
-    for (uint32_t i = 0; i < core->config.n; i++) {
+    for (uint32_t i = 0; i < core->config->n; i++) {
         raft_index at;
         size_t n = 0;
-        if (core->config.members[i].role != CORE_VOTER || raft_match_index(&core->raft, core->config.members[i].id, &at) != 0) {
+        if (core->config->members[i].role != CORE_VOTER || raft_match_index(&core->raft, core->config->members[i].id, &at) != 0) {
             continue;
         }
-        for (uint32_t k = 0; k < core->config.n; k++) {
+        for (uint32_t k = 0; k < core->config->n; k++) {
             raft_index other;
-            n += (core->config.members[k].role == CORE_VOTER || MUTANT(LEARNER_COUNTS)) &&
-                 raft_match_index(&core->raft, core->config.members[k].id, &other) == 0 && other >= at;
+            n += (core->config->members[k].role == CORE_VOTER || MUTANT(LEARNER_COUNTS)) &&
+                 raft_match_index(&core->raft, core->config->members[k].id, &other) == 0 && other >= at;
         }
         best = n >= quorum && at > best ? at : best;
     }
@@ -323,7 +321,9 @@ int core_step(struct core *core, struct raft_event *event, const struct core_ste
             return rv;
         }
     }
-    core_config_refresh(core);
+    if (core_config_refresh(core) != 0) {
+        return core_fail(core);
+    }
     if ((update.flags & RAFT_UPDATE_MESSAGES) != 0) {
         core_send_update(core, update.messages.batch, update.messages.n);
     }

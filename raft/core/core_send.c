@@ -7,16 +7,17 @@
 struct core_sent *core_sent_to(struct core *core, uint64_t id)
 {
     struct core_sent *slot = core->sent;
+    uint32_t slots = core->many != NULL ? CORE_MEMBERS_MAX : CORE_MEMBERS_INLINE;
 
-    if (core_config_find(&core->config, id) == NULL) {
+    if (core_config_find(core->config, id) == NULL) {
         return NULL;
     }
-    for (uint32_t i = 0; i < CORE_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < slots; i++) {
         if (core->sent[i].id == id) {
             return &core->sent[i];
         }
     }
-    while (core_config_find(&core->config, slot->id) != NULL) { /* there is a slot for each member */
+    while (core_config_find(core->config, slot->id) != NULL) { /* there is a slot for each member */
         slot++;
     }
     *slot = (struct core_sent){.id = id};
@@ -83,7 +84,7 @@ static void send_install(struct core *core, struct core_message *m, const struct
     m->install.last_index = snapshot->index;
     m->install.last_term = snapshot->term;
     m->install.config_index = snapshot->config_index;
-    m->install.config = snapshot->config;
+    core_config_copy(&m->install.config, &snapshot->config);
     core_emit(core, m);
 }
 

@@ -4,6 +4,14 @@
 
 #include "raft/core/core_internal.h"
 
+struct core_snapshot_meta *core_snapshot_meta_dup(const struct core_snapshot_meta *meta)
+{
+    size_t size = sizeof *meta - core_config_unused_bytes(&meta->config);
+    void *copy = malloc(size);
+
+    return copy != NULL ? memcpy(copy, meta, size) : NULL;
+}
+
 static bool snapshot_allowed(const struct core *core, uint64_t index)
 {
     uint64_t limit = core->commit < core->raft.last_stored ? core->commit : core->raft.last_stored;
@@ -27,17 +35,18 @@ int core_snapshot_meta(const struct core *core, uint64_t index, struct core_snap
     out->config_index = 0;
     if (core->snapshot != NULL) {
         out->config_index = core->snapshot->config_index;
-        out->config = core->snapshot->config;
+        core_config_copy(&out->config, &core->snapshot->config);
     }
     for (uint32_t i = 0; i < core->changes_n && core->changes[i].index <= index; i++) {
         out->config_index = core->changes[i].index;
-        out->config = core->changes[i].config;
+        core_config_copy(&out->config, core->changes[i].config);
     }
     return out->config_index == 0 ? ERR_INVALID : 0;
 }
 
 int core_snapshot(struct core *core, uint64_t index, uint64_t first_kept)
 {
+    struct core_snapshot_meta taken;
     struct core_snapshot_meta *meta;
     struct raft_event event;
     int rv = core_enter(core);
@@ -45,14 +54,13 @@ int core_snapshot(struct core *core, uint64_t index, uint64_t first_kept)
     if (rv != 0) {
         return rv;
     }
-    meta = malloc(sizeof *meta);
+    rv = core_snapshot_meta(core, index, &taken);
+    if (rv != 0 || first_kept > index + 1 || first_kept < core->raft.trail.offset + 1) {
+        return core_leave(core, ERR_INVALID);
+    }
+    meta = core_snapshot_meta_dup(&taken);
     if (meta == NULL) {
         return core_leave(core, core_fail(core));
-    }
-    rv = core_snapshot_meta(core, index, meta);
-    if (rv != 0 || first_kept > index + 1 || first_kept < core->raft.trail.offset + 1) {
-        rv = ERR_INVALID;
-        goto err;
     }
     memset(&event, 0, sizeof event);
     event.type = RAFT_SNAPSHOT;
@@ -61,29 +69,25 @@ int core_snapshot(struct core *core, uint64_t index, uint64_t first_kept)
     event.snapshot.metadata.configuration_index = meta->config_index;
     event.snapshot.trailing = (unsigned)(index + 1 - first_kept);
     if (core_config_to_raft(&meta->config, &event.snapshot.metadata.configuration) != 0) {
-        rv = core_fail(core);
-        goto err;
+        free(meta);
+        return core_leave(core, core_fail(core));
     }
     free(core->snapshot);
     core->snapshot = meta;
     core_changes_forget(core, index);
     return core_leave(core, core_step(core, &event, NULL, NULL));
-
-err:
-    free(meta);
-    return core_leave(core, rv);
 }
 
 int core_install_offer(struct core *core, const struct core_message *message)
 {
-    core->offer = malloc(sizeof *core->offer);
+    core->offer = malloc(sizeof *core->offer - core_config_unused_bytes(&message->install.config));
     if (core->offer == NULL) {
         return ERR_NOMEM;
     }
     core->offer->index = message->install.last_index;
     core->offer->term = message->install.last_term;
     core->offer->config_index = message->install.config_index;
-    core->offer->config = message->install.config;
+    core_config_copy(&core->offer->config, &message->install.config);
     return 0;
 }
 

@@ -119,9 +119,9 @@ struct group_snapshot {
 /* The last entry of a snapshot. */
 struct state_head {
     struct group_snapshot at;
-    struct core_snapshot_meta meta;
     int64_t time_ms; /* of the last entry that it covers */
     bool encoded;    /* while it is being written: all parts are queued */
+    struct core_snapshot_meta meta; /* last, see core_config_unused_bytes() */
 };
 
 struct group_snapshots {
@@ -169,8 +169,9 @@ struct group_extracts {
 /* Reads what a start needs: first the heads and outlines in the state log, then a state, then entries. */
 struct group_load {
     uint64_t next;            /* in the state log: the next entry to look at */
-    struct state_head *base;  /* NULL: the log begins with entry 1 */
-    struct state_head newest; /* the state to restore. Index 0: none */
+    struct core_snapshot_meta *base; /* NULL: the log begins with entry 1 */
+    struct group_snapshot newest;    /* the state to restore. Index 0: none */
+    int64_t newest_time_ms;          /* of the last entry that it covers */
     struct entry **outlines;  /* those up to @newest, and then those whose head was not found yet */
     size_t n_outlines;
     size_t outlines_capacity;

@@ -84,7 +84,7 @@ void group_health(struct group *g, struct group_health *out)
         out->voters += m->role == CORE_VOTER;
         if (m->role != CORE_VOTER && known) {
             add_learner(out, peer, match);
-        } else if (m->id == g->replica || (known && keeps_up(peer, match))) {
+        } else if (out->n_level < GROUP_VOTERS_MAX && (m->id == g->replica || (known && keeps_up(peer, match)))) {
             out->level[out->n_level++] = group_address_node(m->address);
         }
     }

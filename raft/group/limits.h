@@ -26,7 +26,7 @@
 #define READ_BYTES (4u << 20)
 #define LOAD_READ_BYTES (64u << 10) /* read at once from the log of snapshots, to find them at a start */
 #define READ_TRIES_MAX 20           /* tries, one tick apart, when the disk fails a read; then the data counts as corrupt */
-#define PEERS_MAX 32                /* replicas whose nodes a group remembers */
+#define PEERS_MAX (CORE_MEMBERS_MAX + 16) /* replicas whose nodes a group remembers; allocated one by one */
 #define REOPEN_MAX 16               /* times that a failed core is reopened before the replica is stopped */
 #define WRITE_ENTRIES_KEEP 256      /* a pooled write keeps room for this many entries */
 #define WRITES_KEEP 1024            /* pooled writes */

@@ -119,7 +119,7 @@ static int open_core(struct group *g)
     start.first_election_timeout_ms = g->founding_tries > 0 ? GROUP_TICK_MS : 0;
     start.term = info.term;
     start.vote = info.vote;
-    start.snapshot = load->base != NULL ? &load->base->meta : NULL;
+    start.snapshot = load->base;
     start.first = info.first_index;
     start.runs = runs;
     start.changes = load->entries;

@@ -97,7 +97,7 @@ static bool append_build(const struct group_peer *peer, struct entry *const *ent
     const struct group *g = peer->group;
     struct core_append *a = &m->append;
 
-    memset(m, 0, sizeof(*m));
+    memset(m, 0, CORE_MESSAGE_SHORT_BYTES);
     m->type = CORE_APPEND;
     m->version = peer->version;
     m->from = g->replica;
@@ -257,9 +257,10 @@ void message_strip(struct core_message *m)
  * acknowledged. This is safe, because Raft allows late messages. */
 static int beat(struct group *g, struct group_peer *peer, const struct core_message *message)
 {
-    struct core_message m = *message;
+    struct core_message m;
     uint64_t term = core_term_at(g->core, peer->acked);
 
+    core_message_copy(&m, message);
     if (peer->term == m.term && peer->acked < m.append.prev_index && peer->acked < peer->wanted &&
         (term != 0 || peer->acked == 0)) {
         m.append.prev_index = peer->acked;
@@ -439,7 +440,8 @@ void group_send(struct core *core, const struct core_message *message)
         feed_stop(peer); /* entries are of no use before it has the snapshot */
     }
     if (message->type == CORE_APPEND_RESULT) {
-        struct core_message m = *message;
+        struct core_message m;
+        core_message_copy(&m, message);
         m.append_result.capacity = wal_accepts(g->host->wal) != 0 ? CAPACITY_FULL : 0;
         (void)emit(g, peer, true, &m, NULL, 0);
     } else if (message->type != CORE_APPEND) {

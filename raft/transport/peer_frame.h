@@ -11,7 +11,7 @@
 #include "proto/base/entry.h"
 
 #define PEER_FRAME_PREFIX_SIZE 16   /* bytes before a message's header */
-#define PEER_FRAME_HEADER_MAX 2048  /* bytes of a message's header */
+#define PEER_FRAME_HEADER_MAX 8192  /* bytes of a message's header; the offer of a snapshot lists all members */
 #define PEER_FRAME_ENTRIES_MAX 4096 /* entries in one message */
 
 struct peer_message {

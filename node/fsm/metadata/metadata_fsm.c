@@ -235,9 +235,13 @@ int metadata_apply_register_node(struct metadata_fsm *m, const Cairn__Command__M
     if (reply->error != 0) {
         return 0;
     }
-    if (command->version >= METADATA_MOVES_VERSION && m->n_nodes >= METADATA_MEMBERS_MAX && n == NULL) {
-        metadata_refuse(reply, ERR_REFUSED, "node %u cannot join: the cluster has %u nodes, its limit is %d", c->node,
-                        m->n_nodes, METADATA_MEMBERS_MAX);
+    /* The command's version decides, so that a replay does not admit a node that was once refused. */
+    if (command->version >= METADATA_MOVES_VERSION && m->n_nodes >= metadata_members_max(command->version) && n == NULL) {
+        metadata_refuse(reply, ERR_REFUSED, "node %u cannot join: the cluster has %u nodes, its limit is %u%s", c->node,
+                        m->n_nodes, metadata_members_max(command->version),
+                        command->version < METADATA_MANY_NODES_VERSION
+                            ? " until all nodes are upgraded and \"cairn cluster upgrade --finalize\" has run"
+                            : "");
         return 0;
     }
     if (new_logs && c->new_logs != n->new_logs && !n->replacing) {

@@ -52,7 +52,10 @@
 #define METADATA_COORDINATOR_GROUP_FIRST 64
 #define METADATA_COORDINATORS_MAX 64 /* this many group ids are reserved */
 #define METADATA_NODES_MAX 256
-#define METADATA_MEMBERS_MAX 16 /* of the metadata group; since METADATA_MOVES_VERSION a cluster has no more nodes */
+#define METADATA_MEMBERS_MAX 128 /* of the metadata group; since METADATA_MOVES_VERSION a cluster has no more nodes */
+/* Before this cluster version the limit is METADATA_MEMBERS_OLD_MAX: older programs cannot read a longer member list. */
+#define METADATA_MANY_NODES_VERSION 8
+#define METADATA_MEMBERS_OLD_MAX 16
 #define METADATA_TOMBSTONES_MAX 10000u /* removed nodes and replaced disks in the life of a cluster */
 #define METADATA_TOPICS_MAX 100000u
 #define METADATA_PARTITIONS_MAX 10000u /* per topic */
@@ -68,6 +71,12 @@
 
 struct access;
 struct metadata_fsm;
+
+/* The most members that the metadata group may have in cluster version @version. */
+static inline uint32_t metadata_members_max(uint32_t version)
+{
+    return version >= METADATA_MANY_NODES_VERSION ? METADATA_MEMBERS_MAX : METADATA_MEMBERS_OLD_MAX;
+}
 struct registry;
 extern const struct fsm_kind metadata_fsm_kind;
 

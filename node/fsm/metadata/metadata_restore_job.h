@@ -9,7 +9,7 @@
 
 #define RESTORE_VERSION 8        /* the cluster version from which on there are restores */
 #define RESTORE_TEXT_SIZE 1024   /* of a problem, with its NUL */
-#define RESTORE_NODES_MAX 16     /* METADATA_MEMBERS_MAX */
+#define RESTORE_NODES_MAX 128    /* METADATA_MEMBERS_MAX */
 #define RESTORE_TOPICS_MAX 1000u /* that can be named */
 #define RESTORE_SALT_SIZE 16
 #define RESTORE_EXISTS_TEXT "another restore is in progress: finish or cancel it first"

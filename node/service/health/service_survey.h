@@ -30,7 +30,7 @@ extern const char *const survey_move_words[SURVEY_MOVES];
 struct survey_partition {
     const struct metadata_partition *p;
     const struct partition_size *size; /* NULL: this node does not lead it, and only @p and @move count */
-    uint32_t level[CORE_MEMBERS_MAX];  /* nodes that live and keep up */
+    uint32_t level[GROUP_VOTERS_MAX];  /* nodes that live and keep up */
     uint32_t n_level;
     bool under_replicated;
     bool at_risk; /* it is under-replicated, and the next failure stops it */

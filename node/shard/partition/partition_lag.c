@@ -108,7 +108,7 @@ static void find_level(struct shard *shard, struct partition_lag *lag)
         return;
     }
     config = group_config(g);
-    for (uint32_t i = 0; i < config->n; i++) {
+    for (uint32_t i = 0; i < config->n && lag->n_level < GROUP_VOTERS_MAX; i++) {
         if (config->members[i].role == CORE_VOTER && group_is_level(g, config->members[i].id)) {
             lag->level_replicas[lag->n_level] = config->members[i].id;
             lag->level[lag->n_level++] = group_address_node(config->members[i].address);

@@ -39,8 +39,8 @@ struct partition_lag {
     struct heavy_key keys[HEAVY_KEYS];
     uint32_t n_keys;
     /* Nodes whose replica is a voter and level. Also for the coordinators' groups, which have no offsets and so an error. */
-    uint32_t level[CORE_MEMBERS_MAX];
-    uint64_t level_replicas[CORE_MEMBERS_MAX]; /* their ids */
+    uint32_t level[GROUP_VOTERS_MAX];
+    uint64_t level_replicas[GROUP_VOTERS_MAX]; /* their ids */
     uint32_t n_level;
     uint32_t scans; /* reads that have found no readable record */
     struct partition_seek seek;

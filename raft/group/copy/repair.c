@@ -13,14 +13,17 @@
 
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
+#include "proto/base/set128.h"
 #include "raft/group/internal.h"
+
+_Static_assert(CORE_MEMBERS_MAX <= SET128_SIZE, "a bit for each member");
 
 struct rotten {
     uint64_t index;
     uint64_t term;
     uint32_t rounds;   /* of questions */
-    uint32_t answered; /* members without a copy, by their place in the configuration: in this round */
-    uint32_t lacking;  /* ... those whose log does not have the entry */
+    set128 answered;   /* members without a copy, by their place in the configuration: in this round */
+    set128 lacking;    /* ... those whose log does not have the entry */
     bool storing;
 };
 
@@ -224,8 +227,8 @@ static void answered(struct group *g, uint64_t from, uint8_t type, uint64_t inde
     } else if (type == LACKS && index <= g->applied && index > g->extracts.now.index) {
         install_mend(g, from, index);
     }
-    r->answered |= 1u << (member - config->members);
-    r->lacking |= (uint32_t)(type != ROTTEN_TOO) << (member - config->members);
+    r->answered |= set128_of((uint32_t)(member - config->members));
+    r->lacking |= type != ROTTEN_TOO ? set128_of((uint32_t)(member - config->members)) : 0;
 }
 
 void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_t size, struct entry *const *entries,
@@ -291,11 +294,11 @@ static bool is_hopeless(const struct group *g, const struct rotten *r)
     }
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
-        bool lacks = (r->lacking >> i & 1) != 0;
+        bool lacks = set128_has(r->lacking, i);
         if (lacks && m->id == core_leader(g->core)) {
             return true;
         }
-        silent += m->id != g->replica && (r->answered >> i & 1) == 0;
+        silent += m->id != g->replica && !set128_has(r->answered, i);
         lacking += lacks && m->role == CORE_VOTER;
     }
     return silent == 0 || lacking > core_config_voters(config) / 2;

@@ -177,7 +177,7 @@ void group_examine(struct group_host *host, struct group_remains *r, enum entry_
         examined(r, ERR_BUSY);
     } else {
         r->damaged = repair_is_stuck(g);
-        r->config = *core_config(g->core);
+        core_config_copy(&r->config, core_config(g->core));
         r->last_term = core_term_at(g->core, core_last(g->core));
         read_newest(r);
     }

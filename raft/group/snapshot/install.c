@@ -20,12 +20,12 @@ enum step { RECEIVING = 1, STORING /* the head is being written */, STORED, INST
 struct group_install {
     enum step step;
     bool leaps;
-    struct core_message offer; /* the leader's newest one for this snapshot */
+    struct core_message *offer; /* the leader's newest one for this snapshot; behind @head, in the same allocation */
     uint32_t node;             /* the leader's */
     uint64_t asked_ms;         /* when parts were last asked for, or came */
     uint32_t patience_ms;      /* after so long it asks again */
     uint32_t asked_end;        /* the parts before this one are on their way */
-    struct state_head head;    /* where the state is in the own state log */
+    struct state_head head;    /* where the state is in the own state log. Last, see core_config_unused_bytes() */
 };
 
 /* ---- messages --------------------------------------------------------------------------------------------------- */
@@ -151,7 +151,7 @@ static void ask(struct group *g)
     struct group_install *in = g->install;
     struct state_message m = {.type = ASK,
                               .from = g->replica,
-                              .to = in->offer.from,
+                              .to = in->offer->from,
                               .index = in->head.at.index,
                               .term = in->head.at.term,
                               .part = in->head.at.parts,
@@ -186,7 +186,7 @@ static void take_extract(struct group *g, const struct state_message *m, struct 
 {
     struct group_install *in = g->install;
 
-    if (in != NULL && in->step == RECEIVING && m->from == in->offer.from && install_take_extract(g, m, entries, n)) {
+    if (in != NULL && in->step == RECEIVING && m->from == in->offer->from && install_take_extract(g, m, entries, n)) {
         uint64_t ms = INSTALL_RETRY_MS + 2 * (g->host->now_ms - in->asked_ms);
         in->patience_ms = (uint32_t)(ms < INSTALL_HOLD_MS / 2 ? ms : INSTALL_HOLD_MS / 2);
     } else if (in == NULL && install_mends(g) && m->from == g->extracts.mender && install_take_extract(g, m, entries, n)) {
@@ -220,7 +220,7 @@ static void head_written(struct wal_write *write)
         if (g->install->leaps) {
             leap(g);
         } else {
-            pass_on(g, &g->install->offer);
+            pass_on(g, g->install->offer);
         }
     }
 }
@@ -284,7 +284,7 @@ void install_receive(struct group *g, uint32_t node, const uint8_t *header, size
         give(g, &m);
     }
     if (m.type != GIVE || in == NULL || in->step != RECEIVING || m.index != in->head.at.index || m.term != in->head.at.term ||
-        m.part != in->head.at.parts || m.from != in->offer.from) {
+        m.part != in->head.at.parts || m.from != in->offer->from) {
         return; /* late or repeated */
     }
     rv = take_part(g, &m, entries[0]);
@@ -306,22 +306,25 @@ static bool needs(const struct group *g, const struct core_message *offer)
 
 static void begin(struct group *g, const struct core_message *offer)
 {
+    size_t unused = core_config_unused_bytes(&offer->install.config);
     struct group_install *in;
 
     if (g->ops->restore == NULL || g->snapshots.taking != NULL ||
         (g->reserve_percent < 100 && wal_accepts_in_reserve(g->host->wal, g->reserve_percent) != 0)) {
         return;
     }
-    in = calloc(1, sizeof(*in));
+    in = calloc(1, sizeof(*in) - unused + sizeof(*offer) - unused);
     if (in == NULL) {
         return;
     }
+    in->offer = (void *)((uint8_t *)in + sizeof(*in) - unused);
+    core_message_copy(in->offer, offer);
     in->step = RECEIVING;
     in->patience_ms = INSTALL_RETRY_MS;
     in->head.at.index = in->head.meta.index = offer->install.last_index;
     in->head.at.term = in->head.meta.term = offer->install.last_term;
     in->head.meta.config_index = offer->install.config_index;
-    in->head.meta.config = offer->install.config;
+    core_config_copy(&in->head.meta.config, &offer->install.config);
     g->install = in;
 }
 
@@ -357,7 +360,10 @@ void install_offered(struct group *g, uint32_t node, const struct core_message *
         g->host->stats.installs_dropped += in == NULL;
         return;
     }
-    in->offer = *offer;
+    if (offer->install.config.n != in->head.meta.config.n) {
+        return; /* not the same snapshot after all, and there is no room for it */
+    }
+    core_message_copy(in->offer, offer);
     in->node = node;
     if (in->step == STORED) {
         pass_on(g, offer);
@@ -417,8 +423,8 @@ void install_check(struct group *g)
     if (in->step == INSTALLING) {
         replace_state(g);
     } else if (in->leaps ? g->applied >= in->head.at.index
-                         : !needs(g, &in->offer) &&
-                               (core_term(g->core) == in->offer.term || g->applied >= in->offer.install.last_index)) {
+                         : !needs(g, in->offer) &&
+                               (core_term(g->core) == in->offer->term || g->applied >= in->offer->install.last_index)) {
         install_stop(g); /* the entries have come after all, perhaps from the next leader */
     }
 }
@@ -438,7 +444,7 @@ bool install_leaps(const struct group *g)
 
 static void leap_offered(struct group *g, uint32_t node, const struct state_message *m)
 {
-    struct core_message offer = {.from = m->from};
+    struct core_message offer = {.type = CORE_INSTALL, .from = m->from};
     struct group_install *in = g->install;
     struct core_snapshot_meta meta;
 
@@ -447,10 +453,10 @@ static void leap_offered(struct group *g, uint32_t node, const struct state_mess
         return;
     }
     if (in != NULL &&
-        (in->step != RECEIVING || (in->leaps ? in->offer.from != m->from && install_leaps(g) : needs(g, &in->offer)))) {
+        (in->step != RECEIVING || (in->leaps ? in->offer->from != m->from && install_leaps(g) : needs(g, in->offer)))) {
         return;
     }
-    if (in == NULL || !in->leaps || in->offer.from != m->from || in->head.at.index != m->index) {
+    if (in == NULL || !in->leaps || in->offer->from != m->from || in->head.at.index != m->index) {
         offer.install = (struct core_install){
             .last_index = meta.index, .last_term = meta.term, .config_index = meta.config_index, .config = meta.config};
         install_stop(g);
@@ -458,7 +464,6 @@ static void leap_offered(struct group *g, uint32_t node, const struct state_mess
     }
     if (g->install != NULL) {
         g->install->leaps = true;
-        g->install->offer = offer;
         g->install->node = node;
         ask_in_time(g);
     }

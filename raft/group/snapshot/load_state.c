@@ -57,7 +57,7 @@ static void on_parts(struct group_io *io, int status)
     if (load == NULL || g->state != GROUP_LOADING) {
         return;
     }
-    at = &load->newest.at;
+    at = &load->newest;
     for (uint32_t i = 0; i < io->read.n && status == 0; i++) {
         const struct entry *part = io->read.entries[i];
         status = done || part->kind != STATE_PART
@@ -77,7 +77,7 @@ static void on_parts(struct group_io *io, int status)
         return;
     }
     g->applied = g->restored = at->index;
-    g->time_ms = load->newest.time_ms;
+    g->time_ms = load->newest_time_ms;
     g->ops->restored(g->data, g->applied);
     status = take_outlines(g);
     if (status != 0) {
@@ -89,7 +89,7 @@ static void on_parts(struct group_io *io, int status)
 
 static void read_parts(struct group *g)
 {
-    const struct group_snapshot *at = &g->load->newest.at;
+    const struct group_snapshot *at = &g->load->newest;
     uint64_t left = at->first + at->parts - g->load->next;
 
     if (io_start_state(g, g->load->next, left < WAL_READ_ENTRIES_MAX ? (uint32_t)left : WAL_READ_ENTRIES_MAX, on_parts,
@@ -104,13 +104,13 @@ static void log_read(struct group *g)
 
     wal_group_info(g->wal, &info);
     g->restored = g->applied;
-    g->snapshots.outlined = g->load->newest.at.index;
+    g->snapshots.outlined = g->load->newest.index;
     if (info.first_index > 1 && (g->load->base == NULL || g->ops->restore == NULL)) {
         unreadable(g, ERR_CORRUPT);
-    } else if (g->applied >= g->load->newest.at.index) {
+    } else if (g->applied >= g->load->newest.index) {
         load_extract(g); /* there is no snapshot; or only the core was closed, and the state machine has its state */
     } else {
-        g->load->next = g->load->newest.at.first;
+        g->load->next = g->load->newest.first;
         read_parts(g);
     }
 }
@@ -128,7 +128,7 @@ static bool continues(const struct group *g)
     return g->ops->outline == NULL ||
            (load->n_outlines > load->n_outlined &&
             state_log_take_outline(load->outlines[load->n_outlined], &after, &bytes, &size) == 0 &&
-            after <= load->newest.at.index);
+            after <= load->newest.index);
 }
 
 static void drop_outlines(struct group_load *load, size_t keep)
@@ -137,6 +137,20 @@ static void drop_outlines(struct group_load *load, size_t keep)
         entry_release(load->outlines[--load->n_outlines]);
     }
     load->n_outlined = keep;
+}
+
+static void set_newest(struct group_load *load, const struct state_head *head)
+{
+    load->newest = head->at;
+    load->newest_time_ms = head->time_ms;
+}
+
+static int set_base(struct group_load *load, const struct state_head *head)
+{
+    free(load->base);
+    load->base = core_snapshot_meta_dup(&head->meta);
+    set_newest(load, head);
+    return load->base == NULL ? ERR_NOMEM : 0;
 }
 
 /* A snapshot counts if the log has its last entry, or begins directly after it. Others were received from a leader and
@@ -151,21 +165,16 @@ static int take(struct group *g, struct state_head *head)
 
     wal_group_info(g->wal, &info);
     if (head->at.index + 1 == info.first_index) {
-        struct state_head *base = malloc(sizeof(*base));
-        if (base == NULL) {
+        if (set_base(load, head) != 0) {
             return ERR_NOMEM;
         }
-        *base = *head;
-        free(load->base);
-        load->base = base;
-        load->newest = *head;
         g->snapshots.n = 0;
         drop_outlines(load, 0);
     } else if (head->at.term != wal_group_term(g->wal, head->at.index)) {
         drop_outlines(load, load->n_outlined);
         return 0;
     } else if ((info.first_index == 1 || load->base != NULL) && g->ops->restore != NULL && continues(g)) {
-        load->newest = *head;
+        set_newest(load, head);
         load->n_outlined = load->n_outlines;
     } else {
         drop_outlines(load, load->n_outlined);
@@ -275,17 +284,19 @@ static void on_base(struct group_io *io, int status)
 {
     const struct entry *entry = entry_read(io, status);
     struct group_load *load = io->group->load;
+    struct state_head head;
 
     if (entry == NULL) {
         return;
     }
-    load->base = malloc(sizeof(*load->base));
-    status = load->base == NULL ? ERR_NOMEM : state_log_take_head(entry, load->base);
+    status = state_log_take_head(entry, &head);
+    if (status == 0) {
+        status = set_base(load, &head);
+    }
     if (status != 0) {
         unreadable(io->group, status);
         return;
     }
-    load->newest = *load->base;
     read_log(io->group);
 }
 

@@ -315,12 +315,16 @@ int group_state_part(struct group *g, const uint8_t *data, size_t size, bool las
 
 static void begin(struct group *g)
 {
-    struct state_head *head = calloc(1, sizeof(*head));
+    struct core_snapshot_meta meta;
+    struct state_head *head = NULL;
 
-    if (head == NULL || core_snapshot_meta(g->core, g->applied, &head->meta) != 0) {
-        free(head);
+    if (core_snapshot_meta(g->core, g->applied, &meta) == 0) {
+        head = calloc(1, sizeof(*head) - core_config_unused_bytes(&meta.config));
+    }
+    if (head == NULL) {
         return; /* tried again when more is applied */
     }
+    memcpy(&head->meta, &meta, sizeof(meta) - core_config_unused_bytes(&meta.config));
     head->time_ms = g->time_ms;
     head->at.index = head->meta.index;
     head->at.term = head->meta.term;

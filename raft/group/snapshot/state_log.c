@@ -139,10 +139,16 @@ int state_log_put_head(struct group *g, struct state_head *head, void (*done)(st
 
 struct entry *state_head_entry(const struct state_head *head)
 {
-    struct buf *buf = buf_new(NULL, HEAD_SIZE_MAX);
-    size_t size = buf == NULL ? 0 : encode_head(head, buf->data);
-    struct entry *entry = size == 0 ? NULL : entry_new(STATE_HEAD, buf, buf->data, (uint32_t)size);
+    uint8_t out[HEAD_SIZE_MAX];
+    size_t size = encode_head(head, out);
+    struct buf *buf = size == 0 ? NULL : buf_new(NULL, size);
+    struct entry *entry;
 
+    if (buf == NULL) {
+        return NULL;
+    }
+    memcpy(buf->data, out, size);
+    entry = entry_new(STATE_HEAD, buf, buf->data, (uint32_t)size);
     buf_release(buf);
     return entry;
 }

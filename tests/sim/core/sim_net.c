@@ -10,11 +10,7 @@ static struct simmsg *simmsg_new(const struct core_message *m, size_t n)
     if (message == NULL) {
         abort();
     }
-    if (m->type == CORE_INSTALL) {
-        message->m = *m;
-    } else {
-        memcpy(&message->m, m, offsetof(struct core_message, append) + sizeof m->append);
-    }
+    core_message_copy(&message->m, m);
     message->chain = 0;
     for (size_t i = 0; i < n; i++) {
         message->entries[i] = NULL;
@@ -120,8 +116,9 @@ void net_send(struct core_world *w, struct replica *r, const struct core_message
         return;
     }
     if (m->append.n > 1 && rng_chance(&w->rng, 0.1)) { /* split by size, sent in order */
-        struct core_message first = *m;
+        struct core_message first;
         struct core_message rest;
+        core_message_copy(&first, m);
         core_append_split(&first, 1 + (uint32_t)rng_below(&w->rng, m->append.n - 1), &rest);
         net_send(w, r, &first);
         net_send(w, r, &rest);

@@ -174,7 +174,7 @@ static void on_persist(struct core *core, const struct core_write *from)
         if (write->snap == NULL) {
             abort();
         }
-        write->snap->meta = *from->install;
+        memcpy(&write->snap->meta, from->install, sizeof *from->install - core_config_unused_bytes(&from->install->config));
         write->snap->chain = from->install->index < w->committed_n ? w->committed[from->install->index].chain : 0;
         w->counts.installs++;
         TRACE(w, "replica %llu installs %llu", (unsigned long long)r->id, (unsigned long long)from->install->index);

@@ -65,7 +65,7 @@ static void check_one_voter(struct oracle *o, const struct group *g)
 {
     if (g->core->raft.configuration_uncommitted_index != 0 && g->core->changes_n >= 2) {
         const struct core_change_record *last = &g->core->changes[g->core->changes_n - 1];
-        if (voters_not_in(&last[0].config, &last[-1].config) + voters_not_in(&last[-1].config, &last[0].config) > 1) {
+        if (voters_not_in(last[0].config, last[-1].config) + voters_not_in(last[-1].config, last[0].config) > 1) {
             oracle_violation(o, "group %" PRIu64 ": entry %" PRIu64 " changes two voters at once", g->id, last->index);
         }
     }

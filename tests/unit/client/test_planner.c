@@ -27,7 +27,7 @@ static void begin(uint32_t nodes, uint32_t racks)
     for (uint32_t i = 0; i < nodes; i++) {
         plan.nodes[i] = (struct plan_node){.usable = true, .log_bytes_max = 100000 * GB};
         for (uint32_t k = i % racks; k < nodes; k += racks) {
-            plan.nodes[i].rack |= 1u << k;
+            plan.nodes[i].rack |= set128_of(k);
         }
     }
 }
@@ -38,10 +38,10 @@ static void add_topic(uint32_t n, uint32_t replicas, uint32_t nodes, int64_t byt
     for (uint32_t i = 0; i < n; i++) {
         struct plan_partition *p = &partitions[plan.n_partitions++];
         *p = (struct plan_partition){.topic = plan.n_topics, .bytes = bytes};
-        while (__builtin_popcount(p->had) < (int)replicas) {
+        while (set128_count(p->had) < (int)replicas) {
             p->leader = draw(0, nodes - 1);
             plan.nodes[p->leader].log_bytes += p->had >> p->leader & 1 ? 0 : bytes;
-            p->nodes = p->had |= 1u << p->leader;
+            p->nodes = p->had |= set128_of(p->leader);
         }
     }
     plan.n_topics++;
@@ -54,9 +54,9 @@ static int follow(unsigned goals)
 
     assert_true(plan_make(&plan, goals));
     for (struct plan_partition *p = partitions; p < partitions + plan.n_partitions; p++) {
-        assert_int_equal(__builtin_popcount(p->nodes), __builtin_popcount(p->had));
-        assert_true(p->nodes >> p->leader & 1);
-        copies += __builtin_popcount(p->nodes & ~p->had);
+        assert_int_equal(set128_count(p->nodes), set128_count(p->had));
+        assert_true(set128_has(p->nodes, p->leader));
+        copies += set128_count(p->nodes & ~p->had);
         p->had = p->nodes;
     }
     plan_count(&plan);
@@ -121,13 +121,27 @@ static void racks_are_filled_evenly_and_a_second_plan_is_empty(void **state)
         }
         follow(PLAN_ALL);
         for (const struct plan_partition *p = partitions; p < partitions + plan.n_partitions; p++) {
-            uint32_t least = (uint32_t)__builtin_popcount(p->nodes) / racks;
+            uint32_t least = (uint32_t)set128_count(p->nodes) / racks;
             for (uint32_t rack = 0; rack < racks; rack++) {
-                assert_in_range(__builtin_popcount(p->nodes & plan.nodes[rack].rack), least, least + 1);
+                assert_in_range(set128_count(p->nodes & plan.nodes[rack].rack), least, least + 1);
             }
         }
         assert_int_equal(follow(PLAN_ALL), 0);
     }
+}
+
+static void a_cluster_of_the_largest_size_becomes_even(void **state)
+{
+    begin(PLAN_NODES_MAX, 4);
+    add_topic(600, 3, 70, GB);
+    follow(PLAN_ALL);
+    assert_even();
+    for (const struct plan_partition *p = partitions; p < partitions + plan.n_partitions; p++) {
+        for (uint32_t rack = 0; rack < 4; rack++) {
+            assert_in_range(set128_count(p->nodes & plan.nodes[rack].rack), 0, 1);
+        }
+    }
+    assert_int_equal(follow(PLAN_ALL), 0);
 }
 
 static void new_nodes_get_their_share_of_bytes_only_if_that_is_a_goal(void **state)
@@ -162,7 +176,7 @@ static void set_zipf_load(uint32_t readers, uint32_t noise)
     for (uint32_t i = 0; i < plan.n_partitions; i++) {
         struct plan_partition *p = &partitions[i];
         p->load = (INT64_C(10) << 20) / (i + 1) * draw(100 - noise, 100 + noise) / 100;
-        p->leader_load = p->load * (__builtin_popcount(p->nodes) - 1 + readers);
+        p->leader_load = p->load * (set128_count(p->nodes) - 1 + readers);
     }
     plan_count(&plan);
 }
@@ -241,6 +255,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replicas_and_leaders_become_even_with_the_fewest_copies),
         cmocka_unit_test(racks_are_filled_evenly_and_a_second_plan_is_empty),
+        cmocka_unit_test(a_cluster_of_the_largest_size_becomes_even),
         cmocka_unit_test(new_nodes_get_their_share_of_bytes_only_if_that_is_a_goal),
         cmocka_unit_test(room_goes_before_evenness),
         cmocka_unit_test(skewed_load_is_spread_and_noise_moves_nothing),

@@ -920,6 +920,40 @@ static void a_seventeenth_node_is_refused(void **state)
     assert_int_equal(w->reply.error, 0); /* who is there may change its addresses */
 }
 
+static int register_in_version(struct fixture *w, uint32_t node, uint32_t version)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__Setting listener;
+    Cairn__Command__Setting *listeners[1];
+    Cairn__Command__RegisterNode r = registration(15, 17, &listener, listeners);
+
+    r.node = node;
+    r.disk_id.data[0] = (uint8_t)node;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_NODE;
+    command.register_node = &r;
+    command.version = version;
+    assert_int_equal(propose(w, &command), 0);
+    return w->reply.error;
+}
+
+static void the_version_of_a_registration_decides_how_many_nodes_fit(void **state)
+{
+    struct fixture *w = *state;
+
+    for (uint32_t node = 4; node <= 16; node++) {
+        assert_int_equal(register_in_version(w, node, 7), 0);
+    }
+    assert_int_equal(register_in_version(w, 17, 7), ERR_REFUSED);
+    assert_non_null(strstr(w->reply.text, "cairn cluster upgrade --finalize"));
+    for (uint32_t node = 17; node <= 128; node++) {
+        assert_int_equal(register_in_version(w, node, 7), ERR_REFUSED);
+        assert_int_equal(register_in_version(w, node, 8), 0);
+    }
+    assert_int_equal(register_in_version(w, 129, 8), ERR_REFUSED);
+    assert_string_equal(w->reply.text, "node 129 cannot join: the cluster has 128 nodes, its limit is 128");
+    assert_int_equal(metadata_fsm_nodes(w->fsm), 128);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -949,6 +983,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(rules_follow_the_configs, setup, teardown),
         cmocka_unit_test_setup_teardown(an_older_cluster_keeps_what_it_has, setup, teardown),
         cmocka_unit_test_setup_teardown(a_seventeenth_node_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_version_of_a_registration_decides_how_many_nodes_fit, setup, teardown),
         cmocka_unit_test_setup_teardown(a_drained_node_stays_drained_when_it_registers_again, setup, teardown),
         cmocka_unit_test_setup_teardown(an_old_replica_stays_listed_until_the_move_is_over, setup, teardown),
     };

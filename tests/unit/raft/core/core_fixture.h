@@ -36,7 +36,7 @@ static void f_send(struct core *core, const struct core_message *message)
 {
     struct fixture *f = core_data(core);
     if (f->n_sent < 64) {
-        f->sent[f->n_sent++] = *message;
+        core_message_copy(&f->sent[f->n_sent++], message);
     }
 }
 

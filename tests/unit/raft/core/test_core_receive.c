@@ -113,7 +113,7 @@ static void an_older_term_gets_a_rejection_that_names_nothing(void **state)
     m.install.last_index = 9;
     m.install.last_term = 4;
     m.install.config_index = 1;
-    m.install.config = *core_config(f.core);
+    core_config_copy(&m.install.config, core_config(f.core));
     assert_int_equal(core_receive(f.core, &m, NULL), 0);
     assert_int_equal(f.n_sent, 2);
     assert_int_equal(f.sent[0].term, 5);
