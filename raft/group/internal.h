@@ -192,6 +192,7 @@ struct group {
     uint64_t wheel_tick;
     uint64_t stand_ms; /* the leader has died: when to stand for election; 0: not */
     uint64_t batch_ms; /* on a crowded host: when the log got its last entry, if that is a batch; else 0 */
+    uint64_t lull_term; /* the last term whose election was followed by a lull */
     uint64_t lull_ms;  /* the core is not ticked before this time */
     enum group_state state;
     uint8_t reserve_percent;
@@ -316,6 +317,7 @@ struct group_host {
     uint64_t ticked_ms;
     uint64_t wheel_tick; /* the last tick that was handled */
     struct list slots[WHEEL_SLOTS];
+    struct list overdue; /* groups whose slot has passed, and whose timer has not run yet; oldest first */
 
     struct list write_pool;
     uint32_t write_pool_n;
@@ -361,6 +363,7 @@ void wheel_start(struct group_host *host);
 void wheel_stop(struct group_host *host);
 void wheel_file(struct group *g, uint64_t deadline_ms); /* moves the group's deadline only to an earlier time */
 void wheel_remove(struct group *g);
+void wheel_hurry(struct group *g); /* if its timer is overdue, run it now */
 bool wheel_stalled(struct group_host *host); /* true if the loop has stalled; then leaders become unconfirmed */
 
 /* stand.c */
@@ -379,6 +382,7 @@ void stand_refused(struct group *g); /* a voter has said that its leader lives *
 /* sleep.c */
 bool host_is_crowded(const struct group_host *host);
 void lull_written(struct group *g, const struct core_write *write);
+void lull_elected(struct group *g);
 void lull_plan(struct group *g);        /* after a batch: sets g->lull_ms, as things stand */
 bool lull_lasts(const struct group *g); /* True: the core needs no tick before g->lull_ms */
 void lull_end(struct group *g);         /* also ends a candidate's back-off. Call group_after() afterwards */

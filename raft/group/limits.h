@@ -6,6 +6,7 @@
 #define TURN_PASSES 4               /* rounds over the groups that have work, at the end of a turn */
 #define TURN_APPLY_ENTRIES 8192     /* entries applied at the end of a turn, all groups together */
 #define TURN_ELECTIONS 500          /* elections that begin in one turn after the death of a node */
+#define TICK_MESSAGES 1000          /* timers that are due wait for the next tick when a tick has sent so many messages */
 #define ASKS_MAX 5                  /* a leader that answers none of these does not work, although its node lives */
 #define SLEEP_AFTER_MS 2000         /* a group without work for this long sleeps */
 #define LOST_MS 500                 /* a follower that acknowledges nothing for so long is asked what it has */
