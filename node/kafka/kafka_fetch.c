@@ -1,10 +1,11 @@
-/* Fetch, with or without a session (KIP-227). Records are sent from where they are in memory, batch by batch, as their
- * producers sent them. */
+/* Fetch, with or without a session (KIP-227), from leaders or followers (KIP-392). Records are sent from where they are
+ * in memory, batch by batch, as their producers sent them. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/kafka/kafka_internal.h"
 #include "node/service/fetch/fetch_session.h"
+#include "node/service/service_read_replica.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/record/record_batch.h"
 
@@ -50,6 +51,23 @@ static bool fill_failure(struct kafka_request *r, struct kafka_fetch_response *r
         return add_endpoint(r, response, where->leader_node);
     }
     return true;
+}
+
+/* After an error from a follower, franz-go stays there until the leader epoch changes, unless the response names
+ * another replica. A client with the current epoch knows the leader, so it has come here to read from a follower. If
+ * this node is cut off, any replica in another rack will do, and does not send the client back. -1: name none. */
+static int32_t way_back(struct kafka_request *r, const struct service_fetch *f, const struct fetch_cursor *c)
+{
+    uint32_t node = c->where.leader_node;
+
+    if (f->rack[0] == '\0' || c->leader_epoch < 0 || c->error != ERR_NOT_LEADER || node == service_self(r->service)) {
+        return -1;
+    }
+    if (kafka_node_usable(r, node)) {
+        return (uint64_t)c->leader_epoch >= c->where.leader_epoch ? (int32_t)node : -1;
+    }
+    node = read_replica_is_local(r->service, f->rack) ? read_replica_elsewhere(r->service, f->rack, c->group) : 0;
+    return node == 0 ? -1 : (int32_t)node;
 }
 
 static bool fill_aborted(struct kafka_request *r, const struct partition_fetch *op,
@@ -131,8 +149,8 @@ static int16_t error_of(const struct kafka_request *r, const struct service_fetc
     return kafka_error_from_err(c->error, KAFKA_PARTITION);
 }
 
-static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *response, struct service_fetch_part *part,
-                      struct kafka_fetch_response_partition *out)
+static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *response, const struct service_fetch *f,
+                      struct service_fetch_part *part, struct kafka_fetch_response_partition *out)
 {
     struct fetch_cursor *c = &part->cursor;
 
@@ -140,11 +158,13 @@ static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *resp
     out->error_code = error_of(r, part);
     if (out->error_code != 0) {
         fetch_cursor_release(c);
+        out->preferred_read_replica = way_back(r, f, c);
         return fill_failure(r, response, &c->where, out);
     }
     out->high_watermark = c->where.high_watermark;
     out->last_stable_offset = c->where.last_stable;
     out->log_start_offset = c->where.log_start;
+    out->preferred_read_replica = c->read_node == 0 ? -1 : (int32_t)c->read_node;
     if (c->read == NULL) {
         return true;
     }
@@ -189,7 +209,7 @@ static bool fill_response(struct kafka_request *r, struct kafka_fetch_response *
         if (part->cursor.group != 0) {
             partitions[i].aborted_transactions_count = f->stable ? 0 : -1; /* null: not requested */
         }
-        if (!fill_part(r, response, part, &partitions[i])) {
+        if (!fill_part(r, response, f, part, &partitions[i])) {
             return false;
         }
     }
@@ -259,6 +279,7 @@ static void set_limits(struct kafka_request *r, const struct kafka_fetch_request
         /* Read on after a lone empty batch: kafka-python 2.0 does not step over one that ends at offset 0. */
         f->min_bytes = RECORD_BATCH_HEADER_SIZE + 1;
     }
+    service_fetch_set_rack(f, m->rack_id.data, m->rack_id.length > 0 ? (size_t)m->rack_id.length : 0);
     r->ctx.bytes_max = m->max_bytes > 0 ? (uint32_t)m->max_bytes : 1;
 }
 

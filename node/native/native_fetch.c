@@ -1,4 +1,5 @@
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/native/native_internal.h"
 #include "node/service/fetch/fetch_session.h"
@@ -38,6 +39,10 @@ static void fetched(struct service_fetch *f)
         if (r->error == ERR_NOT_LEADER || r->error == ERR_UNKNOWN_TOPIC) {
             r->leader_node = part->cursor.where.leader_node;
             r->leader_address = (char *)(uintptr_t)service_address(s, &request->session->ctx, r->leader_node);
+        }
+        if (part->cursor.read_node != 0) {
+            r->read_node = part->cursor.read_node;
+            r->read_address = (char *)(uintptr_t)service_address(s, &request->session->ctx, r->read_node);
         }
         pointers[i] = r;
     }
@@ -94,6 +99,7 @@ static void begin(struct native_request *request, const Cairn__Native__FetchRequ
     f->drop_aborted = !m->uncommitted;
     f->max_wait_ms = m->max_wait_ms;
     f->min_bytes = m->min_bytes;
+    service_fetch_set_rack(f, m->rack, strlen(m->rack));
     request->ctx.bytes_max = m->max_bytes;
     f->data = request;
     f->done = fetched;

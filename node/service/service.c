@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/service_internal.h"
+#include "node/service/service_read_replica.h"
 #include "proto/base/crc32c.h"
 
 static const struct feature {
@@ -33,6 +34,7 @@ static void tick(struct timer *timer)
     for_each_feature (f) {
         f->tick(s);
     }
+    read_replica_expire(s);
     env_timer_start(s->env, timer, SERVICE_TICK_MS);
 }
 
@@ -86,6 +88,7 @@ void service_free(struct service *s)
         }
     }
     service_free_produce(s);
+    read_replica_free(s);
     service_guard_free(s->guard);
     free(s);
 }

@@ -11,6 +11,7 @@
 #include "node/service/service_answer.h"
 #include "node/service/service_fetch_offsets.h"
 #include "node/service/service_internal.h"
+#include "node/service/service_read_replica.h"
 #include "proto/record/record_filter.h"
 
 #define MANY_PARTS 32               /* with more, they take turns at the disk, ... */
@@ -30,6 +31,14 @@ struct service_fetch *service_fetch_new(uint32_t parts)
     f->n = parts;
     list_init(&f->link);
     return f;
+}
+
+void service_fetch_set_rack(struct service_fetch *f, const char *rack, size_t size)
+{
+    if (size > 0 && size < sizeof f->rack && memchr(rack, '\0', size) == NULL) {
+        memcpy(f->rack, rack, size);
+        f->rack[size] = '\0';
+    }
 }
 
 void service_fetch_drop_records(struct service_fetch *f)
@@ -74,6 +83,7 @@ static void trim(struct service_fetch *f)
         bytes += fetch_cursor_bytes(c);
     }
     service_quota_use(f->service, f->ctx, QUOTA_FETCH, bytes);
+    meter_rack_bytes(f->service, METER_FETCH, f->rack, strlen(f->rack), bytes);
 }
 
 /* Readers that are far behind yield to producers (node/shard/partition/replay.h). New records never wait for that. */
@@ -154,6 +164,9 @@ static void complete_error(const struct service_fetch *f, struct service_fetch_p
         is_retry_topic(f->service, &part->topic_id)) {
         c->error = skip_deleted(c);
     }
+    if (c->error == ERR_UNKNOWN_TOPIC && read_replica_is_local(f->service, f->rack)) {
+        c->error = ERR_NOT_LEADER; /* the client may have read from a replica that has moved away */
+    }
     if (c->error != 0) {
         service_complete_where(f->service, c->group, &c->where);
     }
@@ -172,6 +185,8 @@ static void release_one(struct service_fetch *f)
     for (uint32_t i = 0; i < f->n; i++) {
         if (f->parts[i].cursor.error != 0 && f->parts[i].cursor.visited) {
             complete_error(f, &f->parts[i]);
+        } else if (f->parts[i].cursor.read_node != 0) {
+            read_replica_redirected(f->service, f->ctx, &f->parts[i].cursor);
         }
     }
     answer(f);
@@ -306,6 +321,9 @@ int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_pa
     }
     part->topic_id = last->topic->id;
     *group = last->topic->partitions[part->partition].group;
+    if (!metadata_is_coordinator(*group)) {
+        read_replica_choose(f->service, f->ctx, f->rack, &last->topic->partitions[part->partition], &part->cursor);
+    }
     return part->cursor.offset < 0 ? ERR_OFFSET_OUT_OF_RANGE : 0;
 }
 

@@ -5,6 +5,8 @@
 #include "node/service/service.h"
 #include "node/shard/partition/fetch_set.h"
 
+#define SERVICE_RACK_SIZE sizeof(((struct metadata_node *)NULL)->rack)
+
 struct fetch_session;
 struct service_offsets_fetch;
 
@@ -36,6 +38,7 @@ struct service_fetch {
     uint32_t min_bytes; /* 0 means 1 */
     bool stable;        /* see struct partition_fetch */
     bool drop_aborted;
+    char rack[SERVICE_RACK_SIZE]; /* of the client: service_fetch_set_rack() */
     int refusal;      /* every part that the client may read gets this error */
     struct list link; /* for the caller's use */
     /* The partitions of the request. In @done they are those of the response, which in a session may be others. */
@@ -59,6 +62,8 @@ struct service_fetch {
 
 struct service_fetch *service_fetch_new(uint32_t parts) MUST_USE; /* NULL: out of memory */
 void service_fetch_free(struct service_fetch *f); /* releases the entries that it holds; not while it is under way */
+/* The client's rack (KIP-392). A name that no node can have counts as none. */
+void service_fetch_set_rack(struct service_fetch *f, const char *rack, size_t size);
 /* Answers as soon as the partitions together have min_bytes, one partition has an error or has used up its share, or
  * max_wait_ms has passed. */
 void service_fetch(struct service *s, const struct service_context *ctx, struct service_fetch *f);
@@ -78,7 +83,7 @@ struct service_fetch_topic {
 
 /* @parts: how many partitions share the response. */
 void service_fetch_begin(struct service *s, const struct service_context *ctx, struct service_fetch *f, uint32_t parts);
-/* Authorize @part and find its group. Returns the part's error. */
+/* Authorize @part, find its group, and choose which replicas may serve it. Returns the part's error. */
 int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_part *part,
                           struct service_fetch_topic *last, uint64_t *group) MUST_USE;
 void service_fetch_shards_init(const struct service *s, struct service_fetch_shard *shards, bool keep);

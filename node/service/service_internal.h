@@ -46,6 +46,7 @@ struct service {
     bool ending;
     uint32_t bulk_requests; /* under way; see service_bulk.h */
     uint32_t fetch_rotor;
+    struct redirect *redirects; /* service_read_replica.h */
     struct timer sweep;
     struct timer tick;
     struct service_hooks hooks;

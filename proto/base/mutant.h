@@ -188,6 +188,15 @@
     X(SESSION_KEEPS_OFFSET, "a fetch session does not read again when the client seeks backwards")                     \
     X(SESSION_UNFAIR, "a fetch session always serves its partitions in the same order")                                \
     X(SESSION_KEEPS_RIGHTS, "a fetch session is not authorized again after a change of the metadata")                  \
+    X(REDIRECT_TO_LAGGING, "a leader sends consumers to a follower that is behind")                                    \
+    X(REDIRECT_REPEATS, "a leader sends a consumer back to the follower that has refused it")                          \
+    X(COMMIT_NOT_ANNOUNCED, "a follower with readers learns of commits only from heartbeats")                          \
+    X(FOLLOWER_SERVES_STALE, "a follower keeps its readers although it is cut off or behind")                          \
+    X(FOLLOWER_FORGETS_WATCHERS, "a follower that stops serving does not tell its fetch sessions")                     \
+    X(FOLLOWER_WAITS_FOREVER, "a follower keeps a reader whose offset is out of range")                                \
+    X(FOLLOWER_PASSES_STABLE, "a follower serves open transactions to read_committed consumers")                       \
+    X(FOLLOWER_OUT_OF_RANGE, "a follower calls an offset beyond its end out of range")                                 \
+    X(FETCH_OUTLIVES_ABORTS, "a fetch returns batches whose aborted transactions were dropped meanwhile")              \
     X(RESET_IS_DEATH, "a node whose connections have ended counts as dead, although its port accepts others")          \
     X(COPIED_DISK_TAKEN, "an old copy of a disk is taken back when it has started as often as the disk had")           \
     X(STARTS_FORGOTTEN, "a node that starts knows nothing of earlier starts of the others")                            \

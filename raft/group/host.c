@@ -372,6 +372,7 @@ void group_take_message(struct group *g, struct core_message *m, struct entry **
     assert(rv == 0 || rv == ERR_SHUTDOWN);
     count_entries(g, entries, n, last);
     feed_answered(g, m);
+    readers_message(g, m);
     stand_after_vote(g, m);
     group_after(g);
 }

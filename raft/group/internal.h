@@ -65,6 +65,8 @@ struct group_peer {
     uint64_t answered_ms;
     uint64_t goal; /* the commit index at @goal_ms, when it had reached the goal before */
     uint64_t goal_ms;
+    uint64_t readers_term; /* in this term it has readers, and is told each commit at once (readers.c) */
+    uint64_t announced;    /* the commit index that it was told last in this way */
     bool copied; /* a bulk copy to it has ended */
     struct group_copy copy;
     uint64_t extract_next;  /* it has asked for the extract from this index on, and waits for the throttle; 0: no */
@@ -182,6 +184,17 @@ struct group_load {
     size_t got;
 };
 
+/* A follower with readers (readers.c). */
+struct group_readers {
+    bool present;
+    uint64_t term;       /* whose leader has answered, and so announces its commits */
+    uint64_t ask_ms;     /* it does not ask again before this time */
+    uint64_t heard_ms;   /* the last AppendEntries */
+    uint64_t goal;       /* the leader had applied this entry at @goal_ms, and this replica has not yet; 0: none */
+    uint64_t goal_ms;
+    uint64_t current_ms; /* it has applied what the leader had at this time */
+};
+
 struct group {
     /* Fields that every message uses. */
     uint64_t id;
@@ -236,6 +249,7 @@ struct group {
         uint64_t next;  /* the index that follows it */
         uint64_t next_ms;
     } level;
+    struct group_readers readers;
     uint64_t confirm_index; /* when this entry is applied, a quorum has answered since the stall */
 
     bool leader_told;   /* the host's owner knows the newest leader, or that there is none */
@@ -285,7 +299,10 @@ enum word_type {
     WORD_ASK_CLEANED,
     WORD_CLEANED, /* @last is the sender's group_cleaned() */
     WORD_LED,     /* to a candidate: the sender has a leader that lives. Older programs ignore it, and the next */
-    WORD_ACKED    /* the receiver has acknowledged the committed entry @last, which is of @term (0: not known) */
+    WORD_ACKED,   /* the receiver has acknowledged the committed entry @last, which is of @term (0: not known) */
+    WORD_READERS, /* this follower has readers, and its commit index is @last */
+    WORD_NO_READERS,
+    WORD_APPLIED /* the answer to WORD_READERS: the leader has applied the entry @last */
 };
 struct word {
     uint8_t type;
@@ -402,6 +419,11 @@ void words_remind(struct group *g, const struct core_message *m); /* call it wit
 void words_stopped_leading(struct group *g); /* tells all others */
 /* The timer of this replica is due. If it follows a leader whose node lives, it asks there, and waits again. */
 bool words_ask_leader(struct group *g);
+
+/* readers.c */
+void readers_turn(struct group *g); /* a leader announces what it has applied */
+void readers_word(struct group *g, const struct word *word);
+void readers_message(struct group *g, const struct core_message *m); /* the core has received it */
 
 /* nodes.c */
 const struct transport_life *nodes_life(const struct group_host *host, uint32_t node); /* NULL: not known */
@@ -541,6 +563,7 @@ void feed_refused(struct group *g, const struct core_message *m);
 void feed_answered(struct group *g, const struct core_message *m);
 bool feed_next(struct group_peer *peer); /* sends one message. False: nothing to send, or it has to wait */
 void feed_stop(struct group_peer *peer);
+void feed_announce(struct group_peer *peer); /* sends the commit index now, if that is news to @peer */
 void feed_submitted(struct group *g, uint64_t last_before); /* the leader has appended entries */
 void feed_relinked(struct group *g, uint32_t node); /* asks whether what was sent on the old link has arrived */
 bool feed_is_complete(const struct group_peer *peer); /* it gets all entries without another word of the core */

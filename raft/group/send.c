@@ -272,6 +272,25 @@ static int beat(struct group *g, struct group_peer *peer, const struct core_mess
     return emit(g, peer, true, &m, NULL, 0);
 }
 
+/* A heartbeat out of turn. A follower commits only what it has stored, so more than it has acknowledged would be lost
+ * on it. */
+void feed_announce(struct group_peer *peer)
+{
+    struct group *g = peer->group;
+    uint64_t index = peer->acked < g->applied ? peer->acked : g->applied;
+    struct core_message m;
+
+    if (index <= peer->announced || !is_fed(peer) || !append_build(peer, NULL, 0, &m)) {
+        return;
+    }
+    m.append.prev_index = index;
+    m.append.prev_term = core_term_at(g->core, index);
+    message_strip(&m);
+    if (m.append.prev_term != 0 && emit(g, peer, true, &m, NULL, 0) == 0) {
+        peer->announced = index;
+    }
+}
+
 /* Ask, on the lane of the entries and so behind them, whether the last one that was sent has arrived. If the follower
  * refuses, entries were lost. */
 static void probe(struct group *g, struct group_peer *peer)

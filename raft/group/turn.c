@@ -290,6 +290,7 @@ void group_turn(struct group *g, uint32_t *budget)
     }
     install_check(g);
     snapshots_turn(g);
+    readers_turn(g);
     group_submit(g);
     sleep_turn(g);
     group_after(g);

@@ -68,10 +68,12 @@ static void move_result(struct service_fetch_part *to, struct service_fetch_part
                                                  .leader_epoch = from->cursor.leader_epoch,
                                                  .visited = from->cursor.visited,
                                                  .error = from->cursor.error,
+                                                 .read_node = from->cursor.read_node,
                                                  .where = from->cursor.where,
                                                  .read = from->cursor.read}};
     from->cursor.read = NULL;
     from->cursor.visited = false;
+    from->cursor.read_node = 0;
 }
 
 static void collect(struct service_fetch *f)
@@ -96,10 +98,11 @@ static void collect(struct service_fetch *f)
     }
 }
 
-/* Whether the response must have the partition. After an error, the next one has it too (KIP-227). */
+/* Whether the response must have the partition. After an error or a redirect, the next one has it too (KIP-227). */
 static bool report(struct session_entry *e, const struct fetch_cursor *c)
 {
-    bool failed = c->error != 0 || (c->leader_epoch >= 0 && (uint64_t)c->leader_epoch != c->where.leader_epoch);
+    bool failed = c->error != 0 || c->read_node != 0 ||
+                  (c->leader_epoch >= 0 && (uint64_t)c->leader_epoch != c->where.leader_epoch);
     bool changed = e->reported.high_watermark != c->where.high_watermark ||
                    e->reported.last_stable != c->where.last_stable || e->reported.log_start != c->where.log_start;
 
@@ -121,6 +124,9 @@ static void fetched(struct service_fetch *f)
         if (f->parts[i].cursor.read != NULL && !MUTANT(SESSION_UNFAIR)) {
             e->turn = session->turns++;
             mark_changed(session, e);
+        }
+        if (f->parts[i].cursor.read_node != 0) {
+            mark_changed(session, e); /* if the client stays, the next fetch serves it */
         }
         if (report(e, &f->parts[i].cursor)) {
             f->parts[n++] = f->parts[i];
@@ -200,8 +206,8 @@ static bool update(struct fetch_session *session, const struct service_fetch *f,
     return HASH_COUNT(session->entries) <= request->parts_max;
 }
 
-/* Rights and groups depend only on the metadata and on how the owner is connected. After a change of these, all
- * entries are checked again, so that revoked rights and deleted topics are reported. */
+/* Rights, groups and replicas depend only on the metadata and on how the owner is connected. After a change of these,
+ * all entries are checked again, so that revoked rights, deleted topics and moved replicas are reported. */
 static void resolve_all(struct fetch_session *session, const struct service_fetch *f)
 {
     const struct service_context *ctx = f->ctx;
@@ -210,14 +216,16 @@ static void resolve_all(struct fetch_session *session, const struct service_fetc
 
     if (session->stable == f->stable && session->resolved.call == ctx->call &&
         session->resolved.listener == ctx->listener && strcmp(session->resolved.address, ctx->address) == 0 &&
+        strcmp(session->resolved.rack, f->rack) == 0 &&
         (session->resolved.revision == revision || MUTANT(SESSION_KEEPS_RIGHTS))) {
         return;
     }
     for (struct session_entry *e = session->entries; e != NULL; e = e->hh.next) {
+        bool from_follower = e->part.cursor.from_follower;
         uint64_t group = 0;
         if (list_empty(&e->link) &&
             (session->stable != f->stable || service_fetch_resolve(f, &e->part, &last, &group) != 0 ||
-             group != e->part.cursor.group)) {
+             group != e->part.cursor.group || from_follower != e->part.cursor.from_follower)) {
             mark_changed(session, e);
         }
     }
@@ -226,6 +234,7 @@ static void resolve_all(struct fetch_session *session, const struct service_fetc
     session->resolved.call = ctx->call;
     session->resolved.listener = ctx->listener;
     snprintf(session->resolved.address, sizeof session->resolved.address, "%s", ctx->address);
+    memcpy(session->resolved.rack, f->rack, sizeof f->rack);
 }
 
 /* Returns the entry's error. */

@@ -33,6 +33,7 @@ struct fetch_session {
         const struct service_call *call;
         const char *listener;
         char address[SERVICE_PEER_SIZE];
+        char rack[SERVICE_RACK_SIZE];
     } resolved;
     struct session_entry *entries; /* by key */
     struct list changed;           /* entries that the next fetch resolves and passes to their shards */

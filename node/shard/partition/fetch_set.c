@@ -7,6 +7,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
+#include "raft/group/readers.h"
 
 struct cursor_read {
     struct partition_fetch fetch; /* first, because cursor->read is freed */
@@ -45,8 +46,20 @@ static bool is_at_end(const struct partition *p, const struct fetch_cursor *c)
     int64_t position = position_of(c);
     int64_t end = partition_fsm_high_watermark(p->fsm);
 
-    return position == end ||
-           (position < end && c->set->limits->stable && position >= partition_fsm_last_stable(p->fsm));
+    if (position > end) {
+        /* A follower may still get there; a leader has to report the offset. */
+        return !p->replica.leading && !MUTANT(FOLLOWER_OUT_OF_RANGE);
+    }
+    return position == end || (c->set->limits->stable && position >= partition_fsm_last_stable(p->fsm));
+}
+
+/* Whether the replica @p (may be NULL) may serve the cursor now, as the leader or as a follower. */
+static bool may_serve(struct partition *p, const struct fetch_cursor *c)
+{
+    if (p == NULL || p->settings.topic_deleted) {
+        return false;
+    }
+    return partition_check_leading(p) == 0 || (c->from_follower && follower_may_serve(p, position_of(c)));
 }
 
 /* Whether waiting longer would add nothing that the client needs. */
@@ -67,7 +80,7 @@ static void read_done(struct shard_op *op)
     struct fetch_cursor *c = r->cursor;
     struct fetch_set *set = c->set;
     struct partition *p = partition_find(op->shard, c->group);
-    bool serves = p != NULL && !p->settings.topic_deleted && partition_check_leading(p) == 0;
+    bool serves = may_serve(p, c);
 
     set->reads--;
     c->where = r->fetch.where;
@@ -103,6 +116,7 @@ static struct partition_fetch *read_new(struct fetch_set *set, struct fetch_curs
     r->fetch.position = c->offset;
     r->fetch.stable = limits->stable;
     r->fetch.drop_aborted = limits->drop_aborted;
+    r->fetch.from_follower = c->from_follower;
     r->fetch.max_bytes = asked <= limits->share_bytes ? asked : MIN(limits->share_bytes, limits->max_bytes);
     if (limits->disk_share_bytes > 0) {
         r->fetch.disk_room = &set->disk_room;
@@ -135,6 +149,58 @@ static void fill_leader(const struct partition *p, struct partition_where *where
     where->last_stable = partition_fsm_last_stable(p->fsm);
 }
 
+/* KIP-392. An offset that is out of range stays here, because only the leader may report it. */
+static uint32_t choose_follower(struct partition *p, const struct fetch_cursor *c)
+{
+    if (c->near_nodes[0] == 0 || c->offset < c->where.log_start || c->offset > c->where.high_watermark ||
+        !group_confirmed(p->replica.group)) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < FETCH_NEAR_MAX && c->near_nodes[i] != 0; i++) {
+        if (group_offer_follower(p->replica.group, c->near_nodes[i])) {
+            return c->near_nodes[i];
+        }
+    }
+    return 0;
+}
+
+static void watch(struct partition *p, struct fetch_cursor *c)
+{
+    partition_count_served(p, 0, 1);
+    list_push_back(&p->watchers, &c->link);
+}
+
+static bool is_other_epoch(const struct fetch_cursor *c)
+{
+    return c->leader_epoch >= 0 && (uint64_t)c->leader_epoch != c->where.leader_epoch;
+}
+
+static void visit_leader(struct fetch_set *set, struct fetch_cursor *c, struct partition *p)
+{
+    fill_leader(p, &c->where);
+    c->read_node = is_other_epoch(c) ? 0 : choose_follower(p, c);
+    if (is_other_epoch(c) || c->read_node != 0) {
+        stop_waiting(set);
+    } else if (is_at_end(p, c) && c->offset >= c->where.log_start && group_confirmed(p->replica.group)) {
+        watch(p, c);
+    } else {
+        begin_read(set, c);
+    }
+}
+
+static void visit_follower(struct fetch_set *set, struct fetch_cursor *c, struct partition *p)
+{
+    partition_fill_where(p, &c->where);
+    if (is_other_epoch(c)) {
+        c->error = ERR_NOT_LEADER; /* after UNKNOWN_LEADER_EPOCH, the Java client would ask this follower again */
+        stop_waiting(set);
+    } else if (is_at_end(p, c)) {
+        watch(p, c);
+    } else {
+        begin_read(set, c);
+    }
+}
+
 /* The cursor checks its partition and begins to watch it in one step, so no commit falls between the two. */
 static void visit(struct fetch_set *set, struct fetch_cursor *c)
 {
@@ -143,6 +209,7 @@ static void visit(struct fetch_set *set, struct fetch_cursor *c)
     if (!c->visited) {
         c->visited = true;
         c->error = 0;
+        c->read_node = 0;
         c->next = NULL;
         *set->visited_end = c;
         set->visited_end = &c->next;
@@ -150,18 +217,12 @@ static void visit(struct fetch_set *set, struct fetch_cursor *c)
     if (c->read != NULL && set->state != FETCH_SET_WAITING) {
         return;
     }
-    if (c->read != NULL || p == NULL || p->settings.topic_deleted || partition_check_leading(p) != 0) {
+    if (c->read != NULL || !may_serve(p, c)) {
         begin_read(set, c);
-        return;
-    }
-    fill_leader(p, &c->where);
-    if (c->leader_epoch >= 0 && (uint64_t)c->leader_epoch != c->where.leader_epoch) {
-        stop_waiting(set);
-    } else if (is_at_end(p, c) && c->offset >= c->where.log_start && group_confirmed(p->replica.group)) {
-        partition_count_served(p, 0, 1);
-        list_push_back(&p->watchers, &c->link);
+    } else if (p->replica.leading) {
+        visit_leader(set, c, p);
     } else {
-        begin_read(set, c);
+        visit_follower(set, c, p);
     }
 }
 

@@ -2,8 +2,8 @@
  * are, and only those with records or an error get the state of a read (struct partition_fetch).
  *
  * A cursor that has reached the end of its partition *watches* it. The partition makes the cursor *ready* when its high
- * watermark, last stable offset, log start or leadership changes, and the set visits only ready cursors. A fetch
- * session keeps its sets from one fetch to the next, so its idle partitions cost nothing.
+ * watermark, last stable offset, log start or leadership changes, or a follower must stop serving. The set visits only
+ * ready cursors. A fetch session keeps its sets from one fetch to the next, so its idle partitions cost nothing.
  *
  * The hub owns the inputs and results while no operation is under way. The other fields always belong to the shard. */
 #ifndef CAIRN_SHARD_FETCH_SET_H
@@ -14,6 +14,7 @@
 #include "node/shard/partition/partition.h"
 
 #define FETCH_BATCHES_MAX 4096u /* per partition; with this many, the fetch waits no longer */
+#define FETCH_NEAR_MAX 2        /* followers in the client's rack that the leader considers */
 
 /* A consumer's position in one partition. */
 struct fetch_cursor {
@@ -23,9 +24,12 @@ struct fetch_cursor {
     uint32_t max_bytes;   /* 0: SHARD_FETCH_BYTES_MAX */
     int32_t leader_epoch; /* that the client knows, or -1. In another epoch, nothing is read and the fetch ends */
     bool removed;         /* take it out of the set */
+    bool from_follower;   /* this node may serve it as a follower (follower_reads.h) */
+    uint32_t near_nodes[FETCH_NEAR_MAX]; /* a leader names the first of these that keeps up; 0: no more */
     /* results */
     bool visited; /* it is in set->visited. The hub clears this */
     int error;    /* those of struct partition_fetch */
+    uint32_t read_node; /* not 0: nothing was read, and the client should fetch from this follower */
     struct partition_where where;
     struct partition_fetch *read; /* the batches, or NULL. Free it with fetch_cursor_release() */
     struct fetch_cursor *next;    /* in set->changed, then in set->visited */

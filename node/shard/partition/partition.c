@@ -180,6 +180,7 @@ static void on_restored(struct replica *r)
     /* At a start, what is known of the log comes next. Otherwise the log begins after this state. */
     batch_index_close(&p->index);
     p->index.bytes = partition_fsm_bytes(p->fsm);
+    partition_mark_watchers(p);
 }
 
 static int on_outline(struct replica *r, uint64_t after)
@@ -282,6 +283,7 @@ static struct replica *partition_new(struct shard *shard)
     list_init(&p->verifying);
     list_init(&p->txn_writes);
     list_init(&p->watchers);
+    list_init(&p->follower.link);
     p->replica.fsm = p->fsm;
     return &p->replica;
 }
@@ -290,6 +292,7 @@ static void partition_free(struct replica *r)
 {
     struct partition *p = partition_of(r);
     *found_slot(r->shard, r->id) = NULL;
+    list_remove(&p->follower.link);
     compactor_forget(p);
     FEATURES_TELL(free, p);
     batch_index_close(&p->index);
@@ -316,6 +319,7 @@ static int on_shard_new(struct shard *shard)
     list_init(&all->held_for_cleaner);
     compactor_init(&all->compactor);
     shard->of_kind[REPLICA_PARTITION] = all;
+    follower_reads_open(shard);
     return 0;
 }
 
@@ -330,6 +334,7 @@ static void on_shard_turn(struct shard *shard)
 static void on_shard_stop(struct shard *shard, bool crashed)
 {
     env_timer_stop(shard->env, &shard_partitions(shard)->retention.timer);
+    follower_reads_stop(shard);
     if (!crashed) {
         partition_end_readers(shard);
     }

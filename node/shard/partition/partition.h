@@ -121,6 +121,7 @@ struct partition_fetch {
     uint32_t max_bytes;
     bool stable;
     bool drop_aborted; /* with @stable: leave out the records of aborted transactions */
+    bool from_follower; /* a follower may serve it too (follower_reads.h) */
     int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */
     uint32_t disk_max_bytes; /* with @disk_room: in place of @max_bytes, for reads from disk */
     /* results: whole batches, in order; the caller releases them with partition_fetch_release() */
@@ -137,6 +138,7 @@ struct partition_fetch {
     uint32_t reading_bytes; /* counted for the read under way */
     uint32_t room_bytes;    /* of its batches, so many may be kept */
     uint64_t index_next;    /* the entry after the last batch that was kept */
+    int64_t aborts_from;    /* when its first batch was sought, the aborted transactions were known from this offset on */
     uint64_t turn_ms;       /* since when it waits for its turn to read */
     uint64_t read_ns;       /* when the read under way began */
     struct partition_seek seek;

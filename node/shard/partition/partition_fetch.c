@@ -10,6 +10,33 @@ static void fetch_try(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read_at(struct partition *p, struct partition_fetch *fetch);
 
+/* Retention and compaction drop the aborted transactions before this offset. */
+static int64_t aborts_from(const struct partition *p)
+{
+    int64_t log_start = partition_fsm_log_start(p->fsm);
+    int64_t expired = partition_fsm_marks(p->fsm)->expired;
+
+    return expired > log_start ? expired : log_start;
+}
+
+/* While a fetch reads or waits, the partition may drop the aborted transactions among its batches, or get another
+ * state. The batches would then look committed. */
+static bool has_outlived_aborts(const struct partition *p, const struct partition_fetch *fetch)
+{
+    if (fetch->position <= partition_fsm_high_watermark(p->fsm) &&
+        (aborts_from(p) == fetch->aborts_from || aborts_from(p) <= fetch->offset)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < fetch->n; i++) {
+        struct record_batch_header h;
+        if (record_batch_peek(fetch->entries[i]->data, fetch->entries[i]->length, &h) == 0 &&
+            record_batch_is_transactional(&h)) {
+            return !MUTANT(FETCH_OUTLIVES_ABORTS);
+        }
+    }
+    return false;
+}
+
 /* Readers of committed records also need to know which transactions among them were aborted. Everything before the last
  * stable offset is decided, so the answer stays right. */
 static int name_aborted(const struct partition *p, struct partition_fetch *fetch)
@@ -18,6 +45,9 @@ static int name_aborted(const struct partition *p, struct partition_fetch *fetch
     free(fetch->aborted);
     fetch->aborted = NULL;
     fetch->n_aborted = 0;
+    if (rv == 0 && has_outlived_aborts(p, fetch)) {
+        rv = ERR_LEADER_NOT_READY;
+    }
     if (rv == 0) {
         rv = partition_fsm_aborted(p->fsm, fetch->offset, fetch->position, &fetch->aborted, &fetch->n_aborted);
     }
@@ -92,6 +122,9 @@ static void fetch_finish(struct partition_fetch *fetch, int error)
         rv = rv == 0 && fetch->drop_aborted && fetch->n_aborted > 0 ? drop_aborted(fetch) : rv;
         error = rv != 0 ? rv : error;
     }
+    if (error == ERR_OFFSET_OUT_OF_RANGE && fetch->from_follower && (p == NULL || !p->replica.leading)) {
+        error = ERR_NOT_LEADER; /* the log start has moved while a follower read */
+    }
     fetch->error = error;
     /* Batches that were found before stay valid, and so does the leader that served them, even if it has lost its
      * leadership since. */
@@ -118,7 +151,9 @@ void partition_fetch_release(struct partition_fetch *fetch)
 /* The offset at which @fetch stops. */
 static int64_t end_for(const struct partition *p, const struct partition_fetch *fetch)
 {
-    return fetch->stable ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
+    bool stable = fetch->stable && (p->replica.leading || !MUTANT(FOLLOWER_PASSES_STABLE));
+
+    return stable ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
 }
 
 static void fetch_confirmed(struct group_barrier *barrier, int status)
@@ -413,10 +448,35 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
     }
 }
 
+static void fetch_as_follower(struct partition *p, struct partition_fetch *fetch)
+{
+    struct group_info info;
+
+    group_info(p->replica.group, &info);
+    fetch->term = info.term;
+    if (fetch->position > partition_fsm_high_watermark(p->fsm) && MUTANT(FOLLOWER_OUT_OF_RANGE)) {
+        fetch->from_follower = false;
+        fetch_finish(fetch, ERR_OFFSET_OUT_OF_RANGE);
+    } else if (!follower_may_serve(p, fetch->position)) {
+        fetch_finish(fetch, ERR_NOT_LEADER);
+    } else if (fetch->position >= end_for(p, fetch)) {
+        fetch_finish(fetch, 0);
+    } else {
+        fetch_read(p, fetch);
+    }
+}
+
 static void fetch_try(struct partition *p, struct partition_fetch *fetch)
 {
     int64_t high_watermark = partition_fsm_high_watermark(p->fsm);
     int rv = partition_check_leading(p);
+    if (fetch->n == 0) {
+        fetch->aborts_from = aborts_from(p);
+    }
+    if (rv == ERR_NOT_LEADER && fetch->from_follower) {
+        fetch_as_follower(p, fetch);
+        return;
+    }
     if (rv != 0 && !MUTANT(FETCH_FROM_FOLLOWER)) {
         fetch_finish(fetch, rv);
         return;

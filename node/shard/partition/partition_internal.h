@@ -3,6 +3,7 @@
 #define CAIRN_SHARD_PARTITION_INTERNAL_H
 
 #include "node/shard/partition/compactor.h"
+#include "node/shard/partition/follower_reads.h"
 #include "node/shard/partition/partition.h"
 #include "node/shard/partition/partition_feature.h"
 #include "node/shard/partition/partition_unread.h"
@@ -39,6 +40,7 @@ struct partition {
     } readers_next[PARTITION_READERS]; /* where the last fetches ended: the next ones go on there */
     uint32_t readers_at;
     struct partition_unread unread;
+    struct follower_reads follower;
     struct replay_rate growth; /* of index.bytes */
     uint64_t produced_bytes;   /* since the last sample (partition_look.h), ... */
     uint64_t sampled_bytes;    /* ... and between the last two */
@@ -92,6 +94,7 @@ struct shard_partitions {
     struct inspected_batches *inspected; /* by group and client */
     struct list held_for_cleaner;        /* struct partition */
     struct shard_retention retention;
+    struct shard_followers followers;
     void *features[PARTITION_FEATURES];             /* the state of each for the whole shard, or NULL */
     struct partition *found[PARTITION_FOUND_SLOTS]; /* by partition_find(), most recently; may be NULL */
 };

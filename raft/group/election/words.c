@@ -52,13 +52,24 @@ bool word_is_message(const uint8_t *header, size_t size)
     return size > 0 && header[0] == FORMAT;
 }
 
+static uint64_t last_of(const struct group *g, enum word_type type)
+{
+    if (type == WORD_READERS) {
+        return core_commit(g->core);
+    }
+    if (type == WORD_APPLIED) {
+        return g->applied;
+    }
+    return type == WORD_CLEANED ? (uint64_t)g->extracts.cleaned : core_last(g->core);
+}
+
 void word_say(struct group *g, enum word_type type, const struct core_member *to)
 {
     struct word word = {.type = (uint8_t)type,
                         .from = g->replica,
                         .to = to->id,
                         .term = type == WORD_NOT_LEADING ? g->lead_term : core_term(g->core),
-                        .last = type == WORD_CLEANED ? (uint64_t)g->extracts.cleaned : core_last(g->core)};
+                        .last = last_of(g, type)};
 
     if (say(g->host, group_address_node(to->address), g->id, &word) != 0) {
         g->host->stats.sends_dropped++;
@@ -178,6 +189,8 @@ void word_receive(struct group_host *host, uint32_t node, uint64_t group, const 
         sleep_asked(g, &word);
     } else if (word.type == WORD_ASLEEP) {
         sleep_answered(g, &word);
+    } else if (word.type == WORD_READERS || word.type == WORD_NO_READERS || word.type == WORD_APPLIED) {
+        readers_word(g, &word);
     } else if (word.type == WORD_ASK_CLEANED && core_config_find(core_config(g->core), word.from) != NULL) {
         word_say(g, WORD_CLEANED, core_config_find(core_config(g->core), word.from));
     } else if (word.type == WORD_CLEANED && group_peer(g, word.from) != NULL) {
