@@ -9,25 +9,30 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "node/cluster/identity.h"
+#include "node/cluster/log_dirs.h"
+#include "proto/base/text.h"
 #include "raft/env/env_uv.h"
 
-#define PATH_BYTES (ENV_PATH_MAX + 32)
+#define PATH_BYTES (LOG_DIRS_PATH_SIZE + 16)
+#define LOG_DIRS_FLAG "--log.dirs"
 #define REPLACE "The node cannot start. Other nodes refuse an older backup of it. See: cairn node replace --help"
 
 /* Also the exit status. */
 enum verdict { WHOLE = 0, DAMAGED = 1, NOT_CHECKED = 2, UNUSABLE = 3 };
 
 static const char help[] =
-    "usage: cairnd fsck DIR [--json]\n\n"
+    "usage: cairnd fsck DIR [--json] [--log.dirs=DIR,...]\n\n"
     "Reads the data directory of a stopped node, checks every checksum, and reports how the node would handle\n"
     "any damage at startup. It changes nothing. With --json it also lists every replica.\n\n"
+    "For a node with log.dirs, DIR is its data.dir, which has the file \"identity\". The logs are looked for in the\n"
+    "directories given with --log.dirs, and then where the node last found them.\n\n"
     "Exit status: 0 no damage; 1 damage with which the node starts; 2 nothing was checked; 3 the node cannot start.\n\n"
     "Example:\n"
     "  cairnd fsck /var/lib/cairn\n";
 
 struct fsck {
     struct identity id;
+    const char *log_dirs; /* the value of --log.dirs; NULL: not given */
     enum verdict verdict;
     json_t *shards;
     json_t *findings;
@@ -46,7 +51,9 @@ static json_t *add_finding(struct fsck *f, enum verdict verdict, const char *fil
 
 static const char *relative(const struct fsck *f, const char *path)
 {
-    return path + strlen(f->id.dir) + 1;
+    size_t n = strlen(f->id.dir);
+
+    return strncmp(path, f->id.dir, n) == 0 && path[n] == '/' ? path + n + 1 : path;
 }
 
 /* ---- the checks -------------------------------------------------------------------------------------------------- */
@@ -131,6 +138,25 @@ static void check_uuid(struct fsck *f, uint32_t shard, const struct uuid *found)
     }
 }
 
+/* Look for the log of @shard in the directories of --log.dirs. If it is in none, the recorded directory stays. */
+static void find_log(struct fsck *f, uint32_t shard)
+{
+    char *list = f->id.has_log_dirs && f->log_dirs != NULL ? strdup(f->log_dirs) : NULL;
+    char *rest = list;
+    char name[LOG_DIRS_NAME_SIZE];
+    char path[PATH_BYTES];
+
+    while (rest != NULL) {
+        const char *dir = text_trim(strsep(&rest, ","));
+        snprintf(path, sizeof path, "%s/%s", dir, log_dirs_name(&f->id, shard, name));
+        if (dir[0] != '\0' && access(path, F_OK) == 0) {
+            snprintf(f->id.log_dirs[shard], sizeof f->id.log_dirs[shard], "%s", dir);
+            break;
+        }
+    }
+    free(list);
+}
+
 static void check_shard(struct fsck *f, uint32_t shard)
 {
     char dir[PATH_BYTES];
@@ -147,8 +173,14 @@ static void check_shard(struct fsck *f, uint32_t shard)
     struct wal *wal;
     uint64_t bytes = 0;
 
-    snprintf(dir, sizeof dir, "%s/shard-%u", f->id.dir, shard);
-    f->shard_dir = relative(f, dir);
+    find_log(f, shard);
+    f->shard_dir = relative(f, log_dirs_path(&f->id, shard, dir));
+    if (f->id.has_log_dirs && access(dir, F_OK) != 0 && errno == ENOENT) {
+        add_finding(f, UNUSABLE, f->shard_dir, json_string("the log is missing"),
+                    "The node cannot start. Mount its disk; if it is mounted elsewhere, name the directory with "
+                    "--log.dirs. If the disk is lost, see: cairn node replace --help");
+        return;
+    }
     if (wal_open(&params, &wal, &recovery, errmsg) != 0) {
         add_finding(f, UNUSABLE, f->shard_dir, json_string(errmsg), REPLACE);
         return;
@@ -251,6 +283,7 @@ static int refuse(const char *dir, const char *why)
 static int lock_dir(const char *dir)
 {
     char path[PATH_BYTES];
+    char identity[PATH_BYTES];
     int fd;
 
     snprintf(path, sizeof path, "%s/lock", dir);
@@ -259,8 +292,9 @@ static int lock_dir(const char *dir)
         return refuse(dir, strerror(errno));
     }
     snprintf(path, sizeof path, "%s/shard-0", dir);
-    if (fd < 0 && access(path, F_OK) != 0) {
-        return refuse(dir, "this is not the data directory of a node");
+    snprintf(identity, sizeof identity, "%s/" IDENTITY_FILE, dir);
+    if (fd < 0 && access(path, F_OK) != 0 && access(identity, F_OK) != 0) {
+        return refuse(dir, "this is not the data directory of a node; with log.dirs, name the one with the file identity");
     }
     return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 ? refuse(dir, "its node is running; stop it first") : 0;
 }
@@ -279,6 +313,10 @@ int fsck_main(int argc, char **argv)
             return fputs(help, stdout) < 0 ? NOT_CHECKED : 0;
         } else if (strcmp(argv[i], "--json") == 0) {
             as_json = true;
+        } else if (strncmp(argv[i], LOG_DIRS_FLAG "=", sizeof LOG_DIRS_FLAG) == 0) {
+            f.log_dirs = argv[i] + sizeof LOG_DIRS_FLAG;
+        } else if (strcmp(argv[i], LOG_DIRS_FLAG) == 0 && i + 1 < argc) {
+            f.log_dirs = argv[++i];
         } else if (argv[i][0] == '-' || dir != NULL) {
             return refuse(argv[i], "not allowed here (see cairnd fsck --help)");
         } else {

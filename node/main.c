@@ -187,6 +187,9 @@ static void fill_params(struct program *p)
     };
     n->control = (struct control_params){
         .cluster.data_dir = c->data_dir,
+        .cluster.log_dirs = c->log_dirs.items,
+        .cluster.n_log_dirs = c->n_log_dirs,
+        .cluster.parallel = env_parallel_threads,
         .cluster.node = c->node_id,
         .cluster.rack = c->node_rack,
         .cluster.tls = {.library = &tls_openssl, .dir = safety_tls_dir(c, p->tls_dir), .insecure = c->insecure},
@@ -443,7 +446,8 @@ static int act(struct program *p, const struct config_input *input)
     case CONFIG_RUN:
         break;
     }
-    if (config_check(&p->config, p->errmsg) != 0 || config_leave_root(&p->config, p->errmsg) != 0) {
+    if (config_check(&p->config, p->errmsg) != 0 || config_leave_root(&p->config, p->errmsg) != 0 ||
+        safety_check_log_dirs(&p->config, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
     if (p->config.action == CONFIG_RUN) {

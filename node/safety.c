@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "node/cluster/identity.h"
 #include "proto/base/address.h"
 #include "raft/env/env_uv.h"
 
@@ -54,6 +55,24 @@ int safety_check(const struct config *c, char *errmsg)
         }
     }
     return 0;
+}
+
+int safety_check_log_dirs(const struct config *c, char *errmsg)
+{
+    struct logger silent = {0};
+    struct identity_params params = {.dir = c->data_dir,
+                                     .log_dirs = c->log_dirs.items,
+                                     .n_log_dirs = c->n_log_dirs,
+                                     .node = c->node_id,
+                                     .shards = c->shards};
+    int rv;
+
+    if (c->log_dirs.n == 0 || env_uv_new(&(struct env_uv_params){.logger = &silent, .pool_threads = 1}, &params.env) != 0) {
+        return 0; /* the node checks it again when it opens */
+    }
+    rv = identity_check_dirs(&params, errmsg, CONFIG_ERRMSG_SIZE);
+    env_uv_free(params.env);
+    return rv;
 }
 
 /* Linux ignores a limit of 0 if dumps go to a program, but honours a limit of 1. Where that cannot be set, the filter

@@ -1,4 +1,4 @@
-/* What cairnd does for security before there is a node. */
+/* What cairnd does for security and for the safety of the data before there is a node. */
 #ifndef CAIRN_NODE_SAFETY_H
 #define CAIRN_NODE_SAFETY_H
 
@@ -8,6 +8,9 @@ const char *safety_tls_dir(const struct config *c, char out[ENV_PATH_MAX]);
 /* For --check-config: the files in tls.dir can be used, and a new node has those that its ports need.
  * Errors: ERR_CONFIG with @errmsg. */
 int safety_check(const struct config *c, char *errmsg) MUST_USE;
+/* Whether log.dirs holds all logs of the node. It comes before any test of permissions: the advice to change the owner
+ * of a directory would be wrong for an empty mount point. Errors, with @errmsg: those of identity_check_dirs(). */
+int safety_check_log_dirs(const struct config *c, char *errmsg) MUST_USE;
 void safety_forbid_core_dumps(void);
 
 #endif

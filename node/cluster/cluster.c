@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/log_dirs.h"
 
 /* ---- messages of other nodes, and events of local replicas --------------------------------------------------- */
 
@@ -310,16 +311,17 @@ static const struct shards_ops shards_ops = {
     .recovered = on_recovered,
 };
 
-static int open_shards(struct cluster *c, const struct cluster_params *params, char *errmsg)
+static int open_shards(struct cluster *c, const struct cluster_params *params, const struct identity_params *identity,
+                       char *errmsg)
 {
+    char paths[SHARDS_MAX][LOG_DIRS_PATH_SIZE];
     struct shards_params shards_params = {
         .env = c->env,
-        .dir = params->data_dir,
+        .parallel = params->n_log_dirs > 1 ? params->parallel : NULL,
         .count = params->shards,
         .node = c->node,
         .pool = c->pool,
         .log_file_bytes = params->log_file_bytes,
-        .log_max_bytes = params->log_max_bytes / params->shards,
         .log_reserve_bytes = params->log_reserve_bytes,
         .log_tuning = params->log_tuning,
         .cache_max_bytes = params->cache_max_bytes / params->shards,
@@ -339,6 +341,11 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .ops = &shards_ops,
         .data = c,
     };
+
+    for (uint32_t i = 0; i < params->shards; i++) {
+        shards_params.logs[i].path = log_dirs_path(&c->id, i, paths[i]);
+        shards_params.logs[i].max_bytes = log_dirs_max_bytes(&c->id, identity, i, params->log_max_bytes);
+    }
     return shards_open(&shards_params, &c->shards, errmsg);
 }
 
@@ -425,6 +432,8 @@ int cluster_open(const struct cluster_params *params, struct cluster **out, char
 {
     struct identity_params identity = {.env = params->env,
                                        .dir = params->data_dir,
+                                       .log_dirs = params->log_dirs,
+                                       .n_log_dirs = params->n_log_dirs,
                                        .node = params->node,
                                        .shards = params->shards,
                                        .forget_pledge = params->forget_pledge};
@@ -472,7 +481,7 @@ int cluster_open(const struct cluster_params *params, struct cluster **out, char
     starts_open(c);
     rv = ports_open(c, &params->tls, errmsg);
     if (rv == 0) {
-        rv = open_shards(c, params, errmsg);
+        rv = open_shards(c, params, &identity, errmsg);
     }
     if (rv != 0) {
         goto err_after_transport;
@@ -602,6 +611,16 @@ const struct uuid *cluster_disk(const struct cluster *c)
 const char *cluster_data_dir(const struct cluster *c)
 {
     return c->id.dir;
+}
+
+const char *cluster_log_dir(const struct cluster *c, uint32_t shard)
+{
+    return identity_log_dir(&c->id, shard);
+}
+
+bool cluster_has_log_dirs(const struct cluster *c)
+{
+    return c->id.has_log_dirs;
 }
 
 struct shards *cluster_shards(struct cluster *c)

@@ -26,6 +26,12 @@ struct cluster_seed {
     char address[ENV_ADDRESS_MAX]; /* address of its peer listener */
 };
 
+/* One of log.dirs. */
+struct cluster_log_dir {
+    char path[ENV_PATH_MAX];
+    uint64_t max_bytes; /* for the logs in it; 0: they get their share of log_max_bytes */
+};
+
 struct cluster_listener {
     char name[32];
     char address[ENV_ADDRESS_MAX]; /* advertised to clients */
@@ -48,6 +54,9 @@ struct cluster_params {
     const struct cluster_ops *ops;
     void *data;
     const char *data_dir; /* created if its parent exists */
+    const struct cluster_log_dir *log_dirs; /* must exist */
+    uint32_t n_log_dirs;                    /* 0: the logs are in @data_dir */
+    env_parallel_fn *parallel;              /* recovers the logs of several directories; NULL: one after another */
     uint32_t node;
     const char *rack;
     const char *peer_listen;     /* "host:port" */
@@ -102,6 +111,8 @@ const struct cluster_listener *cluster_listeners(const struct cluster *c, uint32
 uint32_t cluster_self(const struct cluster *c);           /* this node's id */
 const struct uuid *cluster_disk(const struct cluster *c); /* this data directory's id */
 const char *cluster_data_dir(const struct cluster *c);
+const char *cluster_log_dir(const struct cluster *c, uint32_t shard); /* the one of log.dirs, or data.dir, with its log */
+bool cluster_has_log_dirs(const struct cluster *c);                   /* the node was created with log.dirs */
 const struct tls_library *cluster_tls_library(const struct cluster *c); /* NULL: this node has no TLS (simulation) */
 struct shards *cluster_shards(struct cluster *c);
 struct transport *cluster_transport(struct cluster *c);
@@ -126,8 +137,10 @@ bool cluster_node_missed(const struct cluster *c, uint32_t node);
 bool cluster_node_link_cut(const struct cluster *c, uint32_t node);
 /* alive, and connected for at least @ms */
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
-/* A log of @node is full, so it can lead no partition that takes records. */
+/* At least one log of @node is full, or its disk stands still. */
 bool cluster_node_full(const struct cluster *c, uint32_t node);
+/* The same for the log that holds, or would hold, @group on @node. So that replica can neither lead nor be copied. */
+bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group);
 /* The metadata of @node is not current (cluster_is_current()), so it refuses clients. Older programs do not tell it. */
 bool cluster_node_starting(const struct cluster *c, uint32_t node);
 /* The other nodes that have been connected and not starting for at least @ms. Needs no metadata. Returns how many. */

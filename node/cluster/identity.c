@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/log_dirs.h"
 #include "node/cluster/small_file.h"
 #include "raft/env/env_uuid.h"
 #include "raft/transport/history.h"
@@ -93,6 +94,7 @@ static int store(struct identity *id, struct identity *next)
     Cairn__Cluster__NodeIdentity m = CAIRN__CLUSTER__NODE_IDENTITY__INIT;
     struct start_history_message history;
     ProtobufCBinaryData wals[SHARDS_MAX];
+    char *log_dirs[SHARDS_MAX];
     struct seed_messages *lists = calloc(2, sizeof *lists);
     uint8_t *data = NULL;
     size_t size;
@@ -124,8 +126,15 @@ static int store(struct identity *id, struct identity *next)
     }
     m.wal_uuids = wals;
     m.n_wal_uuids = next->n_wals;
+    for (uint32_t i = 0; next->has_log_dirs && i < next->shards; i++) {
+        log_dirs[m.n_log_dirs++] = next->log_dirs[i];
+    }
+    m.log_dirs = log_dirs;
 
     rv = small_file_encode(IDENTITY_MAGIC, &m.base, &data, &size);
+    if (rv == 0 && next->has_log_dirs) {
+        small_file_raise_version(data); /* an older program would create empty logs in the data directory */
+    }
     if (rv == 0) {
         rv = write_file(next, data, size);
     }
@@ -167,7 +176,7 @@ static int take(struct identity *id, const Cairn__Cluster__NodeIdentity *m)
         seed_list_decode(m->founders, m->n_founders, &id->founders) != 0) {
         return ERR_CORRUPT;
     }
-    if (m->n_wal_uuids != 0 && m->n_wal_uuids != m->shards) {
+    if ((m->n_wal_uuids != 0 && m->n_wal_uuids != m->shards) || (m->n_log_dirs != 0 && m->n_log_dirs != m->shards)) {
         return ERR_CORRUPT;
     }
     if (id->node == 0 || uuid_is_nil(&id->disk_id) || id->shards == 0 || id->shards > SHARDS_MAX || id->boot == 0) {
@@ -178,6 +187,10 @@ static int take(struct identity *id, const Cairn__Cluster__NodeIdentity *m)
         if (!seed_list_complete(&id->founders) || !uuid_equal(&hash, &id->cluster_id)) {
             return ERR_CORRUPT;
         }
+    }
+    id->has_log_dirs = m->n_log_dirs > 0;
+    for (size_t i = 0; i < m->n_log_dirs; i++) {
+        snprintf(id->log_dirs[i], sizeof id->log_dirs[i], "%s", m->log_dirs[i]);
     }
     id->n_wals = (uint32_t)m->n_wal_uuids;
     for (uint32_t i = 0; i < id->n_wals; i++) {
@@ -224,6 +237,53 @@ static void note_log(void *data, const char *name)
     }
 }
 
+/* Check that the configuration describes the node @id, or a new one if id->boot is 0, and find its logs. A missing disk
+ * comes before the number of shards, whose default follows log.dirs. */
+static int match(struct identity *id, const struct identity_params *params, char *errmsg, size_t size)
+{
+    int rv;
+
+    if (id->boot == 0) {
+        id->node = params->node;
+        id->shards = params->shards;
+        id->has_log_dirs = params->n_log_dirs > 0;
+    }
+    if (id->node != params->node) {
+        snprintf(errmsg, size, "node.id: %u given, but %.100s belongs to node %u; allowed: %u", params->node, id->dir,
+                 id->node, id->node);
+        return ERR_CONFIG;
+    }
+    rv = log_dirs_find(id, params, errmsg, size);
+    if (rv == 0 && id->shards != params->shards) {
+        snprintf(errmsg, size, "shards: %u given, but %.100s was made with %u and that cannot change; allowed: %u",
+                 params->shards, id->dir, id->shards, id->shards);
+        return ERR_CONFIG;
+    }
+    return rv;
+}
+
+int identity_check_dirs(const struct identity_params *params, char *errmsg, size_t size)
+{
+    struct identity *id = calloc(1, sizeof *id);
+    int first;
+    int copy;
+    int rv = 0;
+
+    if (id == NULL) {
+        snprintf(errmsg, size, "%s", err_text(ERR_NOMEM));
+        return ERR_NOMEM;
+    }
+    id->env = params->env;
+    snprintf(id->dir, sizeof id->dir, "%s", params->dir);
+    first = identity_read(id, IDENTITY_FILE);
+    copy = first == 0 ? 0 : identity_read(id, IDENTITY_COPY);
+    if (copy == 0 || (first == ERR_NOT_FOUND && copy == ERR_NOT_FOUND)) {
+        rv = match(id, params, errmsg, size);
+    }
+    free(id);
+    return rv;
+}
+
 static int make(struct identity *id, const struct identity_params *params, char *errmsg)
 {
     struct identity next = *id;
@@ -233,14 +293,17 @@ static int make(struct identity *id, const struct identity_params *params, char 
         snprintf(errmsg, ERRMSG_SIZE, "cannot list %.120s: %s", id->dir, err_text(rv));
         return rv;
     }
+    next.boot = 0; /* a damaged copy may have left anything here */
+    rv = match(&next, params, errmsg, ERRMSG_SIZE);
+    if (rv != 0) {
+        return rv;
+    }
     if (has_logs) { /* the identity is made durable before the first log is created, so a file was lost */
         snprintf(errmsg, ERRMSG_SIZE,
                  "%.100s holds logs but no identity file: restore it, or empty the directory to start as a new node id",
                  id->dir);
         return ERR_CORRUPT;
     }
-    next.node = params->node;
-    next.shards = params->shards;
     next.boot = 1;
     next.history.complete_from = 1;
     next.guarded = true;
@@ -256,18 +319,10 @@ static int resume(struct identity *id, const struct identity_params *params, cha
 {
     struct identity next = *id;
     char disk[UUID_TEXT_SIZE];
-    int rv;
+    int rv = match(&next, params, errmsg, ERRMSG_SIZE);
 
-    if (id->node != params->node) {
-        snprintf(errmsg, ERRMSG_SIZE, "node.id: %u given, but %.100s belongs to node %u; allowed: %u", params->node,
-                 id->dir, id->node, id->node);
-        return ERR_CONFIG;
-    }
-    if (id->shards != params->shards) {
-        snprintf(errmsg, ERRMSG_SIZE,
-                 "shards: %u given, but %.100s was made with %u and that cannot change; allowed: %u", params->shards,
-                 id->dir, id->shards, id->shards);
-        return ERR_CONFIG;
+    if (rv != 0) {
+        return rv;
     }
     if (params->forget_pledge) {
         if (identity_formed(id)) {
@@ -352,7 +407,11 @@ int identity_open(struct identity *id, const struct identity_params *params, cha
                  ENV_PATH_MAX - 65);
         return ERR_CONFIG;
     }
-    rv = lock_dir(id, errmsg);
+    /* With a disk missing, not even the data directory and its lock are created: they may be on that disk. */
+    rv = params->n_log_dirs > 0 ? identity_check_dirs(params, errmsg, ERRMSG_SIZE) : 0;
+    if (rv == 0) {
+        rv = lock_dir(id, errmsg);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -372,6 +431,9 @@ int identity_open(struct identity *id, const struct identity_params *params, cha
                  "with an empty directory and a new id",
                  id->dir, err_text(rv));
     }
+    if (rv == 0) {
+        rv = log_dirs_lock(id, errmsg);
+    }
     if (rv != 0) {
         identity_close(id);
     }
@@ -380,6 +442,12 @@ int identity_open(struct identity *id, const struct identity_params *params, cha
 
 void identity_close(struct identity *id)
 {
+    for (uint32_t i = 0; i < SHARDS_MAX; i++) {
+        if (id->log_locks[i] != NULL) {
+            env_lock_release(id->env, id->log_locks[i]);
+            id->log_locks[i] = NULL;
+        }
+    }
     if (id->lock != NULL) {
         env_lock_release(id->env, id->lock);
         id->lock = NULL;
@@ -404,7 +472,7 @@ int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t 
                 errmsg, ERRMSG_SIZE,
                 "the log in %.80s/shard-%u is not the one this node had: its replicas have lost what they promised; "
                 "bring it back, or delete this one and run \"cairn node replace\"",
-                id->dir, i);
+                identity_log_dir(id, i), i);
             return ERR_DISK_WIPED;
         }
     }

@@ -14,6 +14,8 @@
 #define IDENTITY_FILE "identity"
 #define IDENTITY_COPY "identity.copy"
 
+struct cluster_log_dir;
+
 struct identity {
     struct env *env;
     char dir[ENV_PATH_MAX];
@@ -34,7 +36,10 @@ struct identity {
     bool contested; /* it was stopped because another cluster expects it as a member (mismatch.c) */
     int64_t bootstrap_wall_ms; /* 0: it has joined, or is established by now (mismatch.c) */
     struct start_history history;
+    bool has_log_dirs;                       /* it was created with log.dirs (log_dirs.h) */
+    char log_dirs[SHARDS_MAX][ENV_PATH_MAX]; /* with @has_log_dirs: where the log of each shard was last found */
     /* not in the file */
+    struct env_lock *log_locks[SHARDS_MAX];
     struct uuid wals_found[SHARDS_MAX];
     uint32_t wals_lost; /* one bit for each shard whose log has lost track of its groups */
 };
@@ -42,6 +47,8 @@ struct identity {
 struct identity_params {
     struct env *env;
     const char *dir; /* created if its parent exists */
+    const struct cluster_log_dir *log_dirs; /* must exist */
+    uint32_t n_log_dirs;                    /* 0: the logs are in @dir */
     uint32_t node;
     uint32_t shards;
     bool forget_pledge;
@@ -51,10 +58,19 @@ struct identity_params {
  * returns. Errors, with one line in @errmsg that says what to do: ERR_CONFIG, ERR_BUSY, ERR_CORRUPT, ERR_VERSION,
  * ERR_IO, ... */
 int identity_open(struct identity *id, const struct identity_params *params, char *errmsg) MUST_USE;
+/* Whether the directories are those of this node, or of a new one. It locks and writes nothing, and leaves a damaged
+ * identity to identity_open(). Errors: ERR_CONFIG, ERR_NOMEM, with one line in @errmsg, which has @size bytes. */
+int identity_check_dirs(const struct identity_params *params, char *errmsg, size_t size) MUST_USE;
 /* Only read the file @name in id->dir, with id->env. Errors: those of small_file_load(). */
 int identity_read(struct identity *id, const char *name) MUST_USE;
 int identity_check_starts(const struct identity *id) MUST_USE; /* the same for the file `starts` (starts.c) */
-void identity_close(struct identity *id); /* releases the lock */
+void identity_close(struct identity *id); /* releases the locks */
+
+/* The one of log.dirs, or the data directory, that holds the log of @shard. */
+static inline const char *identity_log_dir(const struct identity *id, uint32_t shard)
+{
+    return id->has_log_dirs ? id->log_dirs[shard] : id->dir;
+}
 
 static inline bool identity_formed(const struct identity *id)
 {

@@ -9,6 +9,7 @@
 #include "proto/base/mutant.h"
 
 #define VERSION 1
+#define VERSION_RAISED 2 /* the same format, with fields that must not be ignored */
 #define HEADER_SIZE 16 /* u32 magic | u32 version | u32 length | u32 crc32c of the message */
 #define PATH_MAX_BYTES (ENV_PATH_MAX + 32)
 
@@ -31,6 +32,14 @@ int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data,
     *data = bytes;
     *size = HEADER_SIZE + length;
     return 0;
+}
+
+void small_file_raise_version(uint8_t *data)
+{
+    struct writer w;
+
+    writer_init(&w, data + sizeof(uint32_t), sizeof(uint32_t));
+    writer_u32(&w, VERSION_RAISED);
 }
 
 static int replace(struct env *env, const char *dir, const char *name, unsigned flags, const uint8_t *data, size_t size)
@@ -104,7 +113,7 @@ static int parse(const uint8_t *data, size_t size, uint32_t magic, const Protobu
     version = cursor_u32(&c);
     length = cursor_u32(&c);
     crc = cursor_u32(&c);
-    if (!cursor_failed(&c) && version != VERSION) {
+    if (!cursor_failed(&c) && version != VERSION && version != VERSION_RAISED) {
         return ERR_VERSION;
     }
     message = cursor_bytes(&c, length);

@@ -11,6 +11,8 @@
 
 /* The bytes of the file. The caller frees *data. Errors: ERR_NOMEM. */
 int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data, size_t *size) MUST_USE;
+/* Mark encoded bytes as version 2, which programs that know only version 1 refuse as newer. */
+void small_file_raise_version(uint8_t *data);
 /* Worker, or loop during start-up. The file is durable when the function returns 0. Errors: those of env's files. */
 int small_file_replace(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size) MUST_USE;
 /* The same for a file that only its owner may read. */

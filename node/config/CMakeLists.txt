@@ -1,4 +1,4 @@
 cairn_room(cairn_config
     SOURCES config.c config_table.c config_values.c config_check.c config_places.c config_kubernetes.c
-        config_print.c config_derive.c machine.c
+        config_print.c config_derive.c config_log_dirs.c machine.c
     LIBS cairn_sasl cairn_native_proto cairn_env cairn_env_download)

@@ -18,6 +18,7 @@
 #include "raft/env/env.h"
 
 #define CONFIG_FILE_DEFAULT "/etc/cairn/cairnd.conf" /* read if it exists */
+#define CONFIG_DATA_DIR_DEFAULT "/var/lib/cairn"
 #define CONFIG_FILE_MAX_BYTES (1u << 20)
 #define CONFIG_VALUE_MAX_BYTES (24u << 10) /* with its NUL; cluster.seeds is the longest */
 #define CONFIG_ERRMSG_SIZE 2048            /* one line */
@@ -31,6 +32,11 @@ struct config_seeds {
 struct config_listeners {
     uint32_t n;
     struct cluster_listener items[METADATA_LISTENERS_MAX];
+};
+
+struct config_dirs {
+    uint32_t n;
+    struct cluster_log_dir items[SHARDS_MAX];
 };
 
 enum config_action {
@@ -52,6 +58,7 @@ enum config_source { CONFIG_DEFAULT, CONFIG_FILE, CONFIG_ENVIRONMENT, CONFIG_FLA
 #define CONFIG_FIELD_NAME(field) char field[64]
 #define CONFIG_FIELD_TEXT(field) char field[400]
 #define CONFIG_FIELD_PATH(field) char field[ENV_PATH_MAX]
+#define CONFIG_FIELD_DIRS(field) struct config_dirs field
 #define CONFIG_FIELD_ADDRESS(field) char field[ENV_ADDRESS_MAX]
 #define CONFIG_FIELD_SEEDS(field) struct config_seeds field
 #define CONFIG_FIELD_LISTENERS(field) struct config_listeners field
@@ -69,6 +76,7 @@ struct config {
     char file[ENV_PATH_MAX];           /* the file that was read; empty: none */
     char warning[CONFIG_WARNING_SIZE]; /* one line for people; empty: none */
     struct machine machine;            /* what the derived defaults follow */
+    uint32_t n_log_dirs;               /* log_dirs.n; but 0 if it lists only data.dir, which is the same as not set */
 
     /* A field for each key; 0 or empty if the key is not set. */
 #define KEY(type, field, ...) CONFIG_FIELD_##type(field);
@@ -96,11 +104,11 @@ struct config_input {
  * with the key, the value and what is allowed. */
 int config_load(struct config *c, const struct config_input *input, char *errmsg) MUST_USE;
 
-/* Check that required keys are set, and that values fit together. Does not look at the disk. Errors: ERR_CONFIG with
+/* Check that required keys are set, and that values fit together. Writes nothing. Errors: ERR_CONFIG with
  * @errmsg. */
 int config_check(const struct config *c, char *errmsg) MUST_USE;
 
-/* Check that the data directory and the log file can be written, or created if they do not exist. Leaves no files.
+/* Check that the directories and the log file can be written, or created where that is allowed. Leaves no files.
  * Errors: ERR_CONFIG with @errmsg. */
 int config_check_places(const struct config *c, char *errmsg) MUST_USE;
 

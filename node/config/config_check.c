@@ -195,12 +195,13 @@ static int check_sizes(const struct config *c, char *errmsg)
 {
     char value[CONFIG_SIZE_TEXT];
     char limit[CONFIG_SIZE_TEXT];
+    bool per_directory = c->n_log_dirs > 0 && c->origin[CONFIG_PLACE_log_max_bytes].automatic;
     uint64_t log_min = c->shards * (c->log_reserve_bytes + 4 * c->log_file_bytes);
     if (c->log_file_bytes % 4096 != 0) {
         MSG("log.file.bytes = %" PRIu64 ": not a multiple of 4k; allowed: for example 64M", c->log_file_bytes);
         return ERR_CONFIG;
     }
-    if (c->log_max_bytes < log_min) {
+    if (c->log_max_bytes < log_min && !per_directory) {
         config_size_format(c->log_max_bytes, value);
         config_size_format(log_min, limit);
         MSG("log.max.bytes = %s: too small; allowed: at least %s (shards * (log.reserve.bytes + 4 * "
@@ -252,6 +253,9 @@ int config_check(const struct config *c, char *errmsg)
     }
     if (rv == 0) {
         rv = check_listeners(c, errmsg);
+    }
+    if (rv == 0) {
+        rv = config_check_dirs(c, errmsg);
     }
     if (rv == 0) {
         rv = check_sizes(c, errmsg);

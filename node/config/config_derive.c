@@ -42,10 +42,24 @@ static uint64_t memory_auto(const struct config *c)
 }
 
 /* From the size of the file system, not from its free space, which changes. 0: the size is unknown. */
+static uint64_t usable_bytes(const char *dir)
+{
+    return machine_file_system_bytes(dir) / 5 * 4;
+}
+
+static uint64_t log_dir_auto(const struct config *c, uint32_t i)
+{
+    return usable_bytes(c->log_dirs.items[i].path) / config_dirs_on_file_system(c, i) / MIB * MIB;
+}
+
 static uint64_t log_auto(const struct config *c)
 {
-    uint64_t bytes = machine_file_system_bytes(c->data_dir);
-    return bytes == 0 ? 0 : size_for(CONFIG_PLACE_log_max_bytes, bytes / 5 * 4);
+    uint64_t bytes = c->n_log_dirs == 0 ? usable_bytes(c->data_dir) : 0;
+
+    for (uint32_t i = 0; i < c->n_log_dirs; i++) {
+        bytes += log_dir_auto(c, i);
+    }
+    return bytes == 0 ? 0 : size_for(CONFIG_PLACE_log_max_bytes, bytes);
 }
 
 static void derive_memory(struct config *c)
@@ -77,6 +91,7 @@ static void derive_connections(struct config *c)
 
 int config_derive(struct config *c, char *errmsg)
 {
+    config_derive_dirs(c);
     derive_memory(c);
     derive_connections(c);
     if (c->origin[CONFIG_PLACE_log_replay_bytes_per_s].automatic) {
@@ -90,7 +105,10 @@ int config_derive(struct config *c, char *errmsg)
     }
     if (c->origin[CONFIG_PLACE_log_max_bytes].automatic) {
         c->log_max_bytes = log_auto(c);
-        if (c->log_max_bytes == 0) {
+        for (uint32_t i = 0; i < c->n_log_dirs; i++) {
+            c->log_dirs.items[i].max_bytes = log_dir_auto(c, i); /* checked once the disks are known to be there */
+        }
+        if (c->log_max_bytes == 0 && c->n_log_dirs == 0) {
             snprintf(errmsg, CONFIG_ERRMSG_SIZE,
                      "log.max.bytes = auto: the size of the file system of data.dir (%s) is unknown; set a size",
                      c->data_dir);
@@ -153,6 +171,7 @@ void config_log_limits(const struct config *c, struct logger *logger)
     if (config_memory_warning(c, warning)) {
         log_event(logger, LOG_WARN, "memory_overcommitted", "text=%s", log_quote(quoted, sizeof quoted, warning));
     }
+    config_log_shared_dirs(c, logger);
     hint(c, logger, CONFIG_PLACE_memory_max_bytes, c->memory_max_bytes, memory_auto(c));
     hint(c, logger, CONFIG_PLACE_log_max_bytes, c->log_max_bytes, log_auto(c));
 }

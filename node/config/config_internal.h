@@ -15,6 +15,7 @@ enum config_type {
     CONFIG_LEVEL,    /* enum log_level */
     CONFIG_NAME,     /* char[max + 1] of letters, digits and . _ - */
     CONFIG_PATH,     /* char[max + 1] */
+    CONFIG_DIRS,     /* struct config_dirs, each path of up to max bytes */
     CONFIG_TEXT,     /* char[max + 1] */
     CONFIG_ADDRESS,  /* char[ENV_ADDRESS_MAX], its port at least min */
     CONFIG_SEEDS,    /* struct config_seeds */
@@ -59,6 +60,13 @@ void config_value_format(const struct config_key *key, const struct config *c, c
 
 /* Fill in the derived defaults and the values that are "auto". Errors: ERR_CONFIG with @errmsg. */
 int config_derive(struct config *c, char *errmsg) MUST_USE;
+
+/* config_log_dirs.c. The checks return ERR_CONFIG with @errmsg; @i is an index into c->log_dirs. */
+void config_derive_dirs(struct config *c);
+uint32_t config_dirs_on_file_system(const struct config *c, uint32_t i); /* at least 1: the directory itself */
+int config_check_dirs(const struct config *c, char *errmsg) MUST_USE;
+int config_check_dir_size(const struct config *c, uint32_t i, char *errmsg) MUST_USE;
+void config_log_shared_dirs(const struct config *c, struct logger *logger);
 
 #define CONFIG_SIZE_TEXT 32
 /* 64M for 67108864. */

@@ -123,40 +123,41 @@ static bool find_locked(const char *dir, int depth, char found[ENV_PATH_MAX], st
     return locked;
 }
 
-/* The text must say that the data is intact. Otherwise somebody may start again with an empty directory. */
-static int say_locked(const struct config *c, const char *path, const struct stat *st, char *errmsg)
+/* @key begins the message about the directory @top.
+ * The text must say that the data is intact. Otherwise somebody may start again with an empty directory. */
+static int say_locked(const char *key, const char *top, const char *path, const struct stat *st, char *errmsg)
 {
     char owner[NAME_SIZE];
     char self[NAME_SIZE];
     char names[NAME_SIZE];
     user_name(geteuid(), self);
     if (st->st_uid == geteuid()) {
-        MSG("data.dir = %s: permission denied: user %s owns %s, but its mode %04o does not allow reading and writing; "
+        MSG("%s %s: permission denied: user %s owns %s, but its mode %04o does not allow reading and writing; "
             "the data is not damaged. Correct it with: chmod -R u+rwX %s",
-            c->data_dir, self, path, (unsigned)(st->st_mode & 07777), c->data_dir);
+            key, top, self, path, (unsigned)(st->st_mode & 07777), top);
         return ERR_CONFIG;
     }
-    MSG("data.dir = %s: permission denied: %s belongs to user %s, and this node runs as user %s; the data is not "
+    MSG("%s %s: permission denied: %s belongs to user %s, and this node runs as user %s; the data is not "
         "damaged. Stop all programs that use the directory, then correct it with: chown -R %s %s",
-        c->data_dir, path, user_name(st->st_uid, owner), self, own_names(names), c->data_dir);
+        key, top, path, user_name(st->st_uid, owner), self, own_names(names), top);
     return ERR_CONFIG;
 }
 
-static int check_existing(const struct config *c, const struct stat *dir, char *errmsg)
+static int check_existing(const char *key, const char *top, const struct stat *dir, char *errmsg)
 {
     char found[ENV_PATH_MAX];
     char self[NAME_SIZE];
     struct stat st;
-    int error = S_ISDIR(dir->st_mode) ? try_directory(c->data_dir) : ENOTDIR;
+    int error = S_ISDIR(dir->st_mode) ? try_directory(top) : ENOTDIR;
     if (error == EACCES) {
-        return say_locked(c, c->data_dir, dir, errmsg);
+        return say_locked(key, top, top, dir, errmsg);
     }
     if (error != 0) {
-        MSG("data.dir = %s: cannot be written: %s; allowed: a directory that user %s can write", c->data_dir,
+        MSG("%s %s: cannot be written: %s; allowed: a directory that user %s can write", key, top,
             strerror(error), user_name(geteuid(), self));
         return ERR_CONFIG;
     }
-    return find_locked(c->data_dir, 1, found, &st) ? say_locked(c, found, &st, errmsg) : 0;
+    return find_locked(top, 1, found, &st) ? say_locked(key, top, found, &st, errmsg) : 0;
 }
 
 static int check_data_dir(const struct config *c, char *errmsg)
@@ -166,7 +167,7 @@ static int check_data_dir(const struct config *c, char *errmsg)
     struct stat st;
     int error;
     if (stat(c->data_dir, &st) == 0) {
-        return check_existing(c, &st, errmsg);
+        return check_existing("data.dir =", c->data_dir, &st, errmsg);
     }
     error = errno;
     user_name(geteuid(), self);
@@ -191,6 +192,20 @@ static int check_data_dir(const struct config *c, char *errmsg)
     }
     MSG("data.dir = %s: %s; allowed: a directory that user %s can write", c->data_dir, strerror(error), self);
     return ERR_CONFIG;
+}
+
+/* ---- log.dirs ---- */
+
+static int check_log_dir(const struct config *c, uint32_t i, char *errmsg)
+{
+    const char *path = c->log_dirs.items[i].path;
+    struct stat st;
+    if (stat(path, &st) != 0) {
+        MSG("log.dirs: %s: %s; mount its disk, or correct log.dirs", path, strerror(errno));
+        return ERR_CONFIG;
+    }
+    int rv = check_existing("log.dirs:", path, &st, errmsg);
+    return rv != 0 ? rv : config_check_dir_size(c, i, errmsg);
 }
 
 /* ---- log.file ---- */
@@ -227,6 +242,9 @@ static int check_log_file(const struct config *c, char *errmsg)
 int config_check_places(const struct config *c, char *errmsg)
 {
     int rv = check_data_dir(c, errmsg);
+    for (uint32_t i = 0; rv == 0 && i < c->n_log_dirs; i++) {
+        rv = check_log_dir(c, i, errmsg);
+    }
     return rv != 0 ? rv : check_log_file(c, errmsg);
 }
 

@@ -14,7 +14,8 @@
 #define LOG_FILE_BYTES_MIN (8 * MIB)
 #define PATH_BYTES_MAX 400 /* leaves room in ENV_PATH_MAX for the names of files in the data directory */
 
-static_assert(PATH_BYTES_MAX < ENV_PATH_MAX - 64, "the paths of files in the data directory are longer");
+static_assert(PATH_BYTES_MAX + sizeof "/shard-15." + UUID_TEXT_SIZE <= ENV_PATH_MAX - 64,
+              "the paths of the files in a log are longer");
 
 const struct config_key config_keys[] = {
 #define KEY(type_, field, ...) {.type = CONFIG_##type_, .offset = offsetof(struct config, field), __VA_ARGS__},
@@ -70,6 +71,10 @@ const char *config_key_allowed(const struct config_key *key, char out[CONFIG_WHY
         break;
     case CONFIG_PATH:
         snprintf(out, CONFIG_WHY_SIZE, "a path of at most %" PRIu64 " bytes", key->max);
+        break;
+    case CONFIG_DIRS:
+        snprintf(out, CONFIG_WHY_SIZE, "up to %d paths of at most %" PRIu64 " bytes, separated by commas", SHARDS_MAX,
+                 key->max);
         break;
     case CONFIG_ADDRESS:
         snprintf(out, CONFIG_WHY_SIZE, "host:port or [ipv6]:port, port %" PRIu64 " to 65535", key->min);

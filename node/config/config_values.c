@@ -214,6 +214,37 @@ static bool path_valid(const char *text, uint64_t max)
     return text[0] != ' ' && text[length - 1] != ' ';
 }
 
+/* Empty entries, as after a trailing comma, and trailing slashes are dropped. */
+static int dirs_parse(const char *text, uint64_t max, struct config_dirs *out, char *why)
+{
+    const char *rest = text;
+    char entry[CONFIG_VALUE_MAX_BYTES];
+
+    if (strlen(text) >= sizeof entry) {
+        return ERR_CONFIG;
+    }
+    out->n = 0;
+    while (list_next(&rest, entry, sizeof entry)) {
+        size_t length = strlen(entry);
+        while (length > 1 && entry[length - 1] == '/') {
+            entry[--length] = '\0';
+        }
+        if (length == 0) {
+            continue;
+        }
+        if (out->n == SHARDS_MAX) {
+            snprintf(why, CONFIG_WHY_SIZE, "more than %d directories", SHARDS_MAX);
+            return ERR_CONFIG;
+        }
+        if (!path_valid(entry, max)) {
+            snprintf(why, CONFIG_WHY_SIZE, "directory %" PRIu32 " is not a valid path", out->n + 1);
+            return ERR_CONFIG;
+        }
+        memcpy(out->items[out->n++].path, entry, length + 1);
+    }
+    return out->n > 0 ? 0 : ERR_CONFIG;
+}
+
 static bool text_parse(const struct config_key *key, const char *text, char *field)
 {
     bool ok = key->type == CONFIG_PATH || key->type == CONFIG_TEXT ? path_valid(text, key->max)
@@ -231,6 +262,9 @@ static void unset(const struct config_key *key, void *field)
     switch (key->type) {
     case CONFIG_SEEDS:
         ((struct config_seeds *)field)->n = 0;
+        break;
+    case CONFIG_DIRS:
+        ((struct config_dirs *)field)->n = 0;
         break;
     case CONFIG_LISTENERS:
         ((struct config_listeners *)field)->n = 0;
@@ -292,6 +326,8 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
     case CONFIG_ADDRESS:
         ok = text_parse(key, text, field);
         break;
+    case CONFIG_DIRS:
+        return dirs_parse(text, key->max, field, why);
     case CONFIG_SEEDS:
         return seeds_parse(text, field, why);
     case CONFIG_LISTENERS:
@@ -331,6 +367,13 @@ void config_value_format(const struct config_key *key, const struct config *c, c
     case CONFIG_ADDRESS:
         snprintf(out, CONFIG_VALUE_MAX_BYTES, "%s", (const char *)field);
         break;
+    case CONFIG_DIRS: {
+        const struct config_dirs *dirs = field;
+        for (uint32_t i = 0; i < dirs->n; i++) {
+            n += (size_t)snprintf(out + n, CONFIG_VALUE_MAX_BYTES - n, "%s%s", i == 0 ? "" : ",", dirs->items[i].path);
+        }
+        break;
+    }
     case CONFIG_SEEDS: {
         const struct config_seeds *seeds = field;
         for (uint32_t i = 0; i < seeds->n; i++) {

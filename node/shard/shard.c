@@ -245,56 +245,11 @@ static void shard_turn(struct env_hook *hook)
     log_space_turn(shard);
 }
 
-static int open_dir(struct env *env, const char *path, char *errmsg)
-{
-    int rv = env_dir_make(env, path);
-    if (rv != 0 && rv != ERR_EXISTS) {
-        snprintf(errmsg, ERRMSG_SIZE, "cannot make %s: %s; check the owner and the permissions of its parent", path,
-                 err_text(rv));
-        return rv;
-    }
-    return 0;
-}
-
-/* Recovery runs on the hub's thread before the other loops start. Nothing else has to run at that time. */
-static int shard_recover(const struct shards_params *params, struct shard *shard, char *errmsg)
-{
-    struct wal_params wal_params = {
-        .env = shard->env,
-        .pool = params->pool,
-        .shard = shard->id,
-        .file_size_bytes = params->log_file_bytes,
-        .size_max_bytes = params->log_max_bytes,
-        .reserve_bytes = params->log_reserve_bytes,
-        .keeps_rotten = params->repairs != NULL,
-        .tuning = params->log_tuning,
-        .cache_max_bytes = params->cache_max_bytes,
-    };
-    char path[ENV_PATH_MAX];
-    char cause[ERRMSG_SIZE];
-    int rv;
-
-    if (snprintf(path, sizeof path, "%s/shard-%u", params->dir, shard->id) >= (int)sizeof path) {
-        snprintf(errmsg, ERRMSG_SIZE, "the path of the data directory is too long");
-        return ERR_INVALID;
-    }
-    rv = open_dir(shard->env, path, errmsg);
-    if (rv != 0) {
-        return rv;
-    }
-    wal_params.dir = path;
-    rv = wal_open(&wal_params, &shard->wal, &shard->recovery, cause);
-    if (rv != 0) {
-        snprintf(errmsg, ERRMSG_SIZE, "open the shard log in %.100s: %.120s", path, cause);
-    }
-    return rv;
-}
-
 /* Many groups share a small log, so each one cuts its own sooner. */
-static struct group_snapshot_limits snapshot_limits(const struct shards_params *params)
+static struct group_snapshot_limits snapshot_limits(const struct shards_params *params, const struct shard *shard)
 {
     struct group_snapshot_limits limits = params->snapshots;
-    uint64_t part = params->log_max_bytes / SNAPSHOT_LOG_PARTS;
+    uint64_t part = params->logs[shard->id].max_bytes / SNAPSHOT_LOG_PARTS;
 
     if (limits.min_bytes == 0 && part < GROUP_SNAPSHOT_MIN_BYTES) {
         limits.min_bytes = part > SNAPSHOT_LEAST_BYTES ? (uint32_t)part : SNAPSHOT_LEAST_BYTES;
@@ -314,7 +269,7 @@ static int shard_resume(const struct shards_params *params, struct shard *shard,
         .crowd_groups = params->crowd_groups,
         .clock = params->clock,
         .throttle = &shard->set->throttle,
-        .snapshots = snapshot_limits(params),
+        .snapshots = snapshot_limits(params, shard),
         .snapshots_allowed = params->snapshots_allowed,
         .repairs = params->repairs,
         .send = host_send,
@@ -437,11 +392,9 @@ int shards_open(const struct shards_params *params, struct shards **out, char *e
             goto err_after_set;
         }
     }
-    for (uint32_t i = 0; i < set->count; i++) {
-        rv = shard_recover(params, set->shards[i], errmsg);
-        if (rv != 0) {
-            goto err_told;
-        }
+    rv = shards_recover(params, set, errmsg);
+    if (rv != 0) {
+        goto err_told;
     }
     rv = params->ops->recovered != NULL ? params->ops->recovered(params->data, set, errmsg) : 0;
     if (rv != 0) {

@@ -11,6 +11,7 @@
 
 #include "node/fsm/coordinator/coordinator.h"
 #include "raft/env/env.h"
+#include "raft/env/env_parallel.h"
 #include "raft/group/copy/copy.h"
 #include "raft/group/group.h"
 #include "raft/wal/wal.h"
@@ -50,14 +51,19 @@ struct shards_ops {
     int (*recovered)(void *data, struct shards *set, char *errmsg);
 };
 
+struct shard_log_params {
+    const char *path; /* the log's own directory; created if its parent exists */
+    uint64_t max_bytes;
+};
+
 struct shards_params {
     struct env *env; /* the hub's */
-    const char *dir; /* data directory, exists; shard i has <dir>/shard-<i> */
+    struct shard_log_params logs[SHARDS_MAX];
+    env_parallel_fn *parallel; /* recovers the logs at the same time; NULL: one after another */
     uint32_t count;
     uint32_t node;
     struct buf_pool *pool;
     uint64_t log_file_bytes;
-    uint64_t log_max_bytes; /* for each shard */
     uint64_t log_reserve_bytes;
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;       /* for each shard */
@@ -130,7 +136,7 @@ struct shard_stats {
     uint64_t uncommitted_bytes;
     uint64_t log_bytes;
     uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused */
-    bool log_max_by_disk;   /* the free space of the disk, which all shards share, sets log_bytes_max */
+    bool log_max_by_disk;   /* the free space of the disk, which shards may share, sets log_bytes_max */
     uint32_t log_full;      /* 1: it is full now */
     uint64_t log_full_in_s; /* at the rate of the last day; ten years: it does not grow */
     uint64_t log_dead_bytes; /* of log_bytes: they wait for the cleaner */

@@ -65,6 +65,10 @@ static inline bool shard_is_hub(const struct shard *shard)
 /* A request of the shard to itself: op->done runs on its own thread, perhaps inside the call. */
 void shard_run_own(struct shard *shard, struct shard_op *op, void (*run)(struct shard *shard, struct shard_op *op));
 
+/* Open the log of each shard, before any loop runs. Errors, with @errmsg: those of wal_open(), for the first shard that
+ * failed; the logs of other shards may be open. */
+int shards_recover(const struct shards_params *params, struct shards *set, char *errmsg) MUST_USE;
+
 /* Tell the hub that this shard's log is full, or has room again. */
 void shard_tell_full(struct shard *shard, bool full);
 

@@ -131,9 +131,10 @@ int main(int argc, char **argv)
 {
     static const struct shards_ops ops = {.leader = ignore_leader, .failed = on_failed};
     struct shards_params params = {
-        .count = 1, .node = 1, .log_file_bytes = 64u << 20, .log_max_bytes = 1ull << 40, .ops = &ops};
+        .count = 1, .node = 1, .log_file_bytes = 64u << 20, .logs[0].max_bytes = 1ull << 40, .ops = &ops};
     struct env_hook hook = {.run = turn};
     char errmsg[ERRMSG_SIZE];
+    char path[ENV_PATH_MAX];
 
     if (argc != 3) {
         errx(2, "usage: once_fill DATA_DIR VALUES");
@@ -142,7 +143,8 @@ int main(int argc, char **argv)
     fill.began_ms = env_uv_wall_ms() - (int64_t)fill.values - ONCE_UNIT_MAX;
     check(env_uv_new(&(struct env_uv_params){0}, &fill.env));
     params.env = fill.env;
-    params.dir = argv[1];
+    snprintf(path, sizeof path, "%s/shard-0", argv[1]);
+    params.logs[0].path = path;
     params.pool = buf_pool_new(1u << 30);
     if (shards_open(&params, &fill.shards, errmsg) != 0) {
         errx(1, "%s", errmsg);

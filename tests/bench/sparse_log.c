@@ -152,13 +152,15 @@ int main(int argc, char **argv)
     ops.file_sync = sync_no_file;
     ops.dir_sync = sync_no_directory;
     m.env->ops = &ops;
+    char path[ENV_PATH_MAX];
+    snprintf(path, sizeof path, "%s/shard-0", argv[1]);
     struct shards_params params = {.env = m.env,
-                                   .dir = argv[1],
+                                   .logs[0].path = path,
                                    .count = 1,
                                    .node = 1,
                                    .pool = buf_pool_new(1u << 30),
                                    .log_file_bytes = 64u << 20,
-                                   .log_max_bytes = 4 * m.bytes_wanted + (4ull << 30),
+                                   .logs[0].max_bytes = 4 * m.bytes_wanted + (4ull << 30),
                                    .cache_max_bytes = 8ull * UNDER_WAY * m.batch_size,
                                    .ops = &shards_ops};
     must(shards_open(&params, &m.shards, errmsg) == 0, errmsg);

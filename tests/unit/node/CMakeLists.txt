@@ -1,5 +1,7 @@
 cairn_test(test_node_config SOURCES config/test_config.c LIBS cairn_config)
 target_compile_definitions(test_node_config PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+cairn_test(test_config_log_dirs SOURCES config/test_config_log_dirs.c LIBS cairn_config)
+cairn_test(test_log_dirs SOURCES cluster/test_log_dirs.c LIBS cairn_cluster cairn_sim_env)
 cairn_test(test_node_machine SOURCES config/test_machine.c LIBS cairn_config)
 cairn_test(test_node_main SOURCES test_main.c)
 target_compile_definitions(test_node_main PRIVATE CAIRND="$<TARGET_FILE:cairnd>")

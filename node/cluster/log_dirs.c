@@ -1,0 +1,265 @@
+#include "node/cluster/log_dirs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PREFIX "shard-"
+#define NOWHERE UINT32_MAX
+
+/* What one configured directory holds. */
+struct listing {
+    const struct identity *id;
+    const char *path;
+    int error;
+    uint32_t shards;                  /* one bit for each log of this node */
+    char foreign[LOG_DIRS_NAME_SIZE]; /* a log of another node; empty: none */
+};
+
+struct search {
+    struct identity *id;
+    struct listing dirs[SHARDS_MAX];
+    uint32_t n;
+    char *errmsg;
+    size_t size;
+};
+
+const char *log_dirs_name(const struct identity *id, uint32_t shard, char out[LOG_DIRS_NAME_SIZE])
+{
+    char uuid[UUID_TEXT_SIZE];
+
+    if (id->has_log_dirs) {
+        snprintf(out, LOG_DIRS_NAME_SIZE, PREFIX "%u.%s", shard % SHARDS_MAX, uuid_format(&id->disk_id, uuid));
+    } else {
+        snprintf(out, LOG_DIRS_NAME_SIZE, PREFIX "%u", shard);
+    }
+    return out;
+}
+
+const char *log_dirs_path(const struct identity *id, uint32_t shard, char out[LOG_DIRS_PATH_SIZE])
+{
+    char name[LOG_DIRS_NAME_SIZE];
+
+    snprintf(out, LOG_DIRS_PATH_SIZE, "%s/%s", identity_log_dir(id, shard), log_dirs_name(id, shard, name));
+    return out;
+}
+
+/* Whether @name is that of a log, of whichever node. */
+static bool is_log(const char *name)
+{
+    if (strncmp(name, PREFIX, strlen(PREFIX)) != 0) {
+        return false;
+    }
+    const char *number = name + strlen(PREFIX);
+    size_t digits = strspn(number, "0123456789");
+    const char *rest = number + digits;
+    return digits > 0 && (*rest == '\0' || (*rest == '.' && strlen(rest + 1) == UUID_TEXT_SIZE - 1));
+}
+
+/* ---- finding the logs ---------------------------------------------------------------------------------------- */
+
+static void note_name(void *data, const char *name)
+{
+    struct listing *dir = data;
+    char own[LOG_DIRS_NAME_SIZE];
+
+    if (!is_log(name)) {
+        return; /* lost+found, or the files of data.dir */
+    }
+    for (uint32_t shard = 0; shard < dir->id->shards; shard++) {
+        if (strcmp(name, log_dirs_name(dir->id, shard, own)) == 0) {
+            dir->shards |= 1U << shard;
+            return;
+        }
+    }
+    snprintf(dir->foreign, sizeof dir->foreign, "%s", name);
+}
+
+/* The first directory from @begin on that holds the log of @shard. */
+static uint32_t holder(const struct search *s, uint32_t shard, uint32_t begin)
+{
+    for (uint32_t i = begin; i < s->n; i++) {
+        if ((s->dirs[i].shards >> shard & 1) != 0) {
+            return i;
+        }
+    }
+    return NOWHERE;
+}
+
+/* The first directory that holds the fewest logs of this node. */
+static struct listing *emptiest(struct search *s)
+{
+    struct listing *best = &s->dirs[0];
+
+    for (uint32_t i = 1; i < s->n; i++) {
+        if (__builtin_popcount(s->dirs[i].shards) < __builtin_popcount(best->shards)) {
+            best = &s->dirs[i];
+        }
+    }
+    return best;
+}
+
+static int check_listing(const struct search *s, const struct listing *dir)
+{
+    const struct identity *id = s->id;
+
+    if (dir->error == ERR_NOT_FOUND) {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: %s does not exist; mount its disk. Create the directory only for a new node or a new disk",
+                 dir->path);
+    } else if (dir->error != 0) {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: %s cannot be listed: %s; check that it is a directory, its owner and mode, and the disk",
+                 dir->path, err_text(dir->error));
+    } else if (dir->foreign[0] == '\0' || dir->shards != 0) {
+        return 0;
+    } else if (id->boot == 0) {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: %s holds a log, but %s has no identity file; mount the disk of data.dir, or correct "
+                 "data.dir and log.dirs. A new node needs directories without logs",
+                 dir->path, id->dir);
+    } else {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: %s holds the log of another node (%s); mount the disk of node %u there, or correct log.dirs",
+                 dir->path, dir->foreign, id->node);
+    }
+    return ERR_CONFIG;
+}
+
+static int say_missing(struct search *s, uint32_t shard)
+{
+    const struct identity *id = s->id;
+    const char *was = id->log_dirs[shard];
+    const struct listing *unused = emptiest(s);
+    char name[LOG_DIRS_NAME_SIZE];
+    bool listed = false;
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        listed |= strcmp(s->dirs[i].path, was) == 0;
+    }
+    snprintf(s->errmsg, s->size,
+             "log.dirs: the log of shard %u is missing; it was in %s. Mount that disk%s; nothing was changed. Only if "
+             "the disk is lost for good, run \"cairn node replace %u\", and create %s/%s on a new disk",
+             shard, was, listed ? "" : " and list its directory in log.dirs", id->node,
+             unused->shards == 0 ? unused->path : was, log_dirs_name(id, shard, name));
+    return ERR_CONFIG;
+}
+
+static int place(struct search *s, uint32_t shard)
+{
+    uint32_t first = holder(s, shard, 0);
+    uint32_t second = first == NOWHERE ? NOWHERE : holder(s, shard, first + 1);
+    char name[LOG_DIRS_NAME_SIZE];
+
+    if (second != NOWHERE) {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: both %s and %s hold %s; move the one that the node did not use last out of log.dirs",
+                 s->dirs[first].path, s->dirs[second].path, log_dirs_name(s->id, shard, name));
+        return ERR_CONFIG;
+    }
+    if (first == NOWHERE && s->id->n_wals > 0) {
+        return say_missing(s, shard);
+    }
+    struct listing *dir = first == NOWHERE ? emptiest(s) : &s->dirs[first];
+    dir->shards |= 1U << shard;
+    snprintf(s->id->log_dirs[shard], sizeof s->id->log_dirs[shard], "%s", dir->path);
+    return 0;
+}
+
+/* For a node whose logs are in its data directory. */
+static int check_plain(const struct search *s, const struct identity_params *params)
+{
+    const struct identity *id = s->id;
+    struct listing dir = {.id = id, .path = id->dir};
+
+    if (params->n_log_dirs > 0) {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: this node keeps its logs in data.dir (%s), and that cannot change; remove log.dirs. To use "
+                 "other disks, replace the node with a new one",
+                 id->dir);
+        return ERR_CONFIG;
+    }
+    if (id->boot == 0 && env_dir_list(id->env, id->dir, note_name, &dir) == 0 && strchr(dir.foreign, '.') != NULL) {
+        snprintf(s->errmsg, s->size,
+                 "%s holds one log of a node with log.dirs, but not its identity file; list all of that node's "
+                 "directories in log.dirs, and check data.dir",
+                 id->dir);
+        return ERR_CONFIG;
+    }
+    return 0;
+}
+
+int log_dirs_find(struct identity *id, const struct identity_params *params, char *errmsg, size_t size)
+{
+    struct search s = {.id = id, .n = params->n_log_dirs > 0 ? params->n_log_dirs : 1, .errmsg = errmsg, .size = size};
+    int rv = 0;
+
+    if (!id->has_log_dirs) {
+        return check_plain(&s, params);
+    }
+    for (uint32_t i = 0; i < s.n && rv == 0; i++) {
+        struct listing *dir = &s.dirs[i];
+        *dir = (struct listing){.id = id, .path = params->n_log_dirs > 0 ? params->log_dirs[i].path : id->dir};
+        dir->error = env_dir_list(id->env, dir->path, note_name, dir);
+        rv = check_listing(&s, dir);
+    }
+    for (uint32_t shard = 0; shard < id->shards && rv == 0; shard++) {
+        rv = place(&s, shard);
+    }
+    if (rv == 0 && emptiest(&s)->shards == 0) {
+        snprintf(errmsg, size,
+                 "log.dirs: %s would stay unused, because a node cannot get more shards after its first start; remove it "
+                 "from log.dirs. To add a disk, replace the node with a new one",
+                 emptiest(&s)->path);
+        return ERR_CONFIG;
+    }
+    return rv;
+}
+
+/* ---- using them ---------------------------------------------------------------------------------------------- */
+
+static int lock_log(struct identity *id, uint32_t shard)
+{
+    char path[LOG_DIRS_PATH_SIZE];
+    char lock[LOG_DIRS_PATH_SIZE + sizeof "/lock"];
+    int rv = env_dir_make(id->env, log_dirs_path(id, shard, path));
+
+    if (rv != 0 && rv != ERR_EXISTS) {
+        return rv;
+    }
+    rv = env_dir_sync(id->env, id->log_dirs[shard]); /* also if it exists: an operator may just have created it */
+    if (rv != 0) {
+        return rv;
+    }
+    snprintf(lock, sizeof lock, "%s/lock", path);
+    return env_lock_acquire(id->env, lock, &id->log_locks[shard]);
+}
+
+int log_dirs_lock(struct identity *id, char *errmsg)
+{
+    for (uint32_t shard = 0; id->has_log_dirs && shard < id->shards; shard++) {
+        int rv = lock_log(id, shard);
+        if (rv != 0) {
+            snprintf(errmsg, ERRMSG_SIZE, "log.dirs: cannot use the log of shard %u in %.120s: %s", shard,
+                     id->log_dirs[shard], rv == ERR_BUSY ? "it is in use by another process" : err_text(rv));
+            return rv;
+        }
+    }
+    return 0;
+}
+
+uint64_t log_dirs_max_bytes(const struct identity *id, const struct identity_params *params, uint32_t shard,
+                            uint64_t node_max_bytes)
+{
+    const char *dir = identity_log_dir(id, shard);
+    uint32_t others = 0; /* logs in the same directory */
+
+    for (uint32_t i = 0; i < id->shards; i++) {
+        others += i != shard && strcmp(identity_log_dir(id, i), dir) == 0;
+    }
+    for (uint32_t i = 0; i < params->n_log_dirs; i++) {
+        if (params->log_dirs[i].max_bytes != 0 && strcmp(params->log_dirs[i].path, dir) == 0) {
+            return params->log_dirs[i].max_bytes / (others + 1);
+        }
+    }
+    return node_max_bytes / id->shards;
+}

@@ -1,0 +1,33 @@
+/* Which directory holds the write-ahead log of each shard (log.dirs).
+ *
+ * A node that was created without log.dirs keeps its logs in <data.dir>/shard-N. Otherwise a log is the directory
+ * shard-N.<uuid of the node's identity> in any of log.dirs. So a listing tells whose log it is, before anything is
+ * opened or written, and there is no marker file that could be damaged.
+ *
+ * Uses synchronous file calls, at start only. */
+#ifndef CAIRN_CLUSTER_LOG_DIRS_H
+#define CAIRN_CLUSTER_LOG_DIRS_H
+
+#include "node/cluster/identity.h"
+
+#define LOG_DIRS_NAME_SIZE (16 + UUID_TEXT_SIZE)
+#define LOG_DIRS_PATH_SIZE (ENV_PATH_MAX + LOG_DIRS_NAME_SIZE)
+
+/* The name and the path of the log of @shard. They return @out. */
+const char *log_dirs_name(const struct identity *id, uint32_t shard, char out[LOG_DIRS_NAME_SIZE]);
+const char *log_dirs_path(const struct identity *id, uint32_t shard, char out[LOG_DIRS_PATH_SIZE]);
+
+/* Look for the logs of @id in the configured directories, and set id->log_dirs. Until the first start has recorded its
+ * logs, a missing one is assigned to the directory that has the fewest. For a new node,
+ * id->boot is 0. Writes nothing. Errors: ERR_CONFIG, with one line in @errmsg, which has @size bytes. */
+int log_dirs_find(struct identity *id, const struct identity_params *params, char *errmsg, size_t size) MUST_USE;
+
+/* Create the directories of the logs if they do not exist, durably, and lock them. identity_close() releases the locks.
+ * Errors, with @errmsg (ERRMSG_SIZE): ERR_BUSY, and those of env's files. */
+int log_dirs_lock(struct identity *id, char *errmsg) MUST_USE;
+
+/* The size limit of the log of @shard: its share of the limit of its directory, or else of @node_max_bytes. */
+uint64_t log_dirs_max_bytes(const struct identity *id, const struct identity_params *params, uint32_t shard,
+                            uint64_t node_max_bytes);
+
+#endif

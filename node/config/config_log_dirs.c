@@ -1,0 +1,158 @@
+/* log.dirs, and the values that follow it: data.dir, shards, and "log.max.bytes = auto" for each directory. Whether the
+ * directories hold the node's logs is decided in node/cluster/log_dirs.c. */
+#include <dirent.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/config/config_internal.h"
+
+#define MSG(...) snprintf(errmsg, CONFIG_ERRMSG_SIZE, __VA_ARGS__)
+
+/* Also through symbolic links and bind mounts. */
+static bool same_directory(const char *a, const char *b)
+{
+    struct stat x;
+    struct stat y;
+
+    return strcmp(a, b) == 0 || (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+static bool same_file_system(const char *a, const char *b)
+{
+    struct stat x;
+    struct stat y;
+
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev;
+}
+
+static bool has_identity(const char *dir)
+{
+    char path[ENV_PATH_MAX + 16];
+
+    snprintf(path, sizeof path, "%s/identity", dir);
+    if (access(path, F_OK) == 0) {
+        return true;
+    }
+    snprintf(path, sizeof path, "%s/identity.copy", dir);
+    return access(path, F_OK) == 0;
+}
+
+static bool has_log(const char *dir)
+{
+    DIR *d = opendir(dir);
+    const struct dirent *entry;
+    bool found = false;
+
+    if (d == NULL) {
+        return false;
+    }
+    while (!found && (entry = readdir(d)) != NULL) {
+        found = strncmp(entry->d_name, "shard-", strlen("shard-")) == 0;
+    }
+    closedir(d);
+    return found;
+}
+
+/* Whoever sets only log.dirs expects everything to be there, as with Kafka. The list may be in another order than at
+ * the first start, and the identity's disk may be missing: the refusal must then name a directory without a log. */
+static const char *default_data_dir(const struct config *c)
+{
+    const struct config_dirs *dirs = &c->log_dirs;
+
+    for (uint32_t i = 0; i < dirs->n; i++) {
+        if (has_identity(dirs->items[i].path)) {
+            return dirs->items[i].path;
+        }
+    }
+    if (has_identity(CONFIG_DATA_DIR_DEFAULT)) {
+        return CONFIG_DATA_DIR_DEFAULT; /* an existing node must not start anew */
+    }
+    for (uint32_t i = 0; i < dirs->n; i++) {
+        if (!has_log(dirs->items[i].path)) {
+            return dirs->items[i].path;
+        }
+    }
+    return dirs->items[0].path;
+}
+
+void config_derive_dirs(struct config *c)
+{
+    if (c->log_dirs.n > 0 && c->origin[CONFIG_PLACE_data_dir].source == CONFIG_DEFAULT) {
+        snprintf(c->data_dir, sizeof c->data_dir, "%s", default_data_dir(c));
+    }
+    if (c->origin[CONFIG_PLACE_shards].source == CONFIG_DEFAULT) {
+        c->shards = c->log_dirs.n > 0 ? c->log_dirs.n : 1;
+    }
+    bool only_data_dir = c->log_dirs.n == 1 && same_directory(c->log_dirs.items[0].path, c->data_dir);
+    c->n_log_dirs = only_data_dir ? 0 : c->log_dirs.n;
+}
+
+uint32_t config_dirs_on_file_system(const struct config *c, uint32_t i)
+{
+    uint32_t n = 1;
+
+    for (uint32_t k = 0; k < c->n_log_dirs; k++) {
+        n += k != i && same_file_system(c->log_dirs.items[i].path, c->log_dirs.items[k].path);
+    }
+    return n;
+}
+
+int config_check_dirs(const struct config *c, char *errmsg)
+{
+    const struct config_dirs *dirs = &c->log_dirs;
+
+    for (uint32_t i = 0; i < dirs->n; i++) {
+        for (uint32_t k = 0; k < i; k++) {
+            if (same_directory(dirs->items[k].path, dirs->items[i].path)) {
+                MSG("log.dirs: %s and %s are the same directory; list each one once", dirs->items[k].path,
+                    dirs->items[i].path);
+                return ERR_CONFIG;
+            }
+        }
+    }
+    if (c->shards < dirs->n) {
+        MSG("shards = %" PRIu32 ": too few for the %" PRIu32
+            " directories of log.dirs; remove shards to get one for each directory",
+            c->shards, dirs->n);
+        return ERR_CONFIG;
+    }
+    return 0;
+}
+
+int config_check_dir_size(const struct config *c, uint32_t i, char *errmsg)
+{
+    const struct cluster_log_dir *dir = &c->log_dirs.items[i];
+    uint64_t shards = (c->shards + c->n_log_dirs - 1) / c->n_log_dirs;
+    uint64_t least = shards * (c->log_reserve_bytes + 4 * c->log_file_bytes);
+    char value[CONFIG_SIZE_TEXT];
+    char limit[CONFIG_SIZE_TEXT];
+
+    if (!c->origin[CONFIG_PLACE_log_max_bytes].automatic || dir->max_bytes >= least) {
+        return 0;
+    }
+    if (dir->max_bytes == 0) {
+        MSG("log.max.bytes = auto: the size of the file system of %s is unknown; set a size", dir->path);
+        return ERR_CONFIG;
+    }
+    config_size_format(dir->max_bytes, value);
+    config_size_format(least, limit);
+    MSG("log.max.bytes = auto: %s gets only %s; allowed: at least %s (log.reserve.bytes + 4 * log.file.bytes for each "
+        "of its shards)",
+        dir->path, value, limit);
+    return ERR_CONFIG;
+}
+
+void config_log_shared_dirs(const struct config *c, struct logger *logger)
+{
+    char quoted[2 * ENV_PATH_MAX];
+
+    for (uint32_t i = 0; i < c->n_log_dirs; i++) {
+        if (config_dirs_on_file_system(c, i) > 1) {
+            log_event(logger, LOG_WARN, "log_dir_shares_disk",
+                      "dir=%s text=\"another of log.dirs is on the same file system; check that all disks are mounted\"",
+                      log_quote(quoted, sizeof quoted, c->log_dirs.items[i].path));
+        }
+    }
+}

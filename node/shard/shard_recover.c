@@ -1,0 +1,68 @@
+/* Recovers the write-ahead logs of the shards at start. No loop runs yet, and a recovery touches only its own shard and
+ * that shard's loop, so logs on different disks can be recovered on different threads. */
+#include <stdio.h>
+
+#include "node/shard/shard_internal.h"
+
+struct recovery {
+    const struct shards_params *params;
+    struct shards *set;
+    int errors[SHARDS_MAX];
+    char errmsgs[SHARDS_MAX][ERRMSG_SIZE];
+};
+
+static int open_log(const struct shards_params *params, struct shard *shard, char *errmsg)
+{
+    const char *path = params->logs[shard->id].path;
+    struct wal_params wal_params = {
+        .env = shard->env,
+        .dir = path,
+        .pool = params->pool,
+        .shard = shard->id,
+        .file_size_bytes = params->log_file_bytes,
+        .size_max_bytes = params->logs[shard->id].max_bytes,
+        .reserve_bytes = params->log_reserve_bytes,
+        .keeps_rotten = params->repairs != NULL,
+        .tuning = params->log_tuning,
+        .cache_max_bytes = params->cache_max_bytes,
+    };
+    char cause[ERRMSG_SIZE];
+    int rv = env_dir_make(shard->env, path);
+
+    if (rv != 0 && rv != ERR_EXISTS) {
+        snprintf(errmsg, ERRMSG_SIZE, "cannot make %.150s: %s; check the owner and the permissions of its parent", path,
+                 err_text(rv));
+        return rv;
+    }
+    rv = wal_open(&wal_params, &shard->wal, &shard->recovery, cause);
+    if (rv != 0) {
+        snprintf(errmsg, ERRMSG_SIZE, "open the shard log in %.100s: %.120s", path, cause);
+    }
+    return rv;
+}
+
+static void recover_one(void *data, uint32_t i)
+{
+    struct recovery *r = data;
+
+    r->errors[i] = open_log(r->params, r->set->shards[i], r->errmsgs[i]);
+}
+
+int shards_recover(const struct shards_params *params, struct shards *set, char *errmsg)
+{
+    struct recovery r = {.params = params, .set = set};
+
+    if (params->parallel != NULL) {
+        params->parallel(set->count, recover_one, &r);
+    }
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (params->parallel == NULL) {
+            recover_one(&r, i);
+        }
+        if (r.errors[i] != 0) {
+            snprintf(errmsg, ERRMSG_SIZE, "%s", r.errmsgs[i]);
+            return r.errors[i];
+        }
+    }
+    return 0;
+}

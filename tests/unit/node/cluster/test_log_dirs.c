@@ -1,0 +1,276 @@
+/* log.dirs: which directories a node accepts, and that a refusal changes nothing. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/cluster/cluster.h"
+#include "node/cluster/log_dirs.h"
+#include "raft/env/env_uuid.h"
+#include "tests/sim/world/world.h"
+
+#define DIRS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+struct fixture {
+    struct sim_world *world;
+    struct sim_node *machine;
+    struct cluster_log_dir dirs[SHARDS_MAX];
+    struct identity_params params;
+    uint32_t shards;     /* 0: one for each directory */
+    uint64_t dies_at_op; /* the power fails at this operation of a start; 0: never */
+    struct identity id;
+    int error;
+    char errmsg[ERRMSG_SIZE];
+    const char *from; /* for rename_path() */
+    const char *to;
+};
+
+static struct fixture *fixture_new(uint64_t seed)
+{
+    struct fixture *f = calloc(1, sizeof *f);
+
+    assert_non_null(f);
+    f->world = sim_world_new(seed, NULL);
+    f->machine = sim_node_new(f->world, "n1");
+    for (const char *const *dir = DIRS("/var", "/a/lost+found", "/b", "/c", "/empty"); *dir != NULL; dir++) {
+        sim_node_make_dirs(f->machine, *dir);
+    }
+    f->params = (struct identity_params){.dir = "/var/cairn", .log_dirs = f->dirs, .node = 7};
+    return f;
+}
+
+static void fixture_free(struct fixture *f)
+{
+    sim_world_free(f->world);
+    free(f);
+}
+
+static int setup(void **state)
+{
+    *state = fixture_new(1);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    fixture_free(*state);
+    return 0;
+}
+
+/* One run of a program, which ends with a power cut. */
+static void run(struct fixture *f, void (*program)(struct env *env, void *data))
+{
+    sim_node_start(f->machine, &(struct sim_program){.start = program, .data = f});
+    sim_world_run_for(f->world, SIM_S);
+    if (sim_node_running(f->machine)) {
+        sim_node_kill(f->machine, SIM_END_POWER);
+    }
+}
+
+static void open_node(struct env *env, void *data)
+{
+    struct fixture *f = data;
+    struct uuid logs[SHARDS_MAX];
+
+    f->params.env = env;
+    if (f->dies_at_op != 0) {
+        sim_node_kill_at_op(f->machine, f->dies_at_op, SIM_END_POWER);
+    }
+    int rv = identity_open(&f->id, &f->params, f->errmsg);
+    if (rv == 0 && f->id.n_wals == 0) {
+        for (uint32_t i = 0; i < f->id.shards; i++) {
+            logs[i] = env_random_uuid(env);
+        }
+        rv = identity_check_wals(&f->id, logs, f->id.shards, f->errmsg);
+    }
+    f->error = rv;
+}
+
+/* @dirs NULL: without log.dirs. Returns -1 if the power failed. */
+static int start(struct fixture *f, const char *const *dirs)
+{
+    uint32_t n = 0;
+
+    for (; dirs != NULL && dirs[n] != NULL; n++) {
+        snprintf(f->dirs[n].path, sizeof f->dirs[n].path, "%s", dirs[n]);
+    }
+    f->params.n_log_dirs = n;
+    f->params.shards = f->shards != 0 ? f->shards : n + (n == 0);
+    f->error = -1;
+    run(f, open_node);
+    return f->error;
+}
+
+static void assert_refused(struct fixture *f, const char *const *dirs, const char *text)
+{
+    uint64_t used = sim_node_disk_used(f->machine);
+
+    assert_int_equal(start(f, dirs), ERR_CONFIG);
+    if (strstr(f->errmsg, text) == NULL) {
+        fail_msg("not in the error: %s\nthe error: %s", text, f->errmsg);
+    }
+    assert_int_equal(sim_node_disk_used(f->machine), used);
+}
+
+static void assert_logs_in(const struct fixture *f, const char *const *dirs)
+{
+    uint32_t i = 0;
+
+    for (; dirs[i] != NULL; i++) {
+        assert_string_equal(identity_log_dir(&f->id, i), dirs[i]);
+    }
+    assert_int_equal(f->id.shards, i);
+}
+
+static void rename_path(struct env *env, void *data)
+{
+    const struct fixture *f = data;
+
+    assert_int_equal(env_path_rename(env, f->from, f->to), 0);
+    assert_int_equal(env_dir_sync(env, "/"), 0);
+}
+
+static void mount_elsewhere(struct fixture *f, const char *from, const char *to)
+{
+    f->from = from;
+    f->to = to;
+    run(f, rename_path);
+}
+
+static void logs_are_found_in_any_order_and_place(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
+    assert_logs_in(f, DIRS("/a", "/b", "/c"));
+    assert_int_equal(start(f, DIRS("/c", "/a", "/b")), 0);
+    assert_logs_in(f, DIRS("/a", "/b", "/c"));
+    mount_elsewhere(f, "/b", "/d");
+    assert_int_equal(start(f, DIRS("/d", "/c", "/a")), 0);
+    assert_logs_in(f, DIRS("/a", "/d", "/c"));
+    assert_refused(f, DIRS("/a", "/c"), "it was in /d.");
+}
+
+static void a_missing_disk_is_refused_and_counts_no_start(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
+    assert_refused(f, DIRS("/a", "/gone", "/c"), "/gone does not exist; mount its disk");
+    assert_refused(f, DIRS("/a", "/empty", "/c"), "shard 1 is missing; it was in /b.");
+    assert_refused(f, DIRS("/a", "/b"), "it was in /c. Mount that disk and list its directory in log.dirs");
+    assert_refused(f, DIRS("/empty"), "shard 0 is missing; it was in /a.");
+    assert_refused(f, NULL, "shard 0 is missing; it was in /a.");
+    assert_refused(f, DIRS("/a", "/b", "/c", "/empty"), "/empty would stay unused");
+    assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
+    assert_int_equal(f->id.boot, 2);
+}
+
+static void a_missing_identity_does_not_make_a_new_node(void **state)
+{
+    struct fixture *f = *state;
+
+    f->params.dir = "/a";
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    f->params.dir = "/empty";
+    assert_refused(f, DIRS("/empty", "/b"), "/b holds a log, but /empty has no identity file");
+    f->params.dir = "/b";
+    assert_int_equal(start(f, NULL), ERR_CONFIG);
+    assert_non_null(strstr(f->errmsg, "list all of that node's directories"));
+    f->params.dir = "/a";
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    assert_int_equal(f->id.boot, 2);
+}
+
+static void the_disk_of_another_node_is_refused(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    f->params.dir = "/var/other";
+    assert_refused(f, DIRS("/c", "/b"), "/b holds a log, but /var/other has no identity file");
+    assert_int_equal(start(f, DIRS("/c", "/empty")), 0); /* with the same node id, as in another cluster */
+    f->params.dir = "/var/cairn";
+    assert_refused(f, DIRS("/a", "/empty"), "/empty holds the log of another node");
+}
+
+static void two_copies_of_a_log_are_refused(void **state)
+{
+    struct fixture *f = *state;
+    char name[LOG_DIRS_NAME_SIZE];
+    char path[LOG_DIRS_PATH_SIZE];
+
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    snprintf(path, sizeof path, "/a/%s", log_dirs_name(&f->id, 1, name));
+    sim_node_make_dirs(f->machine, path);
+    assert_refused(f, DIRS("/a", "/b"), "both /a and /b hold shard-1.");
+}
+
+static void a_node_without_log_dirs_keeps_its_layout(void **state)
+{
+    struct fixture *f = *state;
+    char path[LOG_DIRS_PATH_SIZE];
+
+    assert_int_equal(start(f, NULL), 0);
+    assert_string_equal(log_dirs_path(&f->id, 0, path), "/var/cairn/shard-0");
+    assert_refused(f, DIRS("/a", "/b"), "keeps its logs in data.dir (/var/cairn)");
+    assert_int_equal(start(f, NULL), 0);
+}
+
+static void shards_share_directories_and_their_limits(void **state)
+{
+    struct fixture *f = *state;
+
+    f->shards = 3;
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    assert_logs_in(f, DIRS("/a", "/b", "/a"));
+    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 1, 900), 300);
+    f->dirs[0].max_bytes = 100;
+    f->dirs[1].max_bytes = 800;
+    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 0, 900), 50);
+    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 1, 900), 800);
+    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 2, 900), 50);
+    f->shards = 0;
+    assert_refused(f, DIRS("/a", "/b"), "shards: 2 given");
+}
+
+static void the_first_start_may_die_anywhere(void **state)
+{
+    bool died = true;
+
+    for (uint64_t op = 1; died; op++) {
+        for (uint64_t seed = 0; seed < 4; seed++) {
+            struct fixture *f = fixture_new(op * 4 + seed);
+            f->dies_at_op = op;
+            died = start(f, DIRS("/a", "/b", "/c")) == -1;
+            f->dies_at_op = 0;
+            assert_int_equal(start(f, DIRS("/c", "/b", "/a")), 0);
+            assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
+            assert_refused(f, DIRS("/a", "/b"), "it was in /c.");
+            fixture_free(f);
+        }
+        assert_true(op < 1000);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(logs_are_found_in_any_order_and_place),
+        TEST(a_missing_disk_is_refused_and_counts_no_start),
+        TEST(a_missing_identity_does_not_make_a_new_node),
+        TEST(the_disk_of_another_node_is_refused),
+        TEST(two_copies_of_a_log_are_refused),
+        TEST(a_node_without_log_dirs_keeps_its_layout),
+        TEST(shards_share_directories_and_their_limits),
+        cmocka_unit_test(the_first_start_may_die_anywhere),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,157 @@
+/* log.dirs in the configuration, and the values that follow it. */
+#include <ftw.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "node/config/config.h"
+
+#define FLAGS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define ARGUMENTS_MAX 16
+
+static struct config config;
+static char errmsg[CONFIG_ERRMSG_SIZE];
+static char top[ENV_PATH_MAX];
+
+/* The tests run in a new directory with a, b, c, and a symbolic link to b. */
+static int setup(void **state)
+{
+    const char *base = getenv("TMPDIR");
+
+    snprintf(top, sizeof top, "%s/cairn-log-dirs-XXXXXX", base != NULL ? base : "/tmp");
+    assert_non_null(mkdtemp(top));
+    assert_int_equal(chdir(top), 0);
+    for (const char *const *dir = FLAGS("a", "b", "c"); *dir != NULL; dir++) {
+        assert_int_equal(mkdir(*dir, 0700), 0);
+    }
+    return symlink("b", "link");
+}
+
+static int remove_one(const char *path, const struct stat *st, int type, struct FTW *place)
+{
+    return remove(path);
+}
+
+static int teardown(void **state)
+{
+    assert_int_equal(chdir("/"), 0);
+    return nftw(top, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+static int load(const char *const *flags)
+{
+    const char *argv[ARGUMENTS_MAX] = {"cairnd", "--node.id=1", "--cluster.seeds=1@127.0.0.1:7500"};
+    struct config_input input = {.argc = 3, .argv = (char *const *)(uintptr_t)argv};
+
+    for (; *flags != NULL; flags++) {
+        argv[input.argc++] = *flags;
+    }
+    input.machine = (struct machine){.cores = 1, .memory_bytes = 1U << 30, .cgroup_memory_bytes = MACHINE_UNLIMITED};
+    int rv = config_load(&config, &input, errmsg);
+    if (rv == 0) {
+        rv = config_check(&config, errmsg);
+    }
+    return rv != 0 ? rv : config_check_places(&config, errmsg);
+}
+
+static void assert_loads(const char *const *flags)
+{
+    if (load(flags) != 0) {
+        fail_msg("%s", errmsg);
+    }
+}
+
+static void assert_fails(const char *const *flags, const char *text)
+{
+    assert_int_equal(load(flags), ERR_CONFIG);
+    if (strstr(errmsg, text) == NULL) {
+        fail_msg("not in the error: %s\nthe error: %s", text, errmsg);
+    }
+}
+
+static void spaces_slashes_and_empty_entries_are_dropped(void **state)
+{
+    assert_int_equal(mkdir("my disk", 0700), 0);
+    assert_loads(FLAGS("--data.dir=c", "--log.dirs= a// ,,\tmy disk/,"));
+    assert_int_equal(config.n_log_dirs, 2);
+    assert_string_equal(config.log_dirs.items[0].path, "a");
+    assert_string_equal(config.log_dirs.items[1].path, "my disk");
+    assert_loads(FLAGS("--data.dir=c", "--log.dirs="));
+    assert_int_equal(config.n_log_dirs, 0);
+    assert_fails(FLAGS("--log.dirs=,"), "up to 16 paths");
+    assert_fails(FLAGS("--log.dirs=a,b\nc"), "directory 2 is not a valid path");
+    assert_fails(FLAGS("--log.dirs=1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17"), "more than 16 directories");
+}
+
+static void each_directory_exists_and_is_listed_once(void **state)
+{
+    assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,b,a/"), "a and a are the same directory");
+    assert_fails(FLAGS("--data.dir=c", "--log.dirs=b,link"), "b and link are the same directory");
+    assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,gone"), "gone: No such file or directory; mount its disk");
+    assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,/dev/null"), "/dev/null: cannot be written: Not a directory");
+    assert_int_equal(mkdir("a/disk2", 0700), 0);
+    assert_loads(FLAGS("--data.dir=a", "--log.dirs=a,a/disk2,link"));
+}
+
+static void shards_follow_the_directories(void **state)
+{
+    assert_loads(FLAGS("--data.dir=a", "--log.dirs=a,b,c"));
+    assert_int_equal(config.shards, 3);
+    assert_loads(FLAGS("--data.dir=a", "--log.dirs=a,b,c", "--shards=6"));
+    assert_int_equal(config.shards, 6);
+    assert_fails(FLAGS("--data.dir=a", "--log.dirs=a,b,c", "--shards=1"), "shards = 1: too few for the 3 directories");
+}
+
+static void listing_only_data_dir_is_like_not_setting_it(void **state)
+{
+    assert_loads(FLAGS("--data.dir=b/", "--log.dirs=link", "--shards=2"));
+    assert_int_equal(config.n_log_dirs, 0);
+    assert_loads(FLAGS("--data.dir=a", "--log.dirs=b"));
+    assert_int_equal(config.n_log_dirs, 1);
+}
+
+static void data_dir_defaults_to_the_directory_with_the_identity(void **state)
+{
+    FILE *file = fopen("b/identity", "w");
+
+    assert_non_null(file);
+    assert_int_equal(fclose(file), 0);
+    assert_loads(FLAGS("--log.dirs=a,b,c"));
+    assert_string_equal(config.data_dir, "b");
+    assert_loads(FLAGS("--log.dirs=a,b", "--data.dir=c"));
+    assert_string_equal(config.data_dir, "c");
+}
+
+static void auto_counts_a_file_system_once(void **state)
+{
+    uint64_t half = machine_file_system_bytes(".") / 5 * 4 / 2 >> 20 << 20;
+
+    assert_loads(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=auto", "--log.reserve.bytes=1M",
+                       "--log.file.bytes=8M"));
+    assert_int_equal(config.log_dirs.items[0].max_bytes, half);
+    assert_int_equal(config.log_dirs.items[1].max_bytes, half);
+    assert_loads(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=4G"));
+    assert_int_equal(config.log_dirs.items[0].max_bytes, 0);
+    assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=1G"), "too small");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(spaces_slashes_and_empty_entries_are_dropped),
+        TEST(each_directory_exists_and_is_listed_once),
+        TEST(shards_follow_the_directories),
+        TEST(listing_only_data_dir_is_like_not_setting_it),
+        TEST(data_dir_defaults_to_the_directory_with_the_identity),
+        TEST(auto_counts_a_file_system_once),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
