@@ -1,6 +1,7 @@
 #include "node/disk_check.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/statvfs.h>
 
 #include "node/service/service_view.h"
@@ -9,71 +10,85 @@
 #define INODES_LOW 1000
 #define LOW_DIVISOR 5 /* a small file system is not low on anything while a fifth of it is free */
 
-static bool disk_stops_records(const struct check *c)
+/* The file system of one directory with logs. */
+struct disk {
+    struct statvfs fs;
+    uint32_t shards;              /* one bit for each that it holds */
+    const char *key;              /* that names the directory */
+    char name[ENV_PATH_MAX + 48]; /* begins a finding */
+};
+
+static bool disk_stops_records(const struct check *c, const struct disk *d)
 {
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {
         const struct shard_stats *s = &c->survey->shards[i].stats.stats;
-        if (s->log_full && s->log_max_by_disk) {
+        if ((d->shards >> i & 1) != 0 && s->log_full && s->log_max_by_disk) {
             return true;
         }
     }
     return false;
 }
 
-static void check_bytes(struct check *c, const struct config *config, const struct statvfs *fs)
+static void check_bytes(struct check *c, const struct config *config, const struct disk *d)
 {
-    static const char fix[] = "remove other programs' files from that file system, or enlarge it; never delete files "
-                              "in data.dir";
+    const struct statvfs *fs = &d->fs;
     uint64_t free_bytes = (uint64_t)fs->f_bavail * fs->f_frsize;
-    uint32_t self = service_self(c->service);
+    char fix[ERRMSG_SIZE];
 
     if (fs->f_blocks == 0) {
         return; /* no size limit, as on ramfs */
     }
+    snprintf(fix, sizeof fix,
+             "remove other programs' files from that file system, or enlarge it; never delete files in %s", d->key);
     if (free_bytes < config->log_file_bytes) {
         check_add(c, CHECK_ERROR, "disk_full", fix,
-                  "The file system of node %u is full: %" PRIu64 " MiB are free, too little for another log file", self,
-                  free_bytes >> 20);
-    } else if (free_bytes < config->log_reserve_bytes && disk_stops_records(c)) {
-        check_add(c, CHECK_ERROR, "disk_full", fix,
-                  "The file system of node %u is full: %" PRIu64 " MiB are free, less than log.reserve.bytes", self,
-                  free_bytes >> 20);
+                  "%s is full: %" PRIu64 " MiB are free, too little for another log file", d->name, free_bytes >> 20);
+    } else if (free_bytes < config->log_reserve_bytes && disk_stops_records(c, d)) {
+        check_add(c, CHECK_ERROR, "disk_full", fix, "%s is full: %" PRIu64 " MiB are free, less than log.reserve.bytes",
+                  d->name, free_bytes >> 20);
     } else if (free_bytes < 2 * config->log_reserve_bytes && fs->f_bavail < fs->f_blocks / LOW_DIVISOR) {
         check_add(c, CHECK_WARNING, "disk_filling", fix,
-                  "The file system of node %u is nearly full: %" PRIu64
-                  " MiB are free, and log.reserve.bytes is %" PRIu64 " MiB",
-                  self, free_bytes >> 20, config->log_reserve_bytes >> 20);
+                  "%s is nearly full: %" PRIu64 " MiB are free, and log.reserve.bytes is %" PRIu64 " MiB", d->name,
+                  free_bytes >> 20, config->log_reserve_bytes >> 20);
     }
 }
 
-static void check_inodes(struct check *c, const struct statvfs *fs)
+static void check_inodes(struct check *c, const struct disk *d)
 {
-    static const char fix[] = "remove other programs' files from that file system (df -i counts the inodes); never "
-                              "delete files in data.dir";
-    uint32_t self = service_self(c->service);
+    const struct statvfs *fs = &d->fs;
+    char fix[ERRMSG_SIZE];
 
     if (fs->f_files == 0) {
         return; /* no inode limit, as on Btrfs */
     }
+    snprintf(fix, sizeof fix,
+             "remove other programs' files from that file system (df -i counts the inodes); never delete files in %s",
+             d->key);
     if (fs->f_favail < INODES_MIN) {
-        check_add(c, CHECK_ERROR, "disk_full", fix,
-                  "The file system of node %u has no free inodes to spare for log files: %" PRIu64 " left", self,
-                  (uint64_t)fs->f_favail);
+        check_add(c, CHECK_ERROR, "disk_full", fix, "%s has no free inodes to spare for log files: %" PRIu64 " left",
+                  d->name, (uint64_t)fs->f_favail);
     } else if (fs->f_favail < INODES_LOW && fs->f_favail < fs->f_files / LOW_DIVISOR) {
-        check_add(c, CHECK_WARNING, "disk_filling", fix,
-                  "The file system of node %u is low on inodes: %" PRIu64 " free", self, (uint64_t)fs->f_favail);
+        check_add(c, CHECK_WARNING, "disk_filling", fix, "%s is low on inodes: %" PRIu64 " free", d->name,
+                  (uint64_t)fs->f_favail);
     }
 }
 
 static void run(struct check_hook *hook, struct check *c)
 {
     const struct config *config = container_of(hook, struct disk_check, hook)->config;
-    struct statvfs fs;
+    bool named = service_has_log_dirs(c->service);
 
-    /* A local file system answers from counters in memory, so a slow disk does not stall the loop here. */
-    if (statvfs(config->data_dir, &fs) == 0) {
-        check_bytes(c, config, &fs);
-        check_inodes(c, &fs);
+    for (uint32_t i = 0; i < service_shards(c->service); i++) {
+        const char *dir = service_log_dir(c->service, i);
+        struct disk d = {.shards = service_log_dir_shards(c->service, i), .key = named ? "log.dirs" : "data.dir"};
+
+        /* A local file system answers from counters in memory, so a slow disk does not stall the loop here. */
+        if (d.shards != 0 && statvfs(dir, &d.fs) == 0) {
+            snprintf(d.name, sizeof d.name, "The file system of node %u%s%s", service_self(c->service),
+                     named ? " at " : "", named ? dir : "");
+            check_bytes(c, config, &d);
+            check_inodes(c, &d);
+        }
     }
 }
 

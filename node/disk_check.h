@@ -1,5 +1,5 @@
-/* Findings about the file system of data.dir. The log allocates its files ahead, so it can have room left, and look
- * healthy, for some time after other programs have taken every byte or inode. */
+/* Findings about the file systems that hold the logs. A log allocates its files ahead, so it can have room left, and
+ * look healthy, for some time after other programs have taken every byte or inode. */
 #ifndef CAIRN_NODE_DISK_CHECK_H
 #define CAIRN_NODE_DISK_CHECK_H
 

@@ -32,6 +32,7 @@ void node_more_metrics(void *data, struct metrics_text *text)
     struct node *n = data;
     node_metrics(n->conns, text);
     node_io_metrics(n->io, text);
+    node_log_dir_metrics(node_cluster(n), text);
     node_certificate_metrics(node_cluster(n), text);
 }
 
@@ -123,7 +124,6 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     if (params->control.cluster.groups != NULL) {
         conns_params.kafka.groups = *params->control.cluster.groups;
     }
-    snprintf(conns_params.kafka.data_dir, sizeof conns_params.kafka.data_dir, "%s", params->control.cluster.data_dir);
     rv = params->io.count > 0 ? io_threads_start(n->env, &params->io, &n->io) : 0;
     if (rv != 0) {
         snprintf(errmsg, ERRMSG_SIZE, "io.threads = %u: the threads cannot be started: %s", params->io.count,

@@ -109,6 +109,20 @@ void node_io_metrics(const struct io_threads *io, struct metrics_text *text)
     }
 }
 
+void node_log_dir_metrics(struct cluster *cluster, struct metrics_text *text)
+{
+    const struct shards *shards = cluster_shards(cluster); /* NULL while the node stops */
+
+    metrics_family(text, "cairn_log_dir_info", METRICS_GAUGE,
+                   "Always 1. Its labels say which directory holds the log of a shard.");
+    for (uint32_t i = 0; shards != NULL && i < shards_count(shards); i++) {
+        char shard[16];
+        const struct metrics_label labels[] = {{"shard", shard}, {"dir", cluster_log_dir(cluster, i)}};
+        snprintf(shard, sizeof shard, "%u", i);
+        metrics_sample(text, "cairn_log_dir_info", labels, 2, 1);
+    }
+}
+
 void node_certificate_metrics(const struct cluster *cluster, struct metrics_text *text)
 {
     char warning[ERRMSG_SIZE];

@@ -9,6 +9,7 @@ void node_metrics(void *conns, struct metrics_text *text);
 struct io_threads;
 void node_io_metrics(const struct io_threads *io, struct metrics_text *text); /* @io may be NULL */
 struct cluster;
+void node_log_dir_metrics(struct cluster *cluster, struct metrics_text *text);
 void node_certificate_metrics(const struct cluster *cluster, struct metrics_text *text);
 
 #endif

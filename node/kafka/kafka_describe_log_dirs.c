@@ -1,5 +1,5 @@
-/* DescribeLogDirs: reports one directory with the replicas on this node. A replica's size is the size of its record
- * batches. The directory's size is what the log may use: log.max.bytes, or less if the disk is smaller. */
+/* DescribeLogDirs: reports each directory of this node with its replicas. A replica's size is the size of its record
+ * batches. A directory's size is what its logs may use: their part of log.max.bytes, or less if the disk is smaller. */
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_parts.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
@@ -25,13 +25,18 @@ static bool fill(const struct kafka_parts *p, const void *asked, void *result, c
     return true;
 }
 
-static void measure(const struct service_status *status, struct kafka_describe_log_dirs_response_result *result)
+/* @shards: one bit for each of those in the directory. */
+static void measure(const struct service_status *status, uint32_t shards,
+                    struct kafka_describe_log_dirs_response_result *result)
 {
     uint64_t used = 0;
     uint64_t room = 0;
     uint64_t disk_room = UINT64_MAX;
 
     for (uint32_t i = 0; i < status->n; i++) {
+        if ((shards >> i & 1) == 0) {
+            continue;
+        }
         const struct shard_stats *shard = &status->shards[i].stats.stats;
         uint64_t own_room = shard->log_full ? 0 : shard->log_bytes_max - shard->log_bytes;
         used += shard->log_bytes;
@@ -44,20 +49,60 @@ static void measure(const struct service_status *status, struct kafka_describe_l
     result->total_bytes = (int64_t)used + result->usable_bytes;
 }
 
+/* Copy the replicas of @all that belong to @shards into @result. False: out of memory. */
+static bool select_replicas(struct kafka_request *r, const struct kafka_describe_log_dirs_response_result *all,
+                            uint32_t shards, struct kafka_describe_log_dirs_response_result *result)
+{
+    result->topics = kafka_alloc(r, (size_t)all->topics_count, sizeof *result->topics);
+    result->topics_count = 0;
+    for (int32_t i = 0; result->topics != NULL && i < all->topics_count; i++) {
+        const struct kafka_describe_log_dirs_response_topic *from = &all->topics[i];
+        const struct metadata_topic *t = kafka_find_readable_topic(r, from->name); /* NULL: deleted meanwhile */
+        struct kafka_describe_log_dirs_response_topic *to = &result->topics[result->topics_count];
+
+        *to = *from;
+        to->partitions = kafka_alloc(r, (size_t)from->partitions_count, sizeof *to->partitions);
+        to->partitions_count = 0;
+        if (to->partitions == NULL) {
+            return false;
+        }
+        for (int32_t k = 0; k < from->partitions_count; k++) {
+            const struct metadata_partition *at = metadata_topic_partition(t, from->partitions[k].partition_index);
+            if (at != NULL && (shards >> (at->group % service_shards(r->service)) & 1) != 0) {
+                to->partitions[to->partitions_count++] = from->partitions[k];
+            }
+        }
+        result->topics_count += to->partitions_count > 0;
+    }
+    return result->topics != NULL;
+}
+
 static void measured(struct service_status *status)
 {
     const struct kafka_parts *p = status->data;
     struct kafka_request *r = p->r;
     const struct metadata_node *self = metadata_fsm_node(service_metadata(r->service), service_self(r->service));
-    struct kafka_describe_log_dirs_response_result *result = p->response;
+    const struct kafka_describe_log_dirs_response_result *all = p->response;
+    struct kafka_describe_log_dirs_response_result results[SHARDS_MAX];
     struct kafka_describe_log_dirs_response response;
 
-    result->log_dir = kafka_string(r->session->settings->data_dir);
-    result->is_cordoned = self != NULL && self->leaving; /* it gets no new replicas */
-    measure(status, result);
     kafka_describe_log_dirs_response_init(&response);
-    response.results = result;
-    response.results_count = 1;
+    response.results = results;
+    for (uint32_t i = 0; i < service_shards(r->service); i++) {
+        uint32_t shards = service_log_dir_shards(r->service, i);
+        if (shards == 0) {
+            continue;
+        }
+        struct kafka_describe_log_dirs_response_result *result = &results[response.results_count++];
+        *result = *all;
+        if (service_has_log_dirs(r->service) && !select_replicas(r, all, shards, result)) {
+            kafka_drop(r);
+            return;
+        }
+        result->log_dir = kafka_string(service_log_dir(r->service, i));
+        result->is_cordoned = self != NULL && self->leaving; /* it gets no new replicas */
+        measure(status, shards, result);
+    }
     kafka_answer(r, &response);
 }
 

@@ -8,7 +8,7 @@ struct status_request {
     struct service_status status;
 };
 
-static void fill_shards(const struct service_status *st, Cairn__Native__ShardStatus *shards,
+static void fill_shards(const struct service *s, const struct service_status *st, Cairn__Native__ShardStatus *shards,
                         Cairn__Native__ShardStatus **pointers)
 {
     for (uint32_t i = 0; i < st->n; i++) {
@@ -25,6 +25,7 @@ static void fill_shards(const struct service_status *st, Cairn__Native__ShardSta
         shard->groups_damaged = stats->failed;
         shard->log_full_in_s = stats->log_full_in_s;
         shard->log_dead_bytes = stats->log_dead_bytes;
+        shard->log_dir = (char *)(uintptr_t)service_log_dir(s, i);
         pointers[i] = shard;
     }
 }
@@ -47,7 +48,7 @@ static void collected(struct service_status *st)
         native_fail(&r->request, ERR_NOMEM, NULL);
         return;
     }
-    fill_shards(st, shards, pointers);
+    fill_shards(s, st, shards, pointers);
     response.cluster_id = native_uuid_bytes(&cluster_id);
     response.node = service_self(s);
     response.metadata_leader_node = service_controller(s, &response.metadata_term);

@@ -1,6 +1,7 @@
 #include "node/service/service_view.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
@@ -59,6 +60,28 @@ int64_t service_wall_ms(const struct service *s)
 uint32_t service_shards(const struct service *s)
 {
     return shards_count(cluster_shards(s->cluster));
+}
+
+const char *service_log_dir(const struct service *s, uint32_t shard)
+{
+    return cluster_log_dir(s->cluster, shard);
+}
+
+bool service_has_log_dirs(const struct service *s)
+{
+    return cluster_has_log_dirs(s->cluster);
+}
+
+uint32_t service_log_dir_shards(const struct service *s, uint32_t shard)
+{
+    uint32_t shards = 0;
+
+    for (uint32_t i = 0; i < service_shards(s); i++) {
+        if (strcmp(service_log_dir(s, i), service_log_dir(s, shard)) == 0) {
+            shards |= 1u << i;
+        }
+    }
+    return (shards & ((1u << shard) - 1)) == 0 ? shards : 0;
 }
 
 void service_ask_shard(struct service *s, uint32_t shard, struct shard_op *op)

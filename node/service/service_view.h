@@ -17,6 +17,11 @@ bool service_is_formed(const struct service *s); /* it is part of a cluster */
 bool service_is_current(const struct service *s);
 bool service_links(const struct service *s, struct transport_stats *out); /* to the other nodes. False: there are none yet */
 uint32_t service_shards(const struct service *s); /* how many */
+const char *service_log_dir(const struct service *s, uint32_t shard); /* the one of log.dirs, or data.dir, with its log */
+bool service_has_log_dirs(const struct service *s);                   /* the node was created with log.dirs */
+/* One bit for each shard in the directory of @shard; but 0 unless @shard is the first of them. So a loop over the shards
+ * visits each directory once. */
+uint32_t service_log_dir_shards(const struct service *s, uint32_t shard);
 int64_t service_wall_ms(const struct service *s); /* the time that entries are stamped by */
 /* Run @op on a shard: for what only one door asks. */
 void service_ask_shard(struct service *s, uint32_t shard, struct shard_op *op);

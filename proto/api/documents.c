@@ -1,5 +1,7 @@
 #include "proto/api/documents.h"
 
+#include <string.h>
+
 #define SEVERITY_NOTE 1
 #define LOG_GROWS_S (365 * 86400) /* slower growth is not shown */
 
@@ -13,13 +15,17 @@ json_t *document_check(const Cairn__Native__SurveyResponse *survey)
     return message_json(&check);
 }
 
-Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *own)
+/* Of the shards in @dir; NULL: of all. */
+static Cairn__Native__NodeLog log_of(const Cairn__Native__ClusterStatusResponse *own, const char *dir)
 {
     Cairn__Native__NodeLog log = CAIRN__NATIVE__NODE_LOG__INIT;
     uint64_t full_in_s = LOG_GROWS_S;
 
     for (size_t i = 0; i < own->n_shards; i++) {
         const Cairn__Native__ShardStatus *h = own->shards[i];
+        if (dir != NULL && strcmp(h->log_dir, dir) != 0) {
+            continue;
+        }
         log.log_bytes += h->log_bytes;
         log.log_bytes_max += h->log_bytes_max;
         log.log_dead_bytes += h->log_dead_bytes;
@@ -32,6 +38,32 @@ Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *
     }
     log.log_full_in_s = full_in_s > 0 && full_in_s < LOG_GROWS_S ? (int64_t)full_in_s : -1;
     return log;
+}
+
+Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *own)
+{
+    return log_of(own, NULL);
+}
+
+void document_log_dirs(const Cairn__Native__ClusterStatusResponse *own, struct document_log_dirs *out)
+{
+    out->n = 0;
+    for (size_t i = 0; i < own->n_shards && out->n < DOCUMENT_LOG_DIRS_MAX; i++) {
+        char *path = own->shards[i]->log_dir;
+        bool skip = path[0] == '\0'; /* an older program does not tell it */
+
+        for (size_t k = 0; k < out->n; k++) {
+            skip |= strcmp(out->dirs[k].path, path) == 0;
+        }
+        if (!skip) {
+            Cairn__Native__LogDir *dir = &out->dirs[out->n];
+            cairn__native__log_dir__init(dir);
+            out->logs[out->n] = log_of(own, path);
+            dir->path = path;
+            dir->log = &out->logs[out->n];
+            out->pointers[out->n++] = dir;
+        }
+    }
 }
 
 json_t *document_status(Cairn__Native__ClusterStatusResponse *const *answers, size_t n)
@@ -47,12 +79,16 @@ json_t *document_status(Cairn__Native__ClusterStatusResponse *const *answers, si
     for (size_t i = 0; i < answers[0]->n_nodes; i++) {
         Cairn__Native__NodeDocument node = CAIRN__NATIVE__NODE_DOCUMENT__INIT;
         Cairn__Native__NodeLog log;
+        struct document_log_dirs dirs;
 
         node.node = answers[0]->nodes[i];
         for (size_t k = 0; k < n; k++) {
             if (answers[k] != NULL && answers[k]->node == node.node->node && answers[k]->n_shards > 0) {
                 log = document_log(answers[k]);
                 node.log = &log;
+                document_log_dirs(answers[k], &dirs);
+                node.log_dirs = dirs.pointers;
+                node.n_log_dirs = dirs.n;
                 node.node_version = answers[k]->node_version;
                 node.kafka_addresses = answers[k]->kafka_addresses;
                 node.n_kafka_addresses = answers[k]->n_kafka_addresses;

@@ -9,6 +9,17 @@
 json_t *document_check(const Cairn__Native__SurveyResponse *survey);
 /* How full the log is of the node that gave this answer. */
 Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *own);
+
+#define DOCUMENT_LOG_DIRS_MAX 16
+struct document_log_dirs {
+    size_t n; /* 0: the node runs an older program */
+    Cairn__Native__LogDir dirs[DOCUMENT_LOG_DIRS_MAX];
+    Cairn__Native__LogDir *pointers[DOCUMENT_LOG_DIRS_MAX];
+    Cairn__Native__NodeLog logs[DOCUMENT_LOG_DIRS_MAX];
+};
+/* The same for each of its directories. @out borrows the paths from @own. */
+void document_log_dirs(const Cairn__Native__ClusterStatusResponse *own, struct document_log_dirs *out);
+
 /* @answers: first that of the node which speaks for the cluster, then those of other nodes, which may be NULL. */
 json_t *document_status(Cairn__Native__ClusterStatusResponse *const *answers, size_t n);
 bool document_has_queues(const Cairn__Native__DescribeQueuesResponse *queues); /* or retries. NULL is allowed */

@@ -59,6 +59,7 @@ static const struct shape shapes[] = {
     {OF(cluster_status_response), "nodes", NULL, HIDDEN},
     {OF(node_document), "node", NULL, INLINE},
     {OF(node_document), "log", NULL, INLINE},
+    {OF(log_dir), "log", NULL, INLINE},
     {OF(finding), "severity", "severity", SEVERITY},
     {OF(finding), "names", "examples", PLAIN},
     {OF(group_summary), "group", "name", PLAIN},

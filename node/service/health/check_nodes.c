@@ -12,7 +12,8 @@
 #define FULL_SOON_S (7 * 86400)
 #define RECOVER_ALL "cairn partition recover --all --dry-run"
 
-void check_logs(struct check *c)
+/* @shards: one bit for each of those in @dir. */
+static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
 {
     char fix[ERRMSG_SIZE] =
         "cairn topic alter TOPIC --config retention.ms=MS (a compacted topic obeys only with "
@@ -23,8 +24,14 @@ void check_logs(struct check *c)
     uint64_t log_bytes = 0;
     bool by_disk = false;
     bool full = false;
+    bool named = service_has_log_dirs(c->service);
+    char log[ENV_PATH_MAX + 32];
 
+    snprintf(log, sizeof log, "The log of node %u%s%s", self, named ? " in " : "", named ? dir : "");
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        if ((shards >> i & 1) == 0) {
+            continue;
+        }
         const struct shard_stats *s = &c->survey->shards[i].stats.stats;
         uint64_t used = s->log_bytes * 100 / (s->log_bytes_max + 1);
         log_bytes += s->log_bytes;
@@ -35,17 +42,27 @@ void check_logs(struct check *c)
     }
     if (by_disk) {
         snprintf(fix, sizeof fix,
-                 "free up or enlarge the file system of data.dir (df -h, df -i). The log holds %" PRIu64
+                 "free up or enlarge the file system of %s (df -h, df -i). The log holds %" PRIu64
                  " MiB; only if that is what fills it, add a node or: cairn topic alter TOPIC --config retention.ms=MS",
-                 log_bytes >> 20);
+                 named ? "that directory" : "data.dir", log_bytes >> 20);
     }
     if (full) {
-        check_add(c, CHECK_ERROR, "log_full", fix, "The log of node %u is full, and refuses records", self);
+        check_add(c, CHECK_ERROR, "log_full", fix, "%s is full, and refuses records", log);
     } else if (percent >= LOG_SPACE_WARN_PERCENT) {
-        check_add(c, CHECK_WARNING, "log_filling", fix, "The log of node %u is %" PRIu64 "%% full", self, percent);
+        check_add(c, CHECK_WARNING, "log_filling", fix, "%s is %" PRIu64 "%% full", log, percent);
     } else if (full_in_s < FULL_SOON_S) {
-        check_add(c, CHECK_WARNING, "log_filling", fix,
-                  "The log of node %u is full in %" PRIu64 " hours, at today's rate", self, full_in_s / 3600);
+        check_add(c, CHECK_WARNING, "log_filling", fix, "%s is full in %" PRIu64 " hours, at today's rate", log,
+                  full_in_s / 3600);
+    }
+}
+
+void check_logs(struct check *c)
+{
+    for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        uint32_t shards = service_log_dir_shards(c->service, i);
+        if (shards != 0) {
+            check_log_dir(c, service_log_dir(c->service, i), shards);
+        }
     }
 }
 
