@@ -17,6 +17,7 @@ static int usage(void)
         stderr,
         "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
         "[--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N --zones --nodes %d..%d [--light] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --once [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --queues faults|outage|libcairn [--trace] [--mutant NAME]\n"
@@ -28,8 +29,16 @@ static int usage(void)
         SIM_SWARM_KINDS(X)
 #undef X
             CLUSTER_FAULTS "\n",
-        ORACLE_NODES_MAX, FLEET_SECONDS_MIN);
+        FLEET_SWARM_NODES_MAX, FLEET_ZONES_NODES_MIN, ORACLE_NODES_MAX, FLEET_SECONDS_MIN);
     return 2;
+}
+
+static bool nodes_fit(const struct fleet_params *params)
+{
+    if (params->zones) {
+        return params->nodes >= FLEET_ZONES_NODES_MIN && params->nodes <= ORACLE_NODES_MAX && !params->members;
+    }
+    return params->nodes <= FLEET_SWARM_NODES_MAX;
 }
 
 int main(int argc, char **argv)
@@ -62,6 +71,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--moves") == 0) {
             params.moves = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--zones") == 0) {
+            params.zones = true;
             continue;
         }
         if (strcmp(argv[i], "--members") == 0) {
@@ -100,7 +113,7 @@ int main(int argc, char **argv)
         }
         i++;
     }
-    if (!seeded || params.nodes > ORACLE_NODES_MAX || params.seconds < FLEET_SECONDS_MIN) {
+    if (!seeded || !nodes_fit(&params) || params.seconds < FLEET_SECONDS_MIN) {
         return usage();
     }
     /* Keep memory that was used once. Returning it to the system and getting it back took a tenth of the time. */

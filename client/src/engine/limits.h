@@ -6,7 +6,7 @@
 #define NS_PER_S 1000000000ull
 
 #define CLIENT_ADDRESS_SIZE 264       /* bytes of HOST:PORT with its NUL */
-#define CLIENT_BOOTSTRAP_MAX 64       /* addresses */
+#define CLIENT_BOOTSTRAP_MAX 128      /* addresses */
 #define CLIENT_NODES_MAX 4096         /* nodes of a cluster that the client remembers */
 #define CLIENT_RACK_MAX 63            /* bytes, as for node.rack */
 #define CLIENT_TOPIC_NAME_MAX 249     /* bytes */

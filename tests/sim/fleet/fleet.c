@@ -12,6 +12,7 @@
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_zones.h"
 
 #define SLOW_SYNC_MAX_NS (500 * SIM_MS)
 #define CUT_NS (10 * SIM_MS) /* how long a power cut may take, so that it hits each node in the middle of a write */
@@ -644,6 +645,26 @@ static bool is_whole(const struct fleet *c)
     return c->n >= 3 && c->config.liar == 0 && !c->config.disk_errors;
 }
 
+/* The faults that need a cluster at rest. */
+static void last_faults(struct fleet *c)
+{
+    if (is_whole(c) && !c->params->light) {
+        fleet_sleeps(c);
+    }
+    c->over = true;
+    if (is_whole(c) && fleet_scrubs(c)) {
+        fleet_repairs(c);
+    }
+    if (c->workload.members && c->config.seeds == 1) {
+        fleet_members_shrink(c);
+        verify(c, "v1");
+    } else if (c->config.copy && is_whole(c)) {
+        fleet_put_back_copy(c);
+    } else {
+        rot(c);
+    }
+}
+
 void fleet_write_log(void *data, struct sim_node *node, const char *line, size_t length)
 {
     struct fleet *c = data;
@@ -660,7 +681,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     sim_rng_init(&c->rng, params->seed ^ 0xc1c5);
     fleet_draw_config(c);
     sim_params_default(&sim);
-    fleet_draw_world(c, &sim);
+    (params->zones ? fleet_zones_configure : fleet_draw_world)(c, &sim);
     sim.log_level = params->trace ? LOG_DEBUG : 0;
     sim.log_write = fleet_write_log;
     sim.log_data = c;
@@ -672,34 +693,25 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     for (unsigned i = 0; i < c->n; i++) {
         fleet_node_init(c, i);
     }
-    fleet_draw_moves(c);
+    if (!params->zones) {
+        fleet_draw_moves(c);
+    }
     (params->light ? make_light_machines : make_machines)(c);
     if (c->workload.members) {
         fleet_members_start(c);
     }
     fleet_backup_start(c, false);
-    safety(c);
+    (params->zones ? fleet_zones_run : safety)(c);
     if (c->workload.members) {
         fleet_members_settle(c);
     }
     liveness(c);
     fleet_backup_end(c);
     verify(c, "v0");
-    if (is_whole(c) && !params->light) {
-        fleet_sleeps(c);
+    if (!params->zones) {
+        last_faults(c);
     }
     c->over = true;
-    if (is_whole(c) && fleet_scrubs(c)) {
-        fleet_repairs(c);
-    }
-    if (c->workload.members && c->config.seeds == 1) {
-        fleet_members_shrink(c);
-        verify(c, "v1");
-    } else if (c->config.copy && is_whole(c)) {
-        fleet_put_back_copy(c);
-    } else {
-        rot(c);
-    }
     for (unsigned i = 0; i < c->n; i++) {
         sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
     }

@@ -27,6 +27,8 @@
  * copy     at the end one disk is replaced by an old copy of it */
 #define CLUSTER_FAULTS "stop,transfer,isolate,disk,read_error,wipe,loss,tear,late,late_port,backlog,drift,days,io,copy"
 
+#define FLEET_SWARM_NODES_MAX (SIM_MASK_NODES - CLUSTER_MACHINES_MAX) /* with drawn faults */
+#define FLEET_ZONES_NODES_MIN 9
 #define FLEET_SECONDS_MIN 7 /* faults begin in the first 4 s, and end after six tenths of the run */
 
 struct fleet_params {
@@ -40,6 +42,7 @@ struct fleet_params {
     bool libcairn; /* with --queues: the members of the share group use libcairn */
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
     bool moves; /* partitions move; otherwise drawn from the seed */
+    bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
     bool backup; /* fleet_backup.h */
 };
 

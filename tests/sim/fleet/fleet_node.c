@@ -10,6 +10,7 @@
 #include "node/shard/shard_internal.h"
 #include "raft/transport/internal.h"
 #include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_zones.h"
 
 #define DATA_DIR "/var/cairn"
 #define STOP_LIMIT_MS 1000
@@ -41,7 +42,7 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
     p->control = (struct control_params){
         .cluster.data_dir = DATA_DIR,
         .cluster.node = n->i + 1,
-        .cluster.rack = "",
+        .cluster.rack = fleet_zones_rack(c, n->i),
         .cluster.peer_listen = peer,
         .cluster.n_seeds = seeds,
         .cluster.version_max = n->older ? fleet_older_version(n->cluster) : 0,

@@ -6,6 +6,7 @@
 #define CAIRN_SIM_REAL_CLIENT_H
 
 #include "client/src/engine/engine.h"
+#include "proto/base/set128.h"
 #include "tests/sim/workload/client.h"
 
 /* ---- the driver (real_client_driver.c): what driver_uv.c is with libuv --------------------------------------------- */
@@ -20,7 +21,7 @@ struct real_driver {
     uint64_t armed_ns;    /* when the timer will fire; UINT64_MAX: never */
     bool dead;            /* the machine is dead: do not touch the environment */
     unsigned drops;       /* connections that ended */
-    uint64_t lost;        /* the nodes that the program knows as lost, as bits */
+    set128 lost;          /* the nodes that the program knows as lost, as bits */
     bool cluster_lost;    /* ... and whether it knows that all are lost */
     uint64_t frozen_ns;   /* until then the process is stopped, so the engine takes no turn */
     struct list links;    /* connections */

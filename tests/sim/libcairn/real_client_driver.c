@@ -184,7 +184,7 @@ static void io_timer(struct client_io *io, uint64_t deadline_ns)
 static void io_event(struct client_io *io, const struct engine_event *event)
 {
     struct real_driver *d = container_of(io, struct real_driver, io);
-    uint64_t bit = 1ull << (event->node % 64);
+    set128 bit = set128_of(event->node % SET128_SIZE);
 
     switch (event->kind) {
     case ENGINE_NODE_LOST:

@@ -13,7 +13,7 @@
 #include "proto/record/record_batch.h"
 #include "tests/sim/world/world.h"
 
-#define ORACLE_NODES_MAX 8
+#define ORACLE_NODES_MAX 128
 
 /* X(name): events that the runs must meet. tests/sim/run adds them up over all seeds. */
 #define ORACLE_COUNTS(X)                                                                                               \

@@ -17,7 +17,7 @@ void sim_net_partition(struct sim_world *world, uint64_t side_mask)
 {
     for (size_t i = 0; i < world->n_nodes; i++) {
         for (size_t j = 0; j < world->n_nodes; j++) {
-            world->blocked[i][j] = ((side_mask >> i) & 1) != ((side_mask >> j) & 1);
+            world->blocked[i][j] = sim_mask_has(side_mask, i) != sim_mask_has(side_mask, j);
         }
     }
     sim_hash_add(world, side_mask);
@@ -28,7 +28,7 @@ void sim_net_partition_one_way(struct sim_world *world, uint64_t side_mask)
 {
     for (size_t i = 0; i < world->n_nodes; i++) {
         for (size_t j = 0; j < world->n_nodes; j++) {
-            world->blocked[i][j] = ((side_mask >> i) & 1) != 0 && ((side_mask >> j) & 1) == 0;
+            world->blocked[i][j] = sim_mask_has(side_mask, i) && !sim_mask_has(side_mask, j);
         }
     }
     sim_hash_add(world, ~side_mask);

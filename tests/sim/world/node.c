@@ -207,7 +207,7 @@ static void power_failed(struct sim_world *world, void *data)
 {
     struct failing *f = data;
     for (size_t i = 0; i < world->n_nodes; i++) {
-        if (((f->mask >> i) & 1) != 0 && world->nodes[i]->incarnation == f->incarnations[i]) {
+        if (sim_mask_has(f->mask, i) && world->nodes[i]->incarnation == f->incarnations[i]) {
             sim_node_kill(world->nodes[i], SIM_END_POWER);
         }
     }
@@ -222,7 +222,7 @@ void sim_world_power_fails(struct sim_world *world, uint64_t mask, uint64_t with
     for (size_t i = 0; i < world->n_nodes; i++) {
         struct sim_node *node = world->nodes[i];
         f->incarnations[i] = node->incarnation;
-        if (((mask >> i) & 1) != 0 && node->running) {
+        if (sim_mask_has(mask, i) && node->running) {
             sim_node_kill_at_op(node, sim_rng_skewed(&world->rng, FAILING_OPS_MAX), SIM_END_POWER);
         }
     }

@@ -137,7 +137,7 @@ static bool due(struct sim_swarm *s, uint64_t mean_ns)
 
 static bool may_suffer(const struct sim_swarm *s, size_t i)
 {
-    return (s->knobs.node_mask >> i) & 1;
+    return sim_mask_has(s->knobs.node_mask, i);
 }
 
 static unsigned n_out(const struct sim_swarm *s)
@@ -313,7 +313,7 @@ static void lie(struct sim_swarm *s, uint64_t mean_ns, enum sim_lie how, unsigne
         return;
     }
     for (size_t i = 0; i < n; i++) {
-        if ((s->knobs.lie_mask >> (first + i) % n) & 1) {
+        if (sim_mask_has(s->knobs.lie_mask, (first + i) % n)) {
             sim_node_lie(sim_world_node(s->world, (first + i) % n), how);
             *count += 1;
             return;

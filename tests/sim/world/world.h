@@ -23,7 +23,8 @@
 #define SIM_US 1000ull
 #define SIM_MS 1000000ull
 #define SIM_S 1000000000ull
-#define SIM_NODES_MAX 64
+#define SIM_NODES_MAX 144
+#define SIM_MASK_NODES 64 /* a mask has bits for the first so many nodes */
 #define SIM_HOST_MAX 32
 
 struct sim_world;
@@ -193,6 +194,11 @@ void sim_node_kill(struct sim_node *node, enum sim_end how);
  * the middle of a start, or of a worker's work. Valid until the program ends. */
 void sim_node_kill_at_op(struct sim_node *node, uint64_t ops, enum sim_end how);
 void sim_world_power_cut(struct sim_world *world); /* all nodes at once */
+static inline bool sim_mask_has(uint64_t mask, size_t node)
+{
+    return node < SIM_MASK_NODES && (mask >> node & 1) != 0;
+}
+
 /* The nodes in @mask lose power within @within_ns, each during one of its next disk operations if it has any. */
 void sim_world_power_fails(struct sim_world *world, uint64_t mask, uint64_t within_ns);
 

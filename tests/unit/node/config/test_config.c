@@ -468,7 +468,7 @@ static void seeds_are_ids_at_addresses_each_once(void **state)
     assert_loads(f, FLAGS("--node.id=1000", many), NULL);
     assert_int_equal(f->config.cluster_seeds.n, CLUSTER_SEEDS_MAX);
     snprintf(many + strlen(many), sizeof many - strlen(many), ",1000@h:1");
-    assert_fails(f, FLAGS(many), NULL, "more than 64 seeds");
+    assert_fails(f, FLAGS(many), NULL, "more than 128 seeds");
     /* An entry that is too long is cut, and must then not be accepted as a shorter one. */
     char zeros[201] = "";
     char host[201] = "";
