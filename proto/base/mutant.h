@@ -260,6 +260,13 @@
     X(DELETE_NEEDED_PACKS, "packs before the oldest restore point are deleted although it needs them")                 \
     X(DELETE_USED_COPY, "full copies before the oldest restore point are deleted although it uses them")               \
     X(DELETE_COPIES_OF_NEW_GROUPS, "full copies of groups that the oldest restore point lacks are deleted")            \
+    X(DELETE_SEGMENTS_OF_NEW_GROUPS, "segments of partitions that are newer than the oldest restore point are deleted")\
+    X(DELETE_SEGMENTS_WITHOUT_BACKUP, "segments of topics with backup.enable=false are deleted")                       \
+    X(DELETE_SEGMENTS_BEFORE_PURGE, "segments of a deleted topic are deleted although it can be undeleted")            \
+    X(DELETE_SEGMENTS_BY_PRESENT_START, "segments are deleted as soon as retention has passed them")                   \
+    X(DELETE_SEGMENTS_OF_OLD_LIST, "segments are deleted as soon as tiering is switched off")                          \
+    X(DELETE_SEGMENT_IN_FLIGHT, "a segment is deleted between its upload and its commit")                              \
+    X(STALE_ROW_FREES_SEGMENTS, "a stale partition's segments are deleted by its present log start")                   \
     X(MISSING_START_IGNORED, "a copy is taken back once its start counter has passed the original's")                  \
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \

@@ -31,6 +31,22 @@ struct point_row {
     int64_t changed_age_ms; /* the age of the point @first_pack; POINT_ROW_LOST: an object that it needs is missing */
 };
 
+/* The segments of a partition (segment.h). A point has such a row for each partition that was ever tiered, and for each
+ * one without a struct point_row, until its topic is purged. The state is not newer than that row's index. */
+struct point_tier {
+    uint64_t group;
+    uint64_t epoch; /* node/fsm/tier/tier_state.h; odd while the partition is tiered */
+    int64_t log_start;
+    int64_t stored_end;
+    uint64_t last_id;       /* of the segment that ends there; 0: it has no segments */
+    uint64_t remote_bytes;  /* of the batches in its segments */
+    int64_t restore_from;   /* a restore need not write the batches before this offset to the disks, ... */
+    uint64_t restore_bytes; /* ... and then writes about this much */
+    /* For the source cluster: the newest point ... */
+    uint64_t changed; /* ... that had another @epoch or @last_id than the one before, or could not tell */
+    uint64_t rewound; /* ... that had a lower @log_start, because the partition was recovered from an older replica */
+};
+
 /* A transaction whose commit was decided, but whose markers may be missing in some groups. */
 struct point_commit {
     int64_t producer_id;
@@ -70,6 +86,9 @@ struct point {
     /* From the body. */
     struct point_row *rows; /* sorted by group */
     size_t n_rows;
+    struct point_tier *tiers; /* sorted by group */
+    size_t n_tiers;
+    uint64_t next_group; /* partitions with this group id or a higher one were created after the point */
     struct point_commit *commits;
     size_t n_commits;
     struct point_expiry expiry;
@@ -82,9 +101,14 @@ int point_decode(const struct uuid *cluster, const struct object_name *name, con
                  struct point **out) MUST_USE;
 /* The object for @point, whose self.name is set. Completes @point->self. Errors: ERR_TOO_BIG, ERR_NOMEM. */
 int point_encode(const struct uuid *cluster, struct point *point, struct buf **out) MUST_USE;
-void point_free(struct point *point); /* with its three arrays; NULL is allowed */
+void point_free(struct point *point); /* with its arrays; NULL is allowed */
 
-const struct point_row *point_row(const struct point *point, uint64_t group); /* NULL: it has none */
+const struct point_row *point_row(const struct point *point, uint64_t group);   /* NULL: it has none */
+const struct point_tier *point_tier(const struct point *point, uint64_t group); /* likewise */
+
+Cairn__Bucket__TierRow *point_tier_encode(const struct point_tier *tier,
+                                          Cairn__Bucket__TierRow *out);                /* returns @out */
+bool point_tier_decode(const Cairn__Bucket__TierRow *message, struct point_tier *out); /* false: malformed */
 
 /* A FullCopy message and the memory that it points to. It must not be moved. */
 struct full_copy_message {

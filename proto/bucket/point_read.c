@@ -9,15 +9,18 @@ void point_free(struct point *point)
     if (point != NULL) {
         free(point->packs);
         free(point->rows);
+        free(point->tiers);
         free(point->commits);
         free(point);
     }
 }
 
+static_assert(offsetof(struct point_row, group) == 0 && offsetof(struct point_tier, group) == 0, "for compare_group()");
+
 static int compare_group(const void *key, const void *row)
 {
     uint64_t a = *(const uint64_t *)key;
-    uint64_t b = ((const struct point_row *)row)->group;
+    uint64_t b = *(const uint64_t *)row;
 
     return (a > b) - (a < b);
 }
@@ -25,6 +28,14 @@ static int compare_group(const void *key, const void *row)
 const struct point_row *point_row(const struct point *point, uint64_t group)
 {
     return point->n_rows == 0 ? NULL : bsearch(&group, point->rows, point->n_rows, sizeof *point->rows, compare_group);
+}
+
+const struct point_tier *point_tier(const struct point *point, uint64_t group)
+{
+    if (point->n_tiers == 0) {
+        return NULL;
+    }
+    return bsearch(&group, point->tiers, point->n_tiers, sizeof *point->tiers, compare_group);
 }
 
 int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer *footer, struct point **out)
@@ -87,6 +98,43 @@ static bool decode_row(const Cairn__Bucket__Row *message, uint64_t number, struc
            row->since <= number && row->copy.last_part.name.point <= number;
 }
 
+bool point_tier_decode(const Cairn__Bucket__TierRow *message, struct point_tier *out)
+{
+    *out = (struct point_tier){
+        .group = message->group,
+        .epoch = message->epoch,
+        .log_start = message->log_start,
+        .stored_end = message->stored_end,
+        .last_id = message->last_id,
+        .remote_bytes = message->remote_bytes,
+        .restore_from = message->restore_from,
+        .restore_bytes = message->restore_bytes,
+        .changed = message->changed,
+        .rewound = message->rewound,
+    };
+    return out->log_start >= 0 && out->log_start <= out->stored_end && out->restore_from >= 0 &&
+           out->restore_from <= out->stored_end;
+}
+
+static int add_tiers(struct point *point, const Cairn__Bucket__PointBody *body)
+{
+    struct point_tier *tiers = realloc(point->tiers, (point->n_tiers + body->n_tiers + 1) * sizeof *tiers);
+
+    if (tiers == NULL) {
+        return ERR_NOMEM;
+    }
+    point->tiers = tiers;
+    for (size_t i = 0; i < body->n_tiers; i++) {
+        struct point_tier *tier = &tiers[point->n_tiers];
+        if (!point_tier_decode(body->tiers[i], tier) || (point->n_tiers > 0 && tier[-1].group >= tier->group)) {
+            return ERR_MALFORMED;
+        }
+        point->n_tiers++;
+    }
+    point->next_group = body->next_group != 0 ? body->next_group : point->next_group;
+    return 0;
+}
+
 static bool decode_mark(const Cairn__Bucket__Mark *message, struct point_mark *mark)
 {
     mark->age_ms = message == NULL ? 0 : message->age_ms;
@@ -137,7 +185,7 @@ static int add_body(struct point *point, const Cairn__Bucket__PointBody *body)
     for (size_t i = 0; i < body->n_commits; i++) {
         commits[point->n_commits++] = (struct point_commit){body->commits[i]->producer_id, body->commits[i]->number};
     }
-    return body->expiry == NULL || decode_expiry(body->expiry, &point->expiry) ? 0 : ERR_MALFORMED;
+    return body->expiry == NULL || decode_expiry(body->expiry, &point->expiry) ? add_tiers(point, body) : ERR_MALFORMED;
 }
 
 static int add_block(struct point *point, const Cairn__Bucket__Block *block, const uint8_t *bytes)

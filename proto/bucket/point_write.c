@@ -1,5 +1,6 @@
 /* Encodes a restore point. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "proto/bucket/object_writer.h"
 #include "proto/bucket/point.h"
@@ -11,6 +12,8 @@ struct body_memory {
     Cairn__Bucket__Row rows[BLOCK_ITEMS];
     Cairn__Bucket__Row *row_list[BLOCK_ITEMS];
     struct full_copy_message copies[BLOCK_ITEMS];
+    Cairn__Bucket__TierRow tiers[BLOCK_ITEMS];
+    Cairn__Bucket__TierRow *tier_list[BLOCK_ITEMS];
     Cairn__Bucket__Commit commits[BLOCK_ITEMS];
     Cairn__Bucket__Commit *commit_list[BLOCK_ITEMS];
     Cairn__Bucket__Expiry expiry;
@@ -55,6 +58,22 @@ static Cairn__Bucket__Row *encode_row(const struct point_row *row, struct body_m
     return out;
 }
 
+Cairn__Bucket__TierRow *point_tier_encode(const struct point_tier *tier, Cairn__Bucket__TierRow *out)
+{
+    cairn__bucket__tier_row__init(out);
+    out->group = tier->group;
+    out->epoch = tier->epoch;
+    out->log_start = tier->log_start;
+    out->stored_end = tier->stored_end;
+    out->last_id = tier->last_id;
+    out->remote_bytes = tier->remote_bytes;
+    out->restore_from = tier->restore_from;
+    out->restore_bytes = tier->restore_bytes;
+    out->changed = tier->changed;
+    out->rewound = tier->rewound;
+    return out;
+}
+
 static Cairn__Bucket__Commit *encode_commit(const struct point_commit *commit, Cairn__Bucket__Commit *out)
 {
     cairn__bucket__commit__init(out);
@@ -91,15 +110,21 @@ static Cairn__Bucket__Expiry *encode_expiry(const struct point_expiry *expiry, s
 static int add_body(struct object_writer *w, const struct point *point)
 {
     struct body_memory *m = malloc(sizeof *m);
+    size_t n_items = MAX(point->n_rows, MAX(point->n_tiers, point->n_commits));
     int rv = m == NULL ? ERR_NOMEM : 0;
 
-    for (size_t at = 0; rv == 0 && (at == 0 || at < point->n_rows || at < point->n_commits); at += BLOCK_ITEMS) {
+    for (size_t at = 0; rv == 0 && (at == 0 || at < n_items); at += BLOCK_ITEMS) {
         Cairn__Bucket__PointBody body = CAIRN__BUCKET__POINT_BODY__INIT;
         body.expiry = at == 0 ? encode_expiry(&point->expiry, m) : NULL;
+        body.next_group = at == 0 ? point->next_group : 0;
         body.rows = m->row_list;
+        body.tiers = m->tier_list;
         body.commits = m->commit_list;
         for (size_t i = 0; i < BLOCK_ITEMS && at + i < point->n_rows; i++) {
             body.rows[body.n_rows++] = encode_row(&point->rows[at + i], m, i);
+        }
+        for (size_t i = 0; i < BLOCK_ITEMS && at + i < point->n_tiers; i++) {
+            body.tiers[body.n_tiers++] = point_tier_encode(&point->tiers[at + i], &m->tiers[i]);
         }
         for (size_t i = 0; i < BLOCK_ITEMS && at + i < point->n_commits; i++) {
             body.commits[body.n_commits++] = encode_commit(&point->commits[at + i], &m->commits[i]);

@@ -112,7 +112,12 @@ void backup_ask_shard(struct backup_feature *f, uint32_t node, uint64_t id, Back
         .id = id,
     };
     list_push_back(&f->serving, &v->link);
-    service_ask_shard(f->service, ask->shard, &v->op.op);
+    if (ask->step == BACKUP_STEP(SEGMENTS)) {
+        v->op.op.run = backup_segments_run;
+        shards_submit(cluster_shards(f->service->cluster), ask->group, &v->op.op);
+    } else {
+        service_ask_shard(f->service, ask->shard, &v->op.op);
+    }
 }
 
 /* Only a crash (simulation) leaves any. */

@@ -1,13 +1,15 @@
 /* The periodic check for missing objects. It follows the chain back to the first point that is needed and lists each
- * one's packs, then lists the full copies of the newest point and of the floor. A group that has lost an object gets a
- * new full copy, so later points can be restored again. */
+ * one's packs, then lists the full copies of the newest point and of the floor, and last the segments of each tiered
+ * partition. A group that has lost a pack or a copy gets a new full copy, so later points can be restored again. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
+#include "node/service/backup/segment_inventory.h"
 
 struct backup_check {
     struct backup_leader *leader;
@@ -17,12 +19,13 @@ struct backup_check {
     struct object_ref next; /* the point to read */
     uint32_t read_tries;
     bool in_floor;  /* the copies of the newest point are checked */
-    uint64_t group; /* the next one whose copy is checked */
+    uint64_t group; /* the next one whose copy or segments are checked */
     /* What the present listing must find: the packs of @point, or the parts up to @copy. */
     struct point *point;
     struct object_name copy;
     uint32_t next_part;
     char prefix[OBJECT_NAME_SIZE];
+    struct segment_inventory inventory;
     struct backup_missing missing;
 };
 
@@ -30,6 +33,7 @@ void backup_check_free(struct backup_leader *l)
 {
     if (l->check != NULL) {
         bucket_cancel(&l->check->request);
+        segment_inventory_close(&l->check->inventory);
         point_free(l->check->point);
         free(l->check);
         l->check = NULL;
@@ -45,14 +49,13 @@ static void fail(struct backup_check *c, const char *text)
 static void finish(struct backup_check *c)
 {
     struct backup_leader *l = c->leader;
-    char name[OBJECT_NAME_SIZE];
 
     l->missing = c->missing;
     l->checked_age_ms = c->age_ms;
     l->checked_ms = service_wall_ms(l->service);
     if (c->missing.n > 0) {
         log_event(l->service->env->logger, LOG_ERROR, "backup_objects_missing", "count=%" PRIu64 " first=%s",
-                  c->missing.n, object_name_format(backup_cluster(l), &c->missing.names[0], name));
+                  c->missing.n, c->missing.names[0]);
     }
     backup_check_free(l);
 }
@@ -71,12 +74,19 @@ static void renew_rows(struct point *point, const struct object_name *lost)
     }
 }
 
-static void note_missing(struct backup_check *c, const struct object_name *name)
+static void count_missing(struct backup_check *c, const char *name)
 {
     if (c->missing.n < BACKUP_MISSING_NAMED) {
-        c->missing.names[c->missing.n] = *name;
+        snprintf(c->missing.names[c->missing.n], sizeof c->missing.names[0], "%s", name);
     }
     c->missing.n++;
+}
+
+static void note_missing(struct backup_check *c, const struct object_name *name)
+{
+    char text[OBJECT_NAME_SIZE];
+
+    count_missing(c, object_name_format(backup_cluster(c->leader), name, text));
     renew_rows(c->leader->base, name);
     renew_rows(c->leader->run.draft, name);
 }
@@ -99,6 +109,46 @@ static bool list_more(struct backup_check *c, bucket_cb cb)
     }
     bucket_list(c->leader->bucket, &c->request, c->prefix, request->objects[request->n_objects - 1].name, false, cb);
     return true;
+}
+
+/* ---- segments ---------------------------------------------------------------------------------------------------- */
+
+static void next_partition(struct backup_check *c);
+
+/* A partition without a leader is left for the next check. */
+static void inventory_taken(struct segment_inventory *inventory, int status)
+{
+    struct backup_check *c = container_of(inventory, struct backup_check, inventory);
+    char name[SEGMENT_NAME_SIZE];
+
+    if (status != 0 && status != ERR_NOT_LEADER) {
+        fail(c, inventory->request.errmsg);
+        return;
+    }
+    for (size_t i = 0; status == 0 && i < inventory->n_segments; i++) {
+        const struct segment_ref *ref = &inventory->segments[i].ref;
+        if (!segment_inventory_has_object(inventory, ref)) {
+            count_missing(c, segment_name_format(backup_cluster(c->leader), inventory->group, &ref->name, name));
+        }
+    }
+    next_partition(c);
+}
+
+static void next_partition(struct backup_check *c)
+{
+    struct backup_leader *l = c->leader;
+
+    for (size_t i = 0; l->base != NULL && i < l->base->n_tiers; i++) {
+        const struct point_tier *tier = &l->base->tiers[i];
+        if (tier->group >= c->group && tier->last_id != 0 &&
+            !restore_job_imports(service_metadata(l->service), tier->group)) {
+            c->group = tier->group + 1;
+            segment_inventory_take(&c->inventory, l->service, l->bucket, tier->group, INVENTORY_FINDS_MISSING,
+                                   inventory_taken);
+            return;
+        }
+    }
+    finish(c);
 }
 
 /* ---- full copies ------------------------------------------------------------------------------------------------- */
@@ -164,7 +214,8 @@ static void next_copy(struct backup_check *c)
         row = row_with_copy(c, c->leader->floor);
     }
     if (row == NULL) {
-        finish(c);
+        c->group = 0;
+        next_partition(c);
         return;
     }
     c->group = row->group + 1;

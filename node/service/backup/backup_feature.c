@@ -11,7 +11,7 @@ static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, 
     BackupAsk *ask = f->service->ending ? NULL : cairn__backup__ask__unpack(NULL, size, bytes);
     Cairn__Backup__Step step = ask == NULL ? BACKUP_STEP(NONE) : ask->step;
 
-    if (step >= BACKUP_STEP(PREPARE) && step <= BACKUP_STEP(UPLOAD)) {
+    if ((step >= BACKUP_STEP(PREPARE) && step <= BACKUP_STEP(UPLOAD)) || step == BACKUP_STEP(SEGMENTS)) {
         backup_ask_shard(f, node, id, ask);
     } else if (step >= BACKUP_STEP(PROBE_WRITE) && step <= BACKUP_STEP(PROBE_DELETE)) {
         backup_probe_serve(f, node, id, ask);

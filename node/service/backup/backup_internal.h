@@ -135,7 +135,7 @@ struct backup_leader {
     int64_t checked_ms;
     struct backup_missing {
         uint64_t n;
-        struct object_name names[BACKUP_MISSING_NAMED];
+        char names[BACKUP_MISSING_NAMED][OBJECT_NAME_SIZE];
     } missing;
 };
 
@@ -170,6 +170,9 @@ void backup_run_succeeded(struct backup_leader *l);
 void backup_chain_begin(struct backup_leader *l);
 void backup_rounds_begin(struct backup_leader *l);
 void backup_point_begin(struct backup_leader *l);
+/* backup_tiers.c: the draft's rows for segments. Errors: ERR_NOMEM. */
+int backup_tiers_draft(struct backup_leader *l) MUST_USE; /* from the metadata that its other rows follow */
+void backup_tiers_finish(struct backup_leader *l);        /* when these are final */
 void backup_member_note_stats(struct backup_member *member, const BackupAnswer *answer);
 void backup_members_clear(struct backup_leader *l);
 

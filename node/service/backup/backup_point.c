@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
 
@@ -39,6 +40,7 @@ static void write_point(struct backup_leader *l)
     for (size_t i = 0; i < point->n_rows; i++) {
         point->complete = point->complete && !point->rows[i].stale;
     }
+    backup_tiers_finish(l);
     backup_point_expire(point, l->base, backup_config(l, CLUSTER_CONFIG_BACKUP_RETENTION_MS),
                         backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS));
     if (l->missing.n == 0 && l->checked_age_ms > point->expiry.checked_age_ms) {
@@ -240,14 +242,15 @@ static void add_rows(struct backup_leader *l, struct point *point)
     qsort(point->rows, point->n_rows, sizeof *point->rows, by_group);
 }
 
-/* If the leader changed during round 3, two shards may have reported a group. Either index is right. */
+/* If the leader changed during round 3, two shards may have reported a group. Either index is right. A partition that
+ * is being restored stays stale, because the bucket may not have its segments yet. */
 static void assign_rows(struct backup_leader *l)
 {
     for (uint32_t i = 0; i < l->n_members; i++) {
         const struct backup_member *member = &l->members[i];
         for (size_t k = 0; member->active && k < member->reported->n_groups; k++) {
             size_t at = row_number(l->run.draft, member->reported->groups[k]);
-            if (at != SIZE_MAX) {
+            if (at != SIZE_MAX && !restore_job_imports(service_metadata(l->service), member->reported->groups[k])) {
                 l->run.owners[at] = i + 1;
             }
         }
@@ -281,6 +284,10 @@ static void draft_point(struct backup_leader *l, uint64_t number)
     backup_point_follow(point, l->base);
     add_rows(l, point);
     assign_rows(l);
+    if (backup_tiers_draft(l) != 0) {
+        out_of_memory(l);
+        return;
+    }
     run->metadata_index = metadata_fsm_index(m);
     run->upload_until_ms =
         env_now_ms(l->service->env) + (interval_ms > UPLOAD_LEAST_MS ? interval_ms : UPLOAD_LEAST_MS);

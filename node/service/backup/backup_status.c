@@ -1,5 +1,6 @@
 /* The call Backup: any node passes it to the metadata leader, which answers from its memory. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/service/backup/backup_internal.h"
 
@@ -141,7 +142,7 @@ static void describe(struct backup_leader *l, struct status *st)
     r->missing_objects = l->missing.n;
     r->missing = st->missing_list;
     for (size_t i = 0; i < l->missing.n && i < BACKUP_MISSING_NAMED; i++) {
-        object_name_format(backup_cluster(l), &l->missing.names[i], st->missing[i]);
+        memcpy(st->missing[i], l->missing.names[i], sizeof st->missing[i]);
         r->missing[r->n_missing++] = st->missing[i];
     }
     describe_points(l, st);

@@ -1,11 +1,17 @@
 /* Deletes the objects that no point from the floor on needs. No later point can need them either, so it does no harm if
- * this node was deposed, or if a DELETE arrives late. */
+ * this node was deposed, or if a DELETE arrives late. The listing of the full copies also finds the groups that have
+ * segments, and these are then visited one by one. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
+#include "node/service/backup/segment_inventory.h"
+#include "node/service/backup/segment_rules.h"
+
+_Static_assert(SEGMENT_NAME_SIZE <= OBJECT_NAME_SIZE, "one array holds the names of both");
 
 #define DELETES_AT_ONCE 4 /* fewer than the bucket's limit, so that the next point does not queue behind them */
 
@@ -25,9 +31,14 @@ struct backup_sweep {
     struct bucket_request request; /* reads the floor, and lists */
     size_t kind;                   /* in kinds[] */
     char after[BUCKET_NAME_MAX];   /* "": the kind's listing has ended, or not begun */
-    struct object_name doomed[BUCKET_PAGE_MAX];
+    char doomed[BUCKET_PAGE_MAX][OBJECT_NAME_SIZE];
     size_t n_doomed;
     size_t next;
+    uint64_t *groups; /* that have segments, and were not purged before the floor */
+    size_t n_groups;
+    size_t next_group;
+    struct segment_inventory inventory;
+    size_t next_object; /* in it */
     struct deletion deletions[DELETES_AT_ONCE];
 };
 
@@ -38,6 +49,8 @@ void backup_sweep_free(struct backup_leader *l)
         for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
             bucket_cancel(&l->sweep->deletions[i].request);
         }
+        segment_inventory_close(&l->sweep->inventory);
+        free(l->sweep->groups);
         free(l->sweep);
         l->sweep = NULL;
     }
@@ -54,20 +67,19 @@ static void fail(struct backup_sweep *w, const char *text)
 }
 
 static void list_page(struct backup_sweep *w);
+static void sweep_segments(struct backup_sweep *w);
 static void deleted(struct bucket_request *request, int status);
 
 static void delete_more(struct backup_sweep *w)
 {
     struct backup_leader *l = w->leader;
-    char name[OBJECT_NAME_SIZE];
     bool waits = false;
 
     for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
         struct bucket_request *request = &w->deletions[i].request;
         if (!bucket_request_active(request) && w->next < w->n_doomed) {
             w->deletions[i].sweep = w;
-            bucket_delete(l->bucket, request, object_name_format(backup_cluster(l), &w->doomed[w->next++], name),
-                          deleted);
+            bucket_delete(l->bucket, request, w->doomed[w->next++], deleted);
         }
         waits = waits || bucket_request_active(request);
     }
@@ -77,11 +89,9 @@ static void delete_more(struct backup_sweep *w)
     w->kind += w->after[0] == '\0';
     if (w->kind < sizeof kinds / sizeof *kinds) {
         list_page(w);
-        return;
+    } else {
+        sweep_segments(w);
     }
-    l->swept = w->floor.name.point;
-    backup_sweep_free(l);
-    backup_check_begin(l);
 }
 
 static void deleted(struct bucket_request *request, int status)
@@ -96,6 +106,77 @@ static void deleted(struct bucket_request *request, int status)
     delete_more(w);
 }
 
+/* ---- segments ---------------------------------------------------------------------------------------------------- */
+
+/* NULL: the bucket is being claimed, or was after the floor. Its group ids may then mean other partitions. */
+static const struct point *newest_after_floor(const struct backup_leader *l)
+{
+    bool continues = l->base != NULL && l->run.claimed == 0 && l->base->rows[0].since <= l->floor->self.name.point;
+
+    return continues ? l->base : NULL;
+}
+
+/* Errors: ERR_NOMEM. */
+static int note_segment(struct backup_sweep *w, const char *name, uint64_t group)
+{
+    if (newest_after_floor(w->leader) == NULL || (w->n_groups > 0 && w->groups[w->n_groups - 1] == group)) {
+        return 0;
+    }
+    if (segments_are_purged(w->leader->floor, group)) {
+        snprintf(w->doomed[w->n_doomed++], sizeof w->doomed[0], "%s", name);
+        return 0;
+    }
+    if ((w->n_groups & (w->n_groups - 1)) == 0) { /* the array grows in powers of two */
+        uint64_t *groups = realloc(w->groups, (2 * w->n_groups + 1) * sizeof *groups);
+        if (groups == NULL) {
+            return ERR_NOMEM;
+        }
+        w->groups = groups;
+    }
+    w->groups[w->n_groups++] = group;
+    return 0;
+}
+
+/* A partition without a leader keeps its segments until the next floor. */
+static void inventory_taken(struct segment_inventory *inventory, int status)
+{
+    struct backup_sweep *w = container_of(inventory, struct backup_sweep, inventory);
+
+    if (status != 0 && status != ERR_NOT_LEADER) {
+        fail(w, inventory->request.errmsg);
+        return;
+    }
+    w->next_object = status == 0 ? 0 : inventory->n_objects;
+    sweep_segments(w);
+}
+
+static void sweep_segments(struct backup_sweep *w)
+{
+    const struct segment_inventory *inventory = &w->inventory;
+    struct backup_leader *l = w->leader;
+    const struct point *newest = newest_after_floor(l);
+
+    w->n_doomed = w->next = 0;
+    while (newest != NULL && w->next_object < inventory->n_objects && w->n_doomed < BUCKET_PAGE_MAX) {
+        const struct segment_name *name = &inventory->objects[w->next_object++].name;
+        if (segment_may_be_deleted(l->floor, newest, inventory, name)) {
+            segment_name_format(backup_cluster(l), inventory->group, name, w->doomed[w->n_doomed++]);
+        }
+    }
+    if (w->n_doomed > 0) {
+        delete_more(w);
+    } else if (w->next_group < w->n_groups) {
+        segment_inventory_take(&w->inventory, l->service, l->bucket, w->groups[w->next_group++], INVENTORY_FINDS_UNUSED,
+                               inventory_taken);
+    } else {
+        l->swept = w->floor.name.point;
+        backup_sweep_free(l);
+        backup_check_begin(l);
+    }
+}
+
+/* ---- the listing ------------------------------------------------------------------------------------------------- */
+
 static void listed(struct bucket_request *request, int status)
 {
     struct backup_sweep *w = container_of(request, struct backup_sweep, request);
@@ -107,14 +188,21 @@ static void listed(struct bucket_request *request, int status)
     }
     w->n_doomed = w->next = 0;
     for (size_t i = 0; i < request->n_objects && i < BUCKET_PAGE_MAX; i++) {
-        struct object_name *name = &w->doomed[w->n_doomed];
+        const char *text = request->objects[i].name;
+        struct segment_name segment;
+        struct object_name name;
         struct uuid cluster;
-        if (!object_name_parse(request->objects[i].name, &cluster, name)) {
+        uint64_t group;
+        if (segment_name_parse(text, &cluster, &group, &segment) && note_segment(w, text, group) != 0) {
+            fail(w, err_text(ERR_NOMEM));
+            return;
+        }
+        if (!object_name_parse(text, &cluster, &name)) {
             continue;
         }
-        if (backup_may_delete(w->leader->floor, w->first_needed, name)) {
-            w->n_doomed++;
-        } else if (name->kind != OBJECT_FULL) {
+        if (backup_may_delete(w->leader->floor, w->first_needed, &name)) {
+            object_name_format(backup_cluster(w->leader), &name, w->doomed[w->n_doomed++]);
+        } else if (name.kind != OBJECT_FULL) {
             more = false; /* the rest is newer */
         }
     }
@@ -169,11 +257,20 @@ static void read_floor(struct backup_sweep *w)
                object_size(&w->floor), floor_read);
 }
 
+/* Copying years of segments may take longer than backup.delete.delay.ms. */
+static bool restores_own_backup(const struct backup_leader *l)
+{
+    const struct restore_job *job = metadata_fsm_restore_job(service_metadata(l->service));
+
+    return job != NULL && job->phase < RESTORE_READY &&
+           memcmp(job->spec->cluster.data, backup_cluster(l)->bytes, sizeof(struct uuid)) == 0;
+}
+
 bool backup_sweep_begin(struct backup_leader *l)
 {
     const struct object_ref *floor = &l->base->expiry.floor;
 
-    l->sweep = floor->name.point > l->swept ? calloc(1, sizeof *l->sweep) : NULL;
+    l->sweep = floor->name.point > l->swept && !restores_own_backup(l) ? calloc(1, sizeof *l->sweep) : NULL;
     if (l->sweep == NULL) {
         return false;
     }

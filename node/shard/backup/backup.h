@@ -20,6 +20,9 @@ struct backup_op {
 };
 void backup_op_run(struct shard *shard, struct shard_op *op);
 
+/* The same op for STEP_SEGMENTS, on the shard of the partition. It disturbs no other question. */
+void backup_segments_run(struct shard *shard, struct shard_op *op);
+
 /* Submit it to each shard about once a second while backups are on, and once more when they are switched off. */
 struct backup_tick {
     struct shard_op op;

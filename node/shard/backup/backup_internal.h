@@ -11,6 +11,11 @@
 
 struct backup_shard;
 
+/* ---- backup_segments.c ---- */
+
+/* The applied state of a partition, as a point records it. Its epoch is 0 if the partition was never tiered. */
+struct point_tier backup_tier_of(const struct replica *replica);
+
 /* ---- backup_rounds.c ---- */
 
 /* A group that this shard leads, at the time of a round. */
@@ -36,8 +41,11 @@ struct backup_rounds {
     uint32_t pause_max_ms;
     uint32_t paused_ms; /* once the pause has ended */
     struct timer pause_timer;
-    struct reports guarded;  /* coordinators and partitions with queues, as of round 1; sorted after it */
-    struct reports reported; /* sorted after round 4 */
+    struct reports guarded;   /* coordinators and partitions with queues, as of round 1; sorted after it */
+    struct reports reported;  /* sorted after round 4 */
+    struct point_tier *tiers; /* of those reported partitions that were ever tiered */
+    size_t n_tiers;
+    size_t tiers_capacity;
     struct point_commit *commits;
     size_t n_commits;
     struct list barriers; /* under way, also those of earlier rounds */

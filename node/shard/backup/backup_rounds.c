@@ -108,6 +108,26 @@ static void list_commits(struct backup_rounds *r, const struct replica *replica)
     }
 }
 
+static void report_tier(struct backup_rounds *r, const struct replica *replica)
+{
+    struct point_tier tier = backup_tier_of(replica);
+
+    if (tier.epoch == 0) {
+        return;
+    }
+    if (r->n_tiers == r->tiers_capacity) {
+        size_t capacity = r->tiers_capacity == 0 ? 64 : 2 * r->tiers_capacity;
+        struct point_tier *tiers = realloc(r->tiers, capacity * sizeof *tiers);
+        if (tiers == NULL) {
+            make_void(r, ERR_NOMEM, err_text(ERR_NOMEM));
+            return;
+        }
+        r->tiers = tiers;
+        r->tiers_capacity = capacity;
+    }
+    r->tiers[r->n_tiers++] = tier;
+}
+
 static void report_partition(struct backup_rounds *r, const struct replica *replica)
 {
     const struct report *guarded = has_queues(replica) ? find_report(&r->guarded, replica->id) : NULL;
@@ -119,6 +139,7 @@ static void report_partition(struct backup_rounds *r, const struct replica *repl
     group_info(replica->group, &info);
     /* Not the applied index: a follower may have served a consumer with all that is committed. */
     add_report(r, &r->reported, replica, info.commit);
+    report_tier(r, replica);
 }
 
 /* ---- barriers ---------------------------------------------------------------------------------------------------- */
@@ -234,7 +255,7 @@ static void pause_shard(struct backup_shard *b, const Cairn__Backup__Ask *ask)
     r->attempt = ask->attempt;
     r->error = 0;
     r->unconfirmed = false;
-    r->guarded.n = r->reported.n = r->n_commits = 0;
+    r->guarded.n = r->reported.n = r->n_tiers = r->n_commits = 0;
     r->pause_began_ms = env_now_ms(b->shard->env);
     r->pause_max_ms = ask->pause_ms;
     b->shard->paused = true;
@@ -357,13 +378,20 @@ static void answer_with_commits(struct backup_shard *b, Cairn__Backup__Answer *a
 static void answer_with_groups(struct backup_shard *b, Cairn__Backup__Answer *answer)
 {
     const struct reports *reported = &b->rounds.reported;
+    Cairn__Bucket__TierRow *tiers = calloc(b->rounds.n_tiers + 1, sizeof *tiers);
 
     answer->paused_ms = b->rounds.paused_ms;
     answer->groups = calloc(reported->n + 1, sizeof *answer->groups);
     for (size_t i = 0; answer->groups != NULL && i < reported->n; i++) {
         answer->groups[answer->n_groups++] = reported->items[i].group;
     }
-    backup_answer(b, answer->groups != NULL ? answer : NULL);
+    answer->tiers = (Cairn__Bucket__TierRow **)calloc(b->rounds.n_tiers + 1, sizeof(void *));
+    for (size_t i = 0; tiers != NULL && answer->tiers != NULL && i < b->rounds.n_tiers; i++) {
+        answer->tiers[answer->n_tiers++] = point_tier_encode(&b->rounds.tiers[i], &tiers[i]);
+    }
+    backup_answer(b, answer->groups != NULL && answer->n_tiers == b->rounds.n_tiers ? answer : NULL);
+    free((void *)answer->tiers);
+    free(tiers);
     free(answer->groups);
 }
 
@@ -404,5 +432,6 @@ void rounds_free(struct backup_shard *b)
     }
     free(b->rounds.guarded.items);
     free(b->rounds.reported.items);
+    free(b->rounds.tiers);
     free(b->rounds.commits);
 }

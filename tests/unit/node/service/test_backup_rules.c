@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "node/service/backup/backup_rules.h"
+#include "node/service/backup/segment_rules.h"
 #include "tests/unit/proto/base/check.h"
 
 #define MINUTE_MS INT64_C(60000)
@@ -144,6 +145,106 @@ static void full_copies_are_due_by_age_and_by_size(void **state)
     assert_false(backup_row_wants_copy(&point, &row, WEEK_MS, 2000));
 }
 
+/* ---- segments ---------------------------------------------------------------------------------------------------- */
+
+#define GROUP 2000
+#define FLOOR 50
+
+/* At the floor the partition had the segments of 100 to 400. Since then it has lost the first one and got another. */
+static struct tier_segment listed[] = {
+    {.ref.name = {200, 300, 2}}, {.ref.name = {300, 400, 3}}, {.ref.name = {400, 500, 4}}};
+static struct point_tier then;
+static struct point_tier since;
+static struct segment_inventory now;
+
+static int setup_segments(void **state)
+{
+    then = (struct point_tier){.group = GROUP, .epoch = 1, .log_start = 100, .stored_end = 400, .last_id = 3};
+    since = (struct point_tier){GROUP, .epoch = 1, .log_start = 200, .stored_end = 500, .last_id = 4, .changed = 55};
+    now = (struct segment_inventory){.group = GROUP, .segments = listed, .n_segments = 3, .state = since};
+    return 0;
+}
+
+static bool goes(int64_t begin, int64_t end, uint64_t id)
+{
+    struct point floor = {.self.name.point = FLOOR, .tiers = &then, .n_tiers = 1};
+    struct point newest = {.self.name.point = FLOOR + 10, .tiers = &since, .n_tiers = 1};
+
+    return segment_may_be_deleted(&floor, &newest, &now, &(struct segment_name){begin, end, id});
+}
+
+static void a_segment_goes_when_the_floor_no_longer_has_it(void **state)
+{
+    assert_true(goes(0, 100, 9));
+    assert_false(goes(0, 101, 9));
+    assert_false(goes(100, 200, 1));
+    assert_false(goes(200, 300, 2));
+    assert_false(goes(400, 500, 4));
+}
+
+/* KAFKA-16511, 17062 and 20732. */
+static void an_upload_that_was_never_committed_goes_once_that_is_certain(void **state)
+{
+    assert_true(goes(200, 300, 9));
+    assert_true(goes(300, 450, 9));
+    assert_false(goes(400, 450, 9)); /* a point after the floor may have had it */
+    assert_false(goes(500, 600, 9));
+    since.changed = FLOOR;
+    then = since;
+    assert_true(goes(500, 600, 9));
+    now.may_store = true;
+    assert_false(goes(500, 600, 9));
+}
+
+static void segments_outlive_the_end_of_tiering_until_the_floor_has_passed_it(void **state)
+{
+    since = (struct point_tier){GROUP, .epoch = 2, .log_start = 250, .stored_end = 250, .changed = 55};
+    now = (struct segment_inventory){.group = GROUP, .state = since};
+    assert_false(goes(300, 400, 3));
+    assert_false(goes(400, 500, 4));
+    since.changed = FLOOR;
+    then = since;
+    assert_true(goes(200, 300, 2));
+    assert_true(goes(400, 500, 4));
+    now.state.epoch = 3;
+    assert_false(goes(400, 500, 9));
+}
+
+static void a_recovery_from_an_older_replica_deletes_nothing(void **state)
+{
+    now.n_segments = 1;
+    now.state = (struct point_tier){GROUP, .epoch = 1, .log_start = 200, .stored_end = 300, .last_id = 2};
+    assert_false(goes(300, 400, 3));
+    now = (struct segment_inventory){.group = GROUP, .state.group = GROUP}; /* from an empty one */
+    assert_false(goes(0, 50, 9));
+    since = segments_row_follow(FLOOR + 5, &since, &now.state, NULL);
+    now.state.log_start = now.state.stored_end = 1000;
+    assert_false(goes(0, 50, 9));
+}
+
+static void a_stale_row_keeps_its_segments(void **state)
+{
+    const struct point_row stale = {.group = GROUP, .index = 7, .stale = true};
+    const struct point_row fresh = {.group = GROUP, .index = 7};
+
+    assert_int_equal(segments_row_follow(60, &then, &since, &stale).log_start, 100);
+    assert_int_equal(segments_row_follow(60, &then, &then, &stale).changed, 60);
+    assert_int_equal(segments_row_follow(60, &then, NULL, NULL).log_start, 100);
+    assert_int_equal(segments_row_follow(60, &then, &since, &fresh).log_start, 200);
+    assert_int_equal(segments_row_follow(60, &since, &since, &fresh).changed, 55);
+}
+
+static void only_a_purged_partition_loses_all_its_segments(void **state)
+{
+    struct point_row row = {.group = GROUP + 1};
+    struct point floor = {.tiers = &then, .n_tiers = 1, .rows = &row, .n_rows = 1, .next_group = GROUP + 3};
+
+    assert_false(segments_are_purged(&floor, GROUP));
+    assert_false(segments_are_purged(&floor, GROUP + 1));
+    assert_true(segments_are_purged(&floor, GROUP + 2));
+    assert_false(segments_are_purged(&floor, GROUP + 3));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +254,12 @@ int main(void)
         cmocka_unit_test(only_what_no_later_point_can_need_is_deleted),
         cmocka_unit_test(a_row_never_goes_back_to_an_older_copy),
         cmocka_unit_test(full_copies_are_due_by_age_and_by_size),
+        cmocka_unit_test_setup(a_segment_goes_when_the_floor_no_longer_has_it, setup_segments),
+        cmocka_unit_test_setup(an_upload_that_was_never_committed_goes_once_that_is_certain, setup_segments),
+        cmocka_unit_test_setup(segments_outlive_the_end_of_tiering_until_the_floor_has_passed_it, setup_segments),
+        cmocka_unit_test_setup(a_recovery_from_an_older_replica_deletes_nothing, setup_segments),
+        cmocka_unit_test_setup(a_stale_row_keeps_its_segments, setup_segments),
+        cmocka_unit_test_setup(only_a_purged_partition_loses_all_its_segments, setup_segments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

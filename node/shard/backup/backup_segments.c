@@ -1,0 +1,85 @@
+/* What a partition's leader tells the metadata leader about its segments. */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/fsm/partition/partition_tier.h"
+#include "node/shard/backup/backup_internal.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/native/merge.h"
+
+#define PAGE_SEGMENTS 1000
+
+struct page {
+    Cairn__Command__TierSegment segments[PAGE_SEGMENTS];
+    Cairn__Command__TierSegment *pointers[PAGE_SEGMENTS];
+    Cairn__Bucket__TierRow tier;
+    Cairn__Bucket__TierRow *tiers;
+};
+
+static const struct partition *partition_of(const struct replica *replica)
+{
+    return (const struct partition *)(const void *)((const char *)replica - offsetof(struct partition, replica));
+}
+
+struct point_tier backup_tier_of(const struct replica *replica)
+{
+    const struct partition *p = partition_of(replica);
+    const struct tier_state *state = partition_fsm_tier(p->fsm);
+    struct point_tier tier = {
+        .group = replica->id,
+        .epoch = state->epoch,
+        .log_start = partition_fsm_log_start(p->fsm),
+        .stored_end = partition_fsm_stored_end(p->fsm),
+    };
+    struct group_info info;
+
+    if (state->n == 0) {
+        return tier;
+    }
+    struct tier_usage usage = partition_tier_usage(&p->index, p->fsm);
+    group_info(replica->group, &info);
+    tier.last_id = state->segments[state->n - 1].ref.name.id;
+    tier.remote_bytes = (uint64_t)usage.remote_bytes;
+    /* A point has all committed entries. One that is not applied yet may end tiering, which keeps the local records. */
+    tier.restore_from = info.applied == info.commit ? tier.stored_end : partition_fsm_local_start(p->fsm);
+    tier.restore_bytes = (uint64_t)(info.applied == info.commit ? usage.lag_bytes : usage.local_bytes);
+    return tier;
+}
+
+static void fill(const struct replica *replica, int64_t offset, struct page *page, Cairn__Backup__Answer *answer)
+{
+    const struct partition *p = partition_of(replica);
+    const struct tier_state *state = partition_fsm_tier(p->fsm);
+    struct point_tier tier = backup_tier_of(replica);
+    const struct tier_segment *first = tier_find(state, MAX(offset, tier.log_start));
+    size_t at = first == NULL ? state->n : (size_t)(first - state->segments);
+
+    page->tiers = point_tier_encode(&tier, &page->tier);
+    answer->tiers = &page->tiers;
+    answer->n_tiers = 1;
+    answer->segments = page->pointers;
+    for (size_t i = 0; i < PAGE_SEGMENTS && at + i < state->n; i++) {
+        page->segments[i] = tier_segment_message(&state->segments[at + i]);
+        page->pointers[answer->n_segments++] = &page->segments[i];
+    }
+    answer->done = at + answer->n_segments == state->n;
+    /* A deposed leader does not know what its successor uploads. */
+    answer->may_store = state->epoch % 2 == 1 || !group_confirmed(replica->group);
+}
+
+void backup_segments_run(struct shard *shard, struct shard_op *shard_op)
+{
+    struct backup_op *op = container_of(shard_op, struct backup_op, op);
+    const struct replica *replica = replica_find(shard, op->ask->group, &partition_kind);
+    Cairn__Backup__Answer answer = CAIRN__BACKUP__ANSWER__INIT;
+    struct page *page = replica != NULL && replica->ready ? malloc(sizeof *page) : NULL;
+
+    if (page != NULL) {
+        fill(replica, op->ask->offset, page, &answer);
+    } else {
+        answer.error = ERR_NOT_LEADER;
+    }
+    op->answer = message_pack(&answer, &op->size);
+    free(page);
+    shard_op_complete(shard_op);
+}
