@@ -53,24 +53,29 @@ static void on_point(struct backup_verify *v, const struct point *point)
     char name[OBJECT_NAME_SIZE];
     char hash[2 * SHA256_SIZE + 1];
     uint64_t bytes = 0;
+    uint64_t remote_bytes = 0;
 
     for (size_t i = 0; i < point->n_rows; i++) {
         bytes += point->rows[i].copy.bytes + point->rows[i].pack_bytes;
+    }
+    for (size_t i = 0; i < point->n_tiers; i++) {
+        remote_bytes += point->tiers[i].remote_bytes;
     }
     for (size_t i = 0; i < SHA256_SIZE; i++) {
         (void)snprintf(hash + 2 * i, 3, "%02x", point->self.footer_sha256[i]);
     }
     t->complete_points += point->complete;
-    json_array_append_new(
-        t->points, json_pack("{s:I, s:I, s:b, s:I, s:s, s:s}", "point", (json_int_t)point->self.name.point, "time_ms",
-                             (json_int_t)point->time_ms, "complete", point->complete, "bytes", (json_int_t)bytes,
-                             "name", object_name_format(&v->source->cluster, &point->self.name, name), "sha256", hash));
+    json_array_append_new(t->points,
+                          json_pack("{s:I, s:I, s:b, s:I, s:I, s:s, s:s}", "point", (json_int_t)point->self.name.point,
+                                    "time_ms", (json_int_t)point->time_ms, "complete", point->complete, "bytes",
+                                    (json_int_t)bytes, "remote_bytes", (json_int_t)remote_bytes, "name",
+                                    object_name_format(&v->source->cluster, &point->self.name, name), "sha256", hash));
     if (!t->as_json && v->depth == VERIFY_POINTS) {
         if (json_array_size(t->points) == 1) {
-            printf("%12s  %-23s  %-8s  %15s\n", "POINT", "TIME", "COMPLETE", "BYTES");
+            printf("%12s  %-23s  %-8s  %15s  %17s\n", "POINT", "TIME", "COMPLETE", "BYTES", "TIERED-BYTES");
         }
-        printf("%12" PRIu64 "  %s  %-8s  %15" PRIu64 "\n", point->self.name.point,
-               point_time_format(point->time_ms, time), point->complete ? "yes" : "no", bytes);
+        printf("%12" PRIu64 "  %s  %-8s  %15" PRIu64 "  %17" PRIu64 "\n", point->self.name.point,
+               point_time_format(point->time_ms, time), point->complete ? "yes" : "no", bytes, remote_bytes);
     }
 }
 

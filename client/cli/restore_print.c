@@ -24,10 +24,17 @@ static uint64_t copied_bytes(const Cairn__Native__RestoreJob *job)
     return job->phase == PHASE_READY || bytes > job->spec->disk_bytes ? job->spec->disk_bytes : bytes;
 }
 
+static uint64_t remote_copied_bytes(const Cairn__Native__RestoreJob *job)
+{
+    bool is_all = job->phase == PHASE_READY || job->remote_copied_bytes > job->spec->remote_bytes;
+
+    return is_all ? job->spec->remote_bytes : job->remote_copied_bytes;
+}
+
 const char *restore_progress(const Cairn__Native__RestoreJob *job, char out[RESTORE_PROGRESS_SIZE])
 {
-    double total = (double)job->spec->disk_bytes;
-    double done = (double)copied_bytes(job);
+    double total = (double)job->spec->disk_bytes + (double)job->spec->remote_bytes;
+    double done = (double)copied_bytes(job) + (double)remote_copied_bytes(job);
     char sizes[2][HUMAN_SIZE];
 
     if (job->phase == PHASE_COPYING) {
@@ -72,6 +79,10 @@ void restore_print_spec(const Cairn__Native__RestoreSpec *spec)
            spec->n_topics == 0 ? "; schemas, users, ACLs, quotas and group configs" : "");
     printf("Size:     %s; all replicas need %s of disk space\n", human_bytes((double)spec->bytes, texts[0]),
            human_bytes((double)spec->disk_bytes, texts[1]));
+    if (spec->tiered) {
+        printf("Tiered:   %s more in segments, which are copied to this cluster's bucket\n",
+               human_bytes((double)spec->remote_bytes, texts[0]));
+    }
 }
 
 static void end_table(const struct cli *cli, struct table *t, size_t rows)
@@ -132,7 +143,8 @@ static void print_topics(const struct cli *cli, const Cairn__Native__RestoreResp
         (void)snprintf(cells[1], HUMAN_SIZE, "%u", topic->replicas);
         (void)snprintf(cells[3], HUMAN_SIZE, "%" PRIu64, topic->records);
         (void)snprintf(cells[4], HUMAN_SIZE, "%" PRId64, topic->expired_records);
-        table_add(t, topic->name, cells[0], cells[1], human_bytes((double)topic->bytes, cells[2]), cells[3],
+        table_add(t, topic->name, cells[0], cells[1],
+                  human_bytes((double)topic->bytes + (double)topic->remote_bytes, cells[2]), cells[3],
                   topic->expired_records < 0 ? "unknown" : cells[4]);
     }
     end_table(cli, t, r->n_topics);
@@ -218,6 +230,8 @@ static void add_job(json_t *document, const Cairn__Native__RestoreJob *job)
                             (int)spec->partial, "topic_count", number(spec->topic_count), "partition_count",
                             number(spec->partition_count), "bytes", number(spec->bytes), "disk_bytes",
                             number(spec->disk_bytes), "copied_bytes", number(copied_bytes(job)), "nodes", nodes));
+    json_object_set_new(document, "remote_bytes", number(spec->remote_bytes));
+    json_object_set_new(document, "remote_copied_bytes", number(remote_copied_bytes(job)));
     json_text_set(document, "url", spec->url);
     json_text_set(document, "problem", restore_problem(job));
 }
@@ -227,6 +241,7 @@ static json_t *topic_document(const Cairn__Native__RestoreTopic *t, bool restore
     json_t *topic = json_pack("{s:s, s:o, s:o, s:o}", "name", t->name, "partitions", number(t->partitions), "replicas",
                               number(t->replicas), "bytes", number(t->bytes));
 
+    json_object_set_new(topic, "remote_bytes", number(t->remote_bytes));
     if (restored) {
         json_object_set_new(topic, "records", number(t->records));
         json_object_set_new(topic, "expired_records",

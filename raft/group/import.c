@@ -2,6 +2,9 @@
  * proves that all of its logs are there. */
 #include "raft/group/import.h"
 
+#include <string.h>
+#include <sys/param.h>
+
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
 
@@ -139,20 +142,30 @@ static int replace(struct entry **entry, struct entry *fresh)
 
 /* ---- the four logs ---- */
 
+static int note_head(struct group_import *import, const struct entry *entry, struct state_head *head)
+{
+    int rv = state_log_take_head(entry, head);
+
+    if (rv != 0 || head->at.index == 0 || head->at.index >= ENTRY_EXTRACT_INDEX) {
+        return rv != 0 ? rv : ERR_MALFORMED;
+    }
+    import->index = head->at.index;
+    import->term = head->at.term;
+    import->time_ms = head->time_ms;
+    return 0;
+}
+
 /* The source's replica ids may mean other replicas here, so the snapshot names the founders instead. */
 static int take_head(struct group_import *import, struct entry **entry, uint64_t parts)
 {
     struct state_head head;
-    int rv = state_log_take_head(*entry, &head);
+    int rv = note_head(import, *entry, &head);
 
-    if (rv != 0 || head.at.parts != parts || head.at.index == 0 || head.at.index >= ENTRY_EXTRACT_INDEX) {
+    if (rv != 0 || head.at.parts != parts) {
         return rv != 0 ? rv : ERR_MALFORMED;
     }
     head.at.first = 1;
     head.meta.config = import->founders;
-    import->index = head.at.index;
-    import->term = head.at.term;
-    import->time_ms = head.time_ms;
     rv = replace(entry, state_head_entry(&head));
     return rv != 0 ? rv : continue_at(import, import->log, import->index + 1);
 }
@@ -222,21 +235,29 @@ static int replace_change(struct group_import *import, struct entry **entry)
     return rv != 0 ? rv : replace(entry, fresh);
 }
 
+static int note_entry(struct group_import *import, const struct entry *entry)
+{
+    if (entry->index != import->index + 1 || entry->term < import->term ||
+        (entry->index == 1 && entry->kind != ENTRY_CHANGE)) {
+        return ERR_MALFORMED;
+    }
+    import->index++;
+    import->term = entry->term;
+    import->time_ms = MAX(entry->time_ms, import->time_ms);
+    return 0;
+}
+
 static int add_entries(struct group_import *import, const struct import_piece *piece)
 {
     for (uint32_t i = 0; i < piece->n; i++) {
         struct entry **entry = &piece->entries[i];
-        if ((*entry)->index != import->index + 1 || (*entry)->term < import->term ||
-            ((*entry)->index == 1 && (*entry)->kind != ENTRY_CHANGE)) {
-            return ERR_MALFORMED;
+        int rv = note_entry(import, *entry);
+        if (rv == 0 && (*entry)->kind == ENTRY_CHANGE) {
+            rv = replace_change(import, entry);
         }
-        int rv = (*entry)->kind == ENTRY_CHANGE ? replace_change(import, entry) : 0;
         if (rv != 0) {
             return rv;
         }
-        import->index++;
-        import->term = (*entry)->term;
-        import->time_ms = (*entry)->time_ms > import->time_ms ? (*entry)->time_ms : import->time_ms;
     }
     return append(import, import->log, piece->entries, piece->n);
 }
@@ -256,6 +277,65 @@ int import_add(struct group_import *import, const struct import_piece *piece)
     default:
         return add_entries(import, piece);
     }
+}
+
+/* ---- a later beginning ---- */
+
+int import_skip(struct group_import *import, const struct import_piece *piece)
+{
+    struct state_head head;
+    int rv = 0;
+
+    for (uint32_t i = 0; i < piece->n && rv == 0; i++) {
+        if (piece->log == IMPORT_ENTRIES) {
+            rv = note_entry(import, piece->entries[i]);
+        } else if (import->index != 0) {
+            rv = ERR_MALFORMED;
+        } else if (piece->entries[i]->kind != STATE_PART) {
+            rv = note_head(import, piece->entries[i], &head);
+        }
+    }
+    return rv;
+}
+
+/* Takes @entry, which may be NULL. */
+static int append_state(struct group_import *import, struct entry *entry)
+{
+    if (entry == NULL) {
+        return ERR_NOMEM;
+    }
+    entry->term = 1;
+    entry->time_ms = import->time_ms;
+    entry->base_offset = -1;
+    int rv = append(import, import->side, &entry, 1);
+    entry_release(entry);
+    return rv;
+}
+
+int import_snapshot(struct group_import *import, const uint8_t *state, size_t size)
+{
+    struct state_head head = {
+        .at = {.index = import->index, .term = import->term, .first = 1, .bytes = size},
+        .meta = {.index = import->index, .term = import->term, .config = import->founders, .config_index = 1},
+        .time_ms = import->time_ms,
+    };
+    int rv = create_side(import, import->group | GROUP_STATE_LOG, 0, 0);
+
+    for (size_t at = 0; at < size && rv == 0; at += SNAPSHOT_PART_BYTES) {
+        size_t n = MIN(size - at, SNAPSHOT_PART_BYTES);
+        struct buf *buf = buf_new(NULL, n);
+        if (buf == NULL) {
+            return ERR_NOMEM;
+        }
+        memcpy(buf->data, state + at, n);
+        rv = append_state(import, entry_new(STATE_PART, buf, buf->data, (uint32_t)n));
+        buf_release(buf);
+        head.at.parts++;
+    }
+    if (rv == 0) {
+        rv = append_state(import, state_head_entry(&head));
+    }
+    return rv != 0 ? rv : continue_at(import, import->log, import->index + 1);
 }
 
 int import_sync(struct group_import *import, bool finish, void (*done)(void *data), void *data)

@@ -43,6 +43,11 @@ bool import_is_unfinished(const struct wal_group_info *info);
 int import_begin(struct group_host *host, struct group_import *import) MUST_USE;
 /* Errors: ERR_MALFORMED, ERR_VERSION, ERR_NOMEM; then the import cannot go on. */
 int import_add(struct group_import *import, const struct import_piece *piece) MUST_USE;
+/* Instead of import_add(), for the source's snapshot and its first entries: only takes note of their indexes. Errors:
+ * those of import_add(). */
+int import_skip(struct group_import *import, const struct import_piece *piece) MUST_USE;
+/* Adds the encoded @state after all that was skipped, as the snapshot with which the log begins. Errors: ERR_NOMEM. */
+int import_snapshot(struct group_import *import, const uint8_t *state, size_t size) MUST_USE;
 /* @done runs when all that was added is durable. With @finish, the replica can then be resumed. Errors: ERR_NOMEM. */
 int import_sync(struct group_import *import, bool finish, void (*done)(void *data), void *data) MUST_USE;
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/crc32c.h"
@@ -161,6 +162,7 @@ static void change_phase(struct metadata_fsm *m, const Cairn__Native__RestorePha
     } else if (is_in_phase(m, job->id, c->from, reply)) {
         job->phase = (enum restore_phase)c->to;
         (void)snprintf(job->problem, sizeof job->problem, "%s", c->problem);
+        job->remote_copied_bytes = MAX(job->remote_copied_bytes, c->remote_copied_bytes);
         if (job->phase == RESTORE_READY) {
             forget_founders(m, job);
         }
@@ -266,6 +268,7 @@ Cairn__Native__RestoreJob *restore_job_encode(const struct restore_job *job, str
     out->job.spec = job->spec;
     out->job.phase = job->phase;
     out->job.problem = (char *)(uintptr_t)job->problem;
+    out->job.remote_copied_bytes = job->remote_copied_bytes;
     out->job.nodes = out->pointers;
     out->job.n_nodes = job->n_nodes;
     out->job.groups = job->groups;
@@ -299,6 +302,7 @@ int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *fr
     }
     struct restore_job *job = m->restore_job;
     job->phase = (enum restore_phase)from->phase;
+    job->remote_copied_bytes = from->remote_copied_bytes;
     (void)snprintf(job->problem, sizeof job->problem, "%s", from->problem);
     for (size_t i = 0; i < from->n_nodes; i++) {
         (void)take_report(m, job, from->nodes[i]);

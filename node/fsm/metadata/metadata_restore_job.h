@@ -39,6 +39,7 @@ struct restore_job {
     char problem[RESTORE_TEXT_SIZE];
     struct restore_node nodes[RESTORE_NODES_MAX];
     uint32_t n_nodes;
+    uint64_t remote_copied_bytes; /* of the segments of tiered partitions */
     /* These two do not change after RESTORE_PREPARING, so all replicas of a partition import the same. */
     uint64_t *groups; /* ascending */
     uint64_t *source_groups;

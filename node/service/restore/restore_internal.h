@@ -18,11 +18,13 @@ struct restore_proposal {
 
 struct restore_feature {
     struct service *service;
-    struct list previews;            /* struct restore_preview */
-    struct restore_prepare *prepare; /* on the metadata's leader, while the job prepares; else NULL */
-    struct restore_load *load;       /* while the job copies; else NULL */
-    struct restore_proposal change;  /* of the job's phase, or this node's report */
-    uint64_t report_ms;              /* when this node may report its progress again */
+    struct list previews;              /* struct restore_preview */
+    struct restore_prepare *prepare;   /* on the metadata's leader, while the job prepares; else NULL */
+    struct restore_load *load;         /* while the job copies; else NULL */
+    struct restore_segments *segments; /* on the metadata's leader, while the job copies tiered topics; else NULL */
+    uint64_t progress_ms;              /* when it may report its progress again */
+    struct restore_proposal change;    /* of the job's phase, or this node's report */
+    uint64_t report_ms;                /* when this node may report its progress again */
 };
 
 /* ---- restore_job.c ---- */
@@ -103,6 +105,10 @@ void restore_prepare_free(struct service *s);
 struct restore_outcome restore_load_step(struct service *s, const struct restore_job *job);
 void restore_load_stop(struct service *s, uint64_t keep_job, bool crashed);
 void restore_load_free(struct service *s);
+
+/* restore_segments.c. Nothing of it outlives the stop. */
+struct restore_outcome restore_segments_step(struct service *s, const struct restore_job *job);
+void restore_segments_stop(struct service *s, uint64_t keep_job, bool crashed);
 
 /* ---- restore_settings.c: the commands that bring a cluster's settings and topics back ---- */
 

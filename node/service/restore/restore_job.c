@@ -87,18 +87,25 @@ static void change_job(struct service *s, const struct restore_job *job, Cairn__
     restore_propose(s, change, &p->proposal);
 }
 
-static void set_phase(struct service *s, const struct restore_job *job, enum restore_phase to, const char *problem)
+static void set_phase(struct service *s, const struct restore_job *job, enum restore_phase to, const char *problem,
+                      uint64_t remote_copied_bytes)
 {
     static const char *const names[] = {"", "preparing", "copying", "ready", "failed"};
     Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
     Cairn__Native__RestorePhase phase = CAIRN__NATIVE__RESTORE_PHASE__INIT;
     char quoted[2 * RESTORE_TEXT_SIZE];
+    bool is_news = to != job->phase || strncmp(problem, job->problem, RESTORE_TEXT_SIZE - 1) != 0;
+    bool is_progress = remote_copied_bytes > job->remote_copied_bytes && env_now_ms(s->env) >= s->restore->progress_ms;
 
-    if (s->restore->change.busy || (to == job->phase && strncmp(problem, job->problem, RESTORE_TEXT_SIZE - 1) == 0)) {
+    if (s->restore->change.busy || !(is_news || is_progress)) {
         return;
     }
-    log_event(s->env->logger, to == RESTORE_FAILED ? LOG_ERROR : LOG_INFO, "restore_phase",
-              "job=%" PRIu64 " phase=%s problem=%s", job->id, names[to], log_quote(quoted, sizeof quoted, problem));
+    if (is_news) {
+        log_event(s->env->logger, to == RESTORE_FAILED ? LOG_ERROR : LOG_INFO, "restore_phase",
+                  "job=%" PRIu64 " phase=%s problem=%s", job->id, names[to], log_quote(quoted, sizeof quoted, problem));
+    }
+    s->restore->progress_ms = env_now_ms(s->env) + REPORT_INTERVAL_MS;
+    phase.remote_copied_bytes = remote_copied_bytes;
     phase.from = job->phase;
     phase.to = to;
     phase.problem = (char *)(uintptr_t)problem;
@@ -137,9 +144,9 @@ static void prepare(struct service *s, const struct restore_job *job)
     struct restore_outcome outcome = restore_prepare_step(s, job);
 
     if (outcome.state == RESTORE_WORKS) {
-        set_phase(s, job, RESTORE_PREPARING, outcome.problem);
+        set_phase(s, job, RESTORE_PREPARING, outcome.problem, 0);
     } else {
-        set_phase(s, job, outcome.state == RESTORE_DONE ? RESTORE_COPYING : RESTORE_FAILED, outcome.problem);
+        set_phase(s, job, outcome.state == RESTORE_DONE ? RESTORE_COPYING : RESTORE_FAILED, outcome.problem, 0);
     }
 }
 
@@ -148,7 +155,7 @@ static void copy(struct service *s, const struct restore_job *job)
     struct restore_outcome outcome = restore_load_step(s, job);
 
     if (outcome.state == RESTORE_GAVE_UP) {
-        set_phase(s, job, RESTORE_FAILED, outcome.problem);
+        set_phase(s, job, RESTORE_FAILED, outcome.problem, 0);
     } else {
         report(s, job, &outcome);
     }
@@ -169,9 +176,15 @@ static uint32_t dead_node_of(const struct service *s, const struct metadata_part
 static void await_copies(struct service *s, const struct restore_job *job)
 {
     const struct metadata_fsm *m = service_metadata(s);
-    char problem[RESTORE_TEXT_SIZE] = "";
+    struct restore_outcome segments = restore_segments_step(s, job);
+    char problem[RESTORE_TEXT_SIZE];
     bool ready = true;
 
+    if (segments.state == RESTORE_GAVE_UP) {
+        set_phase(s, job, RESTORE_FAILED, segments.problem, segments.bytes);
+        return;
+    }
+    (void)snprintf(problem, sizeof problem, "%s", segments.problem);
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
         const struct restore_node *report = restore_job_node(job, node);
@@ -185,7 +198,8 @@ static void await_copies(struct service *s, const struct restore_job *job)
                            p->topic->name, p->partition, dead_node_of(s, p));
         }
     }
-    set_phase(s, job, ready ? RESTORE_READY : RESTORE_COPYING, problem);
+    set_phase(s, job, ready && segments.state == RESTORE_DONE ? RESTORE_READY : RESTORE_COPYING, problem,
+              segments.bytes);
 }
 
 void restore_job_step(struct service *s)
@@ -198,6 +212,7 @@ void restore_job_step(struct service *s)
 
     restore_prepare_stop(s, prepares ? job->id : 0, false);
     restore_load_stop(s, copies ? job->id : 0, false);
+    restore_segments_stop(s, copies && leads ? job->id : 0, false);
     if (prepares) {
         prepare(s, job);
     }
@@ -235,6 +250,7 @@ static void stop(struct service *s, bool crashed)
     restore_previews_expire(s, UINT64_MAX, crashed);
     restore_prepare_stop(s, 0, crashed);
     restore_load_stop(s, 0, crashed);
+    restore_segments_stop(s, 0, crashed);
 }
 
 void service_end_restore(struct service *s)

@@ -113,7 +113,7 @@ static void on_op_done(struct shard_op *shard_op)
         container_of(op->op.import, struct load_replica, import)->started = true;
         control_import_end(load->service->control, op->op.import->log.group, true);
     }
-    load->bytes += op->op.block.size;
+    load->bytes += op->op.written_bytes;
     if (load->reader != NULL) {
         point_reader_hold(load->reader, -((int64_t)op->op.block.size + OP_BYTES));
     }
@@ -163,7 +163,9 @@ static int on_begin(void *data, struct point_reader *reader, const struct point 
     }
     for (size_t i = 0; i < load->n_replicas; i++) {
         const struct point_row *row = point_row(point, load->replicas[i].import.source_group);
+        const struct point_tier *tier = point_tier(point, load->replicas[i].import.source_group);
         if (row != NULL) {
+            load->replicas[i].import.skip_before = tier != NULL ? tier->restore_from : 0;
             point_reader_want(reader, row, &load->replicas[i]);
         }
     }

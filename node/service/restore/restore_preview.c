@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/service/service_audit.h"
@@ -33,7 +34,8 @@ struct restore_preview {
     Cairn__Native__RestoreSpec spec;
     struct object_ref_message point;
     uint64_t salt[2];
-    size_t n_gaps; /* also those that the response has no room for */
+    const char *tiered; /* the first topic that needs a bucket; NULL: none does */
+    size_t n_gaps;      /* also those that the response has no room for */
 };
 
 /* The first reason counts. */
@@ -117,8 +119,19 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
     topic->replicas = restore_replication(p->service, t);
     topic->expired_records = -1;
     for (uint32_t i = 0; i < t->n_partitions; i++) {
-        topic->bytes += note_group(p, t->name, i, t->partitions[i].group);
+        const struct point_tier *tier = point_tier(p->saved.point, t->partitions[i].group);
+        uint64_t bytes = note_group(p, t->name, i, t->partitions[i].group);
+        /* With once.by, an import may have to write more than what follows the segments. */
+        bool skips = tier != NULL && tier->restore_from > 0 && t->rules.once.window_ms == 0;
+        topic->bytes += skips ? MIN(bytes, tier->restore_bytes) : bytes;
+        topic->remote_bytes += tier != NULL && bytes > 0 ? tier->remote_bytes : 0;
     }
+    if (p->tiered == NULL &&
+        (strcmp(metadata_topic_config(t, "remote.storage.enable"), "true") == 0 || topic->remote_bytes > 0)) {
+        p->tiered = t->name;
+    }
+    p->spec.tiered = p->tiered != NULL;
+    p->spec.remote_bytes += topic->remote_bytes;
     p->spec.topic_count++;
     p->spec.partition_count += t->n_partitions;
     p->spec.bytes += topic->bytes;
@@ -170,6 +183,12 @@ static void check_cluster(struct restore_preview *p)
     if (metadata_fsm_require(m, MAX(RESTORE_VERSION, p->saved.point->cluster_version), "restores of this backup",
                              text) != 0) {
         refuse(p, ERR_VERSION, "%s", text);
+    }
+    if (p->tiered != NULL && cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0') {
+        refuse(p, ERR_REFUSED,
+               "topic \"%s\" uses tiered storage, and this cluster has no bucket to copy its segments to: set one with "
+               "\"cairn config set bucket.url=URL\"",
+               p->tiered);
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);

@@ -3,13 +3,19 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/once/once_state.h"
 #include "node/fsm/partition/follow.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/restored.h"
 #include "node/fsm/partition/transactions.h"
 #include "node/fsm/queue/queue.h"
 #include "node/shard/replica.h"
 #include "proto/base/mutant.h"
 #include "proto/record/record_marker.h"
+
+/* The scratch state has no sealed files, so it keeps the values of once.by in memory for as long as batches are
+ * skipped. Beyond this many, the batches are written. */
+#define SKIPPED_VALUES_MAX (1u << 20)
 
 int import_pair_compare(const void *a, const void *b)
 {
@@ -47,31 +53,91 @@ static bool is_nearly_full(struct shard *shard, const struct import_job *job)
     return wal_accepts(shard_wal(shard)) != 0 || live_bytes > space.limit_bytes / 100 * job->fill_percent;
 }
 
-static int add_block(struct partition_import *import, const struct partition_import_op *op)
+static int end_skipping(struct partition_import *import)
+{
+    struct snapshot state;
+
+    import->skip_before = 0;
+    if (import->log.index == 0) {
+        return 0;
+    }
+    import->local_start = partition_fsm_high_watermark(import->replay.fsm);
+    snapshot_init(&state);
+    int rv = snapshot_encode(&state, &partition_fsm_kind, import->replay.fsm, SIZE_MAX);
+    if (rv == 0) {
+        rv = import_snapshot(&import->log, state.data, state.size);
+    }
+    snapshot_close(&state);
+    return rv;
+}
+
+static bool may_skip(const struct partition_import *import, const struct entry *entry)
+{
+    const struct once_state *once = once_state_of(import->replay.fsm);
+    struct record_batch_header batch;
+
+    return entry->kind != ENTRY_BATCH || (record_batch_peek(entry->data, entry->length, &batch) == 0 &&
+                                          record_batch_offset_next(&batch) <= import->skip_before &&
+                                          (once == NULL || once->recent.end - once->recent.first < SKIPPED_VALUES_MAX));
+}
+
+/* Removes the entries that it skips from the beginning of @rest. */
+static int skip_entries(struct partition_import *import, struct block_entries *rest)
+{
+    for (; rest->n > 0; rest->items++, rest->n--) {
+        if (!may_skip(import, rest->items[0])) {
+            return end_skipping(import);
+        }
+        int rv =
+            import_skip(&import->log, &(struct import_piece){.log = IMPORT_ENTRIES, .entries = rest->items, .n = 1});
+        if (rv == 0) {
+            rv = partition_fsm_apply(import->replay.fsm, rest->items[0]);
+        }
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
+}
+
+static int add_entries(struct partition_import *import, struct partition_import_op *op, struct block_entries rest)
 {
     static const enum import_log logs[] = {[BLOCK_ENTRIES] = IMPORT_ENTRIES,
                                            [BLOCK_STATE] = IMPORT_STATE,
                                            [BLOCK_EXTRACT] = IMPORT_EXTRACT,
                                            [BLOCK_SEALED] = IMPORT_SEALED};
     const Cairn__Bucket__Block *block = &op->block;
-    struct block_entries entries;
-    int rv = block->kind > BLOCK_SEALED ? ERR_MALFORMED : block_entries_decode(block, op->buf, op->bytes, &entries);
+    int rv = block->kind == BLOCK_ENTRIES && import->skip_before > 0 ? skip_entries(import, &rest) : 0;
 
-    if (rv != 0) {
+    for (uint32_t i = 0; i < rest.n && block->kind == BLOCK_ENTRIES && rv == 0; i++) {
+        rv = restored_hold_marks(import->replay.fsm, &rest.items[i]);
+    }
+    if (rv == 0) {
+        rv = block_replay_add(&import->replay, (enum block_kind)block->kind, &rest);
+    }
+    if (rv != 0 || rest.n == 0) {
         return rv;
     }
-    for (uint32_t i = 0; i < entries.n && block->kind == BLOCK_ENTRIES && rv == 0; i++) {
-        rv = restored_hold_marks(import->replay.fsm, &entries.items[i]);
+    struct import_piece piece = {logs[block->kind], rest.items, rest.n, block->sealed_begin, block->sealed_end};
+    if (block->kind == BLOCK_STATE && import->skip_before > 0) {
+        return import_skip(&import->log, &piece);
     }
+    op->written_bytes = (uint64_t)block->size * rest.n / block->entries;
+    return import_add(&import->log, &piece);
+}
+
+static int add_block(struct partition_import *import, struct partition_import_op *op)
+{
+    struct block_entries entries;
+
+    if (op->block.kind > BLOCK_SEALED || op->block.entries == 0) {
+        return ERR_MALFORMED;
+    }
+    int rv = block_entries_decode(&op->block, op->buf, op->bytes, &entries);
     if (rv == 0) {
-        rv = block_replay_add(&import->replay, (enum block_kind)block->kind, &entries);
+        rv = add_entries(import, op, entries);
+        block_entries_free(&entries);
     }
-    if (rv == 0) {
-        struct import_piece piece = {logs[block->kind], entries.items, entries.n, block->sealed_begin,
-                                     block->sealed_end};
-        rv = import_add(&import->log, &piece);
-    }
-    block_entries_free(&entries);
     return rv;
 }
 
@@ -156,17 +222,34 @@ static struct entry *translation_entry(const struct partition_import *import)
     return entry;
 }
 
+/* Readers go to the segments for what was skipped. */
+static int add_local_start(struct partition_import *import, uint64_t term)
+{
+    const struct partition_fsm *fsm = import->replay.fsm;
+
+    if (import->local_start <= partition_fsm_local_start(fsm)) {
+        return 0;
+    }
+    if (import->local_start > partition_fsm_stored_end(fsm)) {
+        return ERR_MALFORMED;
+    }
+    return add_own(import, term, partition_fsm_stored_entry(partition_fsm_tier(fsm)->epoch, NULL, import->local_start));
+}
+
 static int add_ending(struct partition_import *import)
 {
     const struct transactions *transactions = partition_fsm_transactions(import->replay.fsm);
     const struct follow_command frozen = {.source_epoch = -1, .frozen = !MUTANT(RESTORED_NOT_FROZEN)};
     const struct transaction *open;
-    int rv = 0;
+    int rv = import->skip_before > 0 ? end_skipping(import) : 0;
 
     if (import->log.index == 0) { /* the backup has nothing of it; import_add() makes entry 1 name the founders */
         rv = add_own(import, 1, entry_new(ENTRY_CHANGE, NULL, NULL, 0));
     }
     uint64_t term = import->log.term + 1;
+    if (rv == 0) {
+        rv = add_local_start(import, term);
+    }
     for (open = transactions_next(transactions, NULL); open != NULL && rv == 0;
          open = transactions_next(transactions, NULL)) {
         rv = add_own(import, term, marker_entry(import, term, open));

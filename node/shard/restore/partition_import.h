@@ -1,5 +1,8 @@
 /* Fills a replica of a partition from the blocks of a backup (raft/group/import.h), and starts it.
  *
+ * Batches that are in the segments of a tiered partition are not written. They only pass through a scratch state, which
+ * then becomes the snapshot with which the log begins.
+ *
  * After the source's entries come those that make the partition this cluster's: a marker for each open transaction, the
  * translation of its ids, and the command that freezes it. They depend only on the backup and on the job, so every
  * founder writes the same. The hub owns all of these structs, and frees them when no op is under way. */
@@ -29,10 +32,12 @@ struct import_job {
 };
 int import_pair_compare(const void *a, const void *b);
 
-/* The hub fills in @job, @source_group and the first part of @log, and zeroes the rest. */
+/* The hub fills in @job, @source_group, @skip_before and the first part of @log, and zeroes the rest. */
 struct partition_import {
     const struct import_job *job;
     uint64_t source_group;
+    int64_t skip_before; /* the segments have the batches before this offset. 0: nothing is skipped any more */
+    int64_t local_start; /* the offset before which batches were skipped */
     struct group_import log;
     struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */
     int error;                  /* later ops fail with it too */
@@ -47,6 +52,7 @@ struct partition_import_op {
     struct buf *buf;            /* NULL: there are no more blocks, so finish and start the replica */
     const uint8_t *bytes;       /* in @buf */
     Cairn__Bucket__Block block; /* without its hash */
+    uint64_t written_bytes;     /* of the block */
     int error;
 };
 void partition_import_run(struct shard *shard, struct shard_op *op);

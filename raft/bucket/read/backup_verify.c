@@ -44,6 +44,32 @@ static void enqueue(struct backup_verify *v, const struct object_ref *ref)
     v->queue[v->n_queue++] = *ref;
 }
 
+/* ---- 3. segments ---- */
+
+static void on_segment_damage(struct segment_verify *segments, const char *text)
+{
+    struct backup_verify *v = container_of(segments, struct backup_verify, segments);
+
+    v->damage(v, text);
+}
+
+static void on_segments_done(struct segment_verify *segments, int status, const char *errmsg)
+{
+    struct backup_verify *v = container_of(segments, struct backup_verify, segments);
+
+    v->objects += segments->objects;
+    v->bytes += segments->bytes;
+    end(v, status, errmsg);
+}
+
+static void read_segments(struct backup_verify *v)
+{
+    v->segments.reads_blocks = v->depth == VERIFY_BLOCKS;
+    v->segments.damage = on_segment_damage;
+    v->segments.done = on_segments_done;
+    segment_verify_start(&v->segments, v->source);
+}
+
 /* ---- 2. packs and full copies ---- */
 
 static void read_objects(struct backup_verify *v);
@@ -103,8 +129,8 @@ static void read_objects(struct backup_verify *v)
         }
         busy |= r->busy;
     }
-    if (!busy) {
-        end(v, 0, "");
+    if (!busy && !v->ended) {
+        read_segments(v);
     }
 }
 
@@ -144,6 +170,9 @@ static void read_listed_before(struct backup_verify *v, uint64_t number)
 /* A row never returns to an older copy, so a copy is new here unless the newer point has it too. */
 static void take_rows(struct backup_verify *v, const struct point *point)
 {
+    if (v->depth != VERIFY_POINTS && segment_verify_want(&v->segments, point) != 0) {
+        end(v, ERR_NOMEM, err_text(ERR_NOMEM));
+    }
     for (size_t i = 0; i < point->n_rows; i++) {
         const struct point_row *row = &point->rows[i];
         const struct point_row *newer = v->newer == NULL ? NULL : point_row(v->newer, row->group);
@@ -227,6 +256,7 @@ void backup_verify_close(struct backup_verify *v)
         source_cancel(&v->reads[i].read);
         object_footer_free(v->reads[i].footer);
     }
+    segment_verify_close(&v->segments);
     point_free(v->newer);
     free(v->queue);
 }

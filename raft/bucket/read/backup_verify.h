@@ -4,12 +4,13 @@
 #define CAIRN_BUCKET_BACKUP_VERIFY_H
 
 #include "raft/bucket/read/point_search.h"
+#include "raft/bucket/read/segment_verify.h"
 
 #define VERIFY_READS 8 /* objects in memory at once */
 
 enum verify_depth {
     VERIFY_POINTS,  /* only the chain */
-    VERIFY_FOOTERS, /* also that all other objects exist, with the right footers */
+    VERIFY_FOOTERS, /* also that all other objects exist, with the right footers. Segments are only listed */
     VERIFY_BLOCKS   /* also every byte of them */
 };
 
@@ -48,6 +49,7 @@ struct backup_verify {
     size_t n_queue;
     size_t queue_capacity;
     struct verify_read reads[VERIFY_READS];
+    struct segment_verify segments;
     bool ended;
 };
 

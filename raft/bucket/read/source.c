@@ -13,6 +13,7 @@ struct source_hashing {
     struct source_read *read; /* NULL: cancelled */
     struct buf *bytes;
     bool intact;
+    struct segment_ref segment; /* without blocks: @bytes is this segment */
     size_t n;
     struct {
         size_t offset;
@@ -42,6 +43,14 @@ void source_describe(const struct source *s, const struct object_name *name, con
 
     (void)snprintf(out, BUCKET_ERRMSG_SIZE, "object %s/%s %s", bucket_url(s->bucket),
                    object_name_format(&s->cluster, name, text), what);
+}
+
+static const char *name_of(const struct source_read *read, char out[BUCKET_NAME_MAX])
+{
+    const struct uuid *cluster = &read->source->cluster;
+
+    return read->kind == READ_SEGMENT ? segment_name_format(cluster, read->group, &read->segment.name, out)
+                                      : object_name_format(cluster, &read->ref.name, out);
 }
 
 static void hashing_free(struct source_hashing *h)
@@ -92,14 +101,13 @@ static void on_response(struct bucket_request *req, int status);
 static void send_request(struct source_read *read)
 {
     struct source *s = read->source;
-    char name[OBJECT_NAME_SIZE];
+    char name[BUCKET_NAME_MAX];
 
     drop_results(read);
     if (read->kind == READ_LIST) {
         bucket_list(s->bucket, &read->req, read->req.name, read->req.other, read->folders, on_response);
     } else {
-        bucket_get(s->bucket, &read->req, object_name_format(&s->cluster, &read->ref.name, name), read->offset,
-                   read->size, on_response);
+        bucket_get(s->bucket, &read->req, name_of(read, name), read->offset, read->size, on_response);
     }
 }
 
@@ -116,7 +124,10 @@ static void finish(struct source_read *read, int status)
 
 static void fail_object(struct source_read *read, int status, const char *what)
 {
-    source_describe(read->source, &read->ref.name, what, read->req.errmsg);
+    char name[BUCKET_NAME_MAX];
+
+    (void)snprintf(read->req.errmsg, sizeof read->req.errmsg, "object %s/%s %s", bucket_url(read->source->bucket),
+                   name_of(read, name), what);
     drop_results(read);
     finish(read, status);
 }
@@ -146,7 +157,7 @@ static void hash_blocks(struct env_work *work)
     struct source_hashing *h = container_of(work, struct source_hashing, work);
     uint8_t sha256[SHA256_SIZE];
 
-    h->intact = true;
+    h->intact = h->n > 0 || segment_check(&h->segment, h->bytes->data) == 0;
     for (size_t i = 0; i < h->n && h->intact; i++) {
         object_hash(h->bytes->data + h->blocks[i].offset, h->blocks[i].size, sha256);
         h->intact = memcmp(sha256, h->blocks[i].sha256, sizeof sha256) == 0;
@@ -177,6 +188,7 @@ static void start_hashing(struct source_read *read)
     h->work = (struct env_work){.run = hash_blocks, .done = on_hashed};
     h->read = read;
     h->bytes = buf_acquire(read->bytes);
+    h->segment = read->segment;
     h->n = read->n_blocks;
     for (size_t i = 0; i < h->n; i++) {
         h->blocks[i].offset = read->blocks[i]->offset - read->offset;
@@ -185,6 +197,26 @@ static void start_hashing(struct source_read *read)
     }
     read->hashing = h;
     env_work(read->source->env, ENV_QUEUE_POOL, &h->work);
+}
+
+static void check_segment(struct source_read *read)
+{
+    struct segment_ref found;
+    int rv = ERR_MALFORMED;
+
+    if (read->size >= OBJECT_TRAILER_SIZE) {
+        const uint8_t *trailer = read->bytes->data + read->size - OBJECT_TRAILER_SIZE;
+        rv = segment_trailer_read(trailer, read->size, &read->segment.name, &found);
+    }
+    if (rv == 0 && read->expects_footer && memcmp(found.footer_sha256, read->segment.footer_sha256, SHA256_SIZE) != 0) {
+        rv = ERR_CORRUPT;
+    }
+    if (rv != 0) {
+        checked(read, rv);
+        return;
+    }
+    read->segment = found;
+    start_hashing(read);
 }
 
 static void on_error(struct source_read *read, int status)
@@ -218,6 +250,8 @@ static void on_response(struct bucket_request *req, int status)
         checked(read, point_decode(cluster, &read->ref.name, read->bytes->data, read->size, &read->point));
     } else if (read->kind == READ_BLOCKS) {
         start_hashing(read);
+    } else if (read->kind == READ_SEGMENT) {
+        check_segment(read);
     } else {
         finish(read, 0);
     }
@@ -278,4 +312,15 @@ void source_read_blocks(struct source *s, struct source_read *read, const struct
     read->blocks = blocks;
     read->n_blocks = n;
     get(s, read, name, blocks[0]->offset, (uint64_t)blocks[n - 1]->offset + blocks[n - 1]->size - blocks[0]->offset);
+}
+
+void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,
+                         uint64_t size)
+{
+    read->kind = READ_SEGMENT;
+    read->group = group;
+    read->segment = *ref;
+    read->expects_footer = ref->footer_size != 0;
+    read->n_blocks = 0;
+    get(s, read, &(struct object_name){0}, 0, size);
 }

@@ -3,6 +3,7 @@
 #define CAIRN_BUCKET_SOURCE_H
 
 #include "proto/bucket/point.h"
+#include "proto/bucket/segment.h"
 #include "raft/bucket/bucket.h"
 
 #define SOURCE_CONCURRENCY 16u
@@ -31,11 +32,14 @@ struct source_read {
 
     /* private */
     struct source *source;
-    enum { READ_LIST, READ_TAIL, READ_FOOTER, READ_POINT, READ_BLOCKS } kind;
+    enum { READ_LIST, READ_TAIL, READ_FOOTER, READ_POINT, READ_BLOCKS, READ_SEGMENT } kind;
     struct object_ref ref;
+    uint64_t group; /* READ_SEGMENT: these two instead of @ref */
+    struct segment_ref segment;
     uint64_t offset;
     size_t size;
     bool folders;
+    bool expects_footer; /* @segment came with its hash */
     unsigned mismatches;
     bool troubled; /* it has set source.problem */
     Cairn__Bucket__Block *const *blocks;
@@ -58,6 +62,10 @@ void source_read_point(struct source *s, struct source_read *read, const struct 
 /* @bytes gets @n neighbouring @blocks of an object's footer, which is borrowed until @done. */
 void source_read_blocks(struct source *s, struct source_read *read, const struct object_name *name,
                         Cairn__Bucket__Block *const *blocks, size_t n);
+/* @bytes gets the whole segment of @group, which has @size bytes. If @ref has only a name, the object is verified
+ * against its own trailer. */
+void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,
+                         uint64_t size);
 /* Stops the read if it is under way, and frees its results. */
 void source_cancel(struct source_read *read);
 

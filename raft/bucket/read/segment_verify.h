@@ -1,0 +1,54 @@
+/* Checks that the bucket has intact segments for all offsets that restore points have there. A point names offsets and
+ * not objects, so each listed segment that overlaps them is verified against its own trailer. */
+#ifndef CAIRN_BUCKET_SEGMENT_VERIFY_H
+#define CAIRN_BUCKET_SEGMENT_VERIFY_H
+
+#include "raft/bucket/read/source.h"
+
+#define SEGMENT_VERIFY_READS 4 /* segments in memory at once */
+
+struct segment_verify;
+
+struct segment_verify_read {
+    struct source_read read;
+    struct segment_verify *verify;
+    uint64_t size; /* 0: it is free */
+};
+
+/* The caller embeds it, zeroed, and fills in the first part. */
+struct segment_verify {
+    bool reads_blocks; /* otherwise the segments are only listed */
+    void (*damage)(struct segment_verify *v, const char *text);
+    void (*done)(struct segment_verify *v, int status, const char *errmsg); /* damage is no error */
+
+    uint64_t objects; /* that are intact */
+    uint64_t bytes;
+
+    /* private */
+    struct source *source;
+    struct offset_range {
+        uint64_t group;
+        int64_t begin; /* rises as segments are found */
+        int64_t end;
+    } *ranges;
+    size_t n_ranges;
+    size_t capacity;
+    size_t at;     /* the range that is being listed, ... */
+    int64_t begin; /* ... and where it began */
+    struct source_read list;
+    char after[BUCKET_NAME_MAX]; /* "": its listing has ended */
+    struct listed_segment {
+        struct segment_name name;
+        uint64_t size;
+    } page[BUCKET_PAGE_MAX];
+    size_t n_page;
+    size_t next;
+    struct segment_verify_read reads[SEGMENT_VERIFY_READS];
+    bool ended;
+};
+
+int segment_verify_want(struct segment_verify *v, const struct point *point) MUST_USE; /* Errors: ERR_NOMEM */
+void segment_verify_start(struct segment_verify *v, struct source *source); /* @done may run inside the call */
+void segment_verify_close(struct segment_verify *v);                        /* not inside a callback */
+
+#endif
