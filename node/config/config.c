@@ -62,8 +62,10 @@ static int unknown(struct load *l, const char *where, const char *name, const ch
     char quoted[QUOTED_SIZE];
     log_quote(quoted_name, sizeof quoted_name, name);
     log_quote(quoted, sizeof quoted, value);
-    snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; cairnd --help lists all keys", where, quoted_name,
-             quoted);
+    snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; %s", where, quoted_name, quoted,
+             strstr(name, "replica.selector.class") != NULL
+                 ? "remove it: consumers fetch from followers once node.rack is set"
+                 : "cairnd --help lists all keys");
     return ERR_CONFIG;
 }
 

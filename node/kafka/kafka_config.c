@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/topic_config.h"
+#include "node/service/service_read_replica.h"
 
 /* The row of the cluster's default for a topic's key. CLUSTER_CONFIGS: there is none. */
 static enum cluster_config default_of(const char *key)
@@ -279,6 +280,15 @@ static void add_transaction_timeout(struct builder *l)
                cluster_config_number(m, id));
 }
 
+/* Tools look here to tell whether consumers can fetch from followers. */
+static void add_replica_selector(struct builder *l)
+{
+    bool enabled = read_replica_enabled(service_metadata(l->r->service));
+
+    add(l, "replica.selector.class", TOPIC_CONFIG_STRING, KAFKA_SOURCE_DEFAULT,
+        enabled ? "org.apache.kafka.common.replica.RackAwareReplicaSelector" : NULL);
+}
+
 static void add_endpoints(struct builder *l, uint32_t node)
 {
     const char *name = l->r->ctx.listener;
@@ -355,6 +365,7 @@ struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n)
     add_number(&l, "offsets.retention.minutes", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER,
                settings->groups.offset_retention_ms / 60000);
     add_transaction_timeout(&l);
+    add_replica_selector(&l);
     add_endpoints(&l, node);
     add_defaults(&l);
     add_topic_defaults(&l);

@@ -145,6 +145,8 @@ static const struct doc docs[] = {
     {"num.partitions", NULL, "How many partitions a new topic gets if the client does not say it."},
     {"offsets.retention.minutes", NULL,
      "How many minutes a group without members keeps its offsets. Set in cairnd.conf."},
+    {"replica.selector.class", NULL,
+     "How the replica for a consumer is chosen. It follows the cluster config follower.fetch.enable."},
     {"sasl.enabled.mechanisms", NULL,
      "The ways in which clients can authenticate. Empty: clients do not authenticate."},
     {"socket.request.max.bytes", NULL, "The largest request that is accepted, in bytes."},
