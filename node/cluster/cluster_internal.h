@@ -330,12 +330,14 @@ struct leader {
     uint64_t term;
     uint32_t node;
     struct list announce; /* link in leaders.announce */
+    struct list led;      /* link in leaders.led */
     UT_hash_handle hh;
 };
 
 struct leaders {
     struct leader *table;
     struct list announce; /* new leaders on this node, to be sent to all peers at the end of the turn */
+    struct list led;      /* the groups that this node leads */
     uint64_t next_all_ms;
     uint32_t own;         /* how many groups this node leads */
     uint64_t full_shards; /* one bit for each local shard whose log is full */

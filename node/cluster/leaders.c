@@ -9,6 +9,7 @@
 void leaders_init(struct cluster *c)
 {
     list_init(&c->leaders.announce);
+    list_init(&c->leaders.led);
 }
 
 static struct leader *find(const struct cluster *c, uint64_t group)
@@ -30,6 +31,7 @@ static struct leader *find_or_make(struct cluster *c, uint64_t group)
     }
     l->group = group;
     list_init(&l->announce);
+    list_init(&l->led);
     HASH_ADD(hh, c->leaders.table, group, sizeof l->group, l);
     if (l->hh.tbl == NULL) {
         free(l);
@@ -42,6 +44,7 @@ static void drop(struct cluster *c, struct leader *l)
 {
     c->leaders.own -= l->node == c->node;
     list_remove(&l->announce);
+    list_remove(&l->led);
     HASH_DEL(c->leaders.table, l);
     free(l);
 }
@@ -69,6 +72,10 @@ void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t nod
     c->leaders.own -= l->node == c->node;
     l->term = term;
     l->node = node;
+    list_remove(&l->led);
+    if (node == c->node) {
+        list_push_back(&c->leaders.led, &l->led);
+    }
     list_remove(&l->announce);
     if (node == c->node || resigned) {
         list_push_back(&c->leaders.announce, &l->announce);
@@ -113,10 +120,9 @@ uint32_t cluster_leader_of(const struct cluster *c, uint64_t group, uint64_t *te
 
 bool cluster_led_next(const struct cluster *c, const struct leader **at, uint64_t *group)
 {
-    const struct leader *l = *at == NULL ? c->leaders.table : (*at)->hh.next;
-    while (l != NULL && l->node != c->node) {
-        l = l->hh.next;
-    }
+    struct list *next = *at == NULL ? c->leaders.led.next : (*at)->led.next;
+    const struct leader *l = next == &c->leaders.led ? NULL : list_entry(next, struct leader, led);
+
     *at = l;
     *group = l == NULL ? 0 : l->group;
     return l != NULL;
@@ -236,10 +242,8 @@ void leaders_tell_all(struct cluster *c, uint32_t node)
         return;
     }
     h->n = 0;
-    for (struct leader *l = c->leaders.table; l != NULL; l = l->hh.next) {
-        if (l->node == c->node) {
-            add_hint(c, node, h, l);
-        }
+    list_for_each (pos, &c->leaders.led) {
+        add_hint(c, node, h, list_entry(pos, struct leader, led));
     }
     send_hints(c, node, h); /* also without hints: the peer may remember that this node was full */
     free(h);

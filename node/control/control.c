@@ -11,8 +11,10 @@
 static void on_changed(void *data)
 {
     struct control *c = data;
-    c->metadata = cluster_metadata(c->cluster); /* another one after a snapshot was restored */
-    c->reconcile.dirty = true;
+    bool replaced = c->metadata != cluster_metadata(c->cluster); /* a snapshot was restored */
+
+    c->metadata = cluster_metadata(c->cluster);
+    reconcile_metadata_changed(c, replaced);
 }
 
 static void on_replica_failed(void *data, uint64_t group, uint64_t replica, int err)
@@ -76,6 +78,7 @@ int control_open(const struct control_params *params, struct control **out, char
     c->default_partitions = params->default_partitions;
     c->default_replication = params->default_replication;
     list_init(&c->reconcile.operations);
+    list_init(&c->reconcile.failed);
     list_init(&c->copies);
     moves_init(c);
     balance_init(c);

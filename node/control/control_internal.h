@@ -69,17 +69,28 @@ struct local {
     uint64_t members_settled;   /* newest replica id for which the group's members were seen to match the metadata */
     bool changing;              /* its members are being changed; otherwise new ones wait for their turn */
     bool blocked;               /* ... but that gets no further, so it keeps no other group waiting */
+    struct list failed_link;    /* in reconcile.failed */
+    UT_hash_handle hh;
+};
+
+/* A group whose local replica may differ from the metadata. */
+struct queued_group {
+    uint64_t group;
     UT_hash_handle hh;
 };
 
 struct reconcile {
     struct local *table;
+    struct list failed;         /* those that are FAILED, or were and are being deleted */
+    struct queued_group *queue; /* oldest first */
+    uint64_t next_change;       /* the metadata's changes before this one are in @queue, or @dirty is set */
+    uint64_t visits;            /* comparisons of a group with the metadata, for tests */
     uint32_t scanning; /* shards that have not reported yet which groups are in their logs */
     bool scanned;
-    bool dirty; /* the metadata or a local group has changed since the last full pass */
+    bool dirty; /* any group may differ from the metadata: a full pass is due */
     uint64_t retry_ms;
     uint64_t pause_until_ms; /* no full pass begins before this time */
-    uint64_t unfinished[CONTROL_RECONCILE_BATCH]; /* groups whose next step does not wait for the end of a pause */
+    uint64_t unfinished[CONTROL_RECONCILE_BATCH]; /* groups whose step has just ended; they go before @queue */
     uint32_t n_unfinished;
     uint64_t issued;        /* replicas with lower ids may have been in the logs before this start; 0: not known yet */
     uint32_t under_way;     /* operations on shards that are under way */
@@ -89,6 +100,9 @@ struct reconcile {
 void reconcile_open(struct control *c);
 void reconcile_failed(struct control *c, uint64_t group, uint64_t replica, int err);
 void reconcile_again(struct control *c, uint64_t group); /* its local replica needs another step */
+/* @replaced: the metadata is another object than before. */
+void reconcile_metadata_changed(struct control *c, bool replaced);
+bool reconcile_settled(const struct control *c); /* all local replicas match the metadata */
 void reconcile_turn(struct control *c);
 void reconcile_tick(struct control *c, uint64_t now_ms);
 void reconcile_free(struct control *c);

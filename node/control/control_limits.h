@@ -3,12 +3,12 @@
 #define CAIRN_CONTROL_LIMITS_H
 
 #define CONTROL_RECONCILE_BATCH 64 /* groups that are founded, joined or deleted at the same time */
+#define CONTROL_RECONCILE_VISITS 2000 /* groups that are compared with the metadata in one turn */
 #define CONTROL_RECONCILE_RETRY_MS 1000
 /* In a cluster with this many partitions, a pass over all of them is followed by a pause, of 1 ms for each
- * CONTROL_RECONCILE_PARTITIONS_PER_MS. Meanwhile only the newest topics are matched. */
+ * CONTROL_RECONCILE_PARTITIONS_PER_MS. Only changes that may concern all partitions wait for its end. */
 #define CONTROL_RECONCILE_LARGE_PARTITIONS 5000
 #define CONTROL_RECONCILE_PARTITIONS_PER_MS 50
-#define CONTROL_RECONCILE_NEWEST_TOPICS 512
 #define CONTROL_PROPOSAL_TIMEOUT_MS 10000
 #define CONTROL_REPLACE_MS 1000     /* how often corrupt replicas are looked for */
 #define CONTROL_MOVES_MS 1000       /* how often groups are compared with the replicas that they should have */

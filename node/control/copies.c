@@ -123,7 +123,9 @@ static void forced(struct shard_op *shard_op)
                   (unsigned long long)f->group, (unsigned long long)f->replica, (unsigned long long)f->term, op->node);
     }
     if (op->force.error == 0 && l != NULL && l->replica == f->replica && l->state != LOCAL_DELETING) {
+        list_remove(&l->failed_link);
         *l = (struct local){.group = l->group, .replica = l->replica, .state = LOCAL_OPEN, .hh = l->hh};
+        list_init(&l->failed_link);
         reconcile_again(c, f->group); /* its settings must be sent again */
         cluster_wake(c->cluster);
     }

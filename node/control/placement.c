@@ -7,9 +7,10 @@
 
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_changes.h"
 #include "raft/env/env_uuid.h"
 
-#define LARGE_CLUSTER_PARTITIONS 2000 /* from this size on, the load of the nodes is counted ... */
+#define LARGE_CLUSTER_PARTITIONS 2000 /* from this size on, the load of the nodes is read from the metadata ... */
 #define RECOUNT_MS 1000               /* ... only this often */
 
 /* How many of the chosen nodes are in the same rack as @node. */
@@ -140,72 +141,47 @@ uint32_t placement_shrink(const struct placement_node *nodes, uint32_t n, uint32
 
 /* ---- from the metadata to a command -------------------------------------------------------------------------- */
 
-static void count_replicas(const struct metadata_topic *t, struct placement_node *nodes, uint32_t n)
-{
-    for (uint32_t p = 0; p < t->n_partitions; p++) {
-        for (uint32_t r = 0; r < t->partitions[p].n_replicas; r++) {
-            for (uint32_t i = 0; i < n; i++) { /* there are few nodes, so no index is needed */
-                if (nodes[i].node == t->partitions[p].replicas[r].node) {
-                    nodes[i].replicas++;
-                    nodes[i].leaders += nodes[i].node == t->partitions[p].preferred_node;
-                    break;
-                }
-            }
-        }
-    }
-}
-
-static uint32_t list_nodes(const struct control *c, struct placement_node nodes[METADATA_NODES_MAX])
+uint32_t placement_gather(const struct control *c, struct placement_node nodes[METADATA_NODES_MAX])
 {
     const struct metadata_fsm *m = c->metadata;
     uint32_t n = metadata_fsm_nodes(m);
 
     for (uint32_t i = 0; i < n; i++) {
         const struct metadata_node *node = metadata_fsm_node_at(m, i);
+        struct metadata_node_load load = metadata_node_load(m, node->node);
         nodes[i] = (struct placement_node){.node = node->node,
                                            .rack = node->rack,
                                            .alive = cluster_node_alive(c->cluster, node->node),
                                            .drained = node->drained,
+                                           .replicas = load.replicas,
+                                           .leaders = load.leaders,
                                            .leaving = node->leaving};
     }
     return n;
 }
 
-uint32_t placement_gather(const struct control *c, struct placement_node nodes[METADATA_NODES_MAX])
-{
-    const struct metadata_fsm *m = c->metadata;
-    uint32_t n = list_nodes(c, nodes);
-
-    list_for_each (pos, metadata_fsm_topics(m)) {
-        count_replicas(list_entry(pos, struct metadata_topic, link), nodes, n);
-    }
-    if (metadata_fsm_coordinators(m) != NULL) {
-        count_replicas(metadata_fsm_coordinators(m), nodes, n);
-    }
-    return n;
-}
-
-/* Counting visits every partition. If each of 100,000 new topics did that, their creation would take quadratic time. So
- * a large cluster goes on from its last count for a while. */
+/* The metadata does not count topics that were placed but are not committed yet. Many that are created together would
+ * all go to the same nodes, so a large cluster goes on from its own count for a while. */
 static struct placement_load *current_load(struct control *c)
 {
     struct placement_load *load = &c->load;
     struct placement_node nodes[METADATA_NODES_MAX];
-    uint32_t n = list_nodes(c, nodes);
+    uint32_t n = placement_gather(c, nodes);
     bool usable = n == load->n && env_now_ms(c->env) < load->until_ms &&
                   metadata_fsm_partition_count(c->metadata) >= LARGE_CLUSTER_PARTITIONS;
 
     for (uint32_t i = 0; usable && i < n; i++) {
         usable = nodes[i].node == load->nodes[i].node;
+    }
+    for (uint32_t i = 0; usable && i < n; i++) {
         nodes[i].replicas = load->nodes[i].replicas;
         nodes[i].leaders = load->nodes[i].leaders;
     }
-    if (usable) {
-        memcpy(load->nodes, nodes, n * sizeof nodes[0]);
-    } else {
-        load->n = placement_gather(c, load->nodes);
+    if (!usable) {
         load->until_ms = env_now_ms(c->env) + RECOUNT_MS;
     }
+    memcpy(load->nodes, nodes, n * sizeof nodes[0]);
+    load->n = n;
     return load;
 }
 

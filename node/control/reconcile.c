@@ -1,13 +1,17 @@
 /* Makes local groups match the metadata: founds or joins replicas that belong on this node, and deletes those whose
  * topic was deleted. It acts only on metadata that the leader has confirmed since this start. Old entries that are
  * replayed at the start would otherwise found replicas again that were deleted long ago. Entries applied after the
- * confirmation are new, so they need no confirmation of their own. */
+ * confirmation are new, so they need no confirmation of their own.
+ *
+ * The work comes from a queue of groups: those that the metadata reports as changed, and those whose last step has
+ * ended. A full pass fills the queue at the start, and after changes that may concern all groups. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/control/control_import.h"
 #include "node/control/control_internal.h"
+#include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/metadata/producer_ids.h"
 
@@ -36,6 +40,14 @@ struct local *reconcile_find(const struct control *c, uint64_t group)
     return l;
 }
 
+static void local_fail(struct control *c, struct local *l)
+{
+    l->state = LOCAL_FAILED;
+    if (list_empty(&l->failed_link)) {
+        list_push_back(&c->reconcile.failed, &l->failed_link);
+    }
+}
+
 static struct local *local_add(struct control *c, uint64_t group, uint64_t replica, enum local_state state)
 {
     struct local *l = calloc(1, sizeof *l);
@@ -50,11 +62,16 @@ static struct local *local_add(struct control *c, uint64_t group, uint64_t repli
         free(l);
         return NULL;
     }
+    list_init(&l->failed_link);
+    if (state == LOCAL_FAILED) {
+        local_fail(c, l);
+    }
     return l;
 }
 
 static void local_drop(struct control *c, struct local *l)
 {
+    list_remove(&l->failed_link);
     HASH_DEL(c->reconcile.table, l);
     free(l);
 }
@@ -133,12 +150,43 @@ static void retry_later(struct control *c)
 
 void reconcile_again(struct control *c, uint64_t group)
 {
+    struct queued_group *q;
+
+    HASH_FIND(hh, c->reconcile.queue, &group, sizeof group, q);
+    if (q != NULL) {
+        return;
+    }
+    q = calloc(1, sizeof *q);
+    if (q != NULL) {
+        q->group = group;
+        HASH_ADD(hh, c->reconcile.queue, group, sizeof q->group, q);
+    }
+    if (q == NULL || q->hh.tbl == NULL) {
+        free(q);
+        retry_later(c);
+    }
+}
+
+/* The next step of a group does not wait behind the thousands of groups that may be queued. */
+static void continue_with(struct control *c, uint64_t group)
+{
     struct reconcile *r = &c->reconcile;
 
-    r->dirty = true;
-    if (r->n_unfinished < CONTROL_RECONCILE_BATCH) { /* otherwise the next full pass finds it */
+    if (r->n_unfinished < CONTROL_RECONCILE_BATCH) {
         r->unfinished[r->n_unfinished++] = group;
+    } else {
+        reconcile_again(c, group);
     }
+}
+
+static uint64_t dequeue(struct control *c)
+{
+    struct queued_group *q = c->reconcile.queue;
+    uint64_t group = q->group;
+
+    HASH_DEL(c->reconcile.queue, q);
+    free(q);
+    return group;
 }
 
 static void opened(struct shard_op *shard_op)
@@ -150,16 +198,18 @@ static void opened(struct shard_op *shard_op)
 
     if (error == 0) {
         l->state = LOCAL_OPEN;
-        reconcile_again(c, op->group); /* its settings must be sent */
     } else {
         log_event(c->env->logger, LOG_ERROR, "replica_not_opened", "group=%llu replica=%llu err=%s",
                   (unsigned long long)op->group, (unsigned long long)op->u.open.replica, err_name(error));
         if (error == ERR_EXISTS || error == ERR_CORRUPT) {
-            l->state = LOCAL_FAILED; /* deleted before, or damaged: trying again would not help */
+            local_fail(c, l); /* deleted before, or damaged: trying again would not help */
         } else {
             local_drop(c, l);
             retry_later(c);
         }
+    }
+    if (reconcile_find(c, op->group) != NULL) {
+        continue_with(c, op->group); /* it needs its settings, or was deleted meanwhile */
     }
     op_end(op);
 }
@@ -241,7 +291,7 @@ static void deleted(struct shard_op *shard_op)
     if (metadata_fsm_group_deleted(c->metadata, op->group)) {
         cluster_leader_forget(c->cluster, op->group);
     }
-    reconcile_again(c, op->group); /* a successor may have to be opened */
+    continue_with(c, op->group); /* a successor may have to be opened */
     op_end(op);
 }
 
@@ -368,119 +418,92 @@ static void match_partition(struct control *c, const struct metadata_partition *
     }
 }
 
-/* False: enough operations are under way. */
-static bool match_topic(struct control *c, const struct metadata_topic *t, const struct partition_settings *settings)
+static void match_group(struct control *c, uint64_t group)
 {
-    for (uint32_t i = 0; i < t->n_partitions; i++) {
-        if (full(c)) {
-            return false;
-        }
-        match_partition(c, &t->partitions[i], settings);
-    }
-    return true;
-}
+    const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);
+    struct partition_settings settings = {0}; /* coordinators have none */
 
-static bool match_topics(struct control *c, const struct list *topics)
-{
-    list_for_each (pos, topics) {
-        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        struct partition_settings settings = settings_of(c, t);
-        if (!match_topic(c, t, &settings)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void pass(struct control *c)
-{
-    static const struct partition_settings none; /* coordinators have no settings */
-    const struct metadata_topic *coordinators = metadata_fsm_coordinators(c->metadata);
-    uint32_t partitions = metadata_fsm_partition_count(c->metadata);
-    struct local *l;
-    struct local *next;
-
-    c->reconcile.dirty = false;
-    c->reconcile.n_unfinished = 0;
-    if (c->reconcile.issued == 0) {
-        c->reconcile.issued = metadata_fsm_issued(c->metadata);
-    }
-    HASH_ITER (hh, c->reconcile.table, l, next) {
-        if (full(c)) {
-            goto more;
-        }
-        if (is_idle(l) && metadata_fsm_group_deleted(c->metadata, l->group)) {
+    c->reconcile.visits++;
+    if (p == NULL) {
+        struct local *l = reconcile_find(c, group);
+        if (l != NULL && is_idle(l) && metadata_fsm_group_deleted(c->metadata, group)) {
             delete_replica(c, l);
         }
+        return;
     }
-    if (!match_topics(c, metadata_fsm_topics(c->metadata)) ||
-        !match_topics(c, metadata_fsm_restorable_topics(c->metadata))) {
-        goto more;
+    if (p->topic != metadata_fsm_coordinators(c->metadata)) {
+        settings = settings_of(c, p->topic);
     }
-    if (coordinators != NULL && !match_topic(c, coordinators, &none)) {
-        goto more;
+    match_partition(c, p, &settings);
+}
+
+/* Queue the groups that have a replica here, or should have one. */
+static void full_pass(struct control *c)
+{
+    struct reconcile *r = &c->reconcile;
+    uint32_t partitions = metadata_fsm_partition_count(c->metadata);
+
+    r->dirty = false;
+    if (r->issued == 0) {
+        r->issued = metadata_fsm_issued(c->metadata);
+    }
+    for (const struct local *l = r->table; l != NULL; l = l->hh.next) {
+        reconcile_again(c, l->group);
+    }
+    metadata_for_each_stored_partition (p, c->metadata) {
+        if (reconcile_own_replica(c, p) != NULL) {
+            reconcile_again(c, p->group);
+        }
     }
     if (partitions >= CONTROL_RECONCILE_LARGE_PARTITIONS) {
-        c->reconcile.pause_until_ms = env_now_ms(c->env) + partitions / CONTROL_RECONCILE_PARTITIONS_PER_MS;
+        r->pause_until_ms = env_now_ms(c->env) + partitions / CONTROL_RECONCILE_PARTITIONS_PER_MS;
     }
-    return;
-more:
-    c->reconcile.dirty = true;
 }
 
-/* A repair deletes a replica, opens its successor and configures that. Only the first step waits for a full pass. */
-static void match_unfinished(struct control *c)
+void reconcile_metadata_changed(struct control *c, bool replaced)
 {
     struct reconcile *r = &c->reconcile;
+    uint64_t next = metadata_changes_next(c->metadata);
 
-    while (r->n_unfinished > 0 && !full(c)) {
-        const struct metadata_partition *p;
-        struct partition_settings settings = {0};
-
-        r->n_unfinished--;
-        p = metadata_fsm_stored_partition(c->metadata, r->unfinished[r->n_unfinished]);
-        if (p == NULL) {
+    r->dirty |= replaced || r->issued == 0; /* the first pass is still to come */
+    for (uint64_t number = r->next_change; number < next && !replaced && r->issued != 0; number++) {
+        const struct metadata_change *change = metadata_change_at(c->metadata, number);
+        if (change == NULL) {
+            r->dirty = true;
             continue;
         }
-        if (p->topic != metadata_fsm_coordinators(c->metadata)) {
-            settings = settings_of(c, p->topic);
+        for (uint64_t group = change->begin; group < change->end; group++) {
+            reconcile_again(c, group);
         }
-        match_partition(c, p, &settings);
     }
+    r->next_change = next;
 }
 
-/* If every few new topics caused a full pass, creating 100,000 of them would take quadratic time. Other changes wait for
- * the full pass at the end of the pause. */
-static void match_newest_topics(struct control *c)
+bool reconcile_settled(const struct control *c)
 {
-    struct reconcile *r = &c->reconcile;
-    const struct list *topics = metadata_fsm_topics(c->metadata);
-    struct list *pos = topics->prev;
+    const struct reconcile *r = &c->reconcile;
 
-    if (r->retry_ms == 0 || r->retry_ms > r->pause_until_ms) {
-        r->retry_ms = r->pause_until_ms;
-    }
-    r->dirty = false;
-    for (uint32_t i = 0; i < CONTROL_RECONCILE_NEWEST_TOPICS && pos != topics; i++, pos = pos->prev) {
-        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        struct partition_settings settings = settings_of(c, t);
-        if (!match_topic(c, t, &settings)) {
-            r->dirty = true;
-            return;
-        }
-    }
+    return !r->dirty && r->queue == NULL && r->n_unfinished == 0 && r->under_way == 0 && r->retry_ms == 0;
 }
 
 void reconcile_turn(struct control *c)
 {
-    if (!c->reconcile.dirty || !c->reconcile.scanned || !cluster_metadata_confirmed(c->cluster) || full(c)) {
+    struct reconcile *r = &c->reconcile;
+
+    if (!r->scanned || !cluster_metadata_confirmed(c->cluster)) {
         return;
     }
-    if (env_now_ms(c->env) < c->reconcile.pause_until_ms) {
-        match_unfinished(c);
-        match_newest_topics(c);
-    } else {
-        pass(c);
+    if (r->dirty && env_now_ms(c->env) >= r->pause_until_ms) {
+        full_pass(c);
+    }
+    while (r->n_unfinished > 0) {
+        match_group(c, r->unfinished[--r->n_unfinished]);
+    }
+    for (uint32_t n = 0; n < CONTROL_RECONCILE_VISITS && r->queue != NULL && !full(c); n++) {
+        match_group(c, dequeue(c));
+    }
+    if (r->queue != NULL && !full(c)) {
+        cluster_wake(c->cluster);
     }
 }
 
@@ -489,6 +512,8 @@ void reconcile_tick(struct control *c, uint64_t now_ms)
     if (c->reconcile.retry_ms != 0 && now_ms >= c->reconcile.retry_ms) {
         c->reconcile.retry_ms = 0;
         c->reconcile.dirty = true;
+    }
+    if (c->reconcile.dirty && now_ms >= c->reconcile.pause_until_ms) {
         cluster_wake(c->cluster);
     }
 }
@@ -497,7 +522,7 @@ void reconcile_failed(struct control *c, uint64_t group, uint64_t replica, int e
 {
     struct local *l = reconcile_find(c, group);
     if (l != NULL && l->replica == replica) {
-        l->state = LOCAL_FAILED;
+        local_fail(c, l);
         l->corrupt = err == ERR_CORRUPT;
     }
     log_event(c->env->logger, LOG_ERROR, "replica_stopped", "group=%llu replica=%llu err=%s", (unsigned long long)group,
@@ -542,7 +567,7 @@ void control_import_end(struct control *c, uint64_t group, bool started)
     if (l != NULL && l->state == LOCAL_OPENING) {
         l->state = started ? LOCAL_OPEN : LOCAL_UNIMPORTED;
     }
-    reconcile_again(c, group);
+    continue_with(c, group);
     cluster_wake(c->cluster);
 }
 
@@ -554,6 +579,9 @@ void reconcile_free(struct control *c)
 
     HASH_ITER (hh, c->reconcile.table, l, next) {
         local_drop(c, l);
+    }
+    while (c->reconcile.queue != NULL) {
+        (void)dequeue(c);
     }
     while ((pos = list_pop_front(&c->reconcile.operations)) != NULL) {
         free(list_entry(pos, struct reconcile_op, link));

@@ -59,7 +59,8 @@ static bool is_led(const struct control *c, uint64_t group)
 
 static void replace_corrupt(struct control *c)
 {
-    for (struct local *l = c->reconcile.table; l != NULL; l = l->hh.next) {
+    list_for_each (pos, &c->reconcile.failed) {
+        struct local *l = list_entry(pos, struct local, failed_link);
         const struct metadata_partition *p;
         const struct metadata_replica *mine;
         if (l->state != LOCAL_FAILED || !l->corrupt) {
@@ -85,20 +86,21 @@ static void replace_corrupt(struct control *c)
 }
 
 /* Whether each replica that the metadata wants here is in a log. */
-static bool all_traced(const struct reconcile *r)
+static bool all_traced(const struct control *c)
 {
-    for (const struct local *l = r->table; l != NULL; l = l->hh.next) {
-        if (l->untraced) {
+    list_for_each (pos, &c->reconcile.failed) {
+        if (list_entry(pos, struct local, failed_link)->untraced) {
             return false;
         }
     }
-    return !r->dirty && r->under_way == 0 && r->retry_ms == 0;
+    return reconcile_settled(c);
 }
 
 /* Without a majority no new leader is announced, so other nodes would name a stopped one for ever. */
 static void deny_stopped(struct control *c)
 {
-    for (const struct local *l = c->reconcile.table; l != NULL; l = l->hh.next) {
+    list_for_each (pos, &c->reconcile.failed) {
+        const struct local *l = list_entry(pos, struct local, failed_link);
         if (l->state == LOCAL_FAILED) {
             cluster_leader_deny(c->cluster, l->group);
         }
@@ -112,7 +114,7 @@ void replace_tick(struct control *c, uint64_t now_ms)
     }
     c->replace.next_ms = now_ms + CONTROL_REPLACE_MS;
     deny_stopped(c);
-    if (all_traced(&c->reconcile)) {
+    if (all_traced(c)) {
         cluster_logs_healed(c->cluster);
     }
     if (!c->replace.proposing) {

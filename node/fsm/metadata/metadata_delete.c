@@ -44,6 +44,7 @@ int metadata_link_restorable(struct metadata_fsm *m, struct topic_item *item)
     HASH_ADD(by_id, m->restorable_by_id, topic.id, sizeof item->topic.id, item);
     list_push_back(&m->restorable, &item->topic.link);
     m->n_restorable_partitions += item->topic.n_partitions;
+    metadata_changes_add_topic(m, &item->topic);
     return item->by_id.tbl == NULL ? ERR_NOMEM : 0;
 }
 
@@ -61,6 +62,7 @@ static void unlink_topic(struct metadata_fsm *m, struct topic_item *item)
     HASH_DELETE(by_likeness, m->topics_by_likeness, item);
     list_remove(&item->topic.link);
     m->n_partitions -= item->topic.n_partitions;
+    metadata_topic_changing(m, &item->topic);
     free(item->likeness);
     item->likeness = NULL;
 }
@@ -92,6 +94,7 @@ static int purge(struct metadata_fsm *m, struct topic_item *item)
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         metadata_unlink_group(m, t->partitions[i].group);
     }
+    metadata_changes_add_topic(m, t);
     metadata_topic_free(item);
     return rv;
 }

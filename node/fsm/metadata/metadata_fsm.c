@@ -365,6 +365,9 @@ int metadata_fsm_apply(struct metadata_fsm *m, const struct entry *entry, struct
         return ERR_MALFORMED;
     }
     rv = c->version > METADATA_COMMAND_VERSION ? ERR_VERSION : apply_command(m, c, entry->index, reply);
+    if (rv == 0 && reply->error == 0) {
+        metadata_changes_after(m, c);
+    }
     silent = concerns_registry(c) || c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN;
     cairn__command__metadata_command__free_unpacked(c, NULL);
     if (rv != 0) {

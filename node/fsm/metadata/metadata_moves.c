@@ -79,6 +79,7 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     struct metadata_replica next[METADATA_LISTED_MAX];
     uint32_t n = 0;
 
+    metadata_partition_changing(m, p);
     for (size_t i = 0; i < move->n_nodes; i++) {
         const struct metadata_node *node = metadata_find_node(m, move->nodes[i]);
         struct metadata_replica *r = replica_on(p, node);
@@ -110,6 +111,7 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     if (!p->moves) {
         p->preferred_node = p->replicas[0].node; /* only the order was changed */
     }
+    metadata_partition_changed(m, p);
 }
 
 int metadata_apply_move_partitions(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
@@ -143,6 +145,7 @@ int metadata_apply_finish_move(struct metadata_fsm *m, const Cairn__Command__Met
         metadata_refuse(reply, ERR_BUSY, "group %llu has another goal by now", (unsigned long long)c->group);
         return 0;
     }
+    metadata_partition_changing(m, p);
     while (n < p->n_replicas && !p->replicas[n].removing) { /* they are listed first */
         p->replicas[n].adding = p->replicas[n].returning = false;
         p->replicas[n].founder = false; /* the group exists: whoever is still empty gets its log from the others */
@@ -153,6 +156,7 @@ int metadata_apply_finish_move(struct metadata_fsm *m, const Cairn__Command__Met
     p->moves = p->automatic = p->lost = false;
     p->preferred_node = p->replicas[0].node;
     p->revision = index;
+    metadata_partition_changed(m, p);
     if (p->partition == 0) {
         p->topic->replication = n; /* partitions that are created later get as many */
     }
@@ -173,12 +177,14 @@ int metadata_apply_replace_replica(struct metadata_fsm *m, const Cairn__Command_
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         struct metadata_replica *r = &p->replicas[i];
         if (r->replica == c->old_replica) {
+            metadata_partition_changing(m, p);
             r->replica = m->replica_next++;
             r->node = n->node;
             r->disk_id = n->disk_id;
             r->founder = false;
             r->returning = false;
             p->revision = p->revision == 0 ? 0 : index; /* older programs do not count it */
+            metadata_partition_changed(m, p);
             reply->value = (int64_t)r->replica;
             return 0;
         }

@@ -33,12 +33,14 @@ int metadata_apply_recover_partition(struct metadata_fsm *m, const Cairn__Comman
         metadata_refuse(reply, ERR_REFUSED, "its replicas have just been changed by somebody else: look again");
         return 0;
     }
+    metadata_partition_changing(m, p);
     p->replicas[0] = (struct metadata_replica){
         .replica = c->replica != 0 ? c->replica : m->replica_next++, .node = n->node, .disk_id = n->disk_id};
     p->n_replicas = 1;
     p->moves = p->automatic = p->lost = false;
     p->preferred_node = n->node;
     p->revision = index;
+    metadata_partition_changed(m, p);
     reply->value = (int64_t)p->replicas[0].replica;
     return 0;
 }

@@ -5,6 +5,7 @@
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
+#include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/schema/registry.h"
@@ -84,6 +85,7 @@ struct metadata_fsm {
     struct list restorable;
     uint32_t n_restorable_partitions;
     struct group_item *groups;
+    struct metadata_changes changes;
     struct deleted_topic *deleted;
     struct topic_item *coordinators; /* not in the topic tables; NULL: not created yet */
     struct metadata_topic offsets_topic; /* derived from @coordinators, whose partitions it borrows */

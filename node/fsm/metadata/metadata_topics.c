@@ -304,6 +304,7 @@ int metadata_link_topic(struct metadata_fsm *m, struct topic_item *item)
         return ERR_NOMEM;
     }
     m->n_partitions += item->topic.n_partitions;
+    metadata_topic_changed(m, &item->topic);
     return 0;
 }
 
@@ -384,6 +385,14 @@ const struct metadata_topic *metadata_fsm_coordinators(const struct metadata_fsm
     return m->coordinators == NULL ? NULL : &m->coordinators->topic;
 }
 
+static int link_coordinators(struct metadata_fsm *m, struct topic_item *item)
+{
+    m->coordinators = item;
+    offsets_topic_derive(m);
+    metadata_topic_changed(m, &item->topic);
+    return link_groups(m, item);
+}
+
 static bool coordinators_fit(const struct metadata_fsm *m, const Cairn__Command__CreateCoordinators *c,
                              struct metadata_reply *reply)
 {
@@ -435,9 +444,7 @@ int metadata_apply_create_coordinators(struct metadata_fsm *m, const Cairn__Comm
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         place_partition(m, t, i, METADATA_COORDINATOR_GROUP_FIRST + i, c->groups[i]);
     }
-    m->coordinators = item;
-    offsets_topic_derive(m);
-    return link_groups(m, item);
+    return link_coordinators(m, item);
 }
 
 /* ---- alter ------------------------------------------------------------------------------------------------------- */
@@ -495,6 +502,7 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
     if (partitions == NULL) {
         return ERR_NOMEM;
     }
+    metadata_topic_changing(m, t);
     memcpy(partitions, t->partitions, t->n_partitions * sizeof *partitions);
     free(t->partitions);
     t->partitions = partitions;
@@ -509,6 +517,7 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
             return ERR_NOMEM;
         }
     }
+    metadata_topic_changed(m, t);
     metadata_mirror_topic_changed(m, t, index);
     reply->topic_id = t->id;
     return 0;
@@ -551,6 +560,7 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
         }
     }
     topic_rules_derive(&item->topic);
+    metadata_changes_add_topic(m, &item->topic);
     return 0;
 }
 
@@ -571,9 +581,7 @@ int metadata_restore_topic(struct metadata_fsm *m, struct topic_item *item, bool
 {
     int rv;
     if (coordinators) {
-        m->coordinators = item;
-        offsets_topic_derive(m);
-        return link_groups(m, item);
+        return link_coordinators(m, item);
     }
     if (item->topic.deleted_ms != 0) {
         item->topic.cluster = m;

@@ -1,5 +1,4 @@
-/* A cluster so large that nodes pause between their passes over all partitions, and count their load only now and
- * then. */
+/* A cluster with thousands of partitions, where no change of one topic may cost a visit of all others. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,11 +13,12 @@
 #include "tests/unit/node/fixture/node_fleet.h"
 
 #define NODES 2
+#define TOPICS 512
 #define PARTITIONS 10 /* of each topic */
 #define LIMIT_MS 60000
 #define LONG_PAUSE_MS 3600000
 
-static_assert(CONTROL_RECONCILE_NEWEST_TOPICS * PARTITIONS >= CONTROL_RECONCILE_LARGE_PARTITIONS, "it is large");
+static_assert(TOPICS * PARTITIONS >= CONTROL_RECONCILE_LARGE_PARTITIONS, "it is large");
 
 static struct control *control_of(struct fleet *cl, uint32_t id)
 {
@@ -28,8 +28,7 @@ static struct control *control_of(struct fleet *cl, uint32_t id)
 static bool is_idle(struct fleet *cl, void *data)
 {
     for (uint32_t id = 1; id <= NODES; id++) {
-        const struct reconcile *r = &control_of(cl, id)->reconcile;
-        if (r->dirty || r->under_way != 0 || r->retry_ms != 0) {
+        if (!reconcile_settled(control_of(cl, id))) {
             return false;
         }
     }
@@ -68,19 +67,54 @@ static bool is_configured(struct fleet *cl, void *data)
 
 static void pause_for_long(struct fleet *cl, uint32_t id)
 {
-    control_of(cl, id)->reconcile.pause_until_ms += LONG_PAUSE_MS;
+    control_of(cl, id)->reconcile.pause_until_ms = env_now_ms(control_of(cl, id)->env) + LONG_PAUSE_MS;
 }
 
+static uint64_t visits(struct fleet *cl)
+{
+    assert_true(fleet_run_until(cl, is_idle, NULL, LIMIT_MS));
+    return control_of(cl, 1)->reconcile.visits;
+}
+
+/* A new replica is visited to open it, and then to configure it. */
 static void grow(struct fleet *cl)
 {
-    for (uint32_t i = 0; i < CONTROL_RECONCILE_NEWEST_TOPICS; i++) {
+    uint64_t before = visits(cl);
+
+    for (uint32_t i = 0; i < TOPICS; i++) {
         char name[16];
         snprintf(name, sizeof name, "t%u", i);
         assert_int_equal(fleet_create_topic(cl, 1, name, PARTITIONS, 1), 0);
     }
-    assert_true(fleet_run_until(cl, is_idle, NULL, LIMIT_MS));
-    assert_true(fleet_matches(cl, NULL));
-    assert_int_not_equal(control_of(cl, 1)->reconcile.pause_until_ms, 0);
+    assert_true(fleet_run_until(cl, fleet_matches, NULL, LIMIT_MS));
+    assert_in_range(visits(cl) - before, TOPICS * PARTITIONS, 2 * TOPICS * PARTITIONS);
+}
+
+static void check_work_of_one_topic(struct fleet *cl)
+{
+    uint64_t before = visits(cl);
+
+    assert_int_equal(fleet_create_topic(cl, 1, "brief", PARTITIONS, NODES), 0);
+    assert_true(fleet_run_until(cl, fleet_matches, NULL, LIMIT_MS));
+    assert_int_equal(fleet_delete_topic(cl, 1, "brief"), 0);
+    assert_true(fleet_run_until(cl, fleet_matches, NULL, LIMIT_MS));
+    assert_in_range(visits(cl) - before, 2 * PARTITIONS, 6 * PARTITIONS);
+}
+
+/* The counts of the metadata must be what a visit of all partitions finds. */
+static void check_counts(struct fleet *cl)
+{
+    struct placement_node nodes[METADATA_NODES_MAX];
+    uint32_t n = placement_gather(control_of(cl, 1), nodes);
+
+    for (uint32_t i = 0; i < n; i++) {
+        metadata_for_each_partition (p, control_of(cl, 1)->metadata) {
+            nodes[i].replicas -= metadata_replica_on(p, nodes[i].node) != NULL;
+            nodes[i].leaders -= p->preferred_node == nodes[i].node;
+        }
+        assert_int_equal(nodes[i].replicas, 0);
+        assert_int_equal(nodes[i].leaders, 0);
+    }
 }
 
 /* Topics with one partition are even only if each adds to the remembered load. */
@@ -97,7 +131,6 @@ static void check_placement(struct fleet *cl)
     }
 }
 
-/* Only the first step of a new replica waits for a full pass. */
 static void check_move(struct fleet *cl)
 {
     const struct metadata_partition *p = first_partition(cl, "old");
@@ -105,12 +138,13 @@ static void check_move(struct fleet *cl)
     struct replica_at to = {p->group, NODES + 1 - from.node};
     struct control_move move = {.topic = "old", .nodes = {to.node}, .n_nodes = 1};
 
-    assert_int_equal(fleet_move(cl, 1, &move), 0);
-    assert_true(fleet_run_until(cl, exists, &to, LIMIT_MS));
+    pause_for_long(cl, from.node);
     pause_for_long(cl, to.node);
+    assert_int_equal(fleet_move(cl, 1, &move), 0);
+    check_counts(cl);
     assert_true(fleet_run_until(cl, is_configured, &to, LIMIT_MS));
     assert_true(fleet_run_until(cl, is_gone, &from, LIMIT_MS));
-    pause_for_long(cl, from.node);
+    check_counts(cl);
 }
 
 static void check_new_topic_during_a_pause(struct fleet *cl)
@@ -122,7 +156,7 @@ static void check_new_topic_during_a_pause(struct fleet *cl)
     assert_true(fleet_run_until(cl, is_configured, &at, LIMIT_MS));
 }
 
-static void pauses_hold_up_neither_moves_nor_new_topics(void **state)
+static void work_depends_only_on_what_has_changed(void **state)
 {
     struct fleet cl;
 
@@ -130,6 +164,7 @@ static void pauses_hold_up_neither_moves_nor_new_topics(void **state)
     assert_int_equal(fleet_create_topic(&cl, 1, "old", 1, 1), 0);
     grow(&cl);
     check_placement(&cl);
+    check_work_of_one_topic(&cl);
     check_move(&cl);
     check_new_topic_during_a_pause(&cl);
     fleet_close(&cl);
@@ -137,6 +172,6 @@ static void pauses_hold_up_neither_moves_nor_new_topics(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(pauses_hold_up_neither_moves_nor_new_topics)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(work_depends_only_on_what_has_changed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
