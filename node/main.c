@@ -206,6 +206,7 @@ static void fill_params(struct program *p)
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.peer_receive_max_bytes = c->memory_max_bytes,
         .cluster.election_timeout_ms = c->raft_election_timeout_ms,
+        .cluster.failure_detection_ms = c->raft_failure_detection_ms,
         .cluster.heartbeat_ms = c->raft_heartbeat_ms,
         .default_partitions = c->topic_default_partitions,
         .default_replication = c->topic_default_replication,

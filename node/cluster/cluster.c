@@ -205,6 +205,8 @@ static void turn(struct env_hook *hook)
     leaders_turn(c);
 }
 
+_Static_assert(CLUSTER_ALIVE_MS >= TRANSPORT_SILENT_MAX_MS, "a node counts as alive while it keeps its leaderships");
+
 /* The groups of all shards go by what the links say about other nodes. */
 static void tell_lives(struct cluster *c)
 {
@@ -386,6 +388,7 @@ static int open_transport(struct cluster *c, const struct cluster_params *params
         .listener = listener,
         .receive_max_bytes = params->peer_receive_max_bytes,
         .confirm_callers = true,
+        .silent_ms = params->failure_detection_ms,
         .ops = &transport_ops,
         .data = c,
     };

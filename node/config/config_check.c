@@ -269,6 +269,14 @@ int config_check(const struct config *c, char *errmsg)
             c->raft_election_timeout_ms, 2 * c->raft_heartbeat_ms);
         rv = ERR_CONFIG;
     }
+    /* A follower waits for five unanswered election timeouts at most (ASKS_MAX in raft/group). */
+    if (rv == 0 && c->raft_failure_detection_ms > 800 &&
+        c->raft_failure_detection_ms > 5 * c->raft_election_timeout_ms) {
+        MSG("raft.election.timeout.ms = %" PRIu32 ": too short; allowed: at least %" PRIu32
+            " (a fifth of raft.failure.detection.ms)",
+            c->raft_election_timeout_ms, (c->raft_failure_detection_ms + 4) / 5);
+        rv = ERR_CONFIG;
+    }
     if (rv == 0 && c->group_session_timeout_min_ms > c->group_session_timeout_max_ms) {
         MSG("group.min.session.timeout.ms = %" PRIu32 ": too long; allowed: at most %" PRIu32
             " (group.max.session.timeout.ms)",

@@ -348,6 +348,8 @@ static void numbers_have_digits_only_and_a_range(void **state)
     }
     assert_bad(f, "shards", "17", "1 to 16");
     assert_bad(f, "raft.election.timeout.ms", "99", "100 to 800");
+    assert_bad(f, "raft.failure.detection.ms", "799", "800 to 3000");
+    assert_bad(f, "raft.failure.detection.ms", "3001", "800 to 3000");
     assert_bad(f, "raft.election.timeout.ms", "801", "100 to 800");
     assert_bad(f, "topic.default.replication", "8", "1 to 7");
     assert_loads(f, FLAGS("--node.id=2147483647", SEEDS, "--stop.timeout.ms=0", "--connection.idle.timeout.ms=0"),
@@ -588,6 +590,9 @@ static void sizes_and_times_fit_together(void **state)
     assert_fails(f, FLAGS(NODE, SEEDS, "--raft.election.timeout.ms=500"), NULL, "raft.election.timeout.ms = 500",
                  "more than 500");
     assert_loads(f, FLAGS(NODE, SEEDS, "--raft.election.timeout.ms=501"), NULL);
+    assert_fails(f, FLAGS(NODE, SEEDS, "--raft.election.timeout.ms=599", "--raft.failure.detection.ms=3000"), NULL,
+                 "raft.election.timeout.ms = 599", "at least 600");
+    assert_loads(f, FLAGS(NODE, SEEDS, "--raft.election.timeout.ms=600", "--raft.failure.detection.ms=3000"), NULL);
     assert_fails(f, FLAGS(NODE, SEEDS, "--group.min.session.timeout.ms=50", "--group.max.session.timeout.ms=49"), NULL,
                  "group.min.session.timeout.ms = 50", "at most 49");
 }
