@@ -1,3 +1,4 @@
+#include <cairn/admin.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -29,11 +30,21 @@ static void set_out_of_memory(struct admin_call *a)
     snprintf(a->text, sizeof a->text, "%s", err_text(ERR_NOMEM));
 }
 
+/* What is sent for @a: its own call, or one that forwards it. */
+struct start {
+    struct admin_call *a;
+    uint16_t call;
+    const uint8_t *message;
+    size_t message_size;
+    uint32_t target;
+};
+
 static void task_start(struct engine *engine, void *arg)
 {
-    struct admin_call *a = arg;
+    const struct start *start = arg;
+    struct admin_call *a = start->a;
     struct engine_call *call =
-        call_start(engine, a->call, a->message, a->message_size, a->timeout_ms * NS_PER_MS, call_done, a);
+        call_start(engine, start->call, start->message, start->message_size, a->timeout_ms * NS_PER_MS, call_done, a);
 
     if (call == NULL) {
         set_out_of_memory(a);
@@ -49,63 +60,62 @@ static void task_start(struct engine *engine, void *arg)
     call->repeatable = a->repeatable;
     call->patient = a->patient;
     call->topic_final = true;
-    if (a->target != 0 && meta_node_get(engine, a->target, a->target_address) != NULL) {
-        call->target = a->target;
+    if (start->target != 0 && meta_node_get(engine, start->target, a->target_address) != NULL) {
+        call->target = start->target;
         call->pinned = a->pinned;
     }
 }
 
-/* Sets a->status. */
-static void run_and_wait(struct admin_call *a)
-{
-    a->buf = NULL;
-    if (uv_sem_init(&a->done, 0) != 0) {
-        set_out_of_memory(a);
-        return;
-    }
-    driver_run(&a->client->driver, task_start, a);
-    uv_sem_wait(&a->done);
-    uv_sem_destroy(&a->done);
-}
-
 /* The node behind admin.sock forwards calls to the others. It also keeps their addresses out of its direct answers, so
  * that the engine never dials a port for which it has no credentials; forwarded answers have them. */
-static void run_forwarded(struct admin_call *a)
+static bool is_forwarded(const struct admin_call *a)
+{
+    return a->client->admin_socket && (a->pinned || a->lists_nodes);
+}
+
+/* Starts the call, or sets a->status. */
+static void begin(struct admin_call *a, bool forwarded)
 {
     Cairn__Native__ForwardRequest m = CAIRN__NATIVE__FORWARD_REQUEST__INIT;
-    const struct admin_call direct = *a;
+    struct start start = {a, a->call, a->message, a->message_size, a->target};
+    uint8_t *packed = NULL;
 
-    m.node = a->target;
-    m.call = a->call;
-    m.message = (ProtobufCBinaryData){a->message_size, (uint8_t *)(uintptr_t)a->message};
-    uint8_t *packed = message_pack(&m, &a->message_size);
-    if (packed == NULL) {
-        set_out_of_memory(a);
-        return;
+    if (forwarded) {
+        m.node = a->target;
+        m.call = a->call;
+        m.message = (ProtobufCBinaryData){a->message_size, (uint8_t *)(uintptr_t)a->message};
+        packed = message_pack(&m, &start.message_size);
+        start.call = CALL_FORWARD;
+        start.message = packed;
+        start.target = 0;
     }
-    a->call = CALL_FORWARD;
-    a->message = packed;
-    a->target = 0;
-    run_and_wait(a);
+    a->buf = NULL;
+    a->under_way = (!forwarded || packed != NULL) && uv_sem_init(&a->done, 0) == 0;
+    if (a->under_way) {
+        driver_run(&a->client->driver, task_start, &start);
+    } else {
+        set_out_of_memory(a);
+    }
     free(packed);
-    if (a->status == ERR_UNKNOWN_CALL || a->status == ERR_VERSION) { /* too old to forward: it answers by itself */
-        *a = direct;
-        a->target = 0;
-        run_and_wait(a);
+}
+
+static void await(struct admin_call *a)
+{
+    if (a->under_way) {
+        uv_sem_wait(&a->done);
+        uv_sem_destroy(&a->done);
+        a->under_way = false;
     }
 }
 
-int admin_run(struct admin_call *a, const char *what, struct cairn_error *error)
+/* Waits for the call, and returns its status. */
+static int finish(struct admin_call *a, const char *what, struct cairn_error *error)
 {
-    int rv = client_check_waits(a->client, what, error);
-
-    if (rv != 0) {
-        return rv;
-    }
-    if (a->client->admin_socket && (a->pinned || a->lists_nodes)) {
-        run_forwarded(a);
-    } else {
-        run_and_wait(a);
+    await(a);
+    if (is_forwarded(a) && (a->status == ERR_UNKNOWN_CALL || a->status == ERR_VERSION)) {
+        a->target = 0; /* too old to forward: it answers by itself */
+        begin(a, false);
+        await(a);
     }
     if (a->status == ERR_TIMEOUT) {
         return error_set(error, a->status, "%.80s: no answer in %u ms: %.140s", what, a->timeout_ms, a->text);
@@ -116,6 +126,64 @@ int admin_run(struct admin_call *a, const char *what, struct cairn_error *error)
                          what);
     }
     return a->status == 0 ? 0 : error_set(error, a->status, "%.80s: %.160s", what, a->text);
+}
+
+int admin_run(struct admin_call *a, const char *what, struct cairn_error *error)
+{
+    int rv = client_check_waits(a->client, what, error);
+
+    if (rv != 0) {
+        return rv;
+    }
+    begin(a, is_forwarded(a));
+    return finish(a, what, error);
+}
+
+struct admin_call *admin_calls_begin(const struct admin_call *model, const ProtobufCMessage *m,
+                                     const struct cairn_node_info *nodes, size_t count)
+{
+    size_t size = protobuf_c_message_get_packed_size(m);
+    struct admin_call *calls = calloc(1, count * sizeof *calls + size + 1);
+    uint8_t *message;
+
+    if (calls == NULL) {
+        return NULL;
+    }
+    message = (uint8_t *)(calls + count);
+    protobuf_c_message_pack(m, message);
+    for (size_t i = 0; i < count; i++) {
+        struct admin_call *a = &calls[i];
+
+        *a = *model;
+        a->message = message;
+        a->message_size = size;
+        a->target = nodes[i].node;
+        a->target_address = nodes[i].address;
+        a->pinned = true;
+        a->status = ERR_CLOSED;
+        if (nodes[i].alive) {
+            begin(a, is_forwarded(a));
+        }
+    }
+    return calls;
+}
+
+/* Decodes and releases the answer. */
+static int decode(struct admin_call *a, const ProtobufCMessageDescriptor *kind, const char *what,
+                  ProtobufCMessage **answer, struct cairn_error *error)
+{
+    *answer = protobuf_c_message_unpack(kind, NULL, a->answer_size, a->answer);
+    admin_release(a);
+    return *answer != NULL ? 0 : error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
+}
+
+int admin_call_end(struct admin_call *a, const ProtobufCMessageDescriptor *kind, const char *what,
+                   ProtobufCMessage **answer, struct cairn_error *error)
+{
+    int rv = finish(a, what, error);
+
+    *answer = NULL;
+    return rv != 0 ? rv : decode(a, kind, what, answer, error);
 }
 
 int admin_run_packed(struct admin_call *a, const ProtobufCMessage *m, const char *what, struct cairn_error *error)
@@ -146,10 +214,5 @@ int admin_ask(struct admin_call *a, const ProtobufCMessage *m, const ProtobufCMe
 {
     int rv = admin_run_packed(a, m, what, error);
 
-    if (rv != 0) {
-        return rv;
-    }
-    *answer = protobuf_c_message_unpack(kind, NULL, a->answer_size, a->answer);
-    admin_release(a);
-    return *answer != NULL ? 0 : error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
+    return rv != 0 ? rv : decode(a, kind, what, answer, error);
 }

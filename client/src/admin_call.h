@@ -5,6 +5,7 @@
 #include "client/src/client.h"
 #include "client/src/engine/call.h"
 
+struct cairn_node_info;
 struct ProtobufCMessage;
 struct ProtobufCMessageDescriptor;
 
@@ -22,6 +23,7 @@ struct admin_call {
     bool lists_nodes;           /* the answer has the addresses of the nodes, for display */
     const char *group;          /* send it to the coordinator of this consumer group */
     uint32_t node;              /* that answered */
+    bool under_way;
     uv_sem_t done;
     int status;
     char text[ERRMSG_SIZE];
@@ -41,6 +43,15 @@ int admin_run_packed(struct admin_call *a, const struct ProtobufCMessage *m, con
 /* Make the call with @m, and decode its answer as a @kind. Errors: those of admin_run(), ERR_MALFORMED. */
 int admin_ask(struct admin_call *a, const struct ProtobufCMessage *m, const struct ProtobufCMessageDescriptor *kind,
               const char *what, struct ProtobufCMessage **answer, struct cairn_error *error) MUST_USE;
+
+/* Send @m to all @nodes that are alive at the same time, so that silent nodes cost one timeout in all. The calls are
+ * copies of @model, whose client has passed client_check_waits(). End each with admin_call_end(), and then free() the
+ * array. NULL: out of memory. */
+struct admin_call *admin_calls_begin(const struct admin_call *model, const struct ProtobufCMessage *m,
+                                     const struct cairn_node_info *nodes, size_t count) MUST_USE;
+/* Wait for one of them. Like admin_ask(), but *@answer is NULL after an error. ERR_CLOSED: its node was not asked. */
+int admin_call_end(struct admin_call *a, const struct ProtobufCMessageDescriptor *kind, const char *what,
+                   struct ProtobufCMessage **answer, struct cairn_error *error);
 
 /* protobuf-c wants char *, but only reads from it. NULL becomes "", which the node refuses with an explanation. */
 static inline char *admin_borrow(const char *text)

@@ -228,13 +228,12 @@ static int find_place(const void *key, const void *item)
     return by_place(key, *(void *const *)item);
 }
 
-/* The worst come first, and equal ones become one. */
-static void order_findings(Cairn__Native__SurveyResponse *whole)
+/* The worst come first, and equal ones become one. The first @kept are in order already. */
+static void order_findings(Cairn__Native__SurveyResponse *whole, size_t kept)
 {
     Cairn__Native__Finding **all = whole->findings;
-    size_t kept = 0;
 
-    for (size_t i = 0; i < whole->n_findings; i++) {
+    for (size_t i = kept; i < whole->n_findings; i++) {
         Cairn__Native__Finding *f = all[i];
         size_t at = 0;
 
@@ -264,7 +263,7 @@ static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__Surv
 void merge_survey_begin(Cairn__Native__SurveyResponse *whole)
 {
     message_sort(whole, "partitions", by_place, false);
-    order_findings(whole);
+    order_findings(whole, 0);
     for (size_t i = 0; i < whole->n_nodes; i++) {
         take_logs(whole->nodes[i], whole->nodes[i]->node == whole->node ? whole : NULL);
     }
@@ -337,6 +336,8 @@ static bool add_not_asked(Cairn__Native__SurveyResponse *whole, const char *why)
 bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNode *node,
                   Cairn__Native__SurveyResponse *part, const char *why)
 {
+    size_t ordered = whole->n_findings;
+
     if (part != NULL ? !message_move(whole, part, "findings") : node->alive && !add_not_asked(whole, why)) {
         return false;
     }
@@ -344,6 +345,6 @@ bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNod
         take_logs(node, part);
         take_partitions(whole, part);
     }
-    order_findings(whole);
+    order_findings(whole, ordered);
     return part == NULL || take_decisions(whole, part);
 }

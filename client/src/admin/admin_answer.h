@@ -2,6 +2,7 @@
 #ifndef CAIRN_CLIENT_SRC_ADMIN_ANSWER_H
 #define CAIRN_CLIENT_SRC_ADMIN_ANSWER_H
 
+#include <cairn/admin.h>
 #include <cairn/client.h>
 
 #include "proto/native/console.pb-c.h"
@@ -10,6 +11,15 @@
 /* The response that @result was made of, and belongs to. For lists of topics, groups and nodes, descriptions of topics
  * and groups, lags, surveys and the status. */
 void *admin_answer_of(const void *result);
+
+/* cairn_admin_node_status() of all other live nodes of @cluster at once. @statuses has a NULL for each node, which stays
+ * unless the node answers. */
+void admin_other_statuses(struct cairn_client *client, const struct cairn_cluster_status *cluster, uint32_t timeout_ms,
+                          struct cairn_cluster_status **statuses);
+/* The partitions of @count topics, without a question to their leaders. Free *@answer with message_free(). Errors: those
+ * of the call. */
+int admin_metadata(struct cairn_client *client, const char *const *topics, size_t count, uint32_t timeout_ms,
+                   Cairn__Native__MetadataResponse **answer, struct cairn_error *error);
 
 /* One step of a search. Free *@answer with message_free(); it has its progress. Errors: those of the call. */
 int admin_search(struct cairn_client *client, const Cairn__Native__SearchRequest *request, uint32_t timeout_ms,

@@ -32,9 +32,11 @@ static int leader_find(const Cairn__Native__MetadataResponse *m, const char *nam
         return ERR_NOT_FOUND;
     }
     memcpy(out->topic_id, t->topic_id.data, 16);
-    for (size_t i = 0; i < t->n_partitions; i++) {
-        if (t->partitions[i]->partition == (uint32_t)partition) {
-            out->node = t->partitions[i]->leader_node;
+    for (size_t i = 0; i < t->n_partitions; i++) { /* nodes list them in order, so the first guess is right */
+        const Cairn__Native__PartitionInfo *p = t->partitions[((size_t)partition + i) % t->n_partitions];
+        if (p->partition == (uint32_t)partition) {
+            out->node = p->leader_node;
+            break;
         }
     }
     for (size_t i = 0; i < m->n_nodes; i++) {

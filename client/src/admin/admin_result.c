@@ -49,7 +49,9 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCM
                     const ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
                     struct admin_part **parts, size_t *count, struct cairn_error *error)
 {
+    const struct admin_call model = {.client = client, .call = call, .timeout_ms = timeout_ms, .repeatable = true};
     struct cairn_cluster_status *status;
+    struct admin_call *calls;
     int rv = cairn_admin_cluster_status(client, timeout_ms, &status, error);
 
     if (rv != 0) {
@@ -57,23 +59,18 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCM
     }
     *count = status->node_count;
     *parts = calloc(status->node_count + 1, sizeof **parts);
-    for (size_t i = 0; *parts != NULL && i < status->node_count; i++) {
-        struct admin_call a = {.client = client,
-                               .call = call,
-                               .timeout_ms = timeout_ms,
-                               .repeatable = true,
-                               .target = status->nodes[i].node,
-                               .target_address = status->nodes[i].address,
-                               .pinned = true};
-
+    calls = *parts != NULL ? admin_calls_begin(&model, m, status->nodes, status->node_count) : NULL;
+    for (size_t i = 0; calls != NULL && i < status->node_count; i++) {
         (*parts)[i].node = status->nodes[i].node;
-        if (status->nodes[i].alive && admin_run_packed(&a, m, what, error) == 0) {
-            (*parts)[i].answer = protobuf_c_message_unpack(answer, NULL, a.answer_size, a.answer);
-            admin_release(&a);
-        }
+        (void)admin_call_end(&calls[i], answer, what, &(*parts)[i].answer, status->nodes[i].alive ? error : NULL);
     }
+    if (calls == NULL) {
+        free(*parts);
+        rv = error_set(error, ERR_NOMEM, "%s: out of memory", what);
+    }
+    free(calls);
     cairn_cluster_status_free(status);
-    return *parts != NULL ? 0 : error_set(error, ERR_NOMEM, "%s: out of memory", what);
+    return rv;
 }
 
 void admin_parts_free(struct admin_part *parts, size_t count)

@@ -10,7 +10,7 @@ struct admin_part {
     struct ProtobufCMessage *answer; /* NULL: the node did not answer */
 };
 
-/* Ask every node that is alive, one after the other. @answer: what the answers are. Errors: no node answers at all. */
+/* Ask every node that is alive, all at the same time. @answer: what the answers are. Errors: no node answers at all. */
 int admin_ask_nodes(struct cairn_client *client, uint16_t call, const struct ProtobufCMessage *m,
                     const struct ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
                     struct admin_part **parts, size_t *count, struct cairn_error *error) MUST_USE;

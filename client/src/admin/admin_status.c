@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/src/admin/admin_answer.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/native.pb-c.h"
 #include "proto/native/upgrade.h"
@@ -120,6 +121,31 @@ int cairn_admin_node_status(struct cairn_client *client, const struct cairn_node
     a.target = node->node;
     a.target_address = node->address;
     return status_ask(&a, status, error);
+}
+
+void admin_other_statuses(struct cairn_client *client, const struct cairn_cluster_status *cluster, uint32_t timeout_ms,
+                          struct cairn_cluster_status **statuses)
+{
+    const struct admin_call model = {
+        .client = client, .call = CALL_CLUSTER_STATUS, .timeout_ms = timeout_ms, .repeatable = true};
+    Cairn__Native__ClusterStatusRequest m = CAIRN__NATIVE__CLUSTER_STATUS_REQUEST__INIT;
+    struct cairn_node_info *nodes = calloc(cluster->node_count + 1, sizeof *nodes);
+    struct admin_call *calls;
+
+    for (size_t i = 0; nodes != NULL && i < cluster->node_count; i++) {
+        nodes[i] = cluster->nodes[i];
+        nodes[i].alive = nodes[i].alive && nodes[i].node != cluster->node;
+    }
+    calls = nodes != NULL ? admin_calls_begin(&model, &m.base, nodes, cluster->node_count) : NULL;
+    for (size_t i = 0; calls != NULL && i < cluster->node_count; i++) {
+        ProtobufCMessage *answer;
+
+        if (admin_call_end(&calls[i], &cairn__native__cluster_status_response__descriptor, "", &answer, NULL) == 0) {
+            statuses[i] = status_build((void *)answer);
+        }
+    }
+    free(calls);
+    free(nodes);
 }
 
 void cairn_cluster_status_free(struct cairn_cluster_status *status)

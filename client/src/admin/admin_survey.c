@@ -1,4 +1,4 @@
-/* Asks one node for the whole cluster, then each other node for itself, and merges the answers. */
+/* Asks one node for the whole cluster, then all other nodes for themselves, and merges the answers. */
 #include <cairn/operate.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,30 +10,36 @@
 
 #define NODE_TIMEOUT_MS 3000u
 
-/* @node NULL: any node, for the whole cluster. */
-static int ask(struct cairn_client *client, const Cairn__Native__SurveyNode *node, unsigned what, uint32_t timeout_ms,
-               Cairn__Native__SurveyResponse **out, struct cairn_error *error)
+static struct admin_call call_of(struct cairn_client *client, uint32_t timeout_ms)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_SURVEY, .timeout_ms = timeout_ms, .repeatable = true, .patient = true};
-    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
-    ProtobufCMessage *answer = NULL;
-    char text[64] = "survey the cluster";
-    int rv;
+    return (struct admin_call){.client = client,
+                               .call = CALL_SURVEY,
+                               .timeout_ms = timeout_ms,
+                               .repeatable = true,
+                               .patient = true,
+                               .lists_nodes = true};
+}
 
-    a.lists_nodes = true;
-    m.whole = node == NULL;
+static Cairn__Native__SurveyRequest request_of(unsigned what, bool whole)
+{
+    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
+
+    m.whole = whole;
     m.findings = (what & CAIRN_SURVEY_FINDINGS) != 0;
     m.moving = (what & CAIRN_SURVEY_MOVING) != 0;
     m.partitions = (what & CAIRN_SURVEY_PARTITIONS) != 0;
-    if (node != NULL) {
-        a.target = node->node;
-        a.target_address = node->address;
-        a.pinned = true;
-        a.timeout_ms = timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS;
-        snprintf(text, sizeof text, "Node %u could not be asked", node->node);
-    }
-    rv = admin_ask(&a, &m.base, &cairn__native__survey_response__descriptor, text, &answer, error);
+    return m;
+}
+
+/* Asks any node, for the whole cluster. */
+static int ask_whole(struct cairn_client *client, unsigned what, uint32_t timeout_ms,
+                     Cairn__Native__SurveyResponse **out, struct cairn_error *error)
+{
+    struct admin_call a = call_of(client, timeout_ms);
+    Cairn__Native__SurveyRequest m = request_of(what, true);
+    ProtobufCMessage *answer = NULL;
+    int rv = admin_ask(&a, &m.base, &cairn__native__survey_response__descriptor, "survey the cluster", &answer, error);
+
     *out = (void *)answer;
     return rv;
 }
@@ -196,14 +202,49 @@ static struct cairn_survey *build(Cairn__Native__SurveyResponse *whole)
     return s;
 }
 
+/* Adds what the other nodes say of themselves. False: out of memory. */
+static bool ask_others(struct cairn_client *client, unsigned what, uint32_t timeout_ms,
+                       Cairn__Native__SurveyResponse *whole)
+{
+    const struct admin_call model = call_of(client, timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS);
+    Cairn__Native__SurveyRequest m = request_of(what, false);
+    struct cairn_node_info *nodes = calloc(whole->n_nodes + 1, sizeof *nodes);
+    struct admin_call *calls;
+    bool ok;
+
+    for (size_t i = 0; nodes != NULL && i < whole->n_nodes; i++) {
+        nodes[i] = node_of(whole->nodes[i]).info;
+        nodes[i].alive = nodes[i].alive && nodes[i].node != whole->node;
+    }
+    calls = nodes != NULL ? admin_calls_begin(&model, &m.base, nodes, whole->n_nodes) : NULL;
+    ok = calls != NULL;
+    for (size_t i = 0; calls != NULL && i < whole->n_nodes; i++) {
+        struct cairn_error why = {0};
+        ProtobufCMessage *part;
+        char text[64];
+        int rv;
+
+        snprintf(text, sizeof text, "Node %u could not be asked", nodes[i].node);
+        rv = admin_call_end(&calls[i], &cairn__native__survey_response__descriptor, text, &part, &why);
+        if (ok && nodes[i].alive) {
+            ok = rv == ERR_UNKNOWN_CALL ? add_old_node(whole, nodes[i].node)
+                                        : merge_survey(whole, whole->nodes[i], (void *)part, why.text);
+        }
+        message_free(part);
+    }
+    free(calls);
+    free(nodes);
+    return ok;
+}
+
 int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t timeout_ms, struct cairn_survey **survey,
                        struct cairn_error *error)
 {
     Cairn__Native__SurveyResponse *whole = NULL;
-    bool ok = true;
+    bool ok;
     int rv = ARGUMENTS("survey the cluster", error, {"survey", survey});
 
-    rv = rv != 0 ? rv : ask(client, NULL, what, timeout_ms, &whole, error);
+    rv = rv != 0 ? rv : ask_whole(client, what, timeout_ms, &whole, error);
     if (rv == ERR_UNKNOWN_CALL && what == CAIRN_SURVEY_FINDINGS) {
         rv = ask_status(client, timeout_ms, &whole, error);
     }
@@ -211,19 +252,7 @@ int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t time
         return rv;
     }
     merge_survey_begin(whole);
-    for (size_t i = 0; ok && i < whole->n_nodes; i++) {
-        Cairn__Native__SurveyResponse *part = NULL;
-        struct cairn_error why = {0};
-
-        if (whole->nodes[i]->alive && whole->nodes[i]->node != whole->node) {
-            if (ask(client, whole->nodes[i], what, timeout_ms, &part, &why) == ERR_UNKNOWN_CALL) {
-                ok = add_old_node(whole, whole->nodes[i]->node);
-            } else {
-                ok = merge_survey(whole, whole->nodes[i], part, why.text);
-            }
-            message_free(part);
-        }
-    }
+    ok = ask_others(client, what, timeout_ms, whole);
     if (!ok) {
         message_free(whole);
     }

@@ -221,6 +221,18 @@ static struct cairn_topic_info *topic_info_build(Cairn__Native__DescribeTopicRes
     return info;
 }
 
+int admin_metadata(struct cairn_client *client, const char *const *topics, size_t count, uint32_t timeout_ms,
+                   Cairn__Native__MetadataResponse **answer, struct cairn_error *error)
+{
+    struct admin_call a = {.client = client, .call = CALL_METADATA, .timeout_ms = timeout_ms, .repeatable = true};
+    Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
+
+    m.topics = (char **)(uintptr_t)topics;
+    m.n_topics = count;
+    return admin_ask(&a, &m.base, &cairn__native__metadata_response__descriptor, "list partitions",
+                     (ProtobufCMessage **)answer, error);
+}
+
 int cairn_admin_describe_topic(struct cairn_client *client, const char *name, uint32_t timeout_ms,
                                struct cairn_topic_info **info, struct cairn_error *error)
 {
