@@ -16,6 +16,8 @@ enum cli_exit { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE =
 
 #define CLI_BOOTSTRAP_DEFAULT "127.0.0.1:7400"
 #define CLI_TIMEOUT_MS_DEFAULT 10000
+#define CLI_SMALL_CLUSTER_NODES 16 /* of a larger cluster, commands show summaries */
+#define CLI_REPEATED_LINES_MAX 50  /* messages of one kind, one for each partition; the others are counted */
 
 struct cli {
     const char *bootstrap; /* without --bootstrap, NULL until cli_open() */
@@ -94,6 +96,7 @@ struct table;
 struct table *table_new(const char *const *titles,
                         const char *alignment /* 'l' (left) or 'r' (right) for each column */);
 void table_add(struct table *t, ...); /* one const char * for each column; copied and escaped */
+/* A terminal gets only the first rows of a very long table, and a line that says how many are left out. */
 void table_print(struct table *t, const struct cli *cli);
 void table_free(struct table *t);
 

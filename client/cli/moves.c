@@ -64,10 +64,15 @@ int moves_begin(struct cli *cli, struct cairn_move *moves, size_t n, bool dry_ru
     }
     for (const struct cairn_move *m = moves; m < moves + n; m++) {
         if (m->result.code != 0) {
-            fprintf(stderr, "Skipped %s/%u: %s.\n", m->topic, m->partition, m->result.text);
+            if (json_array_size(skipped) < CLI_REPEATED_LINES_MAX) {
+                fprintf(stderr, "Skipped %s/%u: %s.\n", m->topic, m->partition, m->result.text);
+            }
             json_array_append_new(skipped, json_pack("{s:s, s:I, s:s}", "topic", m->topic, "partition",
                                                      (json_int_t)m->partition, "why", m->result.text));
         }
+    }
+    if (json_array_size(skipped) > CLI_REPEATED_LINES_MAX) {
+        fprintf(stderr, "%zu moves were skipped in all; --json lists them.\n", json_array_size(skipped));
     }
     return EXIT_OK;
 }
@@ -143,6 +148,7 @@ static size_t draw(struct follower *f, const struct cairn_survey *s)
 static int verify(struct cli *cli, const struct follower *f)
 {
     struct cairn_survey *s;
+    size_t changed = 0;
     int rv = survey_ask(cli, CAIRN_SURVEY_PARTITIONS, &s);
 
     if (rv != EXIT_OK) {
@@ -151,11 +157,14 @@ static int verify(struct cli *cli, const struct follower *f)
     for (const struct cairn_survey_partition *p = s->partitions; p < s->partitions + s->partition_count; p++) {
         const struct cairn_move *m = move_of(f, p);
         char text[NODES_TEXT_SIZE];
-        if (m != NULL && !heads_for(p, m)) {
+        if (m != NULL && !heads_for(p, m) && ++changed <= CLI_REPEATED_LINES_MAX) {
             fprintf(stderr, "cairn: another client has cancelled or changed the move of %s/%u: its nodes are now %s\n",
                     p->topic, p->partition, nodes_text(p->replicas, text));
             rv = EXIT_FAILED;
         }
+    }
+    if (changed > CLI_REPEATED_LINES_MAX) {
+        fprintf(stderr, "cairn: %zu moves were cancelled or changed in all\n", changed);
     }
     cairn_survey_free(s);
     return rv;

@@ -11,6 +11,7 @@
 #include "client/cli/json.h"
 
 #define COLUMNS_MAX 16
+#define TERMINAL_ROWS_MAX 500
 #define COLUMN_WIDTH_MAX 120 /* a longer cell is printed whole, but does not widen the other rows */
 #define PROGRESS_EVERY_NS 100000000ull
 #define BAR_COLUMNS 90 /* a narrower terminal has no room for the bar */
@@ -108,13 +109,15 @@ void table_print(struct table *t, const struct cli *cli)
 {
     size_t wide[COLUMNS_MAX] = {0};
     char cell[128];
+    size_t shown;
 
     if (t == NULL) {
         return;
     }
+    shown = t->count > TERMINAL_ROWS_MAX * t->columns && isatty(STDOUT_FILENO) ? TERMINAL_ROWS_MAX * t->columns : t->count;
     for (size_t i = 0; i < t->columns; i++) {
         wide[i] = width(t->titles[i]);
-        for (size_t k = i; k < t->count; k += t->columns) {
+        for (size_t k = i; k < shown; k += t->columns) {
             size_t w = width(t->cells[k]);
             wide[i] = w > wide[i] && w <= COLUMN_WIDTH_MAX ? w : wide[i];
         }
@@ -123,11 +126,15 @@ void table_print(struct table *t, const struct cli *cli)
         cell_print(t, i, coloured(cli, COLOUR_BOLD, t->titles[i], cell), wide[i]);
     }
     printf("\n");
-    for (size_t k = 0; k < t->count; k++) {
+    for (size_t k = 0; k < shown; k++) {
         cell_print(t, k % t->columns, t->cells[k], wide[k % t->columns]);
         if (k % t->columns == t->columns - 1) {
             printf("\n");
         }
+    }
+    if (shown < t->count) {
+        printf("... and %zu more. To see all rows, pipe the output, for example to less.\n",
+               (t->count - shown) / t->columns);
     }
 }
 

@@ -1,14 +1,21 @@
 /* cairn cluster check. The nodes make the findings (node/service/health/service_check.h). */
+#include <string.h>
+
 #include "client/cli/commands/commands.h"
 #include "client/cli/survey.h"
 
+#define SAME_KIND_SHOWN_MAX 3 /* in a large cluster */
+
 struct check_args {
     bool errors_only;
+    bool all;
 };
 
 static const struct arg check_table[] = {
     {"errors-only", 0, ARG_FLAG, offsetof(struct check_args, errors_only), NULL,
      "exit with 0 if there are only warnings"},
+    {"all", 'a', ARG_FLAG, offsetof(struct check_args, all), NULL,
+     "list every finding; in a cluster of more than 16 nodes, only three of a kind are listed"},
     {0},
 };
 
@@ -32,6 +39,31 @@ static void print_finding(const struct cli *cli, const struct cairn_finding *f)
     printf("  More:  /docs/findings/%s on the HTTP port of any node\n\n", f->code);
 }
 
+/* How many of the findings in [begin, end) are of the same kind as @f. */
+static size_t count_like(const struct cairn_survey *s, const struct cairn_finding *f, size_t begin, size_t end)
+{
+    size_t n = 0;
+
+    for (size_t i = begin; i < end; i++) {
+        n += s->findings[i].severity == f->severity && strcmp(s->findings[i].code, f->code) == 0;
+    }
+    return n;
+}
+
+/* Many nodes may have the same problem. Only the first findings of a kind are printed, and the others counted. */
+static void print_folded(const struct cli *cli, const struct cairn_survey *s, size_t i)
+{
+    const struct cairn_finding *f = &s->findings[i];
+    size_t before = count_like(s, f, 0, i);
+
+    if (before < SAME_KIND_SHOWN_MAX) {
+        print_finding(cli, f);
+    } else if (before == SAME_KIND_SHOWN_MAX) {
+        printf("... and %zu more of the kind %s. To list them: cairn cluster check --all\n\n",
+               count_like(s, f, i, s->finding_count), escaped(f->code));
+    }
+}
+
 static int run_check(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct check_args a = {0};
@@ -46,8 +78,10 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
     for (size_t i = 0; i < s->finding_count; i++) {
         errors += s->findings[i].severity == CAIRN_SEVERITY_ERROR;
         warnings += s->findings[i].severity == CAIRN_SEVERITY_WARNING;
-        if (!cli->json) {
+        if (!cli->json && (a.all || s->node_count <= CLI_SMALL_CLUSTER_NODES)) {
             print_finding(cli, &s->findings[i]);
+        } else if (!cli->json) {
+            print_folded(cli, s, i);
         }
     }
     if (cli->json) {

@@ -6,10 +6,21 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
+#include "client/cli/racks.h"
 
 #define NODE_TIMEOUT_MS 2000 /* for the answer of each other node about its log */
 #define LOG_WARN_PERCENT 80
 #define LOG_WARN_S (7 * 86400) /* a log that is full so soon */
+#define TROUBLED_SHOWN_MAX 10  /* nodes in the summary of a large cluster */
+
+struct status_args {
+    bool all;
+};
+
+static const struct arg status_table[] = {
+    {"all", 'a', ARG_FLAG, offsetof(struct status_args, all), NULL, "list every node, also if there are more than 16"},
+    {0},
+};
 
 struct node_log {
     struct cairn_cluster_status *own; /* another node's answer, or NULL */
@@ -21,17 +32,25 @@ struct node_log {
 static struct node_log *logs_ask(struct cli *cli, const struct cairn_cluster_status *s)
 {
     struct node_log *logs = calloc(s->node_count + 1, sizeof *logs);
+    struct cairn_cluster_status **others = calloc(s->node_count + 1, sizeof *others);
 
-    for (size_t i = 0; logs != NULL && s->shard_count > 0 && i < s->node_count; i++) {
-        struct cairn_error ignored;
-        uint32_t timeout_ms = cli_left_ms(cli) < NODE_TIMEOUT_MS ? cli_left_ms(cli) : NODE_TIMEOUT_MS;
-        logs[i].known = s->nodes[i].node == s->node ||
-                        (s->nodes[i].alive &&
-                         cairn_admin_node_status(cli->client, &s->nodes[i], timeout_ms, &logs[i].own, &ignored) == 0);
+    if (logs == NULL || others == NULL) {
+        free(logs);
+        free(others);
+        return NULL;
+    }
+    if (s->shard_count > 0) {
+        admin_other_statuses(cli->client, s, cli_left_ms(cli) < NODE_TIMEOUT_MS ? cli_left_ms(cli) : NODE_TIMEOUT_MS,
+                             others);
+    }
+    for (size_t i = 0; s->shard_count > 0 && i < s->node_count; i++) {
+        logs[i].own = others[i];
+        logs[i].known = s->nodes[i].node == s->node || others[i] != NULL;
         if (logs[i].known) {
             logs[i].is = document_log(admin_answer_of(logs[i].own != NULL ? logs[i].own : s));
         }
     }
+    free(others);
     return logs;
 }
 
@@ -127,11 +146,14 @@ static void logs_text(struct cli *cli, const struct cairn_cluster_status *s, con
     }
 }
 
-static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs)
+/* Returns how many nodes pass @wanted (NULL: all do). Only the first @max of them are listed. */
+static size_t nodes_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs,
+                         bool (*wanted)(const struct cairn_node_info *n, const struct node_log *log), size_t max)
 {
     static const char *const titles[] = {"NODE", "ADDRESS", "RACK", "STATE",   "METADATA",
                                          "LOG",  "USED",    "OF",   "FULL IN", "TO CLEAN"};
     struct table *t = table_new(titles, "rllllrrrrr");
+    size_t count = 0;
 
     for (size_t i = 0; i < s->node_count; i++) {
         const struct cairn_node_info *n = &s->nodes[i];
@@ -141,6 +163,9 @@ static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, co
         char full_in[128];
         char bytes[3][HUMAN_SIZE];
 
+        if ((wanted != NULL && !wanted(n, &logs[i])) || ++count > max) {
+            continue;
+        }
         snprintf(number, sizeof number, "%u", n->node);
         table_add(t, number, n->address, n->rack[0] != '\0' ? n->rack : "-",
                   n->alive ? coloured(cli, COLOUR_GOOD, "alive", state) : coloured(cli, COLOUR_BAD, "DOWN", state),
@@ -153,8 +178,52 @@ static void nodes_text(struct cli *cli, const struct cairn_cluster_status *s, co
                   full_in_text(cli, &logs[i], full_in),
                   logs[i].known ? human_bytes((double)logs[i].is.log_dead_bytes, bytes[2]) : "-");
     }
-    table_print(t, cli);
+    if (wanted == NULL || count > 0) {
+        table_print(t, cli);
+    }
     table_free(t);
+    return count;
+}
+
+static bool needs_attention(const struct cairn_node_info *n, const struct node_log *log)
+{
+    return !n->alive || log->is.log_full || log->is.log_percent >= LOG_WARN_PERCENT ||
+           (log->is.log_full_in_s > 0 && log->is.log_full_in_s < LOG_WARN_S);
+}
+
+/* For a large cluster: its racks, and only the nodes that need attention. */
+static void summary_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs)
+{
+    struct rack_row *rows = calloc(s->node_count, sizeof *rows);
+    size_t full = 0;
+    size_t silent = 0;
+    size_t troubled;
+
+    for (size_t i = 0; rows != NULL && i < s->node_count; i++) {
+        rows[i] = (struct rack_row){
+            s->nodes[i].rack, 1, !s->nodes[i].alive, {logs[i].is.log_bytes, logs[i].is.log_bytes_max}};
+        full += logs[i].is.log_full;
+        silent += s->shard_count > 0 && s->nodes[i].alive && !logs[i].known;
+    }
+    if (rows != NULL) {
+        racks_print(cli, rows, s->node_count, (const char *const[]){"USED", "OF"}, true);
+    }
+    free(rows);
+    printf("\n");
+    troubled = nodes_text(cli, s, logs, needs_attention, TROUBLED_SHOWN_MAX);
+    if (troubled > TROUBLED_SHOWN_MAX) {
+        printf("... and %zu more that are down or low on space.\n", troubled - TROUBLED_SHOWN_MAX);
+    } else if (troubled == 0) {
+        printf("No node is down%s.\n", s->shard_count > 0 && silent == 0 ? " or low on space" : "");
+    }
+    if (silent > 0) {
+        printf("Live nodes that did not answer, and whose logs are not counted: %zu.\n", silent);
+    }
+    if (full > 0) {
+        printf("Nodes that refuse new records, because their log is full: %zu. For what to do: cairn cluster check\n",
+               full);
+    }
+    printf("To list every node: cairn cluster status --all\n");
 }
 
 /* Lists the clocks that differ from most others. Their nodes use the time of the others, but a person should correct
@@ -202,7 +271,7 @@ static void shards_text(struct cli *cli, const struct cairn_cluster_status *s)
     table_free(t);
 }
 
-static void status_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs)
+static void status_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs, bool all)
 {
     char id[37];
     char cell[128];
@@ -225,8 +294,12 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
         printf("\nThe metadata group has %s.", coloured(cli, COLOUR_BAD, "no leader that this node knows", cell));
     }
     printf("\nAs node %u sees it, up for %s.\n\n", s->node, human_time((double)s->uptime_ms / 1000, up));
-    nodes_text(cli, s, logs);
-    logs_text(cli, s, logs);
+    if (all || s->node_count <= CLI_SMALL_CLUSTER_NODES) {
+        nodes_text(cli, s, logs, NULL, SIZE_MAX);
+        logs_text(cli, s, logs);
+    } else {
+        summary_text(cli, s, logs);
+    }
     if (s->cluster_version < s->cluster_version_possible) {
         printf("\nAn upgrade is not finalized. For the next step: cairn cluster upgrade\n");
     }
@@ -239,8 +312,9 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
 static int run_status(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct cairn_cluster_status *status;
+    struct status_args a = {0};
     struct cairn_error error;
-    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
+    int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
     if (rv >= 0) {
         return rv;
@@ -257,7 +331,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     if (cli->json) {
         json_print(status_json(status, logs));
     } else {
-        status_text(cli, status, logs);
+        status_text(cli, status, logs, a.all);
     }
     for (size_t i = 0; i < status->node_count; i++) {
         cairn_cluster_status_free(logs[i].own);
@@ -277,6 +351,8 @@ const struct command command_cluster_status = {
     .summary = "Show the cluster's nodes, leaders and health",
     .examples = "  cairn cluster status\n"
                 "  cairn cluster status --bootstrap node1:7400,node2:7400 --json\n",
-    .notes = "Exits with 1 while the cluster has no nodes.",
+    .notes = "Of more than 16 nodes, it shows a row for each rack, and the nodes that are down or low on space. Exits "
+             "with 1 while the cluster has no nodes.",
+    .args = status_table,
     .run = run_status,
 };

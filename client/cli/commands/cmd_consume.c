@@ -99,6 +99,7 @@ struct consume {
     struct source *sources;                 /* by topic, then by partition; NULL with a group */
     uint64_t quiet_end_ns; /* if no record comes until then, stop, or name the partitions that do not answer */
     uint32_t reads;        /* partitions that are read without a group */
+    uint32_t done;         /* the sources before this one are read to their end */
     uint32_t behind_end;   /* of them: partitions that end before --from */
     int64_t highest_end;   /* the highest end among those */
     bool incomplete;                        /* a partition, or a batch, was not read */
@@ -242,12 +243,10 @@ static bool consume_done(struct consume *c)
     if (c->args->group != NULL) {
         return group_done(c, false);
     }
-    for (uint32_t i = 0; i < c->partition_count; i++) {
-        if (!partition_done(c, i)) {
-            return false;
-        }
+    while (c->done < c->partition_count && partition_done(c, c->done)) {
+        c->done++;
     }
-    return true;
+    return c->done == c->partition_count;
 }
 
 /* False: standard output cannot be written any more, or a signal came. */

@@ -6,6 +6,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/group_print.h"
 #include "client/cli/json.h"
+#include "client/cli/partition_map.h"
 #include "client/cli/queue_print.h"
 
 /* As the option group.protocol of clients calls it. */
@@ -67,35 +68,25 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 
 /* ---- describe ---------------------------------------------------------------------------------------------------- */
 
-/* The member that has a partition; NULL: none. */
-static const struct cairn_group_member *owner_find(const struct cairn_group_description *d, const char *topic,
-                                                   int32_t partition)
+/* Maps each assigned partition to the index of the first member that has it. */
+static json_t *map_owners(const struct cairn_group_description *d)
 {
-    for (size_t i = 0; i < d->member_count; i++) {
-        for (size_t k = 0; k < d->members[i].partition_count; k++) {
-            const struct cairn_topic_partition *p = &d->members[i].partitions[k];
-            if (p->partition == partition && strcmp(p->topic, topic) == 0) {
-                return &d->members[i];
-            }
-        }
-    }
-    return NULL;
-}
+    json_t *owners = json_object();
 
-static bool committed(const struct cairn_group_lag *lag, const struct cairn_topic_partition *p)
-{
-    for (size_t i = 0; i < lag->count; i++) {
-        if (lag->partitions[i].partition == p->partition && strcmp(lag->partitions[i].topic, p->topic) == 0) {
-            return true;
+    for (size_t i = d->member_count; i-- > 0;) {
+        for (size_t k = 0; k < d->members[i].partition_count; k++) {
+            partition_map_set(owners, d->members[i].partitions[k].topic, d->members[i].partitions[k].partition, i);
         }
     }
-    return false;
+    return owners;
 }
 
 static void describe_text(struct cli *cli, const struct cairn_group_description *d, const struct cairn_group_lag *lag)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "BEHIND", "CLIENT", "MEMBER"};
     struct table *t = table_new(titles, "lrrrrrll");
+    json_t *owners;
+    json_t *listed;
 
     printf("Group %s: %s, %zu member%s%s%s, generation %d, coordinator node %u\n", escaped(d->name), d->state,
            d->member_count, d->member_count == 1 ? "" : "s", d->protocol[0] != '\0' ? ", " : "", escaped(d->protocol),
@@ -112,11 +103,15 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
         printf("The coordinator assigns (group.protocol=consumer). Members with the classic protocol: %zu\n",
                d->classic_count);
     }
+    owners = map_owners(d);
+    listed = json_object();
     for (size_t i = 0; i < lag->count; i++) {
         const struct cairn_partition_lag *p = &lag->partitions[i];
-        const struct cairn_group_member *m = owner_find(d, p->topic, p->partition);
+        size_t owner = partition_map_get(owners, p->topic, p->partition);
+        const struct cairn_group_member *m = owner != SIZE_MAX ? &d->members[owner] : NULL;
         struct lag_cells cells;
 
+        partition_map_set(listed, p->topic, p->partition, i);
         lag_cells_fill(p, &cells);
         table_add(t, p->topic, cells.partition, cells.committed, cells.end, cells.lag, cells.behind,
                   m != NULL ? m->client_id : "-", m != NULL ? m->id : "-");
@@ -126,12 +121,14 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
 
         for (size_t k = 0; k < m->partition_count; k++) {
             char number[16];
-            if (!committed(lag, &m->partitions[k])) {
+            if (partition_map_get(listed, m->partitions[k].topic, m->partitions[k].partition) == SIZE_MAX) {
                 snprintf(number, sizeof number, "%d", m->partitions[k].partition);
                 table_add(t, m->partitions[k].topic, number, "-", "-", "-", "-", m->client_id, m->id);
             }
         }
     }
+    json_decref(owners);
+    json_decref(listed);
     table_print(t, cli);
     table_free(t);
 }

@@ -6,12 +6,28 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
+#include "client/cli/racks.h"
 #include "client/cli/survey.h"
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
+
+static void print_racks(const struct cli *cli, const struct cairn_node_list *list)
+{
+    struct rack_row *rows = calloc(list->count, sizeof *rows);
+
+    for (size_t i = 0; rows != NULL && i < list->count; i++) {
+        const struct cairn_node_state *n = &list->nodes[i];
+        rows[i] = (struct rack_row){n->rack, 1, !n->alive, {n->replicas, n->leaders}};
+    }
+    if (rows != NULL) {
+        printf("\n");
+        racks_print(cli, rows, list->count, (const char *const[]){"REPLICAS", "LEADERS"}, false);
+    }
+    free(rows);
+}
 
 static void list_table(const struct cli *cli, const struct cairn_node_list *list)
 {
@@ -38,6 +54,9 @@ static void list_table(const struct cli *cli, const struct cairn_node_list *list
     }
     table_print(t, cli);
     table_free(t);
+    if (list->count > CLI_SMALL_CLUSTER_NODES) {
+        print_racks(cli, list);
+    }
     for (const struct cairn_node_state *n = list->nodes; n < list->nodes + list->count; n++) {
         if (n->waits[0] != '\0') {
             printf("Node %u cannot be decommissioned: %s.\n", n->node, n->waits);

@@ -28,6 +28,7 @@ static void status_text(const struct cli *cli, const struct cairn_survey *s, dou
     struct table *t = table_new(titles, "llllrrr");
     char cells[6][NODES_TEXT_SIZE];
     char name[300];
+    size_t stalled = 0;
 
     for (const struct cairn_survey_partition *p = s->partitions; p < end; p++) {
         snprintf(name, sizeof name, "%s/%u", p->topic, p->partition);
@@ -43,9 +44,12 @@ static void status_text(const struct cli *cli, const struct cairn_survey *s, dou
            human_bytes(left_bytes, cells[0]), human_bytes(bytes_per_s, cells[1]),
            bytes_per_s >= 1000 ? human_time(left_bytes / bytes_per_s, cells[2]) : "not known");
     for (const struct cairn_survey_partition *p = s->partitions; p < end; p++) {
-        if (p->why[0] != '\0') {
+        if (p->why[0] != '\0' && ++stalled <= CLI_REPEATED_LINES_MAX) {
             printf("%s/%u is stalled, because %s.\n  To do: %s\n", p->topic, p->partition, p->why, p->fix);
         }
+    }
+    if (stalled > CLI_REPEATED_LINES_MAX) {
+        printf("%zu moves are stalled in all. To see them by cause: cairn cluster check\n", stalled);
     }
 }
 

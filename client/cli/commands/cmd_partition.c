@@ -1,10 +1,12 @@
 /* Moves partitions between nodes, and lists them. */
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/moves.h"
+#include "proto/native/merge.h"
 
 /* ---- move -------------------------------------------------------------------------------------------------------- */
 
@@ -119,13 +121,21 @@ const struct command command_partition_move = {
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
+#define TOPICS_AT_ONCE 1000
+#define PARTITIONS_AT_ONCE 10000 /* an answer has room for so many */
+
 struct list_args {
+    const char *topic;
+    uint32_t node;
     bool moving;
     bool leaderless;
     bool under_replicated;
 };
 
 static const struct arg list_table[] = {
+    {"topic", 't', ARG_TEXT, offsetof(struct list_args, topic), "NAME",
+     "only partitions of this topic; may contain the wildcards * and ?"},
+    {"node", 0, ARG_POSITIVE, offsetof(struct list_args, node), "NODE", "only partitions with a replica on this node"},
     {"moving", 0, ARG_FLAG, offsetof(struct list_args, moving), NULL, "only partitions that are being reassigned"},
     {"leaderless", 0, ARG_FLAG, offsetof(struct list_args, leaderless), NULL,
      "only partitions without a leader, including coordinators"},
@@ -133,6 +143,16 @@ static const struct arg list_table[] = {
      "only partitions with a replica that is down or lagging, including coordinators"},
     {0},
 };
+
+static bool topic_wanted(const struct list_args *a, const char *topic)
+{
+    return a->topic == NULL || fnmatch(a->topic, topic, 0) == 0;
+}
+
+static bool nodes_wanted(const struct list_args *a, struct cairn_nodes replicas)
+{
+    return a->node == 0 || nodes_have(replicas, a->node);
+}
 
 /* Only leaders know which replicas are level, so this asks every node. It needs no leader of the metadata. */
 static int list_troubled(struct cli *cli, const struct list_args *a)
@@ -150,6 +170,9 @@ static int list_troubled(struct cli *cli, const struct list_args *a)
     out = json_array();
     for (const struct cairn_survey_partition *p = s->partitions; p < s->partitions + s->partition_count; p++) {
         char cells[4][NODES_TEXT_SIZE];
+        if (!topic_wanted(a, p->topic) || !(nodes_wanted(a, p->replicas) || nodes_wanted(a, p->origin))) {
+            continue;
+        }
         if (p->leader_node == 0 || (p->under_replicated && !a->leaderless)) {
             snprintf(cells[0], sizeof cells[0], "%u", p->partition);
             snprintf(cells[1], sizeof cells[1], p->leader_node != 0 ? "%u" : "none", p->leader_node);
@@ -174,11 +197,11 @@ static int list_troubled(struct cli *cli, const struct list_args *a)
     return EXIT_OK;
 }
 
-static void add_partition(struct table *t, json_t *out, const char *topic, const struct cairn_partition_info *p)
+static void add_partition(struct table *t, json_t *out, const char *topic, const Cairn__Native__PartitionInfo *p)
 {
-    struct cairn_nodes replicas = {p->replicas, p->replica_count};
-    struct cairn_nodes adding = {p->adding, p->adding_count};
-    struct cairn_nodes removing = {p->removing, p->removing_count};
+    struct cairn_nodes replicas = {p->replicas, p->n_replicas};
+    struct cairn_nodes adding = {p->adding, p->n_adding};
+    struct cairn_nodes removing = {p->removing, p->n_removing};
     char cells[5][NODES_TEXT_SIZE];
 
     if (out != NULL) {
@@ -196,29 +219,51 @@ static void add_partition(struct table *t, json_t *out, const char *topic, const
     table_add(t, topic, cells[0], cells[1], cells[2], cells[3], cells[4]);
 }
 
-static int add_topic(struct cli *cli, const struct list_args *a, const char *name, struct table *t, json_t *out,
-                     size_t *n)
+/* Adds the partitions of as many topics from *@next on as one request takes. */
+static int add_topics(struct cli *cli, const struct list_args *a, const struct cairn_topic_list *list, size_t *next,
+                      struct table *t, json_t *out, size_t *n)
 {
-    struct cairn_topic_info *info;
+    const char *names[TOPICS_AT_ONCE];
+    Cairn__Native__MetadataResponse *m;
     struct cairn_error error;
-    int rv = cairn_admin_describe_topic(cli->client, name, cli_left_ms(cli), &info, &error);
+    size_t count = 0;
+    size_t partitions = 0;
+    int rv = EXIT_OK;
 
-    if (rv == CAIRN_ERR_UNKNOWN_TOPIC) {
-        return EXIT_OK; /* deleted a moment ago */
+    for (; *next < list->count && count < TOPICS_AT_ONCE; ++*next) {
+        if (!topic_wanted(a, list->topics[*next].name)) {
+            continue;
+        }
+        partitions += list->topics[*next].partition_count;
+        if (count > 0 && partitions > PARTITIONS_AT_ONCE) {
+            break;
+        }
+        names[count++] = list->topics[*next].name;
     }
-    if (rv != 0) {
+    if (count == 0) {
+        return EXIT_OK;
+    }
+    if (admin_metadata(cli->client, names, count, cli_left_ms(cli), &m, &error) != 0) {
         return cli_fail(&error);
     }
-    for (uint32_t i = 0; i < info->partition_count; i++) {
-        const struct cairn_partition_info *p = &info->partitions[i];
-        if (!a->moving || p->moves) {
-            add_partition(t, out, name, p);
-            (*n)++;
+    for (size_t i = 0; i < m->n_topics && rv == EXIT_OK; i++) {
+        const Cairn__Native__TopicInfo *topic = m->topics[i];
+
+        if (topic->error != 0 && topic->error != CAIRN_ERR_UNKNOWN_TOPIC) { /* which was deleted a moment ago */
+            fprintf(stderr, "cairn: topic %s: %s\n", escaped(topic->name), cairn_error_text((int)topic->error));
+            rv = EXIT_FAILED;
+        }
+        for (size_t k = 0; k < topic->n_partitions; k++) {
+            const Cairn__Native__PartitionInfo *p = topic->partitions[k];
+            if ((!a->moving || p->moves) && nodes_wanted(a, (struct cairn_nodes){p->replicas, p->n_replicas})) {
+                add_partition(t, out, topic->name, p);
+                (*n)++;
+            }
         }
     }
-    cairn_topic_info_free(info);
+    message_free(m);
     cli_answered(cli);
-    return EXIT_OK;
+    return rv;
 }
 
 static int run_list(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -244,8 +289,8 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     t = table_new(titles, "lrrlll");
     out = cli->json ? json_array() : NULL;
     rv = EXIT_OK;
-    for (size_t i = 0; i < list->count && rv == EXIT_OK; i++) {
-        rv = add_topic(cli, &a, list->topics[i].name, t, out, &n);
+    for (size_t i = 0; i < list->count && rv == EXIT_OK;) {
+        rv = add_topics(cli, &a, list, &i, t, out, &n);
     }
     if (rv == EXIT_OK && out != NULL) {
         json_print(out);
@@ -264,7 +309,8 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 const struct command command_partition_list = {
     .name = "partition list",
     .summary = "List partitions with their leaders and replicas",
-    .examples = "  cairn partition list\n  cairn partition list --moving\n  cairn partition list --leaderless --json\n",
+    .examples = "  cairn partition list\n  cairn partition list --topic orders --node 2\n"
+                "  cairn partition list --moving\n  cairn partition list --leaderless --json\n",
     .args = list_table,
     .run = run_list,
 };

@@ -5,6 +5,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
+#include "client/cli/partition_map.h"
 #include "client/cli/times.h"
 
 struct reset_args {
@@ -62,6 +63,7 @@ struct reset {
     int64_t number; /* an offset, a number of records, or a time in ms */
     struct plan_item *items;
     size_t count;
+    json_t *index; /* of the items, while they are collected */
     struct cairn_error error;
 };
 
@@ -108,10 +110,11 @@ static bool item_add(struct reset *r, const char *topic, int32_t partition)
 {
     struct plan_item *items;
 
-    for (size_t i = 0; i < r->count; i++) {
-        if (r->items[i].partition == partition && strcmp(r->items[i].topic, topic) == 0) {
-            return true;
-        }
+    if (partition_map_get(r->index, topic, partition) != SIZE_MAX) {
+        return true;
+    }
+    if (!partition_map_set(r->index, topic, partition, r->count)) {
+        return false;
     }
     items = realloc(r->items, (r->count + 1) * sizeof *items);
     if (items == NULL) {
@@ -163,21 +166,23 @@ static int items_collect(struct reset *r)
     if (cairn_admin_group_offsets(r->cli->client, r->group, cli_left_ms(r->cli), &now, &r->error) != 0) {
         return cli_fail(&r->error);
     }
+    r->index = json_object();
     for (size_t i = 0; i < r->args.topics.count && rv == EXIT_OK; i++) {
         rv = topic_add(r, r->args.topics.items[i]);
     }
     for (size_t i = 0; i < now->count && rv == EXIT_OK; i++) {
         const struct cairn_topic_partition *p = &now->partitions[i];
+        size_t k;
 
         if (r->args.all_topics && !item_add(r, p->topic, p->partition)) {
             rv = EXIT_FAILED;
         }
-        for (size_t k = 0; k < r->count; k++) {
-            if (r->items[k].partition == p->partition && strcmp(r->items[k].topic, p->topic) == 0) {
-                r->items[k].before = p->offset;
-            }
+        k = partition_map_get(r->index, p->topic, p->partition);
+        if (k < r->count) {
+            r->items[k].before = p->offset;
         }
     }
+    json_decref(r->index);
     cairn_group_offsets_free(now);
     return rv;
 }
