@@ -10,7 +10,7 @@
 #include "proto/native/merge.h"
 
 #define API_CHANGE_TIMEOUT_MS 10000u
-#define API_PARTS_MAX 48 /* native calls for one request */
+#define API_PARTS_MAX (METADATA_MEMBERS_MAX + 32) /* native calls for one request */
 
 struct api_route {
     const char *method;

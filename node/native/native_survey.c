@@ -106,8 +106,11 @@ static bool list_partitions(struct survey_request *r, const Cairn__Native__Surve
         take(r, metadata_fsm_partition_count(metadata) + METADATA_COORDINATORS_MAX, sizeof *out->partitions);
     metadata_for_each_partition (p, metadata) {
         struct listed_partition *l;
+        if (!m->partitions && !p->moves) {
+            continue;
+        }
         survey_partition(&r->survey, p, &part);
-        if ((!m->partitions && !p->moves) || (!m->whole && part.size == NULL)) {
+        if (!m->whole && part.size == NULL) {
             continue;
         }
         l = take(r, 1, sizeof *l + (part.move >= SURVEY_MOVE_STALLED ? 2 * ERRMSG_SIZE : 0));

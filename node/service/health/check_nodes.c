@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
@@ -10,6 +11,7 @@
 #include "node/shard/log_space.h"
 
 #define FULL_SOON_S (7 * 86400)
+#define NODES_NAMED_MAX 12 /* in a finding about many */
 #define RECOVER_ALL "cairn partition recover --all --dry-run"
 
 /* @shards: one bit for each of those in @dir. */
@@ -84,9 +86,8 @@ static uint32_t nodes_lacking(const struct check *c)
 }
 
 /* Names only commands that can succeed now, and that keep the number of replicas. @fix has ERRMSG_SIZE. */
-static void advise_node_down(const struct check *c, uint32_t node, char *fix)
+static void advise_node_down(const struct check *c, uint32_t node, uint32_t lacking, char *fix)
 {
-    uint32_t lacking = nodes_lacking(c);
     char first[48] = "";
 
     if (c->survey->stale) {
@@ -102,16 +103,64 @@ static void advise_node_down(const struct check *c, uint32_t node, char *fix)
              node, first, node);
 }
 
-static void check_node(struct check *c, const struct metadata_node *n)
+/* Nodes that share a finding. */
+struct node_names {
+    uint32_t count;
+    char text[NODES_NAMED_MAX * 12 + 16]; /* "2, 5, 8 and more" */
+};
+
+static void names_add(struct node_names *names, uint32_t node)
+{
+    size_t at = strlen(names->text);
+
+    if (names->count < NODES_NAMED_MAX) {
+        snprintf(names->text + at, sizeof names->text - at, "%s%u", at > 0 ? ", " : "", node);
+    } else if (names->count == NODES_NAMED_MAX) {
+        snprintf(names->text + at, sizeof names->text - at, " and more");
+    }
+    names->count++;
+}
+
+/* In a large cluster, the nodes of a rack share one finding, so that a lost zone does not hide all others. */
+static void report_down(struct check *c, const struct metadata_node *node, uint32_t lacking)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    uint32_t self = service_self(c->service);
+    char fix[ERRMSG_SIZE] = "repair their power or network, or start them; to list them: cairn node list";
+    struct node_names down = {0};
+    uint32_t in_rack = 0;
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(m, i);
+        if (strcmp(n->rack, node->rack) != 0) {
+            continue;
+        }
+        in_rack++;
+        if (!service_node_presumed_alive(c->service, n->node)) {
+            names_add(&down, n->node);
+        }
+    }
+    if (down.count < 2 || metadata_fsm_nodes(m) <= METADATA_MEMBERS_OLD_MAX) {
+        advise_node_down(c, node->node, lacking, fix);
+        check_add(c, CHECK_WARNING, "node_down", fix, "Node %u is down, or node %u cannot reach it", node->node, self);
+    } else if (node->rack[0] == '\0') {
+        check_add(c, CHECK_WARNING, "node_down", fix, "%u nodes are down, or node %u cannot reach them: %s", down.count,
+                  self, down.text);
+    } else {
+        check_add(c, CHECK_WARNING, "node_down", fix,
+                  "%u of the %u nodes in rack \"%s\" are down, or node %u cannot reach them: %s", down.count, in_rack,
+                  node->rack, self, down.text);
+    }
+}
+
+static void check_node(struct check *c, const struct metadata_node *n, uint32_t lacking)
 {
     int64_t off_ms = service_clock_off_ms(c->service, n->node);
     char why[ERRMSG_SIZE];
     char fix[ERRMSG_SIZE];
 
     if (!service_node_presumed_alive(c->service, n->node)) {
-        advise_node_down(c, n->node, fix);
-        check_add(c, CHECK_WARNING, "node_down", fix, "Node %u is down, or node %u cannot reach it", n->node,
-                  service_self(c->service));
+        report_down(c, n, lacking);
     }
     if (cluster_node_link_cut(c->service->cluster, n->node)) {
         check_add(c, CHECK_WARNING, "link_cut", "repair the network; the link_cut line in its log names the other node",
@@ -158,9 +207,15 @@ void check_programs(struct check *c)
 void check_nodes(struct check *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);
+    bool any_down = false;
+    uint32_t lacking;
 
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        check_node(c, metadata_fsm_node_at(m, i));
+        any_down |= !service_node_presumed_alive(c->service, metadata_fsm_node_at(m, i)->node);
+    }
+    lacking = any_down ? nodes_lacking(c) : 0; /* this looks at every partition */
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        check_node(c, metadata_fsm_node_at(m, i), lacking);
     }
 }
 

@@ -1,4 +1,5 @@
 /* Findings about partitions, their moves and their places. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
@@ -142,6 +143,14 @@ void check_partitions(struct check *c)
     }
 }
 
+static int find_node(const void *id, const void *item)
+{
+    uint32_t a = *(const uint32_t *)id;
+    uint32_t b = (*(const struct metadata_node *const *)item)->node;
+
+    return (a > b) - (a < b);
+}
+
 void check_evenness(struct check *c)
 {
     const struct metadata_node *nodes[METADATA_NODES_MAX];
@@ -149,9 +158,11 @@ void check_evenness(struct check *c)
     uint32_t n = usable_nodes(c, nodes);
 
     metadata_for_each_partition (p, service_metadata(c->service)) {
-        for (uint32_t i = 0; i < n; i++) {
-            const struct metadata_replica *r = metadata_replica_on(p, nodes[i]->node);
-            replicas[i] += r != NULL && !r->removing;
+        for (uint32_t k = 0; k < p->n_replicas; k++) {
+            const struct metadata_node **found = bsearch(&p->replicas[k].node, nodes, n, sizeof *nodes, find_node);
+            if (found != NULL && !p->replicas[k].removing) {
+                replicas[found - nodes]++;
+            }
         }
     }
     for (uint32_t i = 0; i < n; i++) {
