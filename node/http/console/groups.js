@@ -1,6 +1,6 @@
 // Consumer groups: the list, one group, and the changes to it.
-import {NUMBER, TIME, button, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded, many, none,
-  paged, paging, period, post, query, same, seconds, select, silent, sum, table, textOf, topicLink, use, useActivity, useHistory, word,
+import {NUMBER, TIME, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded, many, none,
+  paged, paging, period, post, query, same, seconds, select, silent, sum, textOf, topicLink, use, useActivity, useHistory, word,
   zone} from './common.js'
 import {LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
 
@@ -113,7 +113,7 @@ function details({members, offsets}, total) {
     ['Committed offset', 'n mono wide', p => p.committed ?? none('none'), 'committed'],
     column('End offset', 'n mono wide', 'end'),
     STATUS, ...LAG, LOSS_IN, LOST,
-  ], offsets, total)}<div>${members.length > 0 && html`<h2>Members</h2>${table('Members', [
+  ], offsets, total)}<div>${members.length > 0 && html`<h2>Members</h2>${capped('Members', [
     ['Client ID', '', m => textOf(m, 'client_id'), 'client_id'],
     ['Host', 'mono', m => m.host.replace('/', ''), 'host'],
     ['Member ID', 'mono wide', m => textOf(m, 'instance') || textOf(m, 'id')],

@@ -1,10 +1,13 @@
 // Nodes with their disks and leaders; drain and rebalance.
-import {action, actions, bar, button, bytes, change, column, count, dot, get, head, html, loaded, many, none, note, paged, paging, post,
-  remove, same, seconds, table, unknown, use} from './common.js'
+import {action, actions, bar, button, bytes, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note, paged,
+  paging, post, remove, same, seconds, table, unknown, use} from './common.js'
 
 const DISK_WARNS = 0.8
 const MOVES_AT_ONCE = 500
+const SMALL_CLUSTER_NODES = 16
+const CHANGES_SHOWN = 8
 
+export const isLarge = nodes => nodes.length > SMALL_CLUSTER_NODES
 export const useSurvey = (more = '') => use(`survey?moving=true&${paging()}&${more}`)
 export const stateOf = n => !n.alive ? dot('error', 'down') : n.leaving ? dot('warning', 'decommissioning')
   : n.drained ? dot('warning', 'drained') : dot('ok', 'up')
@@ -49,6 +52,15 @@ async function begin(moves) {
   return `Started ${many(moves.length, 'move')}.`
 }
 
+// Of a large cluster, only the nodes that change most.
+function changes(nodes) {
+  const by = ({before: a, after: b}) => Math.abs(a.replicas - b.replicas) + Math.abs(a.leaders - b.leaders), changed = nodes.filter(by)
+  const shown = isLarge(nodes) ? changed.sort((a, b) => by(b) - by(a)).slice(0, CHANGES_SHOWN) : nodes
+  return [...shown.map(({node, before: a, after: b}) => [`Node ${node}`,
+    `${a.replicas} → ${b.replicas} replicas, ${a.leaders} → ${b.leaders} leaders, ${bytes(a.bytes)} → ${bytes(b.bytes)}`]),
+  changed.length > shown.length && ['Other nodes', `${changed.length - shown.length} change less`]]
+}
+
 const rebalance = () => change({
   title: 'Rebalance replicas across nodes',
   verb: 'Start',
@@ -58,8 +70,7 @@ const rebalance = () => change({
     return {
       facts: [['Moves', count(plan.moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in about ${seconds(plan.seconds)}`],
         topics.length && ['Topics', topics.slice(0, 8).join(', ') + (topics.length > 8 ? ` and ${topics.length - 8} more` : '')],
-        ...plan.nodes.map(({node, before: a, after: b}) => [`Node ${node}`,
-          `${a.replicas} → ${b.replicas} replicas, ${a.leaders} → ${b.leaders} leaders, ${bytes(a.bytes)} → ${bytes(b.bytes)}`])],
+        ...changes(plan.nodes)],
       obstacle: !plan.moves.length && `No move would improve the balance. ${leftOut || ''}`,
       warning: leftOut,
       command: 'cairn rebalance apply',
@@ -68,14 +79,22 @@ const rebalance = () => change({
   },
 })
 
-export function nodes() {
+// A filter is a rack, a node or a state. If it is none of these, it is a part of an address.
+function matching(all, text) {
+  const state = n => n.alive ? [n.drained && 'drained', n.leaving && 'decommissioning', 'up'] : ['down']
+  const exact = all.filter(n => [n.rack, String(n.node), ...state(n)].includes(text))
+  return !text ? all : exact.length ? exact : all.filter(n => n.address.includes(text))
+}
+
+export function nodes({q}) {
   const list = use('nodes'), survey = useSurvey(), status = use('status').data
   const own = ({node}) => status?.nodes.find(n => n.node === node && n.node_version)
   const sentence = all => `${all.filter(n => n.alive).length} of ${many(all.length, 'node')} up.` +
     (survey.data ? ` ${many(survey.total, 'reassignment')} in progress.` : '') + (status ? ` Cluster version ${status.cluster_version}.` : '')
   return html`${head('Nodes', list, sentence, button('Rebalance…', rebalance))}
     ${note(survey.data?.stale && 'No metadata quorum. This list may be stale, and changes will fail.', 'bad')}
-    <div class="apart">${loaded(list, all => table('Nodes', [
+    <div>${(q.find || isLarge(list.data ?? [])) && filter('Rack, node, state or address')}</div>
+    <div class="apart">${loaded(list, all => q.find && !matching(all, q.find).length ? empty('No matching nodes') : table('Nodes', [
       ['Node', '', n => html`<b>${n.node}</b>`, 'node'],
       ['State', '', stateOf, 'alive'],
       ['Kafka address', 'mono wide', n => own(n)?.kafka_addresses.join(', ') || unknown],
@@ -87,5 +106,5 @@ export function nodes() {
       ['Used', 'wide', n => bar(diskOf(survey, n).share, diskOf(survey, n).warns)],
       ['Release', 'wide', n => own(n)?.node_version ?? unknown],
       actions(n => action(n.drained ? 'Undrain' : 'Drain', 'node ' + n.node, () => drain(n))),
-    ], all))}</div>${moves(survey)}${same('cairn node list')}`
+    ], matching(all, q.find)))}</div>${moves(survey)}${same('cairn node list')}`
 }

@@ -1,10 +1,11 @@
 // The cluster's findings, throughput and replica placement.
-import {bar, dot, figure, head, html, loaded, many, none, perSecond, period, rate, same, seconds, textOf, unknown, use, useHistory}
+import {bar, dot, figure, head, html, loaded, many, none, perSecond, period, query, rate, same, seconds, textOf, unknown, use, useHistory}
   from './common.js'
 import {groupLink} from './groups.js'
-import {diskOf, moves, stateOf, useSurvey} from './nodes.js'
+import {diskOf, isLarge, moves, stateOf, useSurvey} from './nodes.js'
 
 const CELLS_MAX = 96
+const SAME_KIND_SHOWN = 3
 const latency = ms => ms === 0 ? 'no writes' : `${+ms.toPrecision(2)} ms`
 
 function verdict(status, survey) {
@@ -36,8 +37,16 @@ const finding = f => html`<div class="todo">${dot(f.severity === 'note' ? '' : f
   <p class="soft">Fix: ${withCommands(textOf(f, 'fix'))} ·
     <a href="docs/findings/${encodeURIComponent(f.code)}" target="_blank">Details</a></p></div></div>`
 
-const findings = ({findings}) => html`<div class="panel">${
-  findings.length ? findings.map(finding) : html`<p class="todo">${dot('ok', 'No problems found.')}</p>`}</div>`
+// Many nodes may have the same problem, so only the first findings of a kind are open.
+function folded(all) {
+  const kinds = new Map()
+  for (const f of all) kinds.set(f.severity + f.code, [...kinds.get(f.severity + f.code) ?? [], f])
+  return [...kinds.values()].map(list => [list.slice(0, SAME_KIND_SHOWN).map(finding), list.length > SAME_KIND_SHOWN &&
+    html`<details class="more"><summary>${list.length - SAME_KIND_SHOWN} more of this kind</summary>${list.slice(SAME_KIND_SHOWN).map(finding)}</details>`])
+}
+
+const findings = ({findings, nodes}) => html`<div class="panel">${
+  findings.length ? isLarge(nodes) ? folded(findings) : findings.map(finding) : html`<p class="todo">${dot('ok', 'No problems found.')}</p>`}</div>`
 
 function furthest({data}) {
   const first = data?.groups[0]
@@ -55,6 +64,23 @@ function node(n, survey, each) {
     <div class="cells">${Array.from({length: Math.ceil(n.replicas / each)}, (_, i) => html`<i class="cell ${kind(i * each)}"></i>`)}</div>
     ${bar(disk.share, disk.warns)}<p class="soft">Disk: ${disk.text}</p></div>`
 }
+
+// In a large cluster, a tile is a rack and a square is a node.
+function rack(name, nodes, survey) {
+  const total = key => nodes.reduce((sum, n) => sum + n[key], 0), up = total('alive')
+  const [fullest] = nodes.map(n => ({...diskOf(survey, n), node: n.node})).filter(d => d.share >= 0).sort((a, b) => b.share - a.share)
+  const kind = n => !n.alive ? 'missing' : n.drained || n.leaving ? 'moves' : 'leads'
+  return html`<div><p class="row"><b><a href="#/nodes?${query({find: name})}">${name ? 'Rack ' + name : 'No rack'}</a></b>
+    <span class="sp">${dot(up < nodes.length ? 'error' : 'ok', `${up} of ${many(nodes.length, 'node')} up`)}</span></p>
+    <p class="soft">${many(total('replicas'), 'replica')}, ${many(total('leaders'), 'leader')}</p>
+    <div class="cells">${nodes.map(n => html`<i class="cell ${kind(n)}" title="Node ${n.node}"></i>`)}</div>
+    ${bar(fullest?.share, fullest?.warns)}<p class="soft">Fullest disk: ${fullest ? `${fullest.text}, on node ${fullest.node}` : unknown}</p></div>`
+}
+
+const rackMap = (nodes, survey) => html`<div class="panel tiles">${[...new Set(nodes.map(n => n.rack))].sort().map(
+  name => rack(name, nodes.filter(n => n.rack === name), survey))}</div>
+  <p class="row soft apart"><i class="cell leads"></i>up <i class="cell moves"></i>drained or decommissioning
+  <i class="cell missing"></i>down <span class="sp">1 node per square</span></p>`
 
 function map(nodes, survey) {
   const each = Math.ceil(Math.max(1, ...nodes.map(n => n.replicas)) / CELLS_MAX)
@@ -74,6 +100,6 @@ export function overview() {
       ${figure('Bytes out', past, 'read_bytes_per_s', rate)}${figure('Produce latency, p99', past, 'produce_p99_ms', latency)}
       ${figure('Highest consumer lag', past, 'lag_seconds', seconds, furthest(use('activity/groups?limit=1')))}</div>
     <h2>Needs attention</h2>${loaded(survey, findings)}
-    <h2>Replica placement</h2>${loaded(use('nodes'), nodes => map(nodes, survey))}
+    <h2>Replica placement</h2>${loaded(use('nodes'), nodes => (isLarge(nodes) ? rackMap : map)(nodes, survey))}
     ${moves(survey)}${same('cairn cluster check')}`
 }

@@ -4,6 +4,7 @@ import {html} from './html.js'
 import {linkWith, on, place, use} from './view.js'
 
 export const PAGE = 50
+const ROWS_MAX = 200
 export const skipped = () => Math.max(0, parseInt(place().q.skip) || 0)
 // Sorting needs the whole list, which is then paged here.
 export const paging = () => place().q.sort ? 'limit=0' : `skip=${skipped()}&limit=${PAGE}`
@@ -57,11 +58,13 @@ export function head(title, answer, sentence, buttons) {
 export const loaded = (answer, content) =>
   html`${problem(answer)}<div>${answer.data ? content(answer.data) : !answer.error && bones}</div>`
 
+const {compare} = new Intl.Collator('en', {numeric: true})
+
 // A column is [title, classes, the cell of an item, sort key]. The key is a property name or a function of the item.
 function sorted(columns, items) {
   const {sort, desc} = place().q, by = columns.find(([title]) => title === sort)?.[3], key = by?.call ? by : item => item[by]
   const order = (a, b) => a == null || b == null ? (a == null) - (b == null)
-    : (desc ? -1 : 1) * (a.localeCompare?.(b, 'en', {numeric: true}) ?? a - b)
+    : (desc ? -1 : 1) * (typeof a === 'string' ? compare(a, b) : a - b)
   return by ? [...items].sort((a, b) => order(key(a), key(b))) : items
 }
 
@@ -81,6 +84,9 @@ export const table = (label, columns, items, attributes) => html`<div class="pan
 // `items` is one page of a list of `total` items, or the whole list.
 export const onPage = (columns, items) => items.length > PAGE ? sorted(columns, items).slice(skipped(), skipped() + PAGE) : items
 export const paged = (label, columns, items, total = items.length) => [table(label, columns, onPage(columns, items)), pager(total)]
+// For a long list beside a paged one.
+export const capped = (label, columns, items) => [table(label, columns, sorted(columns, items).slice(0, ROWS_MAX)),
+  items.length > ROWS_MAX && html`<p class="soft apart">${count(items.length - ROWS_MAX)} more are not shown. The CLI lists all.</p>`]
 export const actions = cell => [html`<span class="unseen">Actions</span>`, 'n', cell]
 
 export function pager(total) {

@@ -3,6 +3,7 @@ import {page, query} from './api.js'
 
 export const EVERY_MS = 2000
 const ANSWER_MS = 15000
+const REST_FACTOR = 4 // an answer that takes long, as in a large cluster, is asked for less often
 
 const used = new Map()
 let actions = [], painter, due = false
@@ -42,12 +43,13 @@ class Answer {
   async ask() {
     this.stop()
     if (document.hidden) return
-    const asking = this.asking = new AbortController()
+    const asking = this.asking = new AbortController(), begin = performance.now()
     this.timer = setTimeout(() => asking.abort(), ANSWER_MS)
     const result = await page(this.path, this.body, asking.signal).then(r => ({...r, error: null, at: Date.now()}), error => ({error}))
     if (asking !== this.asking) return
     clearTimeout(this.timer)
-    Object.assign(this, result, {asking: null, timer: setTimeout(() => this.ask(), result.error ? EVERY_MS : this.every)})
+    const rest = result.error ? EVERY_MS : Math.max(this.every, Math.min(ANSWER_MS, REST_FACTOR * (performance.now() - begin)))
+    Object.assign(this, result, {asking: null, timer: setTimeout(() => this.ask(), rest)})
     redraw()
   }
 
