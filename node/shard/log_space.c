@@ -81,6 +81,17 @@ void log_space_tick(struct shard *shard)
     tell(shard);
 }
 
+/* Dead bytes do not make it short: the cleaner frees them. */
+static enum group_space space_for_groups(const struct wal_space *space, enum log_space_state state)
+{
+    if (state != LOG_SPACE_ENOUGH) {
+        return GROUP_SPACE_NEARLY_FULL;
+    }
+    return space->used_bytes - space->dead_bytes >= space->limit_bytes / 100 * LOG_SPACE_SHORT_PERCENT
+               ? GROUP_SPACE_SHORT
+               : GROUP_SPACE_ENOUGH;
+}
+
 void log_space_turn(struct shard *shard)
 {
     static const struct {
@@ -96,6 +107,7 @@ void log_space_turn(struct shard *shard)
     wal_space(shard->wal, &space);
     take_sample(shard, &space);
     enum log_space_state state = state_of(&space, shard->log_space);
+    group_host_space(shard->host, space_for_groups(&space, state));
     if (state == shard->log_space) {
         return;
     }

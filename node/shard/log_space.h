@@ -12,6 +12,7 @@ struct shard;
 struct wal_space;
 
 /* How much is used. The value moves up and down, because whole files are freed. So states end at lower values. */
+#define LOG_SPACE_SHORT_PERCENT 65 /* of live entries: tiered partitions begin to give up what is in the bucket */
 #define LOG_SPACE_WARN_PERCENT 80  /* log a warning */
 #define LOG_SPACE_CALM_PERCENT 78  /* the warning ends; the cleaner stops at 77 */
 #define LOG_SPACE_AGAIN_PERCENT 95 /* for log lines: a log that was full has room again */

@@ -14,7 +14,13 @@
 #include <uthash.h>
 
 /* At the end of a turn, waiting requests continue in this order of kinds. */
-enum replica_kind_id { REPLICA_PARTITION, REPLICA_COORDINATOR, REPLICA_BACKUP /* has no replicas */, REPLICA_KINDS };
+enum replica_kind_id {
+    REPLICA_PARTITION,
+    REPLICA_COORDINATOR,
+    REPLICA_BACKUP, /* from here on, they have no replicas */
+    REPLICA_TIER,
+    REPLICA_KINDS
+};
 
 /* The struct of each kind embeds it. */
 struct replica {

@@ -114,6 +114,9 @@ void group_host_node_died(struct group_host *host, uint32_t node, bool is_sure);
 /* What is known of the other nodes. Call it every TRANSPORT_SIGNAL_MS. @by_nodes: the programs of all nodes go by it.
  * While some do not, it is ignored. */
 void group_host_nodes(struct group_host *host, const struct transport_life *nodes, size_t n, bool by_nodes);
+/* How much space the shard log has, as its owner judges it. Followers tell it to their leaders. */
+enum group_space { GROUP_SPACE_ENOUGH, GROUP_SPACE_SHORT, GROUP_SPACE_NEARLY_FULL };
+void group_host_space(struct group_host *host, enum group_space space);
 struct group *group_host_find(struct group_host *host, uint64_t group);
 void group_host_each(struct group_host *host, void (*each)(void *data, struct group *g), void *data);
 
@@ -267,6 +270,12 @@ bool group_has_room(const struct group *g, uint32_t bytes);
 /* On the leader: if so many voters' logs are full that new records may not reach a majority, the node of one of them;
  * else 0. Followers tell it with their answers. The leader's own log counts as one with room. */
 uint32_t group_full_voter(const struct group *g);
+
+/* On the leader: the worst state of its own log and those of the followers on living nodes, and in *@node whose it is.
+ * Followers tell it with their answers, so it may be old while the group sleeps. */
+enum group_space group_space(const struct group *g, bool with_learners, uint32_t *node);
+void group_ask_space(struct group *g);  /* on the leader: get new answers soon */
+void group_tell_space(struct group *g); /* on a follower whose log is short of space: make a sleeping leader ask */
 
 /* For linearizable reads. @done gets status 0 when this replica was still the leader after the call, and has applied
  * everything that was committed before the call. Many waiters share one barrier entry.

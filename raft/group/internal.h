@@ -45,6 +45,7 @@ struct group_peer {
     uint32_t node; /* 0: not known yet */
     bool member;   /* @node comes from the configuration; else from a message that the replica sent */
     bool full;     /* its log takes no new records */
+    uint8_t space; /* enum group_space */
     bool reading;  /* the next entries, from disk */
     bool reading_state; /* parts of a snapshot, from disk */
     uint8_t repair_reads; /* of entries that have rotted there, or are relayed to it */
@@ -314,6 +315,7 @@ struct word {
 
 struct group_host {
     struct group_host_params params;
+    enum group_space space;
     struct env *env;
     struct wal *wal;
     uint64_t now_ms; /* the cores' clock, read once per turn */

@@ -17,6 +17,8 @@
 
 /* In a follower's answers: its log is full. libraft ignores this field, and older programs send 0. */
 #define CAPACITY_FULL 1
+#define CAPACITY_SHORT 2 /* these two: enum group_space. To older programs they mean "not full" */
+#define CAPACITY_NEARLY_FULL 3
 
 /* Whether this replica still leads in the term in which its core asked for these entries. */
 static bool is_fed(const struct group_peer *peer)
@@ -378,6 +380,11 @@ static void note_room(struct group *g, const struct core_message *m)
 {
     struct group_peer *peer = m->type == CORE_APPEND_RESULT ? group_peer(g, m->from) : NULL;
 
+    if (peer != NULL && m->append_result.capacity == CAPACITY_SHORT) {
+        peer->space = GROUP_SPACE_SHORT;
+    } else if (peer != NULL) {
+        peer->space = m->append_result.capacity == 0 ? GROUP_SPACE_ENOUGH : GROUP_SPACE_NEARLY_FULL;
+    }
     if (peer != NULL && peer->full != (m->append_result.capacity == CAPACITY_FULL)) {
         peer->full = !peer->full;
         if (group_full_voter(g) != 0) {
@@ -459,9 +466,11 @@ void group_send(struct core *core, const struct core_message *message)
         feed_stop(peer); /* entries are of no use before it has the snapshot */
     }
     if (message->type == CORE_APPEND_RESULT) {
+        static const uint16_t capacities[] = {
+            [GROUP_SPACE_SHORT] = CAPACITY_SHORT, [GROUP_SPACE_NEARLY_FULL] = CAPACITY_NEARLY_FULL};
         struct core_message m;
         core_message_copy(&m, message);
-        m.append_result.capacity = wal_accepts(g->host->wal) != 0 ? CAPACITY_FULL : 0;
+        m.append_result.capacity = wal_accepts(g->host->wal) != 0 ? CAPACITY_FULL : capacities[g->host->space];
         (void)emit(g, peer, true, &m, NULL, 0);
     } else if (message->type != CORE_APPEND) {
         (void)emit(g, peer, true, message, NULL, 0);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/metadata_tier.h"
 #include "proto/base/mutant.h"
 
 const struct cluster_config_row cluster_config_rows[CLUSTER_CONFIGS] = {
@@ -71,6 +72,9 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         return ERR_INVALID_CONFIG;
     }
     rv = metadata_fsm_require(m, cluster_config_rows[id].rule.since, key, text);
+    if (rv == 0) {
+        rv = metadata_tier_check_cluster(m, key, value, text);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -324,19 +328,27 @@ static bool names_topic_default(const Cairn__Command__SetConfigs *c)
 int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
                                struct metadata_reply *reply)
 {
-    int rv = cluster_configs_change(m, command->set_configs->set, command->set_configs->n_set, index);
+    const Cairn__Command__SetConfigs *c = command->set_configs;
+    int rv;
 
+    for (size_t i = 0; i < c->n_set; i++) {
+        reply->error = metadata_tier_check_cluster(m, c->set[i]->key, c->set[i]->value, reply->text);
+        if (reply->error != 0) {
+            return 0;
+        }
+    }
+    rv = cluster_configs_change(m, c->set, c->n_set, index);
     if (rv == ERR_MALFORMED) {
         metadata_refuse(reply, ERR_INVALID_CONFIG, "at most %u configs of the cluster can be set: reset some first",
                         count_max(m));
         return 0;
     }
-    if (names_topic_default(command->set_configs) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
+    if (names_topic_default(c) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
         list_for_each (pos, &m->topics) {
-            topic_rules_derive(list_entry(pos, struct metadata_topic, link));
+            metadata_topic_changed(m, list_entry(pos, struct metadata_topic, link));
         }
         list_for_each (pos, &m->restorable) {
-            topic_rules_derive(list_entry(pos, struct metadata_topic, link));
+            metadata_topic_changed(m, list_entry(pos, struct metadata_topic, link));
         }
     }
     return rv;

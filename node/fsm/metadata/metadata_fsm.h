@@ -13,6 +13,7 @@
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/snapshot.h"
+#include "node/fsm/tier/tier_rules.h"
 #include "proto/base/entry.h"
 #include "proto/base/list.h"
 #include "proto/base/uuid.h"
@@ -167,6 +168,7 @@ struct metadata_topic_rules {
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */
     struct retention_hold hold;
+    struct tier_rules tier; /* complete only from metadata_fsm_rules() */
     bool without_backup;
     bool append_time;          /* records get the time of their append, and the next two do not count */
     int64_t timestamp_before_max_ms; /* a record's time may be this long before that of the node; INT64_MAX: any time */
@@ -188,6 +190,10 @@ struct metadata_topic {
     uint32_t n_configs;
     const struct metadata_fsm *cluster; /* whose defaults it inherits; NULL: none */
     struct metadata_topic_rules rules; /* with the newest cluster version; see metadata_fsm_rules() */
+    struct {
+        uint64_t epoch;     /* see struct tier_state */
+        bool was_compacted; /* before a change of its configs, since TIER_METADATA_VERSION */
+    } tiering;
     struct topic_mirroring mirroring;
     uint64_t restored_by; /* the id of the restore job that created it; 0: none */
     uint64_t created_index;

@@ -126,6 +126,8 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.n_configs = t->n_configs;
     topic.coordinators = coordinators;
     topic.restored_by = t->restored_by;
+    topic.tier_epoch = t->tiering.epoch;
+    topic.was_compacted = t->tiering.was_compacted;
     topic.deleted_ms = t->deleted_ms;
     topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
@@ -422,6 +424,8 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     t->replication = from->replication;
     t->created_index = from->created_index;
     t->restored_by = from->restored_by;
+    t->tiering.epoch = from->tier_epoch;
+    t->tiering.was_compacted = from->was_compacted;
     t->deleted_ms = from->deleted_ms;
     m->restoring.n_partitions = from->partitions;
     return from->coordinators ? 0 : metadata_restore_configs(t, from->configs, from->n_configs);

@@ -9,6 +9,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/fsm/metadata/metadata_tier.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/codec.h"
 
@@ -56,7 +57,7 @@ static const struct topic_config_key keys[] = {
     {"remote.copy.lag.ms", "0", TOPIC_CONFIG_LONG, -1, ANY, NULL, 3},
     {"remote.log.copy.disable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 3},
     {"remote.log.delete.on.disable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 3},
-    {"remote.storage.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, "false", 2},
+    {"remote.storage.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 2},
     {"retention.bytes", "-1", TOPIC_CONFIG_LONG, -1, ANY, NULL, 2},
     {"retention.hold.groups", "", TOPIC_CONFIG_LIST, 0, 0, NULL, 8},
     {"retention.hold.max.bytes", "1073741824", TOPIC_CONFIG_LONG, 1, INT64_C(1) << 50, NULL, 8},
@@ -229,6 +230,9 @@ static uint32_t since(const struct topic_config_key *k, const char *value)
 {
     if (strcmp(k->key, "cleanup.policy") == 0 && strcmp(value, NO_POLICY) == 0) {
         return METADATA_POLICIES_VERSION;
+    }
+    if (strcmp(k->key, "remote.storage.enable") == 0 && strcmp(value, "true") == 0) {
+        return TIER_METADATA_VERSION;
     }
     return strcmp(k->key, "message.timestamp.type") == 0 && strcmp(value, "LogAppendTime") == 0 ? 4 : k->since;
 }
@@ -458,6 +462,7 @@ void topic_rules_derive(struct metadata_topic *t)
         .retention_ms = deletes ? config_number(t, "retention.ms") : -1,
         .retention_bytes = deletes ? config_number(t, "retention.bytes") : -1,
         .hold = retention_hold(t),
+        .tier = metadata_tier_rules(t),
         .without_backup = strcmp(metadata_topic_config(t, "backup.enable"), "false") == 0,
         .codec = config_codec(t),
         .codec_level = config_codec_level(t),
@@ -475,6 +480,9 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     struct metadata_topic_rules rules = t->rules;
     rules.once.as_of = metadata_fsm_index(m);
     rules.once.partitions = rules.once.window_ms == 0 ? 0 : t->n_partitions;
+    if (rules.tier.enabled) {
+        rules.tier.bucket_id = tier_bucket_id(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL));
+    }
     if (t->restored_by != 0) {
         rules.follow_goal = restore_job_has_topic(m, t) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
     }

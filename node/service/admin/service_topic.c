@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/service/admin/admin_internal.h"
@@ -260,6 +261,21 @@ static int check_lags(struct service_topic *t, const struct metadata_topic *old)
     return ERR_INVALID_CONFIG;
 }
 
+static int check_tiering(struct service_topic *t, const struct metadata_topic *old)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct metadata_setting changes[METADATA_CONFIGS_MAX];
+    int rv;
+
+    for (uint32_t i = 0; i < t->n_configs; i++) {
+        const struct metadata_setting *c = &t->configs[i];
+        const char *value = old == NULL ? topic_config_from_kafka(c->key, c->value) : c->value;
+        changes[i] = (struct metadata_setting){c->key, (char *)(uintptr_t)value};
+    }
+    rv = metadata_tier_check(m, old, changes, t->n_configs, t->text);
+    return rv != 0 ? rv : metadata_tier_check_limits(m, old, changes, t->n_configs, t->text);
+}
+
 /* Normalise the configs in place and check them; nobody checks them later. When a topic is altered, an empty value
  * resets a config to its default. This is allowed for any key, because a client may know keys that this version does
  * not. */
@@ -296,6 +312,9 @@ int service_topic_check_configs(struct service_topic *t, bool alter)
                                                     : metadata_fsm_topic(m, &t->topic_id);
     }
     rv = check_keeps_failures(t, old);
+    if (rv == 0 && (old != NULL || !alter)) {
+        rv = check_tiering(t, old);
+    }
     return rv != 0 ? rv : check_lags(t, old);
 }
 

@@ -120,6 +120,16 @@ enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_confi
         return MIRROR_CONFIG_IGNORED;
     }
     metadata_tidy_config(out->key, out->value);
+    /* Each cluster has its own bucket and disks, so it decides for itself what is tiered. */
+    if (strcmp(out->key, "remote.storage.enable") == 0 && strcmp(out->value, "true") == 0) {
+        snprintf(out->why, sizeof out->why,
+                 "not copied: remote.storage.enable=true. All records stay on the disks unless you set it here too");
+        return MIRROR_CONFIG_REFUSED;
+    }
+    if (topic_config_find(out->key) != NULL &&
+        (strncmp(out->key, "remote.", strlen("remote.")) == 0 || strncmp(out->key, "local.", strlen("local.")) == 0)) {
+        return MIRROR_CONFIG_IGNORED;
+    }
     if (out->value[0] == '\0') {
         snprintf(out->value, sizeof out->value, "%s", topic_config_from_kafka(out->key, ""));
     }

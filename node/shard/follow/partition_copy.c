@@ -22,7 +22,12 @@ static bool is_nearly_full(const struct partition *p, char *text)
 {
     const struct shard *shard = p->replica.shard;
     uint32_t full = group_full_voter(p->replica.group);
+    int rv = 0;
 
+    FEATURES_ASK(rv, has_space, p, text);
+    if (rv != 0) {
+        return true;
+    }
     if (full == 0 && (shard->log_space == LOG_SPACE_ENOUGH || MUTANT(COPY_WHEN_NEARLY_FULL))) {
         return false;
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 
@@ -85,11 +86,11 @@ int partition_check_leading(const struct partition *p)
 
 /* ---- the partition as a kind of replica ----------------------------------------------------------- */
 
-/* Whether all records that the log has are deleted, or in the extract. */
+/* Whether all records that the log has are deleted, in the bucket, or in the extract. */
 static bool needs_no_entries(const struct partition *p)
 {
     int64_t end = partition_fsm_high_watermark(p->fsm);
-    return partition_fsm_log_start(p->fsm) == end || p->index.extract.end >= end;
+    return partition_fsm_local_start(p->fsm) == end || p->index.extract.end >= end;
 }
 
 /* Tell the group which entries readers can still ask for. @next follows the last applied one. */

@@ -228,6 +228,7 @@ struct partition_settings {
     uint32_t message_max_bytes; /* never 0 */
     struct retention_limits retention;
     struct retention_hold hold;
+    struct tier_rules tier;
     struct compaction_rules compaction;
     struct once_rule once;
     bool topic_deleted; /* but still restorable */

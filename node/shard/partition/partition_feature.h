@@ -12,6 +12,7 @@ enum partition_feature_id {
     FEATURE_KEYS,
     FEATURE_HOLD,
     FEATURE_PROMOTION,
+    FEATURE_TIER,
     PARTITION_FEATURES
 };
 enum { FEATURE_HOLDS = -1 };
@@ -28,6 +29,8 @@ struct partition_feature {
     void (*serve)(struct partition *p); /* ... and after them */
     void (*end_waiting)(struct partition *p, int error);
     void (*retain)(struct partition *p, int64_t *start); /* retention would move the log start there: it may lower it */
+    /* Before new records of any origin are proposed. Errors: ERR_NO_SPACE, with @text (ERRMSG_SIZE). */
+    int (*has_space)(const struct partition *p, char *text);
     void (*describe)(const struct partition *p, struct partition_size *size);
     void (*free)(struct partition *p);
     void (*free_shard)(struct shard *shard);

@@ -189,6 +189,7 @@ static int propose(struct partition *p, struct partition_produce *produce, const
                  full);
         rv = ERR_NO_SPACE;
     }
+    FEATURES_ASK(rv, has_space, p, produce->text);
     FEATURES_ASK(rv, accept, p, produce);
     if (rv != 0) {
         return rv;

@@ -96,6 +96,7 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
     struct entry *entry;
     int rv = group_full_voter(p->replica.group) != 0 ? ERR_NO_SPACE : log_space_accepts(o->shard, text);
 
+    FEATURES_ASK(rv, has_space, p, text);
     /* The checksum also fails if two leaders of the source have mixed their pieces. */
     rv = rv != 0 ? rv : record_batch_validate(d->buf->data, d->size, &limits, &batch, NULL);
     if (rv != 0) {

@@ -1,0 +1,49 @@
+/* The write side of tiered storage on a shard: leaders upload segments, and move the local start. See README.md.
+ * Shard thread, unless a comment says otherwise. */
+#ifndef CAIRN_SHARD_TIER_H
+#define CAIRN_SHARD_TIER_H
+
+#include "node/fsm/metadata/topic_config.h"
+#include "node/fsm/partition/partition_tier.h"
+#include "node/shard/partition/partition_feature.h"
+#include "proto/native/backup_peer.pb-c.h"
+#include "raft/bucket/bucket.h"
+
+/* Where the segments are. Open it with backup_bucket_open(), and again when @serial changes. */
+struct tier_location {
+    Cairn__Backup__Location location;
+    struct uuid cluster;
+    uint64_t serial;
+};
+const struct tier_location *tier_location(const struct shard *shard); /* NULL: there is none, or it is not known yet */
+
+/* The hub tells it to each shard with this request. */
+struct tier_address {
+    char url[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
+    char endpoint[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
+    char region[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
+    struct uuid cluster;
+};
+struct tier_locate {
+    struct shard_op op;
+    struct tier_address address;
+};
+void tier_locate_run(struct shard *shard, struct shard_op *op);
+
+/* Only a leader has more than the usage. */
+struct tier_status {
+    struct tier_usage usage;
+    bool overdue;       /* uploads do not keep up, or do not work */
+    int64_t overdue_ms; /* then: the age of the oldest batch that is not stored */
+    bool refuses;       /* new records, because a replica's log is nearly full too */
+    const char *error;  /* why uploads fail; "": they do not. Valid during this turn */
+};
+void tier_status(const struct partition *p, struct tier_status *out);
+/* Whether this leader may still propose a segment that it has begun to upload. */
+bool tier_is_uploading(const struct partition *p);
+const struct bucket_stats *tier_upload_stats(const struct shard *shard); /* NULL: it has not uploaded yet */
+
+extern const struct replica_kind tier_kind; /* it has no replicas, only the hooks of a shard */
+extern const struct partition_feature tier_feature;
+
+#endif

@@ -1,0 +1,212 @@
+/* What the tiered partitions of a shard share: the bucket, the memory for uploads, and the timer for their checks. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/shard/backup/backup.h"
+#include "node/shard/tier/tier_internal.h"
+
+#define TICK_MS 250
+#define CHECKS_PER_TICK 256
+#define UPLOADS_MAX 8
+#define MEMORY_SHARE 2 /* uploads take at most this part of what a shard has for buffers, within these bounds: */
+#define MEMORY_LEAST_BYTES (4 << 20)
+#define MEMORY_MOST_BYTES (INT64_C(4) * TIER_SEGMENT_MAX_BYTES)
+#define SEGMENTS_LEAST 2 /* that fit into that memory */
+#define ERROR_LOG_MS 60000
+
+/* ---- the bucket -------------------------------------------------------------------------------------------------- */
+
+static void close_bucket(struct tier_shard *s)
+{
+    list_for_each (pos, &s->replicas) {
+        tier_uploads_drop(list_entry(pos, struct tiered, link));
+    }
+    bucket_close(s->bucket);
+    s->bucket = NULL;
+    s->error[0] = '\0';
+}
+
+void tier_locate_run(struct shard *shard, struct shard_op *op)
+{
+    struct tier_shard *s = tier_shard_of(shard);
+
+    close_bucket(s);
+    s->address = container_of(op, struct tier_locate, op)->address;
+    s->location.cluster = s->address.cluster;
+    s->location.serial++;
+    s->bucket_id = tier_bucket_id(s->address.url);
+    shard_op_complete(op);
+}
+
+const struct tier_location *tier_location(const struct shard *shard)
+{
+    const struct tier_shard *s = tier_shard_of(shard);
+
+    return s->address.url[0] == '\0' ? NULL : &s->location;
+}
+
+bool tier_has_bucket(const struct tiered *t)
+{
+    struct tier_shard *s = t->shard;
+    struct bucket_params params = {.concurrency = UPLOADS_MAX};
+    char errmsg[ERRMSG_SIZE];
+
+    if (tier_location(s->shard) == NULL || s->bucket_id != t->partition->settings.tier.bucket_id) {
+        return false;
+    }
+    if (s->bucket == NULL && backup_bucket_open(s->shard, &s->location.location, params, &s->bucket, errmsg) != 0) {
+        tier_note_error(s, errmsg);
+    }
+    return s->bucket != NULL;
+}
+
+const struct bucket_stats *tier_upload_stats(const struct shard *shard)
+{
+    const struct tier_shard *s = tier_shard_of(shard);
+
+    return s->bucket == NULL ? NULL : bucket_stats(s->bucket);
+}
+
+void tier_note_error(struct tier_shard *s, const char *text)
+{
+    uint64_t now_ms = env_now_ms(s->shard->env);
+    char quoted[ERRMSG_SIZE * 2];
+
+    snprintf(s->error, sizeof s->error, "%s", text);
+    if (s->error_logged_ms == 0 || now_ms - s->error_logged_ms >= ERROR_LOG_MS) {
+        s->error_logged_ms = now_ms;
+        log_event(s->shard->env->logger, LOG_WARN, "tier_upload_failed", "shard=%" PRIu32 " text=%s", s->shard->id,
+                  log_quote(quoted, sizeof quoted, text));
+    }
+}
+
+/* ---- taking turns ------------------------------------------------------------------------------------------------ */
+
+static int64_t memory_bytes(const struct tier_shard *s)
+{
+    const struct shards *set = s->shard->set;
+    int64_t share = (int64_t)(set->memory_pressure_bytes / set->count / MEMORY_SHARE);
+
+    return share == 0 ? MEMORY_MOST_BYTES : MIN(MAX(share, MEMORY_LEAST_BYTES), MEMORY_MOST_BYTES);
+}
+
+int64_t tier_segment_bytes(const struct tiered *t)
+{
+    int64_t most = memory_bytes(t->shard) / SEGMENTS_LEAST;
+
+    return MIN(t->partition->settings.tier.segment_bytes, most);
+}
+
+/* One upload reads at a time, because reads take buffers from the pool. */
+static bool has_room_for(const struct tier_shard *s, const struct tiered *t)
+{
+    int64_t bytes = tier_segment_bytes(t) / 2; /* segments exceed their size by up to a batch */
+
+    list_for_each (pos, &s->uploads) {
+        const struct tier_upload *u = list_entry(pos, struct tier_upload, link);
+        if (u->state == TIER_READING) {
+            return false;
+        }
+        bytes += u->state == TIER_UPLOADED ? 0 : u->size_bytes;
+    }
+    return s->n_uploads < UPLOADS_MAX && bytes <= memory_bytes(s);
+}
+
+static void tier_turn(struct shard *shard)
+{
+    struct tier_shard *s = tier_shard_of(shard);
+
+    while (!s->stopped && !list_empty(&s->queue) &&
+           has_room_for(s, list_entry(s->queue.next, struct tiered, queue_link))) {
+        tier_begin_upload(list_entry(list_pop_front(&s->queue), struct tiered, queue_link));
+    }
+}
+
+/* Partitions that grow are also checked as they do. */
+static void tick(struct timer *timer)
+{
+    struct tier_shard *s = container_of(timer, struct tier_shard, tick);
+
+    for (size_t i = 0; i < MIN(s->n_replicas, CHECKS_PER_TICK); i++) {
+        struct tiered *t = list_entry(list_pop_front(&s->replicas), struct tiered, link);
+        list_push_back(&s->replicas, &t->link);
+        tier_check_soon(t);
+    }
+    if (s->n_replicas > 0) {
+        env_timer_start(s->shard->env, &s->tick, TICK_MS);
+    }
+}
+
+void tier_add_replica(struct tier_shard *s, struct tiered *t)
+{
+    t->shard = s;
+    list_push_back(&s->replicas, &t->link);
+    if (s->n_replicas++ == 0 && !s->stopped) {
+        env_timer_start(s->shard->env, &s->tick, TICK_MS);
+    }
+}
+
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+static int tier_new(struct shard *shard)
+{
+    struct tier_shard *s = calloc(1, sizeof *s);
+
+    if (s == NULL) {
+        return ERR_NOMEM;
+    }
+    s->shard = shard;
+    cairn__backup__location__init(&s->location.location);
+    s->location.location.url = s->address.url;
+    s->location.location.endpoint = s->address.endpoint;
+    s->location.location.region = s->address.region;
+    list_init(&s->replicas);
+    list_init(&s->queue);
+    list_init(&s->uploads);
+    timer_init(&s->tick, tick);
+    shard->of_kind[REPLICA_TIER] = s;
+    return 0;
+}
+
+static void tier_stop(struct shard *shard, bool crashed)
+{
+    struct tier_shard *s = tier_shard_of(shard);
+
+    s->stopped = true;
+    close_bucket(s);
+    env_timer_stop(shard->env, &s->tick);
+}
+
+static void tier_when_idle(struct shard *shard, void (*idle)(void *data), void *data)
+{
+    struct tier_shard *s = tier_shard_of(shard);
+
+    if (s->building == 0) {
+        idle(data);
+        return;
+    }
+    s->idle = idle;
+    s->idle_data = data;
+}
+
+static void tier_free(struct shard *shard)
+{
+    struct tier_shard *s = tier_shard_of(shard);
+
+    if (s != NULL) {
+        tier_uploads_free(s);
+        free(s);
+    }
+}
+
+const struct replica_kind tier_kind = {
+    .id = REPLICA_TIER,
+    .shard_new = tier_new,
+    .shard_turn = tier_turn,
+    .shard_stop = tier_stop,
+    .shard_when_idle = tier_when_idle,
+    .shard_free = tier_free,
+};
