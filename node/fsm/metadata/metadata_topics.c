@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/topic_config.h"
 
@@ -222,7 +223,8 @@ static bool create_fits(const struct metadata_fsm *m, const Cairn__Command__Crea
     if (c->mirrored != NULL && !metadata_mirror_accepts(m, c, reply)) {
         return false;
     }
-    return configs_fit(c->configs, c->n_configs, version, reply);
+    return configs_fit(c->configs, c->n_configs, version, reply) &&
+           metadata_tier_accepts(m, NULL, c->configs, c->n_configs, reply);
 }
 
 static int set_config(struct metadata_topic *t, const char *key, const char *value)
@@ -374,6 +376,7 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
     if (c->mirrored != NULL) {
         metadata_mirror_topic_created(m, t, c->mirrored, index);
     }
+    metadata_tier_topic_created(m, t);
     reply->topic_id = id;
     return link_topic(m, item);
 }
@@ -551,6 +554,9 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
         if (c->set[i]->value[0] != '\0' && !configs_fit(&c->set[i], 1, command->version, reply)) {
             return 0;
         }
+    }
+    if (!metadata_tier_accepts(m, &item->topic, c->set, c->n_set, reply)) {
+        return 0;
     }
     for (size_t i = 0; i < c->n_set; i++) {
         if (c->set[i]->value[0] == '\0') {
