@@ -82,7 +82,7 @@ struct segment_input {
     size_t n_batches;
     const struct segment_aborted *aborted; /* all that overlap the batches, ordered by first offset */
     size_t n_aborted;
-    uint32_t block_bytes; /* a block ends with the batch that reaches this size; 0: OBJECT_BLOCK_BYTES */
+    uint32_t block_bytes; /* only a block of one batch is larger; 0: OBJECT_BLOCK_BYTES */
 };
 
 /* Build the object: segment_size(@ref) bytes in a buffer of no pool. It ends with the last batch.

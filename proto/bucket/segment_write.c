@@ -30,7 +30,7 @@ static int draft_init(struct draft *d, const struct segment_input *in, uint32_t 
     if (d->size > OBJECT_SIZE_MAX) {
         return ERR_TOO_BIG;
     }
-    blocks_max = (d->size / block_bytes < in->n_batches ? d->size / block_bytes : in->n_batches) + 1;
+    blocks_max = 2 * (d->size / block_bytes) + 2; /* any two neighbours together exceed the size */
     d->blocks = calloc(blocks_max, sizeof *d->blocks);
     d->footer.blocks = (Cairn__Bucket__SegmentBlock **)calloc(blocks_max, sizeof(void *));
     d->footer.aborted = calloc(3 * in->n_aborted + 1, sizeof *d->footer.aborted);
@@ -67,7 +67,7 @@ static int describe_blocks(struct draft *d, const struct segment_input *in, uint
             h.size != entry->length || h.base_offset < next || record_batch_offset_next(&h) <= h.base_offset) {
             return ERR_MALFORMED;
         }
-        if (block == NULL || block->size >= block_bytes) {
+        if (block == NULL || block->size + ENTRY_HEADER_SIZE + entry->length > block_bytes) {
             block = add_block(d, entry);
         }
         next = record_batch_offset_next(&h);

@@ -58,7 +58,7 @@ static struct entry *batch_at(int64_t offset, int64_t time_ms)
 static int build(int64_t begin, struct buf **buf, struct segment_ref *ref, struct segment_summary *summary)
 {
     struct entry *batches[BATCHES];
-    struct segment_input in = {5, begin, batches, BATCHES, aborted, ARRAY_SIZE(aborted), 400};
+    struct segment_input in = {5, begin, batches, BATCHES, aborted, ARRAY_SIZE(aborted), 500};
     int rv;
 
     for (int i = 0; i < BATCHES; i++) {
