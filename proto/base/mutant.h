@@ -61,6 +61,11 @@
     X(INSTALL_KEEPS_ENTRIES, "the install of a snapshot leaves the replica's own entries after it in the log")         \
     /* node: partitions, producers, readers */                                                                         \
     X(SERVE_ABOVE_HIGH_WATERMARK, "readers get everything that is in the log")                                         \
+    X(TIER_CACHE_EVICTS_UNREAD, "the segment cache evicts blocks that their readers have not got yet")                 \
+    X(TIER_FAILURE_OUT_OF_RANGE, "a failed read from the bucket is reported as an offset out of range")                \
+    X(TIER_FETCH_FORGETS_ABORTS, "a fetch from the bucket names no aborted transactions")                              \
+    X(TIER_QUEUE_FORGETS_ABORTS, "a share group takes aborted records in the bucket for committed ones")               \
+    X(TIER_TIME_SKIPS_BUCKET, "a lookup by time begins at the local start")                                            \
     X(FETCH_FROM_FOLLOWER, "replicas that do not lead answer fetches")                                                 \
     X(OUT_OF_RANGE_WITHOUT_BARRIER, "a leader that may be deposed answers OFFSET_OUT_OF_RANGE")                        \
     X(LIST_OFFSETS_WITHOUT_BARRIER, "a leader that may be deposed answers with its latest offset")                     \

@@ -1,0 +1,515 @@
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "proto/base/mutant.h"
+#include "raft/bucket/tier/segment_cache_internal.h"
+
+#define FOOTER_SHARE 16 /* footers get this fraction of the memory */
+#define AHEAD_GETS 24   /* read-ahead leaves the other GETs to readers that wait */
+#define WANTED_MS 4000  /* a queued item is dropped if no reader has asked for it for this long */
+#define HOLD_MS                                                                                                        \
+    5000                  /* an item is held so long after its last use. Longer than WANTED_MS, so that requests that  \
+                             nobody repeats never evict it */
+#define HOLD_MAX_MS 10000 /* ... and at most so long after its first use */
+#define IDLE_MS 60000     /* then an unused item gives its memory back */
+#define DAMAGE_MS 600000  /* a damaged segment is remembered so long after the last attempt */
+#define RETRY_FIRST_MS 100
+#define RETRY_DOUBLINGS 4
+#define TICK_MS 100
+#define GET_TIMEOUT_MS 30000
+#define GET_ATTEMPTS 3
+
+static void tick(struct timer *timer);
+
+static uint64_t now_ms(const struct segment_cache *c)
+{
+    return env_now_ms(c->params.env);
+}
+
+/* Memory or a GET may have become free, or an item was queued. */
+static void wake(struct segment_cache *c)
+{
+    if (!c->due && !c->stopped) {
+        c->due = true;
+        env_timer_start(c->params.env, &c->timer, 0);
+    }
+}
+
+static bool is_pressed(const struct segment_cache *c)
+{
+    return c->params.pressure_bytes != 0 && buf_pool_bytes_out(c->params.pool) > c->params.pressure_bytes;
+}
+
+/* ---- items ------------------------------------------------------------------------------------------------------- */
+
+static uint64_t used_bytes(const struct cache_area *a)
+{
+    return a->bytes[ITEM_LOADING] + a->bytes[ITEM_HELD] + a->bytes[ITEM_SPARE];
+}
+
+static struct cache_item *first_in(const struct cache_area *a, enum item_state state)
+{
+    return a->n[state] == 0 ? NULL : list_entry(a->items[state].next, struct cache_item, link);
+}
+
+static void leave(struct cache_item *item)
+{
+    item->area->bytes[item->state] -= item->bytes;
+    item->area->n[item->state]--;
+    list_remove(&item->link);
+}
+
+static void enter(struct cache_item *item, enum item_state state)
+{
+    item->state = state;
+    item->entered_ms = now_ms(item->cache);
+    item->area->bytes[state] += item->bytes;
+    item->area->n[state]++;
+    list_push_back(&item->area->items[state], &item->link);
+}
+
+static void move(struct cache_item *item, enum item_state state)
+{
+    leave(item);
+    enter(item, state);
+}
+
+static void item_free(struct cache_item *item)
+{
+    HASH_DEL(item->cache->items, item);
+    leave(item);
+    item_unload(item);
+    free(item->damage);
+    free(item);
+}
+
+static struct item_key key_of(uint64_t group, const struct segment_ref *ref, const struct segment_block *block)
+{
+    return (struct item_key){group, ref->name.id, ref->name.begin, block == NULL ? ref->footer_offset : block->offset};
+}
+
+static struct cache_item *find(const struct segment_cache *c, struct item_key key)
+{
+    struct cache_item *item;
+
+    HASH_FIND(hh, c->items, &key, sizeof key, item);
+    return item;
+}
+
+/* Queue the @block, or with NULL the footer. NULL: out of memory. */
+static struct cache_item *item_new(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                                   const struct segment_block *block)
+{
+    struct cache_item *item = malloc(sizeof *item);
+
+    if (item == NULL) {
+        return NULL;
+    }
+    *item = (struct cache_item){
+        .key = key_of(group, ref, block),
+        .cache = c,
+        .area = block == NULL ? &c->footers : &c->blocks,
+        .bytes = item_load_bytes(ref, block),
+        .wanted_ms = now_ms(c),
+        .ref = *ref,
+        .block = block == NULL ? (struct segment_block){0} : *block,
+    };
+    HASH_ADD(hh, c->items, key, sizeof item->key, item);
+    if (item->hh.tbl == NULL) {
+        free(item);
+        return NULL;
+    }
+    list_init(&item->waiters);
+    enter(item, ITEM_QUEUED);
+    wake(c);
+    return item;
+}
+
+/* ---- waiters ----------------------------------------------------------------------------------------------------- */
+
+bool segment_cache_cancel(struct segment_waiter *waiter)
+{
+    if (!waiter->waiting) {
+        return false;
+    }
+    waiter->waiting = false;
+    list_remove(&waiter->link);
+    return true;
+}
+
+/* A callback may wait again, and may cancel other waiters. */
+static void tell(struct list *waiters, int status)
+{
+    struct list told;
+
+    list_init(&told);
+    list_splice_back(&told, waiters);
+    while (!list_empty(&told)) {
+        struct segment_waiter *waiter = list_entry(told.next, struct segment_waiter, link);
+        segment_cache_cancel(waiter);
+        waiter->done(waiter, status);
+    }
+}
+
+static void collect_overdue(struct cache_area *a, enum item_state state, uint64_t now, struct list *overdue)
+{
+    list_for_each (at, &a->items[state]) {
+        struct cache_item *item = list_entry(at, struct cache_item, link);
+        list_for_each_safe (pos, &item->waiters) {
+            const struct segment_waiter *waiter = list_entry(pos, struct segment_waiter, link);
+            item->wanted_ms = now;
+            if (waiter->wait_ms != 0 && now - waiter->since_ms >= waiter->wait_ms) {
+                list_remove(pos);
+                list_push_back(overdue, pos);
+            }
+        }
+    }
+}
+
+void item_loaded(struct cache_item *item, bool succeeded)
+{
+    leave(item);
+    item->failures = succeeded ? 0 : item->failures + 1;
+    if (succeeded) {
+        free(item->damage);
+        item->damage = NULL;
+        item->bytes = item->footer != NULL ? sizeof *item + item->footer->memory_bytes : item->bytes;
+    }
+    enter(item, succeeded ? ITEM_HELD : ITEM_FAILED);
+    wake(item->cache);
+    tell(&item->waiters, succeeded ? 0 : ERR_IO);
+}
+
+/* ---- memory ------------------------------------------------------------------------------------------------------ */
+
+static uint32_t count(const struct segment_cache *c, enum item_state state)
+{
+    return c->footers.n[state] + c->blocks.n[state];
+}
+
+/* An item that is larger than the whole area is loaded when the area is empty. */
+static bool make_room(struct cache_area *a, uint64_t bytes)
+{
+    while (used_bytes(a) > 0 && used_bytes(a) + bytes > a->capacity_bytes) {
+        struct cache_item *item = first_in(a, ITEM_SPARE);
+        if (item == NULL && MUTANT(TIER_CACHE_EVICTS_UNREAD)) {
+            item = first_in(a, ITEM_HELD);
+        }
+        if (item == NULL) {
+            return false;
+        }
+        item_free(item);
+    }
+    return true;
+}
+
+/* In the order of the queue, so that every reader gets its turn. */
+static void start_loads(struct segment_cache *c, struct cache_area *a)
+{
+    while (a->n[ITEM_QUEUED] > 0) {
+        struct cache_item *item = first_in(a, ITEM_QUEUED);
+        if (list_empty(&item->waiters) && now_ms(c) - item->wanted_ms >= WANTED_MS) {
+            item_free(item);
+            continue;
+        }
+        if (count(c, ITEM_LOADING) >= SEGMENT_CACHE_GETS || !make_room(a, item->bytes) ||
+            buf_pool_is_short(c->params.pool)) {
+            return;
+        }
+        move(item, ITEM_LOADING);
+        if (!item_load(item)) {
+            item_loaded(item, false);
+        }
+    }
+}
+
+static void retry_failed(struct cache_area *a, uint64_t now)
+{
+    list_for_each_safe (pos, &a->items[ITEM_FAILED]) {
+        struct cache_item *item = list_entry(pos, struct cache_item, link);
+        uint64_t pause_ms = (uint64_t)RETRY_FIRST_MS << MIN(item->failures - 1, RETRY_DOUBLINGS);
+        bool wanted = !list_empty(&item->waiters) || item->wanted_ms > item->entered_ms;
+        if (wanted && now - item->entered_ms >= pause_ms) {
+            move(item, ITEM_QUEUED);
+        } else if (!wanted && now - item->entered_ms >= (item->damage != NULL ? DAMAGE_MS : IDLE_MS)) {
+            item_free(item);
+        }
+    }
+}
+
+static void tick_area(struct segment_cache *c, struct cache_area *a, struct list *overdue)
+{
+    uint64_t now = now_ms(c);
+
+    collect_overdue(a, ITEM_QUEUED, now, overdue);
+    collect_overdue(a, ITEM_LOADING, now, overdue);
+    collect_overdue(a, ITEM_FAILED, now, overdue);
+    retry_failed(a, now);
+    while (a->n[ITEM_HELD] > 0 && now - first_in(a, ITEM_HELD)->entered_ms >= HOLD_MS) {
+        move(first_in(a, ITEM_HELD), ITEM_SPARE);
+    }
+    while (a->n[ITEM_SPARE] > 0 &&
+           (now - first_in(a, ITEM_SPARE)->entered_ms >= IDLE_MS || (a == &c->blocks && is_pressed(c)))) {
+        item_free(first_in(a, ITEM_SPARE));
+    }
+    start_loads(c, a);
+}
+
+static void tick(struct timer *timer)
+{
+    struct segment_cache *c = container_of(timer, struct segment_cache, timer);
+    struct list overdue;
+
+    c->due = false;
+    list_init(&overdue);
+    tick_area(c, &c->footers, &overdue);
+    tick_area(c, &c->blocks, &overdue);
+    tell(&overdue, ERR_TIMEOUT);
+    if (!c->due && c->items != NULL) {
+        env_timer_start(c->params.env, timer, TICK_MS);
+    }
+}
+
+/* ---- readers ----------------------------------------------------------------------------------------------------- */
+
+static int get(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+               const struct segment_block *block, struct segment_waiter *waiter, struct cache_item **out)
+{
+    const struct cache_area *a = block == NULL ? &c->footers : &c->blocks;
+    struct cache_item *item = find(c, key_of(group, ref, block));
+
+    if (c->stopped) {
+        return ERR_SHUTDOWN;
+    }
+    if (item == NULL && a->n[ITEM_QUEUED] + a->n[ITEM_FAILED] >= SEGMENT_CACHE_QUEUE) {
+        return ERR_BUSY;
+    }
+    item = item != NULL ? item : item_new(c, group, ref, block);
+    if (item == NULL) {
+        return ERR_NOMEM;
+    }
+    item->wanted_ms = now_ms(c);
+    if (item->state == ITEM_HELD || item->state == ITEM_SPARE) {
+        *out = item;
+        return 0;
+    }
+    if (waiter != NULL) {
+        assert(!waiter->waiting);
+        waiter->waiting = true;
+        waiter->since_ms = now_ms(c);
+        list_push_back(&item->waiters, &waiter->link);
+    }
+    return SEGMENT_PENDING;
+}
+
+static void release(struct cache_item *item)
+{
+    if (item->state == ITEM_HELD && item->area->n[ITEM_QUEUED] > 0) {
+        wake(item->cache);
+    }
+    move(item, ITEM_SPARE);
+}
+
+int segment_cache_footer(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                         struct segment_waiter *waiter, const struct segment_footer **out)
+{
+    struct cache_item *item;
+    int rv = get(c, group, ref, NULL, waiter, &item);
+
+    if (rv == 0) {
+        release(item);
+        *out = item->footer;
+    }
+    return rv;
+}
+
+int segment_cache_block(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                        const struct segment_block *block, struct segment_waiter *waiter, struct segment_batches **out)
+{
+    struct cache_item *item;
+    int rv = get(c, group, ref, block, waiter, &item);
+
+    if (rv != 0) {
+        c->stats.misses++;
+        return rv;
+    }
+    c->stats.hits++;
+    item->used_ms = item->used_ms == 0 ? now_ms(c) : item->used_ms;
+    move(item, now_ms(c) - item->used_ms < HOLD_MAX_MS ? ITEM_HELD : ITEM_SPARE);
+    *out = &item->batches;
+    return 0;
+}
+
+void segment_cache_done(struct segment_cache *c, struct segment_batches *batches)
+{
+    release(container_of(batches, struct cache_item, batches));
+}
+
+/* Read-ahead leaves a quarter of the memory to readers that have nothing yet. */
+static bool has_room_ahead(const struct segment_cache *c, const struct cache_area *a, uint64_t bytes)
+{
+    uint64_t claimed = a->bytes[ITEM_QUEUED] + a->bytes[ITEM_LOADING] + a->bytes[ITEM_HELD];
+
+    return claimed + bytes <= a->capacity_bytes / 4 * 3 && !is_pressed(c);
+}
+
+/* NULL: there is no room. */
+static struct cache_item *prefetch(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                                   const struct segment_block *block)
+{
+    struct cache_item *item = find(c, key_of(group, ref, block));
+
+    if (item != NULL || c->stopped || count(c, ITEM_QUEUED) + count(c, ITEM_LOADING) >= AHEAD_GETS ||
+        !has_room_ahead(c, block == NULL ? &c->footers : &c->blocks, item_load_bytes(ref, block))) {
+        return item;
+    }
+    return item_new(c, group, ref, block);
+}
+
+bool segment_cache_prefetch(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                            const struct segment_block *block, uint32_t ahead_bytes)
+{
+    struct cache_item *item = prefetch(c, group, ref, block);
+
+    if (item == NULL || (item->state == ITEM_SPARE && !has_room_ahead(c, item->area, item->bytes))) {
+        return false;
+    }
+    item->batches.ahead_bytes = MAX(item->batches.ahead_bytes, ahead_bytes);
+    if (item->state == ITEM_HELD || item->state == ITEM_SPARE) {
+        move(item, ITEM_HELD);
+    }
+    return true;
+}
+
+const struct segment_footer *segment_cache_prefetch_footer(struct segment_cache *c, uint64_t group,
+                                                           const struct segment_ref *ref)
+{
+    struct cache_item *item = prefetch(c, group, ref, NULL);
+
+    if (item == NULL || (item->state != ITEM_HELD && item->state != ITEM_SPARE)) {
+        return NULL;
+    }
+    release(item);
+    return item->footer;
+}
+
+/* ---- for operators ----------------------------------------------------------------------------------------------- */
+
+struct segment_cache_stats segment_cache_stats(const struct segment_cache *c)
+{
+    struct segment_cache_stats stats = c->stats;
+
+    if (c->bucket != NULL) {
+        stats.gets += bucket_stats(c->bucket)->requests[BUCKET_GET];
+        stats.errors += bucket_stats(c->bucket)->errors[BUCKET_GET];
+        stats.bytes_read += bucket_stats(c->bucket)->bytes_read;
+    }
+    stats.bytes = used_bytes(&c->footers) + used_bytes(&c->blocks);
+    stats.capacity_bytes = c->params.capacity_bytes;
+    return stats;
+}
+
+const char *segment_cache_damage(const struct segment_cache *c, uint64_t group)
+{
+    static const enum item_state states[] = {ITEM_FAILED, ITEM_QUEUED, ITEM_LOADING};
+
+    for (size_t i = 0; i < 2 * sizeof states / sizeof *states; i++) {
+        const struct cache_area *a = i % 2 == 0 ? &c->footers : &c->blocks;
+        list_for_each (pos, &a->items[states[i / 2]]) {
+            const struct cache_item *item = list_entry(pos, struct cache_item, link);
+            if (item->damage != NULL && item->key.group == group) {
+                return item->damage;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+static void area_init(struct cache_area *a, uint64_t capacity_bytes)
+{
+    a->capacity_bytes = capacity_bytes;
+    for (size_t i = 0; i < ITEM_STATES; i++) {
+        list_init(&a->items[i]);
+    }
+}
+
+struct segment_cache *segment_cache_new(const struct segment_cache_params *params)
+{
+    struct segment_cache *c = calloc(1, sizeof *c);
+    uint64_t bytes = params->capacity_bytes != 0 ? params->capacity_bytes : SEGMENT_CACHE_BYTES_DEFAULT;
+
+    if (c != NULL) {
+        c->params = *params;
+        c->params.capacity_bytes = bytes;
+        area_init(&c->footers, bytes / FOOTER_SHARE);
+        area_init(&c->blocks, bytes - bytes / FOOTER_SHARE);
+        timer_init(&c->timer, tick);
+    }
+    return c;
+}
+
+struct bucket_params segment_cache_bucket_params(const struct segment_cache *c)
+{
+    return (struct bucket_params){.pool = c->params.pool,
+                                  .concurrency = SEGMENT_CACHE_GETS,
+                                  .attempts = GET_ATTEMPTS,
+                                  .timeout_ms = GET_TIMEOUT_MS};
+}
+
+static void requeue_loads(struct cache_area *a)
+{
+    list_for_each_safe (pos, &a->items[ITEM_LOADING]) {
+        struct cache_item *item = list_entry(pos, struct cache_item, link);
+        if (item_load_cancel(item)) {
+            move(item, ITEM_QUEUED);
+        }
+    }
+}
+
+void segment_cache_use(struct segment_cache *c, struct bucket *bucket, const struct uuid *cluster)
+{
+    requeue_loads(&c->footers);
+    requeue_loads(&c->blocks);
+    c->stats = segment_cache_stats(c);
+    bucket_close(c->bucket);
+    c->bucket = bucket;
+    c->cluster = *cluster;
+    if (c->items != NULL) {
+        wake(c);
+    }
+}
+
+void segment_cache_stop(struct segment_cache *c, bool crashed)
+{
+    c->stopped = true;
+    env_timer_stop(c->params.env, &c->timer);
+    segment_cache_use(c, NULL, &c->cluster);
+    for (struct cache_item *item = c->items; item != NULL && !crashed; item = item->hh.next) {
+        tell(&item->waiters, ERR_SHUTDOWN);
+    }
+}
+
+void segment_cache_when_idle(struct segment_cache *c, void (*idle)(void *data), void *data)
+{
+    if (c->checking == 0) {
+        idle(data);
+        return;
+    }
+    c->idle = idle;
+    c->idle_data = data;
+}
+
+void segment_cache_free(struct segment_cache *c)
+{
+    if (c != NULL) {
+        while (c->items != NULL) {
+            item_free(c->items);
+        }
+        bucket_close(c->bucket);
+        free(c);
+    }
+}

@@ -1,0 +1,89 @@
+/* The inside of the segment cache. segment_cache.c decides what gets memory, and segment_load.c reads it. */
+#ifndef CAIRN_BUCKET_SEGMENT_CACHE_INTERNAL_H
+#define CAIRN_BUCKET_SEGMENT_CACHE_INTERNAL_H
+
+#include "raft/bucket/tier/segment_cache.h"
+
+#define HASH_NONFATAL_OOM 1
+#include <uthash.h>
+
+/* Each state has a list, in the order in which the items entered it. */
+enum item_state {
+    ITEM_QUEUED,  /* waits for memory, or for its turn to GET */
+    ITEM_LOADING, /* its GET or its check is under way */
+    ITEM_HELD,    /* loaded, and kept for a reader that has not finished it */
+    ITEM_SPARE,   /* loaded, and may be evicted */
+    ITEM_FAILED,  /* has no memory. It is queued again after a pause, if a reader still wants it */
+    ITEM_STATES
+};
+
+/* Footers and blocks each have their own memory, so that a reader never waits for one behind the other. */
+struct cache_area {
+    uint64_t capacity_bytes;
+    uint64_t bytes[ITEM_STATES];
+    uint32_t n[ITEM_STATES];
+    struct list items[ITEM_STATES];
+};
+
+struct item_key {
+    uint64_t group;
+    uint64_t id;     /* of the segment */
+    int64_t begin;   /* of the segment */
+    uint64_t offset; /* in the object */
+};
+
+/* A footer or a block. */
+struct cache_item {
+    struct item_key key;
+    UT_hash_handle hh;
+    struct segment_cache *cache;
+    struct cache_area *area;
+    enum item_state state;
+    struct list link;
+    struct list waiters;
+    uint64_t bytes;      /* that it takes while it is loading or loaded */
+    uint64_t entered_ms; /* its state */
+    uint64_t wanted_ms;  /* when a reader last asked or waited for it */
+    uint64_t used_ms;    /* when a reader first got it; 0: none has */
+    uint32_t failures;   /* in a row */
+    uint32_t damaged;    /* how many of the last ones say that the object is missing or damaged */
+    char *damage;        /* the text of segment_cache_damage(), or NULL */
+    struct segment_ref ref;
+    struct segment_block block; /* zeroed for a footer */
+    struct item_load *load;     /* while it is loading */
+    struct segment_footer *footer;
+    struct segment_batches batches;
+};
+
+struct segment_cache {
+    struct segment_cache_params params;
+    struct bucket *bucket;
+    struct uuid cluster;
+    struct cache_item *items; /* by key */
+    struct cache_area footers;
+    struct cache_area blocks;
+    struct timer timer;
+    bool due; /* the timer fires in the next turn */
+    bool stopped;
+    uint32_t checking; /* items that workers have */
+    void (*idle)(void *data);
+    void *idle_data;
+    uint64_t warn_after_ms;           /* no failed read is logged before this time */
+    struct segment_cache_stats stats; /* without the requests to the present bucket */
+};
+
+static inline bool item_is_footer(const struct cache_item *item)
+{
+    return item->area == &item->cache->footers;
+}
+
+/* The memory that loading the @block, or with NULL the footer, takes at most. */
+uint64_t item_load_bytes(const struct segment_ref *ref, const struct segment_block *block);
+/* Begin the GET. item_loaded() follows, never inside the call. False: there is no bucket, or no memory. */
+bool item_load(struct cache_item *item);
+/* Cancel the GET. False: a worker has the item, and item_loaded() still follows. */
+bool item_load_cancel(struct cache_item *item);
+void item_unload(struct cache_item *item); /* free what was loaded, or is loading and with no worker */
+void item_loaded(struct cache_item *item, bool succeeded);
+
+#endif

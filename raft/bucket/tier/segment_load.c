@@ -1,0 +1,184 @@
+/* Loads one item of the segment cache: a ranged GET, then a check and decoding on a worker. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "raft/bucket/tier/segment_cache_internal.h"
+
+#define DAMAGED_READS 3 /* in a row, before the object is blamed and not the transfer */
+#define WARN_EVERY_MS 10000
+#define FOOTER_GROWTH 16                               /* a footer takes up to so many times its size to decode */
+#define ENTRY_MEMORY_BYTES (sizeof(struct entry) + 24) /* with its pointer and the allocator's header */
+
+struct item_load {
+    struct cache_item *item;
+    struct bucket_request request;
+    struct env_work work;
+    struct buf *buf; /* the result, while a worker has it */
+    int error;
+};
+
+/* The buffer pool rounds sizes up to a power of two. */
+static uint64_t buffer_bytes(uint32_t size)
+{
+    uint64_t bytes = 256;
+
+    while (bytes < size) {
+        bytes *= 2;
+    }
+    return bytes;
+}
+
+uint64_t item_load_bytes(const struct segment_ref *ref, const struct segment_block *block)
+{
+    if (block == NULL) {
+        return sizeof(struct cache_item) + (uint64_t)ref->footer_size * FOOTER_GROWTH;
+    }
+    return sizeof(struct cache_item) + buffer_bytes(block->size) + block->batches * ENTRY_MEMORY_BYTES;
+}
+
+static void free_results(struct cache_item *item)
+{
+    while (item->batches.n > 0) {
+        entry_release(item->batches.entries[--item->batches.n]);
+    }
+    free((void *)item->batches.entries);
+    free(item->footer);
+    item->batches.entries = NULL;
+    item->footer = NULL;
+}
+
+void item_unload(struct cache_item *item)
+{
+    free_results(item);
+    if (item->load != NULL) {
+        bucket_cancel(&item->load->request);
+        buf_release(item->load->buf);
+        free(item->load);
+        item->load = NULL;
+    }
+}
+
+static void note_failure(struct cache_item *item, int error, const char *text)
+{
+    struct segment_cache *c = item->cache;
+    struct env *env = c->params.env;
+    bool is_damage = error == ERR_NOT_FOUND || error == ERR_TORN || error == ERR_CORRUPT || error == ERR_MALFORMED;
+    char quoted[2 * BUCKET_ERRMSG_SIZE];
+
+    item->damaged = is_damage ? item->damaged + 1 : 0;
+    if (item->damaged >= DAMAGED_READS && item->damage == NULL) {
+        item->damage = strdup(text);
+        log_event(env->logger, LOG_ERROR, "tier_segment_damaged", "group=%" PRIu64 " text=%s", item->key.group,
+                  log_quote(quoted, sizeof quoted, text));
+    } else if (env_now_ms(env) >= c->warn_after_ms) {
+        c->warn_after_ms = env_now_ms(env) + WARN_EVERY_MS;
+        log_event(env->logger, LOG_WARN, "tier_read_failed", "group=%" PRIu64 " text=%s", item->key.group,
+                  log_quote(quoted, sizeof quoted, text));
+    }
+}
+
+static void load_failed(struct cache_item *item, int error, const char *text)
+{
+    note_failure(item, error, text);
+    item_unload(item);
+    item_loaded(item, false);
+}
+
+static int decode_block(const struct segment_block *block, struct buf *buf, struct segment_batches *out)
+{
+    int rv = segment_block_check(block, buf->data);
+    uint32_t position = 0;
+    struct entry entry;
+
+    if (rv != 0) {
+        return rv;
+    }
+    out->entries = (struct entry **)calloc(block->batches, sizeof(struct entry *));
+    while (out->entries != NULL && segment_block_next(block, buf->data, &position, &entry)) {
+        entry.buf = buf;
+        out->entries[out->n] = entry_copy(&entry);
+        if (out->entries[out->n] == NULL) {
+            return entry_intact(&entry) ? ERR_NOMEM : ERR_CORRUPT;
+        }
+        out->n++;
+    }
+    return out->entries == NULL ? ERR_NOMEM : 0;
+}
+
+static void check(struct env_work *work)
+{
+    struct item_load *load = container_of(work, struct item_load, work);
+    struct cache_item *item = load->item;
+
+    load->error = item_is_footer(item) ? segment_footer_read(&item->ref, load->buf->data, &item->footer)
+                                       : decode_block(&item->block, load->buf, &item->batches);
+}
+
+static void checked(struct env_work *work)
+{
+    struct item_load *load = container_of(work, struct item_load, work);
+    struct cache_item *item = load->item;
+    struct segment_cache *c = item->cache;
+    char text[BUCKET_ERRMSG_SIZE];
+
+    c->checking--;
+    if (c->stopped) {
+        if (c->checking == 0 && c->idle != NULL) {
+            c->idle(c->idle_data);
+        }
+        return;
+    }
+    if (load->error != 0) {
+        c->stats.errors++;
+        snprintf(text, sizeof text, "%s: the %s at byte %" PRIu64 ": %s", load->request.name,
+                 item_is_footer(item) ? "footer" : "block", item->key.offset, err_text(load->error));
+        load_failed(item, load->error, text);
+        return;
+    }
+    buf_release(load->buf);
+    free(load);
+    item->load = NULL;
+    item_loaded(item, true);
+}
+
+static void got(struct bucket_request *request, int status)
+{
+    struct item_load *load = container_of(request, struct item_load, request);
+    struct segment_cache *c = load->item->cache;
+
+    if (status != 0) {
+        load_failed(load->item, status, request->errmsg);
+        return;
+    }
+    load->buf = request->result;
+    load->work = (struct env_work){.run = check, .done = checked};
+    c->checking++;
+    env_work(c->params.env, ENV_QUEUE_POOL, &load->work);
+}
+
+bool item_load(struct cache_item *item)
+{
+    struct segment_cache *c = item->cache;
+    char name[SEGMENT_NAME_SIZE];
+
+    item->load = c->bucket == NULL ? NULL : calloc(1, sizeof *item->load);
+    if (item->load == NULL) {
+        return false;
+    }
+    item->load->item = item;
+    bucket_get(c->bucket, &item->load->request,
+               segment_name_format(&c->cluster, item->key.group, &item->ref.name, name), item->key.offset,
+               item_is_footer(item) ? item->ref.footer_size : item->block.size, got);
+    return true;
+}
+
+bool item_load_cancel(struct cache_item *item)
+{
+    if (item->load->buf != NULL) {
+        return false;
+    }
+    item_unload(item);
+    return true;
+}
