@@ -5,6 +5,7 @@
 #include "node/fsm/coordinator/coordinator.h"
 #include "node/node.h"
 #include "tests/sim/fleet/fleet.h"
+#include "tests/sim/fleet/fleet_disks.h"
 #include "tests/sim/fleet/fleet_io.h"
 #include "tests/sim/world/tls_standin.h"
 
@@ -42,6 +43,7 @@ struct fleet_node {
     bool expelled; /* ... and it has noticed */
     struct fleet_hook hooks[SHARDS_MAX];
     struct fleet_io io;
+    struct fleet_disks disks;
 };
 
 struct fleet_members {

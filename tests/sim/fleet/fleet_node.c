@@ -170,6 +170,11 @@ static void on_last(struct env_hook *hook)
     look(container_of(hook, struct fleet_hook, last));
 }
 
+static void start_again(struct sim_world *world, void *data)
+{
+    fleet_node_start(data);
+}
+
 static void start(struct env *env, void *data)
 {
     struct fleet_node *n = data;
@@ -187,12 +192,16 @@ static void start(struct env *env, void *data)
     note_lies(n);
     fill_params(n, env, peer, sizeof peer, params);
     params->io = fleet_io_draw(n);
+    fleet_disks_prepare(n, &params->control.cluster);
     rv = node_open(params, &n->node, errmsg);
     free(params);
+    bool disk_missing = fleet_disks_refused(n, rv);
     if (rv != 0) {
         n->node = NULL;
         oracle_trace(c->oracle, "cluster: n%u does not start: %s: %s", n->i + 1, err_name(rv), errmsg);
-        if (n->rotten) {
+        if (disk_missing) { /* an operator mounts it */
+            sim_world_at(c->world, sim_world_now(c->world) + 20 * SIM_MS, start_again, n);
+        } else if (n->rotten) {
             n->refused = true;
             n->refusals++;
             oracle_counts(c->oracle)->rot_refused++;
@@ -216,12 +225,6 @@ static void start(struct env *env, void *data)
     }
 }
 
-/* The swarm starts no node any more. If one ends now, it was told to stop before. */
-static void start_again(struct sim_world *world, void *data)
-{
-    fleet_node_start(data);
-}
-
 static void ended(struct sim_node *machine, enum sim_end how, void *data)
 {
     static const char *const hows[] = {"", "exit", "fatal", "kill", "power"};
@@ -235,6 +238,7 @@ static void ended(struct sim_node *machine, enum sim_end how, void *data)
         }
         oracle_counts(o)->fatals++;
     }
+    /* The swarm starts no node any more. If one ends now, it was told to stop before. */
     if (n->cluster->healed && !n->cluster->over && !n->wiped && !n->expelled) {
         sim_world_at(n->cluster->world, sim_world_now(n->cluster->world) + 100 * SIM_MS, start_again, n);
     }

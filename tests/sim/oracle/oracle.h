@@ -98,6 +98,7 @@
     X(producers_forgotten) /* by partitions, after a day without records */                                            \
     X(copies_refused)      /* an old copy of a node's disk was put back, and the others would not have it */           \
     X(snapshots_restored)  /* ... and that copy was made while the node ran */                                         \
+    X(disks_missing)       /* starts that were refused because one of log.dirs was not mounted */                      \
     X(wipes)               /* a node's disk was emptied */                                                             \
     X(wiped_refused)       /* ... and it would not go on as the one it had been */                                     \
     X(power_all)                                                                                                       \
