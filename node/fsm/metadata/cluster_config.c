@@ -345,10 +345,10 @@ int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__Met
     }
     if (names_topic_default(c) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
         list_for_each (pos, &m->topics) {
-            metadata_topic_changed(m, list_entry(pos, struct metadata_topic, link));
+            metadata_topic_reconfigured(m, list_entry(pos, struct metadata_topic, link));
         }
         list_for_each (pos, &m->restorable) {
-            metadata_topic_changed(m, list_entry(pos, struct metadata_topic, link));
+            metadata_topic_reconfigured(m, list_entry(pos, struct metadata_topic, link));
         }
     }
     return rv;

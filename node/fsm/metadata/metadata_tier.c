@@ -229,7 +229,7 @@ static void follow_configs(const struct metadata_fsm *m, struct metadata_topic *
     t->tiering.epoch += is_true(&a, "remote.storage.enable") != (t->tiering.epoch % 2 == 1);
 }
 
-void metadata_topic_changed(const struct metadata_fsm *m, struct metadata_topic *t)
+void metadata_topic_reconfigured(const struct metadata_fsm *m, struct metadata_topic *t)
 {
     follow_configs(m, t);
     topic_rules_derive(t);

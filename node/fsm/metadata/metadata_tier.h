@@ -24,7 +24,7 @@ bool metadata_tier_accepts(const struct metadata_fsm *m, const struct metadata_t
                            Cairn__Command__Setting *const *settings, size_t n, struct metadata_reply *reply);
 void metadata_tier_topic_created(const struct metadata_fsm *m, struct metadata_topic *t); /* before it has rules */
 /* The configs of @t or the cluster's defaults have changed: update t->tiering and t->rules. */
-void metadata_topic_changed(const struct metadata_fsm *m, struct metadata_topic *t);
+void metadata_topic_reconfigured(const struct metadata_fsm *m, struct metadata_topic *t);
 struct tier_rules metadata_tier_rules(const struct metadata_topic *t); /* without the bucket's id */
 
 #endif

@@ -565,7 +565,7 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
             return ERR_NOMEM;
         }
     }
-    metadata_topic_changed(m, &item->topic);
+    metadata_topic_reconfigured(m, &item->topic);
     metadata_changes_add_topic(m, &item->topic);
     return 0;
 }
