@@ -46,6 +46,11 @@ struct cluster_peer {
     uint64_t current_ms;                   /* when it stopped being @starting */
     uint32_t missed[METADATA_MEMBERS_MAX]; /* nodes that it does not hear; 0: none */
     uint64_t missed_ms;                    /* when it said so */
+    struct ask_parts {                     /* what has arrived of a question or answer that comes in parts */
+        uint64_t id;
+        uint8_t *bytes;
+        size_t size;
+    } parts;
     UT_hash_handle hh;
 };
 

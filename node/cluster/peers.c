@@ -383,6 +383,7 @@ static void drop(struct cluster *c, struct cluster_peer *p)
     transport_peer_remove(c->transport, p->node);
     cluster_peers_link(c, p->node, false);
     HASH_DEL(c->peers, p);
+    free(p->parts.bytes);
     free(p);
 }
 
@@ -462,6 +463,7 @@ void cluster_peers_free(struct cluster *c)
     struct cluster_peer *next;
     HASH_ITER (hh, c->peers, p, next) {
         HASH_DEL(c->peers, p);
+        free(p->parts.bytes);
         free(p);
     }
 }
