@@ -323,6 +323,39 @@ static void aborted_records_never_count(void **state)
     assert_int_equal(end(&k, 3, &p, true), KAFKA_ERROR_INVALID_TXN_STATE);
 }
 
+/* The fetch holds the batch while it waits for more bytes, and the partition forgets that it was aborted. */
+static void aborted_records_do_not_outlive_their_deletion(void **state)
+{
+    struct kafka_fetch_request_partition part;
+    struct kafka_fetch_request_topic t = {.topic_id = topic, .partitions = &part, .partitions_count = 1};
+    struct producer p = {-1, -1, {0, 0}};
+    struct kafka_fetch_request m;
+    struct kafka_fetch_response r;
+    struct kafka_door reader;
+
+    assert_int_equal(init(&k, 3, &p), 0);
+    assert_int_equal(add(&k, &p), 0);
+    assert_int_equal(write_in(&k, &p, 0), 0);
+    assert_int_equal(end(&k, 3, &p, false), 0);
+    await_markers();
+    kafka_fetch_request_partition_init(&part);
+    part.partition_max_bytes = 1 << 20;
+    kafka_fetch_request_init(&m);
+    m.max_wait_ms = 5000;
+    m.min_bytes = 100000;
+    m.isolation_level = 1;
+    m.topics = &t;
+    m.topics_count = 1;
+    kafka_door_open(&reader, &d, k.at);
+    kafka_door_send(&reader, KAFKA_API_FETCH, 17, &m);
+    door_run(&d, 100);
+    assert_int_equal(delete_records(2).error_code, 0);
+    assert_true(kafka_door_wait(&reader, KAFKA_API_FETCH, 17, &r, 10000));
+    assert_true(r.responses[0].partitions[0].records.length == 0 ||
+                r.responses[0].partitions[0].aborted_transactions_count == 1);
+    kafka_door_close(&reader);
+}
+
 static void a_new_producer_ends_what_the_old_one_left_open(void **state)
 {
     struct producer old = {-1, -1, {0, 0}};
@@ -1169,6 +1202,7 @@ int main(void)
         TEST(a_fetch_session_follows_the_last_stable_offset),
         TEST(records_count_from_the_commit_on),
         TEST(aborted_records_never_count),
+        TEST(aborted_records_do_not_outlive_their_deletion),
         TEST(a_new_producer_ends_what_the_old_one_left_open),
         TEST(a_transaction_that_is_open_for_too_long_is_aborted),
         TEST(an_abort_after_a_commit_is_refused),
