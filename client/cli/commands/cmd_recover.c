@@ -1,7 +1,6 @@
 /* Recovers partitions whose majority is lost for good: says what will be lost, asks, and does exactly that. */
 #include <string.h>
 #include <sys/param.h>
-#include <time.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
@@ -43,17 +42,6 @@ struct run {
     size_t left_out;
 };
 
-static const char *time_text(int64_t time_ms, char out[HUMAN_SIZE])
-{
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm tm;
-
-    if (time_ms <= 0 || gmtime_r(&seconds, &tm) == NULL || strftime(out, HUMAN_SIZE, "%F %T UTC", &tm) == 0) {
-        return "-";
-    }
-    return out;
-}
-
 /* A new replica that has got nothing yet is not damaged, but it is of no use either. */
 static const char *state_text(const struct cairn_copy *c)
 {
@@ -78,7 +66,7 @@ static void loss_text(const char *topic, const struct cairn_recovery *r, char *o
                      rotten, (long long)c->end_offset);
         } else if (c->node == r->node) {
             snprintf(out, size, "%sany %s after %s", rotten, what,
-                     c->time_ms > 0 ? time_text(c->time_ms, time) : "the end of this copy");
+                     c->time_ms > 0 ? human_utc(c->time_ms, time) : "the end of this copy");
         }
     }
 }
@@ -110,7 +98,7 @@ static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
         snprintf(cells[0], HUMAN_SIZE, "%u", c->node);
         snprintf(cells[1], HUMAN_SIZE, c->entries > 0 ? "%llu" : "-", (unsigned long long)c->entries);
         snprintf(cells[2], HUMAN_SIZE, c->end_offset >= 0 ? "%lld" : "-", (long long)c->end_offset);
-        table_add(t, cells[0], state_text(c), cells[1], cells[2], time_text(c->time_ms, cells[3]));
+        table_add(t, cells[0], state_text(c), cells[1], cells[2], c->time_ms > 0 ? human_utc(c->time_ms, cells[3]) : "-");
     }
     table_print(t, cli);
     table_free(t);
