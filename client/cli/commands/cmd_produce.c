@@ -50,7 +50,7 @@ static const struct arg produce_table[] = {
     {"header", 'H', ARG_LIST, offsetof(struct produce_args, headers), "NAME[=VALUE]",
      "add this header to each record; may be repeated"},
     {"partition", 'p', ARG_TEXT, offsetof(struct produce_args, partition), "N",
-     "write all records to this partition (the key decides; round-robin without keys)"},
+     "write all records to this partition (the key decides; without keys, it changes after each batch)"},
     {"compression", 'z', ARG_TEXT, offsetof(struct produce_args, compression), "none|gzip|snappy|lz4|zstd",
      "how batches are compressed (none)"},
     {"delivery-timeout", 0, ARG_DURATION_MS, offsetof(struct produce_args, delivery_timeout_ms), "TIME",
