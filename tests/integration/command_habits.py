@@ -121,7 +121,7 @@ def configs(u):
     u.run("topic describe units --all-configs", "flush.ms=")
     for wrong in ("retention.ms=2GB", "retention.bytes=7d", "retention.ms=1M", """'retention.ms="5"'"""):
         u.run("topic alter units --config " + wrong, "retention.", 1)
-    u.run("topic delete units")
+    u.run("topic delete units", "cairn topic undelete units")
 
 
 def delete_records(u):

@@ -1,4 +1,6 @@
 /* cairn topic delete|undelete|purge, and topic list --deleted */
+#include <string.h>
+
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
@@ -11,6 +13,35 @@ static const struct arg delete_table[] = {
     {"purge", 0, ARG_FLAG, 0, NULL, "free its space at once; it cannot be undeleted"},
     {0},
 };
+
+#define HINT_TIMEOUT_MS 2000
+
+/* Only the cluster knows whether the topic is kept: its version or its configs may say no. Errors are ignored. */
+static void hint_undelete(struct cli *cli, const char *name)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *answer;
+    struct cairn_error ignored;
+    char time[HUMAN_SIZE];
+    int64_t purge_ms = 0;
+
+    request.long_answer = true;
+    request.timeout_ms = HINT_TIMEOUT_MS;
+    cli_limit(0); /* the topic is deleted, so the command must not time out now */
+    if (admin_deleted_topics(cli->client, &request, &answer, &ignored) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < answer->n_topics; i++) { /* oldest first */
+        if (strcmp(answer->topics[i]->name, name) == 0) {
+            purge_ms = answer->topics[i]->purge_ms;
+        }
+    }
+    message_free(answer);
+    if (purge_ms > 0) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "To restore it until %s: cairn topic undelete %s\n", human_utc(purge_ms, time), name);
+    }
+}
 
 static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
 {
@@ -25,7 +56,11 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     if (admin_delete_topic(cli->client, name, purge, cli_left_ms(cli), &error) != 0) {
         return cli_fail(&error);
     }
-    return cli_done(cli, "topic", name, "deleted");
+    rv = cli_done(cli, "topic", name, "deleted");
+    if (!purge && !cli->json) {
+        hint_undelete(cli, name);
+    }
+    return rv;
 }
 
 struct choice {
