@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "raft/env/env_curl_perform.h"
+
 #define CANCEL_CHECK_MS 20
 
 /* Belongs to the thread until it posts @finished. */
@@ -65,40 +67,26 @@ static void configure(CURL *easy, struct transfer *t)
     }
 }
 
-/* Like curl_easy_perform(), but it can be cancelled. */
-static CURLcode perform(CURL *easy, const struct transfer *t)
+static bool is_cancelled(const void *data)
 {
-    CURLM *multi = curl_multi_init();
-    CURLcode result = CURLE_OUT_OF_MEMORY;
-    int n;
+    const struct transfer *t = data;
 
-    if (multi != NULL && curl_multi_add_handle(multi, easy) == CURLM_OK) {
-        while (!atomic_load(&t->cancelled) && curl_multi_perform(multi, &n) == CURLM_OK) {
-            const CURLMsg *message = curl_multi_info_read(multi, &n);
-            if (message != NULL) {
-                result = message->data.result;
-                break;
-            }
-            curl_multi_poll(multi, NULL, 0, CANCEL_CHECK_MS, NULL);
-        }
-        curl_multi_remove_handle(multi, easy);
-    }
-    curl_multi_cleanup(multi);
-    return result;
+    return atomic_load(&t->cancelled);
 }
 
 static void *transfer_main(void *arg)
 {
     struct transfer *t = arg;
+    CURLM *multi = curl_multi_init();
     CURL *easy = curl_easy_init();
     CURLcode result = CURLE_FAILED_INIT;
     const char *location = NULL;
     long status = 0;
 
     pthread_setname_np(pthread_self(), "cairn-download");
-    if (easy != NULL) {
+    if (multi != NULL && easy != NULL) {
         configure(easy, t);
-        result = perform(easy, t);
+        result = env_curl_perform(multi, easy, is_cancelled, t, CANCEL_CHECK_MS);
         curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &location);
     }
@@ -116,6 +104,7 @@ static void *transfer_main(void *arg)
         t->error[0] = '\0'; /* an address that failed before another one worked */
     }
     curl_easy_cleanup(easy);
+    curl_multi_cleanup(multi);
     env_post(t->env, &t->finished);
     return NULL;
 }

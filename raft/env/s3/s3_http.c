@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "raft/env/env_curl_perform.h"
+
 #define CANCEL_CHECK_MS 100
 #define CONNECT_TIMEOUT_S 10L
 #define SILENCE_S 30L /* a transfer that moves nothing for this long has failed */
@@ -135,27 +137,11 @@ static void configure(struct s3_connection *c, struct s3_exchange *x, char *erro
     }
 }
 
-/* Like curl_easy_perform(), but it can be cancelled. */
-static CURLcode perform(struct s3_connection *c)
+static bool is_cancelled(const void *data)
 {
-    CURLcode result = CURLE_ABORTED_BY_CALLBACK;
-    int n;
+    const struct s3_connection *c = data;
 
-    if (curl_multi_add_handle(c->multi, c->easy) != CURLM_OK) {
-        return CURLE_OUT_OF_MEMORY;
-    }
-    while (!atomic_load(c->closed) && !atomic_load(&c->call->abandoned) &&
-           curl_multi_perform(c->multi, &n) == CURLM_OK) {
-        const CURLMsg *message = curl_multi_info_read(c->multi, &n);
-
-        if (message != NULL) {
-            result = message->data.result;
-            break;
-        }
-        curl_multi_poll(c->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
-    }
-    curl_multi_remove_handle(c->multi, c->easy);
-    return result;
+    return atomic_load(c->closed) || atomic_load(&c->call->abandoned);
 }
 
 bool s3_exchange_run(struct s3_connection *c, struct s3_exchange *x)
@@ -168,7 +154,7 @@ bool s3_exchange_run(struct s3_connection *c, struct s3_exchange *x)
     if (x->text != NULL && !x->incomplete) {
         curl_easy_reset(c->easy);
         configure(c, x, error);
-        result = perform(c);
+        result = env_curl_perform(c->multi, c->easy, is_cancelled, c, CANCEL_CHECK_MS);
         curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &x->status);
         curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, NULL);
     }
