@@ -174,4 +174,41 @@ def restore(env):
         check(now == intact, "the restore has changed the backup")
 
 
-TESTS = {"restore": restore}
+def restore_partial(env):
+    """A partition without a leader makes a restore point incomplete. --allow-partial restores its older state."""
+    with tempfile.TemporaryDirectory(prefix="cairn-backup-") as name, Cluster(env.cairnd) as cluster:
+        url = pathlib.Path(name).as_uri()
+        cluster.start()
+        cluster.wait_formed(3, LIMIT_S)
+        cairn = Cairn(env, cluster)
+        cairn("topic", "create", "orders", "--partitions", "2")
+        cairn("partition", "move", "orders/0", "--to", "1", "--wait")
+        cairn("partition", "move", "orders/1", "--to", "3", "--wait")
+        cairn("config", "set", f"bucket.url={url}", "backup.interval.ms=200", "backup.pause.max.ms=5000")
+        for partition in "01":
+            cairn("produce", "orders", "--partition", partition, stdin="early\n")
+        next_point(cairn, url)
+        cluster.nodes[3].kill()
+        cairn("produce", "orders", "--partition", "0", stdin="late\n")
+        now_ms = time.time() * 1000 + 1
+        words = ("restore", "--from", url, "--topic", "orders", "--as", "copy")
+
+        def incomplete_point():
+            done = cairn.run(*words, "--allow-partial", "--dry-run", "--json")
+            plan = json.loads(done.stdout) if done.returncode == 0 else {"time_ms": 0}
+            is_new = plan["time_ms"] > now_ms
+            return plan if is_new and [(g["topic"], g["partition"]) for g in plan["incomplete"]] == [("orders", 1)] else None
+
+        words += ("--point", str(wait_until("an incomplete point", incomplete_point, LIMIT_S, 0.1)["point"]))
+        cluster.nodes[3].start()
+        cluster.wait_formed(3, LIMIT_S)
+        cairn("produce", "orders", "--partition", "1", stdin="after\n")
+        errors = cairn.fails("the restore point is incomplete: orders/1 is out of date", *words)
+        check("--allow-partial" in errors and "the last complete point" in errors, errors)
+        check("copy" not in cairn("topic", "list"), "the refused restore has created a topic")
+        cairn(*words, "--allow-partial")
+        found = sorted(cairn("consume", "copy", "--format", "%p %v\\n").splitlines())
+        check(found == ["0 early", "0 late", "1 early"], f"restored: {found}")
+
+
+TESTS = {"restore": restore, "restore_partial": restore_partial}
