@@ -220,6 +220,31 @@ def mirror_commands(env):
         promote(source, target)
 
 
+def mirror_stopped(env):
+    """The source's topic is created anew. The check reports it, and its advice gets the mirror going again."""
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
+        for side in source, target:
+            side.until("cluster upgrade", "version 8")
+        source.run("topic create orders --partitions 1")
+        source.run("produce --topic orders", stdin="old\n")
+        target.run("mirror create old --topics orders --from " + source.cluster.kafka_bootstrap(), "socket")
+        wait_equal(source, target, "orders")
+        copied = records(target, "orders")
+
+        source.run("topic delete orders --purge --yes")
+        source.run("topic create orders --partitions 1")
+        source.run("produce --topic orders", stdin="new\nnewer\n")
+        wait_finding(target, "mirror_stopped", '"old"', "orders/0", "source_topic_recreated")
+        findings = ask(target, "cluster check", status=1)["findings"]
+        (finding,) = [f for f in findings if f["code"] == "mirror_stopped"]
+        check(finding["severity"] == "error" and finding["fix"].startswith("delete the topic here"), finding)
+        same("the stopped copy", records(target, "orders"), copied)
+
+        target.run("topic delete orders --yes")
+        wait_equal(source, target, "orders")
+        wait_until("the finding ends", lambda: "mirror_stopped" not in target.attempt("cluster check --json")[1], LIMIT_S)
+
+
 # ---- credentials ----
 
 
@@ -354,4 +379,4 @@ def mirror_credentials(env):
         wait_until("the secrets are gone", lambda: not any(map(secret_files, target.cluster.nodes.values())), LIMIT_S)
 
 
-TESTS = {test.__name__: test for test in (mirror_commands, mirror_credentials)}
+TESTS = {test.__name__: test for test in (mirror_commands, mirror_stopped, mirror_credentials)}
