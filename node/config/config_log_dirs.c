@@ -121,6 +121,25 @@ int config_check_dirs(const struct config *c, char *errmsg)
     return 0;
 }
 
+int config_check_dirs_mounted(const struct config *c, char *errmsg)
+{
+    bool holds_identity = false;
+
+    for (uint32_t i = 0; i < c->n_log_dirs; i++) {
+        const char *dir = c->log_dirs.items[i].path;
+        size_t n = strlen(dir);
+        holds_identity |= same_directory(dir, c->data_dir) || (strncmp(c->data_dir, dir, n) == 0 && c->data_dir[n] == '/');
+    }
+    if (!holds_identity || c->n_log_dirs < 2 || config_dirs_on_file_system(c, 0) < c->n_log_dirs ||
+        has_identity(c->data_dir)) {
+        return 0;
+    }
+    MSG("log.dirs: all directories are on one file system, and %s has no identity file; mount the disks. If this is a new "
+        "node that is meant to use one file system, set data.dir to a directory outside log.dirs",
+        c->data_dir);
+    return ERR_CONFIG;
+}
+
 int config_check_dir_size(const struct config *c, uint32_t i, char *errmsg)
 {
     const struct cluster_log_dir *dir = &c->log_dirs.items[i];

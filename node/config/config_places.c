@@ -241,7 +241,10 @@ static int check_log_file(const struct config *c, char *errmsg)
 
 int config_check_places(const struct config *c, char *errmsg)
 {
-    int rv = check_data_dir(c, errmsg);
+    int rv = config_check_dirs_mounted(c, errmsg);
+    if (rv == 0) {
+        rv = check_data_dir(c, errmsg);
+    }
     for (uint32_t i = 0; rv == 0 && i < c->n_log_dirs; i++) {
         rv = check_log_dir(c, i, errmsg);
     }

@@ -55,11 +55,13 @@ endforeach()
 foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room
              compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged
              listed_alone rotten_before_compaction metadata_damaged
-             two_nodes_lost two_disks_lost replacement_has_joined several_at_once new_addresses)
+             two_nodes_lost two_disks_lost replacement_has_joined several_at_once new_addresses restore_partial
+             mirror_stopped)
     add_test(NAME integration_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
     set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)
 endforeach()
+set_tests_properties(integration_restore_partial integration_mirror_stopped PROPERTIES LABELS "integration;slow;full")
 set_tests_properties(integration_two_disks_lost integration_replacement_has_joined integration_new_addresses
                      PROPERTIES LABELS "integration;slow;full")
 set_tests_properties(integration_zipf_load PROPERTIES LABELS "integration;slow;full" TIMEOUT 900)
@@ -71,7 +73,7 @@ set_tests_properties(integration_command_habits PROPERTIES LABELS integration TI
 add_test(NAME integration_full_disks
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)
-foreach(name one_node failed_disk)
+foreach(name one_node identity_on_a_disk failed_disk)
     add_test(NAME integration_log_dirs_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/log_dirs.py ${CMAKE_BINARY_DIR} ${name})
     set_tests_properties(integration_log_dirs_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)

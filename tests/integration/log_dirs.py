@@ -153,6 +153,10 @@ def fsck(cluster, status, *flags):
     return done.stdout
 
 
+def succeeds(cairn, line):
+    return subprocess.run(cairn.words(line), capture_output=True, check=False).returncode == 0
+
+
 def spread_and_reported(cluster, records):
     spread = [partitions_on(disk) for disk in cluster.disks]
     check(sorted(p for some in spread for p in some) == list(range(PARTITIONS)), str(spread))
@@ -252,6 +256,29 @@ def one_node(env):
         records.verify()
 
 
+def identity_on_a_disk(env):
+    """data.dir is one of the disks, which can be missing like the others. If it is not set, the node finds it."""
+    with DiskCluster(env, 1) as cluster:
+        node, first = cluster.node, cluster.disks[0]
+        command = node.command
+        node.command = lambda extra=(): [word for word in command(extra) if not word.startswith("--shards=")]
+        node.data_dir = str(first.mount_point)
+        records = Records(env, cluster, 1)
+        node.kill()
+        first.unmount()
+        cluster.refuses(f"but {first.mount_point} has no identity file")
+        for disk in cluster.disks:
+            disk.unmount()
+        cluster.refuses("all directories are on one file system")
+        for disk in cluster.disks:
+            disk.mount()
+        node.command = lambda extra=(): [w for w in command(extra) if not w.startswith(("--shards=", "--data.dir="))]
+        cluster.list_disks(cluster.disks[::-1])
+        node.start()
+        cluster.wait_formed(1, LIMIT_S)
+        records.verify()
+
+
 def failed_disk(env):
     """The steps of the manual. The other two disks keep their replicas."""
     with DiskCluster(env, 3) as cluster:
@@ -269,7 +296,7 @@ def failed_disk(env):
             os.mkdir(re.search(r"create (\S+) on a new disk", advice)[1])
             node.start()
             check(node.wait_exit(LIMIT_S) == 2, "the cluster accepts an empty log without cairn node replace")
-            wait_until("the replacement is allowed", lambda: cairn.run("node replace 1 --yes"), LIMIT_S, 0.2)
+            wait_until("the replacement is allowed", lambda: succeeds(cairn, "node replace 1 --yes"), LIMIT_S, 0.2)
             node.start()
             cluster.wait_formed(3, LIMIT_S)
             cairn.run(f"--timeout {LIMIT_S}s node undrain 1 --wait")
@@ -287,7 +314,8 @@ def main():
             print("skipped: no privileges for loop devices and mount namespaces")
             return 77
         os.execvp("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv, "--inside"])
-    {"one_node": one_node, "failed_disk": failed_disk}[sys.argv[2]](Environment(os.path.abspath(sys.argv[1]), 0))
+    scenarios = {scenario.__name__: scenario for scenario in (one_node, identity_on_a_disk, failed_disk)}
+    scenarios[sys.argv[2]](Environment(os.path.abspath(sys.argv[1]), 0))
     return 0
 
 

@@ -96,16 +96,16 @@ static void each_directory_exists_and_is_listed_once(void **state)
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,gone"), "gone: No such file or directory; mount its disk");
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,/dev/null"), "/dev/null: cannot be written: Not a directory");
     assert_int_equal(mkdir("a/disk2", 0700), 0);
-    assert_loads(FLAGS("--data.dir=a", "--log.dirs=a,a/disk2,link"));
+    assert_loads(FLAGS("--data.dir=.", "--log.dirs=a,a/disk2,link"));
 }
 
 static void shards_follow_the_directories(void **state)
 {
-    assert_loads(FLAGS("--data.dir=a", "--log.dirs=a,b,c"));
+    assert_loads(FLAGS("--data.dir=.", "--log.dirs=a,b,c"));
     assert_int_equal(config.shards, 3);
-    assert_loads(FLAGS("--data.dir=a", "--log.dirs=a,b,c", "--shards=6"));
+    assert_loads(FLAGS("--data.dir=.", "--log.dirs=a,b,c", "--shards=6"));
     assert_int_equal(config.shards, 6);
-    assert_fails(FLAGS("--data.dir=a", "--log.dirs=a,b,c", "--shards=1"), "shards = 1: too few for the 3 directories");
+    assert_fails(FLAGS("--data.dir=.", "--log.dirs=a,b,c", "--shards=1"), "shards = 1: too few for the 3 directories");
 }
 
 static void listing_only_data_dir_is_like_not_setting_it(void **state)
@@ -126,6 +126,13 @@ static void data_dir_defaults_to_the_directory_with_the_identity(void **state)
     assert_string_equal(config.data_dir, "b");
     assert_loads(FLAGS("--log.dirs=a,b", "--data.dir=c"));
     assert_string_equal(config.data_dir, "c");
+}
+
+static void empty_mount_points_do_not_make_a_new_node(void **state)
+{
+    assert_fails(FLAGS("--data.dir=b", "--log.dirs=a,link"), "on one file system, and b has no identity file; mount");
+    assert_fails(FLAGS("--data.dir=a/node", "--log.dirs=a,b"), "on one file system");
+    assert_loads(FLAGS("--data.dir=ab", "--log.dirs=a,b"));
 }
 
 static void auto_counts_a_file_system_once(void **state)
@@ -151,6 +158,7 @@ int main(void)
         TEST(shards_follow_the_directories),
         TEST(listing_only_data_dir_is_like_not_setting_it),
         TEST(data_dir_defaults_to_the_directory_with_the_identity),
+        TEST(empty_mount_points_do_not_make_a_new_node),
         TEST(auto_counts_a_file_system_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
