@@ -185,6 +185,40 @@ static size_t nodes_text(struct cli *cli, const struct cairn_cluster_status *s, 
     return count;
 }
 
+/* Lists the directories of the nodes that have several. */
+static void log_dirs_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs)
+{
+    static const char *const titles[] = {"NODE", "LOG DIRECTORY", "LOG", "USED", "OF", "FULL IN"};
+    struct table *t = table_new(titles, "rlrrrr");
+    bool any = false;
+
+    for (size_t i = 0; i < s->node_count; i++) {
+        struct document_log_dirs dirs = {0};
+
+        if (logs[i].known) {
+            document_log_dirs(admin_answer_of(logs[i].own != NULL ? logs[i].own : s), &dirs);
+        }
+        for (size_t k = 0; dirs.n > 1 && k < dirs.n; k++) {
+            struct node_log dir = {.known = true, .is = dirs.logs[k]};
+            char number[16];
+            char log[128];
+            char full_in[128];
+            char bytes[2][HUMAN_SIZE];
+
+            snprintf(number, sizeof number, "%u", s->nodes[i].node);
+            table_add(t, number, dirs.dirs[k].path, log_text(cli, &dir, log),
+                      human_bytes((double)dir.is.log_bytes, bytes[0]),
+                      human_bytes((double)dir.is.log_bytes_max, bytes[1]), full_in_text(cli, &dir, full_in));
+            any = true;
+        }
+    }
+    if (any) {
+        printf("\n");
+        table_print(t, cli);
+    }
+    table_free(t);
+}
+
 static bool needs_attention(const struct cairn_node_info *n, const struct node_log *log)
 {
     return !n->alive || log->is.log_full || log->is.log_percent >= LOG_WARN_PERCENT ||
@@ -296,6 +330,7 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
     printf("\nAs node %u sees it, up for %s.\n\n", s->node, human_time((double)s->uptime_ms / 1000, up));
     if (all || s->node_count <= CLI_SMALL_CLUSTER_NODES) {
         nodes_text(cli, s, logs, NULL, SIZE_MAX);
+        log_dirs_text(cli, s, logs);
         logs_text(cli, s, logs);
     } else {
         summary_text(cli, s, logs);

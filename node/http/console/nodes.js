@@ -1,5 +1,5 @@
 // Nodes with their disks and leaders; drain and rebalance.
-import {action, actions, bar, button, bytes, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note, paged,
+import {action, actions, bar, button, bytes, capped, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note, paged,
   paging, post, remove, same, seconds, table, unknown, use} from './common.js'
 
 const DISK_WARNS = 0.8
@@ -86,6 +86,17 @@ function matching(all, text) {
   return !text ? all : exact.length ? exact : all.filter(n => n.address.includes(text))
 }
 
+// The directories of the nodes that have several (log.dirs).
+function logDirs(nodes) {
+  const dirs = nodes.filter(n => n?.log_dirs.length > 1).flatMap(({node, log_dirs}) => log_dirs.map(d => ({...d, node})))
+  return html`<div>${dirs.length > 0 && html`<h2>Disks</h2>${capped('Disks', [
+    ['Node', '', d => d.node, 'node'],
+    ['Directory', 'mono rest', d => d.path, 'path'],
+    ['Disk', 'n', d => d.log_full ? dot('error', 'full') : `${bytes(d.log_bytes)} of ${bytes(d.log_bytes_max)}`, 'log_percent'],
+    ['Used', 'wide', d => bar(d.log_percent / 100, d.log_percent / 100 >= DISK_WARNS)],
+  ], dirs)}`}</div>`
+}
+
 export function nodes({q}) {
   const list = use('nodes'), survey = useSurvey(), status = use('status').data
   const own = ({node}) => status?.nodes.find(n => n.node === node && n.node_version)
@@ -106,5 +117,5 @@ export function nodes({q}) {
       ['Used', 'wide', n => bar(diskOf(survey, n).share, diskOf(survey, n).warns)],
       ['Release', 'wide', n => own(n)?.node_version ?? unknown],
       actions(n => action(n.drained ? 'Undrain' : 'Drain', 'node ' + n.node, () => drain(n))),
-    ], matching(all, q.find)))}</div>${moves(survey)}${same('cairn node list')}`
+    ], matching(all, q.find)))}</div>${logDirs(matching(list.data ?? [], q.find).map(own))}${moves(survey)}${same('cairn node list')}`
 }
