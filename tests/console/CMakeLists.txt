@@ -4,5 +4,6 @@ add_test(NAME console_pages COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_D
          --without create_with_configs schemas resend transactions mirrors access)
 add_test(NAME console_dialogs COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
          --without full loading search hostile_records hostile_page no_majority)
-set_tests_properties(console_dialogs PROPERTIES LABELS full TIMEOUT 900)
+add_test(NAME console_large COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/large.py ${CMAKE_BINARY_DIR})
+set_tests_properties(console_dialogs console_large PROPERTIES LABELS full TIMEOUT 900)
 set_tests_properties(console_api console_pages PROPERTIES LABELS "integration;slow" TIMEOUT 900 COST 100)

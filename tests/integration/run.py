@@ -36,6 +36,7 @@ import record_files  # noqa: E402
 import restore  # noqa: E402
 import retention  # noqa: E402
 import schemas  # noqa: E402
+import racks  # noqa: E402
 import rights  # noqa: E402
 import runbooks  # noqa: E402
 import tls  # noqa: E402
@@ -53,6 +54,7 @@ TESTS.update(mirrors.TESTS, **restore.TESTS)
 TESTS.update(backup.TESTS)
 TESTS.update(trial.TESTS)
 TESTS.update(io_threads.TESTS)
+TESTS.update(racks.TESTS)
 TESTS.update(client_certificates.TESTS, **names.TESTS, **oauth.TESTS)
 TESTS.update(queues.TESTS, **runbooks.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
