@@ -148,12 +148,108 @@ static void a_node_that_dies_and_returns_cuts_no_link(void **state)
     fleet_close(&cl);
 }
 
+/* Three nodes with these failure-detection times. Node 1 leads its share of the partitions. */
+static void form_with_times(struct fleet *cl, uint64_t seed, const uint32_t times_ms[3])
+{
+    fleet_init(cl, seed, 3);
+    for (uint32_t id = 1; id <= 3; id++) {
+        fleet_node(cl, id)->failure_detection_ms = times_ms[id - 1];
+        fleet_start(cl, id);
+    }
+    assert_true(fleet_run_until(cl, fleet_settled, NULL, LIMIT_MS));
+    assert_int_equal(fleet_create_topic(cl, 1, "t", PARTITIONS, 3), 0);
+    assert_true(fleet_run_until(cl, fleet_matches, NULL, LIMIT_MS));
+    assert_true(fleet_run_until(cl, preferred_nodes_lead, NULL, LIMIT_MS));
+}
+
+static struct group_host_stats host_stats(struct fleet *cl, uint32_t id)
+{
+    struct group_host_stats stats;
+
+    group_host_stats(shard_host(shards_at(cluster_shards(cluster_of(cl, id)), 0)), &stats);
+    return stats;
+}
+
+static uint64_t elections(struct fleet *cl)
+{
+    return host_stats(cl, 1).elections_won + host_stats(cl, 2).elections_won + host_stats(cl, 3).elections_won;
+}
+
+/* Pauses each node in turn, so also the metadata's leader. The first pause finds the groups awake, the others asleep.
+ * Returns how many of the pauses have caused an election. */
+static unsigned pauses_with_elections(uint64_t seed, const uint32_t times_ms[3], uint64_t pause_ms)
+{
+    struct fleet cl;
+    unsigned n = 0;
+
+    form_with_times(&cl, seed, times_ms);
+    for (uint32_t id = 1; id <= 3; id++) {
+        uint64_t before = elections(&cl);
+        uint64_t stalls = host_stats(&cl, id).stalls;
+
+        sim_node_pause(fleet_node(&cl, id)->machine);
+        fleet_run(&cl, pause_ms);
+        sim_node_resume(fleet_node(&cl, id)->machine);
+        fleet_run(&cl, 25000);
+        assert_int_equal(host_stats(&cl, id).stalls, stalls + 1); /* it has its leaderships confirmed all the same */
+        n += elections(&cl) > before;
+        assert_true(fleet_run_until(&cl, preferred_nodes_lead, NULL, LIMIT_MS));
+    }
+    fleet_close(&cl);
+    return n;
+}
+
+static void a_pause_within_the_failure_detection_time_causes_no_election(void **state)
+{
+    static const uint32_t longest[3] = {3000, 3000, 3000};
+
+    assert_int_equal(pauses_with_elections(53, (const uint32_t[3]){0}, 1500), 3);
+    assert_int_equal(pauses_with_elections(53, longest, 1500), 0);
+    assert_int_equal(pauses_with_elections(54, longest, 2600), 0);
+    assert_int_equal(pauses_with_elections(55, longest, 3500), 3);
+}
+
+/* An election needs a majority, so only the pause of the patient node causes one. */
+static void nodes_may_differ_in_their_failure_detection_time(void **state)
+{
+    assert_int_equal(pauses_with_elections(56, (const uint32_t[3]){800, 800, 3000}, 1500), 1);
+}
+
+static bool third_leads_nothing(struct fleet *cl, void *data)
+{
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        uint32_t leader = cluster_leader_of(cluster_of(cl, 1), partition(cl, i)->group, NULL);
+        if (leader == 0 || leader == 3) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void the_failure_detection_time_delays_only_failovers_after_silence(void **state)
+{
+    static const uint32_t longest[3] = {3000, 3000, 3000};
+    struct fleet cl;
+
+    form_with_times(&cl, 57, longest);
+    fleet_kill(&cl, 3, SIM_END_KILL);
+    assert_true(fleet_run_until(&cl, third_leads_nothing, NULL, 800));
+    fleet_start(&cl, 3);
+    assert_true(fleet_run_until(&cl, preferred_nodes_lead, NULL, LIMIT_MS));
+    fleet_kill(&cl, 3, SIM_END_POWER);
+    assert_true(fleet_run_until(&cl, third_leads_nothing, NULL, 3000 + 1200));
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_that_refuses_clients_does_not_lead),
         cmocka_unit_test(leaders_move_away_from_a_cut_link),
         cmocka_unit_test(a_node_that_dies_and_returns_cuts_no_link),
+        cmocka_unit_test(a_pause_within_the_failure_detection_time_causes_no_election),
+        cmocka_unit_test(nodes_may_differ_in_their_failure_detection_time),
+        cmocka_unit_test(the_failure_detection_time_delays_only_failovers_after_silence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
