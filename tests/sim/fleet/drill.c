@@ -20,6 +20,7 @@ struct trial {
     const struct teller *teller;
     const struct point *point;
     uint64_t request_id;
+    bool has_bucket;
     enum restore_phase phase; /* that is awaited */
 };
 
@@ -137,6 +138,10 @@ static void start(struct trial *t)
         if (i == START_ATTEMPTS) { /* the bucket has faults, and a preview does not wait for it */
             oracle_violation(t->drill.source->oracle, "restore: point %" PRIu64 " does not start: %s", request.point,
                              text);
+        }
+        if (strstr(text, "bucket.url") != NULL) {
+            drill_set_bucket(&t->drill);
+            t->has_bucket = true;
         }
     }
 }
@@ -282,13 +287,25 @@ static void check(struct trial *t)
     free(all);
 }
 
+/* Returns how many objects there were, apart from the second cluster's own. */
+static size_t remove_backup(struct sim_world *world)
+{
+    size_t n = 0;
+
+    for (size_t i = sim_bucket_size(world); i-- > 0;) {
+        if (strncmp(sim_bucket_at(world, i)->key, DRILL_BUCKET_KEY, strlen(DRILL_BUCKET_KEY)) != 0) {
+            sim_bucket_remove(world, sim_bucket_at(world, i)->key);
+            n++;
+        }
+    }
+    return n;
+}
+
 static void fill_bucket(struct drill *d, const struct drill_point *p)
 {
     uint32_t ppm = sim_rng_below(&d->rng, 2) == 0 ? FAULT_PPM : 0;
 
-    while (sim_bucket_size(d->world) > 0) {
-        sim_bucket_remove(d->world, sim_bucket_at(d->world, sim_bucket_size(d->world) - 1)->key);
-    }
+    (void)remove_backup(d->world);
     for (size_t i = 0; i < p->n_objects; i++) {
         sim_bucket_put(d->world, p->objects[i].key, p->objects[i].data, p->objects[i].size);
     }
@@ -320,10 +337,13 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     if (job_of(t)->phase != RESTORE_READY) {
         oracle_violation(o, "restore: point %" PRIu64 " fails: %s", number, job_of(t)->problem);
     }
+    if (remove_backup(t->drill.world) != p->n_objects) { /* the restored cluster stands alone */
+        oracle_violation(o, "restore: point %" PRIu64 ": the backup was changed", number);
+    }
     check(t);
     end(t, finishes ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL);
     drill_await(&t->drill, replicas_agree, t, "the restored partitions are open or gone");
-    if (writes_of(t->drill.world) != writes) {
+    if (!t->has_bucket && writes_of(t->drill.world) != writes) {
         oracle_violation(o, "restore: point %" PRIu64 ": the bucket was written to", number);
     }
     oracle_counts(o)->restores++;

@@ -197,6 +197,57 @@ int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char 
     return r.error;
 }
 
+struct configuring {
+    struct cluster_proposal proposal;
+    struct node *node;
+    bool answered;
+    int error;
+};
+
+static void on_configured(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    struct configuring *c = container_of(proposal, struct configuring, proposal);
+
+    c->answered = true;
+    c->error = error;
+}
+
+/* Its own deletion runs all the time, and must leave the copies alone. */
+static void configure(struct env *env, void *data)
+{
+    static const char *const pairs[][2] = {{"bucket.url", "s3://drill"},
+                                           {"backup.interval.ms", "300"},
+                                           {"backup.retention.ms", "1000"},
+                                           {"backup.delete.delay.ms", "100"}};
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    Cairn__Command__Setting settings[sizeof pairs / sizeof *pairs];
+    Cairn__Command__Setting *pointers[sizeof pairs / sizeof *pairs];
+    struct configuring *c = data;
+
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        cairn__command__setting__init(&settings[i]);
+        settings[i].key = (char *)(uintptr_t)pairs[i][0];
+        settings[i].value = (char *)(uintptr_t)pairs[i][1];
+        pointers[body.n_set++] = &settings[i];
+    }
+    body.set = pointers;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &body;
+    cluster_propose(node_cluster(c->node), &command, &c->proposal);
+}
+
+void drill_set_bucket(struct drill *d)
+{
+    struct configuring c;
+
+    do {
+        c = (struct configuring){.proposal.done = on_configured, .node = d->nodes[0].node};
+        (void)sim_node_call(d->nodes[0].machine, configure, &c);
+        drill_await(d, is_set, &c.answered, "the bucket is set");
+    } while (c.error != 0);
+}
+
 /* ---- reading ---- */
 
 static struct shard *shard_of(const struct drill_node *n, uint64_t group)

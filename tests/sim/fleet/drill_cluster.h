@@ -8,6 +8,7 @@
 #include "tests/sim/oracle/oracle_restore.h"
 
 #define DRILL_NODES 3
+#define DRILL_BUCKET_KEY "drill/" /* what the keys of its own objects begin with */
 
 struct drill_node {
     struct drill *drill;
@@ -28,6 +29,8 @@ void drill_open(struct drill *d, struct fleet *source);
 void drill_close(struct drill *d);
 void drill_node_start(struct drill_node *n); /* unless it runs */
 void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what);
+
+void drill_set_bucket(struct drill *d); /* for the segments of tiered topics */
 
 /* The newest metadata of a running node. NULL: none runs. */
 const struct metadata_fsm *drill_metadata(const struct drill *d);

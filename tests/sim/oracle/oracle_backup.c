@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/oracle/oracle_segments.h"
 #include "tests/sim/world/bucket.h"
 
 #define KEY_SIZE (sizeof ORACLE_BUCKET_KEY + OBJECT_NAME_SIZE)
@@ -262,6 +263,7 @@ static void add_point(struct oracle_backup *b, const struct object_name *name, c
     for (size_t i = 0; i < point->n_rows; i++) {
         check_row(b, point, &point->rows[i], previous == NULL ? NULL : point_row(previous, point->rows[i].group));
     }
+    oracle_segments_add_point(b, point);
     check_expiry(b, point);
     if (point->complete) {
         oracle_check_cut(b->oracle, point);
@@ -288,11 +290,13 @@ void oracle_backup_look(struct oracle_backup *b)
     if (b->n_points + sim_bucket_counts(world)->requests[BUCKET_DELETE] != b->changes) {
         b->changes = b->n_points + sim_bucket_counts(world)->requests[BUCKET_DELETE];
         check_promised(b);
+        oracle_segments_check(b);
     }
 }
 
 void oracle_backup_close(struct oracle_backup *b)
 {
+    oracle_segments_close(b);
     while (b->n_points > 0) {
         point_free(b->points[--b->n_points]);
     }

@@ -16,8 +16,9 @@ struct oracle_backup {
     struct uuid cluster;   /* once there is a point */
     struct point **points; /* all that were ever in the bucket, also those on no chain; sorted by number */
     size_t n_points;
-    uint64_t promised; /* the points from this number on must be restorable */
-    uint64_t changes;  /* points and DELETEs, when that was last checked */
+    uint64_t promised;                 /* the points from this number on must be restorable */
+    uint64_t changes;                  /* points and DELETEs, when that was last checked */
+    struct segment_history *histories; /* oracle_segments.c */
 };
 
 /* Checks the points that have arrived since the last call, and that nothing is missing which a promised point needs.

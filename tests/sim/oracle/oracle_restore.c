@@ -148,7 +148,7 @@ static void compare_records(struct oracle *o, const struct restored_partition *p
 
 /* ---- the state ---- */
 
-static struct entry *committed_entry(const struct committed *c, uint64_t index)
+struct entry *oracle_committed_entry(const struct committed *c, uint64_t index)
 {
     const struct seen_entry *seen = c->entry;
     struct buf *buf = buf_new(NULL, seen->length + 1);
@@ -273,7 +273,7 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
     struct partition_fsm *fsm = partition_fsm_new();
     assert(fsm != NULL);
     for (uint64_t index = 1; index <= row->index; index++) {
-        struct entry *entry = committed_entry(&g->committed[index], index);
+        struct entry *entry = oracle_committed_entry(&g->committed[index], index);
         apply(o, p, fsm, entry);
         if (entry->kind == ENTRY_BATCH) {
             add_batch(o, &source, entry, true);

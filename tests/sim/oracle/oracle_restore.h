@@ -14,6 +14,9 @@ struct entry_list {
 void entry_list_add(struct entry_list *list, struct entry *entry); /* takes the reference */
 void entry_list_free(struct entry_list *list);
 
+struct committed;
+struct entry *oracle_committed_entry(const struct committed *c, uint64_t index); /* of a partition; a new copy */
+
 struct restored_partition {
     const struct point *point;
     uint64_t source_group;
