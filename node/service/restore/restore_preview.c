@@ -126,8 +126,7 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
         topic->bytes += skips ? MIN(bytes, tier->restore_bytes) : bytes;
         topic->remote_bytes += tier != NULL && bytes > 0 ? tier->remote_bytes : 0;
     }
-    if (p->tiered == NULL &&
-        (strcmp(metadata_topic_config(t, "remote.storage.enable"), "true") == 0 || topic->remote_bytes > 0)) {
+    if (p->tiered == NULL && (t->rules.tier.enabled || topic->remote_bytes > 0)) {
         p->tiered = t->name;
     }
     p->spec.tiered = p->tiered != NULL;

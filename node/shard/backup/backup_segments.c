@@ -5,6 +5,7 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/backup/backup_internal.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/tier/tier.h"
 #include "proto/native/merge.h"
 
 #define PAGE_SEGMENTS 1000
@@ -64,7 +65,7 @@ static void fill(const struct replica *replica, int64_t offset, struct page *pag
     }
     answer->done = at + answer->n_segments == state->n;
     /* A deposed leader does not know what its successor uploads. */
-    answer->may_store = state->epoch % 2 == 1 || !group_confirmed(replica->group);
+    answer->may_store = tier_is_uploading(p) || !group_confirmed(replica->group);
 }
 
 void backup_segments_run(struct shard *shard, struct shard_op *shard_op)
