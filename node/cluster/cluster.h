@@ -72,6 +72,7 @@ struct cluster_params {
     uint64_t log_reserve_bytes;
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;
+    uint64_t bucket_cache_bytes; /* of all shards; 0: a default */
     uint64_t peer_receive_max_bytes;
     struct io_threads *io; /* for the peer links; NULL: none */
     uint32_t election_timeout_ms; /* 0: the default */

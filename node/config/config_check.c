@@ -215,6 +215,12 @@ static int check_sizes(const struct config *c, char *errmsg)
         MSG("cache.bytes = %s: too large; allowed: at most %s (half of memory.max.bytes)", value, limit);
         return ERR_CONFIG;
     }
+    if (c->bucket_cache_bytes > c->memory_max_bytes / 2) {
+        config_size_format(c->bucket_cache_bytes, value);
+        config_size_format(c->memory_max_bytes / 2, limit);
+        MSG("bucket.cache.bytes = %s: too large; allowed: at most %s (half of memory.max.bytes)", value, limit);
+        return ERR_CONFIG;
+    }
     return 0;
 }
 

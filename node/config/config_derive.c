@@ -74,6 +74,9 @@ static void derive_memory(struct config *c)
     if (is_default(c, CONFIG_PLACE_cache_bytes)) {
         c->cache_bytes = c->memory_max_bytes / 4;
     }
+    if (is_default(c, CONFIG_PLACE_bucket_cache_bytes)) {
+        c->bucket_cache_bytes = c->memory_max_bytes / 4;
+    }
 }
 
 /* A connection's TLS session and socket buffers are outside memory.max.bytes, but count against a cgroup's limit. */

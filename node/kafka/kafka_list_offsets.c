@@ -1,13 +1,10 @@
-/* ListOffsets: the end, the start, the newest timestamp, or the first record at or after a time. */
+/* ListOffsets: the ends of the log and of its tiers, the newest timestamp, or the first record at or after a time. */
 #include "node/kafka/kafka_parts.h"
 #include "proto/kafka/messages/list_offsets.h"
 
 #define EPOCH_VERSION_MIN 4
 
 enum { READ_UNCOMMITTED, READ_COMMITTED };
-
-/* Negative timestamps with a special meaning. */
-enum { END = -1, START = -2, NEWEST_TIME = -3, LOCAL_START = -4, TIERED_END = -5, UNTIERED_START = -6 };
 
 static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void *result, struct service_part *part)
 {
@@ -19,15 +16,12 @@ static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void 
         out->error_code = KAFKA_ERROR_INVALID_REQUEST;
         return KAFKA_PART_KNOWN;
     }
-    if (in->timestamp < UNTIERED_START) {
+    if (in->timestamp < TIME_PENDING_UPLOAD) {
         out->error_code = KAFKA_ERROR_UNSUPPORTED_VERSION;
         return KAFKA_PART_KNOWN;
     }
-    if (in->timestamp == TIERED_END || in->timestamp == UNTIERED_START) {
-        return KAFKA_PART_KNOWN; /* there is no tiered storage: offset -1 */
-    }
     part->op.list_offsets.stable = isolation == READ_COMMITTED;
-    part->op.list_offsets.time_ms = in->timestamp == LOCAL_START ? START : in->timestamp;
+    part->op.list_offsets.time_ms = in->timestamp;
     return KAFKA_PART_ASK;
 }
 
@@ -44,7 +38,7 @@ static bool fill(const struct kafka_parts *p, const void *asked, void *result, c
         return true;
     }
     out->offset = part->op.list_offsets.offset;
-    if (in->timestamp >= 0 || in->timestamp == NEWEST_TIME) {
+    if (list_offsets_is_search(in->timestamp)) {
         out->timestamp = part->op.list_offsets.timestamp_ms;
     }
     if (p->r->version >= EPOCH_VERSION_MIN && out->offset >= 0) {

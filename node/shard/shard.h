@@ -67,6 +67,7 @@ struct shards_params {
     uint64_t log_reserve_bytes;
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;       /* for each shard */
+    uint64_t bucket_cache_bytes;    /* for each shard; 0: SEGMENT_CACHE_BYTES_DEFAULT */
     uint64_t memory_pressure_bytes; /* if the pool has given out more than this, caches shrink; 0: never */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;

@@ -42,6 +42,7 @@ struct shards {
     void *data;
     struct buf_pool *pool;
     uint64_t memory_pressure_bytes;
+    uint64_t bucket_cache_bytes; /* for each shard */
     struct coordinator_config groups;
     const struct group_clock *clock; /* NULL: the wall clock */
     uint32_t retention_check_ms;

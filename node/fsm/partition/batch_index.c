@@ -5,7 +5,7 @@
 
 #include "node/fsm/partition/partition_tier.h"
 #include "proto/base/cursor.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_time.h"
 
 void batch_index_init(struct batch_index *b)
 {
@@ -18,23 +18,9 @@ void batch_index_close(struct batch_index *b)
     batch_index_init(b);
 }
 
-/* The leader corrects the header before it proposes a batch, but leaders of older versions did not, and some producers
- * leave the newest time unset. In those cases the time of the append is the bound, because records are made before they
- * are appended. */
 int64_t batch_time_max(const struct record_batch_header *h, const struct entry *entry)
 {
-    if (h->max_timestamp >= h->base_timestamp) {
-        return h->max_timestamp;
-    }
-    return entry->time_ms > h->base_timestamp ? entry->time_ms : h->base_timestamp;
-}
-
-/* Without a timestamp, or with one from the future, a batch is as old as its append: otherwise one wrong clock of a
- * producer could keep the whole log for ever. */
-static int64_t newest_time(const struct record_batch_header *h, const struct entry *entry)
-{
-    bool is_set = h->max_timestamp >= 0 && h->max_timestamp >= h->base_timestamp;
-    return is_set && h->max_timestamp < entry->time_ms ? h->max_timestamp : entry->time_ms;
+    return record_batch_time_max(h, entry->time_ms);
 }
 
 size_t batch_index_log_begin(const struct batch_index *b)
@@ -140,7 +126,7 @@ int batch_index_add(struct batch_index *b, const struct entry *entry)
         .bytes_before = b->bytes,
         .appended_ms = entry->time_ms,
         .last_ms = entry->time_ms,
-        .newest_ms = newest_time(&h, entry),
+        .newest_ms = record_batch_newest_ms(&h, entry->time_ms),
         .time_max = batch_time_max(&h, entry),
     };
     b->bytes += entry->length;

@@ -3,9 +3,6 @@
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/shard_internal.h"
 
-/* Special values of partition_list_offsets.time_ms. */
-enum { TIME_END = -1, TIME_START = -2, TIME_NEWEST = -3 };
-
 /* ---- leadership -------------------------------------------------------------------------------------------------- */
 
 /* Fills in @where as far as it is known. Errors: ERR_NOT_LEADER, ERR_LEADER_NOT_READY. */
@@ -196,11 +193,11 @@ void offsets_server_end_waiting(struct offsets_server *server)
 
 static void look_up(const struct consumer_groups *f, struct partition_list_offsets *list)
 {
-    if (list->time_ms == TIME_END) {
+    if (list->time_ms == TIME_HIGH_WATERMARK) {
         list->offset = offsets_log_end(f);
-    } else if (list->time_ms == TIME_START) {
+    } else if (list->time_ms == TIME_LOG_START || list->time_ms == TIME_LOCAL_START) {
         list->offset = 0;
-    } else {
+    } else if (list_offsets_is_search(list->time_ms)) {
         list->timestamp_ms = list->time_ms == TIME_NEWEST ? offsets_log_newest_ms(f) : list->time_ms;
         list->offset = offsets_log_find_time(f, &list->timestamp_ms);
     }

@@ -116,6 +116,7 @@ static struct partition_fetch *read_new(struct fetch_set *set, struct fetch_curs
     r->fetch.position = c->offset;
     r->fetch.stable = limits->stable;
     r->fetch.drop_aborted = limits->drop_aborted;
+    r->fetch.in_set = true;
     r->fetch.from_follower = c->from_follower;
     r->fetch.max_bytes = asked <= limits->share_bytes ? asked : MIN(limits->share_bytes, limits->max_bytes);
     if (limits->disk_share_bytes > 0) {
@@ -136,6 +137,7 @@ static void begin_read(struct fetch_set *set, struct fetch_cursor *c)
         return;
     }
     container_of(c->read, struct cursor_read, fetch)->begin = c->read->position;
+    c->read->hurried = set->state != FETCH_SET_WAITING;
     set->reads++;
     shard_run_own(set->op.shard, &c->read->op, partition_fetch_run);
 }

@@ -6,6 +6,7 @@
 
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
 
 static struct partition *partition_of(struct replica *r)
@@ -321,7 +322,13 @@ static int on_shard_new(struct shard *shard)
     compactor_init(&all->compactor);
     shard->of_kind[REPLICA_PARTITION] = all;
     follower_reads_open(shard);
-    return 0;
+    all->segments = segment_cache_new(&(struct segment_cache_params){
+        .env = shard->env,
+        .pool = shard->set->pool,
+        .capacity_bytes = shard->set->bucket_cache_bytes,
+        .pressure_bytes = shard->set->memory_pressure_bytes,
+    });
+    return all->segments == NULL ? ERR_NOMEM : 0;
 }
 
 static void on_shard_turn(struct shard *shard)
@@ -335,10 +342,27 @@ static void on_shard_turn(struct shard *shard)
 static void on_shard_stop(struct shard *shard, bool crashed)
 {
     env_timer_stop(shard->env, &shard_partitions(shard)->retention.timer);
+    if (shard_segment_cache(shard) != NULL) {
+        segment_cache_stop(shard_segment_cache(shard), crashed);
+    }
     follower_reads_stop(shard);
     if (!crashed) {
         partition_end_readers(shard);
     }
+}
+
+static void compactor_is_idle(void *data)
+{
+    struct shard_partitions *all = data;
+
+    segment_cache_when_idle(all->segments, all->idle, all->idle_data);
+}
+
+static void on_shard_when_idle(struct shard *shard, void (*idle)(void *data), void *data)
+{
+    shard_partitions(shard)->idle = idle;
+    shard_partitions(shard)->idle_data = data;
+    compactor_when_idle(shard, compactor_is_idle, shard_partitions(shard));
 }
 
 static void on_shard_free(struct shard *shard)
@@ -346,6 +370,7 @@ static void on_shard_free(struct shard *shard)
     if (shard_partitions(shard) != NULL) {
         compactor_close(&shard_partitions(shard)->compactor);
         partition_drop_inspected(shard);
+        segment_cache_free(shard_segment_cache(shard));
         FEATURES_TELL(free_shard, shard);
         free(shard_partitions(shard));
     }
@@ -372,7 +397,7 @@ const struct replica_kind partition_kind = {
     .shard_start = partition_retention_open,
     .shard_turn = on_shard_turn,
     .shard_stop = on_shard_stop,
-    .shard_when_idle = compactor_when_idle,
+    .shard_when_idle = on_shard_when_idle,
     .shard_free = on_shard_free,
 };
 

@@ -12,11 +12,12 @@
 #include "node/fsm/partition/retention.h"
 #include "node/fsm/partition/transactions.h"
 #include "node/shard/inspect.h"
-#include "node/shard/replica.h"
 #include "node/shard/partition/partition_seek.h"
+#include "node/shard/replica.h"
 #include "node/shard/shard.h"
 #include "node/shard/verify.h"
 #include "proto/record/record_marker.h"
+#include "raft/bucket/tier/segment_waiter.h"
 
 /* Where the caller should go instead, and what state the partition is in; part of every answer. */
 struct partition_where {
@@ -109,7 +110,7 @@ void partition_marker_run(struct shard *shard, struct shard_op *op);
 
 /* Read committed batches from @offset on: at most @max_bytes (0: SHARD_FETCH_BYTES_MAX), but at least one batch if
  * there is any. It does not wait for new batches: fetch_set.h does that. If it is submitted again after its end, it
- * continues after the batches that it has, and adds more.
+ * continues after the batches that it has, and adds more. It may end without batches if the bucket is slow.
  * With @stable it reads only to the last stable offset, and names the
  * aborted transactions among the batches: their records do not count. Set all other fields to zero. Errors:
  * ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_UNKNOWN_TOPIC, ERR_OFFSET_OUT_OF_RANGE (only after a linearizable check),
@@ -122,6 +123,9 @@ struct partition_fetch {
     bool stable;
     bool drop_aborted; /* with @stable: leave out the records of aborted transactions */
     bool from_follower; /* a follower may serve it too (follower_reads.h) */
+    bool tiered_aborted; /* also without @stable, name the aborted transactions of batches from the bucket */
+    bool in_set;         /* it waits for the bucket until partition_fetch_give_up(), ... */
+    bool hurried;        /* ... or not at all */
     int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */
     uint32_t disk_max_bytes; /* with @disk_room: in place of @max_bytes, for reads from disk */
     /* results: whole batches, in order; the caller releases them with partition_fetch_release() */
@@ -132,16 +136,18 @@ struct partition_fetch {
     uint32_t bytes;
     struct aborted_transaction *aborted; /* with @stable; ordered by first offset */
     uint32_t n_aborted;
+    int64_t named_end; /* @aborted is complete for the batches before this offset */
     uint32_t pause_ms; /* the answer should wait so long (replay.h) */
     /* the partition's */
     int64_t position;       /* the next offset to read */
     uint32_t reading_bytes; /* counted for the read under way */
     uint32_t room_bytes;    /* of its batches, so many may be kept */
     uint64_t index_next;    /* the entry after the last batch that was kept */
-    int64_t aborts_from;    /* when its first batch was sought, the aborted transactions were known from this offset on */
+    int64_t aborts_from;    /* when the read under way began, the aborted transactions were known from this offset on */
     uint64_t turn_ms;       /* since when it waits for its turn to read */
     uint64_t read_ns;       /* when the read under way began */
     struct partition_seek seek;
+    struct segment_waiter waiter;
     struct wal_read read;
     struct group_barrier barrier;
     struct list link;
@@ -155,9 +161,23 @@ void partition_fetch_release(struct partition_fetch *fetch);
  * out of memory. */
 struct entry *partition_placeholder(int64_t begin, int64_t end);
 
-/* @time_ms -1: the high watermark (linearizable); -2: the log start; -3: the first record with the newest timestamp;
- * otherwise the first record with this time or a later one (offset -1: there is none). Records before the log start do
- * not count. With @stable, those from the last stable offset on do not count either. Errors as fetch. */
+/* Kafka's special times. */
+enum {
+    TIME_HIGH_WATERMARK = -1,
+    TIME_LOG_START = -2,
+    TIME_NEWEST = -3,        /* the first record with the newest timestamp */
+    TIME_LOCAL_START = -4,   /* the first offset on the disks */
+    TIME_LAST_TIERED = -5,   /* the last offset in the bucket; -1: there is none */
+    TIME_PENDING_UPLOAD = -6 /* the first offset that is not in the bucket yet; -1: the topic is not tiered */
+};
+static inline bool list_offsets_is_search(int64_t time_ms)
+{
+    return time_ms >= 0 || time_ms == TIME_NEWEST;
+}
+
+/* The offset of a special time (linearizable), or of the first record with @time_ms or a later time (offset -1: there
+ * is none). Records before the log start do not count. With @stable, those from the last stable offset on do not count
+ * either. Errors as fetch. */
 struct partition_list_offsets {
     struct shard_op op;
     uint64_t group;
@@ -177,6 +197,9 @@ struct partition_list_offsets {
     int64_t batch_offset;         /* the batch that is searched now */
     int64_t batch_time;           /* no record of it is newer */
     uint32_t batches;             /* searched so far */
+    bool local_searched;          /* TIME_NEWEST has gone on to the bucket, ... */
+    struct batch_place segment;   /* ... and has finished this segment last */
+    struct segment_waiter waiter;
 };
 void partition_list_offsets_run(struct shard *shard, struct shard_op *op);
 

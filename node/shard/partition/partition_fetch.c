@@ -2,29 +2,31 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
 
 static void fetch_try(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read_at(struct partition *p, struct partition_fetch *fetch);
 
-/* Retention and compaction drop the aborted transactions before this offset. */
+/* Retention, tiering and compaction drop the aborted transactions before this offset. */
 static int64_t aborts_from(const struct partition *p)
 {
-    int64_t log_start = partition_fsm_log_start(p->fsm);
+    int64_t local_start = partition_fsm_local_start(p->fsm);
     int64_t expired = partition_fsm_marks(p->fsm)->expired;
 
-    return expired > log_start ? expired : log_start;
+    return expired > local_start ? expired : local_start;
 }
 
-/* While a fetch reads or waits, the partition may drop the aborted transactions among its batches, or get another
+/* While a fetch reads from the disk, the partition may drop the aborted transactions among its batches, or get another
  * state. The batches would then look committed. */
 static bool has_outlived_aborts(const struct partition *p, const struct partition_fetch *fetch)
 {
     if (fetch->position <= partition_fsm_high_watermark(p->fsm) &&
-        (aborts_from(p) == fetch->aborts_from || aborts_from(p) <= fetch->offset)) {
+        (aborts_from(p) == fetch->aborts_from || aborts_from(p) <= MAX(fetch->offset, fetch->named_end))) {
         return false;
     }
     for (uint32_t i = 0; i < fetch->n; i++) {
@@ -37,20 +39,46 @@ static bool has_outlived_aborts(const struct partition *p, const struct partitio
     return false;
 }
 
+int partition_fetch_add_aborted(struct partition_fetch *fetch, const struct aborted_transaction *a)
+{
+    uint32_t n = fetch->n_aborted;
+
+    if (a->first_offset < fetch->named_end) {
+        return 0;
+    }
+    if ((n & (n - 1)) == 0) { /* the capacity is the next power of two */
+        struct aborted_transaction *grown = realloc(fetch->aborted, MAX(2 * (size_t)n, 1) * sizeof *grown);
+        if (grown == NULL) {
+            return ERR_NOMEM;
+        }
+        fetch->aborted = grown;
+    }
+    fetch->aborted[fetch->n_aborted++] = *a;
+    return 0;
+}
+
 /* Readers of committed records also need to know which transactions among them were aborted. Everything before the last
  * stable offset is decided, so the answer stays right. */
 static int name_aborted(const struct partition *p, struct partition_fetch *fetch)
 {
+    struct aborted_transaction *found = NULL;
+    uint32_t n = 0;
     int rv = p == NULL ? ERR_UNKNOWN_TOPIC : 0;
-    free(fetch->aborted);
-    fetch->aborted = NULL;
-    fetch->n_aborted = 0;
+
+    if (fetch->named_end == fetch->position) {
+        return 0;
+    }
     if (rv == 0 && has_outlived_aborts(p, fetch)) {
         rv = ERR_LEADER_NOT_READY;
     }
     if (rv == 0) {
-        rv = partition_fsm_aborted(p->fsm, fetch->offset, fetch->position, &fetch->aborted, &fetch->n_aborted);
+        rv = partition_fsm_aborted(p->fsm, MAX(fetch->offset, fetch->named_end), fetch->position, &found, &n);
     }
+    for (uint32_t i = 0; rv == 0 && i < n; i++) {
+        rv = partition_fetch_add_aborted(fetch, &found[i]);
+    }
+    free(found);
+    fetch->named_end = fetch->position;
     if (rv != 0) {
         partition_fetch_release(fetch);
     }
@@ -144,6 +172,7 @@ void partition_fetch_release(struct partition_fetch *fetch)
     fetch->entries = NULL;
     fetch->aborted = NULL;
     fetch->n_aborted = 0;
+    fetch->named_end = 0;
     fetch->n = 0;
     fetch->bytes = 0;
 }
@@ -403,9 +432,50 @@ static bool take_disk_room(struct partition *p, struct partition_fetch *fetch)
     return true;
 }
 
+/* I12: whatever the bucket does, the client asks again for the same offset. */
+static int bucket_error(int status)
+{
+    if (status == 0 || status == ERR_TIMEOUT || status == ERR_BUSY) {
+        return 0; /* without records */
+    }
+    return MUTANT(TIER_FAILURE_OUT_OF_RANGE) ? ERR_OFFSET_OUT_OF_RANGE : ERR_LEADER_NOT_READY;
+}
+
+static void bucket_answered(struct segment_waiter *waiter, int status)
+{
+    struct partition_fetch *fetch = container_of(waiter, struct partition_fetch, waiter);
+    struct partition *p = partition_find(fetch->op.shard, fetch->group);
+
+    if (p == NULL || p->settings.topic_deleted) {
+        fetch_finish(fetch, ERR_UNKNOWN_TOPIC);
+    } else if (status != 0) {
+        fetch_finish(fetch, bucket_error(status));
+    } else {
+        fetch_try(p, fetch);
+    }
+}
+
+static void fetch_from_bucket(struct partition *p, struct partition_fetch *fetch)
+{
+    int rv;
+
+    fetch->waiter =
+        (struct segment_waiter){.done = bucket_answered, .wait_ms = fetch->in_set ? 0 : FETCH_BUCKET_WAIT_MS};
+    rv = partition_fetch_tiered(p, fetch);
+    if (rv != SEGMENT_PENDING) {
+        fetch_finish(fetch, bucket_error(rv));
+    }
+}
+
 static void fetch_read(struct partition *p, struct partition_fetch *fetch)
 {
-    int rv = partition_seek_begin(p, fetch->position, &fetch->seek);
+    int rv;
+
+    if (partition_is_tiered_at(p, fetch->position)) {
+        fetch_from_bucket(p, fetch);
+        return;
+    }
+    rv = partition_seek_begin(p, fetch->position, &fetch->seek);
     if (rv != 0 || (fetch->disk_room != NULL && is_on_disk(p, fetch->seek.begin) && !take_disk_room(p, fetch))) {
         fetch_finish(fetch, rv);
         return;
@@ -470,9 +540,7 @@ static void fetch_try(struct partition *p, struct partition_fetch *fetch)
 {
     int64_t high_watermark = partition_fsm_high_watermark(p->fsm);
     int rv = partition_check_leading(p);
-    if (fetch->n == 0) {
-        fetch->aborts_from = aborts_from(p);
-    }
+    fetch->aborts_from = aborts_from(p);
     if (rv == ERR_NOT_LEADER && fetch->from_follower) {
         fetch_as_follower(p, fetch);
         return;
@@ -529,7 +597,10 @@ void partition_end_readers(struct shard *shard)
 
 void partition_fetch_give_up(struct partition_fetch *fetch)
 {
-    if (fetch->parked) {
+    fetch->hurried = true;
+    if (segment_cache_cancel(&fetch->waiter)) {
+        fetch_finish(fetch, 0);
+    } else if (fetch->parked) {
         fetch->parked = false;
         list_remove(&fetch->link);
         fetch_finish(fetch, 0);

@@ -19,6 +19,7 @@
 #define SHARD_READING_SMALL_SHARE 16          /* ... may use a sixteenth more memory */
 #define SHARD_READ_FAILURES_MAX 20            /* failed reads in a row at one position, ... */
 #define SHARD_UNREADABLE_MS 1000              /* ... and over this time, before it counts as corrupt */
+#define FETCH_BUCKET_WAIT_MS 1000 /* a fetch outside a set waits this long for a GET, then it ends without records */
 #define LIST_OFFSETS_BATCHES_MAX 100       /* that a lookup by time searches; then it answers with an earlier offset */
 #define SHARD_READING_MIN_BYTES (1u << 20) /* each read counts as at least this much */
 
@@ -91,6 +92,9 @@ struct shard_partitions {
     uint64_t lag_paid_ms; /* when the reads for rough lags no longer count against their rate */
     struct compactor compactor;
     struct replay replay;
+    struct segment_cache *segments; /* of tiered partitions */
+    void (*idle)(void *data);       /* of shard_when_idle(), with its argument */
+    void *idle_data;
     struct inspected_batches *inspected; /* by group and client */
     struct list held_for_cleaner;        /* struct partition */
     struct shard_retention retention;
@@ -137,7 +141,12 @@ void partition_end_waiting(struct partition *p, int error);
 /* What a fetch would be told has changed. The fetches that wait continue in partition_wake_fetch_sets(). */
 void partition_mark_watchers(struct partition *p);
 void partition_wake_fetch_sets(struct shard *shard);
-void partition_fetch_give_up(struct partition_fetch *fetch); /* if it waits for its turn to read, it ends now */
+/* If it waits for its turn to read, or for the bucket, it ends now. */
+void partition_fetch_give_up(struct partition_fetch *fetch);
+/* Add batches from the bucket, where the fetch's position is. Results as segment_cache_block(), with fetch->waiter. */
+int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch) MUST_USE;
+/* Add one of the batches after fetch->named_end, in the order of first offsets. Errors: ERR_NOMEM. */
+int partition_fetch_add_aborted(struct partition_fetch *fetch, const struct aborted_transaction *a) MUST_USE;
 
 /* Whether an earlier batch of the same producer is being verified. Then @produce waits behind it. */
 bool partition_awaits_verification(struct partition *p, struct partition_produce *produce);

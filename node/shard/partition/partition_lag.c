@@ -4,11 +4,13 @@
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 
 #define ROUGH_READ_MS 50     /* rough lags may read once in this time, ... */
 #define ROUGH_BURST_MS 10000 /* ... and may save that up for so long */
 #define ROUGH_SHARE 20       /* they do not read if the index knows the age within a twentieth */
 #define SCANS_MAX 64         /* reads in search of a readable record; then one is assumed to follow */
+#define BUCKET_WAIT_MS 500   /* for one GET; then the time is estimated */
 
 static void finish(struct partition_lag *lag, int error)
 {
@@ -44,12 +46,12 @@ static bool in_doubt(struct partition *p, const struct partition_lag *lag)
 
 /* Batches before the one with the offset may come first. Markers are passed over: one may be much older than the record
  * after it. */
-static int64_t time_of_first(const struct wal_read *read, int64_t offset)
+static int64_t time_of_first(struct entry *const *entries, uint32_t n, int64_t offset)
 {
-    int64_t time_ms = read->entries[0]->time_ms;
+    int64_t time_ms = entries[0]->time_ms;
 
-    for (uint32_t i = 0; i < read->n; i++) {
-        const struct entry *entry = read->entries[i];
+    for (uint32_t i = 0; i < n; i++) {
+        const struct entry *entry = entries[i];
         struct record_batch_header h;
         if (entry->kind != ENTRY_BATCH || record_batch_peek(entry->data, entry->length, &h) != 0) {
             continue;
@@ -72,9 +74,9 @@ static void read_done(struct wal_read *read, int status)
         return;
     }
     if (status == 0) {
-        bool goes_on = in_doubt(p, lag) && !partition_unread_scan(p, first_unread(lag), read->entries, read->n);
+        bool goes_on = in_doubt(p, lag) && !partition_unread_scan(p, first_unread(lag), read->entries, read->n, NULL);
         if (lag->scans == 0) {
-            lag->time_ms = time_of_first(read, first_unread(lag));
+            lag->time_ms = time_of_first(read->entries, read->n, first_unread(lag));
         }
         lag->seek.begin = read->entries[read->n - 1]->index + 1;
         for (uint32_t i = 0; i < read->n; i++) {
@@ -129,23 +131,64 @@ static bool may_read(struct shard *shard)
     return true;
 }
 
+static int64_t interpolate(const struct partition_span *span, int64_t offset)
+{
+    double span_ms = (double)(span->summary.last_ms - span->summary.appended_ms);
+
+    return span->summary.last_ms -
+           (int64_t)(span_ms * (double)(span->end - 1 - offset) / (double)(span->end - span->begin));
+}
+
 /* Takes the time of the record at @from from the index. False: read it. */
 static bool estimate(struct shard *shard, const struct partition *p, int64_t from, struct partition_lag *lag)
 {
-    const struct batch_part *part = batch_index_part(&p->index, p->fsm, from);
-    int64_t span_ms, end;
+    struct partition_span span;
 
-    if (part == NULL) {
+    if (!partition_span_at(p, from, &span)) {
         return false;
     }
-    span_ms = part->last_ms - part->appended_ms;
-    if (span_ms > (env_wall_ms(shard->env) - part->last_ms) / ROUGH_SHARE && may_read(shard)) {
+    int64_t span_ms = span.summary.last_ms - span.summary.appended_ms;
+    if (span_ms > (env_wall_ms(shard->env) - span.summary.last_ms) / ROUGH_SHARE && may_read(shard)) {
         return false;
     }
-    end = part + 1 < p->index.parts + p->index.n ? part[1].base_offset : lag->high_watermark;
-    lag->time_ms =
-        part->last_ms - (int64_t)((double)span_ms * (double)(end - 1 - from) / (double)(end - part->base_offset));
+    lag->time_ms = interpolate(&span, from);
     return true;
+}
+
+/* Reads the blocks from lag->seek.offset on. If the bucket fails or is slow, the estimate in lag->time_ms stays. */
+static void read_bucket(struct segment_waiter *waiter, int status)
+{
+    struct partition_lag *lag = container_of(waiter, struct partition_lag, waiter);
+    struct partition *p = partition_find(lag->op.shard, lag->group);
+    struct tiered_block b;
+
+    while (status == 0 && p != NULL && partition_is_tiered_at(p, lag->seek.offset)) {
+        status = partition_tiered_block(p, lag->seek.offset, waiter, &b);
+        if (status != 0) {
+            break;
+        }
+        segment_cache_done(shard_segment_cache(lag->op.shard), b.batches);
+        if (lag->scans++ == 0) {
+            lag->time_ms = time_of_first(b.batches->entries, b.batches->n, first_unread(lag));
+        }
+        if (!in_doubt(p, lag) || lag->scans == SCANS_MAX ||
+            partition_unread_scan(p, first_unread(lag), b.batches->entries, b.batches->n, b.footer)) {
+            break;
+        }
+        lag->seek.offset = b.block->end;
+    }
+    if (status == SEGMENT_PENDING) {
+        return;
+    }
+    if (status == 0 && in_doubt(p, lag) && lag->scans > 0) {
+        if (lag->scans < SCANS_MAX && !partition_is_tiered_at(p, lag->seek.offset) &&
+            partition_seek_begin(p, lag->seek.offset, &lag->seek) == 0) {
+            read_on(p, lag);
+            return;
+        }
+        partition_unread_assume(p, first_unread(lag));
+    }
+    finish(lag, p == NULL ? ERR_UNKNOWN_TOPIC : 0);
 }
 
 void partition_lag_run(struct shard *shard, struct shard_op *op)
@@ -153,6 +196,7 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     struct partition_lag *lag = container_of(op, struct partition_lag, op);
     struct partition *p = partition_find(shard, lag->group);
     struct partition_size size = {.keys = lag->keys};
+    struct partition_span span;
     int64_t from;
     bool scans;
     int rv = p == NULL ? ERR_UNKNOWN_TOPIC : partition_check_leading(p);
@@ -181,12 +225,19 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     }
     scans = in_doubt(p, lag) && (!lag->rough || may_read(shard));
     if (from == lag->log_start && !scans) {
-        lag->time_ms = batch_index_oldest_ms(&p->index); /* without a read */
+        lag->time_ms = partition_oldest_ms(p); /* without a read */
         finish(lag, 0);
         return;
     }
     if (lag->rough && !scans && estimate(shard, p, from, lag)) {
         finish(lag, 0);
+        return;
+    }
+    if (partition_is_tiered_at(p, from) && partition_span_at(p, from, &span)) {
+        lag->time_ms = interpolate(&span, from);
+        lag->seek.offset = from;
+        lag->waiter = (struct segment_waiter){.done = read_bucket, .wait_ms = BUCKET_WAIT_MS};
+        read_bucket(&lag->waiter, 0);
         return;
     }
     rv = partition_seek_begin(p, from, &lag->seek);
@@ -258,7 +309,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
             if (r->ready) {
                 size->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));
             }
-            size->oldest_ms = batch_index_oldest_ms(&p->index);
+            size->oldest_ms = partition_oldest_ms(p);
         }
     }
     return sizes;

@@ -11,6 +11,7 @@
 #include "node/shard/partition/partition_unread.h"
 #include "node/shard/partition/traffic.h"
 #include "node/shard/shard.h"
+#include "raft/bucket/tier/segment_waiter.h"
 
 /* Asks what retention would delete with other limits than those in force. Zeroed: it is not asked. */
 struct retention_preview {
@@ -45,6 +46,7 @@ struct partition_lag {
     uint32_t scans; /* reads that have found no readable record */
     struct partition_seek seek;
     struct wal_read read;
+    struct segment_waiter waiter;
 };
 void partition_lag_run(struct shard *shard, struct shard_op *op);
 

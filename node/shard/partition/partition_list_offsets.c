@@ -1,13 +1,14 @@
 /* List offsets: the ends of the log, and records by time. The index only has an upper bound for the times in each part
- * of the log, so the batches themselves are read to find the record. */
+ * of the log, so the batches themselves are read to find the record. The same holds for the segments and blocks of
+ * a tiered partition. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
 
-#define TIME_HIGH_WATERMARK (-1)
-#define TIME_LOG_START (-2)
-#define TIME_NEWEST (-3)
+#define BUCKET_WAIT_MS 5000 /* for one GET; then the client has to ask again */
 
 static void look_on(struct partition *p, struct partition_list_offsets *list);
 
@@ -21,7 +22,7 @@ static void list_finish(struct partition_list_offsets *list, int error)
 {
     struct partition *p = partition_find(list->op.shard, list->group);
     list->error = error;
-    if (error == 0 && list->stable && list->time_ms != TIME_HIGH_WATERMARK && list->time_ms != TIME_LOG_START &&
+    if (error == 0 && list->stable && list_offsets_is_search(list->time_ms) &&
         (p == NULL || list->offset >= partition_fsm_last_stable(p->fsm))) {
         answer(list, -1, -1);
     }
@@ -144,6 +145,150 @@ static void read_done(struct wal_read *read, int status)
     }
 }
 
+/* ---- in the bucket ----------------------------------------------------------------------------------------------- */
+
+enum { GO_ON = 0, FOUND = SEGMENT_PENDING - 1 }; /* other results are SEGMENT_PENDING and errors */
+
+static void bucket_answered(struct segment_waiter *waiter, int status)
+{
+    struct partition_list_offsets *list = container_of(waiter, struct partition_list_offsets, waiter);
+    struct partition *p = partition_find(list->op.shard, list->group);
+    int rv = p == NULL ? ERR_UNKNOWN_TOPIC : partition_check_leading(p);
+
+    if (rv != 0 || status != 0) {
+        list_finish(list, rv != 0 ? rv : ERR_LEADER_NOT_READY);
+        return;
+    }
+    look_on(p, list);
+}
+
+static int look_at_block(struct partition *p, struct partition_list_offsets *list, const struct tier_segment *segment,
+                         const struct segment_block *block)
+{
+    struct segment_cache *cache = shard_segment_cache(p->replica.shard);
+    struct segment_batches *batches;
+    int rv = segment_cache_block(cache, p->replica.id, &segment->ref, block, &list->waiter, &batches);
+
+    if (rv != 0) {
+        return rv;
+    }
+    segment_cache_done(cache, batches);
+    list->place = (struct batch_place){block->begin, block->end, 0, block->summary.time_max};
+    for (uint32_t i = 0; i < batches->n; i++) {
+        if (look_at(list, batches->entries[i])) {
+            return FOUND;
+        }
+    }
+    return GO_ON;
+}
+
+/* One step of a lookup by time, from a position that is only in the bucket. */
+static int step_by_time(struct partition *p, struct partition_list_offsets *list)
+{
+    const struct tier_segment *segment = tier_find(partition_fsm_tier(p->fsm), list->position);
+    const struct segment_footer *footer;
+    const struct segment_block *block;
+    int rv;
+
+    if (segment->summary.time_max < list->time_ms) {
+        list->position = segment->ref.name.end;
+        return GO_ON;
+    }
+    rv = segment_cache_footer(shard_segment_cache(p->replica.shard), p->replica.id, &segment->ref, &list->waiter,
+                              &footer);
+    if (rv != 0) {
+        return rv;
+    }
+    block = &footer->blocks[segment_block_find(footer, list->position)];
+    rv = block->summary.time_max < list->time_ms ? GO_ON : look_at_block(p, list, segment, block);
+    if (rv == GO_ON) {
+        list->position = block->end;
+    }
+    return rv;
+}
+
+/* The order of TIME_NEWEST: newest first, and lowest offset first among equal times. */
+static bool precedes(int64_t time_ms, int64_t offset, int64_t other_ms, int64_t other_offset)
+{
+    return time_ms > other_ms || (time_ms == other_ms && offset < other_offset);
+}
+
+/* Whether @place follows @last, precedes @best (end 0: there is none), and may have a better record. */
+static bool is_next_newest(const struct partition *p, const struct partition_list_offsets *list,
+                           const struct batch_place *place, const struct batch_place *last,
+                           const struct batch_place *best)
+{
+    return place->end_offset > list->position && place->base_offset < partition_fsm_local_start(p->fsm) &&
+           precedes(place->time_max, place->base_offset, list->timestamp_ms, list->offset) &&
+           precedes(last->time_max, last->base_offset, place->time_max, place->base_offset) &&
+           (best->end_offset == 0 || precedes(place->time_max, place->base_offset, best->time_max, best->base_offset));
+}
+
+static const struct batch_place before_all = {.base_offset = -1, .time_max = INT64_MAX};
+
+/* One step of TIME_NEWEST. list->segment is the last segment that is finished, and list->place the last block. */
+static int step_newest(struct partition *p, struct partition_list_offsets *list)
+{
+    const struct tier_state *tier = partition_fsm_tier(p->fsm);
+    const struct tier_segment *segment = NULL;
+    const struct segment_block *block = NULL;
+    struct batch_place best_segment = {0};
+    struct batch_place best_block = {0};
+    const struct segment_footer *footer;
+    int rv;
+
+    for (size_t i = 0; i < tier->n; i++) {
+        const struct tier_segment *s = &tier->segments[i];
+        struct batch_place place = {s->ref.name.begin, s->ref.name.end, 0, s->summary.time_max};
+        if (is_next_newest(p, list, &place, &list->segment, &best_segment)) {
+            best_segment = place;
+            segment = s;
+        }
+    }
+    if (segment == NULL) {
+        return FOUND; /* the newest record so far, or offset -1 */
+    }
+    rv = segment_cache_footer(shard_segment_cache(p->replica.shard), p->replica.id, &segment->ref, &list->waiter,
+                              &footer);
+    if (rv != 0) {
+        return rv;
+    }
+    if (list->place.base_offset < best_segment.base_offset || list->place.base_offset >= best_segment.end_offset) {
+        list->place = before_all;
+    }
+    for (size_t i = 0; i < footer->n_blocks; i++) {
+        const struct segment_block *b = &footer->blocks[i];
+        struct batch_place place = {b->begin, b->end, 0, b->summary.time_max};
+        if (is_next_newest(p, list, &place, &list->place, &best_block)) {
+            best_block = place;
+            block = b;
+        }
+    }
+    if (block == NULL) {
+        list->segment = best_segment;
+        return GO_ON;
+    }
+    return look_at_block(p, list, segment, block);
+}
+
+/* True: the lookup goes on with the local records. Otherwise it has ended, or waits. */
+static bool look_in_bucket(struct partition *p, struct partition_list_offsets *list)
+{
+    int rv = GO_ON;
+
+    list->waiter = (struct segment_waiter){.done = bucket_answered, .wait_ms = BUCKET_WAIT_MS};
+    list->position = MAX(list->position, partition_fsm_log_start(p->fsm));
+    while (rv == GO_ON && (list->time_ms == TIME_NEWEST || partition_is_tiered_at(p, list->position))) {
+        rv = list->time_ms == TIME_NEWEST ? step_newest(p, list) : step_by_time(p, list);
+    }
+    if (rv != GO_ON && rv != SEGMENT_PENDING) {
+        list_finish(list, rv == FOUND ? 0 : ERR_LEADER_NOT_READY);
+    }
+    return rv == GO_ON;
+}
+
+/* ---- on the disk ------------------------------------------------------------------------------------------------- */
+
 /* The next part of the log that may have the record. False: there is none. */
 static bool next_place(const struct partition *p, struct partition_list_offsets *list)
 {
@@ -157,10 +302,26 @@ static bool next_place(const struct partition *p, struct partition_list_offsets 
             (list->place.time_max == list->timestamp_ms && list->place.base_offset < list->offset));
 }
 
+/* The newest record is usually a local one, and then no segment has to be read. */
+static void local_part_ended(struct partition *p, struct partition_list_offsets *list)
+{
+    if (list->time_ms != TIME_NEWEST) {
+        list_finish(list, 0); /* with offset -1 */
+        return;
+    }
+    list->local_searched = true;
+    list->segment = list->place = before_all;
+    look_in_bucket(p, list);
+}
+
 static void look_on(struct partition *p, struct partition_list_offsets *list)
 {
     struct group_info info;
 
+    if (list->local_searched) {
+        look_in_bucket(p, list);
+        return;
+    }
     group_info(p->replica.group, &info);
     if (list->next == 0 ||
         list->next >= (list->next >= ENTRY_EXTRACT_INDEX ? group_extract(p->replica.group)->end : info.applied + 1)) {
@@ -168,8 +329,12 @@ static void look_on(struct partition *p, struct partition_list_offsets *list)
         if (list->time_ms != TIME_NEWEST && list->place.end_offset > list->position) {
             list->position = list->place.end_offset;
         }
+        list->next = 0;
+        if (list->time_ms != TIME_NEWEST && !MUTANT(TIER_TIME_SKIPS_BUCKET) && !look_in_bucket(p, list)) {
+            return;
+        }
         if (!next_place(p, list)) {
-            list_finish(list, 0); /* with the newest record, or offset -1 */
+            local_part_ended(p, list);
             return;
         }
         list->next = list->place.index;
@@ -184,6 +349,24 @@ static void look_on(struct partition *p, struct partition_list_offsets *list)
     }
 }
 
+static int64_t named_offset(const struct partition *p, const struct partition_list_offsets *list)
+{
+    const struct tier_state *tier = partition_fsm_tier(p->fsm);
+
+    switch (list->time_ms) {
+    case TIME_HIGH_WATERMARK:
+        return list->stable ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
+    case TIME_LOCAL_START:
+        return partition_fsm_local_start(p->fsm);
+    case TIME_LAST_TIERED:
+        return tier->n > 0 ? partition_fsm_stored_end(p->fsm) - 1 : -1;
+    case TIME_PENDING_UPLOAD:
+        return tier->n > 0 || p->settings.tier.enabled ? partition_fsm_stored_end(p->fsm) : -1;
+    default:
+        return partition_fsm_log_start(p->fsm);
+    }
+}
+
 static void list_confirmed(struct group_barrier *barrier, int status)
 {
     struct partition_list_offsets *list = container_of(barrier, struct partition_list_offsets, barrier);
@@ -192,17 +375,15 @@ static void list_confirmed(struct group_barrier *barrier, int status)
         list_finish(list, p == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOT_LEADER);
         return;
     }
-    if (list->time_ms == TIME_HIGH_WATERMARK) {
-        list->offset = list->stable ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
-        list_finish(list, 0);
-    } else if (list->time_ms == TIME_LOG_START) {
-        list->offset = partition_fsm_log_start(p->fsm);
+    if (!list_offsets_is_search(list->time_ms)) {
+        list->offset = named_offset(p, list);
         list_finish(list, 0);
     } else {
         list->position = partition_fsm_log_start(p->fsm);
         list->place = (struct batch_place){.time_max = INT64_MAX};
         list->next = 0;
         list->batches = 0;
+        list->local_searched = false;
         look_on(p, list);
     }
 }

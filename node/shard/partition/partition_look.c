@@ -4,23 +4,30 @@
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 
-static void find_windows(const struct partition *p, int64_t bytes, struct partition_look *out)
+/* A segment is much larger than a window, so its offsets are divided evenly. Returns how many hold about @bytes. */
+static int64_t offsets_for(const struct partition_span *span, int64_t bytes)
+{
+    double share = (double)MIN(bytes, span->summary.bytes) / (double)span->summary.bytes;
+
+    return MAX((int64_t)(share * (double)(span->end - span->begin)), 1);
+}
+
+static void find_local_windows(const struct partition *p, int64_t bytes, struct partition_look *out)
 {
     const struct batch_part *first = batch_index_part(&p->index, p->fsm, out->begin);
     const struct batch_part *last = batch_index_part(&p->index, p->fsm, out->end - 1);
     const struct batch_part *at = last;
 
-    out->window_begin = out->begin;
-    out->window_end = out->end;
-    if (last == NULL || out->begin == out->end) {
+    if (last == NULL) {
         return;
     }
     first = first != NULL ? first : p->index.parts;
     while (at > first && last->bytes_before - at[-1].bytes_before < bytes) {
         at--;
     }
-    out->window_begin = MAX(out->begin, at->base_offset);
+    out->window_begin = MAX(MAX(out->begin, at->base_offset), partition_fsm_local_start(p->fsm));
     at = first + 1;
     while (at <= last && at->bytes_before - first->bytes_before < bytes) {
         at++;
@@ -28,30 +35,47 @@ static void find_windows(const struct partition *p, int64_t bytes, struct partit
     out->window_end = at <= last ? at->base_offset : out->end;
 }
 
+static void find_windows(const struct partition *p, int64_t bytes, struct partition_look *out)
+{
+    struct partition_span span;
+
+    out->window_begin = out->begin;
+    out->window_end = out->end;
+    if (out->begin == out->end) {
+        return;
+    }
+    find_local_windows(p, bytes, out);
+    if (partition_is_tiered_at(p, out->end - 1) && partition_span_at(p, out->end - 1, &span)) {
+        out->window_begin = MAX(MAX(out->begin, span.begin), out->end - offsets_for(&span, bytes));
+    }
+    if (partition_is_tiered_at(p, out->begin) && partition_span_at(p, out->begin, &span)) {
+        out->window_end = MIN(MIN(out->end, span.end), out->begin + offsets_for(&span, bytes));
+    }
+}
+
 static void look(const struct partition *p, const struct partition_looks *l, struct partition_look *out)
 {
     const struct batch_index *index = &p->index;
     int64_t start = partition_fsm_log_start(p->fsm);
     int64_t end = l->stable ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
-    const struct batch_part *part;
-    struct batch_place place;
+    bool has_records;
+    struct partition_span span;
 
+    has_records = start < end && partition_span_at(p, partition_fsm_high_watermark(p->fsm) - 1, &span);
     out->bytes = batch_index_bytes(index);
-    out->newest_ms = index->n > 0 && start < end ? index->parts[index->n - 1].last_ms : -1;
+    out->newest_ms = has_records ? span.summary.last_ms : -1;
     out->end = MIN(end, l->end);
     out->begin = MAX(start, l->begin);
     if (l->since_ms > 0) {
-        int rv = batch_index_find_time(index, p->fsm, out->begin, l->since_ms, &place);
-        out->begin = rv == 0 ? MAX(out->begin, place.base_offset) : out->end;
+        bool found = partition_span_from_time(p, out->begin, l->since_ms, &span);
+        out->begin = found ? MAX(out->begin, span.begin) : out->end;
     }
     out->begin = MIN(out->begin, out->end);
     out->late = out->end;
-    if (l->until_ms > 0 && l->until_ms < INT64_MAX &&
-        batch_index_find_time(index, p->fsm, out->begin, l->until_ms + 1, &place) == 0) {
-        out->late = MIN(out->end, place.end_offset);
+    if (l->until_ms > 0 && l->until_ms < INT64_MAX && partition_span_from_time(p, out->begin, l->until_ms + 1, &span)) {
+        out->late = MIN(out->end, span.end);
     }
-    part = batch_index_part(index, p->fsm, out->late - 1);
-    out->time_ms = part != NULL ? part->time_max : 0;
+    out->time_ms = partition_span_at(p, out->late - 1, &span) ? span.summary.time_max : 0;
     find_windows(p, l->window_bytes, out);
 }
 

@@ -6,6 +6,7 @@
 #include "node/fsm/partition/retention.h"
 #include "node/fsm/partition/transactions.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 #include "proto/record/record_marker.h"
 
 #define FORECAST_MAX_MS (INT64_C(3650) * 86400000) /* anything later counts as never */
@@ -60,12 +61,18 @@ bool partition_unread_in_doubt(struct partition *p, int64_t offset)
     return offset < readable_end(p) && offset >= p->unread.readable_end_min;
 }
 
-static bool is_readable(const struct partition *p, const struct record_batch_header *h)
+static bool is_readable(const struct partition *p, const struct record_batch_header *h,
+                        const struct segment_footer *footer)
 {
     struct aborted_transaction *aborted = NULL;
     bool readable = !record_batch_is_control(h);
     uint32_t n = 0;
 
+    for (size_t i = 0; readable && record_batch_is_transactional(h) && footer != NULL && i < footer->n_aborted; i++) {
+        const struct segment_aborted *a = &footer->aborted[i];
+        readable =
+            a->producer_id != h->producer_id || h->base_offset < a->first_offset || h->base_offset > a->marker_offset;
+    }
     if (readable && record_batch_is_transactional(h) &&
         partition_fsm_aborted(p->fsm, h->base_offset, h->base_offset + 1, &aborted, &n) == 0) {
         for (uint32_t i = 0; i < n; i++) {
@@ -76,7 +83,8 @@ static bool is_readable(const struct partition *p, const struct record_batch_hea
     return readable;
 }
 
-bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *const *entries, uint32_t n)
+bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *const *entries, uint32_t n,
+                           const struct segment_footer *footer)
 {
     int64_t end = readable_end(p);
 
@@ -87,7 +95,7 @@ bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *co
             record_batch_offset_next(&h) <= offset) {
             continue;
         }
-        if (is_readable(p, &h)) {
+        if (is_readable(p, &h, footer)) {
             partition_unread_assume(p, record_batch_offset_next(&h) - 1);
             return true;
         }
@@ -143,7 +151,7 @@ static void find_miss(const struct partition *p, const struct offset_jump *jump,
 
 /* ---- the forecast, by the rules of retention_find_start() -------------------------------------------------------- */
 
-static int64_t expires_by_age(const struct batch_part *part, int64_t limit_ms, int64_t now_ms)
+static int64_t expires_by_age(const struct segment_summary *part, int64_t limit_ms, int64_t now_ms)
 {
     if (limit_ms < 0 || limit_ms > FORECAST_MAX_MS) {
         return INT64_MAX;
@@ -152,11 +160,14 @@ static int64_t expires_by_age(const struct batch_part *part, int64_t limit_ms, i
 }
 
 /* Assumes that the partition keeps growing as it has since the newest quarter of its index began. */
-static int64_t expires_by_size(const struct batch_index *b, const struct batch_part *part, int64_t limit_bytes,
+static int64_t expires_by_size(const struct batch_index *b, const struct partition_span *span, int64_t limit_bytes,
                                int64_t now_ms)
 {
+    if (b->n == 0) {
+        return INT64_MAX; /* all records are in the bucket */
+    }
     const struct batch_part *recent = &b->parts[b->n - 1 - (b->n - 1) / 4];
-    int64_t bytes_after = part + 1 < b->parts + b->n ? b->bytes - part[1].bytes_before : 0;
+    int64_t bytes_after = b->bytes - span->bytes_before - span->summary.bytes;
     double bytes_per_ms = (double)(b->bytes - recent->bytes_before) / (double)MAX(now_ms - recent->appended_ms, 1);
     double ms;
 
@@ -168,31 +179,32 @@ static int64_t expires_by_size(const struct batch_index *b, const struct batch_p
 }
 
 /* Retention waits for the group until the partition has retention.hold.max.bytes more than it would otherwise keep. */
-static int64_t hold_ends_in_ms(const struct partition *p, const struct batch_part *part, int64_t now_ms)
+static int64_t hold_ends_in_ms(const struct partition *p, const struct partition_span *span, int64_t now_ms)
 {
     int64_t start = retention_find_start(&p->index, p->fsm, &p->settings.retention, now_ms);
-    const struct batch_part *kept = batch_index_part(&p->index, p->fsm, start);
-    int64_t kept_bytes = kept != NULL ? p->index.bytes - kept->bytes_before : 0;
+    struct partition_span kept;
+    int64_t kept_bytes = partition_span_at(p, start, &kept) ? p->index.bytes - kept.bytes_before : 0;
 
-    return expires_by_size(&p->index, part, kept_bytes + p->settings.hold.max_bytes, now_ms);
+    return expires_by_size(&p->index, span, kept_bytes + p->settings.hold.max_bytes, now_ms);
 }
 
 static int64_t expires_in_ms(const struct partition *p, int64_t offset, bool held, int64_t now_ms)
 {
-    const struct batch_part *part = batch_index_part(&p->index, p->fsm, offset);
+    struct partition_span span;
     const struct retention_limits *limits = &p->settings.retention;
     int64_t by_age_ms;
     int64_t by_size_ms;
     int64_t ms;
 
-    if (part == NULL || p->settings.message_max_bytes == 0) { /* or the settings are not known yet */
+    if (!partition_span_at(p, offset, &span) ||
+        p->settings.message_max_bytes == 0) { /* or the settings are not known yet */
         return -1;
     }
-    by_age_ms = expires_by_age(part, limits->ms, now_ms);
-    by_size_ms = expires_by_size(&p->index, part, limits->bytes, now_ms);
+    by_age_ms = expires_by_age(&span.summary, limits->ms, now_ms);
+    by_size_ms = expires_by_size(&p->index, &span, limits->bytes, now_ms);
     ms = MIN(by_age_ms, by_size_ms);
     if (held && ms < INT64_MAX) {
-        int64_t hold_ms = hold_ends_in_ms(p, part, now_ms);
+        int64_t hold_ms = hold_ends_in_ms(p, &span, now_ms);
         ms = MAX(ms, hold_ms);
     }
     return ms == INT64_MAX ? -1 : MAX(ms, 0);

@@ -10,6 +10,7 @@
 #define UNREAD_MISS_MS 120000 /* ... and for how long */
 
 struct partition;
+struct segment_footer;
 
 struct unread_question {
     bool asked;
@@ -51,8 +52,9 @@ void partition_unread_missed(struct partition *p, int64_t offset);
 /* Whether only a read can tell if there is a readable record at or after @offset. */
 bool partition_unread_in_doubt(struct partition *p, int64_t offset);
 /* Learn from consecutive entries of the log, which begin at or before the batch with @offset. Returns false if they
- * have no readable record from there on, and the log has more. */
-bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *const *entries, uint32_t n);
+ * have no readable record from there on, and the log has more. @footer: that of their segment, or NULL. */
+bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *const *entries, uint32_t n,
+                           const struct segment_footer *footer);
 /* Stop asking about @offset: assume that a readable record follows it. */
 void partition_unread_assume(struct partition *p, int64_t offset);
 struct unread_answer partition_unread_answer(struct partition *p, int64_t offset, const struct unread_question *q);

@@ -1,8 +1,10 @@
 /* How queues read their partition: with the same requests as clients. What is in memory comes at once. What comes from
- * the disk is kept until the step that asked for it runs again. */
+ * the disk or the bucket is kept until the step that asked for it runs again. */
 #include <stdlib.h>
 
+#include "node/shard/partition/partition_tiered.h"
 #include "node/shard/queue/queue_office.h"
+#include "proto/base/mutant.h"
 
 #define READ_BYTES (256u << 10)
 #define READ_COST_BYTES (16u << 10) /* each read counts as this much work */
@@ -62,6 +64,7 @@ static void begin(struct read *r, int64_t offset)
         r->fetch.group = o->partition->replica.id;
         r->fetch.offset = offset;
         r->fetch.max_bytes = READ_BYTES;
+        r->fetch.tiered_aborted = true;
         r->fetch.op.done = fetched;
         shard_run_own(o->shard, &r->fetch.op, partition_fetch_run);
     } else {
@@ -71,6 +74,13 @@ static void begin(struct read *r, int64_t offset)
         shard_run_own(o->shard, &r->search.op, partition_list_offsets_run);
     }
     r->state = r->state == READ_BEGINS ? READ_WAITS : r->state;
+}
+
+/* The batch came from the disk, and the partition has since dropped the aborted transactions of that range. */
+static bool has_left_disk(const struct read *r, int64_t offset)
+{
+    return r->state != READ_WAITS && r->fetch.n > 0 && offset >= r->fetch.named_end &&
+           partition_is_tiered_at(r->office->partition, offset);
 }
 
 /* Find a read, or begin it. One that has failed is found too, so the next attempt comes after KEEP_MS. NULL: it has not
@@ -83,7 +93,7 @@ static struct read *get(struct queue_office *o, int64_t offset, int64_t age_ms, 
 
     list_for_each (pos, &o->reads) {
         r = list_entry(pos, struct read, link);
-        if (r->age_ms == age_ms && r->expired == expired &&
+        if (r->age_ms == age_ms && r->expired == expired && !has_left_disk(r, offset) &&
             (offset == r->fetch.offset || (offset > r->fetch.offset && offset < r->fetch.position))) {
             return r->state == READ_WAITS ? NULL : r;
         }
@@ -160,22 +170,33 @@ static const struct entry *batch_at(const struct partition_fetch *fetch, int64_t
     return fetch->entries[first];
 }
 
-static int find_aborted(struct queue_reader *r)
+static bool is_among(const struct record_batch_header *h, const struct aborted_transaction *all, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (all[i].producer_id == h->producer_id && h->base_offset >= all[i].first_offset &&
+            h->base_offset < all[i].marker_offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int find_aborted(struct queue_reader *r, const struct partition_fetch *fetch)
 {
     const struct record_batch_header *h = &r->iter.batch;
     struct aborted_transaction *all = NULL;
     uint32_t n = 0;
     int rv = 0;
 
-    if (record_batch_is_transactional(h)) {
+    if (!record_batch_is_transactional(h)) {
+        r->aborted = false;
+    } else if (h->base_offset < fetch->named_end && !MUTANT(TIER_QUEUE_FORGETS_ABORTS)) { /* it came from the bucket */
+        r->aborted = is_among(h, fetch->aborted, fetch->n_aborted);
+    } else {
         rv = partition_fsm_aborted(r->office->partition->fsm, h->base_offset, record_batch_offset_next(h), &all, &n);
+        r->aborted = is_among(h, all, n);
+        free(all);
     }
-    r->aborted = false;
-    for (uint32_t i = 0; i < n; i++) {
-        r->aborted = r->aborted || (all[i].producer_id == h->producer_id && h->base_offset >= all[i].first_offset &&
-                                    h->base_offset < all[i].marker_offset);
-    }
-    free(all);
     return rv;
 }
 
@@ -220,7 +241,7 @@ static bool open_batch(struct queue_reader *r, int64_t offset)
         rv = parse_all(r->iter);
     }
     if (rv == 0) {
-        rv = find_aborted(r);
+        rv = find_aborted(r, &read->fetch);
     }
     if (rv != 0) {
         report_unreadable(r, offset, rv);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/shard/partition/partition_tiered.h"
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/mutant.h"
 
@@ -55,7 +56,7 @@ int queue_start_share(struct queue_office *o, struct queue_op *op)
         return QUEUE_LATER;
     }
     if (op->partition > 0 && start > partition_fsm_log_start(p->fsm) && !MUTANT(NEW_PARTITION_SKIPPED)) {
-        return look_up(o, op, start, batch_index_oldest_ms(&p->index));
+        return look_up(o, op, start, partition_oldest_ms(p));
     }
     return office_open_share(o, op, start);
 }

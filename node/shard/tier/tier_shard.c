@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/shard/backup/backup.h"
+#include "node/shard/partition/partition_tiered.h"
 #include "node/shard/tier/tier_internal.h"
 
 #define TICK_MS 250
@@ -29,6 +30,20 @@ static void close_bucket(struct tier_shard *s)
     s->error[0] = '\0';
 }
 
+/* Readers have their own requests, so that uploads do not delay them. */
+static void open_for_readers(struct tier_shard *s)
+{
+    struct segment_cache *cache = shard_segment_cache(s->shard);
+    struct bucket *bucket = NULL;
+    char errmsg[ERRMSG_SIZE];
+
+    if (!s->stopped && tier_location(s->shard) != NULL &&
+        backup_bucket_open(s->shard, &s->location.location, segment_cache_bucket_params(cache), &bucket, errmsg) != 0) {
+        tier_note_error(s, errmsg);
+    }
+    segment_cache_use(cache, bucket, &s->location.cluster);
+}
+
 void tier_locate_run(struct shard *shard, struct shard_op *op)
 {
     struct tier_shard *s = tier_shard_of(shard);
@@ -38,6 +53,7 @@ void tier_locate_run(struct shard *shard, struct shard_op *op)
     s->location.cluster = s->address.cluster;
     s->location.serial++;
     s->bucket_id = tier_bucket_id(s->address.url);
+    open_for_readers(s);
     shard_op_complete(op);
 }
 
