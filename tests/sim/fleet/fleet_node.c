@@ -29,6 +29,7 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
     memset(p, 0, sizeof *p);
     p->env = env;
     p->version = "sim";
+    p->console = c->params->zones; /* automatic rebalancing asks the nodes through it */
     p->n_listeners = 2;
     snprintf(p->listeners[0].name, sizeof p->listeners[0].name, "client");
     snprintf(p->listeners[0].address, sizeof p->listeners[0].address, "n%u:9092", n->i + 1);

@@ -9,6 +9,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
+#include "node/service/balance/service_balance.h"
 #include "node/service/consumer/service_group.h"
 #include "node/shard/shard_internal.h"
 
@@ -17,7 +18,7 @@
 #define WIDE_PARTITIONS_PER_NODE 2
 #define LOOK_EVERY_NS (50 * SIM_MS)
 #define STEP_LIMIT_NS (60 * SIM_S)
-#define REBALANCE_LIMIT_NS (180 * SIM_S)
+#define REBALANCE_LIMIT_NS (120 * SIM_S)
 #define FAILOVER_LIMIT_NS (2 * SIM_S) /* I5 */
 #define OUTAGE_NS (4 * SIM_S)         /* after the failover: long enough that the nodes count as missing */
 
@@ -163,8 +164,9 @@ static bool is_balanced(struct fleet *c, char *why)
     for (unsigned i = 0; i < c->n; i++) {
         for (unsigned k = i % RACKS; k < c->n; k += RACKS) {
             if (replicas[i] > replicas[k] + 2) {
-                (void)snprintf(why, ERRMSG_SIZE, "node %u has %u replicas, and node %u has %u", i + 1, replicas[i],
-                               k + 1, replicas[k]);
+                const struct balance_status *status = service_balance_status(node_service(at->node));
+                (void)snprintf(why, ERRMSG_SIZE, "node %u has %u replicas and node %u has %u; %s: %.100s", i + 1,
+                               replicas[i], k + 1, replicas[k], status->state, status->why);
                 return false;
             }
         }
