@@ -538,6 +538,7 @@ void link_tick(struct link *link, uint64_t now_ms)
         }
         return;
     }
+    outbox_trim(&link->outbox);
     /* A data lane may wait for the peer's memory without a limit: the urgent lane shows whether the peer is alive. */
     if (link->lane == TRANSPORT_URGENT && link->pings != link->pongs && now_ms - link->heard_ms > PONG_MAX_MS) {
         link_close(link, "no answer to pings: half-open", ERR_TIMEOUT);

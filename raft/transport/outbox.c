@@ -10,16 +10,22 @@
 
 #define NO_FRAME SIZE_MAX
 
+static void stage_free(struct outbox_batch *b)
+{
+    free(b->stage);
+    b->stage = NULL;
+    b->stage_capacity = 0;
+}
+
 static void batch_reset(struct outbox_batch *b)
 {
     for (size_t i = 0; i < b->n_entries; i++) {
         entry_release(b->entries[i]);
     }
     if (b->stage_capacity > OUTBOX_STAGE_KEEP_BYTES) {
-        free(b->stage);
-        b->stage = NULL;
-        b->stage_capacity = 0;
+        stage_free(b);
     }
+    b->stage_peak = b->stage_size > b->stage_peak ? b->stage_size : b->stage_peak;
     b->n_entries = 0;
     b->n_segments = 0;
     b->stage_size = 0;
@@ -50,6 +56,17 @@ void outbox_close(struct outbox *o)
         free(b->entries);
     }
     memset(o, 0, sizeof(*o));
+}
+
+void outbox_trim(struct outbox *o)
+{
+    for (size_t i = 0; i < 2; i++) {
+        struct outbox_batch *b = &o->batches[i];
+        if (b->stage_size == 0 && b->stage_capacity > OUTBOX_STAGE_IDLE_BYTES && b->stage_peak < b->stage_capacity / 4) {
+            stage_free(b);
+        }
+        b->stage_peak = 0;
+    }
 }
 
 size_t outbox_bytes(const struct outbox *o)

@@ -11,6 +11,7 @@
 #include "proto/base/entry.h"
 
 #define OUTBOX_COPY_MAX 1024              /* bytes; smaller payloads are copied */
+#define OUTBOX_STAGE_IDLE_BYTES (64u << 10) /* staging memory that outbox_trim() leaves to a batch */
 #define OUTBOX_STAGE_KEEP_BYTES (1u << 20) /* staging memory that a batch keeps for its next use */
 
 struct outbox_segment {
@@ -23,6 +24,7 @@ struct outbox_batch {
     uint8_t *stage;
     size_t stage_size;
     size_t stage_capacity;
+    size_t stage_peak; /* since outbox_trim() */
     struct outbox_segment *segments;
     size_t n_segments;
     size_t segments_capacity;
@@ -47,6 +49,9 @@ struct outbox {
 
 void outbox_init(struct outbox *o, size_t limit_bytes, size_t frame_max_bytes);
 void outbox_close(struct outbox *o);
+/* Free staging memory that was mostly unused since the last call. Otherwise one burst to each of a hundred peers would
+ * keep hundreds of megabytes. */
+void outbox_trim(struct outbox *o);
 
 /* Bytes not yet written. */
 size_t outbox_bytes(const struct outbox *o);

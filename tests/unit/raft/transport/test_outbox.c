@@ -61,6 +61,24 @@ static void thousands_of_messages_share_one_frame(void **state)
     outbox_close(&o);
 }
 
+static void staging_memory_of_a_burst_is_freed_when_it_goes_unused(void **state)
+{
+    struct outbox o;
+    uint8_t header[1000] = {0};
+
+    outbox_init(&o, 16u << 20, 8u << 20);
+    for (uint64_t i = 0; i < 300; i++) {
+        assert_int_equal(outbox_message(&o, i, header, sizeof(header), NULL, 0), 0);
+    }
+    outbox_trim(&o); /* not while the messages wait */
+    free(drain(&o, ENV_IOV_MAX).data);
+    outbox_trim(&o);
+    assert_true(o.batches[0].stage_capacity >= 300 * sizeof(header));
+    outbox_trim(&o);
+    assert_int_equal(o.batches[0].stage_capacity + o.batches[1].stage_capacity, 0);
+    outbox_close(&o);
+}
+
 static void large_payloads_are_not_copied(void **state)
 {
     struct entry *entries[2] = {test_entry(NULL, 1, 1, OUTBOX_COPY_MAX), test_entry(NULL, 1, 2, OUTBOX_COPY_MAX - 1)};
@@ -170,6 +188,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(thousands_of_messages_share_one_frame),
+        cmocka_unit_test(staging_memory_of_a_burst_is_freed_when_it_goes_unused),
         cmocka_unit_test(large_payloads_are_not_copied),
         cmocka_unit_test(frames_are_cut_and_control_messages_stand_between),
         cmocka_unit_test(a_batch_of_many_pieces_leaves_in_several_writes),
