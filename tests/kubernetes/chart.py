@@ -59,7 +59,7 @@ CHANGES = {
 MISTAKES = {
     "replica=5": "replica",
     "replicas=2": "replicas",
-    "replicas=17": "replicas",
+    "replicas=129": "replicas",
     "replicas=three": "replicas",
     "tls.enable=false": "enable",
     "tls.issuer.nam=ca": "nam",
@@ -73,6 +73,7 @@ MISTAKES = {
     r"config.node\.id=7": 'sets "node.id" itself',
     "nodeIds.4=5": "nodeIds",
     "nodeIds.4=104,nodeIds.5=104": "the same node ID",
+    "replicas=100,nodeIds.4=50": "the same node ID",
     "podLabels.app=other": "podLabels",
     "tls.enabled=false,tls.issuer.name=ca": "need tls.enabled",
     "tls.enabled=false,tls.layout=cairn": "need tls.enabled",
@@ -136,6 +137,10 @@ class Chart(unittest.TestCase):
         self.assertEqual(variables["CAIRND_LOG_MAX_BYTES"], "123456789012")
         self.assertEqual(variables["CAIRND_LOG_DIRECT"], "false")
         self.assertEqual(variables["CAIRND_OAUTH_ISSUER"], 'a "b" #c: <d> $$(HOST)')
+
+    def test_a_hundred_nodes(self):
+        objects = render("replicas=100,nodeIds.99=1099")
+        self.assertEqual(objects["StatefulSet", "cairn"]["spec"]["replicas"], 100)
 
     def test_load_balancers_have_their_names_in_certificates(self):
         settings = "tls.issuer.name=ca,external.type=LoadBalancer,external.host=n{n}.example.com,nodeIds.2=102"

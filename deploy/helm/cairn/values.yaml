@@ -1,13 +1,13 @@
 # The manual's page "Kubernetes" (deploy/site/kubernetes.md) explains how to install, scale and upgrade.
 
-# The number of nodes: 1, or 3 to 16. Lowering it decommissions the nodes with the highest numbers.
+# The number of nodes: 1, or 3 to 128. Lowering it decommissions the nodes with the highest numbers.
 replicas: 3
 
 # Whether partitions are rebalanced after nodes have been added.
 rebalanceOnScaleUp: true
 
 # A pod's number is its node ID, unless it is listed here. The ID of a decommissioned node is never accepted again,
-# so a pod that returns after a scale-down needs a new one, above 16. For example: {"4": 104, "5": 105}
+# so a pod that returns after a scale-down needs a new one, above 128. For example: {"4": 1004, "5": 1005}
 nodeIds: {}
 
 image:

@@ -13,6 +13,14 @@
 {{- end }}
 {{- end }}
 
+{{- if eq (int .Values.replicas) 2 }}
+{{- fail "replicas must be 1, or 3 to 128: with 2, the loss of either node stops the cluster" }}
+{{- end }}
+{{- range $number, $id := .Values.nodeIds }}
+{{- if and (le (int $id) (int $.Values.replicas)) (not (hasKey $.Values.nodeIds (toString (int $id)))) }}
+{{- fail (printf "nodeIds: pods %s and %d have the same node ID; give pod %d another one" $number (int $id) (int $id)) }}
+{{- end }}
+{{- end }}
 {{- if ne (len .Values.nodeIds) (values .Values.nodeIds | uniq | len) }}
 {{- fail "nodeIds: two pods have the same node ID" }}
 {{- end }}
