@@ -242,6 +242,13 @@ void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cl
                "a cluster that was founded by a single seed accepts others only after \"cairn cluster upgrade --finalize\"", 0);
         return;
     }
+    /* In later versions, the state machine refuses a node for which the metadata group has no room. */
+    if (metadata_fsm_version(c->metadata.fsm) < METADATA_MOVES_VERSION && metadata_fsm_node(c->metadata.fsm, node) == NULL &&
+        metadata_fsm_nodes(c->metadata.fsm) >= METADATA_MEMBERS_OLD_MAX) {
+        answer(c, node, id, ERR_VERSION, /* the node asks again */
+               "a cluster accepts more than 16 nodes only after \"cairn cluster upgrade --finalize\"", 0);
+        return;
+    }
     registration = cairn__command__register_node__unpack(NULL, request->registration.len, request->registration.data);
     if (registration == NULL || !registration_of(c, node, registration)) {
         answer(c, node, id, ERR_MALFORMED, "a registration that is not the sender's own", 0);
