@@ -114,7 +114,7 @@ const struct command command_partition_move = {
                 "  cairn partition move orders/0 --cancel\n",
     .notes = "The partition stays available while it moves, and never has fewer copies than before. With two replicas "
              "it goes offline if either node fails: use one, three or five. The coordinators of consumer groups move "
-             "as __consumer_offsets/0 to /15.",
+             "as the partitions of __consumer_offsets.",
     .args = move_table,
     .run = run_move,
 };

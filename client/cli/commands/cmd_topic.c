@@ -333,7 +333,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
     return rv;
 }
 
-#define COORDINATORS 16 /* partitions of __consumer_offsets, which clients cannot describe */
+#define COORDINATORS_MAX 64 /* partitions of __consumer_offsets */
 
 struct alter_args {
     uint32_t partitions;
@@ -358,15 +358,37 @@ static const struct arg alter_table[] = {
     {0},
 };
 
+/* __consumer_offsets cannot be described, so a dry run shows which of its partitions exist. If none does, the count is 1,
+ * and the move of that partition reports it. */
+static int count_coordinators(struct cli *cli, uint32_t replicas, uint32_t *count, struct cairn_error *error)
+{
+    struct cairn_move goals[COORDINATORS_MAX];
+    int rv;
+
+    for (uint32_t i = 0; i < COORDINATORS_MAX; i++) {
+        goals[i] = (struct cairn_move){.topic = "__consumer_offsets", .partition = i, .replicas = replicas};
+    }
+    rv = cairn_admin_start_moves(cli->client, goals, COORDINATORS_MAX, true, cli_left_ms(cli), error);
+    *count = 1;
+    while (*count < COORDINATORS_MAX && goals[*count].result.code != CAIRN_ERR_UNKNOWN_TOPIC) {
+        (*count)++;
+    }
+    return rv;
+}
+
 static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas, bool dry_run)
 {
     struct cairn_move *goals;
     struct cairn_topic_info *info;
     struct cairn_error error;
-    uint32_t n = COORDINATORS;
+    uint32_t n;
     int rv;
 
-    if (strcmp(name, "__consumer_offsets") != 0) {
+    if (strcmp(name, "__consumer_offsets") == 0) {
+        if (count_coordinators(cli, replicas, &n, &error) != 0) {
+            return cli_fail(&error);
+        }
+    } else {
         if (cairn_admin_describe_topic(cli->client, name, cli_left_ms(cli), &info, &error) != 0) {
             return cli_fail(&error);
         }

@@ -1,6 +1,7 @@
 #include "node/service/admin/service_config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/fsm/metadata/queue_rules.h"
@@ -113,6 +114,21 @@ static int veto_queue(struct service_config *c, enum cluster_config id, const st
     return rv != 0 ? rv : veto_group(c, change, group);
 }
 
+/* The number of coordinators decides where each group is stored, so it never changes. */
+static int veto_coordinators(struct service_config *c, const char *value)
+{
+    const struct metadata_topic *t = metadata_fsm_coordinators(service_metadata(c->service));
+
+    if (t == NULL || value[0] == '\0' || strtol(value, NULL, 10) == (long)t->n_partitions) {
+        return 0;
+    }
+    snprintf(c->text, sizeof c->text,
+             "offsets.topic.num.partitions: the cluster already has %u coordinators; set it before the first consumer "
+             "group or transaction",
+             t->n_partitions);
+    return ERR_INVALID_CONFIG;
+}
+
 /* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
  * c->text. */
 static int veto(struct service_config *c, const struct metadata_setting *change)
@@ -139,6 +155,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     case CLUSTER_CONFIG_GROUP_SESSION_MS:
     case CLUSTER_CONFIG_GROUP_HEARTBEAT_MS:
         return veto_group(c, change, name);
+    case CLUSTER_CONFIG_OFFSETS_PARTITIONS:
+        return veto_coordinators(c, change->value);
     default:
         return 0;
     }

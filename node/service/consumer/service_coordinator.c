@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/service_ids.h"
 #include "node/service/consumer/consumer_internal.h"
@@ -12,7 +13,7 @@
 #define FIND_POLL_MS 10 /* how often to check, while a coordinator is awaited */
 /* longest wait for a leader of existing internal groups; clients ask again, and their other requests wait meanwhile */
 #define FIND_WAIT_MS 1000
-#define SERVICE_COORDINATORS 16
+#define SMALL_CLUSTER_COORDINATORS 16
 
 /* The internal group of @group. Never change the hash or the count: every group would be lost. */
 uint64_t service_internal_group(const struct service *s, const char *group)
@@ -51,6 +52,17 @@ static void created(struct cluster_proposal *proposal, int error, const struct m
     container_of(proposal, struct consumer_feature, coordinators_proposal)->creating_coordinators = false;
 }
 
+/* A large cluster needs many to spread the work. A small one gains nothing from them: the limits on groups and
+ * transactional IDs are per coordinator, so its nodes would only risk four times the memory. Older versions of the cairn
+ * command also assume 16. */
+static uint32_t coordinators_wanted(const struct metadata_fsm *m)
+{
+    if (cluster_config_if_set(m, CLUSTER_CONFIG_OFFSETS_PARTITIONS) != NULL) {
+        return (uint32_t)cluster_config_number(m, CLUSTER_CONFIG_OFFSETS_PARTITIONS);
+    }
+    return metadata_fsm_nodes(m) > METADATA_MEMBERS_OLD_MAX ? METADATA_COORDINATORS_MAX : SMALL_CLUSTER_COORDINATORS;
+}
+
 /* The metadata is current now. Create the groups only if they really do not exist, and if every node understands the
  * command. */
 static void create_known(struct cluster_barrier *barrier, int error)
@@ -59,7 +71,7 @@ static void create_known(struct cluster_barrier *barrier, int error)
     Cairn__Command__MetadataCommand *command;
     if (error != 0 || s->ending || metadata_fsm_coordinators(service_metadata(s)) != NULL ||
         metadata_fsm_version(service_metadata(s)) < 2 ||
-        control_place_coordinators(s->control, SERVICE_COORDINATORS, &command) != 0) {
+        control_place_coordinators(s->control, coordinators_wanted(service_metadata(s)), &command) != 0) {
         s->consumer->creating_coordinators = false;
         return;
     }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "node/service/consumer/service_group.h"
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/door.h"
 
 static struct door d;
@@ -355,6 +356,27 @@ static void coordinators_are_made_at_first_need_and_spread(void **state)
     for (unsigned i = 1; i <= 3; i++) {
         assert_in_range(led[i], 15, 60);
     }
+}
+
+static int set_coordinators(const char *count)
+{
+    struct door_conn *c = door_connect_admin(&d, 1);
+
+    return access_wait(c, access_send_config(c, "offsets.topic.num.partitions", count));
+}
+
+static void the_number_of_coordinators_is_chosen_once(void **state)
+{
+    unsigned node;
+
+    assert_int_equal(set_coordinators("65"), ERR_INVALID_CONFIG);
+    assert_int_equal(set_coordinators("0"), ERR_INVALID_CONFIG);
+    assert_int_equal(set_coordinators("64"), 0);
+    assert_int_equal(find_at(2, "first", &node), 0);
+    assert_int_equal(metadata_fsm_coordinators(service_metadata(node_service(d.nodes[1].node)))->n_partitions, 64);
+    door_run(&d, 1000);
+    assert_int_equal(set_coordinators("16"), ERR_INVALID_CONFIG);
+    assert_int_equal(set_coordinators("64"), 0);
 }
 
 static void a_name_that_is_not_allowed_has_no_coordinator(void **state)
@@ -909,6 +931,7 @@ int main(void)
     static void *soon = (void *)1;
     static void *later = (void *)20;
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_number_of_coordinators_is_chosen_once, open_three, close_all),
         cmocka_unit_test_setup_teardown(coordinators_are_made_at_first_need_and_spread, open_three, close_all),
         cmocka_unit_test_setup_teardown(a_name_that_is_not_allowed_has_no_coordinator, open_one, close_all),
         cmocka_unit_test_setup_teardown(others_than_the_coordinator_refuse, open_three, close_all),
