@@ -39,6 +39,7 @@ import schemas  # noqa: E402
 import racks  # noqa: E402
 import rights  # noqa: E402
 import runbooks  # noqa: E402
+import tiered_readers  # noqa: E402
 import tls  # noqa: E402
 import topics  # noqa: E402
 import transactions  # noqa: E402
@@ -55,6 +56,7 @@ TESTS.update(backup.TESTS)
 TESTS.update(trial.TESTS)
 TESTS.update(io_threads.TESTS)
 TESTS.update(racks.TESTS)
+TESTS.update(tiered_readers.TESTS)
 TESTS.update(client_certificates.TESTS, **names.TESTS, **oauth.TESTS)
 TESTS.update(queues.TESTS, **runbooks.TESTS)
 TESTS.update(rights.TESTS, **users.TESTS)
