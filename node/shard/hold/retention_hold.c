@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/queue/queue.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_lag.h"
@@ -89,10 +90,15 @@ void hold_offsets_run(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
-/* From the part of the log that has @offset to the end. */
+/* From the part of the log, or the segment, that has @offset to the end. */
 static int64_t bytes_from(const struct partition *p, int64_t offset)
 {
     const struct batch_part *part = batch_index_part(&p->index, p->fsm, offset);
+    const struct tier_segment *segment = tier_find(partition_fsm_tier(p->fsm), offset);
+
+    if (part == NULL && segment != NULL) {
+        return p->index.bytes - segment->bytes_end + segment->summary.bytes;
+    }
     return part == NULL ? 0 : p->index.bytes - part->bytes_before;
 }
 
