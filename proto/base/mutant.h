@@ -272,6 +272,14 @@
     X(DELETE_SEGMENTS_OF_OLD_LIST, "segments are deleted as soon as tiering is switched off")                          \
     X(DELETE_SEGMENT_IN_FLIGHT, "a segment is deleted between its upload and its commit")                              \
     X(STALE_ROW_FREES_SEGMENTS, "a stale partition's segments are deleted by its present log start")                   \
+    X(TIER_FAILED_PUT_COUNTS, "a segment is proposed although its upload has failed")                                  \
+    X(TIER_FORGETS_ABORTED, "a segment does not list the aborted transactions")                                        \
+    X(TIER_PASSES_STABLE, "a segment may end after the last stable offset")                                            \
+    X(TIER_LOCAL_START_UNCAPPED, "the local start may pass the stored end")                                            \
+    X(TIER_SNAPSHOT_WITHOUT_SEGMENTS, "a partition's snapshot lacks its segments")                                     \
+    X(TIER_ANY_SEGMENT_FITS, "a segment is accepted although it leaves a gap or overlaps")                             \
+    X(TIER_OLD_EPOCH_COUNTS, "a leader with old metadata adds segments after tiering was switched off")                \
+    X(TIER_NEVER_REFUSES, "a tiered topic fills the whole log while the bucket is down")                               \
     X(MISSING_START_IGNORED, "a copy is taken back once its start counter has passed the original's")                  \
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \

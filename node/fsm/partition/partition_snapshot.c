@@ -147,7 +147,7 @@ static int encode(const void *fsm, struct snapshot *s)
         s->step = rv == 0 ? STEP_SEGMENTS : STEP_HEAD;
         return rv;
     }
-    if (s->step == STEP_SEGMENTS && s->i < p->tier.n) {
+    if (s->step == STEP_SEGMENTS && s->i < p->tier.n && !MUTANT(TIER_SNAPSHOT_WITHOUT_SEGMENTS)) {
         rv = put_segment(&p->tier.segments[s->i], s);
         s->i += rv == 0;
         return rv;

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/partition/partition_state.h"
+#include "proto/base/mutant.h"
 
 #define COMMAND_VERSION 5
 
@@ -62,10 +63,12 @@ static int apply_segment(struct partition_fsm *p, const Cairn__Command__TierSegm
 {
     struct tier_segment segment;
 
-    if (!tier_segment_read(message, &segment) || segment.ref.name.end > p->high_watermark || segment.bytes_end > p->bytes) {
+    if (!tier_segment_read(message, &segment) || segment.ref.name.end > p->high_watermark ||
+        segment.bytes_end > p->bytes) {
         return ERR_MALFORMED;
     }
-    return tier_continues(&p->tier, &segment, p->log_start) ? tier_add(&p->tier, &segment) : 0;
+    bool fits = tier_continues(&p->tier, &segment, p->log_start) || MUTANT(TIER_ANY_SEGMENT_FITS);
+    return fits ? tier_add(&p->tier, &segment) : 0;
 }
 
 int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__PartitionStored *c)
@@ -73,7 +76,7 @@ int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__Partit
     struct tier_state *t = &p->tier;
     int rv = 0;
 
-    if (c->epoch < t->epoch || c->epoch == 0) {
+    if (c->epoch == 0 || (c->epoch < t->epoch && !MUTANT(TIER_OLD_EPOCH_COUNTS))) {
         return 0;
     }
     if (c->epoch > t->epoch) {
@@ -84,7 +87,8 @@ int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__Partit
     if (c->segment != NULL) {
         rv = apply_segment(p, c->segment);
     }
-    int64_t local_start = MIN(c->local_start, partition_fsm_stored_end(p)); /* I12 */
+    int64_t end = MUTANT(TIER_LOCAL_START_UNCAPPED) ? p->high_watermark : partition_fsm_stored_end(p);
+    int64_t local_start = MIN(c->local_start, end); /* I12 */
     t->local_start = MAX(t->local_start, local_start);
     transactions_trim(p->transactions, t->local_start);
     return rv;

@@ -14,11 +14,11 @@ struct tiered {
     bool check_due;         /* at the end of the turn */
 
     /* The rest is used on the leader. */
-    struct list uploads;   /* struct tier_upload, in the order of their offsets */
-    int64_t check_bytes;   /* the next check is due when the partition has had this many */
-    uint64_t waiting_ms;   /* since when a segment has been due without one being stored; 0: none is due */
-    int64_t keep_bytes;    /* while a log is short of space, it takes the place of local.retention.bytes; else -1 */
-    uint64_t keep_ms;      /* when @keep_bytes was lowered last */
+    struct list uploads; /* struct tier_upload, in the order of their offsets */
+    int64_t check_bytes; /* the next check is due when the partition has had this many */
+    uint64_t waiting_ms; /* since when a segment has been due without one being stored; 0: none is due */
+    int64_t keep_bytes;  /* while a log is short of space, it takes the place of local.retention.bytes; else -1 */
+    uint64_t keep_ms;    /* when @keep_bytes was lowered last */
     bool proposing;
     struct group_proposal proposal;
 };

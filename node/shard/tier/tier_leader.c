@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/shard/tier/tier_internal.h"
+#include "proto/base/mutant.h"
 
 #define OVERDUE_MS 30000
 #define CHECKS_PER_SEGMENT 8 /* while a partition grows */
@@ -290,7 +291,7 @@ static int tier_has_space(const struct partition *p, char *text)
     struct tiered *t = tiered_of(p);
     uint32_t node = t == NULL ? 0 : refuses_for(t);
 
-    if (node == 0) {
+    if (node == 0 || MUTANT(TIER_NEVER_REFUSES)) {
         return 0;
     }
     p->replica.shard->stats.refused_full++;
@@ -315,7 +316,12 @@ void tier_status(const struct partition *p, struct tier_status *out)
     out->refuses = refuses_for(t) != 0;
     if (p->settings.tier.copies && has_compacted_records(p)) {
         out->overdue = true;
-        out->error = "the partition has compacted records: uploads begin when retention or DeleteRecords has removed them";
+        out->error =
+            "the partition has compacted records: uploads begin when retention or DeleteRecords has removed them";
+    } else if (copies(p) && out->usage.lag_bytes > 0 && out->usage.lag_since_ms < 0 &&
+               partition_fsm_stored_end(p->fsm) < partition_fsm_high_watermark(p->fsm)) {
+        out->overdue = true; /* only after "cairn partition recover" from a replica that was still being copied */
+        out->error = "the records after the last segment are lost: uploads go on when DeleteRecords has passed them";
     } else if (t->waiting_ms != 0) {
         out->overdue = out->refuses || env_now_ms(p->replica.shard->env) - t->waiting_ms >= OVERDUE_MS;
         out->error = t->shard->error;

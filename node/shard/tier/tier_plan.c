@@ -2,6 +2,7 @@
 #include <sys/param.h>
 
 #include "node/shard/tier/tier_internal.h"
+#include "proto/base/mutant.h"
 
 #define EARLY_SEGMENT_MS 60000 /* local retention makes no segment due before its first batch has this age */
 #define LAG_LOG_PART 8         /* all partitions together may leave this part of a nearly full log unstored */
@@ -46,7 +47,7 @@ int64_t tier_plan_segment(const struct tiered *t, struct tier_cursor from, enum 
     const struct tier_rules *rules = &p->settings.tier;
     const struct batch_part *first = batch_index_part(&p->index, p->fsm, from.offset);
     /* So that its footer can list every aborted transaction that overlaps it. */
-    int64_t end = partition_fsm_last_stable(p->fsm);
+    int64_t end = MUTANT(TIER_PASSES_STABLE) ? partition_fsm_high_watermark(p->fsm) : partition_fsm_last_stable(p->fsm);
 
     if (first == NULL || end <= from.offset) {
         return 0;

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "node/shard/tier/tier_internal.h"
+#include "proto/base/mutant.h"
 
 #define READ_BYTES (4u << 20)
 #define SHORT_OF_MEMORY_BYTES (1 << 20) /* a segment ends at this size while the pool is short */
@@ -129,7 +130,9 @@ static void put_ended(struct bucket_request *request, int status)
     struct tier_upload *u = container_of(request, struct tier_upload, request);
     char name[SEGMENT_NAME_SIZE];
 
-    if (status != 0) {
+    if (status != 0 && MUTANT(TIER_FAILED_PUT_COUNTS)) {
+        uploaded(u);
+    } else if (status != 0) {
         send_later(u, request->errmsg);
     } else {
         bucket_get(u->shard->bucket, request, name_of(u, name), u->segment.ref.footer_offset,
@@ -183,7 +186,7 @@ static int list_aborted(struct tier_upload *u)
     uint32_t n;
     int rv = partition_fsm_aborted(u->owner->partition->fsm, name->begin, name->end, &found, &n);
 
-    if (rv != 0 || n == 0) {
+    if (rv != 0 || n == 0 || MUTANT(TIER_FORGETS_ABORTED)) {
         free(found);
         return rv;
     }
