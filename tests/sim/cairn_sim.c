@@ -22,7 +22,7 @@ static int usage(void)
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --queues faults|outage|libcairn [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
-        "Each kind of run also takes --backup.\n"
+        "Each kind of run also takes --backup and --tier.\n"
         "S: at least %d\n"
         "LIST: "
 #define X(name, many) #name ","
@@ -67,6 +67,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--backup") == 0) {
             params.backup = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--tier") == 0) {
+            params.tier = true;
             continue;
         }
         if (strcmp(argv[i], "--moves") == 0) {

@@ -44,6 +44,7 @@ struct fleet_params {
     bool moves; /* partitions move; otherwise drawn from the seed */
     bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
     bool backup; /* fleet_backup.h */
+    bool tier;   /* fleet_tier.h */
 };
 
 struct fleet_result {

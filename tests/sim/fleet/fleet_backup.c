@@ -8,8 +8,11 @@
 #include "node/cluster/cluster.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
+#include "tests/sim/oracle/oracle_segments.h"
+#include "tests/sim/oracle/oracle_tier.h"
 #include "tests/sim/world/bucket.h"
 
+#define NEVER_MS 3600000 /* backup.interval.ms */
 #define LOOK_NS (50 * SIM_MS)
 #define LIMIT_NS (150 * SIM_S) /* a request that an outage has swallowed takes two minutes to fail */
 
@@ -65,7 +68,10 @@ static void propose(struct env *env, void *data)
     struct fleet_proposer *p = data;
     struct fleet_backup *b = p->backup;
 
-    snprintf(b->values[0], sizeof b->values[0], "%s", b->on ? ORACLE_BUCKET_URL : "");
+    snprintf(b->values[0], sizeof b->values[0], "%s", b->on || b->fleet->params->tier ? ORACLE_BUCKET_URL : "");
+    if (!b->on && b->fleet->params->tier) { /* tiered topics keep the bucket */
+        snprintf(b->values[1], sizeof b->values[1], "%d", NEVER_MS);
+    }
     for (size_t i = 0; i < FLEET_BACKUP_CONFIGS; i++) {
         cairn__command__setting__init(&settings[i]);
         settings[i].key = (char *)(uintptr_t)cluster_config_rows[configs[i]].rule.key;
@@ -92,7 +98,8 @@ static const struct metadata_fsm *led_metadata(const struct fleet_node *n)
 
 static bool is_on(const struct metadata_fsm *m)
 {
-    return cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0';
+    return cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0' &&
+           cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) != NEVER_MS;
 }
 
 static void configure(struct fleet_backup *b)
@@ -103,6 +110,8 @@ static void configure(struct fleet_backup *b)
         if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && is_on(m) != b->on &&
             b->proposers[i].life_ns != n->begun_ns) {
             (void)sim_node_call(n->machine, propose, &b->proposers[i]);
+        } else if (m != NULL && b->fleet->params->tier) {
+            fleet_tier_configure(&b->tier, i, m);
         }
     }
 }
@@ -162,7 +171,9 @@ static void look(struct sim_world *world, void *data)
         change_faults(b);
     }
     oracle_backup_look(&b->oracle);
-    drill_choose(&b->drill, &b->oracle, world, &b->rng);
+    if (b->fleet->params->backup) {
+        drill_choose(&b->drill, &b->oracle, world, &b->rng);
+    }
     sim_world_at(world, sim_world_now(world) + LOOK_NS, look, b);
 }
 
@@ -192,13 +203,24 @@ static void await(struct fleet_backup *b, const char *complaint)
     }
 }
 
+static void await_uploads(struct fleet_backup *b)
+{
+    struct fleet *c = b->fleet;
+
+    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; !fleet_tier_has_caught_up(&b->tier);) {
+        if (sim_world_now(c->world) > end_ns) {
+            oracle_violation(c->oracle, "tiering: the uploads do not catch up after the healing");
+        }
+        sim_world_run_for(c->world, LOOK_NS);
+    }
+}
+
 void fleet_backup_start(struct fleet *c, bool dense)
 {
-    struct fleet_backup *b = c->params->backup ? calloc(1, sizeof *b) : NULL;
-
-    if (!c->params->backup) {
+    if (!c->params->backup && !c->params->tier) {
         return;
     }
+    struct fleet_backup *b = calloc(1, sizeof *b);
     assert(b != NULL);
     c->backup = b;
     b->fleet = c;
@@ -207,6 +229,9 @@ void fleet_backup_start(struct fleet *c, bool dense)
     b->oracle.oracle = c->oracle;
     sim_rng_init(&b->rng, c->params->seed ^ 0xbac0);
     draw_configs(b);
+    if (c->params->tier) {
+        fleet_tier_open(&b->tier, c);
+    }
     for (unsigned i = 0; i < ORACLE_NODES_MAX; i++) {
         b->proposers[i] = (struct fleet_proposer){.backup = b, .node = &c->nodes[i], .life_ns = UINT64_MAX};
     }
@@ -226,6 +251,10 @@ void fleet_backup_end(struct fleet *c)
     b->healed = true;
     change_faults(b);
     await(b, "no complete point follows the healing");
+    if (c->params->tier) {
+        await_uploads(b);
+        oracle_segments_await_no_leak(&b->oracle);
+    }
     b->on = false;
     await(b, "it is not switched off");
     oracle_backup_look(&b->oracle);
@@ -235,6 +264,9 @@ void fleet_backup_end(struct fleet *c)
 void fleet_backup_free(struct fleet *c)
 {
     if (c->backup != NULL) {
+        if (c->params->tier) {
+            oracle_tier_close(c->oracle);
+        }
         drill_run(&c->backup->drill, c);
         oracle_backup_close(&c->backup->oracle);
         free(c->backup);

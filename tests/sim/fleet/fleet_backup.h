@@ -5,6 +5,7 @@
 
 #include "tests/sim/fleet/drill.h"
 #include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_tier.h"
 #include "tests/sim/oracle/oracle_backup.h"
 
 #define FLEET_BACKUP_CONFIGS 10
@@ -14,8 +15,9 @@ struct fleet_backup {
     struct sim_rng rng;
     struct oracle_backup oracle;
     struct drill_points drill;
+    struct fleet_tier tier; /* with --tier */
     bool healed; /* the bucket has no more faults */
-    bool on;     /* what bucket.url is to be */
+    bool on;     /* whether points are to be taken */
     bool over;
     bool dense;
     uint64_t fault_ns; /* when the bucket's faults change next */
@@ -28,10 +30,11 @@ struct fleet_backup {
     } proposers[ORACLE_NODES_MAX];
 };
 
-/* All three do nothing without --backup. */
+/* All three do nothing without --backup or --tier. Only --backup restores. */
 /* After fleet_node_init(). @dense: for short runs, a point every few milliseconds. */
 void fleet_backup_start(struct fleet *c, bool dense);
-/* The cluster has healed: a complete point must follow. Then backups are switched off, and the objects stay. */
+/* The cluster has healed: a complete point must follow, and uploads must catch up. Then backups are switched off, and
+ * the objects stay. */
 void fleet_backup_end(struct fleet *c);
 void fleet_backup_free(struct fleet *c); /* when all nodes are down; first restores some points (drill.h) */
 

@@ -7,6 +7,7 @@
 #include "node/fsm/queue/queue.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/group/peer_check.h"
+#include "tests/sim/oracle/oracle_tier.h"
 
 /* That check visits every group, and a wrong sum stays wrong, so it need not run in every turn. */
 #define WINDOWS_CHECK_TURNS 64
@@ -46,6 +47,7 @@ void oracle_check_partition(struct oracle *o, struct seen_replica *r, struct sha
     r->checked.last = r->last;
     r->checked.queues = signature;
     report(o, r, partition_fsm_check(p->fsm));
+    oracle_tier_follow(o, p);
 }
 
 void oracle_check_peers(struct oracle *o, const struct seen_replica *r, const struct group *g)

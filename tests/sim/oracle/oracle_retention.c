@@ -89,7 +89,8 @@ static void check_group(struct oracle *o, const struct seen_group *g, const stru
         }
     }
     if (rules->retention_bytes >= 0 && !rules->compacts && /* there the limit is for what compaction has left */
-        k.bytes > rules->retention_bytes + rules->retention_bytes / 50 + 2 * k.batch_max) {
+        k.bytes > rules->retention_bytes + rules->retention_bytes / 50 + 2 * k.batch_max +
+                      rules->tier.segment_bytes) { /* only whole segments are deleted */
         oracle_violation(o, "retention: group %" PRIu64 " keeps %" PRId64 " bytes, allowed are %" PRId64, g->id,
                          k.bytes, rules->retention_bytes);
     }

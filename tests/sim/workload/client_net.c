@@ -268,13 +268,20 @@ uint64_t client_metadata_age_ns(struct client_net *net)
     return net->fetched_ns == 0 ? UINT64_MAX : env_now_ns(net->env) - net->fetched_ns;
 }
 
+/* fleet_tier.c adds its configs after the three of the creation. */
+static bool is_tiered(const Cairn__Native__TopicInfo *info)
+{
+    return info->n_configs > 3 && strcmp(info->configs[3]->key, "remote.storage.enable") == 0;
+}
+
 /* A topic must be reported as it was created. */
 static void check_topic(struct client_net *net, unsigned topic, const Cairn__Native__TopicInfo *info)
 {
     char setting[16];
 
     snprintf(setting, sizeof setting, "%u", oracle_setting(topic));
-    if (info->n_partitions != net->w->partitions || (info->replication != net->w->replication && !net->w->moves) || info->n_configs != 3 ||
+    if (info->n_partitions != net->w->partitions || (info->replication != net->w->replication && !net->w->moves) ||
+        (info->n_configs != 3 && !is_tiered(info)) ||
         strcmp(info->configs[0]->key, ORACLE_SETTING) != 0 || strcmp(info->configs[0]->value, setting) != 0) {
         oracle_violation(net->w->oracle,
                          "topic %s: told with %zu partitions, %u replicas each, %zu settings (%s), made with %u, %u "

@@ -1,0 +1,208 @@
+#include "tests/sim/oracle/oracle_tier.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "tests/sim/oracle/oracle_internal.h"
+
+#include "node/fsm/partition/partition_tier.h"
+#include "node/shard/partition/partition_internal.h"
+#include "tests/sim/oracle/oracle_backup.h"
+#include "tests/sim/world/bucket.h"
+
+/* What the replicas of a partition have applied, taken together. */
+struct tiered_group {
+    uint64_t id;
+    int64_t checked_end; /* of the last segment */
+    UT_hash_handle hh;
+};
+
+struct oracle_tier {
+    struct tiered_group *groups;
+};
+
+void oracle_tier_open(struct oracle *o)
+{
+    o->tier = calloc(1, sizeof *o->tier);
+    assert(o->tier != NULL);
+}
+
+void oracle_tier_close(struct oracle *o)
+{
+    struct tiered_group *g = o->tier->groups;
+
+    HASH_CLEAR(hh, o->tier->groups);
+    while (g != NULL) {
+        struct tiered_group *next = g->hh.next;
+        free(g);
+        g = next;
+    }
+    free(o->tier);
+    o->tier = NULL;
+}
+
+static void fail(struct oracle *o, uint64_t group, const struct tier_segment *s, const char *what)
+{
+    oracle_violation(o, "tiering: group %" PRIu64 ", segment from %" PRId64 " to %" PRId64 ": %s", group,
+                     s->ref.name.begin, s->ref.name.end, what);
+}
+
+static const struct sim_bucket_object *need(struct oracle *o, uint64_t group, const struct tier_segment *s)
+{
+    char name[SEGMENT_NAME_SIZE];
+    char key[sizeof ORACLE_BUCKET_KEY + SEGMENT_NAME_SIZE];
+
+    snprintf(key, sizeof key, ORACLE_BUCKET_KEY "%s", segment_name_format(&o->cluster_id, group, &s->ref.name, name));
+    const struct sim_bucket_object *object = sim_bucket_find(o->world, key);
+    if (object == NULL) {
+        fail(o, group, s, "it is committed, but not in the bucket");
+    }
+    return object;
+}
+
+/* ---- a new segment ----------------------------------------------------------------------------------------------- */
+
+enum outcome { OUTCOME_UNKNOWN, OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
+
+/* What became of the transaction of the batch in entry @index. */
+static enum outcome outcome_of(const struct seen_group *g, uint64_t index, int64_t producer_id, int64_t *marker_offset)
+{
+    for (uint64_t i = index + 1; i <= g->n_committed; i++) {
+        const struct seen_entry *e = g->committed[i].entry;
+        struct record_marker marker;
+        struct record_batch_header h;
+        if (!e->has_crc) {
+            return OUTCOME_UNKNOWN; /* nobody had it in memory when it was looked at */
+        }
+        if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &h) == 0 &&
+            record_batch_is_control(&h) && record_marker_read(e->payload, e->length, &marker) == 0 &&
+            marker.producer_id == producer_id) {
+            *marker_offset = e->base_offset;
+            return marker.commit ? OUTCOME_COMMITTED : OUTCOME_ABORTED;
+        }
+    }
+    return OUTCOME_OPEN;
+}
+
+/* NULL: a read_committed consumer would treat the batch correctly. */
+static const char *check_transaction(const struct seen_group *g, const struct segment_footer *footer,
+                                     const struct entry *entry, const struct record_batch_header *h)
+{
+    int64_t marker_offset = 0;
+    enum outcome outcome = outcome_of(g, entry->index, h->producer_id, &marker_offset);
+    bool listed = false;
+
+    for (size_t i = 0; i < footer->n_aborted; i++) {
+        const struct segment_aborted *a = &footer->aborted[i];
+        listed = listed || (a->producer_id == h->producer_id && a->first_offset <= h->base_offset &&
+                            a->marker_offset > h->base_offset);
+    }
+    if (outcome == OUTCOME_OPEN) {
+        return "it has a batch of an open transaction";
+    }
+    return outcome != OUTCOME_UNKNOWN && listed != (outcome == OUTCOME_ABORTED)
+               ? "its footer lists a committed transaction, or lacks an aborted one"
+               : NULL;
+}
+
+static const char *check_batch(const struct seen_group *g, const struct segment_footer *footer,
+                               const struct entry *entry, int64_t *offset)
+{
+    const struct committed *c = entry->index <= g->n_committed ? &g->committed[entry->index] : NULL;
+    struct record_batch_header h;
+
+    if (c == NULL || c->term != entry->term ||
+        (c->entry->has_crc &&
+         (c->entry->length != entry->length || memcmp(c->entry->payload, entry->data, entry->length) != 0))) {
+        return "it has a batch that was not committed";
+    }
+    if (record_batch_peek(entry->data, entry->length, &h) != 0 || h.base_offset != *offset) {
+        return "its offsets have a gap";
+    }
+    *offset = record_batch_offset_next(&h);
+    return record_batch_is_transactional(&h) && !record_batch_is_control(&h) ? check_transaction(g, footer, entry, &h)
+                                                                             : NULL;
+}
+
+static void check_segment(struct oracle *o, uint64_t group, const struct tier_segment *s)
+{
+    const struct sim_bucket_object *object = need(o, group, s);
+    struct segment_footer *footer = NULL;
+    int64_t offset = s->ref.name.begin;
+    int64_t bytes = 0;
+
+    if (object->size != segment_size(&s->ref) || segment_check(&s->ref, object->data) != 0 ||
+        segment_footer_read(&s->ref, object->data + s->ref.footer_offset, &footer) != 0) {
+        fail(o, group, s, "its object cannot be read");
+        return;
+    }
+    for (size_t i = 0; i < footer->n_blocks; i++) {
+        const struct segment_block *block = &footer->blocks[i];
+        uint32_t position = 0;
+        struct entry entry;
+        while (segment_block_next(block, object->data + block->offset, &position, &entry)) {
+            const char *broken = check_batch(oracle_group(o, group), footer, &entry, &offset);
+            if (broken != NULL) {
+                fail(o, group, s, broken);
+            }
+            bytes += entry.length;
+        }
+    }
+    if (offset != s->ref.name.end || bytes != s->summary.bytes) {
+        fail(o, group, s, "its batches have another end or size");
+    }
+    oracle_trace(o, "oracle: group %" PRIu64 " has stored %" PRId64 " to %" PRId64 ", with %zu aborted transactions",
+                 group, s->ref.name.begin, offset, footer->n_aborted);
+    free(footer);
+}
+
+/* ---- replicas ---------------------------------------------------------------------------------------------------- */
+
+static struct tiered_group *group_of(struct oracle *o, uint64_t id)
+{
+    struct tiered_group *g;
+
+    HASH_FIND(hh, o->tier->groups, &id, sizeof id, g);
+    if (g == NULL) {
+        g = calloc(1, sizeof *g);
+        assert(g != NULL);
+        g->id = id;
+        HASH_ADD(hh, o->tier->groups, id, sizeof g->id, g);
+    }
+    return g;
+}
+
+/* A follower may still be replaying entries that it has cut since, so only leaders count. */
+static void check_local_part(struct oracle *o, const struct partition *p)
+{
+    int64_t start = partition_fsm_local_start(p->fsm);
+    const struct batch_part *part = batch_index_part(&p->index, p->fsm, start);
+    struct group_info info;
+
+    group_info(p->replica.group, &info);
+    if (p->replica.ready && start < partition_fsm_high_watermark(p->fsm) &&
+        (part == NULL || part->index < info.first)) {
+        oracle_violation(o, "tiering: group %" PRIu64 ": the leader's log lacks the local start, %" PRId64,
+                         p->replica.id, start);
+    }
+}
+
+void oracle_tier_follow(struct oracle *o, const struct partition *p)
+{
+    const struct tier_state *t = partition_fsm_tier(p->fsm);
+
+    if (o->tier == NULL || t->epoch == 0 || oracle_group_doomed(o, p->replica.id)) {
+        return;
+    }
+    struct tiered_group *g = group_of(o, p->replica.id);
+    g->checked_end = MAX(g->checked_end, partition_fsm_log_start(p->fsm));
+    for (const struct tier_segment *s = tier_find(t, g->checked_end); s != NULL; s = tier_find(t, g->checked_end)) {
+        check_segment(o, g->id, s);
+        g->checked_end = s->ref.name.end;
+    }
+    check_local_part(o, p);
+}

@@ -1,0 +1,15 @@
+/* Checks each segment that a partition commits against the simulated bucket and the committed log (I12).
+ * oracle_segments.h checks that it stays there. */
+#ifndef CAIRN_SIM_ORACLE_TIER_H
+#define CAIRN_SIM_ORACLE_TIER_H
+
+#include "tests/sim/oracle/oracle.h"
+
+struct partition;
+
+void oracle_tier_open(struct oracle *o);
+void oracle_tier_close(struct oracle *o);
+/* After a turn in which the replica has changed. Does nothing unless oracle_tier_open() was called. */
+void oracle_tier_follow(struct oracle *o, const struct partition *p);
+
+#endif
