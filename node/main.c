@@ -211,6 +211,7 @@ static void fill_params(struct program *p)
         .cluster.heartbeat_ms = c->raft_heartbeat_ms,
         .default_partitions = c->topic_default_partitions,
         .default_replication = c->topic_default_replication,
+        .memory_bytes = c->machine.memory_bytes,
         .cluster.groups = &p->groups,
         .cluster.replay_bytes_per_s =
             c->origin[CONFIG_PLACE_log_replay_bytes_per_s].automatic ? REPLAY_AUTO : c->log_replay_bytes_per_s,

@@ -77,6 +77,7 @@ int control_open(const struct control_params *params, struct control **out, char
     c->node = params->cluster.node;
     c->default_partitions = params->default_partitions;
     c->default_replication = params->default_replication;
+    c->memory_bytes = params->memory_bytes;
     list_init(&c->reconcile.operations);
     list_init(&c->reconcile.failed);
     list_init(&c->copies);

@@ -14,6 +14,7 @@ struct control_params {
     struct cluster_params cluster; /* control_open() fills in @ops and @data */
     uint32_t default_partitions;   /* for topics created without a number of partitions; 0 means 1 */
     uint32_t default_replication;  /* 0 means 3, or the number of nodes if there are fewer */
+    uint64_t memory_bytes;         /* that the process may use, which limits the partitions; 0: not known */
 };
 
 /* Errors: those of cluster_open(). */
@@ -29,7 +30,8 @@ struct cluster *control_cluster(struct control *c); /* valid until control_close
 /* Make a command that creates a topic. Its replicas are spread over the nodes that are alive, and its preferred leaders
  * are spread evenly. 0 partitions or replicas: the defaults. Free with
  * cairn__command__metadata_command__free_unpacked(). Errors with @text: ERR_INVALID_TOPIC, ERR_TOPIC_EXISTS,
- * ERR_INVALID_PARTITIONS, ERR_INVALID_REPLICAS (more than there are nodes), ERR_NOMEM. */
+ * ERR_INVALID_PARTITIONS, ERR_INVALID_REPLICAS (more than there are nodes), ERR_REFUSED (the cluster cannot hold
+ * them), ERR_NOMEM. */
 int control_place_topic(struct control *c, const char *name, uint32_t partitions, uint32_t replication,
                         Cairn__Command__MetadataCommand **out, char *text) MUST_USE;
 /* Make a command that creates the coordinators' @count internal groups, spread over the known nodes like partitions,
@@ -40,7 +42,7 @@ int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command
 /* Make a command that raises a topic's number of partitions to @total. The new ones are placed as for a new topic.
  * Errors with @text: ERR_UNKNOWN_TOPIC, ERR_INVALID_PARTITIONS (@total is not higher than the present number),
  * ERR_INVALID_REPLICAS (too few nodes are alive), ERR_VERSION (a node of the cluster does not know the command),
- * ERR_NOMEM. */
+ * ERR_REFUSED (the cluster cannot hold them), ERR_NOMEM. */
 int control_place_partitions(struct control *c, const struct uuid *topic, uint32_t total,
                              Cairn__Command__MetadataCommand **out, char *text) MUST_USE;
 

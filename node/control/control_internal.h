@@ -201,6 +201,9 @@ struct purge {
 
 void purge_tick(struct control *c, uint64_t now_ms);
 
+/* capacity.c: whether the cluster can hold so many more partitions. Errors, with @text: ERR_REFUSED. */
+int capacity_check(const struct control *c, uint32_t partitions, uint32_t replication, char *text) MUST_USE;
+
 /* ---- placement.c: nodes for new partitions ------------------------------------------------------------------- */
 
 /* What the nodes had when it was last counted, with the partitions that were placed since. */
@@ -222,6 +225,7 @@ struct control {
 
     uint32_t default_partitions;
     uint32_t default_replication;
+    uint64_t memory_bytes;
     struct reconcile reconcile;
     struct replace replace;
     struct list copies; /* struct copy_op under way */

@@ -35,6 +35,9 @@
 #define CONTROL_PURGE_LIVE_PERCENT 75 /* they are purged when so much of a log's limit is live, ... */
 #define CONTROL_PURGE_USED_PERCENT 90 /* ... or so much is used, with what the cleaner has not freed yet */
 #define CONTROL_RESTORABLE_PARTITIONS_MAX 10000
+#define CONTROL_PARTITIONS_MAX 1000000u   /* in the cluster */
+#define CONTROL_REPLICA_BYTES (8u << 10)  /* memory that an empty replica needs at least, ... */
+#define CONTROL_PARTITION_BYTES (1u << 10) /* ... and that each node needs for each partition of the cluster */
 #define CONTROL_FORGET_MS 5000 /* how often to look for offsets of deleted topics, if anything has changed */
 /* replicas of each internal group of the coordinators, or one per node if there are fewer nodes */
 #define CONTROL_COORDINATOR_REPLICAS 3

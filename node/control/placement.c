@@ -279,7 +279,7 @@ static int check(const struct control *c, const char *name, uint32_t partitions,
                  replication, alive, n);
         return ERR_INVALID_REPLICAS;
     }
-    return 0;
+    return capacity_check(c, partitions, replication, text);
 }
 
 int control_place_topic(struct control *c, const char *name, uint32_t partitions, uint32_t replication,
@@ -354,7 +354,7 @@ static int check_more(const struct control *c, const struct metadata_topic *t, u
                  t->replication, alive, n);
         return ERR_INVALID_REPLICAS;
     }
-    return 0;
+    return capacity_check(c, total - t->n_partitions, t->replication, text);
 }
 
 static Cairn__Command__MetadataCommand *more_new(const struct metadata_topic *t, uint32_t more)

@@ -156,6 +156,22 @@ static void check_new_topic_during_a_pause(struct fleet *cl)
     assert_true(fleet_run_until(cl, is_configured, &at, LIMIT_MS));
 }
 
+static void check_capacity(struct fleet *cl)
+{
+    struct control *c = control_of(cl, 1);
+    uint32_t room = CONTROL_PARTITIONS_MAX - metadata_fsm_partition_count(c->metadata);
+    char text[ERRMSG_SIZE];
+
+    assert_int_equal(capacity_check(c, room, 1, text), 0);
+    assert_int_equal(capacity_check(c, room + 1, 1, text), ERR_REFUSED);
+    assert_string_equal(text, "the cluster would have 1000001 partitions, and its limit is 1000000");
+    c->memory_bytes = 128U << 20;
+    assert_int_equal(fleet_create_topic(cl, 1, "huge", METADATA_PARTITIONS_MAX, NODES), ERR_REFUSED);
+    assert_int_equal(capacity_check(c, METADATA_PARTITIONS_MAX, NODES, text), ERR_REFUSED);
+    assert_non_null(strstr(text, "128 MiB of node 1: add nodes or memory"));
+    assert_int_equal(fleet_create_topic(cl, 1, "small", 1, NODES), 0);
+}
+
 static void work_depends_only_on_what_has_changed(void **state)
 {
     struct fleet cl;
@@ -167,6 +183,7 @@ static void work_depends_only_on_what_has_changed(void **state)
     check_work_of_one_topic(&cl);
     check_move(&cl);
     check_new_topic_during_a_pause(&cl);
+    check_capacity(&cl);
     fleet_close(&cl);
 }
 
