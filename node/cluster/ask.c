@@ -3,36 +3,56 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "proto/native/frame.h"
+
+#define PART_BYTES (FRAME_MESSAGE_MAX - 64) /* leaves room for the other fields */
 
 void asks_init(struct cluster *c)
 {
     list_init(&c->asks);
 }
 
-static int send(struct cluster *c, uint32_t node, uint64_t id, const struct cluster_ask *question,
-                const uint8_t *bytes, size_t size)
+static int send_message(struct cluster *c, uint32_t node, const Cairn__Cluster__PeerAsk *m)
 {
-    Cairn__Cluster__PeerAsk m = CAIRN__CLUSTER__PEER_ASK__INIT;
-    uint8_t *message;
-    size_t packed;
+    size_t packed = cairn__cluster__peer_ask__get_packed_size(m);
+    uint8_t *message = malloc(packed);
     int rv = 0;
 
-    m.id = id;
-    m.answer = question == NULL;
-    m.subject = question != NULL ? question->subject : 0;
-    m.body = (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)bytes};
-    packed = cairn__cluster__peer_ask__get_packed_size(&m);
-    message = malloc(packed);
     if (message == NULL) {
         return ERR_NOMEM;
     }
-    cairn__cluster__peer_ask__pack(&m, message);
+    cairn__cluster__peer_ask__pack(m, message);
     if (node == c->node) {
         asks_receive(c, node, message, packed);
     } else {
         rv = transport_control(c->transport, node, CALL_PEER_ASK, message, packed);
     }
     free(message);
+    return rv;
+}
+
+static int send(struct cluster *c, uint32_t node, uint64_t id, const struct cluster_ask *question,
+                const uint8_t *bytes, size_t size)
+{
+    Cairn__Cluster__PeerAsk m = CAIRN__CLUSTER__PEER_ASK__INIT;
+    int rv = 0;
+
+    m.id = id;
+    m.answer = question == NULL;
+    m.subject = question != NULL ? question->subject : 0;
+    m.body = (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)bytes};
+    if (size <= PART_BYTES || node == c->node || metadata_fsm_version(c->metadata.fsm) < CLUSTER_ASK_PARTS_VERSION) {
+        return send_message(c, node, &m);
+    }
+    if (size > CLUSTER_ASK_MAX_BYTES) {
+        return ERR_TOO_BIG;
+    }
+    m.total = (uint32_t)size;
+    for (; m.offset < size && rv == 0; m.offset += PART_BYTES) {
+        m.body.data = (uint8_t *)(uintptr_t)bytes + m.offset;
+        m.body.len = size - m.offset < PART_BYTES ? size - m.offset : PART_BYTES;
+        rv = send_message(c, node, &m);
+    }
     return rv;
 }
 
@@ -71,22 +91,64 @@ void cluster_answer(struct cluster *c, uint32_t node, uint64_t id, const uint8_t
     }
 }
 
-void asks_receive(struct cluster *c, uint32_t node, const uint8_t *message, size_t size)
+/* Returns the whole body after its last part; the caller frees it. A body with a gap is dropped. */
+static uint8_t *join_parts(struct ask_parts *parts, const Cairn__Cluster__PeerAsk *m)
 {
-    Cairn__Cluster__PeerAsk *m = cluster_is_formed(c) ? cairn__cluster__peer_ask__unpack(NULL, size, message) : NULL;
+    uint8_t *whole = NULL;
 
-    if (m == NULL) {
-        return;
+    if (m->offset == 0) {
+        free(parts->bytes);
+        *parts = (struct ask_parts){.id = m->id};
     }
+    if (m->id == parts->id && m->offset == parts->size && m->total <= CLUSTER_ASK_MAX_BYTES && m->body.len > 0 &&
+        parts->size + m->body.len <= m->total) {
+        whole = realloc(parts->bytes, m->total);
+    }
+    if (whole == NULL) {
+        free(parts->bytes);
+        *parts = (struct ask_parts){0};
+        return NULL;
+    }
+    memcpy(whole + parts->size, m->body.data, m->body.len);
+    parts->bytes = whole;
+    parts->size += m->body.len;
+    if (parts->size < m->total) {
+        return NULL;
+    }
+    *parts = (struct ask_parts){0};
+    return whole;
+}
+
+static void deliver(struct cluster *c, uint32_t node, const Cairn__Cluster__PeerAsk *m, const uint8_t *body, size_t size)
+{
     if (!m->answer && m->subject < CLUSTER_SUBJECTS && c->serve[m->subject] != NULL) {
-        c->serve[m->subject](c->serve_data[m->subject], node, m->id, m->body.data, m->body.len);
+        c->serve[m->subject](c->serve_data[m->subject], node, m->id, body, size);
     }
     for (struct list *pos = c->asks.next; m->answer && pos != &c->asks; pos = pos->next) {
         struct cluster_ask *ask = list_entry(pos, struct cluster_ask, link);
         if (ask->id == m->id && ask->node == node) {
-            end(ask, 0, m->body.data, m->body.len);
+            end(ask, 0, body, size);
             break;
         }
+    }
+}
+
+void asks_receive(struct cluster *c, uint32_t node, const uint8_t *message, size_t size)
+{
+    Cairn__Cluster__PeerAsk *m = cluster_is_formed(c) ? cairn__cluster__peer_ask__unpack(NULL, size, message) : NULL;
+    struct cluster_peer *p = cluster_peers_find(c, node);
+
+    if (m == NULL) {
+        return;
+    }
+    if (m->total == 0) {
+        deliver(c, node, m, m->body.data, m->body.len);
+    } else if (p != NULL) {
+        uint8_t *whole = join_parts(&p->parts, m);
+        if (whole != NULL) {
+            deliver(c, node, m, whole, m->total);
+        }
+        free(whole);
     }
     cairn__cluster__peer_ask__free_unpacked(m, NULL);
 }

@@ -572,6 +572,60 @@ static void questions_do_not_wait_for_answers_that_are_lost(void **state)
     fleet_close(&cl);
 }
 
+#define LONG_QUESTION_BYTES (3u << 20) /* more than a frame */
+
+struct long_question {
+    struct question q;
+    uint8_t *bytes;
+    size_t size;
+};
+
+static void echo(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
+{
+    cluster_answer(data, node, id, bytes, size);
+}
+
+static void echoed(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
+{
+    const struct long_question *l = container_of(ask, struct long_question, q.ask);
+
+    question_ended(ask, error, bytes, size);
+    assert_true(error != 0 || (size == l->size && memcmp(bytes, l->bytes, size) == 0));
+}
+
+static void start_long_question(struct env *env, void *data)
+{
+    struct long_question *l = data;
+
+    l->q.ended = false;
+    cluster_ask(l->q.from.node->control->cluster, &l->q.ask, l->bytes, l->size);
+}
+
+static void questions_and_answers_may_be_larger_than_a_frame(void **state)
+{
+    struct long_question l = {.q.ask = {.node = 2, .subject = CLUSTER_ASK_BACKUP, .done = echoed},
+                              .bytes = calloc(1, CLUSTER_ASK_MAX_BYTES + 1),
+                              .size = LONG_QUESTION_BYTES};
+    struct fleet cl;
+
+    for (size_t i = 0; i < l.size; i++) {
+        l.bytes[i] = (uint8_t)(i % 251);
+    }
+    fleet_form(&cl, 8411, 2);
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 1, 2), 0);
+    assert_true(fleet_run_until(&cl, fleet_matches, NULL, 10000));
+    l.q.from.node = fleet_node(&cl, 1);
+    cluster_on_ask(fleet_node(&cl, 2)->control->cluster, CLUSTER_ASK_BACKUP, echo, fleet_node(&cl, 2)->control->cluster);
+    assert_true(sim_node_call(l.q.from.node->machine, start_long_question, &l));
+    assert_true(fleet_run_until(&cl, is_ended, &l.q, 10000));
+    assert_int_equal(l.q.error, 0);
+    l.size = CLUSTER_ASK_MAX_BYTES + 1;
+    assert_true(sim_node_call(l.q.from.node->machine, start_long_question, &l));
+    assert_int_equal(l.q.error, ERR_TOO_BIG);
+    fleet_close(&cl);
+    free(l.bytes);
+}
+
 static void start_bad_delete(struct env *env, void *data)
 {
     struct burst *b = data;
@@ -967,6 +1021,7 @@ int main(void)
         cmocka_unit_test(proposals_survive_the_leaders_death),
         cmocka_unit_test(proposals_do_not_wait_for_answers_that_are_lost),
         cmocka_unit_test(questions_do_not_wait_for_answers_that_are_lost),
+        cmocka_unit_test(questions_and_answers_may_be_larger_than_a_frame),
         cmocka_unit_test(a_refusal_of_the_state_machine_reaches_the_proposer),
         cmocka_unit_test(newer_terms_win_and_lost_hints_come_again),
         cmocka_unit_test(a_leader_that_lost_its_majority_is_named_no_more),
