@@ -32,7 +32,6 @@ struct cli {
     bool colour_out;   /* stdout is a terminal */
     bool terminal_err; /* stderr is a terminal, so progress is shown there */
     const struct command *command;
-    const struct arg_list *options; /* of --option, for cli_open(), which takes the client's rack from it; NULL: none */
     struct cairn_client *client;
     uint64_t deadline_ns;    /* for the answers that the command waits for; begins with cli_open */
     int stop_fd;             /* readable after SIGINT or SIGTERM */
@@ -58,6 +57,8 @@ int cli_number(const struct command *command, const char *option, const char *te
 int cli_partition(const struct command *command, char *text, uint32_t *partition);
 /* Connects; the time of --timeout begins. Returns EXIT_OK, or the exit code after it has printed the error. */
 int cli_open(struct cli *cli);
+/* The same, with the client's rack from @given, the items of --option. */
+int cli_open_in_rack(struct cli *cli, const struct arg_list *given);
 /* Adds the lines of the profile to @options. Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
 int profile_read(struct cli *cli, struct cairn_options *options);
 /* Prints "cairn: <text>" to stderr and returns the exit code for @error. */

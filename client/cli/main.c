@@ -212,12 +212,17 @@ static const char *rack_of(const char *item)
 
 int cli_open(struct cli *cli)
 {
+    return cli_open_in_rack(cli, NULL);
+}
+
+int cli_open_in_rack(struct cli *cli, const struct arg_list *given)
+{
     struct cairn_options *options = cairn_options_new();
     struct cairn_error error;
     int rv = profile_read(cli, options);
 
-    for (size_t i = 0; cli->options != NULL && i < cli->options->count; i++) {
-        const char *rack = rack_of(cli->options->items[i]);
+    for (size_t i = 0; given != NULL && i < given->count; i++) {
+        const char *rack = rack_of(given->items[i]);
         if (rack != NULL) { /* it replaces the profile's, however that is spelled */
             (void)cairn_options_set(options, "client.rack", rack);
             (void)cairn_options_set(options, "client_rack", rack);

@@ -62,8 +62,7 @@ int bench_begin(struct cli *cli, const struct command *command, int argc, char *
         return cli_usage(command, "--size: at most 8M");
     }
     cli_on_stop(STOP_GRACE_MS, NULL, NULL);
-    cli->options = &a->options;
-    rv = cli_open(cli);
+    rv = cli_open_in_rack(cli, &a->options);
     rv = rv == EXIT_OK ? bench_topic(cli, a, create) : rv;
     return rv == EXIT_OK ? -1 : rv;
 }

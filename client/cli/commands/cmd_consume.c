@@ -584,8 +584,7 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
         return EXIT_FAILED;
     }
     rv = parse_from(&a, command, &from);
-    cli->options = &a.options;
-    rv = rv == EXIT_OK ? cli_open(cli) : rv;
+    rv = rv == EXIT_OK ? cli_open_in_rack(cli, &a.options) : rv;
     if (rv != EXIT_OK) {
         return rv;
     }

@@ -409,8 +409,7 @@ static int produce_open(struct produce *p, const struct command *command)
             rv = cli_usage(command, "--ack-log %s: %s", p->args->ack_log, strerror(errno));
         }
     }
-    p->cli->options = &p->args->options;
-    rv = rv == EXIT_OK ? cli_open(p->cli) : rv;
+    rv = rv == EXIT_OK ? cli_open_in_rack(p->cli, &p->args->options) : rv;
     if (rv == EXIT_OK && cairn_producer_open(p->cli->client, options, &p->producer, &p->error) != 0) {
         rv = cli_fail(&p->error);
     }
