@@ -55,12 +55,14 @@ static bool fill_failure(struct kafka_request *r, struct kafka_fetch_response *r
 
 /* After an error from a follower, franz-go stays there until the leader epoch changes, unless the response names
  * another replica. A client with the current epoch knows the leader, so it has come here to read from a follower. If
- * this node is cut off, any replica in another rack will do, and does not send the client back. -1: name none. */
+ * this node is cut off, any replica in another rack will do, and does not send the client back. librdkafka returns by
+ * itself, and would not refresh its metadata if it were given a replica. -1: name none. */
 static int32_t way_back(struct kafka_request *r, const struct service_fetch *f, const struct fetch_cursor *c)
 {
     uint32_t node = c->where.leader_node;
 
-    if (f->rack[0] == '\0' || c->leader_epoch < 0 || c->error != ERR_NOT_LEADER || node == service_self(r->service)) {
+    if (f->rack[0] == '\0' || c->leader_epoch < 0 || (c->error != ERR_NOT_LEADER && c->error != ERR_LEADER_NOT_READY) ||
+        node == service_self(r->service) || kafka_is_librdkafka(r->session)) {
         return -1;
     }
     if (kafka_node_usable(r, node)) {

@@ -35,21 +35,12 @@ struct state {
 
 /* ---- the answer -------------------------------------------------------------------------------------------------- */
 
-/* By the software name in ApiVersions, with which session->client begins. Confluent's bindings send their own names. */
-static bool is_librdkafka(const struct kafka_session *session)
-{
-    const char *found = strstr(session->client, "rdkafka");
-
-    return (found != NULL && found < session->client + strcspn(session->client, "/")) ||
-           strncmp(session->client, "confluent-kafka", strlen("confluent-kafka")) == 0;
-}
-
 /* Java's admin client and franz-go drop a cached leader or coordinator only when its broker is missing, and franz-go may
  * not ask again for seconds. So, as in Kafka, the answer that names the new leaders no longer lists a dead node. */
 static bool is_listed(const struct kafka_request *r, uint32_t node)
 {
-    return is_librdkafka(r->session) ? service_node_listed(r->service, node)
-                                     : service_node_presumed_alive(r->service, node);
+    return kafka_is_librdkafka(r->session) ? service_node_listed(r->service, node)
+                                           : service_node_presumed_alive(r->service, node);
 }
 
 static bool fill_brokers(struct kafka_request *r, struct kafka_metadata_response *response)

@@ -103,6 +103,15 @@ bool kafka_endpoint(struct kafka_request *r, uint32_t node, struct kafka_string 
     return kafka_split_address(service_address(r->service, &r->ctx, node), host, port);
 }
 
+/* By the software name in ApiVersions, with which session->client begins. Confluent's bindings send their own names. */
+bool kafka_is_librdkafka(const struct kafka_session *session)
+{
+    const char *found = strstr(session->client, "rdkafka");
+
+    return (found != NULL && found < session->client + strcspn(session->client, "/")) ||
+           strncmp(session->client, "confluent-kafka", strlen("confluent-kafka")) == 0;
+}
+
 bool kafka_node_usable(struct kafka_request *r, uint32_t node)
 {
     return node != 0 && service_node_presumed_alive(r->service, node) &&

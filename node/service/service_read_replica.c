@@ -185,7 +185,8 @@ uint32_t read_replica_elsewhere(const struct service *s, const char *rack, uint6
 
     for (uint32_t i = 0; partition != NULL && i < partition->n_replicas; i++) {
         uint32_t node = partition->replicas[i].node;
-        if (node != service_self(s) && !is_in_rack(s, node, rack) && (found == 0 || node == partition->preferred_node)) {
+        if (node != service_self(s) && !is_in_rack(s, node, rack) &&
+            (found == 0 || node == partition->preferred_node)) {
             found = node;
         }
     }

@@ -27,8 +27,8 @@ struct fetch_cursor {
     bool from_follower;   /* this node may serve it as a follower (follower_reads.h) */
     uint32_t near_nodes[FETCH_NEAR_MAX]; /* a leader names the first of these that keeps up; 0: no more */
     /* results */
-    bool visited; /* it is in set->visited. The hub clears this */
-    int error;    /* those of struct partition_fetch */
+    bool visited;       /* it is in set->visited. The hub clears this */
+    int error;          /* those of struct partition_fetch */
     uint32_t read_node; /* not 0: nothing was read, and the client should fetch from this follower */
     struct partition_where where;
     struct partition_fetch *read; /* the batches, or NULL. Free it with fetch_cursor_release() */

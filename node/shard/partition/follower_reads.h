@@ -5,7 +5,7 @@
 
 #include "raft/env/env.h"
 
-#define FOLLOWER_AHEAD_MS 3000  /* a reader waits so long for an offset beyond the follower's end */
+#define FOLLOWER_AHEAD_MS 3000   /* a reader waits so long for an offset beyond the follower's end */
 #define FOLLOWER_UNREAD_MS 10000 /* after so long without a reader, the leader need not announce commits any more */
 
 struct partition;
@@ -32,7 +32,8 @@ void follower_reads_open(struct shard *shard);
 void follower_reads_stop(struct shard *shard);
 
 /* Whether @p, which does not lead, may serve a reader at @offset, or let it wait there. If not, the reader must get
- * ERR_NOT_LEADER: only the leader may say that an offset is out of range, because consumers then reset their position. */
+ * ERR_NOT_LEADER: only the leader may say that an offset is out of range, because consumers then reset their position.
+ */
 bool follower_may_serve(struct partition *p, int64_t offset);
 
 #endif

@@ -336,6 +336,13 @@ static void follower_checks_leader_epoch(void **state)
     assert_string_equal(ask(&at_follower, 0), "NOT_LEADER_OR_FOLLOWER to leader");
 }
 
+static void librdkafka_gets_plain_error(void **state)
+{
+    snprintf(at_follower.at.session.client, sizeof at_follower.at.session.client, "librdkafka/2.3.0");
+    at_follower.leader_epoch++;
+    assert_string_equal(ask(&at_follower, 0), "NOT_LEADER_OR_FOLLOWER");
+}
+
 static void cut_off_follower_sends_readers_away(void **state)
 {
     at_follower.in_session = true;
@@ -442,6 +449,7 @@ int main(void)
         TEST(short_fetches_beyond_end_add_up),
         TEST(reader_may_come_before_records),
         TEST(follower_checks_leader_epoch),
+        TEST(librdkafka_gets_plain_error),
         TEST(cut_off_follower_sends_readers_away),
         TEST(lagging_follower_sends_readers_away),
         TEST(full_follower_sends_readers_away),
