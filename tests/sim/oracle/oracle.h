@@ -55,6 +55,9 @@
     X(read_records)                                                                                                    \
     X(rereads)       /* readers that began again at offset 0 */                                                        \
     X(stale_answers) /* from a leader older than one that had answered before */                                       \
+    X(redirects)     /* to a follower in the consumer's rack */                                                        \
+    X(follower_reads)                                                                                                  \
+    X(follower_txn_reads) /* with read_committed, beside transactions */                                               \
     X(list_offsets)                                                                                                    \
     X(list_times)      /* ... of a time */                                                                             \
     X(pedant_acks)     /* of the client that sends everything twice */                                                 \
@@ -267,6 +270,9 @@ void oracle_told(struct oracle_part *part, uint64_t leader_epoch, int64_t end);
 /* A fetch was answered without an error. Returns the number of batches in the bytes. */
 uint32_t oracle_fetched(struct oracle *o, struct oracle_reader *r, uint64_t leader_epoch, int64_t high_watermark,
                         int64_t log_start, const uint8_t *bytes, size_t size);
+/* The same for a node in the reader's rack. It may be a follower, so its high watermark may be behind. */
+uint32_t oracle_fetched_nearby(struct oracle *o, struct oracle_reader *r, int64_t high_watermark, const uint8_t *bytes,
+                               size_t size);
 /* The newest term in which a node leads the group while another node still believes that it leads. Nodes count from
  * 1. 0: there is no such other node. */
 uint64_t oracle_succession(struct oracle *o, const struct oracle_part *part, unsigned *leader, unsigned *before);

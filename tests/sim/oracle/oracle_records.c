@@ -486,6 +486,21 @@ uint32_t oracle_fetched(struct oracle *o, struct oracle_reader *r, uint64_t lead
     return n;
 }
 
+uint32_t oracle_fetched_nearby(struct oracle *o, struct oracle_reader *r, int64_t high_watermark, const uint8_t *bytes,
+                               size_t size)
+{
+    uint32_t n;
+
+    oracle_check_committed(o, r->part, high_watermark, "high watermark told");
+    n = oracle_read_batches(o, r, bytes, size);
+    if (n > 0 && r->offset > high_watermark) {
+        oracle_violation(o, "partition %u: served up to offset %" PRId64 " with the high watermark %" PRId64,
+                         r->part->key.partition, r->offset, high_watermark);
+    }
+    o->counts.reads += n > 0;
+    return n;
+}
+
 void oracle_final_part(struct oracle *o, struct oracle_part *part, const struct oracle_reader *r, int64_t end)
 {
     if (r->offset != end || end < part->n_slots || end < part->acked_end) {
