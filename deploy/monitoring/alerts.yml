@@ -167,8 +167,24 @@ groups:
           summary: "The backup is failing or behind: {{ $labels.code }}"
           description: "To see the cause: cairn backup status"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnBackupFailing"
+      - alert: CairnTierUploadsBehind
+        expr: max by (job, code) (cairn_check_finding{code=~"tier_upload_.*"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads of tiered topics fail or are behind: {{ $labels.code }}"
+          description: "To see the cause: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTierUploadsBehind"
+      - alert: CairnTieredTopicUnavailable
+        expr: max by (job, code) (cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A tiered topic cannot be written or read: {{ $labels.code }}"
+          description: "To see the cause: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTieredTopicUnavailable"
       - alert: CairnOtherFinding
-        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|backup_.*|bucket_unclaimed|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|backup_.*|bucket_unclaimed|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -270,6 +270,7 @@ struct cluster_log_end {
     int64_t time_ms;
     int64_t bytes; /* of the record batches that are kept */
     struct once_figures once;
+    struct tier_figures tier;
     Cairn__Native__PartitionTraffic *traffic; /* if it was asked for, and the leader knows the question; else NULL */
     /* Nodes whose replica votes and is level, as the leader sees it. Filled in also if there is an error, such as
      * ERR_UNKNOWN_TOPIC for the coordinators' groups. */

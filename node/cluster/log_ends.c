@@ -144,6 +144,14 @@ static void respond(struct cluster *c, const struct ends_batch *b)
         ends[i].once_disk_bytes = lag->once.disk_bytes;
         ends[i].once_memory_bytes = lag->once.memory_bytes;
         ends[i].once_dropped = lag->once.dropped;
+        ends[i].tiered = lag->tier.tiered;
+        ends[i].local_start = lag->tier.local_start;
+        ends[i].stored_end = lag->tier.stored_end;
+        ends[i].remote_bytes = lag->tier.remote_bytes;
+        ends[i].total_bytes = lag->tier.total_bytes;
+        ends[i].upload_lag_bytes = lag->tier.lag_bytes;
+        ends[i].upload_lag_ms = lag->tier.lag_ms;
+        ends[i].upload_overdue_ms = lag->tier.overdue_ms;
         ends[i].level = (uint32_t *)(uintptr_t)lag->level; /* only read */
         ends[i].n_level = lag->n_level;
         ends[i].traffic = pack_traffic(b, lag);
@@ -204,6 +212,7 @@ static void finish_batch(struct ends_batch *b)
         end->expired_records = lag->expired_records;
         end->unread = lag->unread;
         end->once = lag->once;
+        end->tier = lag->tier;
         take_level(end, lag->level, lag->n_level);
         if (traffic.data != NULL) {
             take_traffic(end, traffic);
@@ -333,6 +342,9 @@ static void answered(struct cluster *c, uint32_t node, const Cairn__Cluster__Log
                                                      told->expires_in_ms, told->missed_begin, told->missed_end};
                 end->once = (struct once_figures){told->once_values, told->once_disk_bytes, told->once_memory_bytes,
                                                   told->once_dropped};
+                end->tier = (struct tier_figures){told->tiered,        told->local_start,      told->stored_end,
+                                                  told->remote_bytes,  told->total_bytes,      told->upload_lag_bytes,
+                                                  told->upload_lag_ms, told->upload_overdue_ms};
                 take_level(end, told->level, told->n_level);
                 if (told->has_traffic && call->ask->traffic) {
                     take_traffic(end, told->traffic);

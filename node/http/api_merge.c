@@ -181,6 +181,7 @@ static void add_topics(Cairn__Native__ActivityResponse *all, const Cairn__Native
         if (order == 0) {
             t->measured += more->measured;
             t->bytes += more->bytes;
+            t->remote_bytes += more->remote_bytes;
             t->records += more->records;
             t->newest_ms = MAX(t->newest_ms, more->newest_ms);
             t->bytes_per_s = MIN(t->bytes_per_s, more->bytes_per_s) < 0 ? -1 : t->bytes_per_s + more->bytes_per_s;
@@ -213,7 +214,7 @@ json_t *api_activity(struct api_call *c)
     for (size_t i = 0; i < all->n_topics; i++) {
         Cairn__Native__TopicActivity *t = all->topics[i];
         if (t->measured != t->partitions) {
-            t->bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
+            t->bytes = t->remote_bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
             t->records_per_s = NAN;
         }
     }

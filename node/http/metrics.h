@@ -43,6 +43,7 @@ void metrics_group_status(struct metrics *m);
 void metrics_queues(struct metrics *m, Cairn__Native__QueueStatus **queues, size_t n);
 void metrics_mirrors(struct metrics *m);
 void metrics_backup(struct metrics *m);
+void metrics_tier(struct metrics *m);
 void metrics_partitions(struct metrics *m);
 
 /* ---- the tables: one row per counter ----------------------------------------------------------------------------- */

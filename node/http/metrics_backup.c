@@ -53,13 +53,13 @@ static void by_node(struct metrics *m, const Status *s)
 static void restore(struct metrics *m)
 {
     const struct restore_job *job = metadata_fsm_restore_job(service_metadata(m->service));
-    uint64_t bytes = 0;
+    uint64_t bytes = job != NULL ? job->remote_copied_bytes : 0;
 
     for (uint32_t i = 0; job != NULL && i < job->n_nodes; i++) {
         bytes += job->nodes[i].bytes;
     }
-    single(m, "cairn_restore_bytes", METRICS_GAUGE, "What the present restore copies, over all replicas.", job != NULL,
-           job != NULL ? job->spec->disk_bytes : 0);
+    single(m, "cairn_restore_bytes", METRICS_GAUGE, "What the present restore copies, over all replicas and segments.",
+           job != NULL, job != NULL ? job->spec->disk_bytes + job->spec->remote_bytes : 0);
     single(m, "cairn_restore_copied_bytes", METRICS_GAUGE, "How much of that it has copied.", job != NULL, bytes);
 }
 

@@ -12,7 +12,7 @@ struct size_family {
 };
 
 static const struct size_family topic_families[] = {
-    {"cairn_topic_bytes", "Size of the records in the topic's partitions that this node leads.",
+    {"cairn_topic_bytes", "Size of the records in the topic's partitions that this node leads, without those that are only in a bucket.",
      offsetof(struct partition_size, bytes), 1},
     {"cairn_topic_end_offsets",
      "Sum of the end offsets of these partitions. Its sum over all nodes grows with each record.",

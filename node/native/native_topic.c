@@ -227,9 +227,22 @@ int native_list_topics(struct native_session *session, struct native_call *call)
     return 0;
 }
 
-/* Add what the leaders have said about the partitions. @kept has room for all of them. */
+static Cairn__Native__TieredRecords *tiered_message(const struct tier_figures *tier, Cairn__Native__TieredRecords *out)
+{
+    cairn__native__tiered_records__init(out);
+    out->local_start = tier->local_start;
+    out->remote_end = tier->stored_end;
+    out->remote_bytes = tier->remote_bytes;
+    out->total_bytes = tier->total_bytes;
+    out->upload_lag_bytes = tier->lag_bytes;
+    out->upload_lag_ms = tier->lag_ms;
+    out->upload_overdue_ms = tier->overdue_ms;
+    return tier->tiered ? out : NULL;
+}
+
+/* Add what the leaders have said about the partitions. @kept and @tiered have room for all of them. */
 static void add_kept(const struct service *s, Cairn__Native__TopicInfo *info, const struct cluster_log_ends *ends,
-                     Cairn__Native__KeptRecords *kept)
+                     Cairn__Native__KeptRecords *kept, Cairn__Native__TieredRecords *tiered)
 {
     for (size_t i = 0; i < info->n_partitions && i < ends->n; i++) {
         struct cluster_log_end *end = &ends->ends[i];
@@ -252,6 +265,7 @@ static void add_kept(const struct service *s, Cairn__Native__TopicInfo *info, co
         kept[i].once_memory_bytes = end->once.memory_bytes;
         kept[i].once_dropped = end->once.dropped;
         kept[i].traffic = end->traffic;
+        kept[i].tiered = tiered_message(&end->tier, &tiered[i]);
         info->partitions[i]->kept = &kept[i];
     }
 }
@@ -314,7 +328,8 @@ static void described(struct cluster_log_ends *ends)
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &r->topic.topic_id);
     Cairn__Native__TopicInfo *info = t == NULL ? NULL : native_topic_info(s, &r->request.ctx, t);
     Cairn__Native__KeptRecords *kept = calloc(ends->n, sizeof *kept);
-    bool ok = info != NULL && kept != NULL;
+    Cairn__Native__TieredRecords *tiered = calloc(ends->n, sizeof *tiered);
+    bool ok = info != NULL && kept != NULL && tiered != NULL;
 
     if (ok && service_may(s, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name)) {
         ok = add_effective_configs(info, t);
@@ -323,12 +338,13 @@ static void described(struct cluster_log_ends *ends)
         native_fail(&r->request, t == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOMEM, NULL);
     } else {
         complete_traffic(ends, service_may(s, &r->request.ctx, ACL_READ, ACL_TOPIC, t->name));
-        add_kept(s, info, ends, kept);
+        add_kept(s, info, ends, kept, tiered);
         response.topic = info;
         native_answer(&r->request, 0, &response.base, NULL);
     }
     native_topic_info_free(info);
     free(kept);
+    free(tiered);
 }
 
 static void found(struct service_topic *topic)

@@ -9,6 +9,7 @@
 #include "client/cli/survey.h"
 #include "client/cli/times.h"
 #include "proto/native/native.pb-c.h"
+#include "client/cli/tier_print.h"
 #include "client/cli/traffic_print.h"
 
 struct create_args {
@@ -275,6 +276,7 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
     }
     table_print(t, cli);
     table_free(t);
+    tier_print(cli, answer->topic);
     traffic_print(cli, ((const Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic);
 }
 

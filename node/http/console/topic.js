@@ -7,7 +7,7 @@ import {groupList, offsetsAt} from './groups.js'
 import {produce} from './produce.js'
 import {records} from './records.js'
 import {subject} from './schemas.js'
-import {retention} from './topics.js'
+import {retention, size} from './topics.js'
 
 const figuresOf = async id => (await get('activity/topics?name=' + id)).topics[0] ?? Promise.reject(new Error('The topic does not exist'))
 
@@ -19,7 +19,7 @@ async function readers(id) {
 
 const deleteTopic = ({id, name}) => erase('topic', name, 'topics/' + id, 'topic', async () => {
   const t = await figuresOf(id)
-  return {facts: [['Records', count(t.records)], ['Size', bytes(t.bytes)], ['Bytes in', rate(t.bytes_per_s)], await readers(id)]}
+  return {facts: [['Records', count(t.records)], ['Size', size(t)], ['Bytes in', rate(t.bytes_per_s)], await readers(id)]}
 }, '#/topics')
 
 // Records that arrive after the preview stay.
@@ -53,13 +53,14 @@ const grow = ({id, name}, now) => change({
 
 // What a config would delete. null: nothing, also not later.
 async function loss(id, key, value) {
-  if (!/^(retention\.|cleanup\.policy)|compact|\.retention\./.test(key) || value === '-1') return null
+  if (key === 'remote.storage.enable') return value === 'true' ? null : 'All records that are only in the bucket'
+  if (key.startsWith('local.') || !/^(retention\.|cleanup\.policy)|compact|\.retention\./.test(key) || value === '-1') return null
   if (key === 'retention.ms' && /^\d+$/.test(value)) {
     const [starts, cuts] = await Promise.all([offsetsAt(id, -2), offsetsAt(id, Math.max(0, Date.now() - value))])
     return `Up to ${many(sum(cuts, n => n) - sum(starts, n => n), 'record')} now, from before ${time(Math.max(0, Date.now() - value))}`
   }
   if (key === 'retention.bytes' && /^\d+$/.test(value)) {
-    const {partitions} = await get('topics/' + id), over = sum(partitions, p => Math.max(0, p.bytes - value))
+    const {partitions} = await get('topics/' + id), over = sum(partitions, p => Math.max(0, (p.tiered?.total_bytes ?? p.bytes) - value))
     return partitions.some(p => p.bytes == null) ? bytes(null) : `Up to ${bytes(over)} of the oldest records now`
   }
   return 'Unknown: this config can delete records'
@@ -91,6 +92,9 @@ function heavyKey(item) {
   return `${text}${start.length < item.key_size ? '…' : ''} ${percent(item.share)}`
 }
 
+const uploadLag = ({tiered: t}) => t?.upload_overdue_ms ? dot('error', `${bytes(t.upload_lag_bytes)}, overdue`) : bytes(t?.upload_lag_bytes)
+const TIERED = [column('Local', 'n', 'bytes', bytes), ['Remote', 'n', p => bytes(p.tiered?.remote_bytes)], ['Upload lag', 'n', uploadLag]]
+
 function partitions({id, name}) {
   const answer = use(`topics/${id}?${paging()}`), nodes = use('status').data?.nodes
   const replica = (p, id) => {
@@ -105,10 +109,10 @@ function partitions({id, name}) {
       ['Replicas', '', p => commas(p.replicas.map(id => replica(p, id)))],
       column('Start offset', 'n mono wide', 'log_start'),
       column('End offset', 'n mono wide', 'high_watermark'),
-      column('Size', 'n', 'bytes', bytes),
+      ...t.partitions.some(p => p.tiered) ? TIERED : [column('Size', 'n', 'bytes', bytes)],
       ['Share of bytes in', 'n', p => p.traffic?.bytes_in_per_s ? percent(p.share) : none(p.traffic ? 'idle' : 'unknown'), 'share'],
       ['Heaviest keys', 'mono wide', p => commas(p.traffic?.keys.map(heavyKey) ?? [])],
-      [`Oldest record, ${zone}`, 'wide', p => p.bytes === 0 ? none('no records') : time(p.oldest_ms), 'oldest_ms'],
+      [`Oldest record, ${zone}`, 'wide', p => (p.tiered?.total_bytes ?? p.bytes) === 0 ? none('no records') : time(p.oldest_ms), 'oldest_ms'],
     ], t.partitions.map(p => ({...p, share: p.traffic?.share})), answer.total))}${same('cairn topic describe ' + word(name))}`
 }
 
@@ -136,7 +140,7 @@ const TABS = [['', 'Records', records], ['partitions', 'Partitions', partitions]
 function sentence({topics: [t]}) {
   if (!t) return 'This topic does not exist, or you are not authorized to describe it.'
   if (t.records == null) return dot('error', `${count(t.measured)} of ${many(t.partitions, 'partition')} have a reachable leader.`)
-  return html`${t.compacted && 'Up to '}${many(t.records, 'record')} (${bytes(t.bytes)}) in ${many(t.partitions, 'partition')}.
+  return html`${t.compacted && 'Up to '}${many(t.records, 'record')} (${size(t)}) in ${many(t.partitions, 'partition')}.
     In: ${perSecond(t.records_per_s)} records/s, ${rate(t.bytes_per_s)}. Retention: ${retention(t)}.`
 }
 

@@ -5,6 +5,8 @@ import {button, bytes, change, chart, column, count, empty, field, filter, head,
 export const retention = t => t.configs_hidden ? unknown : [t.compacted && 'compacted', t.retention_ms != null && seconds(t.retention_ms / 1000),
   t.retention_bytes != null && `${bytes(t.retention_bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited'
 
+export const size = t => t.remote_bytes ? `${bytes(t.bytes)} local, ${bytes(t.remote_bytes)} remote` : bytes(t.bytes)
+
 const DEFAULT = html`type="number" placeholder="default"`, LIMIT = html`${DEFAULT} min="-1" step="any"`
 const scale = (text, unit) => text && String(+text === -1 ? -1 : Math.round(text * unit))
 
@@ -38,7 +40,7 @@ function list({topics, total}) {
     ['Last hour', 'wide', t => past && chart(past.series[names.indexOf(t.name)], 'Bytes in over the last hour')],
     column('Records/s', 'n wide', 'records_per_s', perSecond),
     column('Bytes in', 'n', 'bytes_per_s', rate),
-    column('Size', 'n', 'bytes', bytes),
+    ['Size', 'n', size, 'bytes'],
     ['Retention', 'wide', retention, t => t.retention_ms ?? Number.MAX_VALUE],
     [`Latest record, ${zone}`, 'wide', t => t.records === 0 ? none('no records') : time(t.newest_ms), 'newest_ms'],
   ]

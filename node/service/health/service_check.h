@@ -76,6 +76,8 @@ void check_oauth_keys(struct check *c);
 void check_ports(struct check *c);
 /* check_once.c */
 void check_once_refusals(struct check *c);
+/* check_tier.c */
+void check_tier(struct check *c);
 /* check_queues.c */
 void check_queues(struct check *c);
 /* check_partitions.c */

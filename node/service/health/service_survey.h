@@ -5,6 +5,7 @@
 
 #include "node/service/service.h"
 #include "node/shard/partition/partition_lag.h"
+#include "node/shard/tier/tier_report.h"
 
 /* X(NAME, the word in answers and metrics). The states from TARGET_DEAD on are stalled. */
 #define SURVEY_MOVE_STATES(X)                                                                                          \
@@ -48,6 +49,7 @@ struct survey_shard {
     uint32_t n_sizes;
     struct queue_expiring *expiring;
     uint32_t n_expiring;
+    struct tier_report tier;
     struct service_survey *survey;
 };
 

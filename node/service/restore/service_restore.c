@@ -39,6 +39,7 @@ static void describe_topic(const struct service_restore *r, const struct metadat
             continue;
         }
         out->bytes += (uint64_t)end->bytes;
+        out->remote_bytes += (uint64_t)end->tier.remote_bytes;
         out->records += (uint64_t)(end->high_watermark - end->log_start);
         out->expired_records += out->expired_records >= 0 ? end->expired_records : 0;
     }

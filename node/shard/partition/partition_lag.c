@@ -212,6 +212,7 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     lag->bytes = batch_index_bytes(&p->index);
     FEATURES_TELL(describe, p, &size);
     lag->once = size.once;
+    lag->tier = size.tier;
     lag->n_keys = size.n_keys;
     lag->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));
     if (lag->preview.at_ms != 0) {

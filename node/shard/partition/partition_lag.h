@@ -6,6 +6,7 @@
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/retention.h"
+#include "node/fsm/tier/tier_figures.h"
 #include "node/shard/inspect.h"
 #include "node/shard/partition/partition_seek.h"
 #include "node/shard/partition/partition_unread.h"
@@ -36,6 +37,7 @@ struct partition_lag {
     int64_t bytes;   /* of the record batches that are kept */
     int64_t time_ms; /* when the batch with the first record at or after @offset was appended; -1: there is none */
     struct once_figures once;
+    struct tier_figures tier;
     struct traffic_rates traffic;
     struct heavy_key keys[HEAVY_KEYS];
     uint32_t n_keys;
@@ -64,6 +66,7 @@ struct partition_size {
     int64_t oldest_ms; /* when the oldest batch was appended; -1: there is none */
     int64_t high_watermark;
     struct once_figures once;
+    struct tier_figures tier;
     struct traffic_rates traffic; /* zero until the leader is ready */
     struct heavy_key *keys;       /* in: room for HEAVY_KEYS, or NULL */
     uint32_t n_keys;

@@ -63,6 +63,7 @@ static void look(const struct partition *p, const struct partition_looks *l, str
 
     has_records = start < end && partition_span_at(p, partition_fsm_high_watermark(p->fsm) - 1, &span);
     out->bytes = batch_index_bytes(index);
+    out->remote_bytes = partition_tier_usage(index, p->fsm).remote_bytes;
     out->newest_ms = has_records ? span.summary.last_ms : -1;
     out->end = MIN(end, l->end);
     out->begin = MAX(start, l->begin);

@@ -10,6 +10,7 @@ struct partition_look {
     uint64_t written_records;
     bool leads;             /* only then the rest is set */
     int64_t bytes;
+    int64_t remote_bytes;
     int64_t newest_ms; /* when the newest batch was appended; -1: there is none */
     int64_t begin;     /* the offsets that were asked for, as far as the partition has them */
     int64_t end;

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/shard/tier/tier_internal.h"
+#include "node/shard/tier/tier_report.h"
 #include "proto/base/mutant.h"
 
 #define OVERDUE_MS 30000
@@ -342,6 +343,7 @@ const struct partition_feature tier_feature = {
     .applied = tier_applied,
     .leadership = tier_leadership,
     .wake = tier_wake,
+    .describe = tier_describe,
     .has_space = tier_has_space,
     .free = tiered_free,
 };
