@@ -105,6 +105,9 @@ foreach(name kill_leader_two_shards group_failover bad_input schema_limits confi
 endforeach()
 cairn_label(fast integration_kill_leader integration_cluster_configs integration_queues integration_group_failover)
 set_tests_properties(integration_command PROPERTIES COST 100) # The longest tests begin first.
+add_test(NAME integration_tiered_restore
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tiered_restore.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_tiered_restore PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)
 add_test(NAME integration_backup_tools
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/backup_tools.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_backup_tools PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)

@@ -1,0 +1,371 @@
+/* The life of segments on whole nodes in the simulated world: their deletion, their restore, and what operators see. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cluster/cluster.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/fsm/partition/partition_tier.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/native/backup.pb-c.h"
+#include "proto/native/merge.h"
+#include "tests/sim/world/bucket.h"
+#include "tests/unit/node/fixture/queue_calls.h"
+#include "tests/unit/proto/base/check.h"
+
+#define URL "s3://b/p"
+#define KEY_PREFIX "b/p/"
+#define KEY_SIZE (sizeof KEY_PREFIX + SEGMENT_NAME_SIZE)
+#define LIMIT_MS 200000
+#define SWEEPS_MS 8000 /* several times what an expired object takes to go */
+#define BATCH_BYTES 2000
+
+/* ---- helpers ----------------------------------------------------------------------------------------------------- */
+
+static const struct metadata_fsm *metadata(void)
+{
+    return cluster_metadata(node_cluster(d.nodes[d.nodes[0].node != NULL ? 0 : 1].node));
+}
+
+static uint64_t group_of(const struct uuid *id)
+{
+    return metadata_fsm_topic(metadata(), id)->partitions[0].group;
+}
+
+static const struct partition_fsm *state_of(const struct uuid *id)
+{
+    return leader_partition(id)->fsm;
+}
+
+static const char *key_of(uint64_t group, const struct segment_name *name, char out[KEY_SIZE])
+{
+    char text[SEGMENT_NAME_SIZE];
+
+    snprintf(out, KEY_SIZE, KEY_PREFIX "%s",
+             segment_name_format(metadata_fsm_cluster_id(metadata()), group, name, text));
+    return out;
+}
+
+static size_t count_objects(uint64_t group)
+{
+    char prefix[SEGMENT_NAME_SIZE];
+    size_t n = 0;
+
+    segment_prefix_format(metadata_fsm_cluster_id(metadata()), group, prefix);
+    for (size_t i = 0; i < sim_bucket_size(d.world); i++) {
+        n += strstr(sim_bucket_at(d.world, i)->key, prefix) != NULL;
+    }
+    return n;
+}
+
+static void assert_bucket_has_just_the_list(const struct uuid *id)
+{
+    const struct tier_state *tier = partition_fsm_tier(state_of(id));
+    char key[KEY_SIZE];
+
+    for (size_t i = 0; i < tier->n; i++) {
+        assert_non_null(sim_bucket_find(d.world, key_of(group_of(id), &tier->segments[i].ref.name, key)));
+    }
+    assert_int_equal(count_objects(group_of(id)), tier->n);
+}
+
+/* Writes batches of one record each. Returns how many were acknowledged. */
+static unsigned fill(const struct uuid *id, unsigned batches)
+{
+    struct door_conn *c = door_connect(&d, door_leader(&d, id, 0));
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < batches; i++) {
+        n += door_produce(c, id, 0, BATCH_BYTES) == 0;
+    }
+    door_disconnect(c);
+    return n;
+}
+
+/* The bytes of the batch at @offset; 0: it cannot be read. */
+static size_t read_at(const struct uuid *id, int64_t offset)
+{
+    struct door_conn *c = door_connect(&d, door_leader(&d, id, 0));
+    struct door_fetch fetch = {.offset = offset, .part_max_bytes = 1, .max_wait_ms = 3000, .min_bytes = 1};
+    int64_t high_watermark;
+    size_t bytes = 0;
+
+    fetch.max_bytes = 1;
+    int rv = door_wait_fetch(c, door_send_fetch(c, id, &fetch), LIMIT_MS, &bytes, &high_watermark);
+    door_disconnect(c);
+    return rv == 0 ? bytes : 0;
+}
+
+static void assert_readable(const struct uuid *id, int64_t end)
+{
+    assert_int_equal(partition_fsm_high_watermark(state_of(id)), end);
+    for (int64_t offset = 0; offset < end; offset++) {
+        assert_true(read_at(id, offset) > BATCH_BYTES);
+    }
+}
+
+static void make_tiered(const char *name)
+{
+    set_topic_config(name, "retention.ms", "-1");
+    set_topic_config(name, "segment.bytes", "16384");
+    set_topic_config(name, "remote.storage.enable", "true");
+    set_topic_config(name, "local.retention.bytes", "8192");
+}
+
+static int setup_tiered(void **state)
+{
+    door_defaults(&d);
+    d.shards = 2;
+    d.snapshots = (struct group_snapshot_limits){.min_bytes = 4096, .state_percent = 10};
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+    admin = door_connect_admin(&d, 1);
+    set_config("backup.interval.ms", "500");
+    set_config("backup.retention.ms", "1000");
+    set_config("backup.delete.delay.ms", "500");
+    set_config("bucket.url", URL);
+    make_tiered("t");
+    assert_int_equal(fill(&topic, 60), 60);
+    door_run(&d, SWEEPS_MS);
+    assert_true(partition_fsm_local_start(state_of(&topic)) > 40);
+    assert_bucket_has_just_the_list(&topic);
+    return 0;
+}
+
+/* ---- deletion ---------------------------------------------------------------------------------------------------- */
+
+static void segments_outlive_retention_until_their_points_expire(void **state)
+{
+    size_t before = count_objects(group_of(&topic));
+
+    set_config("backup.retention.ms", "3600000");
+    door_run(&d, 2000);
+    set_topic_config("t", "retention.bytes", "40000");
+    door_run(&d, SWEEPS_MS);
+    assert_true(partition_fsm_tier(state_of(&topic))->n < before);
+    assert_int_equal(count_objects(group_of(&topic)), before);
+    set_config("backup.retention.ms", "1000");
+    door_run(&d, SWEEPS_MS);
+    assert_bucket_has_just_the_list(&topic);
+}
+
+/* KAFKA-16511, 17062 and 20732. Retention is unlimited, so the log start never passes these objects. */
+static void failed_uploads_and_deposed_leaders_leak_nothing(void **state)
+{
+    struct sim_bucket_knobs *knobs = sim_bucket_knobs(d.world);
+    bool has_leaked = false;
+    char key[KEY_SIZE];
+
+    for (unsigned i = 0; i < 4; i++) {
+        unsigned leader = door_leader(&d, &topic, 0);
+        *knobs = (struct sim_bucket_knobs){.lost_ppm = 1000000};
+        (void)fill(&topic, 10);
+        door_run(&d, 1500);
+        door_kill(&d, leader);
+        *knobs = (struct sim_bucket_knobs){0};
+        door_start(&d, leader);
+        door_run(&d, 3000);
+        has_leaked |= count_objects(group_of(&topic)) > partition_fsm_tier(state_of(&topic))->n;
+    }
+    assert_true(has_leaked);
+    sim_bucket_put(d.world, key_of(group_of(&topic), &(struct segment_name){5000, 5010, 7}, key), (const uint8_t *)"x",
+                   1);
+    for (unsigned ms = 0; ms < LIMIT_MS && count_objects(group_of(&topic)) > partition_fsm_tier(state_of(&topic))->n;
+         ms += SWEEPS_MS) {
+        door_run(&d, SWEEPS_MS);
+    }
+    assert_bucket_has_just_the_list(&topic);
+    assert_readable(&topic, 100);
+}
+
+static void switching_tiering_off_deletes_all_segments(void **state)
+{
+    set_topic_config("t", "remote.log.delete.on.disable", "true");
+    set_topic_config("t", "remote.storage.enable", "false");
+    door_run(&d, SWEEPS_MS);
+    assert_int_equal(count_objects(group_of(&topic)), 0);
+    assert_true(read_at(&topic, 59) > 0);
+}
+
+static void a_topic_without_a_backup_keeps_its_segments_until_it_is_purged(void **state)
+{
+    uint64_t group = group_of(&topic);
+    size_t before = count_objects(group);
+
+    set_topic_config("t", "backup.enable", "false");
+    door_run(&d, SWEEPS_MS);
+    assert_int_equal(count_objects(group), before);
+    set_config("deleted.topic.retention.ms", "20000");
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    door_run(&d, 2 * SWEEPS_MS);
+    assert_true(metadata_fsm_group_restorable(metadata(), group));
+    assert_int_equal(count_objects(group), before);
+    door_run(&d, 3 * SWEEPS_MS);
+    assert_int_equal(count_objects(group), 0);
+}
+
+/* ---- restores ---------------------------------------------------------------------------------------------------- */
+
+/* Returns the error of the response. Its refusal goes to @text. */
+static int ask_restore(Cairn__Native__RestoreAction action, char text[RESTORE_TEXT_SIZE])
+{
+    Cairn__Native__RestoreRequest m = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    Cairn__Native__RestoreResponse *response = NULL;
+    char *name = TEXT("t");
+
+    m.action = action;
+    m.request_id = sim_world_now(d.world);
+    m.url = TEXT(URL);
+    m.topics = &name;
+    m.n_topics = 1;
+    m.new_name = TEXT("copy");
+    do {
+        message_free(response);
+        response = ask_node(1, CALL_RESTORE, &m, &cairn__native__restore_response__descriptor);
+    } while (response->pending);
+    int rv = (int)response->error;
+    snprintf(text, RESTORE_TEXT_SIZE, "%s", response->refusal);
+    message_free(response);
+    return rv;
+}
+
+static bool has_ended(void *data)
+{
+    return metadata_fsm_restore_job(metadata())->phase >= RESTORE_READY;
+}
+
+static bool has_copied_some(void *data)
+{
+    const struct metadata_topic *t = metadata_fsm_topic_named(metadata(), "copy");
+
+    return t != NULL && count_objects(t->partitions[0].group) >= 2;
+}
+
+static void a_restore_resumes_writes_only_the_tail_and_stands_alone(void **state)
+{
+    uint64_t source = group_of(&topic);
+    char text[RESTORE_TEXT_SIZE];
+
+    sim_bucket_knobs(d.world)->latency_max_ns = 300 * SIM_MS;
+    assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START, text), 0);
+    assert_true(door_until(&d, has_copied_some, NULL, LIMIT_MS));
+    for (unsigned i = 1; i <= d.n; i++) {
+        door_kill(&d, i);
+        door_start(&d, i);
+    }
+    sim_bucket_knobs(d.world)->latency_max_ns = 0;
+    door_run(&d, 3000);
+    assert_true(door_until(&d, has_ended, NULL, LIMIT_MS));
+    const struct restore_job *job = metadata_fsm_restore_job(metadata());
+    assert_int_equal(job->phase, RESTORE_READY);
+    assert_int_equal(job->remote_copied_bytes, job->spec->remote_bytes);
+    assert_true(job->spec->bytes < 10 * BATCH_BYTES);
+
+    struct uuid copy = metadata_fsm_topic_named(metadata(), "copy")->id;
+    struct group_info info;
+    group_info(leader_partition(&copy)->replica.group, &info);
+    assert_true(info.first > 50);
+    assert_int_equal(partition_fsm_local_start(state_of(&copy)), partition_fsm_stored_end(state_of(&topic)));
+    assert_int_equal(door_purge_topic(&d, "t"), 0);
+    door_run(&d, 2 * SWEEPS_MS);
+    assert_int_equal(count_objects(source), 0);
+    assert_readable(&copy, 60);
+    assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH, text), 0);
+    door_run(&d, 2000);
+    assert_int_equal(fill(&copy, 30), 30);
+    door_run(&d, SWEEPS_MS);
+    assert_true(partition_fsm_local_start(state_of(&copy)) > 70);
+    assert_bucket_has_just_the_list(&copy);
+    assert_readable(&copy, 90);
+}
+
+static void a_restore_needs_a_bucket_of_its_own(void **state)
+{
+    char text[RESTORE_TEXT_SIZE];
+
+    set_config("backup.interval.ms", "3600000");
+    door_run(&d, 2000);
+    assert_int_equal(door_purge_topic(&d, "t"), 0);
+    set_config("bucket.url", "");
+    assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START, text), ERR_REFUSED);
+    assert_non_null(strstr(text, "bucket.url"));
+}
+
+static void a_missing_segment_is_reported_and_fails_a_restore_by_name(void **state)
+{
+    const struct segment_name name = partition_fsm_tier(state_of(&topic))->segments[1].ref.name;
+    char text[RESTORE_TEXT_SIZE];
+    char key[KEY_SIZE];
+
+    sim_bucket_remove(d.world, key_of(group_of(&topic), &name, key));
+    set_config("backup.check.interval.ms", "500");
+    door_run(&d, 3000);
+    assert_true(has_finding("backup_objects_missing", key + strlen(KEY_PREFIX), ""));
+    for (int i = 0; i < 5; i++) {
+        assert_int_equal(read_at(&topic, name.begin), 0);
+    }
+    assert_true(has_finding("tier_segment_unreadable", key + strlen(KEY_PREFIX), ""));
+    assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START, text), 0);
+    assert_true(door_until(&d, has_ended, NULL, LIMIT_MS));
+    assert_int_equal(metadata_fsm_restore_job(metadata())->phase, RESTORE_FAILED);
+    assert_non_null(strstr(metadata_fsm_restore_job(metadata())->problem, key));
+
+    uint64_t copy = metadata_fsm_topic_named(metadata(), "copy")->partitions[0].group;
+    assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL, text), 0);
+    door_run(&d, SWEEPS_MS);
+    assert_int_equal(count_objects(copy), 0);
+}
+
+/* ---- what operators see ------------------------------------------------------------------------------------------ */
+
+/* From a node that has to ask the leader. */
+static Cairn__Native__TieredRecords described(void)
+{
+    Cairn__Native__DescribeTopicRequest m = CAIRN__NATIVE__DESCRIBE_TOPIC_REQUEST__INIT;
+
+    m.name = TEXT("t");
+    Cairn__Native__DescribeTopicResponse *response = ask_node(door_leader(&d, &topic, 0) % d.n + 1, CALL_DESCRIBE_TOPIC,
+                                                              &m, &cairn__native__describe_topic_response__descriptor);
+    Cairn__Native__TieredRecords tiered = *response->topic->partitions[0]->kept->tiered;
+    assert_true(response->topic->partitions[0]->kept->bytes < tiered.total_bytes);
+    message_free(response);
+    return tiered;
+}
+
+static void failing_uploads_show_as_lag_and_as_a_finding(void **state)
+{
+    Cairn__Native__TieredRecords before = described();
+
+    assert_int_equal(before.local_start, partition_fsm_local_start(state_of(&topic)));
+    assert_int_equal(before.remote_bytes + before.upload_lag_bytes, partition_fsm_bytes(state_of(&topic)));
+    assert_int_equal(before.upload_overdue_ms, 0);
+    sim_bucket_knobs(d.world)->full = true;
+    assert_int_equal(fill(&topic, 20), 20);
+    door_run(&d, 40000);
+    assert_int_equal(described().remote_bytes, before.remote_bytes);
+    assert_true(described().upload_lag_bytes > 20 * BATCH_BYTES);
+    assert_true(described().upload_overdue_ms >= 40000);
+    assert_true(has_finding("tier_upload_failing", "PUT " URL, ""));
+    sim_bucket_knobs(d.world)->full = false;
+    door_run(&d, 40000);
+    assert_int_equal(described().upload_overdue_ms, 0);
+    assert_false(has_finding("tier_upload_failing", "", ""));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(segments_outlive_retention_until_their_points_expire, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(failed_uploads_and_deposed_leaders_leak_nothing, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(switching_tiering_off_deletes_all_segments, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_topic_without_a_backup_keeps_its_segments_until_it_is_purged, setup_tiered,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_restore_resumes_writes_only_the_tail_and_stands_alone, setup_tiered,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_restore_needs_a_bucket_of_its_own, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_missing_segment_is_reported_and_fails_a_restore_by_name, setup_tiered,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(failing_uploads_show_as_lag_and_as_a_finding, setup_tiered, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
