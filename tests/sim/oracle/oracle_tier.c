@@ -45,6 +45,11 @@ void oracle_tier_close(struct oracle *o)
     o->tier = NULL;
 }
 
+bool oracle_tier_is_open(const struct oracle *o)
+{
+    return o->tier != NULL;
+}
+
 static void fail(struct oracle *o, uint64_t group, const struct tier_segment *s, const char *what)
 {
     oracle_violation(o, "tiering: group %" PRIu64 ", segment from %" PRId64 " to %" PRId64 ": %s", group,

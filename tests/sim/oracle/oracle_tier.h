@@ -9,6 +9,7 @@ struct partition;
 
 void oracle_tier_open(struct oracle *o);
 void oracle_tier_close(struct oracle *o);
+bool oracle_tier_is_open(const struct oracle *o); /* topics may be tiered */
 /* After a turn in which the replica has changed. Does nothing unless oracle_tier_open() was called. */
 void oracle_tier_follow(struct oracle *o, const struct partition *p);
 

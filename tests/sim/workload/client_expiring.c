@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/record/record_builder.h"
+#include "tests/sim/oracle/oracle_tier.h"
 #include "tests/sim/workload/client.h"
 
 #define TICK_MS 20
@@ -140,6 +141,11 @@ static void on_fetched(void *data, int status, const struct frame *frame)
     m = cairn__native__fetch_response__unpack(NULL, frame->header.message_length, frame->message);
     assert(m != NULL && m->n_partitions == 1);
     r = m->partitions[0];
+    if (r->error == 0 && r->size == 0 && oracle_tier_is_open(o)) { /* the bucket has not answered yet: ask again */
+        answered(lane, 0);
+        cairn__native__fetch_response__free_unpacked(m, NULL);
+        return;
+    }
     if (r->error == ERR_OFFSET_OUT_OF_RANGE
             ? r->log_start_offset <= lane->acked
             : r->error == 0 && (r->size == 0 || record_batch_peek(frame->payload, r->size, &h) != 0 ||
