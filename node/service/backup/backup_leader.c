@@ -52,8 +52,7 @@ static void run_begin(struct timer *timer)
     l->run.claims = l->claim_wanted;
     l->wanted = l->claim_wanted = false;
     l->due_from_ms = env_now_ms(l->service->env);
-    if (l->bucket == NULL &&
-        backup_bucket_open(hub, &l->location, (struct bucket_params){0}, &l->bucket, errmsg) != 0) {
+    if (l->bucket == NULL && shard_bucket_open(hub, &l->location, (struct bucket_params){0}, &l->bucket, errmsg) != 0) {
         backup_run_failed(l, CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING, "%s", errmsg);
         return;
     }

@@ -14,7 +14,7 @@ static int open_bucket(struct service *s, const Cairn__Backup__Location *locatio
 {
     struct bucket_params params = {.attempts = PROBE_ATTEMPTS, .timeout_ms = PROBE_TIMEOUT_MS};
 
-    return backup_bucket_open(shards_at(cluster_shards(s->cluster), 0), location, params, out, errmsg);
+    return shard_bucket_open(shards_at(cluster_shards(s->cluster), 0), location, params, out, errmsg);
 }
 
 /* ---- on each node ------------------------------------------------------------------------------------------------ */

@@ -259,8 +259,8 @@ static int open_own_bucket(struct restore_segments *r, char *errmsg)
     location.url = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL);
     location.endpoint = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT);
     location.region = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION);
-    return backup_bucket_open(shards_at(cluster_shards(r->service->cluster), 0), &location, (struct bucket_params){0},
-                              &r->bucket, errmsg);
+    return shard_bucket_open(shards_at(cluster_shards(r->service->cluster), 0), &location, (struct bucket_params){0},
+                             &r->bucket, errmsg);
 }
 
 static struct restore_segments *begin(struct service *s, const struct restore_job *job)

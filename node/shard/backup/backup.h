@@ -4,8 +4,7 @@
 #define CAIRN_SHARD_BACKUP_H
 
 #include "node/shard/replica.h"
-#include "proto/native/backup_peer.pb-c.h"
-#include "raft/bucket/bucket.h"
+#include "node/shard/shard_bucket.h"
 
 #define BACKUP_PREPARE_MS 1000u /* the longest wait for barriers before the pause */
 #define BACKUP_POLL_MS 1000u    /* STEP_UPLOAD is answered after this time, even if the packs are not stored yet */
@@ -30,10 +29,6 @@ struct backup_tick {
 };
 void backup_tick_run(struct shard *shard, struct shard_op *op);
 
-/* Open the bucket at @location for the loop of @shard, with this node's credentials and the cluster's clock. @params
- * may have limits. Errors: those of bucket_open(). */
-int backup_bucket_open(struct shard *shard, const Cairn__Backup__Location *location, struct bucket_params params,
-                       struct bucket **out, char *errmsg) MUST_USE;
 /* Add the counters of @bucket, which may be NULL. */
 void backup_count_requests(const struct bucket *bucket, Cairn__Native__BackupNode *stats);
 

@@ -126,6 +126,7 @@ void full_copies_free(struct backup_shard *b);
 struct backup_shard {
     struct shard *shard;
     bool stopped;
+    bool keeps;            /* the groups keep entries for the backup */
     struct backup_op *op;  /* the question that waits; NULL: none */
     struct timer op_timer; /* its time limit */
     struct timer wake;

@@ -20,30 +20,11 @@ static struct backup_shard *backup_of(const struct shard *shard)
     return shard->of_kind[REPLICA_BACKUP];
 }
 
-static int64_t clock_ms(void *data)
-{
-    const struct shard *shard = data;
-    const struct group_clock *clock = shard->set->clock;
-
-    return clock == NULL ? env_wall_ms(shard->env) : clock->ahead_ms + (int64_t)env_now_ms(shard->env);
-}
-
-int backup_bucket_open(struct shard *shard, const Cairn__Backup__Location *location, struct bucket_params params,
-                       struct bucket **out, char *errmsg)
-{
-    params.url = location->url;
-    params.endpoint = location->endpoint;
-    params.region = location->region;
-    params.clock_ms = clock_ms;
-    params.clock_data = shard;
-    return bucket_open(shard->env, &params, out, errmsg);
-}
-
 /* ---- answers ----------------------------------------------------------------------------------------------------- */
 
 void backup_note_error(struct backup_shard *b, const char *format, ...)
 {
-    int64_t now_ms = clock_ms(b->shard);
+    int64_t now_ms = shard_bucket_time_ms(b->shard);
     char quoted[ERRMSG_SIZE * 2];
     va_list args;
 
@@ -168,7 +149,7 @@ static int open_bucket(struct backup_shard *b, const Cairn__Backup__Location *lo
     close_bucket(b);
     b->location = packed;
     b->location_size = size;
-    return backup_bucket_open(b->shard, location, (struct bucket_params){0}, &b->bucket, errmsg);
+    return shard_bucket_open(b->shard, location, (struct bucket_params){0}, &b->bucket, errmsg);
 }
 
 static uint64_t object_bytes(const struct shards *set, uint64_t wanted)
@@ -251,6 +232,7 @@ void backup_tick_run(struct shard *shard, struct shard_op *op)
         }
         full_copies_tick(b, keep_ms > COPY_PATIENCE_LEAST_MS ? keep_ms : COPY_PATIENCE_LEAST_MS);
         group_host_keep(shard->host, keeps ? keep_ms : 0, keeps);
+        b->keeps = keeps;
     }
     shard_op_complete(op);
 }
@@ -272,6 +254,17 @@ static int backup_new(struct shard *shard)
     rounds_init(b);
     shard->of_kind[REPLICA_BACKUP] = b;
     return 0;
+}
+
+/* A fast producer can fill the rest of the log before the next tick (I10). */
+static void backup_turn(struct shard *shard)
+{
+    struct backup_shard *b = backup_of(shard);
+
+    if (b->keeps && !b->stopped && shard->log_space != LOG_SPACE_ENOUGH) {
+        b->keeps = false;
+        group_host_keep(shard->host, 0, false);
+    }
 }
 
 static void backup_stop(struct shard *shard, bool crashed)
@@ -316,6 +309,7 @@ static void backup_free(struct shard *shard)
 const struct replica_kind backup_kind = {
     .id = REPLICA_BACKUP,
     .shard_new = backup_new,
+    .shard_turn = backup_turn,
     .shard_stop = backup_stop,
     .shard_when_idle = backup_when_idle,
     .shard_free = backup_free,

@@ -9,7 +9,7 @@
 #include "proto/native/backup_peer.pb-c.h"
 #include "raft/bucket/bucket.h"
 
-/* Where the segments are. Open it with backup_bucket_open(), and again when @serial changes. */
+/* Where the segments are. Open it with shard_bucket_open(), and again when @serial changes. */
 struct tier_location {
     Cairn__Backup__Location location;
     struct uuid cluster;

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/shard/backup/backup.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "node/shard/shard_bucket.h"
 #include "node/shard/tier/tier_internal.h"
 
 #define TICK_MS 250
@@ -38,7 +38,7 @@ static void open_for_readers(struct tier_shard *s)
     char errmsg[ERRMSG_SIZE];
 
     if (!s->stopped && tier_location(s->shard) != NULL &&
-        backup_bucket_open(s->shard, &s->location.location, segment_cache_bucket_params(cache), &bucket, errmsg) != 0) {
+        shard_bucket_open(s->shard, &s->location.location, segment_cache_bucket_params(cache), &bucket, errmsg) != 0) {
         tier_note_error(s, errmsg);
     }
     segment_cache_use(cache, bucket, &s->location.cluster);
@@ -73,7 +73,7 @@ bool tier_has_bucket(const struct tiered *t)
     if (tier_location(s->shard) == NULL || s->bucket_id != t->partition->settings.tier.bucket_id) {
         return false;
     }
-    if (s->bucket == NULL && backup_bucket_open(s->shard, &s->location.location, params, &s->bucket, errmsg) != 0) {
+    if (s->bucket == NULL && shard_bucket_open(s->shard, &s->location.location, params, &s->bucket, errmsg) != 0) {
         tier_note_error(s, errmsg);
     }
     return s->bucket != NULL;

@@ -1,0 +1,26 @@
+#include "node/shard/shard_bucket.h"
+
+#include "node/shard/shard_internal.h"
+
+int64_t shard_bucket_time_ms(const struct shard *shard)
+{
+    const struct group_clock *clock = shard->set->clock;
+
+    return clock == NULL ? env_wall_ms(shard->env) : clock->ahead_ms + (int64_t)env_now_ms(shard->env);
+}
+
+static int64_t clock_ms(void *shard)
+{
+    return shard_bucket_time_ms(shard);
+}
+
+int shard_bucket_open(struct shard *shard, const Cairn__Backup__Location *location, struct bucket_params params,
+                      struct bucket **out, char *errmsg)
+{
+    params.url = location->url;
+    params.endpoint = location->endpoint;
+    params.region = location->region;
+    params.clock_ms = clock_ms;
+    params.clock_data = shard;
+    return bucket_open(shard->env, &params, out, errmsg);
+}
