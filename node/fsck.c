@@ -157,6 +157,25 @@ static void find_log(struct fsck *f, uint32_t shard)
     free(list);
 }
 
+static int refuse(const char *dir, const char *why)
+{
+    fprintf(stderr, "cairnd fsck: %s: %s\n", dir, why);
+    return NOT_CHECKED;
+}
+
+/* A copy of a data directory names the logs of the original, which may be running. The lock is held until the end. */
+static int lock_log(struct fsck *f, uint32_t shard)
+{
+    char dir[PATH_BYTES];
+    char path[PATH_BYTES + 8];
+    int fd;
+
+    find_log(f, shard);
+    snprintf(path, sizeof path, "%s/lock", log_dirs_path(&f->id, shard, dir));
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 ? refuse(dir, "its node is running; stop it first") : 0;
+}
+
 static void check_shard(struct fsck *f, uint32_t shard)
 {
     char dir[PATH_BYTES];
@@ -173,7 +192,6 @@ static void check_shard(struct fsck *f, uint32_t shard)
     struct wal *wal;
     uint64_t bytes = 0;
 
-    find_log(f, shard);
     f->shard_dir = relative(f, log_dirs_path(&f->id, shard, dir));
     if (f->id.has_log_dirs && access(dir, F_OK) != 0 && errno == ENOENT) {
         add_finding(f, UNUSABLE, f->shard_dir, json_string("the log is missing"),
@@ -254,6 +272,11 @@ static int check(struct fsck *f, bool as_json)
     f->findings = json_array();
     if (check_small_files(f)) {
         for (uint32_t shard = 0; shard < f->id.n_wals; shard++) {
+            if (lock_log(f, shard) != 0) {
+                json_decref(f->shards);
+                json_decref(f->findings);
+                return NOT_CHECKED;
+            }
             check_shard(f, shard);
         }
     }
@@ -272,12 +295,6 @@ static int check(struct fsck *f, bool as_json)
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
-
-static int refuse(const char *dir, const char *why)
-{
-    fprintf(stderr, "cairnd fsck: %s: %s\n", dir, why);
-    return NOT_CHECKED;
-}
 
 /* The lock is held until the process ends, so that no node starts meanwhile. A copy of a directory may have none. */
 static int lock_dir(const char *dir)

@@ -67,7 +67,7 @@ int safety_check_log_dirs(const struct config *c, char *errmsg)
                                      .shards = c->shards};
     int rv;
 
-    if (c->log_dirs.n == 0 || env_uv_new(&(struct env_uv_params){.logger = &silent, .pool_threads = 1}, &params.env) != 0) {
+    if (env_uv_new(&(struct env_uv_params){.logger = &silent, .pool_threads = 1}, &params.env) != 0) {
         return 0; /* the node checks it again when it opens */
     }
     rv = identity_check_dirs(&params, errmsg, CONFIG_ERRMSG_SIZE);

@@ -9,15 +9,17 @@ import errno
 import fcntl
 import os
 import re
+import shutil
 import struct
 import subprocess
 import sys
 import urllib.request
 from pathlib import Path
 
-from cluster import Cluster, check, say, wait_until
+from cluster import PORTS, Cluster, Node, check, free_ports, say, wait_until
 from disks import LIMIT_S, Writer
 from run import Environment
+from wire import Kafka
 
 MIB = 1 << 20
 SIZES_MIB = (128, 128, 256)
@@ -157,10 +159,27 @@ def succeeds(cairn, line):
     return subprocess.run(cairn.words(line), capture_output=True, check=False).returncode == 0
 
 
+def described_to_kafka(node):
+    """The partitions in each directory, according to DescribeLogDirs."""
+    dirs = {}
+    with Kafka(node) as client:
+        answer = client.ask("describe_log_dirs", topics=None)
+    for name, value in answer:
+        if name == "log_dir":
+            partitions = dirs.setdefault(value.decode(), [])
+        elif name == "partition_index":
+            partitions.append(value)
+    check(not answer.errors() and min(answer.all("partition_size")) > 0, str(answer))
+    check(answer.all("total_bytes")[2] > SIZES_MIB[0] * MIB > answer.all("total_bytes")[0] > 0, str(answer))
+    return dirs
+
+
 def spread_and_reported(cluster, records):
     spread = [partitions_on(disk) for disk in cluster.disks]
     check(sorted(p for some in spread for p in some) == list(range(PARTITIONS)), str(spread))
     check(all(len(some) == 2 for some in spread), str(spread))
+    described = described_to_kafka(cluster.node)
+    check(described == {str(disk.mount_point): partitions_on(disk) for disk in cluster.disks}, str(described))
 
     dirs = records.cairn.json("cluster status")["nodes"][0]["log_dirs"]
     text = records.cairn.run("cluster status")
@@ -174,6 +193,19 @@ def spread_and_reported(cluster, records):
         check(limit // 2 < reported["log_bytes_max"] <= limit, f"{reported}; auto allows {limit}")
         check(f'cairn_log_dir_info{{shard="{shard}",dir="{disk.mount_point}"}} 1' in metrics, "no cairn_log_dir_info")
     check(dirs[2]["log_bytes_max"] > SIZES_MIB[0] * MIB, f"the large disk is not used: {dirs}")
+
+
+def logs_are_locked(cluster):
+    """A copy of data.dir leads to the same logs."""
+    copy = Path(cluster.dir, "copy")
+    copy.mkdir()
+    shutil.copy(Path(cluster.node.data_dir, "identity"), copy)
+    clone = Node(cluster, 1, *free_ports(PORTS))
+    clone.data_dir = str(copy)
+    clone.config = {**cluster.node.config, "peer.advertised": cluster.node.peer_address}
+    for command in (clone.command(), [cluster.cairnd, "fsck", copy]):
+        done = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S, check=False)
+        check(done.returncode == 2 and re.search("disk0.*(is in use|is running)", done.stderr), str(done))
 
 
 def recovered_in_parallel(cluster):
@@ -209,6 +241,9 @@ def refused_while_missing(cluster):
         disk.mount()
     cluster.list_disks([first, second])
     cluster.refuses(f"it was in {third.mount_point}.", "list its directory in log.dirs")
+
+    cluster.list_disks([])
+    check(cluster.refuses(f"it was in {first.mount_point}.").endswith("on a new disk\n"), "the message is cut off")
 
     say("two disks change places")
     first.unmount()
@@ -247,6 +282,7 @@ def one_node(env):
     with DiskCluster(env, 1) as cluster:
         records = Records(env, cluster, 1)
         spread_and_reported(cluster, records)
+        logs_are_locked(cluster)
         recovered_in_parallel(cluster)
         refused_while_missing(cluster)
         cluster.node.start()
