@@ -403,6 +403,19 @@ class Tour:
         b.press("Drain")
         b.shows("drained", where="table")
 
+    def log_dirs(self):
+        b = self.b
+        b.visit("topics/none")
+        b.js("""(path => { const real = fetch; window.fetch = async (url, how) => {
+            if (!url.endsWith('status')) return real(url, how)
+            const status = await (await real(url, how)).json()
+            for (const n of status.nodes) n.log_dirs.push({path, log_full: true, log_percent: 100})
+            return Response.json(status) } })(arguments[0])""", MARKUP)
+        b.visit("nodes")
+        b.shows("Disks", self.s.nodes[1].data_dir, MARKUP, "full")
+        self.judge("log_dirs")
+        b.refresh()
+
     def dead_letters(self):
         b = self.b
         b.visit("topics/orders/dead?reason=timeout")
@@ -451,7 +464,7 @@ class Tour:
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting create_with_configs schemas changes commands_in_findings
-               produce resend transactions mirrors nodes dead_letters login access one_node_down no_majority""".split()
+               produce resend transactions mirrors nodes log_dirs dead_letters login access one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")
     parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")
