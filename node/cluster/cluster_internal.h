@@ -32,7 +32,8 @@ struct cluster_peer {
     bool newcomer;     /* it has not joined yet; if it has a member's id, that member does not live */
     bool in_cluster;   /* its hello named our cluster */
     bool member;       /* known to be one (cluster_peers_is_member) */
-    bool full;         /* it has said that one of its logs is full */
+    uint32_t full_shards; /* one bit for each of its logs that it has reported as full */
+    uint32_t shards;      /* 0: not known, so a full log counts for all groups */
     bool starting;     /* it has said that its metadata is not current */
     bool link_cut;     /* it has said that its link to a living node is cut */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
@@ -345,7 +346,7 @@ struct leaders {
     struct list led;      /* the groups that this node leads */
     uint64_t next_all_ms;
     uint32_t own;         /* how many groups this node leads */
-    uint64_t full_shards; /* one bit for each local shard whose log is full */
+    uint32_t full_shards; /* one bit for each local shard whose log is full */
 };
 
 void leaders_init(struct cluster *c);

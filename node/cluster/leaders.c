@@ -154,7 +154,8 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
         return;
     }
     if (p != NULL) {
-        p->full = m->full;
+        p->shards = m->shards <= SHARDS_MAX ? m->shards : 0;
+        p->full_shards = p->shards > 0 ? m->full_shards : (uint32_t)m->full;
         p->link_cut = m->link_cut;
         p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
         p->starting = m->starting;
@@ -191,6 +192,8 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
     Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
 
     m.full = c->leaders.full_shards != 0;
+    m.full_shards = c->leaders.full_shards;
+    m.shards = c->id.shards;
     m.link_cut = c->link_cut.is_cut;
     m.starting = !c->metadata.current;
     return m;
@@ -261,7 +264,7 @@ void leaders_tell_fitness(struct cluster *c)
 
 void leaders_note_full(struct cluster *c, uint32_t shard, bool full)
 {
-    c->leaders.full_shards = full ? c->leaders.full_shards | 1ull << shard : c->leaders.full_shards & ~(1ull << shard);
+    c->leaders.full_shards = full ? c->leaders.full_shards | 1u << shard : c->leaders.full_shards & ~(1u << shard);
     leaders_tell_fitness(c);
 }
 
@@ -286,7 +289,18 @@ uint32_t cluster_serving_peers(const struct cluster *c, uint32_t ms, uint32_t no
 bool cluster_node_full(const struct cluster *c, uint32_t node)
 {
     const struct cluster_peer *p = cluster_peers_find(c, node);
-    return node == c->node ? c->leaders.full_shards != 0 : p != NULL && p->full;
+    return node == c->node ? c->leaders.full_shards != 0 : p != NULL && p->full_shards != 0;
+}
+
+bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group)
+{
+    const struct cluster_peer *p;
+
+    if (node == c->node) {
+        return (c->leaders.full_shards >> (group % c->id.shards) & 1) != 0;
+    }
+    p = cluster_peers_find(c, node);
+    return p != NULL && (p->full_shards >> (p->shards > 0 ? group % p->shards : 0) & 1) != 0;
 }
 
 void leaders_turn(struct cluster *c)

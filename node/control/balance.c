@@ -40,32 +40,32 @@ static void transfer(struct control *c, const struct metadata_partition *p, uint
     shards_submit(c->shards, p->group, &op->transfer.op);
 }
 
-/* Only a node that is FIT gets its leaderships back. The others give theirs to nodes that are fitter. */
+/* Only a node that is FIT for a group gets its leadership back. Others give it to nodes that are fitter. */
 enum fitness {
-    UNFIT,    /* its log is full, it still refuses clients, it is drained, or it leaves */
+    UNFIT,    /* the log with that group is full, it still refuses clients, it is drained, or it leaves */
     LINK_CUT, /* the node at the other end cannot name it to clients as a leader */
     FIT
 };
 
-static enum fitness fitness(const struct control *c, uint32_t node)
+static enum fitness fitness(const struct control *c, uint32_t node, uint64_t group)
 {
     const struct metadata_node *n = metadata_fsm_node(c->metadata, node);
 
-    if (cluster_node_full(c->cluster, node) || cluster_node_starting(c->cluster, node) ||
+    if (cluster_log_full(c->cluster, node, group) || cluster_node_starting(c->cluster, node) ||
         (n != NULL && (n->drained || n->leaving))) {
         return UNFIT;
     }
     return cluster_node_link_cut(c->cluster, node) ? LINK_CUT : FIT;
 }
 
-bool balance_may_lead(const struct control *c, uint32_t node)
+bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group)
 {
-    return fitness(c, node) == FIT;
+    return fitness(c, node, group) == FIT;
 }
 
-static bool is_fitter(const struct control *c, uint32_t node)
+static bool is_fitter(const struct control *c, uint32_t node, uint64_t group)
 {
-    return cluster_node_alive(c->cluster, node) && fitness(c, node) > fitness(c, c->node);
+    return cluster_node_alive(c->cluster, node) && fitness(c, node, group) > fitness(c, c->node, group);
 }
 
 /* True: there may be more. */
@@ -78,7 +78,8 @@ static bool give_back(struct control *c)
     while (n < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
-        if (p != NULL && p->preferred_node != c->node && !p->moves && balance_may_lead(c, p->preferred_node) &&
+        if (p != NULL && p->preferred_node != c->node && !p->moves &&
+            balance_may_lead(c, p->preferred_node, group) &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
             transfer(c, p, p->preferred_node, false);
             n++;
@@ -99,7 +100,7 @@ static uint32_t successor(const struct control *c, const struct metadata_partiti
 
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[(i + p->partition) % p->n_replicas];
-        if (!r->adding && !(r->removing && ends_move) && is_fitter(c, r->node)) {
+        if (!r->adding && !(r->removing && ends_move) && is_fitter(c, r->node, p->group)) {
             return r->node;
         }
     }
@@ -112,21 +113,22 @@ static void leave_metadata(struct control *c, bool if_level)
     const struct core_config *config = group_config(g);
     for (uint32_t i = 0; i < config->n; i++) {
         uint32_t node = group_address_node(config->members[i].address);
-        if (config->members[i].role == CORE_VOTER && is_fitter(c, node) && members_is_listed(c, &config->members[i]) &&
+        if (config->members[i].role == CORE_VOTER && is_fitter(c, node, METADATA_GROUP) &&
+            members_is_listed(c, &config->members[i]) &&
             (!if_level || group_is_level(g, config->members[i].id)) && group_transfer(g, node) == 0) {
             return;
         }
     }
 }
 
-/* This node should lead nothing: others take over where they can. */
+/* Others take over what this node should not lead, where they can. */
 static void leave(struct control *c)
 {
-    bool is_cut = fitness(c, c->node) == LINK_CUT; /* its groups work, so they must not wait for a successor */
+    bool is_cut = fitness(c, c->node, METADATA_GROUP) == LINK_CUT; /* then groups work, and need not wait */
     const struct leader *at = NULL;
     uint64_t group;
     uint32_t n = 0;
-    if (cluster_leads_metadata(c->cluster) && !cluster_node_full(c->cluster, c->node)) {
+    if (cluster_leads_metadata(c->cluster) && !cluster_log_full(c->cluster, c->node, METADATA_GROUP)) {
         leave_metadata(c, is_cut); /* a full log still takes what the metadata group writes */
     }
     while (n < CONTROL_LEAVE_BATCH && cluster_led_next(c->cluster, &at, &group)) {
@@ -134,7 +136,7 @@ static void leave(struct control *c)
             group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
         uint32_t node = p == NULL ? 0 : successor(c, p);
         if (node != 0) {
-            transfer(c, p, node, is_cut);
+            transfer(c, p, node, fitness(c, c->node, group) == LINK_CUT);
             n++;
         }
     }
@@ -236,7 +238,8 @@ void balance_tick(struct control *c, uint64_t now_ms)
         hand_over_tick(c, now_ms);
         return;
     }
-    if (now_ms >= c->balance.leave_ms && fitness(c, c->node) != FIT) {
+    if (now_ms >= c->balance.leave_ms &&
+        (fitness(c, c->node, METADATA_GROUP) != FIT || cluster_node_full(c->cluster, c->node))) {
         c->balance.leave_ms = now_ms + CONTROL_LEAVE_MS;
         if (cluster_is_current(c->cluster)) {
             leave(c);

@@ -171,7 +171,7 @@ struct balance {
 
 void balance_init(struct control *c);
 void balance_tick(struct control *c, uint64_t now_ms);
-bool balance_may_lead(const struct control *c, uint32_t node); /* else it gives away what it leads */
+bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group); /* else it gives the group away */
 void balance_free(struct control *c);
 
 /* ---- forget.c: committed offsets of deleted topics, and of topics that their group no longer reads ---------------- */

@@ -310,7 +310,7 @@ static bool aim(struct control *c, struct members_op *op)
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && op->n_alive < METADATA_MEMBERS_MAX; i++) {
         uint32_t node = metadata_fsm_node_at(c->metadata, i)->node;
         if (cluster_node_alive(c->cluster, node)) {
-            op->alive[op->n_alive++] = (struct living_node){node, balance_may_lead(c, node)};
+            op->alive[op->n_alive++] = (struct living_node){node, balance_may_lead(c, node, p->group)};
         }
     }
     return true;
@@ -366,7 +366,7 @@ static bool targets_work(const struct control *c, const struct metadata_partitio
 {
     for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
         bool is_new = p->moves ? r->adding && !r->removing : r->replica == newest_replica(p);
-        if (is_new && (!cluster_node_alive(c->cluster, r->node) || cluster_node_full(c->cluster, r->node))) {
+        if (is_new && (!cluster_node_alive(c->cluster, r->node) || cluster_log_full(c->cluster, r->node, p->group))) {
             return false;
         }
     }

@@ -60,9 +60,9 @@ static struct rank rank_of(const struct placement_node *nodes, uint32_t node, co
 {
     const struct placement_node *p = &nodes[node];
     if (n_chosen == 0) {
-        return (struct rank){{unfit(p), p->drained, p->leaders, p->replicas}};
+        return (struct rank){{unfit(p), 2u * p->full + p->drained, p->leaders, p->replicas}};
     }
-    return (struct rank){{unfit(p), rack_uses(nodes, node, chosen, n_chosen), p->replicas, p->leaders}};
+    return (struct rank){{unfit(p), 2 * rack_uses(nodes, node, chosen, n_chosen) + p->full, p->replicas, p->leaders}};
 }
 
 bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt,
@@ -153,6 +153,7 @@ uint32_t placement_gather(const struct control *c, struct placement_node nodes[M
                                            .rack = node->rack,
                                            .alive = cluster_node_alive(c->cluster, node->node),
                                            .drained = node->drained,
+                                           .full = cluster_node_full(c->cluster, node->node),
                                            .replicas = load.replicas,
                                            .leaders = load.leaders,
                                            .leaving = node->leaving};

@@ -15,12 +15,14 @@ struct placement_node {
     uint32_t replicas; /* replicas on the node; raised by each placement */
     uint32_t leaders;  /* partitions that prefer the node as leader */
     bool leaving;      /* it is chosen last, even after dead nodes */
+    bool full;         /* one of its disks is full, and a new replica might land on that one */
 };
 
 /* Choose @replication of @nodes for one partition, the preferred leader first. The preferred leader is the node alive
- * with the fewest leaderships that is not drained. The other replicas go first to racks that hold none yet, then to
- * nodes with few replicas. Nodes that are not alive are chosen only if there are no others. @salt spreads the choice among equal
- * nodes. Returns false if there are not enough nodes, or if no majority of the chosen ones would be alive. */
+ * with the fewest leaderships that is neither drained nor full. The other replicas go first to racks that hold none yet,
+ * then to nodes that are not full, then to those with few replicas. Nodes that are not alive are chosen only if there
+ * are no others. @salt spreads the choice among equal nodes. Returns false if there are not enough nodes, or if no
+ * majority of the chosen ones would be alive. */
 bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt,
                       uint32_t out[METADATA_REPLICAS_MAX]);
 /* The same, if the first @kept nodes are already in @out. */

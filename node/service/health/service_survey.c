@@ -154,7 +154,7 @@ static enum survey_move judge_targets(const struct service *s, struct survey_par
 
     for (const struct metadata_replica *r = out->p->replicas; r < out->p->replicas + wanted; r++) {
         bool lives = service_node_presumed_alive(s, r->node);
-        if (r->adding && (!lives || cluster_node_full(s->cluster, r->node))) {
+        if (r->adding && (!lives || cluster_log_full(s->cluster, r->node, out->p->group))) {
             out->target = r->node;
             return lives ? SURVEY_MOVE_NO_ROOM : SURVEY_MOVE_TARGET_DEAD;
         }

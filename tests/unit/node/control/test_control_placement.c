@@ -55,6 +55,28 @@ static void new_topics_go_where_there_is_less(void **state)
     assert_int_equal(nodes[1].leaders + nodes[2].leaders, 8);
 }
 
+static void a_node_with_a_full_disk_is_chosen_only_if_it_must_be(void **state)
+{
+    static const char *const racks[4] = {"a", "b", "c", "c"};
+    struct placement_node nodes[4];
+    uint32_t out[METADATA_REPLICAS_MAX];
+    (void)state;
+    make(nodes, 4, NULL);
+    nodes[1].full = true;
+    for (uint32_t p = 0; p < 12; p++) {
+        assert_true(placement_choose(nodes, 4, 3, p, out));
+    }
+    assert_int_equal(nodes[1].replicas, 0);
+    make(nodes, 4, racks);
+    nodes[1].full = nodes[2].full = true;
+    for (uint32_t p = 0; p < 12; p++) {
+        assert_true(placement_choose(nodes, 4, 3, p, out));
+    }
+    assert_int_equal(nodes[1].replicas, 12); /* the only one in its rack */
+    assert_int_equal(nodes[1].leaders, 0);
+    assert_int_equal(nodes[2].replicas, 0);
+}
+
 static void racks_are_spread_before_counts(void **state)
 {
     static const char *const racks[6] = {"a", "a", "a", "a", "b", "c"};
@@ -132,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_and_replicas_are_even),
         cmocka_unit_test(new_topics_go_where_there_is_less),
+        cmocka_unit_test(a_node_with_a_full_disk_is_chosen_only_if_it_must_be),
         cmocka_unit_test(racks_are_spread_before_counts),
         cmocka_unit_test(more_replicas_than_racks_still_spread),
         cmocka_unit_test(the_dead_are_the_last_choice_and_never_preferred),

@@ -275,6 +275,49 @@ static void a_node_whose_log_is_full_leads_no_partition(void **state)
     fleet_close(&cl);
 }
 
+/* Node 2 leads what prefers it, except on its first shard. */
+static bool only_the_first_shard_has_left(struct fleet *cl, void *data)
+{
+    const struct control *c = fleet_node(cl, 1)->control;
+    const struct metadata_topic *t = metadata_fsm_topic_named(c->metadata, "t");
+    uint32_t kept = 0;
+    uint32_t left = 0;
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const struct metadata_partition *p = &t->partitions[i];
+        bool is_full = p->group % 2 == 0;
+        if (cluster_log_full(c->cluster, 2, p->group) != is_full ||
+            (cluster_leader_of(c->cluster, p->group, NULL) == 2) != (p->preferred_node == 2 && !is_full)) {
+            return false;
+        }
+        kept += p->preferred_node == 2 && !is_full;
+        left += p->preferred_node == 2 && is_full;
+    }
+    return kept > 0 && left > 0;
+}
+
+static void a_full_disk_costs_a_node_only_the_leaderships_on_it(void **state)
+{
+    struct fleet cl;
+    struct fullness f = {.full = true};
+    (void)state;
+    fleet_init(&cl, 82, 3);
+    for (uint32_t id = 1; id <= 3; id++) {
+        fleet_node(&cl, id)->shards = id == 2 ? 2 : 3;
+        fleet_start(&cl, id);
+    }
+    assert_true(fleet_run_until(&cl, fleet_settled, NULL, 30000));
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 48, 3), 0);
+    assert_true(fleet_run_until(&cl, fleet_matches, NULL, 5000));
+    assert_true(fleet_run_until(&cl, preferred_lead, NULL, 30000));
+    f.node = fleet_node(&cl, 2);
+    assert_true(sim_node_call(f.node->machine, set_full, &f));
+    assert_true(fleet_run_until(&cl, only_the_first_shard_has_left, NULL, 5000));
+    sim_world_run_for(cl.world, 30 * SIM_S);
+    assert_true(only_the_first_shard_has_left(&cl, NULL));
+    fleet_close(&cl);
+}
+
 /* In the eyes of node 1. */
 static bool leads_nothing_any_more(struct fleet *cl, void *data)
 {
@@ -1014,6 +1057,7 @@ int main(void)
         cmocka_unit_test(leaders_move_away_at_a_death_and_back_after_it),
         cmocka_unit_test(hundreds_of_leaders_are_back_soon),
         cmocka_unit_test(a_node_whose_log_is_full_leads_no_partition),
+        cmocka_unit_test(a_full_disk_costs_a_node_only_the_leaderships_on_it),
         cmocka_unit_test(a_node_whose_disk_stands_still_leads_no_partition),
         cmocka_unit_test(a_pause_during_a_write_is_not_blamed_on_the_disk),
         cmocka_unit_test(a_node_that_thaws_ignores_an_old_hand_over),
