@@ -22,9 +22,15 @@ from run import Environment
 from wire import Kafka
 
 MIB = 1 << 20
-SIZES_MIB = (128, 128, 256)
+SIZES_MIB = (192, 160, 400)
+RESERVE_MIB = 40  # more than a log has allocated ahead, so a full disk stops it at once
 PARTITIONS = 6
-CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "16M", "log.max.bytes": "auto", "http.listen": "127.0.0.1:0"}
+CONFIG = {
+    "log.file.bytes": "8M",
+    "log.reserve.bytes": f"{RESERVE_MIB}M",
+    "log.max.bytes": "auto",
+    "http.listen": "127.0.0.1:0",
+}
 EXT4_IOC_SHUTDOWN = 0x8004587D
 EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 
@@ -55,10 +61,10 @@ class Disk:
 
     def fill(self):
         """Another program takes every free byte."""
-        with open(self.mount_point / "ballast", "ab", buffering=0) as f:
+        with open(self.mount_point / "ballast", "ab") as f:
             try:
                 while True:
-                    f.write(bytes(MIB))
+                    os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, MIB)
             except OSError as e:
                 check(e.errno == errno.ENOSPC, str(e))
 
@@ -107,7 +113,9 @@ class DiskCluster(Cluster):
         """Returns the error."""
         before = self.files()
         for extra in (["--check-config"], []):
-            done = subprocess.run(self.node.command(extra), capture_output=True, text=True, timeout=LIMIT_S, check=False)
+            done = subprocess.run(
+                self.node.command(extra), capture_output=True, text=True, timeout=LIMIT_S, check=False
+            )
             check(done.returncode == 2 and all(text in done.stderr for text in texts), f"not {texts}: {done}")
         check(self.files() == before, f"the refused start has written something: {done.stderr}")
         return done.stderr
@@ -188,7 +196,7 @@ def spread_and_reported(cluster, records):
         metrics = answer.read().decode()
     for shard, (disk, reported) in enumerate(zip(cluster.disks, dirs, strict=True)):
         fs = os.statvfs(disk.mount_point)
-        limit = fs.f_blocks * fs.f_frsize // 5 * 4 // MIB * MIB - 16 * MIB
+        limit = fs.f_blocks * fs.f_frsize // 5 * 4 // MIB * MIB - RESERVE_MIB * MIB
         check(reported["path"] == str(disk.mount_point) and reported["path"] in text, f"{dirs}\n{text}")
         check(limit // 2 < reported["log_bytes_max"] <= limit, f"{reported}; auto allows {limit}")
         check(f'cairn_log_dir_info{{shard="{shard}",dir="{disk.mount_point}"}} 1' in metrics, "no cairn_log_dir_info")
@@ -218,8 +226,9 @@ def recovered_in_parallel(cluster):
     os.mkfifo(witness)
     newest = {disk: max(disk.log().glob("wal-*.log")) for disk in others}
     cluster.node.start()
-    wait_until("the other logs are recovered", lambda: all(max(d.log().glob("wal-*.log")) > newest[d] for d in others),
-               LIMIT_S)
+    wait_until(
+        "the other logs are recovered", lambda: all(max(d.log().glob("wal-*.log")) > newest[d] for d in others), LIMIT_S
+    )
     cluster.node.kill()
     witness.unlink()
     if saved is not None:
