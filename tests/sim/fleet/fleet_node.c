@@ -126,9 +126,9 @@ static void on_refused(void *data, int err, const char *text)
 static void check_deaths(const struct fleet_node *n)
 {
     const struct fleet *c = n->cluster;
-    const struct peer *peer = cluster_transport(node_cluster(n->node))->peers;
+    const struct transport *t = cluster_transport(node_cluster(n->node));
 
-    for (; peer != NULL; peer = peer->hh.next) {
+    for (const struct peer *peer = t->reports ? t->peers : NULL; peer != NULL; peer = peer->hh.next) {
         const struct fleet_node *other = peer->node <= c->n ? &c->nodes[peer->node - 1] : n;
         if (peer->life.died && peer->life.is_sure && !peer->life.met && other != n && other->node != NULL &&
             !other->stopping && !other->replaced /* it counts its starts anew */ &&
