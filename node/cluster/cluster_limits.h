@@ -34,7 +34,7 @@
 #define CLUSTER_LEADERS_ALL_MS 60000
 #define CLUSTER_LOG_ENDS_MAX 1000      /* partitions per message to one node */
 #define CLUSTER_LOG_ENDS_AT_ONCE 8     /* partitions of a message that are looked up at the same time */
-#define CLUSTER_LOG_ENDS_SERVED_MAX 64 /* messages of peers that are served at the same time; more get no answer */
+#define CLUSTER_LOG_ENDS_SERVED_MAX 256 /* messages of peers, two of each, that are served at once; more get no answer */
 #define CLUSTER_LOG_ENDS_TIMEOUT_MS 3000
 #define CLUSTER_ASK_MAX_BYTES (8u << 20)     /* of a question or an answer; half of what a link queues */
 #define CLUSTER_ASK_PARTS_VERSION 8          /* before this cluster version, it must fit in one frame */
