@@ -345,8 +345,11 @@ static const struct metadata_partition *next_unsettled(const struct control *c, 
 
     while (cluster_led_next(c->cluster, at, &group)) {
         const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);
+        if (p == NULL || (!p->moves && newest_replica(p) == 0)) {
+            continue;
+        }
         *l = reconcile_find(c, group);
-        if (p != NULL && *l != NULL && (p->moves || (*l)->members_settled < newest_replica(p))) {
+        if (*l != NULL && (p->moves || (*l)->members_settled < newest_replica(p))) {
             return p;
         }
     }
@@ -400,12 +403,14 @@ static void choose_round(struct control *c)
     uint64_t rate = UINT64_MAX;
     int64_t successors = shards_throttle(c->shards)->spares_repairs ? CONTROL_SUCCESSORS_BATCH : 0;
     uint32_t waiting = 0;
+    bool any = false;
     struct local *l;
 
     for (const struct leader *at = NULL; (p = next_unsettled(c, &at, &l)) != NULL;) {
         places[copy_kind(c, p)] -= l->changing && !l->blocked && targets_work(c, p);
+        any = true;
     }
-    for (const struct leader *at = NULL; (p = next_unsettled(c, &at, &l)) != NULL;) {
+    for (const struct leader *at = NULL; any && (p = next_unsettled(c, &at, &l)) != NULL;) {
         if (l->changing || (!p->moves && successors-- > 0) || places[copy_kind(c, p)]-- > 0) {
             rate = throttle_of_targets(c, p, rate);
             look_at(c, p, true);

@@ -815,6 +815,12 @@ static bool healed(struct fleet *cl, void *data)
            core_config_find(config, l->replica) != NULL;
 }
 
+static bool knows_its_replicas(struct fleet *cl, void *data)
+{
+    const struct fleet_node *node = data;
+    return node->control != NULL && node->control->reconcile.scanned;
+}
+
 static void a_corrupt_replica_is_replaced_from_its_peers(void **state)
 {
     (void)state;
@@ -841,6 +847,7 @@ static void a_corrupt_replica_is_replaced_from_its_peers(void **state)
                 fleet_run(&cl, sim_world_random(cl.world) % 1500);
             }
             fleet_run(&cl, 300);
+            assert_true(fleet_run_until(&cl, knows_its_replicas, x.node, 60000));
             if (reconcile_find(x.node->control, x.group) != NULL &&
                 reconcile_find(x.node->control, x.group)->replica == h.old_replica &&
                 reconcile_find(x.node->control, x.group)->state == LOCAL_OPEN) {
