@@ -5,8 +5,8 @@
  * (nodes.c).
  *
  * If thousands of groups get a batch now and then, none sleeps, and their heartbeats cost more than their batches. So
- * on a crowded host a lull follows each batch: the cores are not ticked, though nobody has agreed on it. Whatever wakes
- * a sleeper also ends a lull, except the commit that is expected in it. */
+ * on a crowded host a lull follows each batch, barrier and election: the cores are not ticked, though nobody has
+ * agreed on it. Whatever wakes a sleeper also ends a lull, except the commit that is expected in it. */
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
 
@@ -150,8 +150,28 @@ void lull_end(struct group *g)
 
 void lull_written(struct group *g, const struct core_write *write)
 {
+    const struct entry *last = write->n > 0 ? write->entries[write->n - 1] : NULL;
+
     lull_end(g);
-    if (write->n > 0 && write->entries[write->n - 1]->kind == ENTRY_BATCH && host_is_crowded(g->host)) {
+    if (last != NULL && (last->kind == ENTRY_BATCH || (last->kind == ENTRY_BARRIER && !g->wakeful)) &&
+        host_is_crowded(g->host)) {
+        g->batch_ms = g->host->now_ms;
+    }
+}
+
+/* At the first timer after an election. Otherwise the thousands of groups of a new topic or of a dead node would each
+ * send heartbeats for seconds before they sleep. */
+void lull_elected(struct group *g)
+{
+    uint64_t term = core_term(g->core);
+    uint64_t last = core_last(g->core);
+
+    if (g->lull_term == term || g->wakeful || !host_is_crowded(g->host) || core_term_at(g->core, last) != term ||
+        (g->leading ? !g->ready : core_leader(g->core) == 0)) {
+        return;
+    }
+    g->lull_term = term;
+    if (g->batch_ms == 0 && (!g->leading || last == g->lead_index)) {
         g->batch_ms = g->host->now_ms;
     }
 }

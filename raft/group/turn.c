@@ -79,6 +79,7 @@ void group_timer(struct group *g)
         return;
     }
     if (!g->asleep) {
+        lull_elected(g);
         lull_plan(g);
     }
     if (!g->asleep && !lull_lasts(g) && core_timeout_ms(g->core) <= host->now_ms && !words_ask_leader(g)) {

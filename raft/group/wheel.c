@@ -1,12 +1,17 @@
 /* One timer for all groups of a host: a wheel of 50 ms slots. Each group is in the slot of its core's next deadline, or
  * in an earlier one. If the deadline has moved to a later time, this is noticed when the slot is due. So heartbeats,
- * which move deadlines, cost nothing here. */
+ * which move deadlines, cost nothing here.
+ *
+ * Each tick sends a limited number of messages. Without the limit, the heartbeats and votes of thousands of groups can
+ * overload the nodes, whose late answers then cause more elections and keep all groups awake, without end. */
 #include "raft/group/internal.h"
 
 static uint64_t election_timeout_ms(const struct group_host *host)
 {
     return host->params.election_timeout_ms != 0 ? host->params.election_timeout_ms : CORE_ELECTION_TIMEOUT_MS;
 }
+
+#define OVERDUE 0 /* the wheel_tick of a group in host->overdue */
 
 void wheel_remove(struct group *g)
 {
@@ -67,18 +72,42 @@ bool wheel_stalled(struct group_host *host)
     return true;
 }
 
-static void run_slot(struct group_host *host, uint64_t tick)
+static void run_timer(struct group *g)
 {
+    group_prefetch(g);
+    wheel_remove(g);
+    group_timer(g);
+}
+
+void wheel_hurry(struct group *g)
+{
+    if (g->wheel_tick == OVERDUE) {
+        run_timer(g);
+    }
+}
+
+/* Overdue groups go first, and the metadata group never waits. */
+static void run_slots(struct group_host *host, uint64_t first, uint64_t last)
+{
+    uint64_t limit = host->stats.messages_out + TICK_MESSAGES;
     struct list due;
     struct list *node;
 
     list_init(&due);
-    list_splice_back(&due, &host->slots[tick % WHEEL_SLOTS]);
+    for (uint64_t tick = first; tick <= last; tick++) {
+        list_splice_back(&due, &host->slots[tick % WHEEL_SLOTS]);
+    }
+    while (!list_empty(&host->overdue) && host->stats.messages_out < limit) {
+        run_timer(list_entry(host->overdue.next, struct group, wheel_link));
+    }
     while ((node = list_pop_front(&due)) != NULL) {
         struct group *g = list_entry(node, struct group, wheel_link);
-        group_prefetch(g);
-        g->wheel_tick = UINT64_MAX;
-        group_timer(g);
+        if (g->wakeful || host->stats.messages_out < limit) {
+            run_timer(g);
+        } else {
+            g->wheel_tick = OVERDUE;
+            list_push_back(&host->overdue, node);
+        }
     }
 }
 
@@ -108,9 +137,7 @@ static void on_tick(struct timer *timer)
         first = last - WHEEL_SLOTS + 1; /* visit every slot only once */
     }
     host->wheel_tick = last > host->wheel_tick ? last : host->wheel_tick;
-    for (uint64_t tick = first; tick <= last; tick++) {
-        run_slot(host, tick);
-    }
+    run_slots(host, first, last);
     start_timer(host);
 }
 
@@ -119,6 +146,7 @@ void wheel_init(struct group_host *host)
     for (size_t i = 0; i < WHEEL_SLOTS; i++) {
         list_init(&host->slots[i]);
     }
+    list_init(&host->overdue);
     timer_init(&host->tick, on_tick);
 }
 

@@ -150,6 +150,7 @@ static void answer(struct group_host *host, struct group *g, uint32_t node, uint
         /* Whoever is no member any more gets no heartbeats. */
         if (core_config_find(core_config(g->core), ask->from) != NULL) {
             group_wake(g);
+            wheel_hurry(g);
             group_after(g);
         }
     } else if (works || !MUTANT(STOPPED_LEADING_UNTOLD)) {

@@ -283,6 +283,24 @@ static void a_crowded_host_sends_no_heartbeats_between_batches(void **state)
     }
 }
 
+static void a_crowded_host_sends_no_heartbeats_after_an_election(void **state)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        struct scene *s = scene_new(130 + i, 1);
+        uint32_t dead;
+        uint32_t node;
+
+        s->crowd_groups = 1;
+        dead = asleep(s)->member->node;
+        sim_node_kill(s->machines[dead], SIM_END_KILL);
+        node = scene_leader(s, dead)->member->node;
+        sim_world_run_for(s->world, 1500 * SIM_MS); /* the dead node counts as silent by then */
+        assert_int_equal(messages_in_time(s, node, 2 * SIM_S), 0);
+        wait_asleep(s);
+        scene_free(s);
+    }
+}
+
 /* On a busy machine, heartbeats would make the answers later still. */
 static void late_answers_bring_no_heartbeats_on_a_crowded_host(void **state)
 {
@@ -520,6 +538,7 @@ int main(void)
         cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
         cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
+        cmocka_unit_test(a_crowded_host_sends_no_heartbeats_after_an_election),
         cmocka_unit_test(late_answers_bring_no_heartbeats_on_a_crowded_host),
         cmocka_unit_test(a_follower_that_returns_in_a_lull_does_not_wait_for_its_end),
         cmocka_unit_test(the_preferred_founder_wins_although_the_other_opens_later),
