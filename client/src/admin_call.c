@@ -60,6 +60,7 @@ static void task_start(struct engine *engine, void *arg)
     call->repeatable = a->repeatable;
     call->patient = a->patient;
     call->topic_final = true;
+    call->may_be_large = true;
     if (start->target != 0 && meta_node_get(engine, start->target, a->target_address) != NULL) {
         call->target = start->target;
         call->pinned = a->pinned;

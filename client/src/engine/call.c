@@ -243,7 +243,8 @@ static void call_attempt(struct engine_call *c)
     c->last = conn->serial;
     c->attempt_deadline_ns = UINT64_MAX;
     if (quick || c->patient) {
-        c->attempt_deadline_ns = engine->now_ns + (quick ? CALL_ATTEMPT_TIMEOUT_MS : CALL_PARKED_TIMEOUT_MS) * NS_PER_MS;
+        uint64_t wait_ms = quick ? CALL_ATTEMPT_TIMEOUT_MS << c->doublings : CALL_PARKED_TIMEOUT_MS;
+        c->attempt_deadline_ns = engine->now_ns + wait_ms * NS_PER_MS;
     }
     conn_request(conn, r,
                  quick ? engine->config.request_timeout_ms * NS_PER_MS : c->deadline_ns - engine->now_ns + NS_PER_S);
@@ -281,6 +282,9 @@ static void call_turn(struct engine_call *c)
     }
     if (c->request != NULL && (engine->now_ns >= c->attempt_deadline_ns || call_has_better_node(c))) { /* ask another */
         c->request->conn->suspect = c->request->conn->suspect || !c->request->patient;
+        if (c->may_be_large && !c->finding && c->doublings < CALL_ATTEMPT_DOUBLINGS) {
+            c->doublings++;
+        }
         request_abandon(c->request);
         c->request = NULL;
         call_untarget(c);

@@ -16,12 +16,14 @@ struct engine_call {
     bool ambiguous;   /* an attempt was sent and got no answer */
     bool topic_final; /* "no such topic" is a final answer; do not wait until the topic exists */
     bool patient; /* the node may hold back the answer for long; the call is sent again after CALL_PARKED_TIMEOUT_MS */
+    bool may_be_large; /* so a slow answer is no sign of a failed node: each attempt waits longer than the last */
     char *group;  /* send the call to the coordinator of this consumer group, and find it first; NULL: send it to any
                      node */
     bool pinned;  /* only @target will do */
     bool finding; /* the request under way asks which node is the coordinator */
     uint32_t target; /* node to ask; 0: any, or not known. After the answer: the node that answered */
     unsigned attempts;
+    unsigned doublings; /* of the time that an attempt waits */
     unsigned sent; /* how often the call itself was sent, without questions for the coordinator */
     uint64_t deadline_ns;
     uint64_t attempt_deadline_ns;

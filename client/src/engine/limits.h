@@ -33,6 +33,7 @@
 #define META_GONE_MS 3000
 
 #define CALL_ATTEMPT_TIMEOUT_MS 1000 /* for a repeatable call; then it is sent to another node */
+#define CALL_ATTEMPT_DOUBLINGS 2     /* of that time, for a call whose answer may be large */
 #define CALL_PARKED_TIMEOUT_MS 10000 /* for an attempt whose answer the node may hold back */
 #define CALL_RETRY_MIN_MS 30
 #define CALL_RETRY_MAX_MS 500

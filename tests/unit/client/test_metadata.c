@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/src/engine/call.h"
 #include "tests/unit/client/check.h"
 #include "tests/unit/client/world.h"
 
@@ -155,6 +156,34 @@ static void a_topic_is_gone_only_when_it_is_denied_for_long(void **state)
     world_close(&w);
 }
 
+static void note_status(struct engine_call *call, int status, const struct frame *frame)
+{
+    *(int *)call->owner = status;
+}
+
+static bool has_ended(void *status)
+{
+    return *(int *)status >= 0;
+}
+
+/* A fetch without partitions stands for any call that each node needs 3 s for. */
+static void an_answer_that_is_always_slow_arrives_if_it_may_be_large(void **state)
+{
+    for (int large = 0; large <= 1; large++) {
+        struct engine_call *call;
+        struct world w;
+        int status = -1;
+
+        world_init(&w, 1, 5);
+        w.fetch_wait_ms = 3000;
+        call = call_start(&w.engine, CALL_FETCH, "", 0, 10 * NS_PER_S, note_status, &status);
+        call->may_be_large = large;
+        assert_true(world_run(&w, 11000, has_ended, &status));
+        assert_int_equal(status, large ? 0 : ERR_TIMEOUT);
+        world_close(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +191,7 @@ int main(void)
         cmocka_unit_test(portions_shrink_when_a_node_takes_less),
         cmocka_unit_test(the_first_send_to_a_topic_asks_about_that_one),
         cmocka_unit_test(a_topic_is_gone_only_when_it_is_denied_for_long),
+        cmocka_unit_test(an_answer_that_is_always_slow_arrives_if_it_may_be_large),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
