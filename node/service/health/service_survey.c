@@ -40,6 +40,7 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
         qsort(part->sizes, part->n_sizes, sizeof part->sizes[0], by_group);
     }
     part->expiring = queue_list_expiring(shard, &part->n_expiring);
+    tier_report(shard, &part->tier);
     shard_stats_run(shard, op); /* completes the op */
 }
 
@@ -127,6 +128,7 @@ void service_survey_close(struct service_survey *v)
     for (uint32_t i = 0; i < v->n_shards; i++) {
         free(v->shards[i].sizes);
         free(v->shards[i].expiring);
+        free(v->shards[i].tier.problems);
     }
     cluster_log_ends_free(&v->traffic);
 }
