@@ -1,7 +1,10 @@
 #include "node/cluster/log_dirs.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "proto/base/mutant.h"
 
 #define PREFIX "shard-"
 #define NOWHERE UINT32_MAX
@@ -118,9 +121,10 @@ static int check_listing(const struct search *s, const struct listing *dir)
                  "data.dir and log.dirs. A new node needs directories without logs",
                  dir->path, id->dir);
     } else {
-        snprintf(s->errmsg, s->size,
-                 "log.dirs: %s holds the log of another node (%s); mount the disk of node %u there, or correct log.dirs",
-                 dir->path, dir->foreign, id->node);
+        snprintf(
+            s->errmsg, s->size,
+            "log.dirs: %s holds the log of another node (%s); mount the disk of node %u there, or correct log.dirs",
+            dir->path, dir->foreign, id->node);
     }
     return ERR_CONFIG;
 }
@@ -156,7 +160,7 @@ static int place(struct search *s, uint32_t shard)
                  s->dirs[first].path, s->dirs[second].path, log_dirs_name(s->id, shard, name));
         return ERR_CONFIG;
     }
-    if (first == NOWHERE && s->id->n_wals > 0) {
+    if (first == NOWHERE && s->id->n_wals > 0 && !MUTANT(MISSING_LOG_CREATED)) {
         return say_missing(s, shard);
     }
     struct listing *dir = first == NOWHERE ? emptiest(s) : &s->dirs[first];
@@ -206,10 +210,11 @@ int log_dirs_find(struct identity *id, const struct identity_params *params, cha
         rv = place(&s, shard);
     }
     if (rv == 0 && emptiest(&s)->shards == 0) {
-        snprintf(errmsg, size,
-                 "log.dirs: %s would stay unused, because a node cannot get more shards after its first start; remove it "
-                 "from log.dirs. To add a disk, replace the node with a new one",
-                 emptiest(&s)->path);
+        snprintf(
+            errmsg, size,
+            "log.dirs: %s would stay unused, because a node cannot get more shards after its first start; remove it "
+            "from log.dirs. To add a disk, replace the node with a new one",
+            emptiest(&s)->path);
         return ERR_CONFIG;
     }
     return rv;
@@ -226,7 +231,8 @@ static int lock_log(struct identity *id, uint32_t shard)
     if (rv != 0 && rv != ERR_EXISTS) {
         return rv;
     }
-    rv = env_dir_sync(id->env, id->log_dirs[shard]); /* also if it exists: an operator may just have created it */
+    /* Also if it exists: an operator may just have created it. */
+    rv = MUTANT(LOG_DIR_NOT_SYNCED) ? 0 : env_dir_sync(id->env, id->log_dirs[shard]);
     if (rv != 0) {
         return rv;
     }
@@ -253,6 +259,7 @@ uint64_t log_dirs_max_bytes(const struct identity *id, const struct identity_par
     const char *dir = identity_log_dir(id, shard);
     uint32_t others = 0; /* logs in the same directory */
 
+    assert(shard < id->shards);
     for (uint32_t i = 0; i < id->shards; i++) {
         others += i != shard && strcmp(identity_log_dir(id, i), dir) == 0;
     }

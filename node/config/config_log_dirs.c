@@ -128,13 +128,15 @@ int config_check_dirs_mounted(const struct config *c, char *errmsg)
     for (uint32_t i = 0; i < c->n_log_dirs; i++) {
         const char *dir = c->log_dirs.items[i].path;
         size_t n = strlen(dir);
-        holds_identity |= same_directory(dir, c->data_dir) || (strncmp(c->data_dir, dir, n) == 0 && c->data_dir[n] == '/');
+        holds_identity |=
+            same_directory(dir, c->data_dir) || (strncmp(c->data_dir, dir, n) == 0 && c->data_dir[n] == '/');
     }
     if (!holds_identity || c->n_log_dirs < 2 || config_dirs_on_file_system(c, 0) < c->n_log_dirs ||
         has_identity(c->data_dir)) {
         return 0;
     }
-    MSG("log.dirs: all directories are on one file system, and %s has no identity file; mount the disks. If this is a new "
+    MSG("log.dirs: all directories are on one file system, and %s has no identity file; mount the disks. If this is a "
+        "new "
         "node that is meant to use one file system, set data.dir to a directory outside log.dirs",
         c->data_dir);
     return ERR_CONFIG;
@@ -169,9 +171,10 @@ void config_log_shared_dirs(const struct config *c, struct logger *logger)
 
     for (uint32_t i = 0; i < c->n_log_dirs; i++) {
         if (config_dirs_on_file_system(c, i) > 1) {
-            log_event(logger, LOG_WARN, "log_dir_shares_disk",
-                      "dir=%s text=\"another of log.dirs is on the same file system; check that all disks are mounted\"",
-                      log_quote(quoted, sizeof quoted, c->log_dirs.items[i].path));
+            log_event(
+                logger, LOG_WARN, "log_dir_shares_disk",
+                "dir=%s text=\"another of log.dirs is on the same file system; check that all disks are mounted\"",
+                log_quote(quoted, sizeof quoted, c->log_dirs.items[i].path));
         }
     }
 }

@@ -242,7 +242,9 @@ def mirror_stopped(env):
 
         target.run("topic delete orders --yes")
         wait_equal(source, target, "orders")
-        wait_until("the finding ends", lambda: "mirror_stopped" not in target.attempt("cluster check --json")[1], LIMIT_S)
+        wait_until(
+            "the finding ends", lambda: "mirror_stopped" not in target.attempt("cluster check --json")[1], LIMIT_S
+        )
 
 
 # ---- credentials ----

@@ -197,7 +197,11 @@ def restore_partial(env):
             done = cairn.run(*words, "--allow-partial", "--dry-run", "--json")
             plan = json.loads(done.stdout) if done.returncode == 0 else {"time_ms": 0}
             is_new = plan["time_ms"] > now_ms
-            return plan if is_new and [(g["topic"], g["partition"]) for g in plan["incomplete"]] == [("orders", 1)] else None
+            return (
+                plan
+                if is_new and [(g["topic"], g["partition"]) for g in plan["incomplete"]] == [("orders", 1)]
+                else None
+            )
 
         words += ("--point", str(wait_until("an incomplete point", incomplete_point, LIMIT_S, 0.1)["point"]))
         cluster.nodes[3].start()

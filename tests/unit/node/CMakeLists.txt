@@ -24,6 +24,7 @@ if(CAIRN_MUTANTS) # tests/sim/mutants/run
         target_sources(test_cluster_${part} PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     endforeach()
     target_sources(test_control_members PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
+    target_sources(test_log_dirs PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_move_plan PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
 endif()
 cairn_test(test_control_swarm SOURCES control/test_control_swarm.c LIBS cairn_test_control TIMEOUT 300)

@@ -118,10 +118,7 @@ static void listing_only_data_dir_is_like_not_setting_it(void **state)
 
 static void data_dir_defaults_to_the_directory_with_the_identity(void **state)
 {
-    FILE *file = fopen("b/identity", "w");
-
-    assert_non_null(file);
-    assert_int_equal(fclose(file), 0);
+    assert_int_equal(mknod("b/identity", S_IFREG | 0600, 0), 0);
     assert_loads(FLAGS("--log.dirs=a,b,c"));
     assert_string_equal(config.data_dir, "b");
     assert_loads(FLAGS("--log.dirs=a,b", "--data.dir=c"));
