@@ -111,3 +111,8 @@ set_tests_properties(integration_tiered_restore PROPERTIES LABELS "integration;s
 add_test(NAME integration_backup_tools
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/backup_tools.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_backup_tools PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)
+if(NOT CAIRN_SANITIZE)
+    add_test(NAME integration_many_nodes
+             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/many_nodes.py --new ${CMAKE_BINARY_DIR})
+    set_tests_properties(integration_many_nodes PROPERTIES LABELS "integration;slow;full" TIMEOUT 1800 RUN_SERIAL ON)
+endif()
