@@ -30,7 +30,8 @@ def fill(s):
 
     write(range(RECORDS // 2))
     s.begin(s.name)
-    s.native.ask("init_transactions", transactional_id=s.name, timeout_ms=600000, producer_id=-1, producer_epoch=-1)
+    again = {"transactional_id": s.name, "timeout_ms": 600000, "producer_id": -1, "producer_epoch": -1}
+    wait_until("its producer is fenced", lambda: not s.native.ask("init_transactions", **again).errors(), LIMIT_S)
     wait_until("the transaction is aborted", lambda: offset(s, -1) == RECORDS // 2 + 2, LIMIT_S)
     write(range(RECORDS // 2, RECORDS))
 
@@ -54,7 +55,7 @@ def share_group(s):
     while len(got) < RECORDS:
         a = member.send("share_fetch", max_records=100, max_wait_ms=50000)
         equal(a.errors(), [])
-        for first, last in zip(a.all("first_offset"), a.all("last_offset")):
+        for first, last in zip(a.all("first_offset"), a.all("last_offset"), strict=True):
             got += range(first, last + 1)
             member.says(first, *(REJECT if o == 7 else ACCEPT for o in range(first, last + 1)))
     equal(got, [*range(RECORDS // 2), *range(RECORDS // 2 + 2, RECORDS + 2)])
@@ -71,19 +72,22 @@ def mirror(env, s, wanted):
 
 def lost_segment(s, bucket, wanted):
     """The reader waits, the node names the object, and the reader goes on when it is back."""
-    segment = min(bucket.rglob("seg-*"))
-    segment.rename(bucket / "moved")
+    first = list(bucket.rglob(f"seg-{0:019}-*"))  # more than one if an upload was repeated
+    for segment in first:
+        segment.rename(bucket / segment.name)
     equal(s.node.term(), 0)
     s.node.start()
 
     def is_named():
         s.kafka = type(s.kafka)(s.node)
         check(offset(s, FIRST_MS) is None, "an offset was found without its segment")
-        return any("tier_segment_damaged" in line and segment.name in line for line in s.node.log().splitlines())
+        lines = [line for line in s.node.log().splitlines() if "tier_segment_damaged" in line]
+        return any(segment.name in line for segment in first for line in lines)
 
     s.cluster.wait_formed()
     wait_until("the node names the lost segment", is_named, LIMIT_S, 0.1)
-    (bucket / "moved").rename(segment)
+    for segment in first:
+        (bucket / segment.name).rename(segment)
     equal(s.cairn(READS[0]), wanted)
 
 
@@ -99,7 +103,7 @@ def tiered_readers(env):
         local = [s.cairn(line) for line in READS]
         equal([len(out.splitlines()) for out in local[:-1]], [RECORDS, RECORDS + 1, 3, 2, 70, 21])
         move_to_bucket(s)
-        for line, wanted in zip(READS, local):
+        for line, wanted in zip(READS, local, strict=True):
             equal(s.cairn(line), wanted)
         say("ok commands")
         share_group(s)
