@@ -98,6 +98,9 @@ int segment_trailer_read(const uint8_t trailer[OBJECT_TRAILER_SIZE], uint64_t ob
 /* Verify and decode the @ref->footer_size bytes at @ref->footer_offset.
  * Errors: ERR_CORRUPT another hash; ERR_MALFORMED; ERR_NOMEM. */
 int segment_footer_read(const struct segment_ref *ref, const uint8_t *bytes, struct segment_footer **out) MUST_USE;
+/* A footer of only the @block of @footer, with the aborted transactions that overlap it. NULL: out of memory. */
+struct segment_footer *segment_footer_part(const struct segment_footer *footer,
+                                           const struct segment_block *block) MUST_USE;
 /* The position of the first block that ends after @offset. n_blocks: there is none. */
 size_t segment_block_find(const struct segment_footer *footer, int64_t offset);
 /* Verify the @block->size @bytes: their hash, and that they are the batches that the footer describes.

@@ -106,6 +106,33 @@ int segment_footer_read(const struct segment_ref *ref, const uint8_t *bytes, str
     return rv;
 }
 
+static bool overlaps(const struct segment_aborted *a, const struct segment_block *block)
+{
+    return a->first_offset < block->end && a->marker_offset >= block->begin;
+}
+
+struct segment_footer *segment_footer_part(const struct segment_footer *footer, const struct segment_block *block)
+{
+    struct segment_footer *part;
+    size_t n = 0;
+
+    for (size_t i = 0; i < footer->n_aborted; i++) {
+        n += overlaps(&footer->aborted[i], block);
+    }
+    part = footer_new(1, n);
+    if (part == NULL) {
+        return NULL;
+    }
+    part->blocks[0] = *block;
+    n = 0;
+    for (size_t i = 0; i < footer->n_aborted; i++) {
+        if (overlaps(&footer->aborted[i], block)) {
+            part->aborted[n++] = footer->aborted[i];
+        }
+    }
+    return part;
+}
+
 size_t segment_block_find(const struct segment_footer *footer, int64_t offset)
 {
     size_t begin = 0;

@@ -167,7 +167,7 @@ static int look_at_block(struct partition *p, struct partition_list_offsets *lis
 {
     struct segment_cache *cache = shard_segment_cache(p->replica.shard);
     struct segment_batches *batches;
-    int rv = segment_cache_block(cache, p->replica.id, &segment->ref, block, &list->waiter, &batches);
+    int rv = segment_cache_block(cache, p->replica.id, &segment->ref, block->begin, &list->waiter, &batches);
 
     if (rv != 0) {
         return rv;

@@ -24,12 +24,12 @@ int partition_tiered_block(struct partition *p, int64_t offset, struct segment_w
 
     out->segment = tier_find(partition_fsm_tier(p->fsm), offset);
     assert(out->segment != NULL); /* I12 */
-    rv = segment_cache_footer(cache, p->replica.id, &out->segment->ref, waiter, &out->footer);
-    if (rv != 0) {
-        return rv;
+    rv = segment_cache_block(cache, p->replica.id, &out->segment->ref, offset, waiter, &out->batches);
+    if (rv == 0) {
+        out->footer = out->batches->footer;
+        out->block = out->footer->blocks;
     }
-    out->block = &out->footer->blocks[segment_block_find(out->footer, offset)];
-    return segment_cache_block(cache, p->replica.id, &out->segment->ref, out->block, waiter, &out->batches);
+    return rv;
 }
 
 uint32_t tiered_block_find(const struct tiered_block *b, int64_t offset)
@@ -70,7 +70,7 @@ void partition_tiered_read_ahead(struct partition *p, const struct tiered_block 
             continue;
         }
         block = &footer->blocks[segment_block_find(footer, offset)];
-        if (!segment_cache_prefetch(cache, p->replica.id, &segment->ref, block, next_window)) {
+        if (!segment_cache_prefetch(cache, p->replica.id, &segment->ref, footer, block, next_window)) {
             return;
         }
         left -= block->size;

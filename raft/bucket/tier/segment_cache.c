@@ -17,6 +17,8 @@
 #define DAMAGE_MS 600000  /* a damaged segment is remembered so long after the last attempt */
 #define RETRY_FIRST_MS 100
 #define RETRY_DOUBLINGS 4
+#define PART_BYTES_MAX (1u << 20) /* of the aborted transactions of queued blocks */
+#define THE_FOOTER (-1)           /* in place of an offset */
 #define TICK_MS 100
 #define GET_TIMEOUT_MS 30000
 #define GET_ATTEMPTS 3
@@ -54,8 +56,16 @@ static struct cache_item *first_in(const struct cache_area *a, enum item_state s
     return a->n[state] == 0 ? NULL : list_entry(a->items[state].next, struct cache_item, link);
 }
 
+static uint64_t waiting_part_bytes(const struct cache_item *item)
+{
+    bool waits = item->state == ITEM_QUEUED || item->state == ITEM_FAILED;
+
+    return waits && !item_is_footer(item) ? item->batches.footer->n_aborted * sizeof(struct segment_aborted) : 0;
+}
+
 static void leave(struct cache_item *item)
 {
+    item->cache->part_bytes -= waiting_part_bytes(item);
     item->area->bytes[item->state] -= item->bytes;
     item->area->n[item->state]--;
     list_remove(&item->link);
@@ -67,6 +77,7 @@ static void enter(struct cache_item *item, enum item_state state)
     item->entered_ms = now_ms(item->cache);
     item->area->bytes[state] += item->bytes;
     item->area->n[state]++;
+    item->cache->part_bytes += waiting_part_bytes(item);
     list_push_back(&item->area->items[state], &item->link);
 }
 
@@ -78,49 +89,100 @@ static void move(struct cache_item *item, enum item_state state)
 
 static void item_free(struct cache_item *item)
 {
-    HASH_DEL(item->cache->items, item);
     leave(item);
     item_unload(item);
+    list_remove(&item->sibling);
+    if (list_empty(&item->segment->items)) {
+        HASH_DEL(item->cache->segments, item->segment);
+        free(item->segment);
+    }
+    free(item->batches.footer);
     free(item->damage);
     free(item);
 }
 
-static struct item_key key_of(uint64_t group, const struct segment_ref *ref, const struct segment_block *block)
+static struct cached_segment *find_segment(const struct segment_cache *c, uint64_t group, const struct segment_ref *ref)
 {
-    return (struct item_key){group, ref->name.id, ref->name.begin, block == NULL ? ref->footer_offset : block->offset};
+    struct cached_segment *segment;
+    struct segment_key key;
+
+    memset(&key, 0, sizeof key); /* it is hashed byte by byte */
+    key.group = group;
+    key.name = ref->name;
+    HASH_FIND(hh, c->segments, &key, sizeof key, segment);
+    return segment;
 }
 
-static struct cache_item *find(const struct segment_cache *c, struct item_key key)
+/* The block with @offset, or with THE_FOOTER the footer. */
+static struct cache_item *find(const struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                               int64_t offset)
 {
+    struct cached_segment *segment = find_segment(c, group, ref);
+
+    if (segment == NULL) {
+        return NULL;
+    }
+    list_for_each (pos, &segment->items) {
+        struct cache_item *item = list_entry(pos, struct cache_item, sibling);
+        const struct segment_block *block = item_block(item);
+        if (block == NULL ? offset == THE_FOOTER : offset >= block->begin && offset < block->end) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+/* NULL: out of memory. */
+static struct cached_segment *open_segment(struct segment_cache *c, uint64_t group, const struct segment_ref *ref)
+{
+    struct cached_segment *segment = find_segment(c, group, ref);
+
+    if (segment != NULL) {
+        return segment;
+    }
+    segment = malloc(sizeof *segment);
+    if (segment == NULL) {
+        return NULL;
+    }
+    *segment = (struct cached_segment){.key = {group, ref->name}, .ref = *ref};
+    list_init(&segment->items);
+    HASH_ADD(hh, c->segments, key, sizeof segment->key, segment);
+    if (segment->hh.tbl == NULL) {
+        free(segment);
+        return NULL;
+    }
+    return segment;
+}
+
+/* Queue the @block of @footer, or with NULL the footer. NULL: too much is queued, or out of memory. */
+static struct cache_item *item_new(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
+                                   const struct segment_footer *footer, const struct segment_block *block)
+{
+    struct cache_area *a = block == NULL ? &c->footers : &c->blocks;
+    struct segment_footer *part;
+    struct cached_segment *segment;
     struct cache_item *item;
 
-    HASH_FIND(hh, c->items, &key, sizeof key, item);
-    return item;
-}
-
-/* Queue the @block, or with NULL the footer. NULL: out of memory. */
-static struct cache_item *item_new(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-                                   const struct segment_block *block)
-{
-    struct cache_item *item = malloc(sizeof *item);
-
-    if (item == NULL) {
+    if (a->n[ITEM_QUEUED] + a->n[ITEM_FAILED] >= SEGMENT_CACHE_QUEUE || c->part_bytes > PART_BYTES_MAX) {
+        return NULL;
+    }
+    item = malloc(sizeof *item);
+    part = block == NULL ? NULL : segment_footer_part(footer, block);
+    segment = item == NULL || (block != NULL && part == NULL) ? NULL : open_segment(c, group, ref);
+    if (segment == NULL) {
+        free(item);
+        free(part);
         return NULL;
     }
     *item = (struct cache_item){
-        .key = key_of(group, ref, block),
+        .segment = segment,
         .cache = c,
-        .area = block == NULL ? &c->footers : &c->blocks,
-        .bytes = item_load_bytes(ref, block),
+        .area = a,
+        .bytes = item_load_bytes(ref, block) + (part == NULL ? 0 : part->memory_bytes),
         .wanted_ms = now_ms(c),
-        .ref = *ref,
-        .block = block == NULL ? (struct segment_block){0} : *block,
+        .batches.footer = part,
     };
-    HASH_ADD(hh, c->items, key, sizeof item->key, item);
-    if (item->hh.tbl == NULL) {
-        free(item);
-        return NULL;
-    }
+    list_push_back(&segment->items, &item->sibling);
     list_init(&item->waiters);
     enter(item, ITEM_QUEUED);
     wake(c);
@@ -267,32 +329,21 @@ static void tick(struct timer *timer)
     tick_area(c, &c->footers, &overdue);
     tick_area(c, &c->blocks, &overdue);
     tell(&overdue, ERR_TIMEOUT);
-    if (!c->due && c->items != NULL) {
+    if (!c->due && c->segments != NULL) {
         env_timer_start(c->params.env, timer, TICK_MS);
     }
 }
 
 /* ---- readers ----------------------------------------------------------------------------------------------------- */
 
-static int get(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-               const struct segment_block *block, struct segment_waiter *waiter, struct cache_item **out)
+/* A reader asks for @item, which is NULL if it could not be queued. Results as segment_cache_block(). */
+static int want(struct segment_cache *c, struct cache_item *item, struct segment_waiter *waiter)
 {
-    const struct cache_area *a = block == NULL ? &c->footers : &c->blocks;
-    struct cache_item *item = find(c, key_of(group, ref, block));
-
-    if (c->stopped) {
-        return ERR_SHUTDOWN;
-    }
-    if (item == NULL && a->n[ITEM_QUEUED] + a->n[ITEM_FAILED] >= SEGMENT_CACHE_QUEUE) {
-        return ERR_BUSY;
-    }
-    item = item != NULL ? item : item_new(c, group, ref, block);
-    if (item == NULL) {
-        return ERR_NOMEM;
+    if (c->stopped || item == NULL) {
+        return c->stopped ? ERR_SHUTDOWN : ERR_BUSY;
     }
     item->wanted_ms = now_ms(c);
     if (item->state == ITEM_HELD || item->state == ITEM_SPARE) {
-        *out = item;
         return 0;
     }
     if (waiter != NULL) {
@@ -315,9 +366,11 @@ static void release(struct cache_item *item)
 int segment_cache_footer(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
                          struct segment_waiter *waiter, const struct segment_footer **out)
 {
-    struct cache_item *item;
-    int rv = get(c, group, ref, NULL, waiter, &item);
+    struct cache_item *item = find(c, group, ref, THE_FOOTER);
+    int rv;
 
+    item = item != NULL ? item : item_new(c, group, ref, NULL, NULL);
+    rv = want(c, item, waiter);
     if (rv == 0) {
         release(item);
         *out = item->footer;
@@ -325,12 +378,20 @@ int segment_cache_footer(struct segment_cache *c, uint64_t group, const struct s
     return rv;
 }
 
-int segment_cache_block(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-                        const struct segment_block *block, struct segment_waiter *waiter, struct segment_batches **out)
+int segment_cache_block(struct segment_cache *c, uint64_t group, const struct segment_ref *ref, int64_t offset,
+                        struct segment_waiter *waiter, struct segment_batches **out)
 {
-    struct cache_item *item;
-    int rv = get(c, group, ref, block, waiter, &item);
+    struct cache_item *item = find(c, group, ref, offset);
+    const struct segment_footer *footer;
+    int rv = 0;
 
+    if (item == NULL) {
+        rv = segment_cache_footer(c, group, ref, waiter, &footer);
+        item = rv != 0 ? NULL : item_new(c, group, ref, footer, &footer->blocks[segment_block_find(footer, offset)]);
+    }
+    if (rv == 0) {
+        rv = want(c, item, waiter);
+    }
     if (rv != 0) {
         c->stats.misses++;
         return rv;
@@ -357,21 +418,22 @@ static bool has_room_ahead(const struct segment_cache *c, const struct cache_are
 
 /* NULL: there is no room. */
 static struct cache_item *prefetch(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-                                   const struct segment_block *block)
+                                   const struct segment_footer *footer, const struct segment_block *block)
 {
-    struct cache_item *item = find(c, key_of(group, ref, block));
+    struct cache_item *item = find(c, group, ref, block == NULL ? THE_FOOTER : block->begin);
 
     if (item != NULL || c->stopped || count(c, ITEM_QUEUED) + count(c, ITEM_LOADING) >= AHEAD_GETS ||
         !has_room_ahead(c, block == NULL ? &c->footers : &c->blocks, item_load_bytes(ref, block))) {
         return item;
     }
-    return item_new(c, group, ref, block);
+    return item_new(c, group, ref, footer, block);
 }
 
 bool segment_cache_prefetch(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-                            const struct segment_block *block, uint32_t ahead_bytes)
+                            const struct segment_footer *footer, const struct segment_block *block,
+                            uint32_t ahead_bytes)
 {
-    struct cache_item *item = prefetch(c, group, ref, block);
+    struct cache_item *item = prefetch(c, group, ref, footer, block);
 
     if (item == NULL || (item->state == ITEM_SPARE && !has_room_ahead(c, item->area, item->bytes))) {
         return false;
@@ -386,7 +448,7 @@ bool segment_cache_prefetch(struct segment_cache *c, uint64_t group, const struc
 const struct segment_footer *segment_cache_prefetch_footer(struct segment_cache *c, uint64_t group,
                                                            const struct segment_ref *ref)
 {
-    struct cache_item *item = prefetch(c, group, ref, NULL);
+    struct cache_item *item = prefetch(c, group, ref, NULL, NULL);
 
     if (item == NULL || (item->state != ITEM_HELD && item->state != ITEM_SPARE)) {
         return NULL;
@@ -419,7 +481,7 @@ const char *segment_cache_damage(const struct segment_cache *c, uint64_t group)
         const struct cache_area *a = i % 2 == 0 ? &c->footers : &c->blocks;
         list_for_each (pos, &a->items[states[i / 2]]) {
             const struct cache_item *item = list_entry(pos, struct cache_item, link);
-            if (item->damage != NULL && item->key.group == group) {
+            if (item->damage != NULL && item->segment->key.group == group) {
                 return item->damage;
             }
         }
@@ -478,7 +540,7 @@ void segment_cache_use(struct segment_cache *c, struct bucket *bucket, const str
     bucket_close(c->bucket);
     c->bucket = bucket;
     c->cluster = *cluster;
-    if (c->items != NULL) {
+    if (c->segments != NULL) {
         wake(c);
     }
 }
@@ -488,8 +550,10 @@ void segment_cache_stop(struct segment_cache *c, bool crashed)
     c->stopped = true;
     env_timer_stop(c->params.env, &c->timer);
     segment_cache_use(c, NULL, &c->cluster);
-    for (struct cache_item *item = c->items; item != NULL && !crashed; item = item->hh.next) {
-        tell(&item->waiters, ERR_SHUTDOWN);
+    for (struct cached_segment *segment = c->segments; segment != NULL && !crashed; segment = segment->hh.next) {
+        list_for_each (pos, &segment->items) {
+            tell(&list_entry(pos, struct cache_item, sibling)->waiters, ERR_SHUTDOWN);
+        }
     }
 }
 
@@ -506,8 +570,8 @@ void segment_cache_when_idle(struct segment_cache *c, void (*idle)(void *data), 
 void segment_cache_free(struct segment_cache *c)
 {
     if (c != NULL) {
-        while (c->items != NULL) {
-            item_free(c->items);
+        while (c->segments != NULL) {
+            item_free(list_entry(c->segments->items.next, struct cache_item, sibling));
         }
         bucket_close(c->bucket);
         free(c);

@@ -20,6 +20,7 @@ struct segment_cache;
 
 /* A verified block. Take references on the entries to keep them. */
 struct segment_batches {
+    struct segment_footer *footer; /* segment_footer_part() */
     struct entry **entries;
     uint32_t n;
     uint32_t ahead_bytes; /* the value of segment_cache_prefetch(), or 0 if a reader asked for the block first */
@@ -53,13 +54,13 @@ void segment_cache_stop(struct segment_cache *c, bool crashed);
 void segment_cache_when_idle(struct segment_cache *c, void (*idle)(void *data), void *data);
 void segment_cache_free(struct segment_cache *c); /* NULL is allowed */
 
-/* Both return 0 with the result, or SEGMENT_PENDING; then @waiter waits, unless it is NULL.
- * Errors: ERR_BUSY too many reads wait; ERR_NOMEM; ERR_SHUTDOWN. */
+/* Both return 0 with the result, or SEGMENT_PENDING; then @waiter waits, unless it is NULL. The block is the one
+ * with @offset, which the segment holds.
+ * Errors: ERR_BUSY too many reads wait, or memory is short; ERR_SHUTDOWN. */
 int segment_cache_footer(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
                          struct segment_waiter *waiter, const struct segment_footer **out) MUST_USE;
-int segment_cache_block(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-                        const struct segment_block *block, struct segment_waiter *waiter,
-                        struct segment_batches **out) MUST_USE;
+int segment_cache_block(struct segment_cache *c, uint64_t group, const struct segment_ref *ref, int64_t offset,
+                        struct segment_waiter *waiter, struct segment_batches **out) MUST_USE;
 /* The reader needs no more of this block, so it may be evicted. */
 void segment_cache_done(struct segment_cache *c, struct segment_batches *batches);
 /* False: @waiter was not waiting. Its callback will not run. */
@@ -67,7 +68,8 @@ bool segment_cache_cancel(struct segment_waiter *waiter);
 
 /* Read a block ahead, if that takes nothing from other readers. False: there is no room. */
 bool segment_cache_prefetch(struct segment_cache *c, uint64_t group, const struct segment_ref *ref,
-                            const struct segment_block *block, uint32_t ahead_bytes);
+                            const struct segment_footer *footer, const struct segment_block *block,
+                            uint32_t ahead_bytes);
 /* The same for a footer. Returns it if it is there. */
 const struct segment_footer *segment_cache_prefetch_footer(struct segment_cache *c, uint64_t group,
                                                            const struct segment_ref *ref);

@@ -25,41 +25,46 @@ struct cache_area {
     struct list items[ITEM_STATES];
 };
 
-struct item_key {
+struct segment_key {
     uint64_t group;
-    uint64_t id;     /* of the segment */
-    int64_t begin;   /* of the segment */
-    uint64_t offset; /* in the object */
+    struct segment_name name;
 };
 
-/* A footer or a block. */
-struct cache_item {
-    struct item_key key;
+/* A segment of which the cache has items. */
+struct cached_segment {
+    struct segment_key key;
     UT_hash_handle hh;
+    struct segment_ref ref;
+    struct list items; /* by cache_item.sibling */
+};
+
+/* A footer or a block. A block has its own part of the footer, so it is found and served without the whole one. */
+struct cache_item {
+    struct cached_segment *segment;
+    struct list sibling;
     struct segment_cache *cache;
     struct cache_area *area;
     enum item_state state;
     struct list link;
     struct list waiters;
-    uint64_t bytes;      /* that it takes while it is loading or loaded */
-    uint64_t entered_ms; /* its state */
-    uint64_t wanted_ms;  /* when a reader last asked or waited for it */
-    uint64_t used_ms;    /* when a reader first got it; 0: none has */
-    uint32_t failures;   /* in a row */
-    uint32_t damaged;    /* how many of the last ones say that the object is missing or damaged */
-    char *damage;        /* the text of segment_cache_damage(), or NULL */
-    struct segment_ref ref;
-    struct segment_block block; /* zeroed for a footer */
-    struct item_load *load;     /* while it is loading */
-    struct segment_footer *footer;
-    struct segment_batches batches;
+    uint64_t bytes;                 /* that it takes while it is loading or loaded */
+    uint64_t entered_ms;            /* its state */
+    uint64_t wanted_ms;             /* when a reader last asked or waited for it */
+    uint64_t used_ms;               /* when a reader first got it; 0: none has */
+    uint32_t failures;              /* in a row */
+    uint32_t damaged;               /* how many of the last ones say that the object is missing or damaged */
+    char *damage;                   /* the text of segment_cache_damage(), or NULL */
+    struct item_load *load;         /* while it is loading */
+    struct segment_footer *footer;  /* of a footer, once it is loaded */
+    struct segment_batches batches; /* of a block; its footer is always set */
 };
 
 struct segment_cache {
     struct segment_cache_params params;
     struct bucket *bucket;
     struct uuid cluster;
-    struct cache_item *items; /* by key */
+    struct cached_segment *segments; /* by key */
+    uint64_t part_bytes;             /* of the footer parts of the blocks that wait for memory */
     struct cache_area footers;
     struct cache_area blocks;
     struct timer timer;
@@ -75,6 +80,12 @@ struct segment_cache {
 static inline bool item_is_footer(const struct cache_item *item)
 {
     return item->area == &item->cache->footers;
+}
+
+/* NULL for a footer. */
+static inline const struct segment_block *item_block(const struct cache_item *item)
+{
+    return item_is_footer(item) ? NULL : item->batches.footer->blocks;
 }
 
 /* The memory that loading the @block, or with NULL the footer, takes at most. */

@@ -38,6 +38,12 @@ uint64_t item_load_bytes(const struct segment_ref *ref, const struct segment_blo
     return sizeof(struct cache_item) + buffer_bytes(block->size) + block->batches * ENTRY_MEMORY_BYTES;
 }
 
+/* In the object. */
+static uint64_t offset_of(const struct cache_item *item)
+{
+    return item_is_footer(item) ? item->segment->ref.footer_offset : item_block(item)->offset;
+}
+
 static void free_results(struct cache_item *item)
 {
     while (item->batches.n > 0) {
@@ -70,11 +76,11 @@ static void note_failure(struct cache_item *item, int error, const char *text)
     item->damaged = is_damage ? item->damaged + 1 : 0;
     if (item->damaged >= DAMAGED_READS && item->damage == NULL) {
         item->damage = strdup(text);
-        log_event(env->logger, LOG_ERROR, "tier_segment_damaged", "group=%" PRIu64 " text=%s", item->key.group,
+        log_event(env->logger, LOG_ERROR, "tier_segment_damaged", "group=%" PRIu64 " text=%s", item->segment->key.group,
                   log_quote(quoted, sizeof quoted, text));
     } else if (env_now_ms(env) >= c->warn_after_ms) {
         c->warn_after_ms = env_now_ms(env) + WARN_EVERY_MS;
-        log_event(env->logger, LOG_WARN, "tier_read_failed", "group=%" PRIu64 " text=%s", item->key.group,
+        log_event(env->logger, LOG_WARN, "tier_read_failed", "group=%" PRIu64 " text=%s", item->segment->key.group,
                   log_quote(quoted, sizeof quoted, text));
     }
 }
@@ -112,8 +118,8 @@ static void check(struct env_work *work)
     struct item_load *load = container_of(work, struct item_load, work);
     struct cache_item *item = load->item;
 
-    load->error = item_is_footer(item) ? segment_footer_read(&item->ref, load->buf->data, &item->footer)
-                                       : decode_block(&item->block, load->buf, &item->batches);
+    load->error = item_is_footer(item) ? segment_footer_read(&item->segment->ref, load->buf->data, &item->footer)
+                                       : decode_block(item_block(item), load->buf, &item->batches);
 }
 
 static void checked(struct env_work *work)
@@ -133,7 +139,7 @@ static void checked(struct env_work *work)
     if (load->error != 0) {
         c->stats.errors++;
         snprintf(text, sizeof text, "%s: the %s at byte %" PRIu64 ": %s", load->request.name,
-                 item_is_footer(item) ? "footer" : "block", item->key.offset, err_text(load->error));
+                 item_is_footer(item) ? "footer" : "block", offset_of(item), err_text(load->error));
         load_failed(item, load->error, text);
         return;
     }
@@ -169,8 +175,8 @@ bool item_load(struct cache_item *item)
     }
     item->load->item = item;
     bucket_get(c->bucket, &item->load->request,
-               segment_name_format(&c->cluster, item->key.group, &item->ref.name, name), item->key.offset,
-               item_is_footer(item) ? item->ref.footer_size : item->block.size, got);
+               segment_name_format(&c->cluster, item->segment->key.group, &item->segment->ref.name, name),
+               offset_of(item), item_is_footer(item) ? item->segment->ref.footer_size : item_block(item)->size, got);
     return true;
 }
 
