@@ -71,7 +71,8 @@ def restore(cairn, folder, own, victim):
     cairn.fails("bucket.url", "restore", "--from", url)
     cairn("config", "set", f"bucket.url={own.as_uri()}", "backup.pause.max.ms=5000")
     plan = cairn.json("restore", "--from", url, "--dry-run")
-    check(plan["remote_bytes"] > 40000 > plan["bytes"], plan)
+    events = next(topic for topic in plan["topics"] if topic["name"] == "events")
+    check(plan["remote_bytes"] > 40000 and events["remote_bytes"] > events["bytes"], plan)
 
     intact = victim.read_bytes()
     victim.write_bytes(intact.replace(b"xxxx", b"xxyx", 1))
@@ -90,7 +91,7 @@ def restore(cairn, folder, own, victim):
 def main():
     with tempfile.TemporaryDirectory(prefix="cairn-tiered-") as name:
         folder = Path(name) / "source"
-        with Cluster(CAIRND, nodes=1) as source:
+        with Cluster(CAIRND, nodes=1, config={"http.listen": "127.0.0.1:0"}) as source:
             source.start()
             source.wait_formed()
             cairn = Cairn(ENV, source)
