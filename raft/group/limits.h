@@ -9,6 +9,7 @@
 #define TICK_MESSAGES 1000          /* timers that are due wait for the next tick when a tick has sent so many messages */
 #define ASKS_MAX 5                  /* a leader that answers none of these does not work, although its node lives */
 #define SLEEP_AFTER_MS 2000         /* a group without work for this long sleeps */
+#define SLEEP_CROWDED_AFTER_MS 200  /* ... on a crowded host, where thousands may wake at once */
 #define LOST_MS 500                 /* a follower that acknowledges nothing for so long is asked what it has */
 #define CROWD_GROUPS 500            /* a host with so many groups is crowded */
 #define LULL_MS 4000                /* there, no heartbeat follows an acknowledged batch for so long, ... */

@@ -60,8 +60,10 @@ static bool members_need_no_heartbeat(struct group *g, bool (*content)(struct gr
 
 static bool may_sleep(struct group *g)
 {
+    uint64_t after_ms = host_is_crowded(g->host) ? SLEEP_CROWDED_AFTER_MS : SLEEP_AFTER_MS;
+
     return g->host->by_nodes && !g->wakeful && group_still_leads(g) && g->ready &&
-           g->host->now_ms - g->worked_ms >= SLEEP_AFTER_MS && core_transferee(g->core) == 0 &&
+           g->host->now_ms - g->worked_ms >= after_ms && core_transferee(g->core) == 0 &&
            g->host->now_ms >= g->snapshots.held_ms && is_idle(g) && members_need_no_heartbeat(g, member_has_all);
 }
 

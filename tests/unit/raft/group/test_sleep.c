@@ -301,6 +301,23 @@ static void a_crowded_host_sends_no_heartbeats_after_an_election(void **state)
     }
 }
 
+/* The return of a node wakes thousands of leaders at once. */
+static void a_crowded_host_sleeps_again_after_two_heartbeats(void **state)
+{
+    struct scene *s = scene_new(135, 1);
+    struct mgroup *mg;
+    uint64_t before;
+
+    s->crowd_groups = 1;
+    mg = asleep(s);
+    before = scene_stats(s, mg->member->node).messages_out;
+    scene_put(s, mg, 2, 100);
+    wait_asleep(s);
+    /* For each follower: the command, the heartbeats, and the request to sleep. */
+    assert_in_range(scene_stats(s, mg->member->node).messages_out - before, 6, 10);
+    scene_free(s);
+}
+
 /* On a busy machine, heartbeats would make the answers later still. */
 static void late_answers_bring_no_heartbeats_on_a_crowded_host(void **state)
 {
@@ -539,6 +556,7 @@ int main(void)
         cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_after_an_election),
+        cmocka_unit_test(a_crowded_host_sleeps_again_after_two_heartbeats),
         cmocka_unit_test(late_answers_bring_no_heartbeats_on_a_crowded_host),
         cmocka_unit_test(a_follower_that_returns_in_a_lull_does_not_wait_for_its_end),
         cmocka_unit_test(the_preferred_founder_wins_although_the_other_opens_later),
