@@ -19,7 +19,7 @@ from run import Environment
 LIMIT_S = 300
 RECORDS = 3000  # acknowledged between two steps
 # Together the nodes must fit on one small machine.
-SMALL = {"log.file.bytes": "8M", "log.reserve.bytes": "16M", "log.max.bytes": "256M", "memory.max.bytes": "256M"}
+SMALL = {"log.file.bytes": "8M", "log.reserve.bytes": "16M", "log.max.bytes": "256M"}
 GROUPS = [f"group-{i}" for i in range(8)]
 
 
