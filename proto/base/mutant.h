@@ -271,6 +271,8 @@
     X(DELETE_SEGMENTS_BY_PRESENT_START, "segments are deleted as soon as retention has passed them")                   \
     X(DELETE_SEGMENTS_OF_OLD_LIST, "segments are deleted as soon as tiering is switched off")                          \
     X(DELETE_SEGMENT_IN_FLIGHT, "a segment is deleted between its upload and its commit")                              \
+    X(DELETE_SEGMENTS_AFTER_RECOVERY, "segments are deleted by a log start that a recovery has taken back")            \
+    X(DELETE_SEGMENTS_ACROSS_CLAIM, "segments are deleted by a restore point of another cluster")                      \
     X(STALE_ROW_FREES_SEGMENTS, "a stale partition's segments are deleted by its present log start")                   \
     X(TIER_FAILED_PUT_COUNTS, "a segment is proposed although its upload has failed")                                  \
     X(TIER_FORGETS_ABORTED, "a segment does not list the aborted transactions")                                        \

@@ -10,6 +10,7 @@
 #include "node/service/backup/backup_rules.h"
 #include "node/service/backup/segment_inventory.h"
 #include "node/service/backup/segment_rules.h"
+#include "proto/base/mutant.h"
 
 _Static_assert(SEGMENT_NAME_SIZE <= OBJECT_NAME_SIZE, "one array holds the names of both");
 
@@ -111,7 +112,8 @@ static void deleted(struct bucket_request *request, int status)
 /* NULL: the bucket is being claimed, or was after the floor. Its group ids may then mean other partitions. */
 static const struct point *newest_after_floor(const struct backup_leader *l)
 {
-    bool continues = l->base != NULL && l->run.claimed == 0 && l->base->rows[0].since <= l->floor->self.name.point;
+    bool continues = l->base != NULL && l->run.claimed == 0 &&
+                     (l->base->rows[0].since <= l->floor->self.name.point || MUTANT(DELETE_SEGMENTS_ACROSS_CLAIM));
 
     return continues ? l->base : NULL;
 }

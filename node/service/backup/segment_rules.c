@@ -57,8 +57,9 @@ bool segment_may_be_deleted(const struct point *floor, const struct point *newes
     uint64_t number = floor->self.name.point;
     bool is_unchanged = since.changed <= number && has_same_list(&then, &now->state) &&
                         (!now->may_store || MUTANT(DELETE_SEGMENT_IN_FLIGHT));
+    bool was_recovered = since.rewound > number || now->state.log_start < then.log_start;
 
-    if (is_listed(now, name->end, name->id) || since.rewound > number || now->state.log_start < then.log_start) {
+    if (is_listed(now, name->end, name->id) || (was_recovered && !MUTANT(DELETE_SEGMENTS_AFTER_RECOVERY))) {
         return false;
     }
     /* Retention had passed it at the floor, or the partition has not been tiered since. */

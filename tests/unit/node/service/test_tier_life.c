@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/bucket/point.h"
 #include "proto/native/backup.pb-c.h"
 #include "proto/native/merge.h"
 #include "tests/sim/world/bucket.h"
@@ -204,6 +205,41 @@ static void a_topic_without_a_backup_keeps_its_segments_until_it_is_purged(void 
     assert_int_equal(count_objects(group), 0);
 }
 
+/* A point of a clone in which the topic was purged. Returns its reference. */
+static struct object_ref put_foreign_point(uint64_t number, struct object_ref floor)
+{
+    const struct uuid *cluster = metadata_fsm_cluster_id(metadata());
+    struct point_row row = {.group = METADATA_GROUP, .since = 1};
+    struct point point = {.self.name = {.kind = OBJECT_POINT, .point = number, .id = 1}, .rows = &row, .n_rows = 1};
+    char name[OBJECT_NAME_SIZE];
+    char key[KEY_SIZE];
+    struct buf *buf;
+
+    point.next_group = group_of(&topic) + 1;
+    point.previous = point.expiry.floor = floor;
+    assert_int_equal(point_encode(cluster, &point, &buf), 0);
+    snprintf(key, sizeof key, KEY_PREFIX "%s", object_name_format(cluster, &point.self.name, name));
+    sim_bucket_put(d.world, key, buf->data, object_size(&point.self));
+    buf_release(buf);
+    return point.self;
+}
+
+static void the_points_of_a_clone_delete_no_segment(void **state)
+{
+    Cairn__Native__BackupRequest claim = CAIRN__NATIVE__BACKUP_REQUEST__INIT;
+
+    (void)put_foreign_point(100001, put_foreign_point(100000, (struct object_ref){0}));
+    door_run(&d, 2000);
+    assert_true(has_finding("bucket_unclaimed", "", ""));
+    claim.action = CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM;
+    message_free(ask_node(1, CALL_BACKUP, &claim, &cairn__native__backup_response__descriptor));
+    door_run(&d, SWEEPS_MS);
+    assert_bucket_has_just_the_list(&topic);
+    set_topic_config("t", "retention.bytes", "40000");
+    door_run(&d, SWEEPS_MS);
+    assert_bucket_has_just_the_list(&topic);
+}
+
 /* ---- restores ---------------------------------------------------------------------------------------------------- */
 
 /* Returns the error of the response. Its refusal goes to @text. */
@@ -360,6 +396,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(switching_tiering_off_deletes_all_segments, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_topic_without_a_backup_keeps_its_segments_until_it_is_purged, setup_tiered,
                                         teardown),
+        cmocka_unit_test_setup_teardown(the_points_of_a_clone_delete_no_segment, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_restore_resumes_writes_only_the_tail_and_stands_alone, setup_tiered,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_restore_needs_a_bucket_of_its_own, setup_tiered, teardown),
