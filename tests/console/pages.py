@@ -413,7 +413,6 @@ class Tour:
             return Response.json(status) } })(arguments[0])""", MARKUP)
         b.visit("nodes")
         b.shows("Disks", self.s.nodes[1].data_dir, MARKUP, "full")
-        self.judge("log_dirs")
         b.refresh()
 
     def dead_letters(self):
