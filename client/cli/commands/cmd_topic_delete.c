@@ -14,7 +14,7 @@ static const struct arg delete_table[] = {
     {0},
 };
 
-#define HINT_TIMEOUT_MS 2000
+#define HINT_TIMEOUT_MS 10000
 
 /* Only the cluster knows whether the topic is kept: its version or its configs may say no. Errors are ignored. */
 static void hint_undelete(struct cli *cli, const char *name)
