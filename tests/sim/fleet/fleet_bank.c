@@ -322,6 +322,7 @@ struct bank *bank_new(const struct fleet_params *params)
     c->oracle = oracle_new(c->world, params->seed, NODES);
     oracle_set_trace(c->oracle, params->trace);
     c->workload = (struct workload){.oracle = c->oracle, .world = c->world, .n_nodes = NODES, .replication = NODES};
+    fleet_draw_racks(c);
     return b;
 }
 

@@ -123,6 +123,8 @@ static inline bool fleet_has_tls(const struct fleet *c)
 /* fleet_mix.c: what is drawn from the seed. */
 uint64_t fleet_draw(struct fleet *c, uint64_t low, uint64_t high);
 void fleet_draw_config(struct fleet *c);
+void fleet_set_racks(struct fleet *c, unsigned racks); /* the nodes take turns; at most 8 */
+void fleet_draw_racks(struct fleet *c);
 void fleet_draw_world(struct fleet *c, struct sim_params *sim);
 void fleet_draw_clocks(struct fleet *c);
 void fleet_draw_moves(struct fleet *c);

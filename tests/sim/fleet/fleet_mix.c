@@ -13,6 +13,23 @@ uint64_t fleet_draw(struct fleet *c, uint64_t low, uint64_t high)
     return sim_rng_range(&c->rng, low, high);
 }
 
+void fleet_set_racks(struct fleet *c, unsigned racks)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+
+    for (unsigned i = 0; i < c->n; i++) {
+        c->workload.racks[i] = names[i % racks];
+    }
+}
+
+/* In half of the seeds, consumers read from followers. With a rack for each node, replicas can still go anywhere. */
+void fleet_draw_racks(struct fleet *c)
+{
+    if (c->n <= 8 && c->params->seed / 5 % 2 == 0) {
+        fleet_set_racks(c, c->n);
+    }
+}
+
 void fleet_draw_config(struct fleet *c)
 {
     static const uint64_t files[] = {64u << 10, 256u << 10, 1u << 20, 4u << 20};
@@ -62,6 +79,7 @@ void fleet_draw_config(struct fleet *c)
     w->request_timeout_ms = (uint32_t)fleet_draw(c, 300, 3000);
     w->delivery_timeout_ms = fleet_draw(c, 0, 2) == 0 ? (uint32_t)fleet_draw(c, 1000, 8000) : 0;
     w->fetch_max_bytes = FETCH_MIN_BYTES + (uint32_t)sim_rng_skewed(&c->rng, 200000);
+    fleet_draw_racks(c);
 }
 
 /* From a fast data centre to one with a bad switch and old disks. */

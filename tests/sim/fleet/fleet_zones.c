@@ -27,8 +27,7 @@ typedef bool (*condition)(struct fleet *c, char *why);
 
 const char *fleet_zones_rack(const struct fleet *c, unsigned i)
 {
-    static const char *const racks[RACKS] = {"a", "b", "c"};
-    return c->params->zones ? racks[i % RACKS] : "";
+    return c->workload.racks[i] != NULL ? c->workload.racks[i] : "";
 }
 
 /* The others join later: the same number for each rack. */
@@ -41,6 +40,7 @@ void fleet_zones_configure(struct fleet *c, struct sim_params *sim)
 {
     struct fleet_config *f = &c->config;
 
+    fleet_set_racks(c, RACKS);
     sim_params_default(sim);
     sim->net.latency_max_ns = 2 * SIM_MS;
     f->seeds = (c->params->seed >> 1) % 2 == 0 ? RACKS : first_nodes(c);

@@ -4,7 +4,7 @@
 
 #include "tests/sim/fleet/fleet_internal.h"
 
-/* The rack of node @i (from 0); "" in other runs. */
+/* The rack of node @i (from 0); "" if it has none. */
 const char *fleet_zones_rack(const struct fleet *c, unsigned i);
 /* Replaces what was drawn from the seed and does not fit such a run. */
 void fleet_zones_configure(struct fleet *c, struct sim_params *sim);

@@ -23,6 +23,7 @@ struct workload {
     bool churn;
     unsigned partitions;    /* a topic */
     unsigned replication;
+    const char *racks[ORACLE_NODES_MAX]; /* of each node; NULL: it has none */
     bool upgrades;          /* the cluster begins with the previous version, so clients must need nothing newer */
     bool members;           /* nodes are removed */
     bool moves;             /* partitions move, and their numbers of replicas change */

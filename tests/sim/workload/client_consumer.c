@@ -1,4 +1,5 @@
 /* Consumers. They follow every partition with long polls, mostly in fetch sessions, and sometimes begin again at 0.
+ * Where nodes have racks, a consumer is in one of them and reads from the followers there (KIP-392).
  * The verifier reads everything once with strict checks, when nothing is written any more. */
 #include <assert.h>
 #include <inttypes.h>
@@ -15,6 +16,9 @@
 #define VERIFIER_WAIT_MS 5000 /* on a slow link, an answer may take this long */
 #define FOUND_MANY 100
 #define MISSED_MAX 8
+#define STARVED_MS 8000   /* a follower that has lacked committed records for so long, ... */
+#define STARVED_ANSWERS 8 /* ... and in so many answers, should have sent its reader back */
+#define REDIRECTS_MAX 10  /* without progress, when the faults are over */
 #define LATEST (-1) /* as the protocol has it */
 #define EARLIEST (-2)
 #define TIMES_BACK_MS 30000 /* about as long as a run takes */
@@ -32,6 +36,12 @@ struct follow {
     int64_t end;          /* for the verifier: the latest offset; -1: not known */
     int64_t known_before; /* when list offsets was sent */
     int64_t asked_ms;     /* ... for the first offset of that time; LATEST, EARLIEST */
+    struct at_follower {
+        unsigned node;       /* that the leader has named; 0: it reads from the leader */
+        unsigned redirects;  /* since it last got records */
+        unsigned starved;    /* answers in a row without records, although there are some, ... */
+        uint64_t starved_ns; /* ... and the time of the first */
+    } follower;
 };
 
 struct fetch {
@@ -55,6 +65,7 @@ struct consumer {
     struct client_net *net;
     struct client_tick tick;
     bool verifier;
+    const char *rack; /* NULL: none */
     struct follow follows[PARTS_MAX];
     uint32_t lives[PARTS_MAX];       /* a reader that begins again counts as a new one */
     unsigned busy[ORACLE_NODES_MAX]; /* fetches under way */
@@ -71,6 +82,7 @@ static void begin(struct consumer *c, unsigned i, struct oracle_part *part)
     oracle_reader_close(&f->reader);
     oracle_reader_init(&f->reader, part, c->verifier);
     f->end = -1;
+    f->follower = (struct at_follower){0};
     f->under_way = false;
     c->lives[i]++;
 }
@@ -101,6 +113,8 @@ static void part_failed(struct consumer *c, struct follow *f, int error, const c
                          what, f->reader.offset, err_name(error));
     }
     oracle_counts(c->w->oracle)->not_leader += error == ERR_NOT_LEADER;
+    f->follower.node = 0;
+    f->follower.starved = 0;
     f->wait_ns = env_now_ns(c->env) + (BACKOFF_MS + client_random(c->net, BACKOFF_MS)) * SIM_MS;
     client_refresh(c->net);
 }
@@ -125,7 +139,7 @@ static void check_measure(struct fetch *fetch, Cairn__Native__FetchPartitionResu
     for (unsigned k = 0; k < fetch->n; k++) {
         const struct follow *f = asker(fetch, k);
         const Cairn__Native__FetchPartitionResult *r = results[k];
-        failed |= r->error != 0;
+        failed |= r->error != 0 || r->read_node != 0;
         missed |= f != NULL && r->error == 0 && payload == 0 && r->high_watermark > f->reader.offset;
     }
     /* The time limit can end in the same turn that brings the first record. This is allowed once. */
@@ -144,6 +158,62 @@ static void check_measure(struct fetch *fetch, Cairn__Native__FetchPartitionResu
         oracle_violation(c->w->oracle, "node %u was to wait %u ms for records, it says that there are none after %" PRIu64 " ms",
                          fetch->node, fetch->wait_ms, waited_ms);
     }
+}
+
+static bool is_in_rack(const struct consumer *c, unsigned node)
+{
+    return c->rack != NULL && node <= c->w->n_nodes && c->w->racks[node - 1] != NULL &&
+           strcmp(c->w->racks[node - 1], c->rack) == 0;
+}
+
+static void take_redirect(struct fetch *fetch, struct follow *f, const Cairn__Native__FetchPartitionResult *r)
+{
+    struct consumer *c = fetch->consumer;
+    struct oracle *o = c->w->oracle;
+
+    oracle_answered(o, f->reader.part, fetch->node, r->leader_epoch);
+    if (r->size > 0 || !is_in_rack(c, r->read_node) || is_in_rack(c, fetch->node)) {
+        oracle_violation(o, "topic %u partition %u: node %u names node %u to a consumer in rack %s, with %u bytes",
+                         f->topic, f->partition, fetch->node, r->read_node, c->rack == NULL ? "none" : c->rack, r->size);
+    }
+    f->follower.node = r->read_node;
+    f->follower.redirects += c->w->healed_ns != 0 && f->reader.offset < oracle_known_end(f->reader.part);
+    if (f->follower.redirects > REDIRECTS_MAX) {
+        oracle_violation(o, "topic %u partition %u starves at offset %" PRId64 ": it is sent to node %u again and again",
+                         f->topic, f->partition, f->reader.offset, r->read_node);
+    }
+    oracle_counts(o)->redirects++;
+}
+
+/* The node may be a follower, so its high watermark may be behind. Returns the number of batches. */
+static uint32_t take_from_rack(struct fetch *fetch, struct follow *f, const Cairn__Native__FetchPartitionResult *r,
+                               const uint8_t *bytes)
+{
+    struct consumer *c = fetch->consumer;
+    struct oracle *o = c->w->oracle;
+    uint64_t now_ns = env_now_ns(c->env);
+    uint32_t n = oracle_fetched_nearby(o, &f->reader, r->high_watermark, bytes, r->size);
+
+    oracle_counts(o)->follower_reads += n > 0 && client_topic(c->net, f->topic)->partitions[f->partition].leader != fetch->node;
+    if (n > 0 || r->high_watermark > f->reader.offset || f->reader.offset >= oracle_known_end(f->reader.part)) {
+        f->follower.starved = 0;
+    } else if (f->follower.starved++ == 0) {
+        f->follower.starved_ns = now_ns;
+    } else if (f->follower.starved >= STARVED_ANSWERS && now_ns - f->follower.starved_ns > STARVED_MS * SIM_MS) {
+        oracle_violation(o, "topic %u partition %u starves at offset %" PRId64 ": node %u keeps the reader, and lacks the records",
+                         f->topic, f->partition, f->reader.offset, fetch->node);
+    }
+    return n;
+}
+
+static uint32_t take_from_leader(struct fetch *fetch, struct follow *f, const Cairn__Native__FetchPartitionResult *r,
+                                 const uint8_t *bytes)
+{
+    struct oracle *o = fetch->consumer->w->oracle;
+
+    oracle_answered(o, f->reader.part, fetch->node, r->leader_epoch);
+    f->follower.starved = 0;
+    return oracle_fetched(o, &f->reader, r->leader_epoch, r->high_watermark, r->log_start_offset, bytes, r->size);
 }
 
 static void take_fetched(struct fetch *fetch, const struct frame *frame)
@@ -177,13 +247,16 @@ static void take_fetched(struct fetch *fetch, const struct frame *frame)
         }
         if (f != NULL && r->error != 0) {
             part_failed(c, f, (int)r->error, "a fetch");
+        } else if (f != NULL && r->read_node != 0) {
+            take_redirect(fetch, f, r);
         } else if (f != NULL) {
+            const uint8_t *bytes = (reordered != NULL ? reordered : frame->payload) + position;
+            uint32_t batches;
             oracle_trace(o, "client: n%u fetched topic %u/%u from %" PRId64 ": %u bytes, high watermark %" PRId64 " epoch %" PRIu64,
                          fetch->node, f->topic, f->partition, f->reader.offset, r->size, r->high_watermark, r->leader_epoch);
-            oracle_answered(o, f->reader.part, fetch->node, r->leader_epoch);
-            if (oracle_fetched(o, &f->reader, r->leader_epoch, r->high_watermark, r->log_start_offset,
-                               (reordered != NULL ? reordered : frame->payload) + position, r->size) > 1 &&
-                r->size > fetch->max_bytes[k]) {
+            batches = (is_in_rack(c, fetch->node) ? take_from_rack : take_from_leader)(fetch, f, r, bytes);
+            f->follower.redirects = batches > 0 ? 0 : f->follower.redirects;
+            if (batches > 1 && r->size > fetch->max_bytes[k]) {
                 oracle_violation(o, "topic %u partition %u: %u bytes, no more than %u were asked for", f->topic, f->partition,
                                  r->size, fetch->max_bytes[k]);
             }
@@ -243,6 +316,7 @@ static void on_answer(void *data, int status, const struct frame *frame)
         if (f != NULL) {
             f->under_way = false;
             if (status != 0) {
+                f->follower.redirects = 0; /* on a slow link, the time limit may be too short for any node */
                 part_failed(c, f, status, fetch->listing ? "list offsets" : "a fetch");
             }
         }
@@ -302,6 +376,7 @@ static int send_fetch(struct consumer *c, struct fetch *fetch)
     fetch->wait_ms = m.max_wait_ms;
     fetch->asked_ns = env_now_ns(c->env);
     m.min_bytes = 1;
+    m.rack = (char *)(uintptr_t)(c->rack != NULL ? c->rack : "");
     m.max_bytes = c->verifier ? 4 * VERIFIER_BYTES : 4 * c->w->fetch_max_bytes;
     if (!c->verifier && !c->sessions[fetch->node - 1].busy && client_random(c->net, 5) != 0) {
         return send_in_session(c, fetch, &m);
@@ -362,7 +437,9 @@ static void ask(struct consumer *c, unsigned node, bool listing, bool astray)
     for (unsigned i = 0; i < PARTS_MAX; i++) {
         struct follow *f = &c->follows[i];
         const struct client_topic *topic = client_topic(c->net, f->topic);
-        if (wants(c, f, listing) && (astray || topic->partitions[f->partition].leader == node)) {
+        bool here = f->follower.node != 0 && !listing ? f->follower.node == node
+                                                      : f->reader.part != NULL && topic->partitions[f->partition].leader == node;
+        if (wants(c, f, listing) && (astray || here)) {
             fetch->life[fetch->n] = c->lives[i];
             fetch->parts[fetch->n++] = i;
         }
@@ -390,9 +467,12 @@ static void consumer_tick(void *data)
         }
     }
     for (unsigned i = 0; i < PARTS_MAX; i++) {
-        const struct follow *f = &c->follows[i];
+        struct follow *f = &c->follows[i];
         if (f->reader.part != NULL && client_topic(c->net, f->topic)->partitions[f->partition].leader == 0) {
             client_refresh(c->net);
+        }
+        if (f->follower.node != 0 && !client_connected(c->net, f->follower.node)) {
+            f->follower.node = 0;
         }
     }
     for (unsigned node = 1; node <= c->w->n_nodes; node++) {
@@ -418,6 +498,9 @@ static void *start(struct env *env, struct workload *w, bool verifier)
     c->verifier = verifier;
     list_init(&c->fetches);
     c->net = client_net_new(env, w);
+    if (!verifier && w->racks[0] != NULL && client_random(c->net, 4) != 0) {
+        c->rack = w->racks[client_random(c->net, w->n_nodes)];
+    }
     client_tick_start(&c->tick, env, TICK_MS, consumer_tick, c);
     return c;
 }

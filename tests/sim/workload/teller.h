@@ -57,6 +57,8 @@ struct teller {
     /* where things are; node 0: not known */
     bool exists;
     unsigned leaders[TRANSFERS_ACCOUNTS];
+    unsigned read_nodes[TRANSFERS_ACCOUNTS]; /* followers that the leaders have named; 0: none */
+    bool reads_in_rack;                      /* the last fetch stated a rack */
     unsigned coordinator_node;
     unsigned former_node; /* the coordinator before */
     unsigned last_node;   /* the coordinator that answered last */

@@ -152,15 +152,25 @@ static void on_fetched(struct teller *t, const void *response)
     const struct kafka_fetch_response *r = response;
     const struct kafka_fetch_response_partition *p = r == NULL ? NULL : &r->responses[0].partitions[0];
 
+    if (p != NULL && p->error_code == KAFKA_ERROR_OFFSET_OUT_OF_RANGE) {
+        oracle_violation(t->w->oracle, "teller: account %u would reset its offset %" PRId64, t->account,
+                         t->offset[t->account]);
+    }
     if (p == NULL || p->error_code != 0) {
         t->leaders[t->account] = 0;
+        t->read_nodes[t->account] = 0;
         channel_back_off(&t->channels[FOR_RECORDS]);
         return;
     }
+    if (p->preferred_read_replica > 0) {
+        t->read_nodes[t->account] = (unsigned)p->preferred_read_replica;
+        return;
+    }
+    oracle_counts(t->w->oracle)->follower_txn_reads += t->read_nodes[t->account] != 0 && p->records.length > 0;
     read_batches(t, p);
     oracle_trace(t->w->oracle, "teller: account %u read to %" PRId64 ", stable %" PRId64 ", end %" PRId64, t->account,
                  t->offset[t->account], p->last_stable_offset, p->high_watermark);
-    t->at_end[t->account] = t->offset[t->account] == p->high_watermark;
+    t->at_end[t->account] = t->offset[t->account] == p->high_watermark && !t->reads_in_rack;
     /* Another account may need another connection, and that may take a second. So in the end it reads one by one. */
     if (!t->w->stop || t->offset[t->account] >= p->last_stable_offset) {
         t->account = (t->account + 1) % TRANSFERS_ACCOUNTS;
@@ -172,6 +182,7 @@ static void read_on(struct teller *t)
     struct kafka_fetch_request m;
     struct kafka_fetch_request_topic topic;
     struct kafka_fetch_request_partition p;
+    unsigned node;
 
     if (!channel_is_free(&t->channels[FOR_RECORDS]) || t->leaders[t->account] == 0) {
         return;
@@ -191,7 +202,15 @@ static void read_on(struct teller *t)
     m.isolation_level = 1;
     m.topics = &topic;
     m.topics_count = 1;
-    channel_ask(&t->channels[FOR_RECORDS], t->leaders[t->account], KAFKA_API_FETCH, 11, &m, on_fetched);
+    /* Only the leader knows where the end is. */
+    t->reads_in_rack = t->w->racks[0] != NULL && !t->w->stop;
+    if (t->reads_in_rack) {
+        m.rack_id = kafka_string(t->w->racks[0]);
+    } else {
+        t->read_nodes[t->account] = 0;
+    }
+    node = t->read_nodes[t->account] != 0 ? t->read_nodes[t->account] : t->leaders[t->account];
+    channel_ask(&t->channels[FOR_RECORDS], node, KAFKA_API_FETCH, 11, &m, on_fetched);
 }
 
 /* ---- offsets ----------------------------------------------------------------------------------------------------- */
