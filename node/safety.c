@@ -1,6 +1,7 @@
 #include "node/safety.h"
 
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/cluster/identity.h"
@@ -65,8 +66,14 @@ int safety_check_log_dirs(const struct config *c, char *errmsg)
                                      .n_log_dirs = c->n_log_dirs,
                                      .node = c->node_id,
                                      .shards = c->shards};
+    char path[ENV_PATH_MAX + 16];
+    struct stat st;
     int rv;
 
+    snprintf(path, sizeof path, "%s/" IDENTITY_FILE, c->data_dir);
+    if (c->log_dirs.n == 0 && (stat(path, &st) != 0 || !S_ISREG(st.st_mode))) {
+        return 0; /* only an identity file can show that log.dirs was removed */
+    }
     if (env_uv_new(&(struct env_uv_params){.logger = &silent, .pool_threads = 1}, &params.env) != 0) {
         return 0; /* the node checks it again when it opens */
     }
