@@ -68,12 +68,13 @@ static bool is_fitter(const struct control *c, uint32_t node, uint64_t group)
     return cluster_node_alive(c->cluster, node) && fitness(c, node, group) > fitness(c, c->node, group);
 }
 
-/* True: there may be more. */
+/* Each hand-over is an election, so an overloaded node begins only a few. True: there may be more. */
 static bool give_back(struct control *c)
 {
     const struct leader *at = NULL;
     uint64_t group;
-    uint32_t most = CONTROL_BALANCE_BATCH + cluster_led(c->cluster) / CONTROL_BALANCE_SHARE;
+    bool overloaded = c->balance.stalled_ms != 0 && c->balance.tick_ms - c->balance.stalled_ms < CONTROL_BALANCE_MS;
+    uint32_t most = CONTROL_BALANCE_BATCH + (overloaded ? 0 : cluster_led(c->cluster) / CONTROL_BALANCE_SHARE);
     uint32_t n = 0;
     while (n < most && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
@@ -234,6 +235,10 @@ static void hand_over_tick(struct control *c, uint64_t now_ms)
 
 void balance_tick(struct control *c, uint64_t now_ms)
 {
+    if (c->balance.tick_ms != 0 && now_ms - c->balance.tick_ms > CONTROL_BALANCE_LATE_MS) {
+        c->balance.stalled_ms = now_ms;
+    }
+    c->balance.tick_ms = now_ms;
     if (c->balance.handing_over) {
         hand_over_tick(c, now_ms);
         return;

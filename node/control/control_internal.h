@@ -159,6 +159,8 @@ void throttle_set(struct control *c, uint64_t targets_rate); /* UINT64_MAX: no t
 
 struct balance {
     uint64_t next_ms;
+    uint64_t tick_ms;    /* of the last tick */
+    uint64_t stalled_ms; /* of the last one that came late; 0: none has */
     struct list transfers; /* struct balance_op under way */
     uint64_t leave_ms; /* time of the next round, while this node should lead nothing */
     bool starting_told; /* the log says that this node gives leaderships away until it is current */

@@ -25,6 +25,7 @@
 #define CONTROL_BALANCE_MORE_MS 1000 /* ... and while there are more to hand back than one round takes */
 #define CONTROL_BALANCE_BATCH 16    /* leaderships handed back at the same time, ... */
 #define CONTROL_BALANCE_SHARE 16    /* ... plus this part of all that the node leads */
+#define CONTROL_BALANCE_LATE_MS 300 /* but not for CONTROL_BALANCE_MS after such a time between two ticks */
 #define CONTROL_BALANCE_UP_MS 10000 /* how long a node must be up before it gets leaderships back */
 #define CONTROL_LEAVE_MS 500        /* between two rounds of giving leadership away, if this node should lead nothing */
 #define CONTROL_LEAVE_BATCH 256     /* leaderships given away in a round */

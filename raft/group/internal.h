@@ -336,6 +336,7 @@ struct group_host {
     uint64_t ticked_ms;
     uint64_t wheel_tick; /* the last tick that was handled */
     struct list slots[WHEEL_SLOTS];
+    uint32_t tick_messages; /* that the timers of a tick may send; fewer while ticks come late */
     struct list overdue; /* groups whose slot has passed, and whose timer has not run yet; oldest first */
 
     struct list write_pool;

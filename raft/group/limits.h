@@ -7,6 +7,8 @@
 #define TURN_APPLY_ENTRIES 8192     /* entries applied at the end of a turn, all groups together */
 #define TURN_ELECTIONS 500          /* elections that begin in one turn after the death of a node */
 #define TICK_MESSAGES 1000          /* timers that are due wait for the next tick when a tick has sent so many messages */
+#define TICK_LATE_MS 150            /* after such a time between two ticks, that number is halved, ... */
+#define TICK_MESSAGES_MIN 50        /* ... down to this; each other tick adds as many */
 #define ASKS_MAX 5                  /* a leader that answers none of these does not work, although its node lives */
 #define SLEEP_AFTER_MS 2000         /* a group without work for this long sleeps */
 #define SLEEP_CROWDED_AFTER_MS 200  /* ... on a crowded host, where thousands may wake at once */

@@ -4,6 +4,8 @@
  *
  * Each tick sends a limited number of messages. Without the limit, the heartbeats and votes of thousands of groups can
  * overload the nodes, whose late answers then cause more elections and keep all groups awake, without end. */
+#include <sys/param.h>
+
 #include "raft/group/internal.h"
 
 static uint64_t election_timeout_ms(const struct group_host *host)
@@ -48,6 +50,9 @@ static uint64_t stall_ms(const struct group_host *host)
 static void host_stall(struct group_host *host)
 {
     host->stats.stalls++;
+    if (host->table.n >= CROWD_GROUPS) {
+        host->tick_messages = TICK_MESSAGES_MIN;
+    }
     log_event(host->env->logger, LOG_WARN, "loop_stalled", "ms=%llu",
               (unsigned long long)(host->now_ms - host->ticked_ms));
     list_for_each(node, &host->groups) {
@@ -89,7 +94,7 @@ void wheel_hurry(struct group *g)
 /* Overdue groups go first, and the metadata group never waits. */
 static void run_slots(struct group_host *host, uint64_t first, uint64_t last)
 {
-    uint64_t limit = host->stats.messages_out + TICK_MESSAGES;
+    uint64_t limit = host->stats.messages_out + host->tick_messages;
     struct list due;
     struct list *node;
 
@@ -111,6 +116,22 @@ static void run_slots(struct group_host *host, uint64_t first, uint64_t last)
     }
 }
 
+/* Each message of a timer causes others. So on a slow machine, only fewer of them keep the turns short enough for
+ * the peers to get their answers in time. */
+static void adapt_pace(struct group_host *host)
+{
+    uint32_t messages;
+
+    host->now_stale = true;
+    host_now(host);
+    if (host->now_ms - host->ticked_ms > TICK_LATE_MS && host->table.n >= CROWD_GROUPS) {
+        messages = host->tick_messages / 2;
+    } else {
+        messages = host->tick_messages + TICK_MESSAGES_MIN;
+    }
+    host->tick_messages = MAX(TICK_MESSAGES_MIN, MIN(messages, TICK_MESSAGES));
+}
+
 static void start_timer(struct group_host *host)
 {
     env_timer_start(host->env, &host->tick, GROUP_TICK_MS - host->now_ms % GROUP_TICK_MS);
@@ -123,6 +144,7 @@ static void on_tick(struct timer *timer)
     uint64_t last;
 
     io_try_again(host);
+    adapt_pace(host);
     if (wheel_stalled(host) || host->grace) {
         /* Do not fire timers yet: first handle the messages that peers sent during the stall. They are still in the
          * sockets. */
@@ -147,6 +169,7 @@ void wheel_init(struct group_host *host)
         list_init(&host->slots[i]);
     }
     list_init(&host->overdue);
+    host->tick_messages = TICK_MESSAGES;
     timer_init(&host->tick, on_tick);
 }
 

@@ -269,7 +269,7 @@ void stand_refused(struct group *g)
 
 void stand_turn(struct group_host *host)
 {
-    for (uint32_t n = 0; n < TURN_ELECTIONS && !list_empty(&host->standing); n++) {
+    for (uint32_t n = 0; n < TURN_ELECTIONS && n < host->tick_messages && !list_empty(&host->standing); n++) {
         struct group *g = list_entry(list_pop_front(&host->standing), struct group, stand_link);
         if (g->state != GROUP_OPEN) {
             continue; /* it has lost its core while it waited */
