@@ -7,7 +7,8 @@
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/metadata_changes.h"
 
-static_assert(CONTROL_PARTITIONS_MAX + CONTROL_RESTORABLE_PARTITIONS_MAX + METADATA_PARTITIONS_MAX < CLUSTER_LEADERS_MAX,
+static_assert(CONTROL_PARTITIONS_MAX + CONTROL_RESTORABLE_PARTITIONS_MAX + METADATA_PARTITIONS_MAX <
+                  CLUSTER_LEADERS_MAX,
               "each partition's leader is remembered");
 
 /* Replicas are spread evenly, so this node judges by its own memory. */
@@ -31,7 +32,8 @@ int capacity_check(const struct control *c, uint32_t partitions, uint32_t replic
     bytes = replicas * CONTROL_REPLICA_BYTES + total * CONTROL_PARTITION_BYTES;
     if (c->memory_bytes != 0 && bytes > c->memory_bytes / 4 * 3) {
         snprintf(text, ERRMSG_SIZE,
-                 "each node would have %" PRIu64 " replicas, which need %" PRIu64 " MiB, more than three quarters of the "
+                 "each node would have %" PRIu64 " replicas, which need %" PRIu64
+                 " MiB, more than three quarters of the "
                  "%" PRIu64 " MiB of node %u: add nodes or memory, or create fewer partitions",
                  replicas, bytes >> 20, c->memory_bytes >> 20, c->node);
         return ERR_REFUSED;

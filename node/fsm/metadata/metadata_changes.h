@@ -1,5 +1,6 @@
 /* What the metadata keeps so that nobody has to visit all partitions after each command: which groups the latest
- * commands have changed, and how many replicas each node has. Both are derived, and are part of no snapshot or digest. */
+ * commands have changed, and how many replicas each node has. Both are derived, and are part of no snapshot or digest.
+ */
 #ifndef CAIRN_FSM_METADATA_CHANGES_H
 #define CAIRN_FSM_METADATA_CHANGES_H
 
