@@ -21,6 +21,15 @@
 /* ---- nodes ----------------------------------------------------------------------------------------------------------- */
 
 /* As cairnd sets them from its configuration. */
+/* In one run of five, the nodes differ in it. Runs with zones check I5, which is stated for the default. */
+static uint32_t failure_detection_ms(const struct fleet_node *n)
+{
+    static const uint32_t times_ms[] = {TRANSPORT_SILENT_MS, 1700, TRANSPORT_SILENT_MAX_MS};
+    uint64_t seed = n->cluster->params->seed;
+
+    return seed % 5 == 3 && !n->cluster->params->zones ? times_ms[(seed + n->i) % 3] : 0;
+}
+
 static void fill_params(const struct fleet_node *n, struct env *env, char *peer, size_t peer_size, struct node_params *p)
 {
     const struct fleet *c = n->cluster;
@@ -60,6 +69,7 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
         .cluster.snapshots = c->config.snapshots,
         .cluster.peer_receive_max_bytes = 256u << 20,
         .cluster.election_timeout_ms = c->config.election_timeout_ms,
+        .cluster.failure_detection_ms = failure_detection_ms(n),
         .cluster.crowd_groups = c->params->seed % 11 >= 7,
         .cluster.heartbeat_ms = c->config.heartbeat_ms,
         .default_partitions = 2,

@@ -61,6 +61,7 @@ static void *start(struct env *env, struct workload *w, bool produces, bool cons
         config.metadata_max_age_ms = (uint32_t)real_draw(env, 500, 20000);
     }
     real_driver_start(&r->driver, env, &config, after_turn);
+    real_driver_draw_rack(&r->driver, w);
     r->n_producers = produces ? (unsigned)real_draw(env, 1, PRODUCERS_MAX) : 0;
     for (unsigned i = 0; i < r->n_producers; i++) {
         r->producers[i] = real_producer_new(&r->driver, w);

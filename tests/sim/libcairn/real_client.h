@@ -34,6 +34,8 @@ void real_driver_start(struct real_driver *d, struct env *env, const struct engi
 /* The same with the default settings. */
 void real_driver_start_plain(struct real_driver *d, struct env *env, const char *client_id, unsigned n_nodes,
                              void (*after_turn)(struct real_driver *d));
+/* Where nodes have racks, puts the started client into one of them, so that its consumers read from followers. */
+void real_driver_draw_rack(struct real_driver *d, const struct workload *w);
 /* The machine died. Producers and consumers are closed already. Frees the rest. */
 void real_driver_abandon(struct real_driver *d);
 void real_driver_describe(const struct real_driver *d, char *out, size_t size);

@@ -321,3 +321,10 @@ void real_driver_start_plain(struct real_driver *d, struct env *env, const char 
     }
     real_driver_start(d, env, &config, after_turn);
 }
+
+void real_driver_draw_rack(struct real_driver *d, const struct workload *w)
+{
+    if (w->racks[0] != NULL) {
+        snprintf(d->engine.rack, sizeof d->engine.rack, "%s", w->racks[real_draw(d->env, 0, w->n_nodes - 1)]);
+    }
+}

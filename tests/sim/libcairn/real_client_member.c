@@ -542,6 +542,7 @@ static void member_open(struct members *all, struct member *m, const char *group
         snprintf(addresses[i], sizeof addresses[i], "n%u:9092", i + 1);
     }
     real_driver_start(&m->driver, all->env, &engine, after_turn);
+    real_driver_draw_rack(&m->driver, all->w);
     consumer_config_init(&config);
     config.session_partitions_min = 2;
     config.on_out_of_range = POLICY_EARLIEST;

@@ -249,6 +249,7 @@ static void *start(struct env *env, struct workload *w)
     s->transfers.self = env_random(env);
     s->is_replaced = real_draw(env, 0, 1) == 0;
     real_driver_start_plain(&s->driver, env, "saver", w->n_nodes, after_turn);
+    real_driver_draw_rack(&s->driver, w);
     open_producer(s);
     consumer_config_init(&reading);
     reading.on_out_of_range = POLICY_EARLIEST;
