@@ -6,18 +6,9 @@
 #include "node/fsm/metadata/topic_config.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_feature.h"
-#include "proto/native/backup_peer.pb-c.h"
 #include "raft/bucket/bucket.h"
 
-/* Where the segments are. Open it with shard_bucket_open(), and again when @serial changes. */
-struct tier_location {
-    Cairn__Backup__Location location;
-    struct uuid cluster;
-    uint64_t serial;
-};
-const struct tier_location *tier_location(const struct shard *shard); /* NULL: there is none, or it is not known yet */
-
-/* The hub tells it to each shard with this request. */
+/* Where the segments are. The hub tells each shard with this request. */
 struct tier_address {
     char url[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
     char endpoint[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];

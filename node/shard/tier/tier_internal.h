@@ -27,7 +27,6 @@ struct tier_shard {
     struct shard *shard;
     bool stopped;
     struct tier_address address;
-    struct tier_location location; /* points into @address */
     uint32_t bucket_id;
     struct bucket *bucket; /* opened by the first upload */
 

@@ -30,51 +30,45 @@ static void close_bucket(struct tier_shard *s)
     s->error[0] = '\0';
 }
 
-/* Readers have their own requests, so that uploads do not delay them. */
-static void open_for_readers(struct tier_shard *s)
+/* NULL: there is no bucket, or it cannot be opened. */
+static struct bucket *open_bucket(struct tier_shard *s, struct bucket_params params)
 {
-    struct segment_cache *cache = shard_segment_cache(s->shard);
+    Cairn__Backup__Location location = CAIRN__BACKUP__LOCATION__INIT;
     struct bucket *bucket = NULL;
     char errmsg[ERRMSG_SIZE];
 
-    if (!s->stopped && tier_location(s->shard) != NULL &&
-        shard_bucket_open(s->shard, &s->location.location, segment_cache_bucket_params(cache), &bucket, errmsg) != 0) {
+    location.url = s->address.url;
+    location.endpoint = s->address.endpoint;
+    location.region = s->address.region;
+    if (!s->stopped && location.url[0] != '\0' &&
+        shard_bucket_open(s->shard, &location, params, &bucket, errmsg) != 0) {
         tier_note_error(s, errmsg);
     }
-    segment_cache_use(cache, bucket, &s->location.cluster);
+    return bucket;
 }
 
 void tier_locate_run(struct shard *shard, struct shard_op *op)
 {
     struct tier_shard *s = tier_shard_of(shard);
+    struct segment_cache *cache = shard_segment_cache(shard);
 
     close_bucket(s);
     s->address = container_of(op, struct tier_locate, op)->address;
-    s->location.cluster = s->address.cluster;
-    s->location.serial++;
     s->bucket_id = tier_bucket_id(s->address.url);
-    open_for_readers(s);
+    /* Readers have their own requests, so that uploads do not delay them. */
+    segment_cache_use(cache, open_bucket(s, segment_cache_bucket_params(cache)), &s->address.cluster);
     shard_op_complete(op);
-}
-
-const struct tier_location *tier_location(const struct shard *shard)
-{
-    const struct tier_shard *s = tier_shard_of(shard);
-
-    return s->address.url[0] == '\0' ? NULL : &s->location;
 }
 
 bool tier_has_bucket(const struct tiered *t)
 {
     struct tier_shard *s = t->shard;
-    struct bucket_params params = {.concurrency = UPLOADS_MAX};
-    char errmsg[ERRMSG_SIZE];
 
-    if (tier_location(s->shard) == NULL || s->bucket_id != t->partition->settings.tier.bucket_id) {
+    if (s->bucket_id != t->partition->settings.tier.bucket_id) {
         return false;
     }
-    if (s->bucket == NULL && shard_bucket_open(s->shard, &s->location.location, params, &s->bucket, errmsg) != 0) {
-        tier_note_error(s, errmsg);
+    if (s->bucket == NULL) {
+        s->bucket = open_bucket(s, (struct bucket_params){.concurrency = UPLOADS_MAX});
     }
     return s->bucket != NULL;
 }
@@ -175,10 +169,6 @@ static int tier_new(struct shard *shard)
         return ERR_NOMEM;
     }
     s->shard = shard;
-    cairn__backup__location__init(&s->location.location);
-    s->location.location.url = s->address.url;
-    s->location.location.endpoint = s->address.endpoint;
-    s->location.location.region = s->address.region;
     list_init(&s->replicas);
     list_init(&s->queue);
     list_init(&s->uploads);

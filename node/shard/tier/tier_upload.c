@@ -87,7 +87,7 @@ static void give_up(struct tier_upload *u, int error)
 
 static const char *name_of(const struct tier_upload *u, char out[SEGMENT_NAME_SIZE])
 {
-    return segment_name_format(&u->shard->location.cluster, u->owner->partition->replica.id, &u->segment.ref.name, out);
+    return segment_name_format(&u->shard->address.cluster, u->owner->partition->replica.id, &u->segment.ref.name, out);
 }
 
 static void send_later(struct tier_upload *u, const char *why)
