@@ -42,6 +42,13 @@ foreach(kind "bank;--extra=--backup --bank new" "queues;--extra=--backup --queue
     sim_test(backup_${name} "" --seeds 3 --jobs 1 ${kind})
     sim_test(backup_${name}_long full --seeds 200 ${kind})
 endforeach()
+foreach(kind "bank;--extra=--tier --backup --bank new" "queues;--extra=--tier --queues faults" "once;--extra=--tier --once"
+             "light;--seconds=8;--extra=--tier --light")
+    list(POP_FRONT kind name)
+    sim_test(tier_${name} "" --seeds 3 --jobs 1 ${kind})
+    sim_test(tier_${name}_long full --seeds 200 ${kind})
+endforeach()
+sim_test(tier_long full --seeds 50 --extra=--tier)
 sim_test(backup_long full --seeds 50 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 --jobs 1 "--extra=--queues libcairn")
 sim_test(queues_libcairn_long full --seeds 200 "--extra=--queues libcairn")
