@@ -52,6 +52,12 @@ sim_test(tier_long full --seeds 50 --extra=--tier)
 sim_test(backup_long full --seeds 50 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 --jobs 1 "--extra=--queues libcairn")
 sim_test(queues_libcairn_long full --seeds 200 "--extra=--queues libcairn")
+# The cost grows with the square of the nodes. Nine are enough for a metadata group that outgrows a core's inline members.
+sim_test(zones "" --seeds 1 --jobs 1 --seconds 7 "--extra=--zones --nodes 9")
+if(NOT CAIRN_SANITIZE)
+    sim_test(zones_33 slow --seeds 1 --jobs 1 --seconds 7 "--extra=--zones --nodes 33 --light")
+    sim_test(zones_100 full --seeds 2 --jobs 1 --seconds 7 --seed-timeout 1800 "--extra=--zones --nodes 100")
+endif()
 add_test(NAME sim_cluster_too_short COMMAND cairn-sim --seed 1 --seconds 6)
 set_tests_properties(sim_cluster_too_short PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "usage: cairn-sim")
 
