@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/fsm/partition/follow.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/record/record_batch.h"
 #include "proto/record/record_wire.h"
@@ -605,6 +606,61 @@ static void new_topics_partitions_and_effective_configs_are_copied(void **state)
     assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "cleanup.policy"), "none");
 }
 
+/* A config of "t", or of the cluster. */
+static void set_here(bool of_topic, const char *key, const char *value)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs configs = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    Cairn__Command__AlterTopic alter = CAIRN__COMMAND__ALTER_TOPIC__INIT;
+    Cairn__Command__Setting setting = CAIRN__COMMAND__SETTING__INIT;
+    Cairn__Command__Setting *settings = &setting;
+    struct uuid id = mirror_world_topic(&w, "t")->id;
+
+    setting.key = (char *)(uintptr_t)key;
+    setting.value = (char *)(uintptr_t)value;
+    alter.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
+    alter.set = configs.set = &settings;
+    alter.n_set = configs.n_set = 1;
+    command.version = METADATA_CONFIGS_TRUSTED_VERSION;
+    if (of_topic) {
+        command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_ALTER_TOPIC;
+        command.alter_topic = &alter;
+    } else {
+        command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+        command.set_configs = &configs;
+    }
+    assert_int_equal(mirror_world_propose(&w, &command), 0);
+}
+
+static bool is_only_in_the_bucket(void *data)
+{
+    return partition_fsm_local_start(copy()) == partition_fsm_high_watermark(copy());
+}
+
+static void a_mirrored_topic_is_tiered_by_the_configs_of_this_cluster(void **state)
+{
+    source_set_config(topic, "segment.ms", "100");
+    source_set_config(topic, "remote.storage.enable", "false");
+    source_set_config(topic, "local.retention.bytes", "5000");
+    start();
+    set_here(false, "bucket.url", "s3://b/p");
+    set_here(true, "remote.storage.enable", "true");
+    set_here(true, "local.retention.bytes", "0");
+    for (int32_t i = 0; i < 6; i++) {
+        WRITE(p, .records = 2, .transactional = true, .producer = 7, .sequence = 2 * i);
+        source_end_transaction(p, 7, i % 2 == 0);
+        mirror_await_copied(&w, p);
+        assert_true(door_until(&w.door, is_only_in_the_bucket, NULL, 60000));
+    }
+    source_set_config(topic, "retention.ms", "-1");
+    door_run(&w.door, 60000);
+    assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "retention.ms"), "-1");
+    assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "local.retention.bytes"), "0");
+    assert_true(mirror_world_topic(&w, "t")->rules.tier.enabled);
+    assert_int_equal(partition_fsm_log_start(copy()), 0);
+    assert_false(mirror_oracle_check(&w, p));
+}
+
 static void topics_that_are_not_copied_are_reported(void **state)
 {
     static char excluded[] = "oth.*";
@@ -665,6 +721,7 @@ int main(int argc, char **argv)
         ON(three_nodes, the_rate_limit_holds_for_the_whole_cluster),
         ON(one_node, idle_partitions_are_not_named_again),
         ON(three_nodes, new_topics_partitions_and_effective_configs_are_copied),
+        ON(one_node, a_mirrored_topic_is_tiered_by_the_configs_of_this_cluster),
         ON(one_node, topics_that_are_not_copied_are_reported),
     };
 
