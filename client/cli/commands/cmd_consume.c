@@ -314,7 +314,8 @@ static int silent_tell(struct consume *c)
             silent++;
             c->incomplete = true;
             fprintf(stderr,
-                    "cairn: %s partition %u %s in %u ms: does it have a leader and a majority of its replicas?\n",
+                    "cairn: %s partition %u %s in %u ms: does it have a leader and a majority of its replicas? "
+                    "If the topic is tiered, can its bucket be read?\n",
                     c->sources[i].topic, (unsigned)c->sources[i].partition,
                     known ? "returned no more records" : "did not answer", c->cli->timeout_ms);
         }
