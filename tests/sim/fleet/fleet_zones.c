@@ -303,9 +303,13 @@ static void lose_rack(struct fleet *c)
     }
     await(c, "the failover of a rack", is_led, FAILOVER_LIMIT_NS);
     acks = oracle_counts(c->oracle)->acks;
-    sim_world_run_for(c->world, OUTAGE_NS + c->workload.request_timeout_ms * SIM_MS);
-    if (oracle_counts(c->oracle)->acks == acks) {
-        oracle_violation(c->oracle, "no progress: nothing was acknowledged while a rack was down");
+    sim_world_run_for(c->world, OUTAGE_NS);
+    /* A client may wait for its request timeout at one silent node after the other. */
+    for (uint64_t waited = 0; oracle_counts(c->oracle)->acks == acks; waited += LOOK_EVERY_NS) {
+        if (waited >= STEP_LIMIT_NS) {
+            oracle_violation(c->oracle, "no progress: nothing was acknowledged while a rack was down");
+        }
+        sim_world_run_for(c->world, LOOK_EVERY_NS);
     }
     start_nodes(c, c->n);
     await(c, "the return of the rack", is_whole, STEP_LIMIT_NS);
