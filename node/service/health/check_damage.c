@@ -38,7 +38,7 @@ void check_damage(struct check *c)
     }
     if (rotten > 0) {
         name_rotten(c, check_add(c, CHECK_ERROR, "entries_rotten",
-                                 "start any nodes that are down; if this lasts, see \"Damage that stays\" in the "
+                                 "start any nodes that are down; if this lasts, see the "
                                  "manual's page on disk corruption",
                                  "Node %u has damaged entries (%u), and no other replica has given it a copy yet", self,
                                  rotten));
