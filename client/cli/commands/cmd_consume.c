@@ -212,7 +212,7 @@ static bool partition_done(struct consume *c, uint32_t i)
 /* True if all partitions from the group are read to their end. With @tell, prints those that are not. */
 static bool group_done(struct consume *c, bool tell)
 {
-    bool done = true;
+    size_t open = 0;
     size_t count;
 
     cairn_consumer_assignment(c->consumer, c->assigned, c->partition_count, &count);
@@ -222,17 +222,20 @@ static bool group_done(struct consume *c, bool tell)
 
         if (cairn_consumer_high_watermark(c->consumer, p->topic, p->partition, &end) != 0 || end < 0 ||
             p->offset < end) {
-            done = false;
-            if (tell) {
+            open++;
+            if (tell && open <= CLI_REPEATED_LINES_MAX) {
                 fprintf(stderr, "cairn: %s partition %d returns no records: does it have a leader?\n", p->topic,
                         p->partition);
             }
         }
     }
+    if (tell && open > CLI_REPEATED_LINES_MAX) {
+        fprintf(stderr, "cairn: %zu partitions return no records in all\n", open);
+    }
     if (tell && count == 0) {
         fprintf(stderr, "cairn: the group assigned no partition to this member in %u ms\n", c->cli->timeout_ms);
     }
-    return count > 0 && done;
+    return count > 0 && open == 0;
 }
 
 static bool consume_done(struct consume *c)
@@ -313,12 +316,18 @@ static int silent_tell(struct consume *c)
         if (c->sources[i].end == END_UNKNOWN || (!c->args->follow && !partition_done(c, i))) {
             silent++;
             c->incomplete = true;
+            if (silent > CLI_REPEATED_LINES_MAX) {
+                continue;
+            }
             fprintf(stderr,
                     "cairn: %s partition %u %s in %u ms: does it have a leader and a majority of its replicas? "
                     "If the topic is tiered, can its bucket be read?\n",
                     c->sources[i].topic, (unsigned)c->sources[i].partition,
                     known ? "returned no more records" : "did not answer", c->cli->timeout_ms);
         }
+    }
+    if (silent > CLI_REPEATED_LINES_MAX) {
+        fprintf(stderr, "cairn: %zu partitions are silent in all\n", silent);
     }
     return silent == 0 ? EXIT_OK : answered > 0 ? EXIT_FAILED : EXIT_UNREACHABLE;
 }
