@@ -323,9 +323,12 @@ static void aborted_records_never_count(void **state)
     assert_int_equal(end(&k, 3, &p, true), KAFKA_ERROR_INVALID_TXN_STATE);
 }
 
-/* The fetch holds the batch while it waits for more bytes, and the partition forgets that it was aborted. */
-static void aborted_records_do_not_outlive_their_deletion(void **state)
+/* The partition forgets that a batch was aborted, while a fetch waits for more bytes or for the disk. */
+static void delete_aborted_during_fetch(bool from_disk)
 {
+    struct shards *shards = cluster_shards(node_cluster(d.nodes[0].node));
+    uint64_t *work_max_ns = &sim_world_knobs(d.world)->loop.work_max_ns;
+    uint64_t usual_ns = *work_max_ns;
     struct kafka_fetch_request_partition part;
     struct kafka_fetch_request_topic t = {.topic_id = topic, .partitions = &part, .partitions_count = 1};
     struct producer p = {-1, -1, {0, 0}};
@@ -347,13 +350,28 @@ static void aborted_records_do_not_outlive_their_deletion(void **state)
     m.topics = &t;
     m.topics_count = 1;
     kafka_door_open(&reader, &d, k.at);
+    for (uint32_t i = 0; from_disk && i < shards_count(shards); i++) {
+        wal_cache_shrink(shard_wal(shards_at(shards, i)), 0);
+        *work_max_ns = 4000 * SIM_MS;
+    }
     kafka_door_send(&reader, KAFKA_API_FETCH, 17, &m);
-    door_run(&d, 100);
+    door_run(&d, 10);
+    *work_max_ns = usual_ns;
     assert_int_equal(delete_records(2).error_code, 0);
     assert_true(kafka_door_wait(&reader, KAFKA_API_FETCH, 17, &r, 10000));
     assert_true(r.responses[0].partitions[0].records.length == 0 ||
                 r.responses[0].partitions[0].aborted_transactions_count == 1);
     kafka_door_close(&reader);
+}
+
+static void aborted_records_do_not_outlive_their_deletion(void **state)
+{
+    delete_aborted_during_fetch(false);
+}
+
+static void aborted_records_from_disk_do_not_outlive_their_deletion(void **state)
+{
+    delete_aborted_during_fetch(true);
 }
 
 static void a_new_producer_ends_what_the_old_one_left_open(void **state)
@@ -1203,6 +1221,7 @@ int main(void)
         TEST(records_count_from_the_commit_on),
         TEST(aborted_records_never_count),
         TEST(aborted_records_do_not_outlive_their_deletion),
+        TEST(aborted_records_from_disk_do_not_outlive_their_deletion),
         TEST(a_new_producer_ends_what_the_old_one_left_open),
         TEST(a_transaction_that_is_open_for_too_long_is_aborted),
         TEST(an_abort_after_a_commit_is_refused),
