@@ -86,8 +86,9 @@ int metadata_tier_check(const struct metadata_fsm *m, const struct metadata_topi
                             "cleanup.policy=delete");
     }
     if (enabled && old != NULL && (old->rules.compacts || old->tiering.was_compacted)) {
-        return refuse(text, "remote.storage.enable=true: a topic that was ever compacted cannot be tiered. Create a new "
-                            "topic");
+        return refuse(text,
+                      "remote.storage.enable=true: a topic that was ever compacted cannot be tiered. Create a new "
+                      "topic");
     }
     if (enabled && cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0') {
         return refuse(text, "remote.storage.enable=true needs a bucket for tiered storage: set one with \"cairn config "

@@ -3,9 +3,9 @@
  *     log start           local start          stored end     high watermark
  *         |--- only in the bucket ---|--- in both ---|--- only on the disks ---|
  *
- * Each of the three ranges may be empty. Segments follow each other without gaps or overlaps. The first one contains the
- * log start, and may begin before it. The local start may be inside a segment. node/fsm/partition/partition_tier.h has
- * these offsets for a partition. */
+ * Each of the three ranges may be empty. Segments follow each other without gaps or overlaps. The first one contains
+ * the log start, and may begin before it. The local start may be inside a segment. node/fsm/partition/partition_tier.h
+ * has these offsets for a partition. */
 #ifndef CAIRN_FSM_TIER_STATE_H
 #define CAIRN_FSM_TIER_STATE_H
 
@@ -26,8 +26,8 @@ struct tier_segment {
 
 /* Zeroed: nothing was ever stored. Pointers to segments are valid until the next apply. */
 struct tier_state {
-    /* Counts how often tiering was switched on or off for the topic, so it is odd while it is on. It keeps a leader with
-     * old metadata from undoing a newer change. */
+    /* Counts how often tiering was switched on or off for the topic, so it is odd while it is on. It keeps a leader
+     * with old metadata from undoing a newer change. */
     uint64_t epoch;
     int64_t local_start;           /* counts only while it is above the log start */
     struct tier_segment *segments; /* oldest first; each ends after the log start */

@@ -18,7 +18,7 @@ static void release_batches(struct tier_upload *u)
     for (size_t i = 0; i < u->n_batches; i++) {
         entry_release(u->batches[i]);
     }
-    free(u->batches);
+    free((void *)u->batches);
     u->batches = NULL;
     u->n_batches = 0;
 }
@@ -260,7 +260,7 @@ static int take_batch(struct tier_upload *u, struct entry *entry)
 
 static int take_entries(struct tier_upload *u)
 {
-    struct entry **batches = realloc(u->batches, (u->n_batches + u->read.n) * sizeof(struct entry *));
+    struct entry **batches = (struct entry **)realloc((void *)u->batches, (u->n_batches + u->read.n) * sizeof(void *));
     int rv = batches == NULL ? ERR_NOMEM : 0;
 
     u->batches = batches != NULL ? batches : u->batches;
@@ -271,7 +271,7 @@ static int take_entries(struct tier_upload *u)
         }
         entry_release(entry);
     }
-    free(u->read.entries);
+    free((void *)u->read.entries);
     return rv;
 }
 
