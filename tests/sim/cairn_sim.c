@@ -8,6 +8,7 @@
 #include "tests/sim/fleet/fleet.h"
 #include "tests/sim/mutants/select.h"
 
+#define TIER_SEEDS 8 /* one in so many ordinary seeds is tiered without --tier */
 #define HEAP_CHUNK_MAX (32 << 20)
 #define HEAP_KEPT_MAX (1 << 30)
 
@@ -131,6 +132,8 @@ int main(int argc, char **argv)
     } else if (queues != NULL) {
         fleet_run_queues(&params, strcmp(queues, "outage") == 0, &r);
     } else {
+        bool is_drawn = params.faults == NULL && !params.zones && !params.backup;
+        params.tier = params.tier || (is_drawn && params.seed % TIER_SEEDS == TIER_SEEDS - 1);
         fleet_run(&params, &r);
     }
     printf("seed %" PRIu64 " ok hash %016" PRIx64 " events %" PRIu64 " virtual_ms %" PRIu64 " nodes %u shards %u\n", params.seed,
