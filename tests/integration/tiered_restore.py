@@ -40,7 +40,9 @@ def fill(cairn, url):
         cairn("topic", "create", topic, "--partitions", "1", *(f"--config={config}" for config in configs))
         for part in range(4):
             cairn.write(topic, ((i, "x" * 500) for i in range(20 * part, 20 * part + 20)))
-        wait_until("records leave the disks", lambda t=topic: tiered_of(cairn, t).get("local_start", 0) > 40, LIMIT_S, 0.2)
+        wait_until(
+            "records leave the disks", lambda t=topic: tiered_of(cairn, t).get("local_start", 0) > 40, LIMIT_S, 0.2
+        )
     take_point(cairn)
 
 
@@ -50,7 +52,11 @@ def what_operators_see(cairn):
     check(tiered["local_start"] <= tiered["remote_end"] <= 80, tiered)
     check(" remote, " in cairn("topic", "describe", "events"), "the text has no remote bytes")
     metrics = scrape(cairn.cluster.nodes[1])
-    for sample in ('\ncairn_topic_remote_bytes{topic="events"} ', "\ncairn_tier_puts_total ", "\ncairn_tier_gets_total "):
+    for sample in (
+        '\ncairn_topic_remote_bytes{topic="events"} ',
+        "\ncairn_tier_puts_total ",
+        "\ncairn_tier_gets_total ",
+    ):
         check(sample in metrics and sample + "0\n" not in metrics, f"no {sample} above 0 in the metrics")
 
 
