@@ -18,6 +18,7 @@
 struct tiered_group {
     uint64_t id;
     int64_t checked_end; /* of the last segment */
+    int64_t local_start; /* the highest one */
     UT_hash_handle hh;
 };
 
@@ -48,6 +49,16 @@ void oracle_tier_close(struct oracle *o)
 bool oracle_tier_is_open(const struct oracle *o)
 {
     return o->tier != NULL;
+}
+
+bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reader *reader)
+{
+    struct tiered_group *g = NULL;
+
+    if (o->tier != NULL) {
+        HASH_FIND(hh, o->tier->groups, &reader->part->group, sizeof reader->part->group, g);
+    }
+    return g != NULL && reader->offset < g->local_start;
 }
 
 static void fail(struct oracle *o, uint64_t group, const struct tier_segment *s, const char *what)
@@ -204,6 +215,7 @@ void oracle_tier_follow(struct oracle *o, const struct partition *p)
         return;
     }
     struct tiered_group *g = group_of(o, p->replica.id);
+    g->local_start = MAX(g->local_start, t->local_start);
     g->checked_end = MAX(g->checked_end, partition_fsm_log_start(p->fsm));
     for (const struct tier_segment *s = tier_find(t, g->checked_end); s != NULL; s = tier_find(t, g->checked_end)) {
         check_segment(o, g->id, s);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/oracle/oracle_tier.h"
 #include "tests/sim/workload/client.h"
 #include "tests/sim/workload/client_session.h"
 
@@ -127,6 +128,17 @@ static struct follow *asker(struct fetch *fetch, unsigned k)
     return c->lives[i] == fetch->life[k] ? &c->follows[i] : NULL;
 }
 
+/* A partition that waits for the bucket does not starve when a session serves the others meanwhile. */
+static void excuse_cold_partitions(struct fetch *fetch)
+{
+    for (unsigned k = 0; k < fetch->n; k++) {
+        const struct follow *f = asker(fetch, k);
+        if (f != NULL && oracle_tier_has_left_disk(fetch->consumer->w->oracle, &f->reader)) {
+            fetch->session->parts[k].passed_over = 0;
+        }
+    }
+}
+
 /* The answer has whole batches up to the size that was asked for, but at least one. It may be empty only if there
  * are no records, and then it must come in time. */
 static void check_measure(struct fetch *fetch, Cairn__Native__FetchPartitionResult *const *results, uint32_t payload)
@@ -140,7 +152,8 @@ static void check_measure(struct fetch *fetch, Cairn__Native__FetchPartitionResu
         const struct follow *f = asker(fetch, k);
         const Cairn__Native__FetchPartitionResult *r = results[k];
         failed |= r->error != 0 || r->read_node != 0;
-        missed |= f != NULL && r->error == 0 && payload == 0 && r->high_watermark > f->reader.offset;
+        missed |= f != NULL && r->error == 0 && payload == 0 && r->high_watermark > f->reader.offset &&
+                  !oracle_tier_has_left_disk(c->w->oracle, &f->reader);
     }
     /* The time limit can end in the same turn that brings the first record. This is allowed once. */
     c->missed += missed && !failed;
@@ -232,6 +245,7 @@ static void take_fetched(struct fetch *fetch, const struct frame *frame)
     }
     results = m->partitions;
     if (fetch->session != NULL) {
+        excuse_cold_partitions(fetch);
         reordered = client_session_answered(fetch->session, o, m, frame, of_session);
         results = of_session;
     }
