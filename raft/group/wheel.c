@@ -62,6 +62,10 @@ static void host_stall(struct group_host *host)
             g->confirm_index = core_last(g->core) + 1;
         }
     }
+    /* Nothing was proposed during this loop, so its own time needs no further confirmation. With 100,000 groups on a
+     * slow machine, it would count as the next stall, again and again. */
+    host->now_stale = true;
+    host_now(host);
     host->grace = true;
     host->ticked_ms = host->now_ms;
 }
