@@ -116,7 +116,8 @@ def failover(args, cluster):
         victim.start()
         wait_until("the node serves", lambda victim=victim: status(victim)["without_leader"] == 0, LIMIT_S, 0.2)
         seconds, cpu = time.monotonic() - begin, cpu_seconds([victim.process.pid])
-        wait_until("it leads again", lambda victim=victim, led=led: leaderships(victim) >= 0.99 * led, LIMIT_S, 1)
+        share = args.partitions / args.nodes  # it may have led more than those that prefer it
+        wait_until("it leads again", lambda victim=victim, share=share: leaderships(victim) >= 0.95 * share, LIMIT_S, 1)
         back_s = time.monotonic() - begin
         print(
             f"restart: serves after {seconds:.1f} s and {cpu:.1f} s of CPU, leads again after {back_s:.0f} s",

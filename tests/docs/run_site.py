@@ -44,7 +44,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
           "linger.ms", "max.poll.records", "transaction.timeout.ms",  # settings of Kafka's clients
-          "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
+          "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
           "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "json_name"}  # names of Kafka's brokers and of Protobuf
 # Small files: the test needs little of the disk.
 SETTINGS = {"CAIRND_LOG_FILE_BYTES": "32M", "CAIRND_LOG_MAX_BYTES": "1G", "CAIRND_LOG_RESERVE_BYTES": "64M"}
