@@ -269,12 +269,20 @@ def long_group(program):
     program.expect(0, ["group", "delete", name])
 
 
+def handles(process, number):
+    """Whether the shell has become the command, and that has installed its handler."""
+    with open("/proc/%d/status" % process.pid) as f:
+        found = re.match(r"Name:\s*cairn\n.*SigCgt:\s*(\w+)", f.read(), re.S)
+    return found and int(found[1], 16) >> (number - 1) & 1
+
+
 def produce_interrupted(program):
     """The last line says how far the command came, and all acknowledged records are in the topic."""
     for number in (signal.SIGINT, signal.SIGTERM):
         p = program.start(["produce", "--topic", "greetings"], stdin=subprocess.PIPE, stderr=subprocess.PIPE)
         p.stdin.write(LINES)
         p.stdin.flush()
+        wait_until("the command handles the signal", lambda: handles(p, number), 60)
         time.sleep(0.3)  # the result does not depend on this time: however far the command came, the numbers must fit
         p.send_signal(number)
         err = p.stderr.read().decode()
@@ -296,6 +304,7 @@ def quiet_topic(program):
     program.expect(0, ["consume", "--topic", "orders", "--count", "0"])
     program.expect(1, ["consume", "--topic", "quiet", "--follow"], ">&-")
     p = program.start(["consume", "--topic", "quiet", "--follow"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    wait_until("the command handles the signal", lambda: handles(p, signal.SIGINT), 60)
     time.sleep(0.3)
     p.send_signal(signal.SIGINT)
     _, err = p.communicate(timeout=MARGIN_S)
