@@ -1,14 +1,17 @@
 /* New settings of the bucket are accepted only if each node can write there, and reads what all others have written.
- * This finds a directory that is local on each machine, and a node without credentials. */
+ * This finds a directory that is local on each machine, and a node without credentials. Before that, a new endpoint or
+ * region must lead to the segments of the tiered topics. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/service/backup/backup_internal.h"
+#include "node/service/backup/segment_inventory.h"
 
 #define PROBE_TIMEOUT_MS 4500 /* just below that of a question between nodes */
 #define PROBE_ATTEMPTS 3
+#define SEGMENTS_TIMEOUT_MS 4000 /* for the search of all partitions' segments */
 
 static int open_bucket(struct service *s, const Cairn__Backup__Location *location, struct bucket **out, char *errmsg)
 {
@@ -177,10 +180,28 @@ struct check {
     enum check_step step;
     uint32_t awaited;
     int error;
+    /* The search for segments, in one tiered partition after the other. */
+    struct bucket *bucket; /* NULL: it is not under way */
+    struct segment_inventory inventory;
+    struct timer deadline;
+    uint64_t *groups;
+    size_t n_groups; /* that are left */
+    bool found;      /* a partition has segments, and the new location has them all */
+    bool leaderless; /* a partition could not be asked */
 };
+
+static void search_close(struct check *c)
+{
+    segment_inventory_close(&c->inventory);
+    env_timer_stop(c->feature->service->env, &c->deadline);
+    bucket_close(c->bucket);
+    c->bucket = NULL;
+}
 
 static void check_free(struct check *c)
 {
+    search_close(c);
+    free(c->groups);
     list_remove(&c->link);
     free(c->location.url);
     free(c->location.endpoint);
@@ -304,6 +325,122 @@ static int choose_nodes(struct check *c)
     return 0;
 }
 
+static void probe_nodes(struct check *c)
+{
+    int rv = choose_nodes(c);
+
+    if (rv != 0) {
+        check_end(c, rv);
+        return;
+    }
+    c->id = env_random(c->feature->service->env);
+    check_step(c);
+}
+
+/* ---- the segments at the new location ---------------------------------------------------------------------------- */
+
+static void search_failed(struct check *c, const char *cause)
+{
+    snprintf(c->request->text, ERRMSG_SIZE,
+             "cannot check that the new bucket.endpoint and bucket.region lead to the segments of the tiered topics: "
+             "%.135s",
+             cause);
+    check_end(c, ERR_INVALID_CONFIG);
+}
+
+/* @doubt: why partitions were left out, or NULL. One partition's segments are enough to recognize the bucket. */
+static void search_end(struct check *c, const char *doubt)
+{
+    search_close(c);
+    if (c->feature->service->ending) {
+        check_end(c, ERR_SHUTDOWN);
+    } else if (doubt != NULL && !c->found) {
+        search_failed(c, doubt);
+    } else {
+        probe_nodes(c);
+    }
+}
+
+static void search_timed_out(struct timer *timer)
+{
+    search_end(container_of(timer, struct check, deadline), "no result within 4 s. --force skips this check");
+}
+
+static void search_next(struct check *c);
+
+static void inventory_taken(struct segment_inventory *v, int status)
+{
+    struct check *c = container_of(v, struct check, inventory);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(c->feature->service), v->group);
+    size_t missing = 0;
+
+    if (status != 0 && status != ERR_NOT_LEADER) {
+        search_failed(c, cause_of(&v->request));
+        return;
+    }
+    for (size_t i = 0; i < v->n_segments && status == 0; i++) {
+        missing += !segment_inventory_has_object(v, &v->segments[i].ref);
+    }
+    if (missing > 0 && p != NULL) {
+        snprintf(c->request->text, ERRMSG_SIZE,
+                 "the new location lacks %zu of the %zu segments of tiered partition %.40s/%" PRIu32
+                 ". Check bucket.endpoint and bucket.region, or copy the objects there first. If they are lost, use "
+                 "--force",
+                 missing, v->n_segments, p->topic->name, p->partition);
+        check_end(c, ERR_INVALID_CONFIG);
+        return;
+    }
+    c->found |= status == 0 && v->n_segments > 0 && missing == 0;
+    c->leaderless |= status != 0;
+    search_next(c);
+}
+
+static void search_next(struct check *c)
+{
+    if (c->n_groups == 0) {
+        search_end(c, c->leaderless ? "a tiered partition has no leader. --force skips this check" : NULL);
+        return;
+    }
+    segment_inventory_take(&c->inventory, c->feature->service, c->bucket, c->groups[--c->n_groups],
+                           INVENTORY_FINDS_MISSING, inventory_taken);
+}
+
+/* The old location may be dead, so the lists of the partitions are the reference. */
+static void search_segments(struct check *c)
+{
+    struct service *s = c->feature->service;
+    const struct metadata_fsm *m = service_metadata(s);
+    size_t room = 1;
+    int rv;
+
+    metadata_for_each_stored_partition (p, m) {
+        room += p->topic->rules.tier.enabled;
+    }
+    c->groups = calloc(room, sizeof *c->groups);
+    rv = c->groups == NULL ? ERR_NOMEM : open_bucket(s, &c->location, &c->bucket, c->request->text);
+    if (rv != 0) {
+        check_end(c, rv);
+        return;
+    }
+    metadata_for_each_stored_partition (p, m) {
+        if (p->topic->rules.tier.enabled) {
+            c->groups[c->n_groups++] = p->group;
+        }
+    }
+    env_timer_start(s->env, &c->deadline, SEGMENTS_TIMEOUT_MS);
+    search_next(c);
+}
+
+static bool changes_server(const struct check *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->feature->service);
+
+    return strcmp(c->location.endpoint, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT)) != 0 ||
+           strcmp(c->location.region, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION)) != 0;
+}
+
+/* ---- the interface ----------------------------------------------------------------------------------------------- */
+
 void service_check_bucket(struct service *s, struct service_bucket_check *check)
 {
     struct check *c = calloc(1, sizeof *c);
@@ -315,6 +452,7 @@ void service_check_bucket(struct service *s, struct service_bucket_check *check)
         return;
     }
     *c = (struct check){.feature = s->backup, .request = check, .location = CAIRN__BACKUP__LOCATION__INIT};
+    timer_init(&c->deadline, search_timed_out);
     list_push_back(&s->backup->checks, &c->link);
     c->location.url = value_after(c, CLUSTER_CONFIG_BUCKET_URL, &named);
     c->location.endpoint = value_after(c, CLUSTER_CONFIG_BUCKET_ENDPOINT, &named);
@@ -328,21 +466,26 @@ void service_check_bucket(struct service *s, struct service_bucket_check *check)
         return;
     }
     rv = s->ending ? ERR_SHUTDOWN : check_syntax(c);
-    if (rv == 0 && !check->only_syntax) {
-        rv = choose_nodes(c);
-    }
     if (rv != 0 || check->only_syntax) {
         check_end(c, rv);
-        return;
+    } else if (changes_server(c) && !check->force) {
+        search_segments(c);
+    } else {
+        probe_nodes(c);
     }
-    c->id = env_random(s->env);
-    check_step(c);
 }
 
 void backup_probes_stop(struct backup_feature *f)
 {
     list_for_each_safe (pos, &f->probes) {
         probe_free(list_entry(pos, struct probe, link));
+    }
+    list_for_each (pos, &f->checks) {
+        struct check *c = list_entry(pos, struct check, link);
+        if (c->bucket != NULL) {
+            search_close(c);
+            env_timer_start(f->service->env, &c->deadline, 0); /* which ends the check */
+        }
     }
 }
 

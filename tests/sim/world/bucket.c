@@ -263,6 +263,7 @@ static void on_arrival(struct sim_world *world, void *data)
 
 /* ---- the driver ---- */
 
+/* Each endpoint and region has its own objects: their keys begin with these two. */
 static int store_open(struct env *env, const struct env_bucket_config *config, void **out, char *errmsg)
 {
     struct store *store = calloc(1, sizeof *store);
@@ -271,7 +272,8 @@ static int store_open(struct env *env, const struct env_bucket_config *config, v
     store->env = env;
     store->node = sim_loop_of(env)->node;
     store->incarnation = store->node->incarnation;
-    (void)snprintf(store->location, sizeof store->location, "%s", config->location);
+    (void)snprintf(store->location, sizeof store->location, "%s%s%s", config->endpoint, config->region,
+                   config->location);
     *out = store;
     return 0;
 }

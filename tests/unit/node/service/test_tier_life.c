@@ -7,10 +7,13 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_tiered.h"
 #include "proto/bucket/point.h"
 #include "proto/native/backup.pb-c.h"
 #include "proto/native/merge.h"
+#include "raft/bucket/tier/segment_cache.h"
 #include "tests/sim/world/bucket.h"
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 #include "tests/unit/proto/base/check.h"
 
@@ -117,6 +120,7 @@ static int setup_tiered(void **state)
 {
     door_defaults(&d);
     d.shards = 2;
+    d.racks = true;
     d.snapshots = (struct group_snapshot_limits){.min_bytes = 4096, .state_percent = 10};
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
@@ -238,6 +242,107 @@ static void the_points_of_a_clone_delete_no_segment(void **state)
     set_topic_config("t", "retention.bytes", "40000");
     door_run(&d, SWEEPS_MS);
     assert_bucket_has_just_the_list(&topic);
+}
+
+/* ---- another server ---------------------------------------------------------------------------------------------- */
+
+static int try_unforced(const char *key, const char *value)
+{
+    Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
+    Cairn__Native__KeyValue change = CAIRN__NATIVE__KEY_VALUE__INIT;
+    Cairn__Native__KeyValue *changes = &change;
+
+    change.key = TEXT(key);
+    change.value = TEXT(value);
+    m.changes = &changes;
+    m.n_changes = 1;
+    return access_call(admin, CALL_CLUSTER_CONFIG, &m.base);
+}
+
+/* Copies the segments from @first on to the server @to. */
+static void copy_segments(const char *to, size_t first)
+{
+    const struct tier_state *tier = partition_fsm_tier(state_of(&topic));
+    char copy[2 * KEY_SIZE];
+    char key[KEY_SIZE];
+
+    for (size_t i = first; i < tier->n; i++) {
+        const struct sim_bucket_object *object =
+            sim_bucket_find(d.world, key_of(group_of(&topic), &tier->segments[i].ref.name, key));
+        snprintf(copy, sizeof copy, "%s%s", to, key);
+        sim_bucket_put(d.world, copy, object->data, object->size);
+    }
+}
+
+static void a_new_endpoint_or_region_must_have_the_segments(void **state)
+{
+    const struct tier_state *tier = partition_fsm_tier(state_of(&topic));
+    char key[KEY_SIZE];
+
+    assert_int_equal(try_unforced("bucket.endpoint", "http://new"), ERR_INVALID_CONFIG);
+    assert_int_equal(try_unforced("bucket.region", "eu-west-1"), ERR_INVALID_CONFIG);
+    copy_segments("http://new", 1);
+    assert_int_equal(try_unforced("bucket.endpoint", "http://new"), ERR_INVALID_CONFIG);
+    copy_segments("http://new", 0);
+    sim_bucket_knobs(d.world)->down_until_ns = sim_world_now(d.world) + 6000 * SIM_MS;
+    assert_int_equal(try_unforced("bucket.endpoint", "http://new"), ERR_INVALID_CONFIG);
+    door_run(&d, SWEEPS_MS);
+
+    for (size_t i = 0; i < tier->n; i++) { /* the old server is not needed */
+        sim_bucket_remove(d.world, key_of(group_of(&topic), &tier->segments[i].ref.name, key));
+    }
+    assert_int_equal(try_unforced("bucket.endpoint", "http://new"), 0);
+    door_run(&d, 1000);
+    assert_readable(&topic, 60);
+    assert_int_equal(try_unforced("bucket.endpoint", ""), ERR_INVALID_CONFIG);
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    door_run(&d, 2000);
+    assert_int_equal(try_unforced("bucket.endpoint", ""), ERR_INVALID_CONFIG);
+    assert_int_equal(try_config("bucket.endpoint", ""), 0); /* forced */
+}
+
+static void a_topic_without_segments_allows_any_endpoint(void **state)
+{
+    struct uuid empty;
+
+    assert_int_equal(door_purge_topic(&d, "t"), 0);
+    assert_int_equal(door_create_topic(&d, "empty", 2, 3, &empty), 0);
+    make_tiered("empty");
+    assert_int_equal(try_unforced("bucket.endpoint", "http://new"), 0);
+}
+
+/* ---- consumers --------------------------------------------------------------------------------------------------- */
+
+static void a_follower_serves_tiered_records_in_its_rack(void **state)
+{
+    Cairn__Native__FetchRequest m = CAIRN__NATIVE__FETCH_REQUEST__INIT;
+    Cairn__Native__FetchPartition part = CAIRN__NATIVE__FETCH_PARTITION__INIT;
+    Cairn__Native__FetchPartition *parts = &part;
+    unsigned follower = door_leader(&d, &topic, 0) % d.n + 1;
+    struct door_conn *c = door_connect(&d, follower);
+    char rack[16];
+
+    snprintf(rack, sizeof rack, "n%u", follower);
+    part.topic_id = (ProtobufCBinaryData){sizeof topic.bytes, topic.bytes};
+    part.max_bytes = m.max_bytes = m.min_bytes = 1;
+    m.max_wait_ms = 3000;
+    m.partitions = &parts;
+    m.n_partitions = 1;
+    m.rack = rack;
+    for (part.offset = 0; part.offset < 60; part.offset++) {
+        uint32_t id = door_send(c, CALL_FETCH, &m.base, NULL, 0);
+        int64_t high_watermark;
+        size_t bytes = 0;
+        assert_int_equal(door_wait_fetch(c, id, LIMIT_MS, &bytes, &high_watermark), 0);
+        assert_true(bytes > BATCH_BYTES);
+    }
+    door_disconnect(c);
+    struct shards *shards = cluster_shards(node_cluster(d.nodes[follower - 1].node));
+    uint64_t gets = 0;
+    for (uint32_t i = 0; i < d.shards; i++) {
+        gets += segment_cache_stats(shard_segment_cache(shards_at(shards, i))).gets;
+    }
+    assert_true(gets > 0);
 }
 
 /* ---- restores ---------------------------------------------------------------------------------------------------- */
@@ -397,6 +502,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_topic_without_a_backup_keeps_its_segments_until_it_is_purged, setup_tiered,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_points_of_a_clone_delete_no_segment, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_new_endpoint_or_region_must_have_the_segments, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_topic_without_segments_allows_any_endpoint, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_follower_serves_tiered_records_in_its_rack, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_restore_resumes_writes_only_the_tail_and_stands_alone, setup_tiered,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_restore_needs_a_bucket_of_its_own, setup_tiered, teardown),

@@ -433,6 +433,7 @@ static void an_outage_refuses_only_tiered_topics_when_the_log_is_nearly_full(voi
     assert_int_equal(try_write(&topic, 0, 100), ERR_NO_SPACE);
     assert_non_null(strstr(text, "uploads to the bucket fail"));
     assert_true(status_of(0).refuses && status_of(0).overdue && status_of(0).error[0] != '\0');
+    assert_true(has_finding("tier_records_refused", "", ""));
     assert_int_equal(partition_fsm_local_start(leader(0)->fsm), 0);
     assert_int_equal(try_write(&topic, 1, 100), 0); /* it is not behind */
     for (unsigned i = 0; i < 10; i++) {
@@ -444,6 +445,7 @@ static void an_outage_refuses_only_tiered_topics_when_the_log_is_nearly_full(voi
     for (unsigned i = 0; i < n; i++) {
         write_patiently(i % 2);
     }
+    AWAIT(!has_finding("tier_records_refused", "", ""));
     assert_null(strstr(d.log_space, "log_full"));
     assert_int_equal(partition_fsm_log_start(leader(0)->fsm), 0);
 }
