@@ -1,6 +1,8 @@
 #include <cairn/admin.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
 #include "client/src/admin_call.h"
 #include "proto/native/forward.pb-c.h"
@@ -126,7 +128,9 @@ static int finish(struct admin_call *a, const char *what, struct cairn_error *er
                          "%.80s: a node runs an older release that does not support this request: upgrade it first",
                          what);
     }
-    return a->status == 0 ? 0 : error_set(error, a->status, "%.80s: %.160s", what, a->text);
+    /* The node's text ends with its advice, so a long name in @what gives way to it. */
+    int room = CAIRN_ERROR_TEXT_SIZE - (int)(sizeof ": " + strlen(a->text));
+    return a->status == 0 ? 0 : error_set(error, a->status, "%.*s: %s", MIN(80, MAX(24, room)), what, a->text);
 }
 
 int admin_run(struct admin_call *a, const char *what, struct cairn_error *error)

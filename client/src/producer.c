@@ -51,8 +51,9 @@ static void host_delivered(struct producer_host *host, struct batch *b)
     uv_mutex_lock(&p->mutex);
     if (b->status != 0 && p->failure == 0) {
         p->failure = b->status;
-        (void)snprintf(p->failure_text, sizeof p->failure_text, "topic %.100s partition %d: %.120s", delivery.topic,
-                       delivery.partition, delivery.text);
+        /* The text ends with its advice, so a long name gives way to it. */
+        (void)snprintf(p->failure_text, sizeof p->failure_text, "topic %.*s partition %d: %.190s",
+                       strlen(delivery.text) > 120 ? 35 : 100, delivery.topic, delivery.partition, delivery.text);
     }
     callback = p->callback;
     callback_arg = p->callback_arg;

@@ -51,6 +51,8 @@ def what_operators_see(cairn):
     check(tiered["remote_bytes"] + tiered["upload_lag_bytes"] == tiered["total_bytes"] > 40000, tiered)
     check(tiered["local_start"] <= tiered["remote_end"] <= 80, tiered)
     check(" remote, " in cairn("topic", "describe", "events"), "the text has no remote bytes")
+    refusal = cairn.run("topic", "alter", "events", "--config", "remote.storage.enable=false").stderr
+    check("set remote.log.copy.disable=true" in refusal, f"the refusal has no advice: {refusal}")
     metrics = scrape(cairn.cluster.nodes[1])
     for sample in (
         '\ncairn_topic_remote_bytes{topic="events"} ',

@@ -298,11 +298,11 @@ static int tier_has_space(const struct partition *p, char *text)
     p->replica.shard->stats.refused_full++;
     group_ask_space(p->replica.group);
     tier_check_soon(t);
-    /* The bucket's own error names its URL, which is not for every producer to see. */
+    /* The bucket's own error names its URL, which is not for every producer to see. Clients put their own text before
+     * this one, so it is short. */
     snprintf(text, ERRMSG_SIZE,
-             "the log of node %" PRIu32 " is nearly full, and uploads to the bucket %s: this tiered partition takes no "
-             "records until older ones are stored; see cairn cluster check",
-             node, t->shard->error[0] != '\0' ? "fail" : "are behind");
+             "the log of node %" PRIu32 " is nearly full, and uploads to the bucket %s; see cairn cluster check", node,
+             t->shard->error[0] != '\0' ? "fail" : "are behind");
     return ERR_NO_SPACE;
 }
 
