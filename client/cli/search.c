@@ -136,10 +136,24 @@ static int judge_progress(struct search *s, const Cairn__Native__SearchProgress 
     return EXIT_OK;
 }
 
+/* Partitions that have a leader may still give nothing, as when their bucket is down. */
+static int judge_movement(const struct search *s, const Cairn__Native__SearchProgress *p, uint64_t moved_ns)
+{
+    if (s->request.follow || p->done || p->stalled || clock_ns() - moved_ns <= s->cli->timeout_ms * 1000000ull) {
+        return EXIT_OK;
+    }
+    fprintf(stderr,
+            "cairn: the search is not complete: %s returned no more records in %u ms. If the topic is tiered, can its "
+            "bucket be read? To see why: cairn cluster check\n",
+            s->request.topic, s->cli->timeout_ms);
+    return EXIT_UNREACHABLE;
+}
+
 static int take_steps(struct search *s)
 {
     Cairn__Native__SearchResponse *last = NULL;
     uint64_t good_ns = clock_ns();
+    uint64_t moved_ns = good_ns;
     int rv = EXIT_OK;
 
     while (rv == EXIT_OK && s->count > 0 && (last == NULL || !last->progress->done) && !cli_interrupted(s->cli) &&
@@ -148,6 +162,7 @@ static int take_steps(struct search *s)
         struct cairn_error error;
 
         s->request.limit = s->count < UINT32_MAX ? (uint32_t)s->count : 0;
+        cli_answered(s->cli); /* --timeout limits each step, not the whole search */
         rv = admin_search(s->cli->client, &s->request, s->cli->timeout_ms, &answer, &error);
         fputs(s->cli->terminal_err ? "\033[K" : "", stderr);
         if (rv != 0) {
@@ -158,11 +173,15 @@ static int take_steps(struct search *s)
             message_free(answer);
             break;
         }
+        if (answer->n_records > 0 || (last != NULL && answer->progress->looked != last->progress->looked)) {
+            moved_ns = clock_ns();
+        }
         message_free(last);
         last = answer;
         s->request.cursor = last->progress->cursor;
         rv = s->args->cursor_file != NULL ? save_cursor(s->args->cursor_file, s->request.cursor) : EXIT_OK;
         rv = rv != EXIT_OK ? rv : judge_progress(s, last->progress, &good_ns);
+        rv = rv != EXIT_OK ? rv : judge_movement(s, last->progress, moved_ns);
         if (s->cli->terminal_err) {
             tell_progress(last->progress, "\r");
         }
