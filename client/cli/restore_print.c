@@ -77,11 +77,13 @@ void restore_print_spec(const Cairn__Native__RestoreSpec *spec)
     printf("Contents: %u topic%s with %u partition%s, and the groups' offsets%s\n", spec->topic_count,
            plural(spec->topic_count), spec->partition_count, plural(spec->partition_count),
            spec->n_topics == 0 ? "; schemas, users, ACLs, quotas and group configs" : "");
-    printf("Size:     %s; all replicas need %s of disk space\n", human_bytes((double)spec->bytes, texts[0]),
-           human_bytes((double)spec->disk_bytes, texts[1]));
+    printf("Size:     %s", human_bytes((double)spec->bytes, texts[0]));
     if (spec->tiered) {
-        printf("Tiered:   %s more in segments, which are copied to this cluster's bucket\n",
-               human_bytes((double)spec->remote_bytes, texts[0]));
+        printf(" local, %s remote", human_bytes((double)spec->remote_bytes, texts[0]));
+    }
+    printf("; all replicas need %s of disk space\n", human_bytes((double)spec->disk_bytes, texts[1]));
+    if (spec->tiered) {
+        printf("Tiered:   the remote segments are copied to this cluster's bucket\n");
     }
 }
 

@@ -224,8 +224,10 @@ static bool group_done(struct consume *c, bool tell)
             p->offset < end) {
             open++;
             if (tell && open <= CLI_REPEATED_LINES_MAX) {
-                fprintf(stderr, "cairn: %s partition %d returns no records: does it have a leader?\n", p->topic,
-                        p->partition);
+                fprintf(stderr,
+                        "cairn: %s partition %d returns no records: does it have a leader? "
+                        "If the topic is tiered, can its bucket be read? To see why: cairn cluster check\n",
+                        p->topic, p->partition);
             }
         }
     }
@@ -321,7 +323,7 @@ static int silent_tell(struct consume *c)
             }
             fprintf(stderr,
                     "cairn: %s partition %u %s in %u ms: does it have a leader and a majority of its replicas? "
-                    "If the topic is tiered, can its bucket be read?\n",
+                    "If the topic is tiered, can its bucket be read? To see why: cairn cluster check\n",
                     c->sources[i].topic, (unsigned)c->sources[i].partition,
                     known ? "returned no more records" : "did not answer", c->cli->timeout_ms);
         }

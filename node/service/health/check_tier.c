@@ -19,7 +19,8 @@ static struct check_finding *add_finding(struct check *c, const struct tier_prob
         return check_add(c, CHECK_ERROR, "tier_records_refused", "check the bucket, or add disk space",
                          "Tiered partitions refuse records, because their uploads are behind and a log is nearly full");
     default:
-        return check_add(c, CHECK_ERROR, "tier_segment_unreadable", "cairnd bucket verify URL",
+        return check_add(c, CHECK_ERROR, "tier_segment_unreadable",
+                         "cairnd bucket verify URL (the value of bucket.url)",
                          "Consumers wait at a segment that cannot be read: %s", problem->text);
     }
 }
