@@ -58,9 +58,9 @@ static int overwrite_both(struct identity *id, const uint8_t *data, size_t size)
 {
     struct identity stored = *id;
     bool is_good = identity_read(&stored, IDENTITY_FILE) == 0;
-    int rv = is_good ? small_file_overwrite(id->env, id->dir, IDENTITY_COPY, data, size) : ERR_NO_SPACE;
+    int rv = small_file_overwrite(id->env, id->dir, is_good ? IDENTITY_COPY : IDENTITY_FILE, data, size);
 
-    rv = rv != 0 ? rv : small_file_overwrite(id->env, id->dir, IDENTITY_FILE, data, size);
+    rv = rv != 0 ? rv : small_file_overwrite(id->env, id->dir, is_good ? IDENTITY_FILE : IDENTITY_COPY, data, size);
     return rv == ERR_NOT_FOUND ? ERR_NO_SPACE : rv;
 }
 
