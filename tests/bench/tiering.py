@@ -83,7 +83,7 @@ def restart(cairn):
     cairn.cluster.power_cut()
     cairn.cluster.restart_all()
     cairn.cluster.wait_formed(limit_s=LIMIT_S)
-    for topic in json.loads(cairn.run("topic list --json"))["topics"]:
+    for topic in json.loads(cairn.run("topic list --json")):
         cairn.cluster.wait_leaders(topic["name"], LIMIT_S)
 
 

@@ -106,7 +106,7 @@ static void build(void)
 {
     uint64_t sequence;
 
-    fleet_init(&cl, 11, 3);
+    fleet_init(&cl, 14, 3);
     cl.log_file_bytes = FILE_BYTES;
     cl.log_tuning = (struct wal_tuning){.scrub_ms = 2000, .small_pages = true};
     cl.snapshots.min_bytes = 32u << 10;
