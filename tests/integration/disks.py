@@ -141,7 +141,8 @@ def only_copy_damaged(env):
         check([(c["state"], c["end_offset"]) for p in plans for c in p["copies"]] == [("damaged", 1)] * 2, str(plans))
         cairn.run("partition recover a/0 --from 2 --accept-data-loss --yes", 1, "node 2 has no copy")
         cairn.run("partition recover a/0 --accept-data-loss --yes", 0, "Recovered a/0")
-        cairn.run("partition recover b/0 --empty --accept-data-loss --yes", 0, "ALL its records")
+        cairn.run("partition recover b/0 --empty --accept-data-loss --yes", 0,
+                  "b/0 will be recreated empty on node 1. It loses ALL its records")
         for topic in "ab":
             cairn.write(topic, "new")
         for _ in range(2):

@@ -485,7 +485,7 @@ static void show_lost(const struct change *c)
         return;
     }
     fprintf(out,
-            "%u partitions had their only copy on node %u, or one of only two. They go offline with the new disk:\n",
+            "%u partitions had their only copy on node %u, or one of only two. Those on the lost disk stay offline:\n",
             c->list->lost, c->node);
     for (size_t i = 0; i < c->list->lost_name_count; i++) {
         fprintf(out, "  %s\n", c->list->lost_names[i]);
@@ -509,7 +509,7 @@ static int replace(struct change *c)
     show_lost(c);
     if (!c->dry_run) {
         rv = cli_confirm(c->cli, c->yes,
-                         "Once the node has started empty, its old disk can never return. Discard the old disk?");
+                         "Once the node has started without it, the old disk can never return. Discard the old disk?");
     }
     if (!c->dry_run && rv == EXIT_OK) {
         rv = ask(c, CAIRN_NODE_REPLACE, false);
@@ -517,7 +517,8 @@ static int replace(struct change *c)
     return rv != EXIT_OK
                ? rv
                : tell(c, "replacing",
-                      "may start with an empty disk, once. Its cluster.seeds must name another running node.");
+                      "may start with an empty disk in place of the lost one, once. If it has other disks, do not "
+                      "empty them. Its cluster.seeds must name another running node.");
 }
 
 static int run_replace(struct cli *cli, const struct command *command, int argc, char **argv)

@@ -184,8 +184,10 @@ static int run_undrain(struct cli *cli, const struct command *command, int argc,
             return rv;
         }
         if (!is_level(info)) {
-            fprintf(stderr, "cairn: %u of %u replicas on node %lld are not in sync yet: it stays drained\n",
-                    info->behind, info->replicas, (long long)node);
+            fprintf(stderr,
+                    "cairn: %u of %u replicas on node %lld are not in sync yet%s. They may still be copying, or their "
+                    "partitions may be offline: see cairn cluster check\n",
+                    info->behind, info->replicas, (long long)node, info->drained ? ", so it stays drained" : "");
             cairn_drain_info_free(info);
             return EXIT_FAILED;
         }

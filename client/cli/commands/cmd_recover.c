@@ -125,8 +125,9 @@ static void add_plan(struct run *run, const char *topic, uint32_t partition, con
     if (!run->cli->json && !run->args.all) {
         print_copies(run->cli, r);
     }
-    fprintf(run->cli->json ? stderr : stdout, "%s/%u would be recovered from node %u. It loses %s.\n", topic, partition,
-            r->node, loss);
+    fprintf(run->cli->json ? stderr : stdout, "%s/%u %s be %s node %u. It loses %s.\n", topic, partition,
+            run->args.accept && !run->args.dry_run ? "will" : "would",
+            r->empty ? "recreated empty on" : "recovered from", r->node, loss);
 }
 
 /* Returns the library's error. */
