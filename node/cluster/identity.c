@@ -255,8 +255,10 @@ static int match(struct identity *id, const struct identity_params *params, char
     }
     rv = log_dirs_find(id, params, errmsg, size);
     if (rv == 0 && id->shards != params->shards) {
-        snprintf(errmsg, size, "shards: %u given, but %.100s was made with %u and that cannot change; allowed: %u",
-                 params->shards, id->dir, id->shards, id->shards);
+        bool is_default = params->shards == (params->n_log_dirs > 0 ? params->n_log_dirs : 1);
+        snprintf(errmsg, size, "shards: %u %s, but %.100s was made with %u and that cannot change; allowed: %u",
+                 params->shards, is_default ? "(the default, one for each log directory)" : "given", id->dir,
+                 id->shards, id->shards);
         return ERR_CONFIG;
     }
     return rv;
@@ -468,11 +470,11 @@ int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t 
             log_event(id->env->logger, LOG_ERROR, "shard_log_lost_track",
                       "shard=%u text=\"damage may have hit any of its replicas: all are replaced from their peers\"", i);
         } else if (!uuid_equal(&uuids[i], &id->wal_uuids[i])) {
-            snprintf(
-                errmsg, ERRMSG_SIZE,
-                "the log in %.80s/shard-%u is not the one this node had: its replicas have lost what they promised; "
-                "bring it back, or delete this one and run \"cairn node replace\"",
-                identity_log_dir(id, i), i);
+            char name[LOG_DIRS_NAME_SIZE];
+            snprintf(errmsg, ERRMSG_SIZE,
+                     "the log in %.80s/%.46s is not the one this node had; bring that back, or empty this directory "
+                     "and run \"cairn node replace %u\"",
+                     identity_log_dir(id, i), log_dirs_name(id, i, name), id->node);
             return ERR_DISK_WIPED;
         }
     }

@@ -56,6 +56,21 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
     return 0;
 }
 
+/* Some of Kafka's broker settings have another name here. */
+static const char *unknown_advice(const char *name)
+{
+    if (strstr(name, "replica.selector.class") != NULL) {
+        return "remove it: consumers fetch from followers once node.rack is set";
+    }
+    if (strstr(name, "broker.rack") != NULL) {
+        return "use node.rack";
+    }
+    if (strstr(name, "log.dir") != NULL) {
+        return "use data.dir, or log.dirs for several disks";
+    }
+    return "cairnd --help lists all keys";
+}
+
 static int unknown(struct load *l, const char *where, const char *name, const char *value)
 {
     char quoted_name[QUOTED_SIZE];
@@ -63,9 +78,7 @@ static int unknown(struct load *l, const char *where, const char *name, const ch
     log_quote(quoted_name, sizeof quoted_name, name);
     log_quote(quoted, sizeof quoted, value);
     snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; %s", where, quoted_name, quoted,
-             strstr(name, "replica.selector.class") != NULL
-                 ? "remove it: consumers fetch from followers once node.rack is set"
-                 : "cairnd --help lists all keys");
+             unknown_advice(name));
     return ERR_CONFIG;
 }
 

@@ -1,6 +1,7 @@
 /* log.dirs, and the values that follow it: data.dir, shards, and "log.max.bytes = auto" for each directory. Whether the
  * directories hold the node's logs is decided in node/cluster/log_dirs.c. */
 #include <dirent.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -99,11 +100,33 @@ uint32_t config_dirs_on_file_system(const struct config *c, uint32_t i)
     return n;
 }
 
+/* Catches mistakes in the list that would otherwise be reported as a missing or failed disk. */
+static int check_entry(const char *path, char *errmsg)
+{
+    struct stat st;
+    int error = stat(path, &st) == 0 ? 0 : errno;
+
+    if (error == ENOTDIR || (error == 0 && !S_ISDIR(st.st_mode))) {
+        MSG("log.dirs: %s is not a directory; list a directory on each mounted disk", path);
+        return ERR_CONFIG;
+    }
+    if (error == ENOENT && strpbrk(path, ";: \t\"'") != NULL) {
+        MSG("log.dirs: %s does not exist; separate directories with commas, and do not quote them. If the name is "
+            "correct, mount its disk",
+            path);
+        return ERR_CONFIG;
+    }
+    return 0;
+}
+
 int config_check_dirs(const struct config *c, char *errmsg)
 {
     const struct config_dirs *dirs = &c->log_dirs;
 
     for (uint32_t i = 0; i < dirs->n; i++) {
+        if (check_entry(dirs->items[i].path, errmsg) != 0) {
+            return ERR_CONFIG;
+        }
         for (uint32_t k = 0; k < i; k++) {
             if (same_directory(dirs->items[k].path, dirs->items[i].path)) {
                 MSG("log.dirs: %s and %s are the same directory; list each one once", dirs->items[k].path,

@@ -64,7 +64,10 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         return ERR_INVALID_CONFIG;
     }
     if (id == CLUSTER_CONFIGS) {
-        snprintf(text, ERRMSG_SIZE, "the cluster has no config \"%.64s\": \"cairn config get\" lists them", key);
+        snprintf(text, ERRMSG_SIZE,
+                 "the cluster has no config \"%.64s\": \"cairn config get\" lists them. The settings of a node are in "
+                 "its cairnd.conf",
+                 key);
         return ERR_INVALID_CONFIG;
     }
     if (strchr(key, '*') != NULL) {

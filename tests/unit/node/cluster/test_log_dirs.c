@@ -236,7 +236,9 @@ static void shards_share_directories_and_their_limits(void **state)
     assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 1, 900), 800);
     assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 2, 900), 50);
     f->shards = 0;
-    assert_refused(f, DIRS("/a", "/b"), "shards: 2 given");
+    assert_refused(f, DIRS("/a", "/b"), "shards: 2 (the default, one for each log directory), but");
+    f->shards = 4;
+    assert_refused(f, DIRS("/a", "/b"), "shards: 4 given");
 }
 
 static void the_first_start_may_die_anywhere(void **state)

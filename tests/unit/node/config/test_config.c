@@ -237,6 +237,10 @@ static void an_unknown_key_is_an_error_wherever_it_stands(void **state)
     assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:3: ", "node.idd", "\"5\"", "unknown key");
     write_text(f, "replica.selector.class = org.apache.kafka.common.replica.RackAwareReplicaSelector\n");
     assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:1: ", "unknown key", "node.rack");
+    write_text(f, "broker.rack = a\n");
+    assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:1: ", "unknown key", "node.rack");
+    write_text(f, "log.dir = /a\n");
+    assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:1: ", "unknown key", "data.dir", "log.dirs");
     write_text(f, "config = /etc/passwd\n");
     assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:1: ", "config", "unknown key");
 }
