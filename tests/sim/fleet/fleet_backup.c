@@ -39,8 +39,10 @@ static int64_t draw(struct fleet_backup *b, uint64_t low, uint64_t high)
 static void draw_configs(struct fleet_backup *b)
 {
     int64_t values[FLEET_BACKUP_CONFIGS];
+    /* Replicas can converge only while the metadata log rests between two points, and a point takes several syncs. */
+    int64_t point_ms = 4 * (int64_t)(sim_world_knobs(b->fleet->world)->disk.sync_max_ns / SIM_MS);
 
-    values[1] = b->dense ? draw(b, 5, 40) : draw(b, 100, 600);
+    values[1] = b->dense ? draw(b, 5, 40) : point_ms + draw(b, 100, 600);
     values[2] = b->oracle.retention_ms = values[1] * draw(b, 2, 10) + 2 * (int64_t)(LOOK_NS / SIM_MS);
     values[3] = b->oracle.delay_ms = values[1] * draw(b, 1, 4);
     values[4] = values[1] * draw(b, 5, 30);
