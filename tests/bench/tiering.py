@@ -27,6 +27,7 @@ from cluster import check, wait_until
 from s3_servers import BUCKET, MinIO
 
 COLD_PARTITIONS = 50
+SETTLE_S = 25  # after a restart, until leaderships have gone back and the scrub has ended
 
 
 class SlowGets:
@@ -113,8 +114,8 @@ def memory_mib(node, field):
 
 
 @contextlib.contextmanager
-def cold_reader(args, cairn):
-    """Reads "many" from its beginning at --read-mb a second. Yields how many records each partition has delivered."""
+def cold_reader(args, cairn, offset=0):
+    """Reads "many" from @offset at --read-mb a second. Yields how many records each partition has delivered."""
     counts = [0] * COLD_PARTITIONS
 
     def count(lines):
@@ -125,7 +126,7 @@ def cold_reader(args, cairn):
                 time.sleep(max(0, begin + number * 1024 / (args.read_mb * 1e6) - time.monotonic()))
 
     # The padding fills the pipe, so that this script's pace is the consumer's.
-    command = [*cairn.words("consume many"), "--format", "%p" + " " * 64 + "\\n"]
+    command = [*cairn.words(f"consume many --from {offset}"), "--format", "%p" + " " * 64 + "\\n"]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as reader:
         thread = threading.Thread(target=count, args=(reader.stdout,))
         thread.start()
@@ -151,15 +152,16 @@ def many(args, cairn):
     grown = max(memory_mib(node, "VmHWM") - was for node, was in zip(nodes, before, strict=True))
     report(f"many: a node's peak RSS grew by {grown:.0f} MiB", f"at most {args.cache_mib} MiB", grown <= args.cache_mib)
 
-    def p99_ms(with_reader):
-        restart(cairn)
-        cairn.run(produce(args, "live", 1))
-        with cold_reader(args, cairn) if with_reader else contextlib.nullcontext():
-            return json.loads(cairn.run(produce(args, "live", args.turn_seconds)))["latency_us"]["p99"] / 1000
+    def p99_ms():
+        return json.loads(cairn.run(produce(args, "live", args.turn_seconds)))["latency_us"]["p99"] / 1000
 
+    restart(cairn)
+    cairn.run(produce(args, "live", SETTLE_S))
     ratios = []
-    for _ in range(args.rounds):
-        alone, beside = p99_ms(False), p99_ms(True)
+    for i in range(args.rounds):
+        alone = p99_ms()
+        with cold_reader(args, cairn, i * args.many_mib * 768 // args.rounds):  # what no cache has yet
+            beside = p99_ms()
         print(f"p99 alone {alone:.2f} ms, beside the reader {beside:.2f} ms", flush=True)
         ratios.append(beside / alone)
     ratio = statistics.median(ratios)
@@ -182,7 +184,7 @@ def main():
     option("--read-mb", 50, "many: MB a second that the reader takes", type=int)
     option("--rate", 5000, "many: records of 1 KiB that are produced a second", type=int)
     option("--rounds", 3, "many: pairs of turns", type=int)
-    option("--turn-seconds", 6, "many: of each turn", type=float)
+    option("--turn-seconds", 5, "many: of each turn", type=float)
     args = parser.parse_args()
     with MinIO() as server:
         proxy = SlowGets(server.ports[0], args.get_ms / 1000)
