@@ -39,8 +39,8 @@ struct service_fetch {
     bool stable;        /* see struct partition_fetch */
     bool drop_aborted;
     char rack[SERVICE_RACK_SIZE]; /* of the client: service_fetch_set_rack() */
-    int refusal;      /* every part that the client may read gets this error */
-    struct list link; /* for the caller's use */
+    int refusal;                  /* every part that the client may read gets this error */
+    struct list link;             /* for the caller's use */
     /* The partitions of the request. In @done they are those of the response, which in a session may be others. */
     struct service_fetch_part *parts;
     uint32_t n;

@@ -189,8 +189,8 @@ static const char *check_queues(const struct partition_fsm *p)
 const char *partition_fsm_check(const struct partition_fsm *p)
 {
     static const char *(*const checks[])(const struct partition_fsm *) = {
-        check_offsets, check_epochs, check_producers, check_open_transactions, check_aborted_transactions,
-        check_once,    check_queues, check_follow,    check_tier,
+        check_offsets, check_epochs, check_producers, check_open_transactions, check_aborted_transactions, check_once,
+        check_queues,  check_follow, check_tier,
     };
     const char *broken = NULL;
 

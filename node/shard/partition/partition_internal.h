@@ -19,8 +19,8 @@
 #define SHARD_READING_SMALL_SHARE 16          /* ... may use a sixteenth more memory */
 #define SHARD_READ_FAILURES_MAX 20            /* failed reads in a row at one position, ... */
 #define SHARD_UNREADABLE_MS 1000              /* ... and over this time, before it counts as corrupt */
-#define FETCH_BUCKET_WAIT_MS 1000 /* a fetch outside a set waits this long for a GET, then it ends without records */
-#define LIST_OFFSETS_BATCHES_MAX 100       /* that a lookup by time searches; then it answers with an earlier offset */
+#define FETCH_BUCKET_WAIT_MS 1000    /* a fetch outside a set waits this long for a GET, then it ends without records */
+#define LIST_OFFSETS_BATCHES_MAX 100 /* that a lookup by time searches; then it answers with an earlier offset */
 #define SHARD_READING_MIN_BYTES (1u << 20) /* each read counts as at least this much */
 
 #define PARTITION_FOUND_SLOTS 4096

@@ -16,8 +16,8 @@ struct fleet_backup {
     struct oracle_backup oracle;
     struct drill_points drill;
     struct fleet_tier tier; /* with --tier */
-    bool healed; /* the bucket has no more faults */
-    bool on;     /* whether points are to be taken */
+    bool healed;            /* the bucket has no more faults */
+    bool on;                /* whether points are to be taken */
     bool over;
     bool dense;
     uint64_t fault_ns; /* when the bucket's faults change next */
