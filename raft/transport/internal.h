@@ -17,6 +17,7 @@
 #define SAY_SIZE (FRAME_HEADER_SIZE + HELLO_MESSAGE_MAX) /* a hello, a refusal or a pong, with its frame header */
 #define STRANGERS_MAX 256     /* accepted connections that have not sent a hello yet */
 #define TICK_MS TRANSPORT_SIGNAL_MS /* how often time limits of links are checked */
+#define TICK_TOGETHER_PEERS 16 /* with so many peers, ticks follow the wall clock */
 #define STALL_MS 2000         /* more than this between two ticks: our own loop has stalled */
 #define PING_MS 1000          /* how often the data lane sends a ping; the urgent lane sends one at each tick */
 #define PINGS_KEPT 32u        /* an answer to an older ping than that says nothing about time */

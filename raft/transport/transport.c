@@ -417,6 +417,15 @@ static void on_turn(struct env_hook *hook)
     }
 }
 
+/* The nodes of a large cluster tick together, as far as their wall clocks agree. A node then wakes once for many pings,
+ * instead of once for each. */
+static uint64_t until_tick_ms(const struct transport *t)
+{
+    uint64_t ms = TICK_MS - (uint64_t)env_wall_ms(t->env) % TICK_MS;
+
+    return HASH_COUNT(t->peers) < TICK_TOGETHER_PEERS || ms < TICK_MS / 10 ? TICK_MS : ms;
+}
+
 static void on_tick(struct timer *timer)
 {
     struct transport *t = container_of(timer, struct transport, tick);
@@ -444,7 +453,7 @@ static void on_tick(struct timer *timer)
         }
         link_tick(link, now_ms);
     }
-    env_timer_start(t->env, &t->tick, TICK_MS);
+    env_timer_start(t->env, &t->tick, until_tick_ms(t));
 }
 
 static void on_pause(struct timer *timer)
