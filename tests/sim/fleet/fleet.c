@@ -259,13 +259,16 @@ static bool is_converged(struct fleet *c)
     return oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
 }
 
-/* Periodic commands, such as those of restore points, can be in flight at every regular look. */
-static bool converges_between_looks(struct fleet *c)
+/* Restore points can follow each other so quickly that the metadata log never rests. */
+static bool converges_without_points(struct fleet *c)
 {
-    for (uint64_t waited = 0; waited < 4 * LOOK_EVERY_NS && !is_converged(c); waited += SIM_MS) {
-        sim_world_run_for(c->world, SIM_MS);
+    if (c->backup == NULL) {
+        return false;
     }
-    return is_converged(c);
+    c->backup->paused = true;
+    bool converged = run_until(c, is_converged, CONVERGE_LIMIT_NS);
+    c->backup->paused = false;
+    return converged;
 }
 
 static void describe_clients(struct fleet *c)
@@ -445,7 +448,7 @@ static void come_to_rest(struct fleet *c)
         describe_clients(c);
         oracle_violation(c->oracle, "no progress: a batch without an acknowledgement");
     }
-    if (!run_until(c, is_converged, CONVERGE_LIMIT_NS) && !converges_between_looks(c)) {
+    if (!run_until(c, is_converged, CONVERGE_LIMIT_NS) && !converges_without_points(c)) {
         live_nodes(c, nodes);
         (void)oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
         oracle_violation(c->oracle, "no convergence: %s", why);

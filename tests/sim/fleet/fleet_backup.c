@@ -39,10 +39,8 @@ static int64_t draw(struct fleet_backup *b, uint64_t low, uint64_t high)
 static void draw_configs(struct fleet_backup *b)
 {
     int64_t values[FLEET_BACKUP_CONFIGS];
-    /* Replicas can converge only while the metadata log rests between two points, and a point takes several syncs. */
-    int64_t point_ms = 4 * (int64_t)(sim_world_knobs(b->fleet->world)->disk.sync_max_ns / SIM_MS);
 
-    values[1] = b->dense ? draw(b, 5, 40) : point_ms + draw(b, 100, 600);
+    values[1] = b->dense ? draw(b, 5, 40) : draw(b, 100, 600);
     values[2] = b->oracle.retention_ms = values[1] * draw(b, 2, 10) + 2 * (int64_t)(LOOK_NS / SIM_MS);
     values[3] = b->oracle.delay_ms = values[1] * draw(b, 1, 4);
     values[4] = values[1] * draw(b, 5, 30);
@@ -69,16 +67,18 @@ static void propose(struct env *env, void *data)
     Cairn__Command__Setting *pointers[FLEET_BACKUP_CONFIGS];
     struct fleet_proposer *p = data;
     struct fleet_backup *b = p->backup;
+    char never[sizeof b->values[1]];
 
     snprintf(b->values[0], sizeof b->values[0], "%s", b->on || b->fleet->params->tier ? ORACLE_BUCKET_URL : "");
-    if (!b->on && b->fleet->params->tier) { /* tiered topics keep the bucket */
-        snprintf(b->values[1], sizeof b->values[1], "%d", NEVER_MS);
-    }
     for (size_t i = 0; i < FLEET_BACKUP_CONFIGS; i++) {
         cairn__command__setting__init(&settings[i]);
         settings[i].key = (char *)(uintptr_t)cluster_config_rows[configs[i]].rule.key;
         settings[i].value = b->values[i];
         pointers[i] = &settings[i];
+    }
+    if (b->paused || (!b->on && b->fleet->params->tier)) { /* tiered topics keep the bucket */
+        snprintf(never, sizeof never, "%d", NEVER_MS);
+        settings[1].value = never;
     }
     body.set = pointers;
     body.n_set = FLEET_BACKUP_CONFIGS;
@@ -109,7 +109,7 @@ static void configure(struct fleet_backup *b)
     for (unsigned i = 0; i < b->fleet->n; i++) {
         const struct fleet_node *n = &b->fleet->nodes[i];
         const struct metadata_fsm *m = led_metadata(n);
-        if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && is_on(m) != b->on &&
+        if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && is_on(m) != (b->on && !b->paused) &&
             b->proposers[i].life_ns != n->begun_ns) {
             (void)sim_node_call(n->machine, propose, &b->proposers[i]);
         } else if (m != NULL && b->fleet->params->tier) {

@@ -18,6 +18,7 @@ struct fleet_backup {
     struct fleet_tier tier; /* with --tier */
     bool healed;            /* the bucket has no more faults */
     bool on;                /* whether points are to be taken */
+    bool paused;            /* no points are taken for now, but the bucket stays */
     bool over;
     bool dense;
     uint64_t fault_ns; /* when the bucket's faults change next */
