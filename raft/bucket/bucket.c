@@ -34,6 +34,7 @@ struct bucket_attempt {
     struct bucket *bucket;       /* NULL: closed */
     struct bucket_request *req;  /* NULL: abandoned */
     struct list link;
+    bool timed_out;
 };
 
 const char *bucket_op_name(enum bucket_op op)
@@ -126,6 +127,7 @@ static void on_attempt_timeout(struct timer *timer)
     struct bucket_request *req = container_of(timer, struct bucket_request, timer);
     char cause[64];
 
+    req->attempt->timed_out = true;
     abandon_attempt(req);
     (void)snprintf(cause, sizeof cause, "no response within %u ms", (unsigned)req->bucket->params.timeout_ms);
     attempt_failed(req, ERR_TIMEOUT, true, cause);
@@ -152,10 +154,13 @@ static void attempt_succeeded(struct bucket_request *req, struct env_bucket_call
     complete(req, 0);
 }
 
-/* Additive increase, multiplicative decrease. */
-static void adjust_window(struct bucket *b, const struct env_bucket_call *call)
+/* Additive increase, multiplicative decrease. On a slow link, large PUTs that share it may all time out, although one
+ * at a time would succeed. */
+static void adjust_window(struct bucket *b, const struct bucket_attempt *attempt)
 {
-    if (call->throttled) {
+    const struct env_bucket_call *call = &attempt->call;
+
+    if (call->throttled || (attempt->timed_out && call->op == BUCKET_PUT)) {
         b->window = (b->window + 1) / 2;
         b->successes = 0;
     } else if (call->status == 0 && b->window < b->params.concurrency) {
@@ -178,7 +183,7 @@ static void on_attempt_finished(struct env_message *message)
         list_remove(&attempt->link);
         b->n_attempts--;
         b->progress_ms = env_now_ms(b->env);
-        adjust_window(b, call);
+        adjust_window(b, attempt);
         start_queued(b);
     }
     if (req != NULL) {

@@ -306,6 +306,26 @@ static void never(struct bucket_request *req, int status)
     fail();
 }
 
+static void times_out(struct bucket_request *req, int status)
+{
+    assert_int_equal(status, ERR_TIMEOUT);
+}
+
+static void fewer_puts_share_a_link_after_timeouts(void **state)
+{
+    static struct bucket_request requests[4];
+
+    reopen((struct bucket_params){.concurrency = 4, .timeout_ms = 1, .attempts = 1});
+    sim_bucket_knobs(t.world)->latency_max_ns = 10 * SIM_S;
+    for (size_t round = 0; round < 2; round++) {
+        for (size_t i = 0; i < 4; i++) {
+            start_put(&requests[i], "a", "x", times_out);
+        }
+        assert_int_equal(bucket_stats(t.bucket)->requests[BUCKET_PUT], 4 + round);
+        sim_world_run_for(t.world, 30 * SIM_S);
+    }
+}
+
 static void closing_cancels_but_writes_under_way_arrive(void **state)
 {
     static struct bucket_request requests[3];
@@ -340,6 +360,7 @@ int main(void)
         DIRECTORY(a_hung_mount_blocks_neither_the_loop_nor_closing),
         SIMULATED(failed_attempts_are_retried),
         SIMULATED(an_outage_and_a_full_bucket_fail_with_their_cause),
+        SIMULATED(fewer_puts_share_a_link_after_timeouts),
         SIMULATED(closing_cancels_but_writes_under_way_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
