@@ -148,6 +148,10 @@ int config_check_dirs_mounted(const struct config *c, char *errmsg)
 {
     bool holds_identity = false;
 
+    if (c->log_dirs.n > c->n_log_dirs && access(c->data_dir, F_OK) != 0 && errno == ENOENT) {
+        MSG("log.dirs: %s does not exist; mount its disk, or create the directory for a new node", c->data_dir);
+        return ERR_CONFIG;
+    }
     for (uint32_t i = 0; i < c->n_log_dirs; i++) {
         const char *dir = c->log_dirs.items[i].path;
         size_t n = strlen(dir);

@@ -94,6 +94,8 @@ static void each_directory_exists_and_is_listed_once(void **state)
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,b,a/"), "a and a are the same directory");
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=b,link"), "b and link are the same directory");
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,gone"), "gone: No such file or directory; mount its disk");
+    assert_fails(FLAGS("--data.dir=gone", "--log.dirs=gone"), "gone does not exist; mount its disk");
+    assert_fails(FLAGS("--log.dirs=a/gone"), "mount its disk");
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,/dev/null"), "/dev/null is not a directory");
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,/dev/null/x"), "/dev/null/x is not a directory");
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a;b"), "a;b does not exist; separate directories with commas");
