@@ -243,6 +243,7 @@ struct group {
     bool confirmed;
     uint32_t reopened;
     uint64_t lead_term;
+    uint64_t lead_ms;    /* when it won */
     uint64_t lead_index; /* end of the log when it won; it serves only after this is applied */
     struct {
         uint64_t term;  /* of the leadership in which the rest counts */

@@ -45,8 +45,8 @@ static bool keeps_up(const struct group_peer *peer, uint64_t match)
     if (peer->copy.on || (peer->asked_ms != 0 && now_ms - peer->asked_ms >= GROUP_BEHIND_MS)) {
         return false;
     }
-    if (match == 0) {
-        return peer->asked_ms != 0; /* a new leader waits for its first answer */
+    if (match == 0) { /* a new leader waits for its first answer; a late vote clears @asked_ms */
+        return peer->asked_ms != 0 || now_ms - peer->group->lead_ms < GROUP_BEHIND_MS;
     }
     return match >= peer->goal || now_ms - peer->goal_ms < GROUP_BEHIND_MS;
 }

@@ -161,6 +161,7 @@ static void follow_state(struct group *g)
         g->confirmed = true; /* a quorum has just elected it */
         g->host->stats.elections_won++;
         g->lead_term = core_term(g->core);
+        g->lead_ms = env_now_ms(g->host->env);
         g->lead_index = core_last(g->core);
         g->ops->leadership(g->data, true, false, g->lead_term);
     }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "raft/group/limits.h"
+
 static void act_passed(struct group_barrier *b, int status)
 {
     struct scene_act *a = container_of(b, struct scene_act, b);
@@ -404,6 +406,32 @@ static void a_place_that_stays_unreadable_counts_as_corrupt(void **state)
     scene_free(s);
 }
 
+static void act_all_in_sync(struct env *env, void *data)
+{
+    struct scene_act *a = data;
+    struct group_health health;
+
+    group_health(a->mg->g, &health);
+    a->answer = health.n_level == SCENE_NODES;
+}
+
+static void a_new_leader_gives_its_followers_time_to_answer(void **state)
+{
+    struct scene *s = scene_new(1, 1);
+    struct scene_act a = {.mg = scene_leader(s, 0)};
+    uint32_t old = a.mg->member->node;
+
+    scene_put(s, a.mg, 1, 100);
+    sim_node_kill(s->machines[old], SIM_END_KILL);
+    a.mg = scene_leader(s, old);
+    assert_true(sim_node_call(s->machines[a.mg->member->node], act_all_in_sync, &a));
+    assert_true(a.answer);
+    sim_world_run_for(s->world, GROUP_BEHIND_MS * SIM_MS);
+    assert_true(sim_node_call(s->machines[a.mg->member->node], act_all_in_sync, &a));
+    assert_false(a.answer);
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +442,7 @@ int main(void)
         cmocka_unit_test(a_cut_off_leader_passes_no_barrier_and_steps_down),
         cmocka_unit_test(a_cut_off_leader_is_not_confirmed_when_others_may_elect_another),
         cmocka_unit_test(another_leads_soon_after_a_death),
+        cmocka_unit_test(a_new_leader_gives_its_followers_time_to_answer),
         cmocka_unit_test(heartbeats_of_many_groups_share_frames),
         cmocka_unit_test(a_rotten_entry_met_while_running_stops_its_replica_only),
         cmocka_unit_test(a_rotten_entry_met_at_start_is_not_resumed),
