@@ -19,7 +19,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
 {
     char fix[ERRMSG_SIZE] =
         "cairn topic alter TOPIC --config retention.ms=MS (a compacted topic obeys only with "
-        "cleanup.policy=compact,delete, and then loses keys), or add a node and: cairn rebalance apply";
+        "cleanup.policy=compact,delete, and then loses keys; a tiered topic loses its history in the bucket), or add a node and: cairn rebalance apply";
     uint32_t self = service_self(c->service);
     uint64_t full_in_s = UINT64_MAX;
     uint64_t percent = 0;
@@ -45,7 +45,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     if (by_disk) {
         snprintf(fix, sizeof fix,
                  "free up or enlarge the file system of %s (df -h, df -i). The log holds %" PRIu64
-                 " MiB; only if that is what fills it, add a node or: cairn topic alter TOPIC --config retention.ms=MS",
+                 " MiB; only if that is what fills it, add a node or, unless the topic is tiered: cairn topic alter TOPIC --config retention.ms=MS",
                  named ? "that directory" : "data.dir", log_bytes >> 20);
     }
     if (full) {
