@@ -135,3 +135,15 @@ int log_space_accepts(struct shard *shard, char *text)
                            : "old ones are deleted; shorten retention, delete topics or raise log.max.bytes");
     return ERR_NO_SPACE;
 }
+
+/* While the bucket is down, tiered topics fill the log up to the warning. That must not stop other topics (I10). */
+bool log_space_accepts_copies(const struct shard *shard)
+{
+    struct wal_space space;
+
+    if (shard->log_space != LOG_SPACE_LOW || shard->tiered_replicas == 0) {
+        return shard->log_space == LOG_SPACE_ENOUGH;
+    }
+    wal_space(shard->wal, &space);
+    return space.used_bytes < space.limit_bytes / 100 * LOG_SPACE_COPY_PERCENT;
+}

@@ -15,6 +15,7 @@ struct wal_space;
 #define LOG_SPACE_SHORT_PERCENT 65 /* of live entries: tiered partitions begin to give up what is in the bucket */
 #define LOG_SPACE_WARN_PERCENT 80  /* log a warning */
 #define LOG_SPACE_CALM_PERCENT 78  /* the warning ends; the cleaner stops at 77 */
+#define LOG_SPACE_COPY_PERCENT 90  /* mirrors stop here if the shard has tiered replicas; otherwise at the warning */
 #define LOG_SPACE_AGAIN_PERCENT 95 /* for log lines: a log that was full has room again */
 
 enum log_space_state { LOG_SPACE_ENOUGH, LOG_SPACE_LOW, LOG_SPACE_FULL };
@@ -41,5 +42,7 @@ void log_space_turn(struct shard *shard);
 uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *space);
 /* 0, or ERR_NO_SPACE with @text (ERRMSG_SIZE): which limit was reached and what to do. Counts refusals. */
 int log_space_accepts(struct shard *shard, char *text) MUST_USE;
+/* Whether mirrors may append. They leave room for the other topics. */
+bool log_space_accepts_copies(const struct shard *shard);
 
 #endif

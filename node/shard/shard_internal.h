@@ -29,6 +29,7 @@ struct shard {
     enum log_space_state log_space; /* as the last log line said */
     uint64_t log_ticked_ms;         /* when log_space_tick() ran last, ... */
     uint64_t log_watched_ms;        /* ... and since when it has run without a pause */
+    size_t tiered_replicas;
     bool log_still;                 /* a write does not end */
     bool told_full;                 /* the hub knows that this log is full or stands still */
     bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */

@@ -282,6 +282,7 @@
     X(TIER_ANY_SEGMENT_FITS, "a segment is accepted although it leaves a gap or overlaps")                             \
     X(TIER_OLD_EPOCH_COUNTS, "a leader with old metadata adds segments after tiering was switched off")                \
     X(TIER_NEVER_REFUSES, "a tiered topic fills the whole log while the bucket is down")                               \
+    X(TIER_OLD_METADATA_UPLOADS, "a leader with old metadata uploads to a bucket that the cluster has left")           \
     X(MISSING_START_IGNORED, "a copy is taken back once its start counter has passed the original's")                  \
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \

@@ -107,7 +107,12 @@ def kill_leader(cairn, partition):
 def long_outage(cairn, server, writer):
     """Lasts until the tiered topic is refused. The other topic must still be accepted then."""
     server.stop()
-    writer.wait_until("the topic is refused", lambda: "tier_records_refused" in (cairn.findings() or ()), 0.5)
+
+    def is_refused():
+        check(not writer.writing.done(), "all records were written before a log was nearly full; use more data")
+        return "tier_records_refused" in (cairn.findings() or ())
+
+    writer.wait_until("the topic is refused", is_refused, 0.5)
     cairn.write("orders", ((i, "x" * 1000) for i in range(10000)))
     kill_leader(cairn, 0).start()
     cairn.write("orders", [("last", "after a change of leader")])

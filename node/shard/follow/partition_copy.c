@@ -28,7 +28,7 @@ static bool is_nearly_full(const struct partition *p, char *text)
     if (rv != 0) {
         return true;
     }
-    if (full == 0 && (shard->log_space == LOG_SPACE_ENOUGH || MUTANT(COPY_WHEN_NEARLY_FULL))) {
+    if (full == 0 && (log_space_accepts_copies(shard) || MUTANT(COPY_WHEN_NEARLY_FULL))) {
         return false;
     }
     snprintf(text, ERRMSG_SIZE,

@@ -31,7 +31,6 @@ struct tier_shard {
     struct bucket *bucket; /* opened by the first upload */
 
     struct list replicas; /* struct tiered; the next to be checked comes first */
-    size_t n_replicas;
     struct timer tick;
     struct list queue; /* struct tiered: a segment is due. Each gets one upload, then goes to the back */
 

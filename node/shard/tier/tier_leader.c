@@ -43,6 +43,12 @@ static uint64_t epoch_of(const struct partition *p)
     return MAX(partition_fsm_tier(p->fsm)->epoch, p->settings.tier.epoch);
 }
 
+/* The cluster may have moved to another bucket since. */
+static bool has_old_metadata(const struct partition *p)
+{
+    return partition_fsm_tier(p->fsm)->epoch > p->settings.tier.epoch && !MUTANT(TIER_OLD_METADATA_UPLOADS);
+}
+
 /* The metadata refuses to tier such a topic, but does not know of compaction before cluster version 8. */
 static bool has_compacted_records(const struct partition *p)
 {
@@ -51,7 +57,7 @@ static bool has_compacted_records(const struct partition *p)
 
 static bool copies(const struct partition *p)
 {
-    return leads(p) && p->settings.tier.copies && epoch_of(p) % 2 == 1 && !must_drop_segments(p) &&
+    return leads(p) && p->settings.tier.copies && !has_old_metadata(p) && !must_drop_segments(p) &&
            !has_compacted_records(p);
 }
 
@@ -207,7 +213,7 @@ static void tiered_free(struct partition *p)
         tier_uploads_drop(t);
         list_remove(&t->queue_link);
         list_remove(&t->link);
-        t->shard->n_replicas--;
+        t->shard->shard->tiered_replicas--;
         free(t);
         p->features[FEATURE_TIER] = NULL;
     }
@@ -319,6 +325,9 @@ void tier_status(const struct partition *p, struct tier_status *out)
         out->overdue = true;
         out->error =
             "the partition has compacted records: uploads begin when retention or DeleteRecords has removed them";
+    } else if (p->settings.tier.copies && has_old_metadata(p)) {
+        out->overdue = true;
+        out->error = "the leader's metadata lacks the last change of remote.storage.enable";
     } else if (copies(p) && out->usage.lag_bytes > 0 && out->usage.lag_since_ms < 0 &&
                partition_fsm_stored_end(p->fsm) < partition_fsm_high_watermark(p->fsm)) {
         out->overdue = true; /* only after "cairn partition recover" from a replica that was still being copied */

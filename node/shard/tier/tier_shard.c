@@ -140,12 +140,12 @@ static void tick(struct timer *timer)
 {
     struct tier_shard *s = container_of(timer, struct tier_shard, tick);
 
-    for (size_t i = 0; i < MIN(s->n_replicas, CHECKS_PER_TICK); i++) {
+    for (size_t i = 0; i < MIN(s->shard->tiered_replicas, CHECKS_PER_TICK); i++) {
         struct tiered *t = list_entry(list_pop_front(&s->replicas), struct tiered, link);
         list_push_back(&s->replicas, &t->link);
         tier_check_soon(t);
     }
-    if (s->n_replicas > 0) {
+    if (s->shard->tiered_replicas > 0) {
         env_timer_start(s->shard->env, &s->tick, TICK_MS);
     }
 }
@@ -154,7 +154,7 @@ void tier_add_replica(struct tier_shard *s, struct tiered *t)
 {
     t->shard = s;
     list_push_back(&s->replicas, &t->link);
-    if (s->n_replicas++ == 0 && !s->stopped) {
+    if (s->shard->tiered_replicas++ == 0 && !s->stopped) {
         env_timer_start(s->shard->env, &s->tick, TICK_MS);
     }
 }

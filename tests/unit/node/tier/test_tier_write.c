@@ -376,6 +376,24 @@ static void tiering_is_paused_and_ended(void **state)
     assert_int_equal(found, 6);
 }
 
+static void a_leader_with_old_metadata_uploads_nothing(void **state)
+{
+    open_with_bucket(1, 1, 1);
+    tier_promptly("0");
+    assert_int_equal(ALTER("remote.storage.enable", "false", "remote.log.delete.on.disable", "true"), 0);
+    tier_promptly("0");
+    write_batches(1, BATCH_BYTES);
+    AWAIT(segments() == 1);
+
+    leader(0)->settings.tier.epoch -= 2;
+    write_batches(1, BATCH_BYTES);
+    door_run(&d, 5000);
+    assert_int_equal(segments(), 1);
+    assert_non_null(strstr(status_of(0).error, "the leader's metadata lacks"));
+    leader(0)->settings.tier.epoch += 2;
+    AWAIT(segments() == 2);
+}
+
 static void a_move_copies_only_the_local_part(void **state)
 {
     struct group_host_stats stats;
@@ -436,9 +454,11 @@ static void an_outage_refuses_only_tiered_topics_when_the_log_is_nearly_full(voi
     assert_true(has_finding("tier_records_refused", "", ""));
     assert_int_equal(partition_fsm_local_start(leader(0)->fsm), 0);
     assert_int_equal(try_write(&topic, 1, 100), 0); /* it is not behind */
+    assert_true(log_space_accepts_copies(shard_of(1)));
     for (unsigned i = 0; i < 10; i++) {
         assert_int_equal(try_write(&plain, 0, LARGE_BYTES), 0);
     }
+    assert_false(log_space_accepts_copies(shard_of(1)));
 
     /* More than the log holds, although local retention has no limit. */
     sim_bucket_knobs(d.world)->full = false;
@@ -508,6 +528,7 @@ int main(void)
         TEST(retention_waits_for_a_group_that_is_in_the_bucket),
         TEST(delete_records_overtakes_an_upload),
         TEST(tiering_is_paused_and_ended),
+        TEST(a_leader_with_old_metadata_uploads_nothing),
         TEST(a_move_copies_only_the_local_part),
         TEST(a_large_backlog_does_not_hold_up_other_partitions),
         TEST(an_outage_refuses_only_tiered_topics_when_the_log_is_nearly_full),
