@@ -17,7 +17,7 @@ VALUE = "values_of_topics: IncrementalAlterConfigs "
 DEFAULT = "cluster_defaults: IncrementalAlterConfigs "
 
 DELIBERATE = {
-    "delegation tokens and multiple log directories are not supported": [
+    "delegation tokens and moving replicas between log directories are not supported": [
         *(f"handshakes: ApiVersions the list/api_keys/{key}: present -> absent" for key in UNSERVED_APIS),
         *(
             f"handshakes: ApiVersions the list/*_features/{name}.version: present -> absent"
