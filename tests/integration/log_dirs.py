@@ -59,12 +59,12 @@ class Disk:
             subprocess.run(["umount", *flags, self.mount_point], check=True)
         self.mounted = False
 
-    def fill(self):
+    def fill(self, step=MIB):
         """Another program takes every free byte."""
         with open(self.mount_point / "ballast", "ab") as f:
             try:
                 while True:
-                    os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, MIB)
+                    os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, step)
             except OSError as e:
                 check(e.errno == errno.ENOSPC, str(e))
 
@@ -324,6 +324,23 @@ def identity_on_a_disk(env):
         records.verify()
 
 
+def full_data_dir(env):
+    """data.dir is on a disk without logs, which another program fills. The node keeps working, and can restart."""
+    with DiskCluster(env, 1) as cluster:
+        node, (system, _, large) = cluster.node, cluster.disks
+        node.data_dir = str(system.mount_point / "cairn")
+        cluster.list_disks([large])
+        records = Records(env, cluster, 1)
+        for restart in range(2):
+            system.fill(4096)
+            records.write_all(f"full-{restart}")
+            node.kill()
+            system.fill(4096)
+            node.start()
+            cluster.wait_formed(1, LIMIT_S)
+        records.verify()
+
+
 def failed_disk(env):
     """The steps of the manual. The other two disks keep their replicas."""
     with DiskCluster(env, 3) as cluster:
@@ -359,7 +376,7 @@ def main():
             print("skipped: no privileges for loop devices and mount namespaces")
             return 77
         os.execvp("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv, "--inside"])
-    scenarios = {scenario.__name__: scenario for scenario in (one_node, identity_on_a_disk, failed_disk)}
+    scenarios = {scenario.__name__: scenario for scenario in (one_node, identity_on_a_disk, full_data_dir, failed_disk)}
     scenarios[sys.argv[2]](Environment(os.path.abspath(sys.argv[1]), 0))
     return 0
 
