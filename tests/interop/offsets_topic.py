@@ -84,8 +84,8 @@ class Groups:
             list(pool.map(lambda group: must(self.cluster, f"consume --topic {topic} --group {group}"), groups))
         self.commits.update({(group, topic): self.ends[topic] for group in groups})
 
-    def delete(self, kind, name):
-        must(self.cluster, f"{kind} delete {name}")
+    def delete(self, command, name):
+        must(self.cluster, f"{command} {name}")
         self.ends.pop(name, None)
         self.commits = {key: offset for key, offset in self.commits.items() if name not in key}
 
@@ -103,13 +103,13 @@ def follow(cluster, folder, command, *, says_ready):
         agree("from before it started")
         wait_until("the reader is ready", lambda: not says_ready or {"ready": True} in printed(), LIMIT_S)
         for node in cluster.nodes.values():
-            groups.delete("group", names.pop())
+            groups.delete("group delete", names.pop())
             node.kill()
             groups.consume("orders", names)
             node.start()
             cluster.wait_formed(3)
             agree("after a failover")
-        groups.delete("topic", "visits")
+        groups.delete("topic delete --purge", "visits")
         cluster.power_cut()
         cluster.restart_all()
         groups.consume("visits", names[:1])
