@@ -355,6 +355,7 @@ static int run_node(struct program *p)
                   log_quote(quoted, sizeof quoted, p->config.warning));
     }
     config_log_limits(&p->config, &p->logger);
+    config_tune_malloc(&p->config);
     fill_params(p);
     rv = node_open(&p->params, &p->node, text);
     if (rv != 0) {

@@ -117,6 +117,8 @@ int config_check_places(const struct config *c, char *errmsg) MUST_USE;
 bool config_memory_warning(const struct config *c, char out[CONFIG_WARNING_SIZE]);
 /* Log the limits in effect, that warning, and a hint for each default that uses only a fraction of the machine. */
 void config_log_limits(const struct config *c, struct logger *logger);
+/* If there is little memory beyond memory.max.bytes, make free() return large blocks to the kernel at once. */
+void config_tune_malloc(const struct config *c);
 
 /* If root runs this process and the data directory belongs to another user, become that user. Otherwise root would
  * create files that this user cannot read. Call it before there are other threads. Errors: ERR_CONFIG with @errmsg. */

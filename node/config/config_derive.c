@@ -1,5 +1,6 @@
 /* The values that follow the machine or other keys: derived defaults and "auto". */
 #include <inttypes.h>
+#include <malloc.h>
 
 #include "node/config/config_internal.h"
 #include "node/shard/partition/replay.h"
@@ -10,6 +11,8 @@
 #define CONNECTION_MEMORY_BYTES (MIB / 4)   /* of a cgroup's limit, for each connection */
 #define SOCKET_BUFFER_SHARE 8192            /* a socket buffer gets this part of a cgroup's limit, ... */
 #define SOCKET_LIMIT_MAX_BYTES (4096 * MIB) /* ... if that is at most this */
+#define SPARE_MEMORY_BYTES (1024 * MIB)     /* with less beyond memory.max.bytes, malloc must not keep freed ... */
+#define MALLOC_LARGE_BYTES (MIB / 8)        /* ... blocks of this size or more */
 #define POOL_THREADS_MIN 2
 #define POOL_THREADS_MAX 8
 #define IO_THREADS_MIN_CORES 4 /* with fewer, passing bytes between threads costs more than it gains */
@@ -177,4 +180,13 @@ void config_log_limits(const struct config *c, struct logger *logger)
     config_log_shared_dirs(c, logger);
     hint(c, logger, CONFIG_PLACE_memory_max_bytes, c->memory_max_bytes, memory_auto(c));
     hint(c, logger, CONFIG_PLACE_log_max_bytes, c->log_max_bytes, log_auto(c));
+}
+
+/* By default glibc learns to keep freed blocks of up to 32 MiB, in a separate heap for each thread. Under overload
+ * they add up to more than 100 MiB. */
+void config_tune_malloc(const struct config *c)
+{
+    if (c->machine.memory_bytes < c->memory_max_bytes + SPARE_MEMORY_BYTES) {
+        (void)mallopt(M_MMAP_THRESHOLD, MALLOC_LARGE_BYTES);
+    }
 }

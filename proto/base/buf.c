@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define CLASS_MIN_BITS 8                                  /* the smallest class: 256 bytes */
 #define CLASS_MAX_BITS 25                                 /* the largest: 32 MiB, a full entry with its frame */
@@ -46,6 +47,15 @@ static void pool_destroy(struct buf_pool *pool)
     free(pool);
 }
 
+static void free_list(struct buf *buf)
+{
+    while (buf != NULL) {
+        struct buf *next = buf->next;
+        free(buf);
+        buf = next;
+    }
+}
+
 void buf_pool_free(struct buf_pool *pool)
 {
     bool last;
@@ -57,11 +67,7 @@ void buf_pool_free(struct buf_pool *pool)
     assert(!pool->closed);
     pool->closed = true;
     for (unsigned i = 0; i < CLASS_COUNT; i++) {
-        struct buf *next;
-        for (struct buf *buf = pool->free_lists[i]; buf != NULL; buf = next) {
-            next = buf->next;
-            free(buf);
-        }
+        free_list(pool->free_lists[i]);
         pool->free_lists[i] = NULL;
     }
     pool->bytes_kept = 0;
@@ -122,12 +128,33 @@ size_t buf_pool_trim(struct buf_pool *pool)
     pool->bytes_kept -= bytes;
     pool->bytes_unneeded = pool->bytes_kept;
     pthread_mutex_unlock(&pool->lock);
-    while (freed != NULL) {
-        struct buf *next = freed->next;
-        free(freed);
-        freed = next;
-    }
+    free_list(freed);
     return bytes;
+}
+
+/* Remove buffers from the free lists, the largest first, until at most @keep bytes are left. Returns them as a list,
+ * to be freed without the lock. */
+static struct buf *take_kept(struct buf_pool *pool, size_t keep)
+{
+    struct buf *taken = NULL;
+
+    for (unsigned i = CLASS_COUNT; i-- > 0 && pool->bytes_kept > keep;) {
+        struct buf *buf;
+        while (pool->bytes_kept > keep && (buf = pool->free_lists[i]) != NULL) {
+            pool->free_lists[i] = buf->next;
+            buf->next = taken;
+            taken = buf;
+            pool->bytes_kept -= buf->capacity;
+        }
+    }
+    pool->bytes_unneeded = MIN(pool->bytes_unneeded, pool->bytes_kept);
+    return taken;
+}
+
+/* Buffers in the free lists take memory too, so they get only what those in use leave of the limit. */
+static size_t keep_limit(struct buf_pool *pool)
+{
+    return MIN(pool->keep_max_bytes, buf_pool_room(pool));
 }
 
 static uint32_t class_of(size_t size)
@@ -206,7 +233,9 @@ struct buf *buf_new(struct buf_pool *pool, size_t size)
     }
     pthread_mutex_lock(&pool->lock);
     pool_count_out(pool, buf);
+    struct buf *surplus = take_kept(pool, keep_limit(pool));
     pthread_mutex_unlock(&pool->lock);
+    free_list(surplus);
     return buf;
 }
 
@@ -229,7 +258,7 @@ static bool pool_take_back(struct buf_pool *pool, struct buf *buf)
     assert(pool->bufs_out > 0 && buf_pool_bytes_out(pool) >= buf->capacity);
     atomic_store_explicit(&pool->bytes_out, buf_pool_bytes_out(pool) - buf->capacity, memory_order_relaxed);
     pool->bufs_out--;
-    if (!pool->closed && buf->size_class != CLASS_NONE && buf->capacity <= pool->keep_max_bytes - pool->bytes_kept) {
+    if (!pool->closed && buf->size_class != CLASS_NONE && pool->bytes_kept + buf->capacity <= keep_limit(pool)) {
         buf->next = pool->free_lists[buf->size_class];
         pool->free_lists[buf->size_class] = buf;
         pool->bytes_kept += buf->capacity;

@@ -28,8 +28,8 @@ struct buf_pool;
 struct buf_pool *buf_pool_new(size_t keep_max_bytes);
 void buf_pool_free(struct buf_pool *pool);
 size_t buf_pool_bytes_out(struct buf_pool *pool); /* total capacity of the buffers in use */
-/* Memory counts as short while buffers of more than @bytes are in use; 0 (the default): never. Call it before other
- * threads use the pool. */
+/* Memory counts as short while buffers of more than @bytes are in use; 0 (the default): never. Freed buffers are
+ * kept only in the room that is left below it. Call it before other threads use the pool. */
 void buf_pool_set_short(struct buf_pool *pool, size_t bytes);
 bool buf_pool_is_short(struct buf_pool *pool); /* false for NULL */
 /* Whether the limit is exceeded by more than one @part of it. */

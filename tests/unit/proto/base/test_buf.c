@@ -103,6 +103,26 @@ static void no_more_than_the_limit_is_kept(void **state)
     buf_pool_free(pool);
 }
 
+static void buffers_in_use_displace_kept_ones(void **state)
+{
+    struct buf_pool *pool = buf_pool_new(MIB);
+    struct buf *bufs[8];
+    struct buf *large;
+
+    buf_pool_set_short(pool, 6 * 65536);
+    for (int i = 0; i < 8; i++) {
+        bufs[i] = buf_new(pool, 65536);
+    }
+    for (int i = 0; i < 8; i++) {
+        buf_release(bufs[i]);
+    }
+    large = buf_new(pool, 4 * 65536);
+    assert_int_equal(buf_pool_trim(pool), 0);
+    assert_int_equal(buf_pool_trim(pool), 2 * 65536);
+    buf_release(large);
+    buf_pool_free(pool);
+}
+
 static void what_was_not_needed_since_the_last_trim_is_freed(void **state)
 {
     struct buf_pool *pool = buf_pool_new(MIB);
@@ -222,6 +242,7 @@ int main(void)
         cmocka_unit_test(a_released_buffer_serves_the_next_of_its_class_without_allocating),
         cmocka_unit_test(bytes_out_counts_capacity_until_the_last_reference_goes),
         cmocka_unit_test(no_more_than_the_limit_is_kept),
+        cmocka_unit_test(buffers_in_use_displace_kept_ones),
         cmocka_unit_test(what_was_not_needed_since_the_last_trim_is_freed),
         cmocka_unit_test(a_buffer_may_outlive_its_pool),
         cmocka_unit_test(allocation_failure_leaves_the_counts_right),
