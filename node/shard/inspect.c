@@ -275,6 +275,10 @@ static void worker_done(struct env_work *work)
     }
     list_splice_back(&w->job, &i->waiting); /* what the worker did not get to stays in front */
     list_splice_back(&i->waiting, &w->job);
+    while (i->stopped && (pos = list_pop_front(&i->waiting)) != NULL) {
+        list_entry(pos, struct inspection, link)->error = ERR_SHUTDOWN;
+        list_push_back(&looked, pos);
+    }
     w->working = false;
     i->n_working--;
     workers_start(i);
@@ -285,6 +289,11 @@ static void worker_done(struct env_work *work)
     if (i->n_working == 0 && i->idle != NULL) {
         i->idle(i->idle_data);
     }
+}
+
+void inspect_stop(struct inspect *i)
+{
+    i->stopped = true;
 }
 
 void inspect_when_idle(struct inspect *i, void (*idle)(void *data), void *data)

@@ -114,6 +114,7 @@ struct inspect {
     struct inspect_worker workers[INSPECT_WORKERS_MAX];
     uint32_t n_workers;
     uint32_t n_working;
+    bool stopped;
     struct buf_pool *pool; /* for batches that get another codec */
     void (*idle)(void *data); /* inspect_when_idle() */
     void *idle_data;
@@ -126,6 +127,9 @@ void inspect_turn_ended(struct inspect *i);
 
 /* True: the results are filled in, and @done is not called. False: @done is called once, later. */
 bool inspect_begin(struct inspect *i, struct inspection *inspection) MUST_USE;
+
+/* Batches that no worker has begun to check will end with ERR_SHUTDOWN. Checking them all could take minutes. */
+void inspect_stop(struct inspect *i);
 
 /* Run @idle when nothing is under way any more, perhaps at once. Nothing may begin after this call. */
 void inspect_when_idle(struct inspect *i, void (*idle)(void *data), void *data);

@@ -490,6 +490,7 @@ static void shard_stop(struct env_message *message)
     struct shard *shard = note->shard;
     KINDS_TELL(shard_stop, shard, false);
     replica_close_all(shard);
+    inspect_stop(&shard->inspect);
     env_hook_remove(&shard->hook);
     group_host_close(shard->host);
     wal_close(shard->wal, wait_for_workers, note);

@@ -182,7 +182,7 @@ def run(build_dir, stack, containers):
     check(containers[0].most > LIMIT // 2, "the load was too light to prove anything")
     check(all(container.most < LIMIT for container in containers), "with its sockets, a node exceeded the limit")
     check("memory_overcommitted" not in cluster.nodes[1].log(), "the defaults caused a warning")
-    cluster.nodes[1].term()
+    check(cluster.nodes[1].term() == 0, "the node did not stop in time")
     cluster.nodes[1].start(["--memory.max.bytes=1G"])
     wait_until("the node warns", lambda: "limit of the cgroup is only 512M" in cluster.nodes[1].log())
 

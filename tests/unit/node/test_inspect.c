@@ -79,8 +79,9 @@ static void build(struct fixture *f, int32_t value_bytes)
 
 static void inspected(struct inspection *inspection)
 {
-    assert_int_equal(inspection->error, 0);
-    container_of(inspection, struct batch, inspection)->f->done++;
+    struct fixture *f = container_of(inspection, struct batch, inspection)->f;
+    assert_true(inspection->error == 0 || f->inspect.stopped);
+    f->done++;
 }
 
 static bool begin(struct fixture *f, struct batch *b)
@@ -117,6 +118,25 @@ static void the_batches_of_one_client_use_all_workers(void **state)
     assert_true(f->idle);
 }
 
+static void begin_all_and_stop(struct env *env, void *data)
+{
+    struct fixture *f = data;
+    begin_all(env, f);
+    inspect_stop(&f->inspect);
+}
+
+static void a_stop_does_not_wait_for_queued_batches(void **state)
+{
+    struct fixture *f = *state;
+    build(f, LARGE_BYTES);
+    assert_true(sim_node_call(f->node, begin_all_and_stop, f));
+    sim_world_run_for(f->world, SIM_S);
+    assert_true(f->idle);
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        assert_int_equal(f->batches[i].inspection.error, i < WORKERS ? 0 : ERR_SHUTDOWN);
+    }
+}
+
 /* One batch in each turn, so that only the limit for a second counts. */
 static void begin_until_deferred(struct env *env, void *data)
 {
@@ -142,6 +162,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_batches_of_one_client_use_all_workers, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_stop_does_not_wait_for_queued_batches, setup, teardown),
         cmocka_unit_test_setup_teardown(the_loop_decompresses_only_so_much_in_a_second, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
