@@ -145,10 +145,14 @@ def connect(cluster, folder):
         under_faults(cluster, program, feed, "lines", str, "connect-offset")
 
 
-def franz_go(cluster, folder, tests="TestTxn"):
-    module = json.loads(subprocess.check_output(["go", "mod", "download", "-json", FRANZ_GO], cwd=folder))
+def franz_go_source(folder):
+    return json.loads(subprocess.check_output(["go", "mod", "download", "-json", FRANZ_GO], cwd=folder))["Dir"]
+
+
+def franz_go(cluster, folder, tests="TestTxn", source=None):
     environment = {"KGO_TEST_RECORDS": "20000", "KGO_LOG_LEVEL": "none", **os.environ, "KGO_SEEDS": cluster.kafka_bootstrap()}
-    done = subprocess.run(["go", "test", "-vet=off", "-count=1", "-v", "-run", tests, "./pkg/kgo"], cwd=module["Dir"], env=environment)
+    done = subprocess.run(["go", "test", "-vet=off", "-count=1", "-v", "-run", tests, "./pkg/kgo"],
+                          cwd=source or franz_go_source(folder), env=environment)
     check(done.returncode == 0, "its tests have failed")
 
 

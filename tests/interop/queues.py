@@ -14,11 +14,12 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import time
 
-from exactly_once import HERE, LIMIT_S, cairn, franz_go, main
+from exactly_once import HERE, LIMIT_S, cairn, franz_go, franz_go_source, main
 import clients
 from cluster import check, say, wait_until
 
@@ -186,6 +187,17 @@ def languages(cluster, folder):
             check_charged(feed, members)
 
 
+def franz_go_share_groups(cluster, folder):
+    """Its ETL test expects every record, but has members that release whatever they get, and others that leave with
+    records in their buffers. Now and then that uses up a record's five attempts, so the test gets a higher limit."""
+    source = shutil.copytree(franz_go_source(folder), os.path.join(folder, "franz-go"), copy_function=shutil.copyfile)
+    test = pathlib.Path(source, "pkg/kgo/share_test.go")
+    lock = '"share.record.lock.duration.ms", "15000",'
+    check(lock in test.read_text(), "the test sets its group configs in another way")
+    test.write_text(test.read_text().replace(lock, lock + ' "share.delivery.count.limit", "100",'))
+    franz_go(cluster, folder, "TestShareGroup", source)
+
+
 if __name__ == "__main__":
     sys.exit(main(__doc__, {"share": share, "ordinary": ordinary, "languages": languages, "rate": rate,
-                            "franz-go": lambda cluster, folder: franz_go(cluster, folder, "TestShareGroup")}))
+                            "franz-go": franz_go_share_groups}))
