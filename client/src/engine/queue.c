@@ -69,8 +69,8 @@ static void beaten(struct engine_call *call, int status, const struct frame *fra
         q->epoch = m->epoch;
         q->parts = parts;
         parts = before;
-    } else if (q->epoch > 0 && (status == ERR_UNKNOWN_MEMBER || status == ERR_FENCED_MEMBER_EPOCH)) {
-        q->epoch = 0; /* its locks do not depend on that */
+    } else if (status == ERR_UNKNOWN_MEMBER || status == ERR_FENCED_MEMBER_EPOCH) {
+        q->epoch = q->epoch < 0 ? q->epoch : 0; /* it joins again unless it leaves; its locks do not depend on that */
     } else {
         complain(q, status, q->group, call->text);
     }
