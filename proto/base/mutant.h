@@ -49,6 +49,7 @@
     X(STAMP_BY_OWN_CLOCK, "a leader stamps entries by its own clock, whatever the others' clocks say")                 \
     X(APPLY_SKIPS_AFTER_READ, "the entry after a part that was read from disk is not applied")                         \
     X(APPLY_WHILE_ENCODING, "entries are applied while the state is being encoded")                                    \
+    X(CONFIRMED_AFTER_CUT_OFF, "a leader that was cut off answers without a barrier once the nodes answer again")      \
     X(CONFIRMED_WHILE_CUT_OFF, "a leader answers without a barrier although most voters' nodes do not answer")         \
     X(SLEEPER_GOES_BY_TIMER, "a sleeping follower votes for others because it has heard nothing for long")             \
     X(NODE_LIVES_SO_LEADER_LIVES, "a replica leads as long as its node lives, even if it says that it does not")       \

@@ -311,8 +311,7 @@ int group_transfer(struct group *g, uint32_t node)
     host_now(g->host);
     rv = core_transfer(g->core, replica);
     if (rv == 0) { /* the successor is elected without waiting for any timeout, and this replica may not hear of it */
-        g->confirmed = false;
-        g->confirm_index = core_last(g->core) + 1;
+        group_unconfirm(g);
     }
     return moved(g, rv);
 }

@@ -287,8 +287,8 @@ struct group_barrier {
 int group_barrier(struct group *g, struct group_barrier *b) MUST_USE; /* Errors: ERR_NOT_LEADER, ERR_LEADER_NOT_READY */
 
 /* Whether this leader may answer without a barrier. False if it does not lead, if the loop stalled for half an election
- * timeout, or if most voters' nodes have not answered within CONFIRMED_MS: another replica may lead by now, so a quorum
- * has to confirm this leader first. */
+ * timeout, or if most voters' nodes have not answered within CONFIRMED_MS or were silent before: another replica may
+ * lead by now, so a quorum has to confirm this leader first. */
 bool group_confirmed(struct group *g);
 
 /* The time (ms) that an entry gets if this leader proposes it now. It never goes back within a group. */

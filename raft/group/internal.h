@@ -605,5 +605,6 @@ void group_step_down(struct group *g, int submitted, int queued);
 void group_after(struct group *g); /* call it after every call that changes the core */
 void group_timer(struct group *g);
 bool group_still_leads(const struct group *g);
+void group_unconfirm(struct group *g); /* until an entry that is proposed from now on is committed */
 
 #endif

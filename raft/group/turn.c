@@ -169,6 +169,12 @@ static void follow_state(struct group *g)
     g->leader_told = false;
 }
 
+void group_unconfirm(struct group *g)
+{
+    g->confirmed = false;
+    g->confirm_index = core_last(g->core) + 1;
+}
+
 static void check_ready(struct group *g)
 {
     if (!group_still_leads(g)) {

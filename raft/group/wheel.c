@@ -58,8 +58,7 @@ static void host_stall(struct group_host *host)
     list_for_each(node, &host->groups) {
         struct group *g = list_entry(node, struct group, link);
         if (g->leading && g->core != NULL) {
-            g->confirmed = false;
-            g->confirm_index = core_last(g->core) + 1;
+            group_unconfirm(g);
         }
     }
     /* Nothing was proposed during this loop, so its own time needs no further confirmation. With 100,000 groups on a

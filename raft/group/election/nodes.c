@@ -45,24 +45,50 @@ const struct core_member *nodes_living_leader(const struct group *g)
     return leader != NULL && nodes_lives(g->host, group_address_node(leader->address)) ? leader : NULL;
 }
 
-/* Whoever follows this leader waits at least twice as long before it votes for another one. Nodes may have different
- * failure-detection times, so this and nodes_may_be_late() go by the shortest that is allowed. */
-bool nodes_confirm(const struct group *g)
+static bool majority_answered(const struct group *g, uint64_t within_ms)
 {
     const struct core_config *config = core_config(g->core);
     size_t heard = 0;
 
-    if (!g->host->by_nodes || MUTANT(CONFIRMED_WHILE_CUT_OFF)) {
-        return true;
-    }
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
         const struct transport_life *life =
             m->role == CORE_VOTER && m->id != g->replica ? nodes_life(g->host, group_address_node(m->address)) : NULL;
         heard += m->role == CORE_VOTER && m->id == g->replica;
-        heard += life != NULL && life->lives && g->host->now_ms < life->answered_ms + CONFIRMED_MS;
+        heard += life != NULL && life->lives && g->host->now_ms < life->answered_ms + within_ms;
     }
     return heard > core_config_voters(config) / 2;
+}
+
+/* Whoever follows this leader waits at least twice as long before it votes for another one. Nodes may have different
+ * failure-detection times, so this and nodes_may_be_late() go by the shortest that is allowed. */
+bool nodes_confirm(const struct group *g)
+{
+    return !g->host->by_nodes || MUTANT(CONFIRMED_WHILE_CUT_OFF) || majority_answered(g, CONFIRMED_MS);
+}
+
+/* A node that answers again after a gap may have voted for another leader meanwhile, and its answer does not tell. So
+ * the leaders that had no majority without it need a barrier, unless they have just been elected. Runs before @nodes
+ * replace what the host knew. */
+static void doubt_after_gap(struct group_host *host, const struct transport_life *nodes, size_t n)
+{
+    bool gap = false;
+
+    for (size_t i = 0; i < n && !gap; i++) {
+        const struct transport_life *before = nodes_life(host, nodes[i].node);
+        gap = before != NULL && nodes[i].answered_ms > before->answered_ms &&
+              host->now_ms >= before->answered_ms + TRANSPORT_SILENT_MS;
+    }
+    if (!gap || MUTANT(CONFIRMED_AFTER_CUT_OFF)) {
+        return;
+    }
+    list_for_each (pos, &host->groups) {
+        struct group *g = list_entry(pos, struct group, link);
+        if (g->leading && g->core != NULL && host->now_ms >= g->lead_ms + CONFIRMED_MS &&
+            !majority_answered(g, TRANSPORT_SILENT_MS)) {
+            group_unconfirm(g);
+        }
+    }
 }
 
 /* Unlike nodes_lives(), this counts the time in which this node stood still. */
@@ -133,6 +159,11 @@ void group_host_nodes(struct group_host *host, const struct transport_life *node
     struct change changes[TRANSPORT_PEERS_MAX];
     size_t n_changes = 0;
 
+    host->now_stale = true;
+    host_now(host);
+    if (by_nodes) {
+        doubt_after_gap(host, nodes, n);
+    }
     for (size_t i = 0; i < n; i++) {
         const struct transport_life *before = nodes_life(host, nodes[i].node);
         if (before == NULL || before->lives != nodes[i].lives || before->silent != nodes[i].silent ||
@@ -148,8 +179,6 @@ void group_host_nodes(struct group_host *host, const struct transport_life *node
     if (n_changes == 0 || !by_nodes) {
         return;
     }
-    host->now_stale = true;
-    host_now(host);
     list_for_each (pos, &host->groups) {
         for (size_t i = 0; i < n_changes; i++) {
             follow_change(list_entry(pos, struct group, link), &changes[i]);

@@ -485,6 +485,41 @@ static void a_sleeping_leader_that_is_cut_off_is_not_confirmed(void **state)
     scene_free(s);
 }
 
+struct gap {
+    struct mgroup *mg;
+    unsigned followers; /* that answer again after it */
+    bool confirmed;
+};
+
+static void act_gap(struct env *env, void *data)
+{
+    struct gap *gap = data;
+    struct transport_life lives[SCENE_NODES - 1];
+
+    for (uint64_t ago_ms = TRANSPORT_SILENT_MS, round = 0; round < 2; ago_ms = 0, round++) {
+        for (unsigned i = 0; i < SCENE_NODES - 1; i++) {
+            lives[i] = (struct transport_life){.node = (gap->mg->member->node + i) % SCENE_NODES + 1,
+                                               .lives = true,
+                                               .answered_ms = env_now_ms(env) - (i < gap->followers ? ago_ms : 0)};
+        }
+        group_host_nodes(gap->mg->member->host, lives, SCENE_NODES - 1, true);
+    }
+    gap->confirmed = group_confirmed(gap->mg->g);
+}
+
+/* Two followers may have elected one of them in the gap. One alone cannot. */
+static void answers_after_a_gap_do_not_confirm_a_leader(void **state)
+{
+    struct scene *s = scene_new(94, 1);
+    struct gap gap = {.mg = asleep(s)};
+
+    for (gap.followers = 1; gap.followers <= 2; gap.followers++) {
+        assert_true(sim_node_call(s->machines[gap.mg->member->node], act_gap, &gap));
+        assert_int_equal(gap.confirmed, gap.followers == 1);
+    }
+    scene_free(s);
+}
+
 static void links_that_end_start_no_elections(void **state)
 {
     struct scene *s = scene_new(91, 8);
@@ -563,6 +598,7 @@ int main(void)
         cmocka_unit_test(a_batch_never_waits_for_a_heartbeat),
         cmocka_unit_test(a_learner_that_starts_again_hears_from_its_leader),
         cmocka_unit_test(a_sleeping_leader_that_is_cut_off_is_not_confirmed),
+        cmocka_unit_test(answers_after_a_gap_do_not_confirm_a_leader),
         cmocka_unit_test(links_that_end_start_no_elections),
         cmocka_unit_test(an_idle_leader_learns_that_its_followers_have_room_again),
     };
