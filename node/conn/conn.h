@@ -50,6 +50,7 @@ struct conns;
 #define CONN_LINE_EVERY_MS 100
 
 #define CONN_REQUESTS_MAX 1024 /* under way per connection; beyond it, the connection is read no further */
+#define CONN_REQUESTS_SHORT_MAX 128 /* the same when three quarters of the memory are in use */
 /* answers queued for a client that does not read; beyond it, the client is read no further */
 #define CONN_OUT_MAX_BYTES (16u << 20)
 #define CONN_OUT_SHORT_MAX_BYTES (128u << 10) /* the same when memory is short */

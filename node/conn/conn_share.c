@@ -124,6 +124,15 @@ bool conn_over_budget(const struct conns *c)
     return used_bytes(c) > c->params.memory_max_bytes;
 }
 
+/* A few clients that send faster than their requests end must leave memory for the others. */
+bool conn_has_its_share(const struct conn *conn)
+{
+    const struct conns *c = conn->conns;
+
+    return *conn->requests >= CONN_REQUESTS_MAX ||
+           (*conn->requests >= CONN_REQUESTS_SHORT_MAX && used_bytes(c) > c->params.memory_max_bytes / 4 * 3);
+}
+
 /* Small requests get memory as long as there is any. Large frames leave them an eighth. Buffers grow with their frames,
  * and many large frames that have begun could stop each other half-way. So when these hold a quarter of the memory,
  * each needs a promise for the whole frame before it goes on. One frame always has a promise, whatever its size. */

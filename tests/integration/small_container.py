@@ -161,9 +161,10 @@ def overload(cluster, smith, containers):
             for container in containers:
                 container.measure()
             time.sleep(0.05)
+        smith.run(f"produce --topic {old}", "tls", stdin="a new client still gets in\n")
     check(probe.wait(300) == 0, "a well-behaved producer has failed")
     result = json.loads(smith.run(f"bench consume --topic {old} --seconds 10m --json", "tls"))
-    check(result["records"] == OLD_RECORDS, f"the old topic has {result['records']} records")
+    check(result["records"] == OLD_RECORDS + 1, f"the old topic has {result['records']} records")
 
 
 def run(build_dir, stack, containers):
