@@ -76,6 +76,8 @@ def read_pages(site):
             if m[1] is None:
                 section = m[3]
             elif m[1].startswith("text"):
+                if blocks[-1].page != page or blocks[-1].shows:
+                    sys.exit("%s: no commands belong to the output %r" % (page, m[2].splitlines()[0]))
                 blocks[-1].shows = (m[1] != "text", m[2])
             else:
                 blocks.append(Block(page, m[1], m[2], section))
