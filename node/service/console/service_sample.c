@@ -198,7 +198,7 @@ static void sample(struct console *c, int64_t tick)
         return;
     }
     metadata_for_each_partition (p, metadata) {
-        if (!metadata_is_coordinator(p->group)) {
+        if (!metadata_is_coordinator(p->group) && metadata_replica_on(p, service_self(c->service)) != NULL) {
             l->items[l->n++].group = p->group;
         }
     }
