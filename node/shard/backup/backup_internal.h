@@ -41,9 +41,10 @@ struct backup_rounds {
     uint32_t pause_max_ms;
     uint32_t paused_ms; /* once the pause has ended */
     struct timer pause_timer;
-    struct reports guarded;   /* coordinators and partitions with queues, as of round 1; sorted after it */
-    struct reports reported;  /* sorted after round 4 */
-    struct point_tier *tiers; /* of those reported partitions that were ever tiered */
+    struct reports unprepared; /* leaders that still need a barrier before the pause */
+    struct reports guarded;    /* coordinators and partitions with queues, as of round 1; sorted after it */
+    struct reports reported;   /* sorted after round 4 */
+    struct point_tier *tiers;  /* of those reported partitions that were ever tiered */
     size_t n_tiers;
     size_t tiers_capacity;
     struct point_commit *commits;

@@ -15,6 +15,8 @@
  * so that one group cannot make every attempt void. */
 #define ROUND_1_PERCENT 40
 #define ROUND_3_PERCENT 80
+/* Under way in a round. Many more would stall the loop, after which all leaders need a barrier again. */
+#define BARRIERS_MAX 512
 #define LEADER_CHANGED "the leader of a coordinator or of a partition with queues has changed"
 
 struct round_barrier {
@@ -155,6 +157,8 @@ static void confirmed(struct backup_rounds *r, const struct replica *replica)
     }
 }
 
+static void prepare_more(struct backup_shard *b);
+
 static void barrier_ended(struct group_barrier *barrier, int status)
 {
     struct round_barrier *rb = container_of(barrier, struct round_barrier, barrier);
@@ -172,7 +176,9 @@ static void barrier_ended(struct group_barrier *barrier, int status)
     } else {
         b->rounds.unconfirmed = true;
     }
-    if (--b->rounds.awaited == 0) {
+    b->rounds.awaited--;
+    prepare_more(b);
+    if (b->rounds.awaited == 0) {
         env_timer_start(b->shard->env, &b->op_timer, 0);
     }
 }
@@ -186,7 +192,7 @@ static void confirm(struct backup_shard *b, const struct replica *replica, bool 
         confirmed(r, replica);
         return;
     }
-    rb = malloc(sizeof *rb);
+    rb = r->awaited < BARRIERS_MAX ? malloc(sizeof *rb) : NULL;
     if (rb != NULL) {
         *rb = (struct round_barrier){
             .barrier.done = barrier_ended, .backup = b, .group = replica->id, .serial = r->serial};
@@ -238,14 +244,28 @@ static uint64_t pause_left_ms(const struct backup_shard *b, uint32_t percent)
 
 /* ---- the rounds -------------------------------------------------------------------------------------------------- */
 
-/* After a stall, all leaders of a shard need a barrier. They get it before the pause. */
-static void prepare(struct backup_shard *b)
+static void prepare_more(struct backup_shard *b)
 {
-    for (struct replica *replica = b->shard->replicas; replica != NULL; replica = replica->hh.next) {
-        if (replica->ready) {
+    struct backup_rounds *r = &b->rounds;
+
+    while (r->step == STEP(PREPARE) && r->unprepared.n > 0 && r->awaited < BARRIERS_MAX) {
+        const struct replica *replica = replica_find(b->shard, r->unprepared.items[--r->unprepared.n].group, NULL);
+        if (replica != NULL && replica->ready) {
             confirm(b, replica, !group_confirmed(replica->group));
         }
     }
+}
+
+/* After a stall, all leaders of a shard need a barrier. They get it before the pause. */
+static void prepare(struct backup_shard *b)
+{
+    b->rounds.unprepared.n = 0;
+    for (struct replica *replica = b->shard->replicas; replica != NULL; replica = replica->hh.next) {
+        if (replica->ready && !group_confirmed(replica->group)) {
+            add_report(&b->rounds, &b->rounds.unprepared, replica, 0);
+        }
+    }
+    prepare_more(b);
 }
 
 static void pause_shard(struct backup_shard *b, const Cairn__Backup__Ask *ask)
@@ -430,6 +450,7 @@ void rounds_free(struct backup_shard *b)
     while ((pos = list_pop_front(&b->rounds.barriers)) != NULL) { /* after a crash (simulation) */
         free(list_entry(pos, struct round_barrier, link));
     }
+    free(b->rounds.unprepared.items);
     free(b->rounds.guarded.items);
     free(b->rounds.reported.items);
     free(b->rounds.tiers);
