@@ -225,6 +225,27 @@ static void idle_partitions_share_packs_and_go_on_sleeping(void **state)
     assert_int_equal(sleeping_state(), before);
 }
 
+/* Each shard leads more than twice as many partitions as may pass a barrier at once. */
+static void a_point_after_a_stall_is_complete(void **state)
+{
+    struct uuid id;
+
+    assert_int_equal(door_create_topic(&d, "many", 7000, 1, &id), 0);
+    door_run(&d, 10000);
+    switch_on();
+    for (unsigned i = 0; i < d.n; i++) {
+        sim_node_pause(d.nodes[i].machine);
+    }
+    door_run(&d, 700);
+    for (unsigned i = 0; i < d.n; i++) {
+        sim_node_resume(d.nodes[i].machine);
+    }
+    door_run(&d, 1000);
+    run(ACTION(NOW));
+    assert_int_equal(status->state, STATE(RUNNING));
+    assert_true(newest->complete);
+}
+
 static void a_partition_without_a_leader_is_stale_and_stops_no_other(void **state)
 {
     struct uuid lonely;
@@ -474,6 +495,7 @@ int main(void)
         TEST(a_url_is_accepted_only_if_all_nodes_can_use_it),
         TEST(a_topic_can_be_left_out),
         TEST(idle_partitions_share_packs_and_go_on_sleeping),
+        TEST(a_point_after_a_stall_is_complete),
         TEST(a_partition_without_a_leader_is_stale_and_stops_no_other),
         TEST(a_new_leader_continues_the_chain),
         TEST(a_bucket_that_is_down_delays_no_record),
