@@ -389,8 +389,8 @@ bool keystore_order_chain(struct keystore *k)
 static char *take_text(BIO *bio, bool ok)
 {
     char *data = NULL;
-    long size = ok ? BIO_get_mem_data(bio, &data) : 0;
-    char *text = size > 0 ? strndup(data, (size_t)size) : NULL;
+    long size = ok && BIO_write(bio, "", 1) == 1 ? BIO_get_mem_data(bio, &data) : 0;
+    char *text = size > 1 ? strdup(data) : NULL;
 
     BIO_free(bio);
     return text;
