@@ -25,6 +25,7 @@
 #define FRESH_LIMIT_NS (30 * SIM_S)    /* from healing until every partition has acknowledged something new */
 #define IDLE_LIMIT_NS (15 * SIM_S)     /* from the workload's end until nothing is outstanding */
 #define CONVERGE_LIMIT_NS (15 * SIM_S) /* until all replicas are equal */
+#define GIVE_BACK_NS (20 * SIM_S)      /* after a rolling restart, leaderships return to their nodes for this long */
 #define REPLACE_LIMIT_NS (60 * SIM_S)  /* until corrupt replicas have successors that know everything */
 #define CHECKED_NS (2 * SIM_S)         /* by then each partition was checked for old records */
 #define VERIFY_LIMIT_NS (20 * SIM_S)   /* until everything was read once more */
@@ -448,7 +449,8 @@ static void come_to_rest(struct fleet *c)
         describe_clients(c);
         oracle_violation(c->oracle, "no progress: a batch without an acknowledgement");
     }
-    if (!run_until(c, is_converged, CONVERGE_LIMIT_NS) && !converges_without_points(c)) {
+    if (!run_until(c, is_converged, (c->params->zones ? GIVE_BACK_NS : 0) + CONVERGE_LIMIT_NS) &&
+        !converges_without_points(c)) {
         live_nodes(c, nodes);
         (void)oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
         oracle_violation(c->oracle, "no convergence: %s", why);
