@@ -197,26 +197,44 @@ static void worker_run(struct env_work *work)
     }
 }
 
-static uint64_t *host_count(struct inspect *i, uint64_t client)
+/* The counter with this hash, or else the smallest of those that it may replace. Counters are never shared: a light
+ * client that was charged for a heavy one would wait as long as that one sends. */
+static struct inspect_usage *find_usage(struct inspect_usage *table, uint32_t hash)
 {
-    return &i->hosts[(client >> 32) % INSPECT_CLIENTS];
+    struct inspect_usage *least = &table[hash % INSPECT_CLIENTS];
+
+    for (uint32_t k = 0; k < INSPECT_PROBES; k++) {
+        struct inspect_usage *usage = &table[(hash + k) % INSPECT_CLIENTS];
+        if (usage->hash == hash) {
+            return usage;
+        }
+        least = usage->bytes < least->bytes ? usage : least;
+    }
+    return least;
 }
 
-static uint64_t *client_count(struct inspect *i, uint64_t client)
+static uint64_t bytes_used(struct inspect_usage *table, uint32_t hash)
 {
-    return &i->clients[(uint32_t)client % INSPECT_CLIENTS];
+    const struct inspect_usage *usage = find_usage(table, hash);
+    return usage->hash == hash ? usage->bytes : 0;
+}
+
+static void add_usage(struct inspect_usage *table, uint32_t hash, uint64_t bytes)
+{
+    struct inspect_usage sum = {.hash = hash, .bytes = bytes_used(table, hash) + bytes};
+    *find_usage(table, hash) = sum;
 }
 
 static void count_opened(struct inspect *i, const struct inspection *inspection)
 {
-    *host_count(i, inspection->client) += inspection->opened;
-    *client_count(i, inspection->client) += inspection->opened;
+    add_usage(i->hosts, (uint32_t)(inspection->client >> 32), inspection->opened);
+    add_usage(i->clients, (uint32_t)inspection->client, inspection->opened);
     i->counted += inspection->opened;
     if (i->counted > INSPECT_COUNT_MAX_BYTES) {
         i->counted = 0;
         for (uint32_t k = 0; k < INSPECT_CLIENTS; k++) {
-            i->hosts[k] /= 2;
-            i->clients[k] /= 2;
+            i->hosts[k].bytes /= 2;
+            i->clients[k].bytes /= 2;
         }
     }
 }
@@ -229,7 +247,7 @@ static void choose(struct inspect *i, struct inspect_worker *w)
 
     list_for_each (pos, &i->waiting) {
         uint64_t next = list_entry(pos, struct inspection, link)->client;
-        uint64_t used = *host_count(i, next) + *client_count(i, next);
+        uint64_t used = bytes_used(i->hosts, (uint32_t)(next >> 32)) + bytes_used(i->clients, (uint32_t)next);
         if (used < least) {
             least = used;
             client = next;

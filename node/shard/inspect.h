@@ -16,6 +16,7 @@
 #define INSPECT_WORKERS_MAX 16
 #define INSPECT_JOB_MAX_BYTES (8u << 20)      /* decompressed by a worker before it reports; it keeps as much memory */
 #define INSPECT_CLIENTS 1024                  /* counters of what clients have used the worker for */
+#define INSPECT_PROBES 8                      /* a client's counter is one of so many, from its hash on */
 #define INSPECT_COUNT_MAX_BYTES (256u << 20)  /* after so much for all clients together, the counters are halved */
 
 struct inspect;
@@ -98,6 +99,12 @@ struct inspect_worker {
     struct codec_scratch output; /* of batches that get another codec */
 };
 
+/* Bytes decompressed for a host or a connection. */
+struct inspect_usage {
+    uint32_t hash;
+    uint64_t bytes;
+};
+
 /* Each shard has one, for its loop's thread. A free worker takes the batches of the client for whom least was
  * decompressed, so that a few clients with large batches do not delay all others. Inspections may end in any order. */
 struct inspect {
@@ -108,9 +115,9 @@ struct inspect {
     uint64_t second_ms;    /* when the present second began */
     uint32_t second_bytes; /* decompressed on the loop since then */
     struct list waiting; /* struct inspection: for the workers, in the order in which they came */
-    uint64_t hosts[INSPECT_CLIENTS];   /* bytes decompressed for clients, by a hash of their host ... */
-    uint64_t clients[INSPECT_CLIENTS]; /* ... and by a hash of their connection */
-    uint64_t counted;                  /* since the counters were halved */
+    struct inspect_usage hosts[INSPECT_CLIENTS];
+    struct inspect_usage clients[INSPECT_CLIENTS];
+    uint64_t counted; /* since the counters were halved */
     struct inspect_worker workers[INSPECT_WORKERS_MAX];
     uint32_t n_workers;
     uint32_t n_working;

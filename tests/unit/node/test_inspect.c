@@ -12,7 +12,7 @@
 #include "tests/sim/world/world.h"
 
 #define WORKERS 3
-#define BATCHES 10
+#define BATCHES 200
 #define SMALL_BYTES (128 << 10)
 #define LARGE_BYTES (512 << 10)
 
@@ -26,6 +26,8 @@ struct fixture {
         struct inspection inspection;
         struct fixture *f;
         char text[ERRMSG_SIZE];
+        uint64_t client;
+        uint32_t done_before;
     } batches[BATCHES];
     uint32_t done;
     uint32_t on_loop;
@@ -79,16 +81,16 @@ static void build(struct fixture *f, int32_t value_bytes)
 
 static void inspected(struct inspection *inspection)
 {
-    struct fixture *f = container_of(inspection, struct batch, inspection)->f;
-    assert_true(inspection->error == 0 || f->inspect.stopped);
-    f->done++;
+    struct batch *b = container_of(inspection, struct batch, inspection);
+    assert_true(inspection->error == 0 || b->f->inspect.stopped);
+    b->done_before = b->f->done++;
 }
 
 static bool begin(struct fixture *f, struct batch *b)
 {
     b->f = f;
-    b->inspection =
-        (struct inspection){.bytes = f->memory, .batch = f->header, .text = b->text, .done = inspected, .codec = -1};
+    b->inspection = (struct inspection){
+        .bytes = f->memory, .batch = f->header, .text = b->text, .done = inspected, .client = b->client, .codec = -1};
     return inspect_begin(&f->inspect, &b->inspection);
 }
 
@@ -137,6 +139,24 @@ static void a_stop_does_not_wait_for_queued_batches(void **state)
     }
 }
 
+static void a_light_client_overtakes_a_heavy_one_whatever_their_hashes(void **state)
+{
+    const uint64_t others[] = {1, INSPECT_CLIENTS, (uint64_t)INSPECT_CLIENTS << 32 | INSPECT_CLIENTS};
+    struct fixture *f = *state;
+    struct batch *last = &f->batches[BATCHES - 1];
+
+    build(f, LARGE_BYTES);
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        f->done = 0;
+        f->idle = false;
+        last->client = others[i];
+        assert_true(sim_node_call(f->node, begin_all, f));
+        sim_world_run_for(f->world, SIM_S);
+        assert_true(f->idle);
+        assert_true(last->done_before < BATCHES / 2);
+    }
+}
+
 /* One batch in each turn, so that only the limit for a second counts. */
 static void begin_until_deferred(struct env *env, void *data)
 {
@@ -163,6 +183,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_batches_of_one_client_use_all_workers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stop_does_not_wait_for_queued_batches, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_light_client_overtakes_a_heavy_one_whatever_their_hashes, setup, teardown),
         cmocka_unit_test_setup_teardown(the_loop_decompresses_only_so_much_in_a_second, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
