@@ -178,6 +178,19 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
     }
 }
 
+/* While all nodes are slow, conn_any() keeps connecting in the hope of reaching another node. Of the connections that
+ * lead to a node which already has its own, only the newest stays open. */
+static void close_older_spares(const struct conn *newest)
+{
+    list_for_each (pos, &newest->engine->conns) {
+        struct conn *conn = list_entry(pos, struct conn, link);
+        if (conn != newest && conn->node == NULL && conn->state == CONN_READY && conn->greeter == newest->greeter &&
+            conn->awaiting_count == 0) {
+            conn_drop(conn, 0);
+        }
+    }
+}
+
 void conn_greeted(struct conn *conn)
 {
     struct engine *engine = conn->engine;
@@ -204,6 +217,7 @@ void conn_greeted(struct conn *conn)
         node->lanes[LANE_MAIN] = conn;
         node->connect_failures[LANE_MAIN] = 0;
     }
+    close_older_spares(conn);
     engine_reached(engine, node);
 }
 

@@ -184,6 +184,27 @@ static void an_answer_that_is_always_slow_arrives_if_it_may_be_large(void **stat
     }
 }
 
+static void connections_do_not_pile_up_while_all_nodes_are_slow(void **state)
+{
+    struct world w;
+    size_t open = 0;
+
+    world_init(&w, 1, 6);
+    for (int second = 0; second < 100; second++) {
+        list_for_each (pos, &w.engine.conns) {
+            list_entry(pos, struct conn, link)->suspect = true;
+        }
+        (void)conn_any(&w.engine, 0);
+        (void)world_run(&w, 1000, NULL, NULL);
+    }
+    list_for_each (pos, &w.engine.conns) {
+        open++;
+    }
+    assert_true(w.engine.conn_serial > 4 * WORLD_NODES);
+    assert_in_range(open, 1, 2 * WORLD_NODES);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +213,7 @@ int main(void)
         cmocka_unit_test(the_first_send_to_a_topic_asks_about_that_one),
         cmocka_unit_test(a_topic_is_gone_only_when_it_is_denied_for_long),
         cmocka_unit_test(an_answer_that_is_always_slow_arrives_if_it_may_be_large),
+        cmocka_unit_test(connections_do_not_pile_up_while_all_nodes_are_slow),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
