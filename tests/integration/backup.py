@@ -57,6 +57,16 @@ def backup_directory(env):
         until(env, cluster, "produce t", stdin="still acknowledged\n")
         hidden.rename(marker)
         until(env, cluster, "backup now", says="Took restore point")
+
+        # The command gives a partition without a leader three points to get one.
+        until(env, cluster, "partition move t/0 --to 3 --wait")
+        cluster.nodes[3].kill()
+        before = len(list(bucket.glob("*/points/*")))
+        until(env, cluster, "backup now", 1, "is incomplete")
+        taken = len(list(bucket.glob("*/points/*"))) - before
+        check(taken >= 3, "the command gave up after %d points" % taken)
+        cluster.nodes[3].start()
+        until(env, cluster, "backup now", says="Took restore point")
         for node in cluster.nodes.values():
             node.term()
 

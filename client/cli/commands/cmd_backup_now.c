@@ -9,6 +9,8 @@
 #include "proto/native/merge.h"
 
 #define POLL_MS 100
+#define ATTEMPTS 3    /* a leader change during a point makes it incomplete */
+#define RETRY_MS 1500 /* time for an election */
 #define STATUS CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS
 
 typedef Cairn__Native__BackupResponse Status;
@@ -18,10 +20,15 @@ static bool has_point(const Status *status)
     return status->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_RUNNING && status->newest != NULL;
 }
 
+static bool is_incomplete(const Status *status)
+{
+    return has_point(status) && !status->newest->complete;
+}
+
 /* The leader takes further points by itself while groups wait for their full copies. */
 static bool awaits_copies(const Status *status)
 {
-    for (size_t i = 0; has_point(status) && !status->newest->complete && i < status->n_nodes; i++) {
+    for (size_t i = 0; is_incomplete(status) && i < status->n_nodes; i++) {
         if (status->nodes[i]->copies_needed > 0) {
             return true;
         }
@@ -61,10 +68,12 @@ static int take_point(struct cli *cli, Cairn__Native__BackupAction action)
     Cairn__Native__BackupAction next = action;
     uint64_t ticket = 0;
     uint64_t term = 0;
+    int attempts = 0;
     int rv = -1;
 
     while (rv < 0) {
         struct cairn_error error;
+        int wait_ms = POLL_MS;
         Status *status;
         if (admin_backup(cli->client, next, cli_left_ms(cli), &status, &error) != 0) {
             return cli_fail(&error);
@@ -75,7 +84,13 @@ static int take_point(struct cli *cli, Cairn__Native__BackupAction action)
         }
         next = status->leader_term == term ? STATUS : action;
         if (next == STATUS && status->runs_ended >= ticket && !awaits_copies(status)) {
-            rv = report(cli, status);
+            if (is_incomplete(status) && ++attempts < ATTEMPTS &&
+                (!cli->timeout_given || cli_left_ms(cli) > 2 * RETRY_MS)) {
+                next = action = CAIRN__NATIVE__BACKUP_ACTION__BACKUP_NOW;
+                wait_ms = RETRY_MS;
+            } else {
+                rv = report(cli, status);
+            }
         }
         message_free(status);
         if (!cli->timeout_given) {
@@ -85,7 +100,7 @@ static int take_point(struct cli *cli, Cairn__Native__BackupAction action)
             (void)fprintf(stderr, "cairn: the restore point is not complete within --timeout; the cluster goes on\n");
             rv = EXIT_FAILED;
         }
-        if (rv < 0 && poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, POLL_MS) > 0) {
+        if (rv < 0 && poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, wait_ms) > 0) {
             rv = EXIT_FAILED;
         }
     }
@@ -104,7 +119,8 @@ const struct command command_backup_now = {
     .summary = "Take a restore point, and wait until it is in the bucket",
     .examples = "  cairn backup now\n",
     .notes = "The point has everything that was acknowledged before the command began. If partitions need a full copy "
-             "first, the command waits for that too. The exit code is 1 unless the point is complete.",
+             "first, the command waits for that too. If the point is incomplete, for example because a leader changed, "
+             "it takes up to two more. The exit code is 1 unless the last point is complete.",
     .run = run_now,
 };
 
