@@ -200,7 +200,7 @@ void conn_count_frame(struct conn *conn);
 /* Whether more memory is used than clients may use. */
 bool conn_over_budget(const struct conns *c);
 /* Whether the connection has as many requests under way as it may. */
-bool conn_has_its_share(const struct conn *conn);
+bool conn_at_request_limit(const struct conn *conn);
 /* Whether the connection gets memory for the rest of its frame, or for its next one. */
 bool conn_gets_memory(struct conn *conn);
 /* Whether there is a place for a client from @peer. Another connection may be closed to make one. */

@@ -122,7 +122,7 @@ static bool owes_too_much(const struct conn *conn)
 
 bool conn_backlogged(const struct conn *conn)
 {
-    return owes_too_much(conn) || conn_has_its_share(conn) || *conn->held_back > 0;
+    return owes_too_much(conn) || conn_at_request_limit(conn) || *conn->held_back > 0;
 }
 
 /* Whether reading must stop: because of the backlog, or because a request waits for earlier ones. */

@@ -125,7 +125,7 @@ bool conn_over_budget(const struct conns *c)
 }
 
 /* A few clients that send faster than their requests end must leave memory for the others. */
-bool conn_has_its_share(const struct conn *conn)
+bool conn_at_request_limit(const struct conn *conn)
 {
     const struct conns *c = conn->conns;
 

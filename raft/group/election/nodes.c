@@ -70,7 +70,7 @@ bool nodes_confirm(const struct group *g)
 /* A node that answers again after a gap may have voted for another leader meanwhile, and its answer does not tell. So
  * the leaders that had no majority without it need a barrier, unless they have just been elected. Runs before @nodes
  * replace what the host knew. */
-static void doubt_after_gap(struct group_host *host, const struct transport_life *nodes, size_t n)
+static void unconfirm_after_silence(struct group_host *host, const struct transport_life *nodes, size_t n)
 {
     bool gap = false;
 
@@ -162,7 +162,7 @@ void group_host_nodes(struct group_host *host, const struct transport_life *node
     host->now_stale = true;
     host_now(host);
     if (by_nodes) {
-        doubt_after_gap(host, nodes, n);
+        unconfirm_after_silence(host, nodes, n);
     }
     for (size_t i = 0; i < n; i++) {
         const struct transport_life *before = nodes_life(host, nodes[i].node);
