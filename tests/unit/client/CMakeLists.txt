@@ -2,7 +2,7 @@ add_library(client_fixture STATIC server.c world.c world_group.c world_group_ans
 target_link_libraries(client_fixture PUBLIC cairn_client_engine cairn_fsm PkgConfig::CMOCKA)
 
 cairn_test(test_client_producer SOURCES test_producer.c LIBS client_fixture TIMEOUT 240)
-cairn_test(test_client_consumer SOURCES test_consumer.c LIBS client_fixture)
+cairn_test(test_client_consumer SOURCES test_consumer.c LIBS client_fixture TIMEOUT 900) # 90 s of CPU under ThreadSanitizer
 cairn_test(test_client_metadata SOURCES test_metadata.c LIBS client_fixture)
 cairn_test(test_client_marks SOURCES test_marks.c LIBS cairn_client_engine)
 cairn_test(test_client_service SOURCES test_service.c LIBS client_fixture cairn_client)
