@@ -206,6 +206,13 @@ static void part_closed(void *data)
     closed(closed_data);
 }
 
+static void control_closed(void *data)
+{
+    struct node *n = data;
+    n->control = NULL;
+    part_closed(n);
+}
+
 /* Clients are served, and learn the new leaders, while leaderships move. After that, nothing waits for requests to end
  * by themselves: without a quorum that could take as long as clients wish. The service, the groups and the calls
  * between nodes end their requests, and each connection is freed after its last request. */
@@ -219,7 +226,7 @@ static void handed_over(void *data)
     conns_close(n->conns, part_closed, n);
     native_inside_close(&n->inside, part_closed, n);
     service_end(n->service);
-    control_close(n->control, part_closed, n);
+    control_close(n->control, control_closed, n);
 }
 
 void node_stop(struct node *n, uint32_t limit_ms, void (*closed)(void *data), void *data)
@@ -245,7 +252,7 @@ void node_abandon(struct node *n)
 
 struct cluster *node_cluster(struct node *n)
 {
-    return control_cluster(n->control);
+    return n->control != NULL ? control_cluster(n->control) : NULL;
 }
 
 struct conns *node_conns(struct node *n)

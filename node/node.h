@@ -46,7 +46,7 @@ void node_abandon(struct node *n); /* the machine has died (simulation): free ev
 struct metrics_text;
 void node_more_metrics(void *node, struct metrics_text *text); /* for metrics.more */
 
-struct cluster *node_cluster(struct node *n);
+struct cluster *node_cluster(struct node *n); /* NULL when a stopping node waits only for its connections */
 struct conns *node_conns(struct node *n);
 struct service *node_service(struct node *n);
 const char *node_listener_address(const struct node *n, uint32_t i); /* as bound */

@@ -151,13 +151,14 @@ static void check_deaths(const struct fleet_node *n)
 static void look(struct fleet_hook *h)
 {
     struct fleet_node *n = h->node;
+    const struct cluster *cluster = n->node != NULL ? node_cluster(n->node) : NULL;
 
     if (n->copied) {
         return; /* it has lost what it had promised: all that counts is that nobody hears it */
     }
     note_lies(n);
     /* When a shard closes, it removes its hook before its groups close. */
-    if (n->node != NULL && node_cluster(n->node)->shards != NULL && !list_empty(&h->shard->hook.link)) {
+    if (cluster != NULL && cluster->shards != NULL && !list_empty(&h->shard->hook.link)) {
         oracle_turn(n->cluster->oracle, n->i, n->node, h->shard);
         if (h->shard->id == 0) {
             check_deaths(n);
