@@ -96,6 +96,9 @@ static void choose(struct backup_leader *l)
         run->claimed = run->newest.name.point;
     } else if (is_found(&run->own)) {
         run->chosen = run->own;
+    } else if (!is_found(&run->base) && run->known.base.number != 0 && is_found(&run->newest)) {
+        run->chosen = run->newest; /* a copy of the bucket that lacks the last points: the earlier ones stay usable */
+        run->claimed = run->newest.name.point;
     } else {
         run->chosen = run->base;
         run->claimed = run->known.claimed;

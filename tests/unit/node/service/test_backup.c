@@ -413,6 +413,28 @@ static void points_of_a_clone_stop_the_backup_until_it_is_claimed(void **state)
     }
 }
 
+static void a_bucket_without_the_last_points_keeps_the_earlier_ones_on_the_chain(void **state)
+{
+    uint64_t copied;
+    size_t points;
+
+    switch_on();
+    take_complete_point();
+    copied = newest->self.name.point;
+    points = count_objects("/points/");
+    take_complete_point();
+    take_complete_point();
+    for (size_t i = sim_bucket_size(d.world); count_objects("/points/") > points; i--) {
+        if (strstr(sim_bucket_at(d.world, i - 1)->key, "/points/") != NULL) {
+            sim_bucket_remove(d.world, sim_bucket_at(d.world, i - 1)->key);
+        }
+    }
+    run(ACTION(NOW));
+    assert_int_equal(status->state, STATE(RUNNING));
+    assert_int_equal(newest->previous.name.point, copied);
+    take_complete_point();
+}
+
 static void a_damaged_newest_point_needs_a_claim(void **state)
 {
     uint64_t number;
@@ -502,6 +524,7 @@ int main(void)
         TEST(a_full_bucket_is_reported),
         TEST(entries_are_kept_for_the_next_pack),
         TEST(points_of_a_clone_stop_the_backup_until_it_is_claimed),
+        TEST(a_bucket_without_the_last_points_keeps_the_earlier_ones_on_the_chain),
         TEST(a_damaged_newest_point_needs_a_claim),
         TEST(nothing_is_left_of_a_deleted_topic),
         TEST(a_missing_object_is_reported_and_replaced),
