@@ -212,13 +212,30 @@ static bool must_set(const struct metadata_fsm *m, const struct metadata_topic *
            (t != NULL || c->value[0] != '\0');
 }
 
+/* A config that conflicts with tiering here is left out, so that the topic still gets the others. */
+static enum mirror_config_verdict judge_for_topic(const struct metadata_topic *t,
+                                                  const struct kafka_describe_configs_response_config *from,
+                                                  struct mirror_config *c)
+{
+    enum mirror_config_verdict verdict = mirror_judge_config(from, c);
+
+    if (t == NULL || t->tiering.epoch == 0 || verdict == MIRROR_CONFIG_IGNORED) {
+        return verdict;
+    }
+    if (strcmp(c->key, "cleanup.policy") == 0 && topic_config_list_has(c->value, "compact")) {
+        snprintf(c->why, sizeof c->why, "not copied: cleanup.policy=compact. The topic is or was tiered here");
+        return MIRROR_CONFIG_REFUSED;
+    }
+    return t->rules.tier.enabled && strcmp(c->key, "remote.storage.enable") == 0 ? MIRROR_CONFIG_IGNORED : verdict;
+}
+
 static void find_changes(struct mirror_discovery *d, const struct metadata_topic *t,
                          const struct kafka_describe_configs_response_result *from, struct changes *out)
 {
     out->n = 0;
     for (int32_t i = 0; i < from->configs_count && out->n < METADATA_CONFIGS_MAX; i++) {
         struct mirror_config *c = &out->items[out->n];
-        enum mirror_config_verdict verdict = mirror_judge_config(&from->configs[i], c);
+        enum mirror_config_verdict verdict = judge_for_topic(t, &from->configs[i], c);
         if (verdict == MIRROR_CONFIG_REFUSED) {
             note(d, "config_not_copied", d->topic, "%s", c->why);
         } else if (verdict == MIRROR_CONFIG_COPIED && must_set(service_metadata(d->service), t, c)) {

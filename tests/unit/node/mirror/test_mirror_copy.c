@@ -653,7 +653,11 @@ static void a_mirrored_topic_is_tiered_by_the_configs_of_this_cluster(void **sta
         assert_true(door_until(&w.door, is_only_in_the_bucket, NULL, 60000));
     }
     source_set_config(topic, "retention.ms", "-1");
+    source_set_config(topic, "cleanup.policy", "compact");
+    source_set_config(topic, "remote.storage.enable", "true");
     door_run(&w.door, 60000);
+    assert_true(mirror_world_has_note(&w, "config_not_copied", "t", "cleanup.policy=compact"));
+    assert_false(mirror_world_has_note(&w, "config_not_copied", "t", "remote.storage.enable"));
     assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "retention.ms"), "-1");
     assert_string_equal(metadata_topic_config(mirror_world_topic(&w, "t"), "local.retention.bytes"), "0");
     assert_true(mirror_world_topic(&w, "t")->rules.tier.enabled);
