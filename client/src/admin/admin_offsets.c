@@ -201,6 +201,21 @@ static int records_delete(struct cairn_client *client, const struct leader *lead
     return rv;
 }
 
+static bool is_by_time(const struct times *t)
+{
+    return !t->deletes && t->timestamps_ms[0] >= 0;
+}
+
+static int timed_out(const struct times *t, const char *what, uint32_t timeout_ms, struct cairn_error *error)
+{
+    if (is_by_time(t)) {
+        return error_set(error, ERR_TIMEOUT,
+                         "%s: no result in %u ms: does it have a leader? If the topic is tiered, can its bucket be read?",
+                         what, timeout_ms);
+    }
+    return error_set(error, ERR_TIMEOUT, "%s: no leader answered in %u ms", what, timeout_ms);
+}
+
 static int times_run(struct cairn_client *client, const char *name, int32_t partition, uint32_t timeout_ms,
                      struct times *t, struct cairn_error *error)
 {
@@ -221,18 +236,18 @@ static int times_run(struct cairn_client *client, const char *name, int32_t part
         uint32_t left_ms = now_ns < deadline_ns ? (uint32_t)((deadline_ns - now_ns) / NS_PER_MS) + 1 : 0;
 
         if (left_ms == 0) {
-            return error_set(error, ERR_TIMEOUT, "%s: no leader answered in %u ms", what, timeout_ms);
+            return timed_out(t, what, timeout_ms, error);
         }
         known = first && leader_known(&client->leaders, name, partition, &leader);
         rv = known ? 0 : leader_ask(client, name, partition, left_ms, what, &leader, error);
         if (rv != 0) {
-            return rv;
+            return rv == ERR_TIMEOUT && !first && is_by_time(t) ? timed_out(t, what, timeout_ms, error) : rv;
         }
         if (leader.node != 0) {
             rv = t->deletes ? records_delete(client, &leader, partition, left_ms, what, t->offsets[0], error)
                             : offsets_ask(client, &leader, partition, left_ms, what, t, error);
             if (rv == 0 || (!known && !err_retriable(rv)) || rv == ERR_TIMEOUT) {
-                return rv;
+                return rv == ERR_TIMEOUT && is_by_time(t) ? timed_out(t, what, timeout_ms, error) : rv;
             }
         }
         if (known) {

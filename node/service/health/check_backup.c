@@ -67,7 +67,8 @@ void check_backup(struct check *c)
         check_points(c, status);
     }
     if (status->n_missing > 0) {
-        check_add(c, CHECK_WARNING, "backup_objects_missing", "cairnd bucket verify URL (the value of bucket.url)",
+        check_add(c, CHECK_WARNING, "backup_objects_missing",
+                  "cairnd bucket verify URL [--endpoint URL], as in the bucket.* configs",
                   "Objects that restore points need are missing from the bucket (%" PRIu64 "), such as %s",
                   status->missing_objects, status->missing[0]);
     }

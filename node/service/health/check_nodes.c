@@ -19,7 +19,8 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
 {
     char fix[ERRMSG_SIZE] =
         "cairn topic alter TOPIC --config retention.ms=MS (a compacted topic obeys only with "
-        "cleanup.policy=compact,delete, and then loses keys; a tiered topic loses its history in the bucket), or add a node and: cairn rebalance apply";
+        "cleanup.policy=compact,delete, and then loses keys; for a tiered topic, set local.retention.ms instead), "
+        "or add a node and: cairn rebalance apply";
     uint32_t self = service_self(c->service);
     uint64_t full_in_s = UINT64_MAX;
     uint64_t percent = 0;

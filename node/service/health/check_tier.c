@@ -20,7 +20,7 @@ static struct check_finding *add_finding(struct check *c, const struct tier_prob
                          "Tiered partitions refuse records, because their uploads are behind and a log is nearly full");
     default:
         return check_add(c, CHECK_ERROR, "tier_segment_unreadable",
-                         "cairnd bucket verify URL (the value of bucket.url)",
+                         "cairnd bucket verify URL [--endpoint URL], as in the bucket.* configs",
                          "Consumers wait at a segment that cannot be read: %s", problem->text);
     }
 }

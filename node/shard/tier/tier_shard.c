@@ -12,7 +12,8 @@
 #define TICK_MS 250
 #define CHECKS_PER_TICK 256
 #define UPLOADS_MAX 8
-#define MEMORY_SHARE 2 /* uploads take at most this part of what a shard has for buffers, within these bounds: */
+#define UPLOAD_ATTEMPTS 2 /* then the error is reported, and the upload starts again */
+#define MEMORY_SHARE 2    /* uploads take at most this part of what a shard has for buffers, within these bounds: */
 #define MEMORY_LEAST_BYTES (4 << 20)
 #define MEMORY_MOST_BYTES (INT64_C(4) * TIER_SEGMENT_MAX_BYTES)
 #define SEGMENTS_LEAST 2 /* that fit into that memory */
@@ -68,7 +69,7 @@ bool tier_has_bucket(const struct tiered *t)
         return false;
     }
     if (s->bucket == NULL) {
-        s->bucket = open_bucket(s, (struct bucket_params){.concurrency = UPLOADS_MAX});
+        s->bucket = open_bucket(s, (struct bucket_params){.concurrency = UPLOADS_MAX, .attempts = UPLOAD_ATTEMPTS});
     }
     return s->bucket != NULL;
 }
