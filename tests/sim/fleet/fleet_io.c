@@ -11,6 +11,8 @@
 #define STALL_MEAN_NS (2 * SIM_S)
 #define STALL_MAX_NS (3 * SIM_S)
 #define CRASH_WITHIN_NS (50 * SIM_US)
+#define MANY_NODES 48        /* with more, walking all links in each turn would take most of the run, ... */
+#define MANY_NODES_TURNS 100 /* ... so they are checked once in this many turns */
 
 /* These draw nothing from the fleet's generator, so seeds without I/O threads are not affected. */
 static bool has_threads(const struct fleet *c)
@@ -214,7 +216,9 @@ void fleet_io_turn(struct fleet_node *n)
     sim_world_knobs(c->world)->net.move_error_ppm = faults_strike(c) ? MOVE_ERROR_PPM : 0;
     oracle_counts(c->oracle)->io_moves += io->moves - n->io.moves;
     n->io.moves = io->moves;
-    look_at_links(n, t);
+    if (c->n <= MANY_NODES || n->io.turns++ % MANY_NODES_TURNS == 0) {
+        look_at_links(n, t);
+    }
     look_at_clients(n);
     for (uint32_t i = 0; i < io->count; i++) {
         check_stall(n, t, i);

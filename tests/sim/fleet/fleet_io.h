@@ -20,6 +20,7 @@ struct fleet_io_stall {
 
 /* Of one start of a node. */
 struct fleet_io {
+    uint64_t turns;
     struct sim_rng rng;
     uint64_t moves; /* that were counted */
     struct fleet_io_stall stalls[FLEET_IO_THREADS_MAX];
