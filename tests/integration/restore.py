@@ -21,8 +21,8 @@ class Cairn:
         self.program = os.path.join(env.build_dir, "client", "cairn")
         self.cluster = cluster
 
-    def run(self, *arguments, stdin=""):
-        command = [self.program, *arguments, "--bootstrap", self.cluster.bootstrap(), "--timeout", "60s"]
+    def run(self, *arguments, stdin="", timeout="60s"):
+        command = [self.program, *arguments, "--bootstrap", self.cluster.bootstrap(), "--timeout", timeout]
         environment = {"HOME": self.cluster.dir}
         return subprocess.run(
             command, input=stdin, capture_output=True, text=True, env=environment, timeout=2 * LIMIT_S, check=False

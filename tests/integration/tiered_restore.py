@@ -62,6 +62,14 @@ def what_operators_see(cairn):
         check(sample in metrics and sample + "0\n" not in metrics, f"no {sample} above 0 in the metrics")
 
 
+def lookup_without_bucket(cairn, folder):
+    hidden = folder.rename(folder.with_name("hidden"))
+    words = ("topic", "delete-records", "events", "--before-time", "2020-01-01T00:00:00Z", "--dry-run")
+    hint = "can its bucket be read?"
+    wait_until("the error names the bucket", lambda: hint in cairn.run(*words, timeout="2s").stderr, LIMIT_S, 0.2)
+    hidden.rename(folder)
+
+
 def offline_checks(url, victim):
     intact = victim.read_bytes()
     check(json.loads(bucket("ls", url, "--json"))["points"][0]["remote_bytes"] > 40000, "ls has no segments")
@@ -104,6 +112,7 @@ def main():
             source.wait_formed()
             cairn = Cairn(ENV, source)
             fill(cairn, folder.as_uri())
+            lookup_without_bucket(cairn, folder)
             records = {topic: cairn.read(topic) for topic in ("events", "charges")}
             what_operators_see(cairn)
         victim = min(folder.rglob("seg-*"))
