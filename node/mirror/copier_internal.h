@@ -4,7 +4,7 @@
 
 #include "node/mirror/copier_progress.h"
 #include "node/mirror/mirror_copier.h"
-#include "node/shard/follow/partition_copy.h"
+#include "node/shard/mirror/partition_copy.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/metadata.h"

@@ -11,7 +11,7 @@
 
 #include "node/mirror/mirror_client.h"
 #include "node/service/service.h"
-#include "node/shard/follow/follow_positions.h"
+#include "node/shard/mirror/follow_positions.h"
 
 #define JOB_NOTES_MAX 50 /* of a round; further ones are dropped */
 #define JOB_POLL_MS 250  /* between two attempts of a step that waits */

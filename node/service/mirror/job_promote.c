@@ -1,5 +1,5 @@
 /* The job that promotes the topics in MIRROR_PROMOTING when nothing can be lost. Its decision is a command of the
- * metadata, after which the partitions' leaders go on (node/shard/follow/promotion.h).
+ * metadata, after which the partitions' leaders go on (node/shard/mirror/promotion.h).
  *
  * Cairn cannot fence another cluster. So it takes the source as stopped when nothing has changed there for a while. */
 #include <inttypes.h>

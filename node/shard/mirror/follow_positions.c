@@ -1,4 +1,4 @@
-#include "node/shard/follow/follow_positions.h"
+#include "node/shard/mirror/follow_positions.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "node/shard/follow/partition_copy.h"
+#include "node/shard/mirror/partition_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>

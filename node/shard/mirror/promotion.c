@@ -1,4 +1,4 @@
-#include "node/shard/follow/promotion.h"
+#include "node/shard/mirror/promotion.h"
 
 #include <inttypes.h>
 
