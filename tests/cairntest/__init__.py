@@ -1,0 +1,32 @@
+"""What the Python tests share: a cluster of real nodes, the `cairn` command, and checks that wait for a condition.
+
+    with Cluster.started(build_dir, nodes=3, config={"log.max.bytes": "1G"}) as cluster:
+        cairn = Cairn(cluster)
+        cairn.run("topic create orders --partitions 1")
+        cairn.run("produce orders", stdin="first\\n")
+        cluster.nodes[1].kill()
+        cairn.until("consume orders", says="first")
+
+A script finds the package by adding the folder `tests` to `sys.path`. Only the standard library is needed.
+"""
+
+from . import native
+from .cluster import ALARMS, SCALE, Checker, Cluster, Node, TestFailure, check, fail, free_ports, say, tell, wait_until
+from .command import Cairn
+
+__all__ = [
+    "ALARMS",
+    "SCALE",
+    "Cairn",
+    "Checker",
+    "Cluster",
+    "Node",
+    "TestFailure",
+    "check",
+    "fail",
+    "free_ports",
+    "native",
+    "say",
+    "tell",
+    "wait_until",
+]
