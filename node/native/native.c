@@ -174,8 +174,7 @@ void *native_request_new(struct native_session *session, const struct native_cal
         service_bulk_begin(session->service);
     }
     /* All unknown calls count as one. */
-    meter_begin(session->service, &request->meter, METER_NATIVE,
-                call_check(header->call, 1) == ERR_UNKNOWN_CALL ? 0 : header->call, call_name(header->call));
+    meter_begin(session->service, &request->meter, METER_NATIVE, call_index(header->call), call_name(header->call));
     list_push_back(&session->under_way, &request->link);
     session->requests++;
     return request;

@@ -5,10 +5,12 @@
 #include <stddef.h>
 
 #include "proto/base/latency.h"
+#include "proto/native/calls.h"
 
 struct service;
 
-#define METER_APIS 96  /* numbers of Kafka's APIs and of native calls are below this */
+/* Kafka's APIs are counted by their key, which is below 96, and native calls by call_index(). */
+#define METER_APIS (CALL_INDEXES > 96 ? CALL_INDEXES : 96)
 #define METER_CODES 16 /* different errors of an API; the last place counts all further ones */
 
 enum meter_protocol { METER_NATIVE, METER_KAFKA, METER_PROTOCOLS };

@@ -8,7 +8,9 @@
 
 #include "proto/base/err.h"
 
-#define CALL_PEER_FIRST 64 /* calls from here on are between nodes only */
+/* The numbers [CALL_PEER_FIRST, CALL_PEER_END) are reserved for calls between nodes. All others are for clients. */
+#define CALL_PEER_FIRST 64
+#define CALL_PEER_END 128
 
 /* X(NAME, name, number, version min, version max). The calls of clients. The request's message is <Name>Request of
  * native.proto, and native_<name>() in node/native handles it. */
@@ -93,6 +95,16 @@ enum call {
 #undef X
 };
 
+/* The calls counted from 1 without gaps, for arrays. Unlike a call's number, its index may change with any build. */
+enum call_index {
+    CALL_INDEX_UNKNOWN,
+#define X(NAME, name, number, version_min, version_max) CALL_INDEX_##NAME,
+    CALL_TABLE(X)
+#undef X
+        CALL_INDEXES
+};
+enum call_index call_index(uint16_t call);
+
 enum deleted_topics_action { DELETED_TOPICS_LIST, DELETED_TOPICS_UNDELETE, DELETED_TOPICS_PURGE };
 
 /* The symbol, e.g. "PRODUCE"; "UNKNOWN_CALL" for a number that is not in the table. Static storage. */
@@ -103,7 +115,7 @@ int call_check(uint16_t call, uint16_t version) MUST_USE;
 
 static inline bool call_is_peer(uint16_t call)
 {
-    return call >= CALL_PEER_FIRST;
+    return call >= CALL_PEER_FIRST && call < CALL_PEER_END;
 }
 
 #endif

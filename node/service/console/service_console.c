@@ -73,7 +73,7 @@ uint32_t question_client(const struct service_question *q)
 
 struct latency console_produce_latency(const struct service *s, uint64_t *requests)
 {
-    struct latency sum = s->meter.apis[METER_NATIVE][CALL_PRODUCE].duration;
+    struct latency sum = s->meter.apis[METER_NATIVE][CALL_INDEX_PRODUCE].duration;
 
     *requests = 0;
     for (unsigned i = 0; i <= LATENCY_BOUNDS; i++) {

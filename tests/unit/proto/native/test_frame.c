@@ -119,6 +119,17 @@ static void knows_its_calls_and_their_versions(void **state)
     assert_string_equal(call_name(0), "UNKNOWN_CALL");
     assert_false(call_is_peer(CALL_GROUP_LAG));
     assert_true(call_is_peer(CALL_PEER_HELLO));
+    assert_true(call_is_peer(127));
+    assert_false(call_is_peer(128));
+    assert_false(call_is_peer(65535));
+#define X(NAME, name, number, version_min, version_max) assert_false(call_is_peer(number));
+    CALL_CLIENT_TABLE(X)
+#undef X
+#define X(NAME, name, number, version_min, version_max) assert_true(call_is_peer(number));
+    CALL_PEER_TABLE(X)
+#undef X
+    assert_int_equal(call_index(CALL_PEER_ASK), CALL_INDEX_PEER_ASK);
+    assert_int_equal(call_index(65535), CALL_INDEX_UNKNOWN);
 }
 
 /* These numbers are part of the protocol. If the number of a call changes, older clients break. */
