@@ -2,6 +2,8 @@
 #ifndef CAIRN_CLUSTER_LIMITS_H
 #define CAIRN_CLUSTER_LIMITS_H
 
+#include "node/fsm/cluster_features.h"
+
 #define CLUSTER_TICK_MS 100
 #define CLUSTER_ALIVE_MS 3000            /* a peer counts as alive for this long after it was last heard from */
 #define CLUSTER_CLOCK_TOLERANCE_MS 10000 /* clocks that differ by less agree */
@@ -37,7 +39,6 @@
 #define CLUSTER_LOG_ENDS_SERVED_MAX 256 /* messages of peers, two of each, that are served at once; more get no answer */
 #define CLUSTER_LOG_ENDS_TIMEOUT_MS 3000
 #define CLUSTER_ASK_MAX_BYTES (8u << 20)     /* of a question or an answer; half of what a link queues */
-#define CLUSTER_ASK_PARTS_VERSION 8          /* before this cluster version, it must fit in one frame */
 #define CLUSTER_ASK_TIMEOUT_MS 5000 /* questions between nodes */
 
 #endif

@@ -8,8 +8,6 @@
 #include "node/cluster/call.h"
 #include "proto/base/cursor.h"
 
-#define SPREAD_VERSION 7 /* older nodes do not answer the question */
-
 /* ---- the proposing node ------------------------------------------------------------------------------------------ */
 
 /* The questions of one call. It is freed with the call, so never inside cluster_ask(). */

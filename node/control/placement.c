@@ -338,7 +338,7 @@ static int check_more(const struct control *c, const struct metadata_topic *t, u
     uint32_t alive = 0;
     uint32_t n = metadata_fsm_nodes(c->metadata);
 
-    if (metadata_fsm_version(c->metadata) < 2) {
+    if (metadata_fsm_version(c->metadata) < METADATA_CREATE_PARTITIONS_VERSION) {
         snprintf(text, ERRMSG_SIZE, "not while nodes of an older version are part of the cluster");
         return ERR_VERSION;
     }

@@ -5,8 +5,6 @@
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
 
-#define REBUILD_VERSION 7 /* from this cluster version on, followers send old entries for their leaders */
-
 /* What Kafka's tools have set for @node. UINT64_MAX: nothing. */
 static uint64_t rate_of(const struct control *c, enum cluster_config id, uint32_t node)
 {

@@ -8,7 +8,6 @@
 #include "proto/base/murmur2.h"
 #include "proto/record/record_builder.h"
 
-#define RECORDS_VERSION 8        /* of the cluster */
 #define RECORD_MAX_BYTES 500000u /* with its batch and its request, it fits into a call that is passed on */
 
 /* ---- produce ---- */

@@ -22,27 +22,19 @@ static enum cluster_config default_of(const char *key)
 /* The broker's name for a topic's key, if Kafka has one. */
 static const char *broker_name_of(const char *key)
 {
-    static const char *const without_effect[][2] = {
-        {"file.delete.delay.ms", "log.segment.delete.delay.ms"},
-        {"flush.messages", "log.flush.interval.messages"},
-        {"flush.ms", "log.flush.interval.ms"},
-        {"index.interval.bytes", "log.index.interval.bytes"},
-        {"local.retention.bytes", "log.local.retention.bytes"},
-        {"local.retention.ms", "log.local.retention.ms"},
-        {"preallocate", "log.preallocate"},
-        {"remote.copy.lag.bytes", "log.remote.copy.lag.bytes"},
-        {"remote.copy.lag.ms", "log.remote.copy.lag.ms"},
-        {"segment.index.bytes", "log.index.size.max.bytes"},
-        {"segment.jitter.ms", "log.roll.jitter.ms"},
+    static const char *const broker_keys[][2] = {
+#define X(key, type, value, min, max, words, since, broker_key, target, help) {key, broker_key},
+#include "node/fsm/metadata/topic_config.def"
+#undef X
     };
     enum cluster_config id = default_of(key);
 
     if (id < CLUSTER_CONFIGS) {
         return cluster_config_rows[id].rule.key;
     }
-    for (size_t i = 0; i < sizeof without_effect / sizeof without_effect[0]; i++) {
-        if (strcmp(without_effect[i][0], key) == 0) {
-            return without_effect[i][1];
+    for (size_t i = 0; i < sizeof broker_keys / sizeof broker_keys[0]; i++) {
+        if (strcmp(broker_keys[i][0], key) == 0) {
+            return broker_keys[i][1];
         }
     }
     return NULL;

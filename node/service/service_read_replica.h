@@ -6,10 +6,10 @@
 #ifndef CAIRN_SERVICE_READ_REPLICA_H
 #define CAIRN_SERVICE_READ_REPLICA_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service.h"
 #include "node/shard/partition/fetch_set.h"
 
-#define FOLLOWER_FETCH_VERSION 8      /* from this cluster version on */
 #define REDIRECT_RETURN_MS 120000u    /* a later return is no failure: clients ask the leader again every 5 minutes */
 #define REDIRECT_PAUSE_MIN_MS 5000u   /* the leader serves for so long after a failure, ... */
 #define REDIRECT_PAUSE_MAX_MS 300000u /* ... and twice as long after each further one, up to this */

@@ -13,6 +13,8 @@ endif()
 # The user documentation: its table of Kafka's APIs, and its commands against a cluster of three nodes.
 add_test(NAME docs_kafka_table COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/kafka_table.py ${CMAKE_SOURCE_DIR})
 set_tests_properties(docs_kafka_table PROPERTIES TIMEOUT 60 LABELS unit)
+add_test(NAME docs_reference COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/reference.py)
+set_tests_properties(docs_reference PROPERTIES TIMEOUT 60 LABELS unit)
 if(NOT CAIRN_SANITIZE)
     add_test(NAME docs_site
              COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run_site.py ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})

@@ -19,7 +19,7 @@ CHANGES = {
     "rebalanceOnScaleUp": ("false", ""),
     "nodeIds": ('{"4": 104}', ""),
     "image.repository": ('"registry.example.com/cairn"', ""),
-    "image.tag": ('"0.2.0"', ""),
+    "image.tag": ('"0.3.0"', ""),
     "image.pullPolicy": ('"Always"', ""),
     "image.pullSecrets": ('["registry"]', ""),
     "config": ('{"shards": 2}', ""),

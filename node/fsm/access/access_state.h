@@ -5,12 +5,10 @@
 #ifndef CAIRN_FSM_ACCESS_STATE_H
 #define CAIRN_FSM_ACCESS_STATE_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/snapshot.h"
 #include "proto/auth/access.h"
 
-#define ACCESS_VERSION 6         /* the cluster version from which on there is access control */
-#define ACCESS_LONG_USERS_VERSION 8 /* and users beyond ACCESS_USER_SIZE */
-#define ACCESS_LONG_CLIENTS_VERSION 8 /* and quotas for client ids beyond QUOTA_OLD_CLIENT_SIZE */
 #define ACCESS_ITEMS_MAX 100000u /* in each table */
 #define ACCESS_SECRET_SIZE 32
 

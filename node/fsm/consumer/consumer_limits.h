@@ -3,15 +3,12 @@
 #ifndef CAIRN_FSM_CONSUMER_LIMITS_H
 #define CAIRN_FSM_CONSUMER_LIMITS_H
 
+#include "node/fsm/cluster_features.h"
+
 #define CONSUMER_COMMAND_VERSION 7 /* newest command version that this program knows */
-/* the transactions' commands are proposed only from this cluster version on */
-#define CONSUMER_TRANSACTIONS_METADATA_VERSION 5
-/* from this cluster version on, later commits and deletions win over the offsets of an open transaction */
-#define CONSUMER_ORDERED_METADATA_VERSION 8
 /* bytes: group ids, protocol types and names, instance, rack and client ids. The longest string of Kafka's protocol */
 #define CONSUMER_NAME_MAX 32767
 #define CONSUMER_SHORT_NAME_MAX 249          /* bytes: topic names, and the beginning of a member id */
-#define CONSUMER_LONG_IDS_METADATA_VERSION 8 /* before this cluster version, ids have the short limit */
 #define CONSUMER_MEMBER_ID_MAX 320 /* bytes: client or instance id (cut if too long), '-', a uuid */
 #define CONSUMER_GROUPS_MAX 20000u /* consumer groups per coordinator */
 /* When a coordinator has this many groups, the clients on one host may create CONSUMER_NEW_GROUPS_MAX more at once, and
@@ -33,7 +30,6 @@
 #define CONSUMER_EXPIRE_SPARED_MAX 10000u
 
 /* Managed groups (KIP-848). */
-#define CONSUMER_MANAGED_METADATA_VERSION 6 /* they exist from this cluster version on */
 #define CONSUMER_PARTITIONS_MAX 100000u     /* that one group reads; targets and assignments fit in one entry */
 #define CONSUMER_SUBSCRIBED_MAX 500000u     /* topics of each member, added up over the group */
 #define CONSUMER_REGEX_MAX 8192u            /* bytes */

@@ -3,10 +3,9 @@
 #ifndef CAIRN_FSM_CONSUMER_LOSS_H
 #define CAIRN_FSM_CONSUMER_LOSS_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_types.h"
 #include "proto/base/uuid.h"
-
-#define CONSUMER_LOSS_METADATA_VERSION 8 /* losses are stored from this cluster version on */
 
 /* Of one partition. A group's losses are a blob of these, sorted by topic and partition. NULL: it has none. */
 struct consumer_loss {

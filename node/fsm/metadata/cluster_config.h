@@ -4,13 +4,12 @@
 #ifndef CAIRN_FSM_CLUSTER_CONFIG_H
 #define CAIRN_FSM_CLUSTER_CONFIG_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/topic_config.h"
 
-#define CLUSTER_CONFIG_VERSION 6              /* from this cluster version on, configs can be set */
 #define CLUSTER_CONFIG_SET_MAX 500000         /* configs that are set at the same time */
-#define CLUSTER_CONFIG_MANY_VERSION 8         /* before this cluster version ... */
-#define CLUSTER_CONFIG_OLD_SET_MAX 512        /* ... only so many */
+#define CLUSTER_CONFIG_OLD_SET_MAX 512        /* the same before CLUSTER_CONFIG_MANY_VERSION */
 #define CLUSTER_CONFIG_RESERVE 64             /* of these, consumer groups cannot take the last ones */
 #define CLUSTER_CONFIG_BYTES_MAX (32u << 20)  /* groups get no more beyond it, so that one response can list all */
 #define CLUSTER_CONFIG_KEY_SIZE 320           /* with its NUL */

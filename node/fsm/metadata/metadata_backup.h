@@ -3,10 +3,10 @@
 #ifndef CAIRN_FSM_METADATA_BACKUP_H
 #define CAIRN_FSM_METADATA_BACKUP_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "proto/native/state.pb-c.h"
 
-#define BACKUP_VERSION 8    /* the cluster version that has backups */
 #define BACKUP_TAKEN_MAX 32 /* points whose objects may still arrive */
 
 /* Zeroed: none. */

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/partition/follow.h"
@@ -20,31 +21,7 @@
 #include "proto/native/command.pb-c.h"
 
 #define METADATA_GROUP 0            /* its group id */
-#define METADATA_COMMAND_VERSION 8  /* newest command version that this program knows */
-/* From this command version on, only the proposer checks configs. Every node stores them as they are, so nodes that
- * know different keys store the same. Also from this version on, a topic is refused if its name differs from an
- * existing one only in '.' and '_'. */
-#define METADATA_CONFIGS_TRUSTED_VERSION 3
-/* From this version on, replicas take snapshots and cut their logs. Older programs cannot read such logs. */
-#define METADATA_SNAPSHOTS_VERSION 4
-/* From this cluster version on, groups go by which nodes live (raft/group/election/nodes.c). */
-#define METADATA_LIVENESS_VERSION 5
-/* From this cluster version on, entries and metadata replicas are repaired, and partitions can be recovered. */
-#define METADATA_REPAIR_VERSION 6
-#define METADATA_EXTRACT_REPAIR_VERSION 7 /* ... and from this one on, compacted records too */
-/* From this cluster version on, nodes act on the configs for retention, timestamps and compression. Before, they only
- * stored them. So an upgrade deletes and refuses nothing before an operator finalizes it. */
-#define METADATA_RULES_VERSION 4
-/* From this cluster version on, partitions move between nodes, groups of one voter get more, and a node is refused if the
- * metadata group has no room for it. */
-#define METADATA_MOVES_VERSION 5
-/* From this cluster version on, nodes are removed, get new disks and are healed, and the metadata group loses voters.
- */
-#define METADATA_NODES_VERSION 6
-/* From this cluster version on, cleanup.policy may be "none", and the two lags of compaction must fit each other. */
-#define METADATA_POLICIES_VERSION 7
-/* From this cluster version on, deleted topics stay restorable for a while, and deletion.protection counts. */
-#define METADATA_UNDELETE_VERSION 8
+#define METADATA_COMMAND_VERSION 9  /* newest command version that this program knows */
 /* The cluster's version rises up to this one by itself, as soon as all nodes know it. Older programs do this, so it
  * must stay. Newer versions need an operator. */
 #define METADATA_AUTOMATIC_VERSION 2
@@ -54,9 +31,7 @@
 #define METADATA_COORDINATORS_MAX 64 /* this many group ids are reserved */
 #define METADATA_NODES_MAX 256
 #define METADATA_MEMBERS_MAX 128 /* of the metadata group; since METADATA_MOVES_VERSION a cluster has no more nodes */
-/* Before this cluster version the limit is METADATA_MEMBERS_OLD_MAX: older programs cannot read a longer member list. */
-#define METADATA_MANY_NODES_VERSION 8
-#define METADATA_MEMBERS_OLD_MAX 16
+#define METADATA_MEMBERS_OLD_MAX 16 /* before METADATA_MANY_NODES_VERSION: older programs cannot read a longer list */
 #define METADATA_TOMBSTONES_MAX 10000u /* removed nodes and replaced disks in the life of a cluster */
 #define METADATA_TOPICS_MAX 100000u
 #define METADATA_PARTITIONS_MAX 10000u /* per topic */

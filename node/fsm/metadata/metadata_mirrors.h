@@ -6,11 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/base/err.h"
 #include "proto/base/uuid.h"
 #include "proto/native/mirror.pb-c.h"
 
-#define MIRROR_VERSION 8 /* the cluster version that has mirrors */
 #define MIRRORS_MAX 16
 #define MIRROR_NAME_MAX 64
 #define MIRROR_BOOTSTRAP_MAX 32

@@ -5,9 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/native/restore.pb-c.h"
 
-#define RESTORE_VERSION 8        /* the cluster version from which on there are restores */
 #define RESTORE_TEXT_SIZE 1024   /* of a problem, with its NUL */
 #define RESTORE_NODES_MAX 128    /* METADATA_MEMBERS_MAX */
 #define RESTORE_TOPICS_MAX 1000u /* that can be named */

@@ -133,8 +133,8 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(SET_CLUSTER_VERSION, set_cluster_version, 1)                                                                     \
     X(REPLACE_REPLICA, replace_replica, 1)                                                                             \
     X(RECOVER_PARTITION, recover_partition, METADATA_REPAIR_VERSION)                                                   \
-    X(CREATE_COORDINATORS, create_coordinators, 2)                                                                     \
-    X(CREATE_PARTITIONS, create_partitions, 2)                                                                         \
+    X(CREATE_COORDINATORS, create_coordinators, METADATA_COORDINATORS_VERSION)                                         \
+    X(CREATE_PARTITIONS, create_partitions, METADATA_CREATE_PARTITIONS_VERSION)                                        \
     X(CHANGE_ACCESS, change_access, ACCESS_VERSION)                                                                    \
     X(REGISTER_SCHEMA, register_schema, REGISTRY_VERSION)                                                              \
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \

@@ -5,10 +5,10 @@
 #ifndef CAIRN_FSM_OFFSETS_TOPIC_H
 #define CAIRN_FSM_OFFSETS_TOPIC_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 
 #define OFFSETS_TOPIC_NAME "__consumer_offsets"
-#define OFFSETS_TOPIC_VERSION 8 /* the cluster version from which it exists */
 
 /* Whether @name belongs to this topic, even if the coordinators do not exist yet. False if a user created a topic with
  * this name before the upgrade: that topic keeps working, and hides this one. */

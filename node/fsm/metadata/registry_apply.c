@@ -5,8 +5,6 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/mutant.h"
 
-#define ID_LIMIT_VERSION 6 /* before this cluster version, only the proposer checks that an id is left */
-
 static struct registry_subject *find_subject(const struct registry *r, const char *name)
 {
     return (struct registry_subject *)(uintptr_t)registry_subject_named(r, name);

@@ -1,4 +1,4 @@
-/* Which names and configs of topics are allowed. The keys are Kafka's own, so its tools find what they set. The README
+/* Which names and configs of topics are allowed. The keys are Kafka's own, so its tools find what they set. topic_config.def
  * says which of them have an effect. Values that Cairn could not honour are refused. */
 #include "node/fsm/metadata/topic_config.h"
 
@@ -13,62 +13,13 @@
 #include "proto/base/crc32c.h"
 #include "proto/record/codec.h"
 
-#define LONG_MAX_TEXT "9223372036854775807"
-#define ANY INT64_MAX
 #define NO_POLICY "none" /* stands alone */
 
 static const struct topic_config_key keys[] = {
-    {"backup.enable", "true", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 8},
-    {"cleanup.policy", "delete", TOPIC_CONFIG_LIST, 0, 0, "compact|delete|none", 2},
-    {"compression.gzip.level", "-1", TOPIC_CONFIG_INT, -1, 9, NULL, 3},
-    {"compression.lz4.level", "9", TOPIC_CONFIG_INT, 1, 17, NULL, 3},
-    {"compression.type", "producer", TOPIC_CONFIG_STRING, 0, 0, "producer|uncompressed|gzip|snappy|lz4|zstd", 2},
-    {"compression.zstd.level", "3", TOPIC_CONFIG_INT, -131072, 22, NULL, 3},
-    {"confluent.key.schema.validation", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 6},
-    {"confluent.value.schema.validation", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 6},
-    {"delete.retention.ms", "86400000", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"deletion.protection", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 8},
-    {"errors.deadletterqueue.group.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 3},
-    {"file.delete.delay.ms", "60000", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"flush.messages", LONG_MAX_TEXT, TOPIC_CONFIG_LONG, 1, ANY, NULL, 2},
-    {"flush.ms", LONG_MAX_TEXT, TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"follower.replication.throttled.replicas", "", TOPIC_CONFIG_LIST, 0, 0, NULL, 2},
-    {"index.interval.bytes", "4096", TOPIC_CONFIG_INT, 0, INT32_MAX, NULL, 2},
-    {"leader.replication.throttled.replicas", "", TOPIC_CONFIG_LIST, 0, 0, NULL, 2},
-    {"local.retention.bytes", "-2", TOPIC_CONFIG_LONG, -2, ANY, NULL, 2},
-    {"local.retention.ms", "-2", TOPIC_CONFIG_LONG, -2, ANY, NULL, 2},
-    {"max.compaction.lag.ms", LONG_MAX_TEXT, TOPIC_CONFIG_LONG, 1, ANY, NULL, 2},
-    {"max.decompressed.message.bytes", "2147483639", TOPIC_CONFIG_INT, 1, 2147483639, NULL, 3},
-    {"max.message.bytes", "1048588", TOPIC_CONFIG_INT, 1024, ENTRY_PAYLOAD_MAX, NULL, 1},
-    {"message.downconversion.enable", "true", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 2},
-    {"message.timestamp.after.max.ms", "3600000", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"message.timestamp.before.max.ms", LONG_MAX_TEXT, TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"message.timestamp.difference.max.ms", LONG_MAX_TEXT, TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"message.timestamp.type", "CreateTime", TOPIC_CONFIG_STRING, 0, 0, "CreateTime|LogAppendTime", 2},
-    {"min.cleanable.dirty.ratio", "0.5", TOPIC_CONFIG_DOUBLE, 0, 1, NULL, 2},
-    {"min.compaction.lag.ms", "0", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"min.insync.replicas", "1", TOPIC_CONFIG_INT, 1, INT32_MAX, NULL, 2},
-    {"once.by", "none", TOPIC_CONFIG_STRING, 0, 0, "none|key|header:NAME", 7},
-    {"once.partitioner", "murmur2", TOPIC_CONFIG_STRING, 0, 0, "murmur2|crc32|fnv1a", 7},
-    {"once.repeat", "drop", TOPIC_CONFIG_STRING, 0, 0, "drop|refuse", 7},
-    {"once.window.ms", "604800000", TOPIC_CONFIG_LONG, 1000, ONCE_WINDOW_MAX_MS, NULL, 7},
-    {"preallocate", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 2},
-    {"remote.copy.lag.bytes", "-1", TOPIC_CONFIG_LONG, -1, ANY, NULL, 3},
-    {"remote.copy.lag.ms", "0", TOPIC_CONFIG_LONG, -1, ANY, NULL, 3},
-    {"remote.log.copy.disable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 3},
-    {"remote.log.delete.on.disable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 3},
-    {"remote.storage.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, NULL, 2},
-    {"retention.bytes", "-1", TOPIC_CONFIG_LONG, -1, ANY, NULL, 2},
-    {"retention.hold.groups", "", TOPIC_CONFIG_LIST, 0, 0, NULL, 8},
-    {"retention.hold.max.bytes", "1073741824", TOPIC_CONFIG_LONG, 1, INT64_C(1) << 50, NULL, 8},
-    {"retention.ms", "604800000", TOPIC_CONFIG_LONG, -1, ANY, NULL, 2},
-    {"schema.validation.key", "none", TOPIC_CONFIG_STRING, 0, 0, "none|id|full", 6},
-    {"schema.validation.value", "none", TOPIC_CONFIG_STRING, 0, 0, "none|id|full", 6},
-    {"segment.bytes", "1073741824", TOPIC_CONFIG_INT, 14, INT32_MAX, NULL, 2},
-    {"segment.index.bytes", "10485760", TOPIC_CONFIG_INT, 4, INT32_MAX, NULL, 2},
-    {"segment.jitter.ms", "0", TOPIC_CONFIG_LONG, 0, ANY, NULL, 2},
-    {"segment.ms", "604800000", TOPIC_CONFIG_LONG, 1, ANY, NULL, 2},
-    {"unclean.leader.election.enable", "false", TOPIC_CONFIG_BOOLEAN, 0, 0, "false", 2},
+#define X(key, type, value, min, max, words, since, broker_key, target, help)                                          \
+    {key, value, TOPIC_CONFIG_##type, min, max, words, since},
+#include "node/fsm/metadata/topic_config.def"
+#undef X
 };
 
 const struct topic_config_key *topic_config_keys(uint32_t *n)
@@ -234,7 +185,10 @@ static uint32_t since(const struct topic_config_key *k, const char *value)
     if (strcmp(k->key, "remote.storage.enable") == 0 && strcmp(value, "true") == 0) {
         return TIER_METADATA_VERSION;
     }
-    return strcmp(k->key, "message.timestamp.type") == 0 && strcmp(value, "LogAppendTime") == 0 ? 4 : k->since;
+    if (strcmp(k->key, "message.timestamp.type") == 0 && strcmp(value, "LogAppendTime") == 0) {
+        return METADATA_RULES_VERSION;
+    }
+    return k->since;
 }
 
 int topic_config_check(uint32_t version, const char *key, const char *value, char *text)
@@ -391,19 +345,6 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-static struct compaction_rules compaction_rules(const struct metadata_topic *t)
-{
-    return (struct compaction_rules){
-        .segment_bytes =
-            config_chosen(t, "segment.bytes") != NULL ? config_number(t, "segment.bytes") : COMPACTION_SEGMENT_BYTES,
-        .segment_ms = config_number(t, "segment.ms"),
-        .lag_min_ms = config_number(t, "min.compaction.lag.ms"),
-        .lag_max_ms = config_number(t, "max.compaction.lag.ms"),
-        .dirty_ppm = (int64_t)(strtod(metadata_topic_config(t, "min.cleanable.dirty.ratio"), NULL) * 1e6),
-        .tombstone_ms = config_number(t, "delete.retention.ms"),
-    };
-}
-
 static struct once_rule once_rule(const struct metadata_topic *t)
 {
     const char *by = metadata_topic_config(t, "once.by");
@@ -448,19 +389,35 @@ int metadata_check_growth(const struct metadata_topic *t, char *text)
     return ERR_INVALID_PARTITIONS;
 }
 
+/* Sets the fields that topic_config.def names as targets. */
+static void copy_to_targets(struct metadata_topic *t)
+{
+#define NUMBER(field) t->rules.field = (__typeof__(t->rules.field))config_number(t, name)
+#define FLAG(field) t->rules.field = strcmp(metadata_topic_config(t, name), "true") == 0
+#define BY_NAME (void)name
+#define UNUSED (void)name
+#define X(key, type, value, min, max, words, since, broker_key, target, help)                                          \
+    {                                                                                                                  \
+        const char *name = key;                                                                                        \
+        target;                                                                                                        \
+    }
+#include "node/fsm/metadata/topic_config.def"
+#undef X
+}
+
 void topic_rules_derive(struct metadata_topic *t)
 {
     int64_t difference = config_number(t, "message.timestamp.difference.max.ms"); /* Kafka's older key for both */
     const char *policy = metadata_topic_config(t, "cleanup.policy");
-    bool deletes = topic_config_list_has(policy, "delete");
-    t->rules = (struct metadata_topic_rules){
+    bool sized = config_chosen(t, "segment.bytes") != NULL;
+    struct metadata_topic_rules *rules = &t->rules;
+
+    *rules = (struct metadata_topic_rules){
         .compacts = topic_config_list_has(policy, "compact"),
-        .compaction = compaction_rules(t),
+        .compaction.segment_bytes = sized ? config_number(t, "segment.bytes") : COMPACTION_SEGMENT_BYTES,
+        .compaction.dirty_ppm = (int64_t)(strtod(metadata_topic_config(t, "min.cleanable.dirty.ratio"), NULL) * 1e6),
         .once = once_rule(t),
-        .deletes = deletes,
-        .deletion_protected = strcmp(metadata_topic_config(t, "deletion.protection"), "true") == 0,
-        .retention_ms = deletes ? config_number(t, "retention.ms") : -1,
-        .retention_bytes = deletes ? config_number(t, "retention.bytes") : -1,
+        .deletes = topic_config_list_has(policy, "delete"),
         .hold = retention_hold(t),
         .tier = metadata_tier_rules(t),
         .without_backup = strcmp(metadata_topic_config(t, "backup.enable"), "false") == 0,
@@ -469,10 +426,14 @@ void topic_rules_derive(struct metadata_topic *t)
         .key_validation = config_validation(t, "schema.validation.key", "confluent.key.schema.validation"),
         .value_validation = config_validation(t, "schema.validation.value", "confluent.value.schema.validation"),
         .append_time = strcmp(metadata_topic_config(t, "message.timestamp.type"), "LogAppendTime") == 0,
-        .timestamp_before_max_ms = smaller(difference, config_number(t, "message.timestamp.before.max.ms")),
-        .timestamp_after_max_ms = smaller(difference, config_number(t, "message.timestamp.after.max.ms")),
-        .record_max_bytes = (uint32_t)config_number(t, "max.decompressed.message.bytes"),
     };
+    copy_to_targets(t);
+    rules->timestamp_before_max_ms = smaller(difference, rules->timestamp_before_max_ms);
+    rules->timestamp_after_max_ms = smaller(difference, rules->timestamp_after_max_ms);
+    if (!rules->deletes) {
+        rules->retention_ms = -1;
+        rules->retention_bytes = -1;
+    }
 }
 
 struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, const struct metadata_topic *t)

@@ -28,12 +28,7 @@ struct topic_config_key {
     uint32_t since;    /* command version; nodes that know only older ones do not know the key */
 };
 
-/* The keys of Kafka 4.4, and older keys that its tools still send.
- *
- * To add a key, set its @since to the newest METADATA_COMMAND_VERSION. Never change the rules of a released key: nodes
- * of different versions use them to judge commands below METADATA_CONFIGS_TRUSTED_VERSION.
- *
- * Sorted by name. Never empty, static. */
+/* The rows of topic_config.def, sorted by name. Never empty, static. */
 const struct topic_config_key *topic_config_keys(uint32_t *n);
 const struct topic_config_key *topic_config_find(const char *key); /* NULL: the key does not exist */
 

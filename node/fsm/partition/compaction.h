@@ -6,7 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define COMPACTION_METADATA_VERSION 6        /* the cluster version from which on topics are compacted */
+#include "node/fsm/cluster_features.h"
+
 #define COMPACTION_SEGMENT_BYTES (1 << 20)   /* for topics that do not set segment.bytes */
 
 struct batch_index;

@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/base/entry.h"
 #include "proto/base/err.h"
 
-#define FOLLOW_METADATA_VERSION 8 /* the commands are proposed from this cluster version on */
 #define FOLLOW_ID_RANGES 2        /* a cluster issues producer ids from 1, and later from its own base */
 
 struct partition_fsm;

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
@@ -23,9 +24,6 @@ struct aborted_transaction;
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
 #define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* by entry time; longer than any delivery timeout */
 #define PARTITION_COMMAND_VERSION 5                       /* newest command version that this program knows */
-/* commands on partitions are proposed only when every node knows at least this version */
-#define PARTITION_COMMAND_METADATA_VERSION 2
-#define PARTITION_TRANSACTIONS_METADATA_VERSION 5 /* likewise, for everything that belongs to transactions */
 /* per partition; beyond it, the producer that was silent longest is forgotten */
 #define PARTITION_PRODUCERS_MAX 100000u
 

@@ -3,12 +3,11 @@
 #ifndef CAIRN_FSM_QUEUE_H
 #define CAIRN_FSM_QUEUE_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/list.h"
 #include "proto/native/command.pb-c.h"
 
-#define QUEUE_METADATA_VERSION 7 /* from this cluster version on there are queues */
-#define QUEUE_BEGAN_VERSION 8    /* from this one on, a reset keeps the time at which the group began */
 #define QUEUE_NAME_SIZE 250      /* of a group or a topic, with its NUL */
 #define QUEUE_REASON_MAX 1024    /* bytes; longer reasons are cut */
 #define QUEUE_ITEMS_MAX 1000000u /* unfinished records, whatever the configs say */

@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/schema/registry_index.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/sha256.h"
@@ -23,17 +24,13 @@
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
-#define REGISTRY_VERSION 5 /* the cluster version from which on there is a registry */
-/* From this cluster version on: contexts, "normalize", READONLY_OVERRIDE, Confluent's rules for deletion, and the
- * limits below instead of those that end in _V7. */
-#define REGISTRY_CONTEXTS_VERSION 8
-
 #define REGISTRY_BYTES_MAX (512u << 20) /* of all schemas, compressed, with what they take beside their text */
 #define REGISTRY_ITEM_BYTES 200u        /* what a schema, a version or a reference counts beside its text */
 #define REGISTRY_SUBJECT_MAX 512u       /* bytes of a subject's name */
 #define REGISTRY_EXTRAS_MAX (64u << 10) /* bytes of "metadata" and "ruleSet" */
 #define REGISTRY_REFERENCES_MAX 1000u   /* of one schema */
 #define REGISTRY_VERSIONS_MAX 100000u   /* of one subject */
+/* The limits before REGISTRY_CONTEXTS_VERSION. */
 #define REGISTRY_BYTES_MAX_V7 (64u << 20)
 #define REGISTRY_REFERENCES_MAX_V7 100u
 #define REGISTRY_VERSIONS_MAX_V7 10000u

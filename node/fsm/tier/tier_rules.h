@@ -5,7 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TIER_METADATA_VERSION 8
+#include "node/fsm/cluster_features.h"
+
 #define TIER_SEGMENT_MAX_BYTES (32 << 20)
 #define TIER_SEGMENT_MAX_MS 86400000
 

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/base/err.h"
 #include "proto/native/command.pb-c.h"
 
@@ -18,7 +19,6 @@
 #define TXNS_MAX 100000u                       /* ids per coordinator */
 #define TXN_EPOCH_MAX 32766                    /* 32767 is left for fencing */
 #define TXN_EXPIRY_MS (7LL * 24 * 3600 * 1000) /* transactional.id.expiration.ms */
-#define TXN_VERSION_2_SINCE 6                  /* the cluster version that has transaction.version 2 */
 
 /* Stored: do not change the numbers. */
 enum txn_state {

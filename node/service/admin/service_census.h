@@ -4,10 +4,10 @@
 #ifndef CAIRN_SERVICE_CENSUS_H
 #define CAIRN_SERVICE_CENSUS_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service.h"
 #include "proto/native/census.pb-c.h"
 
-#define SERVICE_CENSUS_VERSION 6              /* older nodes cannot be asked */
 #define SERVICE_CENSUS_MAX_BYTES (768u << 10) /* of the lists of all nodes, so that they fit into one frame */
 
 /* Runs once, perhaps inside the call. @nodes are borrowed. Errors: ERR_NOMEM. */

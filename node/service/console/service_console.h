@@ -5,11 +5,11 @@
 #ifndef CAIRN_SERVICE_CONSOLE_H
 #define CAIRN_SERVICE_CONSOLE_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service.h"
 #include "node/service/service_rights.h"
 #include "proto/native/console.pb-c.h"
 
-#define SERVICE_CONSOLE_VERSION 7 /* the cluster version from which on nodes pass calls to each other */
 #define SERVICE_PAGE_DEFAULT 50u
 #define SERVICE_PAGE_MAX 1000u
 

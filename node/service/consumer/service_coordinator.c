@@ -70,7 +70,7 @@ static void create_known(struct cluster_barrier *barrier, int error)
     struct service *s = container_of(barrier, struct consumer_feature, coordinators_barrier)->service;
     Cairn__Command__MetadataCommand *command;
     if (error != 0 || s->ending || metadata_fsm_coordinators(service_metadata(s)) != NULL ||
-        metadata_fsm_version(service_metadata(s)) < 2 ||
+        metadata_fsm_version(service_metadata(s)) < METADATA_COORDINATORS_VERSION ||
         control_place_coordinators(s->control, coordinators_wanted(service_metadata(s)), &command) != 0) {
         s->consumer->creating_coordinators = false;
         return;

@@ -13,6 +13,7 @@
 #define CAIRN_SERVICE_TXN_H
 
 #include "node/cluster/cluster.h"
+#include "node/fsm/cluster_features.h"
 #include "node/service/admin/service_topic.h"
 #include "node/service/service.h"
 #include "node/service/schema/service_schema.h"
@@ -21,7 +22,6 @@
 
 #define SERVICE_TXN_RETRY_MS 20    /* until a question between nodes is asked again */
 #define SERVICE_TXN_VERIFY_MS 5000 /* a batch waits so long for the coordinator's word */
-#define SERVICE_TXN_ABORT_SINCE 8  /* the cluster version whose coordinators know txn_question.aborts */
 
 int service_require_transactions(const struct service *s, char *text); /* see metadata_fsm_require() */
 /* False: the cluster's version is too low. */

@@ -12,7 +12,10 @@ import sys
 
 MAP = "client/src/libcairn.map"
 # The SHA-256 of each released node's sorted names, one a line. A release adds its node here.
-RELEASED = {"CAIRN_0.1": "5f963c4b78add7fa8270be7573bf59fc060d78918bc8868a2d7b162ee6b06aea"}
+RELEASED = {
+    "CAIRN_0.1": "5f963c4b78add7fa8270be7573bf59fc060d78918bc8868a2d7b162ee6b06aea",
+    "CAIRN_0.2": "51a63a8814bb92fceee08ccb764e92a7796a790e691f79fa1c75cc536da07ab2",
+}
 
 
 def problems(library, include_dir):

@@ -1,0 +1,11 @@
+/* The cluster version from which each feature may be used, as constants. cluster_features.def explains and lists them. */
+#ifndef CAIRN_FSM_CLUSTER_FEATURES_H
+#define CAIRN_FSM_CLUSTER_FEATURES_H
+
+enum cluster_feature_version {
+#define X(NAME, version, description) NAME = (version),
+#include "node/fsm/cluster_features.def"
+#undef X
+};
+
+#endif
