@@ -11,6 +11,9 @@ foreach(part unit/proto/base unit/proto/record unit/proto/native unit/proto/auth
     add_subdirectory(${part})
 endforeach()
 
+add_test(NAME test_results COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_results.py)
+set_tests_properties(test_results PROPERTIES LABELS "unit;heavy" TIMEOUT 300)
+
 foreach(release bookworm trixie)
     add_test(NAME fresh_${release} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fresh ${release})
     set_tests_properties(fresh_${release} PROPERTIES LABELS "full;slow" TIMEOUT 7200 RUN_SERIAL ON SKIP_RETURN_CODE 77)

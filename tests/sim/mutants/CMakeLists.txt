@@ -5,9 +5,12 @@ if(CAIRN_MUTANTS) # CAIRN_MUTANT in its environment chooses one: for jepsen/run 
 endif()
 if(CAIRN_MUTANTS)
     target_sources(core-sim PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/select.c)
-    add_test(NAME sim_mutants
-             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run --build ${CMAKE_BINARY_DIR} --seeds 1000 --jobs 2)
-    set_tests_properties(sim_mutants PROPERTIES LABELS sim TIMEOUT 14400)
+    # In parts, so that an interrupted tests/run --full repeats little.
+    foreach(part RANGE 1 24)
+        add_test(NAME sim_mutants_${part}
+                 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run --build ${CMAKE_BINARY_DIR} --seeds 1000 --jobs 2 --part ${part}/24)
+        set_tests_properties(sim_mutants_${part} PROPERTIES LABELS sim TIMEOUT 14400 PROCESSORS 6)
+    endforeach()
 else()
     add_test(NAME sim_has_no_mutants COMMAND cairn-sim --mutant ACK_BEFORE_FSYNC --seed 1)
     set_tests_properties(sim_has_no_mutants PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "configure one with -DCAIRN_MUTANTS=ON")

@@ -1,0 +1,76 @@
+"""results.py with real ctest runs: each kind of result, and a run that is killed and continued."""
+
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+from cairntest import wait_until
+
+TESTS = """
+add_test(unselected false)
+add_test(passes sh -c "echo ran >> passes.runs; echo 'skipped: one part'")
+add_test(skips sh -c "echo 'skipped: needs root'; exit 77")
+add_test(fails_at_first sh -c "echo ' 1/1 Test #4: fails_at_first ... Passed'; echo the cause; test -e mended")
+add_test(waits sh -c "touch waiting; test -e mended || sleep 120")
+add_test(missing /no/such/program)
+set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(passes skips fails_at_first waits PROPERTIES LABELS chosen)
+"""
+
+
+class Results(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.folder / "CTestTestfile.cmake").write_text(TESTS)
+        self.program = [sys.executable, "-B", Path(__file__).with_name("results.py")]
+
+    def start(self, source, *selection):
+        command = [*self.program, "run", self.folder / "results", "stage", source, self.folder, "1", *selection]
+        return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
+
+    def summary(self, source, status):
+        command = [*self.program, "summary", self.folder / "results", source, f"stage:{status}:1"]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout.splitlines()[1:]
+
+    def test_a_killed_run_continues(self):
+        first = self.start("a", "-L", "chosen")
+        journal = self.folder / "results/stage.jsonl"
+        wait_until("the last test runs", (self.folder / "waiting").exists, 120)
+        wait_until("the others are recorded", lambda: len(journal.read_text().splitlines()) == 4 + 3, 120)
+        os.killpg(first.pid, signal.SIGKILL)
+        first.wait()
+        self.assertEqual(self.summary("a", 0)[1][-1], "1 passed, 2 failed, 2 skipped")
+        self.assertIn("the cause", (self.folder / "results/stage/fails_at_first.log").read_text())
+
+        (self.folder / "mended").touch()
+        self.assertEqual(self.start("b", "-L", "chosen").wait(), 0)
+        self.assertEqual((self.folder / "passes.runs").read_text(), "ran\n")
+        expected = [
+            "skipped in stage: passes: one part",
+            "skipped in stage: skips: needs root",
+            "1 of these results are from an earlier state of the source; --restart discards them",
+            "3 passed, 0 failed, 2 skipped",
+        ]
+        self.assertEqual(self.summary("b", 0), (0, expected))
+
+    def test_nothing_is_left(self):
+        for _ in range(2):
+            self.assertEqual(self.start("a", "-R", "passes").wait(), 0)
+        self.assertEqual((self.folder / "passes.runs").read_text(), "ran\n")
+
+    def test_a_missing_program_fails(self):
+        self.assertEqual(self.start("a", "-R", "missing").wait(), 1)
+        self.assertEqual(self.summary("a", 1), (1, ["failed in stage: missing", "0 passed, 1 failed, 0 skipped"]))
+
+    def test_an_empty_selection_fails(self):
+        self.assertEqual(self.start("a", "-R", "no_such_test").wait(), 1)
+        self.assertEqual(self.summary("a", 1)[0], 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
