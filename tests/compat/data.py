@@ -18,7 +18,8 @@ from session import Session, Step
 FIRST_PORT = 9700  # Below the ports that other tests choose from. Peer addresses are part of the data.
 # Fields that describe the running cluster instead of the stored data.
 VOLATILE = {"leader", "leader_epoch", "epoch", "coordinator", "behind_ms", "bytes", "lag_seconds", "open_ms"}
-VOLATILE |= {"once_memory_bytes", "help"}
+VOLATILE |= {"once_memory_bytes", "help", "traffic", "in_sync", "status", "alarms"}
+VOLATILE |= {"catch_up_seconds", "stalled_seconds", "loss_in_seconds"}
 VOLATILE_OF_NODE = {"address", "leaders", "version"}
 
 

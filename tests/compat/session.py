@@ -46,6 +46,7 @@ class Session(Cluster):
         """With first_port, the nodes have fixed peer addresses, as a recorded data directory needs."""
         super().__init__(build.cairnd, shards=2, config=release.settings("config"))
         self.release, self.cairn = release, cairn or build.cairn
+        self.first_port, self.source = first_port, None
         self.http_ports = dict(zip(self.nodes, free_ports(len(self.nodes)), strict=True))
         for node in self.nodes.values():
             node.peer_port = first_port + node.id if first_port else node.peer_port
@@ -54,6 +55,11 @@ class Session(Cluster):
     def begin(self):
         self.restart_all()
         self.wait_formed(limit_s=LIMIT_S)
+
+    def close(self):
+        if self.source:
+            self.source.close()
+        super().close()
 
     def stop(self):
         for node in self.running():
@@ -87,6 +93,8 @@ class Session(Cluster):
         environment.update(
             CAIRND=self.cairnd, HOME=self.dir, XDG_CONFIG_HOME=self.dir, FIXTURES=str(self.release.folder)
         )
+        if self.source:
+            environment.update(SOURCE=self.source.kafka_bootstrap())
         done = subprocess.run(
             ["bash", "-c", PRELUDE + command],
             cwd=self.dir,
@@ -133,6 +141,14 @@ class Session(Cluster):
     def do_leave(self):
         self.nodes.pop(max(self.nodes)).wait_exit(LIMIT_S)
 
+    def do_source(self):
+        """Starts a second cluster, for mirrors. Its address is $SOURCE, and becomes part of the data."""
+        self.source = Cluster(self.cairnd, nodes=1)
+        if self.first_port:
+            self.source.nodes[1].kafka_port = self.first_port + 4
+        self.source.start()
+        self.source.wait_formed(limit_s=LIMIT_S)
+
     def do_open_transaction(self, name, topic):
         """Node 1 must lead everything."""
         with wire.Native(self.nodes[1]) as door:
@@ -158,4 +174,4 @@ class Session(Cluster):
         return len(answer.errors()), "", str(answer)
 
     def data_folders(self):
-        return [Path(node.data_dir) for node in self.nodes.values()]
+        return [Path(node.data_dir) for node in self.nodes.values()] + list(Path(self.dir).glob("bucket"))
