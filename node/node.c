@@ -9,6 +9,7 @@
 #include "node/native/native_inside.h"
 #include "node/node_metrics.h"
 #include "node/service/access/service_login.h"
+#include "node/service/task/task.h"
 
 #define POOL_KEEP_SHARE 3 /* freed buffers of up to this part of the clients' memory are kept for reuse */
 
@@ -219,13 +220,14 @@ static void control_closed(void *data)
 static void handed_over(void *data)
 {
     struct node *n = data;
-    n->stopping = n->http == NULL ? 3 : 4;
+    n->stopping = n->http == NULL ? 4 : 5;
     if (n->http != NULL) {
         http_close(n->http, part_closed, n);
     }
     conns_close(n->conns, part_closed, n);
     native_inside_close(&n->inside, part_closed, n);
     service_end(n->service);
+    service_await_workers(n->service, part_closed, n);
     control_close(n->control, control_closed, n);
 }
 

@@ -78,6 +78,11 @@ void cluster_ask(struct cluster *c, struct cluster_ask *ask, const uint8_t *byte
     }
 }
 
+void cluster_ask_cancel(struct cluster_ask *ask)
+{
+    list_remove(&ask->link);
+}
+
 void cluster_on_ask(struct cluster *c, enum cluster_subject subject, cluster_serve_cb serve, void *data)
 {
     c->serve[subject] = serve;

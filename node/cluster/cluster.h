@@ -246,6 +246,7 @@ struct cluster_ask {
     struct list link;
 };
 void cluster_ask(struct cluster *c, struct cluster_ask *ask, const uint8_t *bytes, size_t size);
+void cluster_ask_cancel(struct cluster_ask *ask); /* before @done has run, which it then never does */
 /* @serve gets the questions of other nodes, and answers each with cluster_answer(), now or later. */
 typedef void (*cluster_serve_cb)(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 void cluster_on_ask(struct cluster *c, enum cluster_subject subject, cluster_serve_cb serve, void *data);

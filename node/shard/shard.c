@@ -529,9 +529,14 @@ struct shard *shards_at(struct shards *set, uint32_t i)
     return set->shards[i];
 }
 
+uint32_t shards_index_of_group(const struct shards *set, uint64_t group)
+{
+    return (uint32_t)(group % set->count);
+}
+
 struct shard *shards_of_group(struct shards *set, uint64_t group)
 {
-    return set->shards[group % set->count];
+    return set->shards[shards_index_of_group(set, group)];
 }
 
 struct env *shard_env(struct shard *shard)

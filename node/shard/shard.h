@@ -33,6 +33,7 @@ struct shard_op {
     struct shard *shard;
     void (*run)(struct shard *shard, struct shard_op *op);
     void (*done)(struct shard_op *op);
+    void *owner; /* for @done; the shard leaves it alone */
 };
 
 /* Up-calls, on the hub's thread. */
@@ -94,6 +95,7 @@ void shards_abandon(struct shards *set);
 
 uint32_t shards_count(const struct shards *set);
 struct shard *shards_at(struct shards *set, uint32_t i);
+uint32_t shards_index_of_group(const struct shards *set, uint64_t group);
 struct shard *shards_of_group(struct shards *set, uint64_t group);
 struct buf_pool *shards_pool(struct shards *set);
 struct group_throttle *shards_throttle(struct shards *set); /* of the bulk copies of all shards */

@@ -17,7 +17,13 @@ from check_layering import INCLUDE, TOPS, room_of, without_comments, without_str
 # The folders of raft/group are parts of one protocol, and call each other.
 TANGLED = ("raft/group/",)
 # A table lists the features of its module, and the core loops over it. Only these files may point back.
-TABLES = ("client/cli/main.c", "node/shard/tables.c", "node/service/service_features.def")
+TABLES = (
+    "client/cli/main.c",
+    "node/shard/tables.c",
+    "node/service/service_features.def",
+    "node/service/task/jobs.def",
+    "node/service/task/peer_calls.def",
+)
 
 FUNCTION = re.compile(r"^(?!static\b|typedef\b)(?:\w[^;(){}=\n]*?[ *])?(\w+)\([^;{}]*\)\s*\{", re.MULTILINE)
 CONSTANT = re.compile(r"^const [^;(){}=\n]*?(\w+)(?:\[\w*\])? =", re.MULTILINE)

@@ -97,6 +97,10 @@ struct service_groups *service_groups_new(uint32_t calls) MUST_USE; /* zeroed; N
  * exist (parts!). Do not call it while the request is under way, unless the node is abandoned. NULL is allowed. */
 void service_groups_free(struct service_groups *g);
 void service_groups(struct service *s, const struct service_context *ctx, struct service_groups *g);
+/* One call as this node itself, and as an operation of @t (task/task.h). @op is copied; @cb gets the copy. */
+struct task;
+void task_on_coordinator(struct task *t, const char *client, const struct coordinator_op *op,
+                         void (*cb)(struct task *t, void *op));
 static inline int service_group_error(const struct service_group_call *call)
 {
     return call->op.u.request.error;

@@ -1,5 +1,5 @@
-/* Brings the committed offsets of a topic's retention.hold.groups to the partitions that this node leads
- * (node/shard/hold/retention_hold.h). A round takes one topic and one group after the other. Hub thread. */
+/* The job that brings the committed offsets of each topic's retention.hold.groups to the partitions that this node
+ * leads (node/shard/hold/retention_hold.h). A round takes one topic and one group after the other. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,117 +7,76 @@
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
+#include "node/service/task/job.h"
+#include "node/service/task/peer.h"
 #include "node/shard/hold/retention_hold.h"
 #include "proto/native/cluster.pb-c.h"
-#include "proto/native/merge.h"
 
-#define ROUND_PAUSE_MS 5000
+#define PAUSE_MS 5000
 
-struct service_holds {
-    struct service *service;
-    struct list serving;
-    uint64_t next_round_ms;
-    struct uuid *topics; /* those that the round has yet to finish, the present one last; NULL: there is no round */
-    uint32_t n_topics;
-    char groups[TOPIC_CONFIG_VALUE_MAX_BYTES + 1]; /* of the present topic */
-    char *rest;                                    /* those after the present one */
-    struct timer next;                             /* so that answers inside a call do not nest */
-    struct cluster_ask ask;
-    struct hold_offsets offsets;
-    uint32_t shard; /* the next one to get them */
-};
+/* ---- on the coordinator's node ---- */
 
-/* ---- on the coordinator's node ----------------------------------------------------------------------------------- */
-
-struct serving {
-    struct list link;
-    struct service *service;
-    uint32_t node;
-    uint64_t id;
-    Cairn__Cluster__TopicOffsets *message; /* the question, and then the answer */
-    struct service_groups *fetch;
-};
-
-static void serving_free(struct serving *v)
+static void offsets_fetched(struct task *t, void *data)
 {
-    list_remove(&v->link);
-    service_groups_free(v->fetch);
-    message_free(v->message);
-    free(v);
-}
+    const struct coordinator_fetch *f = &((const struct coordinator_op *)data)->u.fetch;
+    Cairn__Cluster__TopicOffsets m = *(Cairn__Cluster__TopicOffsets *)((struct peer_request *)t->state)->message;
+    const struct metadata_topic *topic = metadata_fsm_topic(service_metadata(t->service), (void *)m.topic_id.data);
 
-static int list_offsets(const struct service *s, const struct coordinator_fetch *f, Cairn__Cluster__TopicOffsets *m)
-{
-    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), (const struct uuid *)m->topic_id.data);
-
-    if (t == NULL) {
-        return ERR_UNKNOWN_TOPIC;
+    if (f->request.error != 0 || topic == NULL) {
+        peer_respond_error(t, f->request.error != 0 ? f->request.error : ERR_UNKNOWN_TOPIC);
+        return;
     }
-    m->committed = malloc(t->n_partitions * sizeof *m->committed);
-    if (m->committed == NULL) {
-        return ERR_NOMEM;
+    m.committed = task_alloc(t, topic->n_partitions, sizeof *m.committed);
+    if (m.committed == NULL) {
+        return;
     }
-    for (; m->n_committed < t->n_partitions; m->n_committed++) {
-        m->committed[m->n_committed] = -1;
+    for (m.n_committed = 0; m.n_committed < topic->n_partitions; m.n_committed++) {
+        m.committed[m.n_committed] = -1;
     }
     for (const struct coordinator_part *part = f->parts; part != NULL && part < f->parts + f->n_parts; part++) {
-        if (uuid_equal(&part->topic, &t->id) && (uint32_t)part->partition < t->n_partitions) {
-            m->committed[part->partition] = part->offset;
+        if (uuid_equal(&part->topic, &topic->id) && (uint32_t)part->partition < topic->n_partitions) {
+            m.committed[part->partition] = part->offset;
         }
     }
-    return 0;
+    peer_respond(t, &m);
 }
 
-static void fetched(struct service_groups *fetch)
+/* The fetch is linearizable, so a coordinator that was deposed returns no offsets. */
+void hold_handle_offsets(struct task *t, void *data)
 {
-    struct serving *v = fetch->data;
-    const struct coordinator_fetch *f = &fetch->calls[0].op.u.fetch;
-    uint8_t *bytes;
-    size_t size;
+    const Cairn__Cluster__TopicOffsets *request = data;
 
-    if (!v->service->ending) {
-        v->message->error =
-            (uint32_t)(f->request.error != 0 ? f->request.error : list_offsets(v->service, f, v->message));
-        bytes = message_pack(v->message, &size);
-        if (bytes != NULL) {
-            cluster_answer(v->service->cluster, v->node, v->id, bytes, size);
-        }
-        free(bytes);
-    }
-    serving_free(v);
-}
-
-/* The fetch is linearizable, so a coordinator that was deposed does not answer. A question that is dropped times out.
- */
-static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
-{
-    static const struct service_context own = {
-        .who = &service_identity_node, .listener = "", .client = "", .address = ""};
-    struct service_holds *h = data;
-    struct serving *v = h->service->ending ? NULL : calloc(1, sizeof *v);
-    struct coordinator_op *op;
-
-    if (v == NULL) {
+    if (request->topic_id.len != sizeof(struct uuid)) {
+        peer_respond_error(t, ERR_MALFORMED);
         return;
     }
-    *v = (struct serving){.service = h->service, .node = node, .id = id, .fetch = service_groups_new(1)};
-    list_push_back(&h->serving, &v->link);
-    v->message = cairn__cluster__topic_offsets__unpack(NULL, size, bytes);
-    if (v->fetch == NULL || v->message == NULL || v->message->topic_id.len != sizeof(struct uuid) ||
-        v->message->n_committed > 0) {
-        serving_free(v);
-        return;
-    }
-    op = &v->fetch->calls[0].op;
-    op->verb = COORDINATOR_FETCH;
-    op->u.fetch.group = v->message->group;
-    op->u.fetch.all = true;
-    v->fetch->done = fetched;
-    v->fetch->data = v;
-    service_groups(h->service, &own, v->fetch);
+    task_on_coordinator(
+        t, "", &(struct coordinator_op){.verb = COORDINATOR_FETCH, .u.fetch = {.group = request->group, .all = true}},
+        offsets_fetched);
 }
 
-/* ---- on the leader's node ---------------------------------------------------------------------------------------- */
+/* ---- on the leader's node ---- */
+
+struct hold_round {
+    struct uuid *topics; /* those that are left, the present one last */
+    uint32_t n_topics;
+    char groups[TOPIC_CONFIG_VALUE_MAX_BYTES + 1]; /* of the present topic */
+    char *rest;                                    /* those after the present group */
+    struct hold_offsets offsets;
+};
+
+static void hold_round_check(const struct task *t)
+{
+    const struct hold_round *r = t->state;
+
+    assert(r->n_topics == 0 ? r->offsets.place == 0 : r->topics != NULL);
+    assert(r->rest == NULL || (r->rest >= r->groups && r->rest < r->groups + sizeof r->groups));
+}
+
+static void hold_round_free(struct task *t)
+{
+    free(((struct hold_round *)t->state)->offsets.items);
+}
 
 static bool leads(const struct service *s, const struct metadata_partition *p)
 {
@@ -125,172 +84,129 @@ static bool leads(const struct service *s, const struct metadata_partition *p)
 }
 
 /* NULL: it was deleted. */
-static const struct metadata_topic *present_topic(const struct service_holds *h)
+static const struct metadata_topic *present_topic(const struct task *t)
 {
-    return metadata_fsm_topic(service_metadata(h->service), &h->topics[h->n_topics - 1]);
+    const struct hold_round *r = t->state;
+
+    assert(r->n_topics > 0);
+    return metadata_fsm_topic(service_metadata(t->service), &r->topics[r->n_topics - 1]);
 }
 
-/* After a failure the topic's other groups are not asked: without all of them, nothing can be deleted. */
-static void end_group(struct service_holds *h, bool failed)
+/* Also after a failure: without the offsets of all of its groups, nothing can be deleted. */
+static void end_topic(struct hold_round *r)
 {
-    free(h->offsets.items);
-    h->offsets.items = NULL;
-    h->offsets.place++;
-    if (failed || h->offsets.last) {
-        h->n_topics--;
-        h->offsets.place = 0;
-    }
-    if (!h->service->ending) {
-        env_timer_start(h->service->env, &h->next, 1);
-    }
+    r->n_topics--;
+    r->offsets.place = 0;
 }
 
-static void tell_next_shard(struct shard_op *op)
+static void offsets_delivered(struct task *t, void *data)
 {
-    struct service_holds *h = container_of(op, struct service_holds, offsets.op);
+    struct hold_round *r = t->state;
 
-    if (h->service->ending || h->shard == service_shards(h->service)) {
-        end_group(h, false);
-    } else {
-        service_ask_shard(h->service, h->shard++, op);
+    r->offsets.place++;
+    if (r->offsets.last) {
+        end_topic(r);
     }
 }
 
-static void answered(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
+static void offsets_received(struct task *t, struct peer_response *response)
 {
-    struct service_holds *h = container_of(ask, struct service_holds, ask);
-    bool usable = error == 0 && !h->service->ending;
-    Cairn__Cluster__TopicOffsets *m = usable ? cairn__cluster__topic_offsets__unpack(NULL, size, bytes) : NULL;
-    const struct metadata_topic *t = m != NULL && m->error == 0 ? present_topic(h) : NULL;
-    struct hold_offsets *offsets = &h->offsets;
+    const Cairn__Cluster__TopicOffsets *m = response->message;
+    const struct metadata_topic *topic = present_topic(t);
+    struct hold_round *r = t->state;
+    struct hold_offsets *offsets = &r->offsets;
 
-    offsets->items = t != NULL ? calloc(t->n_partitions, sizeof *offsets->items) : NULL;
-    offsets->n = 0;
-    for (uint32_t i = 0; offsets->items != NULL && i < t->n_partitions && i < m->n_committed; i++) {
-        if (leads(h->service, &t->partitions[i])) {
-            offsets->items[offsets->n++] = (struct hold_offset){t->partitions[i].group, m->committed[i]};
-        }
+    if (response->error != 0 && topic != NULL) {
+        job_fail(t, "cannot read the offsets of group \"%s\": %s", offsets->group, err_text(response->error));
     }
-    message_free(m);
+    free(offsets->items);
+    offsets->items = response->error == 0 && topic != NULL ? calloc(topic->n_partitions, sizeof *offsets->items) : NULL;
     if (offsets->items == NULL) {
-        end_group(h, true);
+        end_topic(r);
         return;
     }
-    offsets->op = (struct shard_op){.run = hold_offsets_run, .done = tell_next_shard};
-    h->shard = 0;
-    tell_next_shard(&offsets->op);
+    offsets->n = 0;
+    for (uint32_t i = 0; i < topic->n_partitions && i < m->n_committed; i++) {
+        if (leads(t->service, &topic->partitions[i])) {
+            offsets->items[offsets->n++] = (struct hold_offset){topic->partitions[i].group, m->committed[i]};
+        }
+    }
+    offsets->op.run = hold_offsets_run;
+    task_on_each_shard(t, &offsets->op, NULL, offsets_delivered);
 }
 
 /* False: the topic has no groups any more. */
-static bool take_next_group(struct service_holds *h)
+static bool take_next_group(struct hold_round *r, const struct metadata_topic *topic)
 {
-    if (h->offsets.place == 0) {
-        const struct metadata_topic *t = present_topic(h);
-        if (t == NULL || t->rules.hold.list_id == 0) {
+    if (r->offsets.place == 0) {
+        if (topic == NULL || topic->rules.hold.list_id == 0) {
             return false;
         }
-        h->offsets.list_id = t->rules.hold.list_id;
-        snprintf(h->groups, sizeof h->groups, "%s", metadata_topic_config(t, "retention.hold.groups"));
-        h->rest = h->groups + strspn(h->groups, ",");
+        r->offsets.list_id = topic->rules.hold.list_id;
+        (void)snprintf(r->groups, sizeof r->groups, "%s", metadata_topic_config(topic, "retention.hold.groups"));
+        r->rest = r->groups + strspn(r->groups, ",");
     }
-    h->offsets.group = h->rest;
-    h->rest += strcspn(h->rest, ",");
-    while (*h->rest == ',') {
-        *h->rest++ = '\0';
+    r->offsets.group = r->rest;
+    r->rest += strcspn(r->rest, ",");
+    while (*r->rest == ',') {
+        *r->rest++ = '\0';
     }
-    h->offsets.last = *h->rest == '\0';
+    r->offsets.last = *r->rest == '\0';
     return true;
 }
 
-static void ask_next(struct timer *timer)
+static void copy_offsets(struct task *t)
 {
-    struct service_holds *h = container_of(timer, struct service_holds, next);
     Cairn__Cluster__TopicOffsets m = CAIRN__CLUSTER__TOPIC_OFFSETS__INIT;
-    struct service *s = h->service;
-    uint8_t *bytes = NULL;
-    size_t size;
+    struct service *s = t->service;
+    struct hold_round *r = t->state;
 
-    if (h->n_topics == 0) {
-        free(h->topics);
-        h->topics = NULL;
+    if (r->n_topics == 0) {
         return;
     }
-    if (take_next_group(h)) {
-        m.group = (char *)(uintptr_t)h->offsets.group;
-        m.topic_id = (ProtobufCBinaryData){sizeof(struct uuid), h->topics[h->n_topics - 1].bytes};
-        h->ask = (struct cluster_ask){
-            .node = service_coordinator_of(s, m.group), .subject = CLUSTER_ASK_OFFSETS, .done = answered};
-        bytes = h->ask.node != 0 && service_node_alive(s, h->ask.node) ? message_pack(&m, &size) : NULL;
-    }
-    if (bytes == NULL) {
-        end_group(h, true);
+    job_repeat(t, 0, 0);
+    if (!take_next_group(r, present_topic(t)) || service_internal_group(s, r->offsets.group) == 0) {
+        end_topic(r); /* without coordinators, no group has committed anything yet */
         return;
     }
-    cluster_ask(s->cluster, &h->ask, bytes, size);
-    free(bytes);
+    uint32_t node = service_coordinator_of(s, r->offsets.group);
+    if (node == 0 || !service_node_alive(s, node)) {
+        job_fail(t, "group \"%s\" has no coordinator", r->offsets.group);
+        end_topic(r);
+        return;
+    }
+    m.group = (char *)(uintptr_t)r->offsets.group;
+    m.topic_id = (ProtobufCBinaryData){sizeof(struct uuid), r->topics[r->n_topics - 1].bytes};
+    task_call(t, &(struct peer_call){.name = PEER_TOPIC_OFFSETS, .request = &m, .node = node}, offsets_received);
 }
 
-static bool needs_offsets(const struct service *s, const struct metadata_topic *t)
+static bool needs_offsets(const struct service *s, const struct metadata_topic *topic)
 {
-    for (uint32_t i = 0; t->rules.hold.list_id != 0 && i < t->n_partitions; i++) {
-        if (leads(s, &t->partitions[i])) {
+    for (uint32_t i = 0; topic->rules.hold.list_id != 0 && i < topic->n_partitions; i++) {
+        if (leads(s, &topic->partitions[i])) {
             return true;
         }
     }
     return false;
 }
 
-void service_holds_tick(struct service *s)
+static void list_topics(struct task *t)
 {
-    const struct metadata_fsm *m = service_metadata(s);
-    struct service_holds *h = s->holds;
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct hold_round *r = t->state;
 
-    if (h->topics != NULL || env_now_ms(s->env) < h->next_round_ms) {
-        return;
-    }
-    h->next_round_ms = env_now_ms(s->env) + ROUND_PAUSE_MS;
+    r->topics = task_alloc(t, metadata_fsm_topic_count(m), sizeof *r->topics);
     list_for_each (pos, metadata_fsm_topics(m)) {
-        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        if (!needs_offsets(s, t)) {
-            continue;
-        }
-        if (h->topics == NULL) {
-            h->topics = calloc(metadata_fsm_topic_count(m), sizeof *h->topics);
-        }
-        if (h->topics != NULL) {
-            h->topics[h->n_topics++] = t->id;
+        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        if (r->topics != NULL && needs_offsets(t->service, topic)) {
+            r->topics[r->n_topics++] = topic->id;
         }
     }
-    if (h->topics != NULL) {
-        ask_next(&h->next);
-    }
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
-
-int service_init_holds(struct service *s)
-{
-    s->holds = calloc(1, sizeof *s->holds);
-    if (s->holds == NULL) {
-        return ERR_NOMEM;
-    }
-    s->holds->service = s;
-    list_init(&s->holds->serving);
-    timer_init(&s->holds->next, ask_next);
-    cluster_on_ask(s->cluster, CLUSTER_ASK_OFFSETS, serve, s->holds);
-    return 0;
-}
-
-void service_stop_holds(struct service *s)
-{
-    env_timer_stop(s->env, &s->holds->next);
-}
-
-void service_free_holds(struct service *s)
-{
-    list_for_each_safe (pos, &s->holds->serving) {
-        serving_free(list_entry(pos, struct serving, link));
-    }
-    free(s->holds->offsets.items);
-    free(s->holds->topics);
-}
+const struct job_kind retention_hold_job = {
+    .name = "retention_hold",
+    .steps = (const struct job_step[]){{"list_topics", list_topics}, {"copy_offsets", copy_offsets}, {0}},
+    .pause_ms = PAUSE_MS,
+    .round = {.size = sizeof(struct hold_round), .free = hold_round_free, .check = hold_round_check},
+};

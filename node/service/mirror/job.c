@@ -184,7 +184,7 @@ void job_send(struct job *job, struct job_request *r)
     mirror_send(job->client, &r->request);
 }
 
-void job_repeat(struct job *job, uint32_t back, uint32_t delay_ms)
+void job_go_back(struct job *job, uint32_t back, uint32_t delay_ms)
 {
     job->step -= back + 1;
     job->delay_ms = delay_ms;

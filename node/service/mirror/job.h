@@ -142,7 +142,7 @@ void job_hold(struct job *job);
 void job_release(struct job *job);
 
 /* After @delay_ms, go on with the step that is @back steps before the present one. */
-void job_repeat(struct job *job, uint32_t back, uint32_t delay_ms);
+void job_go_back(struct job *job, uint32_t back, uint32_t delay_ms);
 void job_end(struct job *job);
 
 /* @topic may be NULL, and @partition -1. job_fail() uses the kind's code, and marks the round as incomplete. */

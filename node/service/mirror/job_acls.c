@@ -157,7 +157,7 @@ static void store_rules(struct job *job)
     if (c->n_stored < c->n_rules) {
         c->access = (struct service_access){.tables = 1u << ACCESS_ACLS, .change = put_rules, .done = rules_stored};
         job_hold(job);
-        job_repeat(job, 0, 0);
+        job_go_back(job, 0, 0);
         service_access(job->service, &own, &c->access);
     }
 }

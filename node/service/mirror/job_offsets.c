@@ -159,7 +159,7 @@ static void await_records(struct job *job)
                  p->here.end >= p->source_end ? ", and until a transaction has ended that is open before it" : "");
         job_show_notes(job);
     }
-    job_repeat(job, 1, waited_ms < PAUSE_MS ? JOB_POLL_MS : 4 * JOB_POLL_MS);
+    job_go_back(job, 1, waited_ms < PAUSE_MS ? JOB_POLL_MS : 4 * JOB_POLL_MS);
 }
 
 static bool follows(const struct metadata_topic *t, int64_t wall_ms)

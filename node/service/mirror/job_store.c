@@ -96,7 +96,7 @@ void job_store_groups(struct job *job)
     if (groups->next == NULL) {
         if (groups->again) {
             *groups = (struct job_groups){.first = groups->first, .attempts = groups->attempts + 1};
-            job_repeat(job, 0, JOB_POLL_MS);
+            job_go_back(job, 0, JOB_POLL_MS);
         }
         return;
     }
@@ -106,5 +106,5 @@ void job_store_groups(struct job *job)
             n++;
         }
     }
-    job_repeat(job, 0, 0);
+    job_go_back(job, 0, 0);
 }

@@ -1,67 +1,45 @@
-/* Tells each shard where the bucket for tiered storage is. */
+/* The job that tells each shard where the bucket for tiered storage is. It has one round for each location. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "node/fsm/metadata/cluster_config.h"
-#include "node/service/service_internal.h"
+#include "node/service/service_view.h"
+#include "node/service/task/job.h"
 #include "node/shard/tier/tier.h"
 
-/* One request goes from shard to shard. */
-struct tier_feature {
-    struct service *service;
-    struct tier_locate locate;
-    uint32_t shard; /* that has it */
-    bool busy;
-};
-
-static void located(struct shard_op *op);
-
-static void tell_shard(struct tier_feature *f)
+static void read_address(const struct service *s, struct tier_address *a)
 {
-    f->busy = f->shard < service_shards(f->service) && !f->service->ending;
-    if (f->busy) {
-        f->locate.op = (struct shard_op){.run = tier_locate_run, .done = located};
-        service_ask_shard(f->service, f->shard, &f->locate.op);
-    }
-}
+    const struct metadata_fsm *m = service_metadata(s);
 
-static void located(struct shard_op *op)
-{
-    struct tier_feature *f = container_of(op, struct tier_feature, locate.op);
-
-    f->shard++;
-    tell_shard(f);
-}
-
-void service_tier_tick(struct service *s)
-{
-    struct tier_feature *f = s->tier;
-    struct tier_address *a = &f->locate.address;
-
-    if (f->busy || !service_is_formed(s)) {
-        return;
-    }
-    const char *url = cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_URL);
-    const char *endpoint = cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_ENDPOINT);
-    const char *region = cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_REGION);
-    if (strcmp(a->url, url) == 0 && strcmp(a->endpoint, endpoint) == 0 && strcmp(a->region, region) == 0) {
-        return;
-    }
-    snprintf(a->url, sizeof a->url, "%s", url);
-    snprintf(a->endpoint, sizeof a->endpoint, "%s", endpoint);
-    snprintf(a->region, sizeof a->region, "%s", region);
+    memset(a, 0, sizeof *a);
+    (void)snprintf(a->url, sizeof a->url, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL));
+    (void)snprintf(a->endpoint, sizeof a->endpoint, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT));
+    (void)snprintf(a->region, sizeof a->region, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION));
     a->cluster = service_cluster_id(s);
-    f->shard = 0;
-    tell_shard(f);
 }
 
-int service_init_tier(struct service *s)
+static uint64_t hash_address(struct service *s, uint64_t key)
 {
-    s->tier = calloc(1, sizeof *s->tier);
-    if (s->tier == NULL) {
-        return ERR_NOMEM;
-    }
-    s->tier->service = s;
-    return 0;
+    struct tier_address address;
+
+    read_address(s, &address);
+    return XXH3_64bits(&address, sizeof address) | 1;
 }
+
+static void update_shards(struct task *t)
+{
+    struct tier_locate *locate = t->state;
+
+    read_address(t->service, &locate->address);
+    locate->op.run = tier_locate_run;
+    task_on_each_shard(t, &locate->op, NULL, NULL);
+}
+
+const struct job_kind tier_location_job = {
+    .name = "tier_location",
+    .generation = hash_address,
+    .steps = (const struct job_step[]){{"update_shards", update_shards}, {0}},
+    .pause_ms = JOB_NEVER,
+    .round.size = sizeof(struct tier_locate),
+};

@@ -8,12 +8,22 @@
 #include "node/service/consumer/service_group.h"
 #include "node/service/restore/service_restore.h"
 #include "node/service/service_internal.h"
+#include "node/service/task/task.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/partition/partition_internal.h"
 
 #define LIMIT_NS (120 * SIM_S)
 
 /* ---- nodes ---- */
+
+static void check_invariants(struct env_hook *hook)
+{
+    struct drill_node *n = container_of(hook, struct drill_node, check);
+
+    if (n->node != NULL) {
+        service_check_invariants(node_service(n->node));
+    }
+}
 
 static void start(struct env *env, void *data)
 {
@@ -57,6 +67,8 @@ static void start(struct env *env, void *data)
         oracle_violation(n->drill->source->oracle, "restore: r%u does not start: %s", n->id, errmsg);
     }
     free(p);
+    n->check.run = check_invariants;
+    env_hook_add(env, &n->check);
 }
 
 static void ended(struct sim_node *machine, enum sim_end how, void *data)

@@ -14,6 +14,7 @@ struct drill_node {
     struct drill *drill;
     struct sim_node *machine;
     struct node *node; /* NULL: down */
+    struct env_hook check;
     unsigned id;
 };
 

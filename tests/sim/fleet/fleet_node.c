@@ -7,6 +7,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
+#include "node/service/task/task.h"
 #include "node/shard/shard_internal.h"
 #include "raft/transport/internal.h"
 #include "tests/sim/fleet/fleet_internal.h"
@@ -179,7 +180,12 @@ static void on_submitted(struct env_hook *hook)
 
 static void on_last(struct env_hook *hook)
 {
-    look(container_of(hook, struct fleet_hook, last));
+    struct fleet_hook *h = container_of(hook, struct fleet_hook, last);
+
+    look(h);
+    if (h == &h->node->hooks[0] && h->node->node != NULL) {
+        service_check_invariants(node_service(h->node->node));
+    }
 }
 
 static void start_again(struct sim_world *world, void *data)
