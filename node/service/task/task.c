@@ -342,6 +342,7 @@ void service_end_tasks(struct service *s)
 void service_abandon_tasks(struct service *s)
 {
     s->tasks->checked = false;
+    env_hook_remove(&s->tasks->hook); /* now, because its neighbours in the list are freed without being removed */
     stop_all(s, TASK_ABANDONED);
 }
 
