@@ -182,6 +182,7 @@ struct forget {
     uint64_t next_ms;
     uint64_t unread_ms;     /* time of the next search for offsets of topics that their group no longer reads */
     uint64_t seen;          /* the state that was already dealt with; 0: look again */
+    uint64_t names_end;     /* name_history_index() at the last look */
     struct list operations; /* struct forget_op under way */
 };
 

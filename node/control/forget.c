@@ -3,19 +3,24 @@
  * deleted count. This runs after a deletion and after a coordinator has moved to this node, until nothing is found.
  *
  * From time to time it also tells coordinators the names of existing topics, so that they can expire the offsets of
- * topics that no member of a group subscribes to. */
+ * topics that no member of a group subscribes to. And it tells those whose partition of __consumer_offsets is read
+ * which topics have lost or got names. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/shard/coordinator/coordinator_replica.h"
+
+#define NAME_CHANGES_MAX 1000 /* in one command */
 
 struct forget_op {
     struct coordinator_topics topics;
     struct control *control;
     bool unread; /* also pass the names of existing topics */
+    uint64_t names_end; /* the history's index before the topics were listed; later changes may concern others */
     struct list link;
 };
 
@@ -29,6 +34,7 @@ static void end_op(struct forget_op *op)
     list_remove(&op->link);
     free(op->topics.topics);
     free(op->topics.living);
+    free(op->topics.changes);
     free(op);
 }
 
@@ -37,10 +43,10 @@ static void forgotten(struct shard_op *shard_op)
     end_op(container_of(shard_op, struct forget_op, topics.op));
 }
 
+/* For items that begin with a topic id. */
 static int by_id(const void *a, const void *b)
 {
-    return memcmp(&((const struct coordinator_topic *)a)->id, &((const struct coordinator_topic *)b)->id,
-                  sizeof(struct uuid));
+    return memcmp(a, b, sizeof(struct uuid));
 }
 
 static void name_living(const struct control *c, struct coordinator_topics *topics)
@@ -59,11 +65,43 @@ static void name_living(const struct control *c, struct coordinator_topics *topi
     }
 }
 
+static void list_name_changes(const struct control *c, struct forget_op *op)
+{
+    struct coordinator_topics *topics = &op->topics;
+    const struct name_change *change = name_history_before(c->metadata, NULL);
+
+    topics->changes = calloc(NAME_CHANGES_MAX, sizeof topics->changes[0]);
+    if (topics->changes == NULL) {
+        return;
+    }
+    if (topics->n > 1) {
+        qsort(topics->topics, topics->n, sizeof topics->topics[0], by_id);
+    }
+    while (change != NULL && change->index > topics->names_index) {
+        change = name_history_before(c->metadata, change);
+    }
+    for (change = name_history_after(c->metadata, change);
+         change != NULL && change->index <= op->names_end && topics->n_changes < NAME_CHANGES_MAX;
+         change = name_history_after(c->metadata, change)) {
+        topics->names_index = change->index;
+        if (topics->n > 0 && bsearch(&change->topic, topics->topics, topics->n, sizeof change->topic, by_id) != NULL) {
+            struct coordinator_name_change *out = &topics->changes[topics->n_changes++];
+            out->id = change->topic;
+            snprintf(out->released_name, sizeof out->released_name, "%s", change->released ? change->name : "");
+        }
+    }
+    qsort(topics->changes, topics->n_changes, sizeof topics->changes[0], by_id);
+}
+
 static void named(struct shard_op *shard_op)
 {
     struct forget_op *op = container_of(shard_op, struct forget_op, topics.op);
     struct control *c = op->control;
+    bool renamed = op->topics.names_index < op->names_end;
     uint32_t n = 0;
+    if (renamed) {
+        list_name_changes(c, op);
+    }
     if (op->unread) {
         name_living(c, &op->topics);
     }
@@ -72,12 +110,12 @@ static void named(struct shard_op *shard_op)
             op->topics.topics[n++] = op->topics.topics[i];
         }
     }
-    if ((n == 0 && op->topics.n_living == 0) || c->closing) {
+    if ((n == 0 && op->topics.n_living == 0 && !renamed) || c->closing) {
         end_op(op);
         return;
     }
-    if (n > 0) {
-        c->forget.seen = 0; /* check again whether they were deleted */
+    if (n > 0 || renamed) {
+        c->forget.seen = 0; /* check again whether it has worked */
     }
     op->topics.n = n;
     op->topics.op.run = coordinator_topics_forget_run;
@@ -85,10 +123,10 @@ static void named(struct shard_op *shard_op)
     shards_submit(c->shards, op->topics.group, &op->topics.op);
 }
 
-/* A number that changes when a topic is deleted or the coordinators on this node change. Never 0. */
+/* A number that changes when a topic is deleted or undeleted, or the coordinators on this node change. Never 0. */
 static uint64_t present(const struct control *c, const struct metadata_topic *t)
 {
-    uint64_t sum = 1 + metadata_fsm_deleted_topics(c->metadata);
+    uint64_t sum = 2 * (metadata_fsm_deleted_topics(c->metadata) + name_history_index(c->metadata));
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         uint64_t term = 0;
         if (cluster_leader_of(c->cluster, t->partitions[i].group, &term) == c->node) {
@@ -102,12 +140,16 @@ void forget_tick(struct control *c, uint64_t now_ms)
 {
     const struct metadata_topic *t = metadata_fsm_coordinators(c->metadata);
     bool unread = now_ms >= c->forget.unread_ms;
+    uint64_t names_end = name_history_index(c->metadata);
+    bool due = now_ms >= c->forget.next_ms || names_end != c->forget.names_end;
+    bool any_deleted = metadata_fsm_deleted_topics(c->metadata) > 0 || names_end > 0;
     uint64_t now;
 
-    if (now_ms < c->forget.next_ms || t == NULL || !cluster_metadata_confirmed(c->cluster) ||
-        (!unread && metadata_fsm_deleted_topics(c->metadata) == 0) || !list_empty(&c->forget.operations)) {
+    if (!due || t == NULL || !cluster_metadata_confirmed(c->cluster) || (!unread && !any_deleted) ||
+        !list_empty(&c->forget.operations)) {
         return;
     }
+    c->forget.names_end = names_end;
     c->forget.next_ms = now_ms + CONTROL_FORGET_MS;
     now = present(c, t);
     if (now == c->forget.seen && !unread) {
@@ -127,6 +169,7 @@ void forget_tick(struct control *c, uint64_t now_ms)
         }
         op->control = c;
         op->unread = unread;
+        op->names_end = names_end;
         op->topics.group = t->partitions[i].group;
         op->topics.op.run = coordinator_topics_run;
         op->topics.op.done = named;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_config.h"
 #include "node/kafka/kafka_names.h"
@@ -71,6 +72,11 @@ static bool fill_partition(struct kafka_request *r, const struct metadata_partit
     uint32_t leader = kafka_leader_of(r, p, &out->leader_epoch);
     struct kafka_replicas replicas;
 
+    /* librdkafka remembers the leader epoch by the topic's name. If an earlier topic had a higher one, it would ignore
+     * this answer, and keep asking the old leader. It always accepts a partition without an epoch. */
+    if (kafka_is_librdkafka(r->session) && name_history_replaced_index(service_metadata(r->service), p->topic) != 0) {
+        out->leader_epoch = -1;
+    }
     out->partition_index = (int32_t)p->partition;
     out->leader_id = leader == 0 ? -1 : (int32_t)leader;
     out->error_code = leader == 0 ? KAFKA_ERROR_LEADER_NOT_AVAILABLE : 0;

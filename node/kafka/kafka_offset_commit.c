@@ -32,6 +32,17 @@ static void extend_series(struct kafka_request *r, struct kafka_string group)
     r->session->series.until_ms = service_deadline_ms(r->service, 0) + SERVICE_AUDIT_WINDOW_MS;
 }
 
+/* The offset of a topic that was deleted is dropped, as if it had been committed just before the deletion. After an
+ * error, clients would either retry without end, because they commit before they give a partition up, or retry once
+ * they hold the new topic's partition, and store the offset there. */
+static int16_t code_of(struct kafka_request *r, const struct coordinator_part *part, int16_t whole)
+{
+    if (part->of_old_topic) {
+        return whole;
+    }
+    return kafka_group_commit_error(r, part, r->version >= TOPIC_ID_VERSION_MIN, whole);
+}
+
 static void committed(struct service_groups *g)
 {
     struct kafka_request *r = kafka_group_request(g);
@@ -59,8 +70,7 @@ static void committed(struct service_groups *g)
         }
         for (int32_t k = 0; k < in->partitions_count; k++, next++) {
             out->partitions[k].partition_index = in->partitions[k].partition_index;
-            out->partitions[k].error_code =
-                kafka_group_commit_error(r, &commit->parts[next], r->version >= TOPIC_ID_VERSION_MIN, whole);
+            out->partitions[k].error_code = code_of(r, &commit->parts[next], whole);
         }
     }
     if (response.topics == NULL) {

@@ -19,6 +19,8 @@ static void changed(struct service_topic *topic)
     if (topic->error != 0) {
         native_fail(&r->request, topic->error, topic->text);
     } else {
+        response.name_tracked = metadata_fsm_version(service_metadata(topic->service)) >= NAME_HISTORY_VERSION;
+        response.replaced = r->undelete.replaces;
         native_answer(&r->request, 0, &response.base, NULL);
     }
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_topic.h"
 
@@ -138,6 +139,7 @@ Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct serv
     info->topic_id.data = (uint8_t *)(uintptr_t)t->id.bytes;
     info->topic_id.len = sizeof t->id.bytes;
     info->replication = t->replication;
+    info->replaced_index = name_history_replaced_index(service_metadata(s), t);
     info->partitions = calloc(t->n_partitions, sizeof *info->partitions);
     info->configs = calloc(t->n_configs + 1, sizeof *info->configs);
     if (info->partitions == NULL || info->configs == NULL) {

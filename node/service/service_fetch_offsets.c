@@ -47,7 +47,12 @@ static const char *visible_topic(const struct service_fetch *request, const stru
         return "";
     }
     t = metadata_readable_topic(m, &record->topic);
-    if (t != NULL) {
+    if (t == NULL && record->value == NULL) {
+        t = metadata_fsm_restorable_topic(m, &record->topic);
+    }
+    if (record->topic_name != NULL) {
+        name = record->topic_name->data;
+    } else if (t != NULL) {
         name = t->name;
     } else if (record->value == NULL) { /* a commit for a deleted topic could be taken for its successor's */
         name = metadata_deleted_topic_name(m, &record->topic);
@@ -58,6 +63,9 @@ static const char *visible_topic(const struct service_fetch *request, const stru
 /* An earlier leader of the coordinator may have known of topics that this node has not heard of yet. */
 static bool knows_topics(const struct metadata_fsm *m, const struct offsets_page *page)
 {
+    if (metadata_fsm_index(m) < page->names_index) {
+        return false;
+    }
     for (uint32_t i = 0; i < page->n; i++) {
         const struct offsets_record *record = &page->records[i];
         if (record->partition != OFFSETS_GROUP_METADATA && metadata_readable_topic(m, &record->topic) == NULL &&

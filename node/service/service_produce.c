@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
 #include "node/shard/once/once.h"
@@ -164,6 +165,8 @@ static int find_partition(struct service *s, const struct service_context *ctx, 
     service_quota_use(s, ctx, QUOTA_PRODUCE, part->op.size);
     part->op.rules = metadata_fsm_rules(service_metadata(s), t);
     part->op.partition = part->partition;
+    uint64_t replaced_index = name_history_replaced_index(service_metadata(s), t);
+    part->op.undeleted_index = replaced_index > t->created_index ? replaced_index : 0;
     if (part->op.rules.once.window_ms != 0) {
         note_sender(part->request, ctx);
     }

@@ -120,6 +120,8 @@
     X(COMMIT_OF_REGAINED_PARTITION, "a member can commit with an epoch from before it lost and regained a partition")  \
     X(COMMIT_OF_OLDER_EPOCH, "a member of a managed group can commit offsets with an earlier epoch")                   \
     X(OLD_TOPIC_DELETES_COMMIT, "in __consumer_offsets, a deleted topic's tombstone hides its successor's commit")     \
+    X(POSITION_OUTLIVES_TOPIC, "a member stays in its group although another topic has got its topic's name")          \
+    X(RENAMED_TOPIC_KEEPS_COMMIT, "in __consumer_offsets, a commit stays under a name that its topic has lost")        \
     X(DEAD_SESSION_KEPT, "a member whose session has timed out stays in the group")                                    \
     X(COMMIT_WITHOUT_A_RECORD, "a client commits a transaction though one of its records was not written")             \
     X(COMMIT_UNFINISHED, "a client commits past a record that its program has not finished")                           \

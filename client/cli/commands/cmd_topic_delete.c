@@ -4,6 +4,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
+#include "client/cli/undelete_warning.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
@@ -66,10 +67,12 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
 struct choice {
     const char *id;
     const char *new_name;
+    bool replace;
 };
 
 static const struct arg undelete_table[] = {
     {"as", 0, ARG_TEXT, offsetof(struct choice, new_name), "NAME", "give it this name, if its own is in use again"},
+    {"replace", 0, ARG_FLAG, offsetof(struct choice, replace), NULL, "delete the topic that has the name now"},
     {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "which one, if several deleted topics have the name"},
     {0},
 };
@@ -78,6 +81,64 @@ static const struct arg purge_table[] = {
     {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "which one, if several deleted topics have the name"},
     {0},
 };
+
+#define REPLACE_ATTEMPTS 10
+#define ID_TEXT_SIZE 37
+
+/* Sets @id if exactly one deleted topic has @name. */
+static int find_only_id(struct cli *cli, const char *name, char id[ID_TEXT_SIZE], struct cairn_error *error)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *answer;
+    size_t n = 0;
+
+    request.long_answer = true;
+    request.timeout_ms = cli_left_ms(cli);
+    int rv = admin_deleted_topics(cli->client, &request, &answer, error);
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < answer->n_topics; i++) {
+        if (strcmp(answer->topics[i]->name, name) == 0 && answer->topics[i]->topic_id.len == CAIRN_ID_SIZE) {
+            id_text(answer->topics[i]->topic_id.data, id);
+            n++;
+        }
+    }
+    if (n != 1) {
+        id[0] = '\0';
+    }
+    message_free(answer);
+    return 0;
+}
+
+/* Running clients may create the topic again as soon as it is deleted, so this takes several attempts. The topics that
+ * it deletes have the same name, so the choice is fixed by id first. */
+static int undelete_replacing(struct cli *cli, Cairn__Native__DeletedTopicsRequest request,
+                              Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error)
+{
+    const char *name = request.new_name[0] != '\0' ? request.new_name : request.name;
+    char id[ID_TEXT_SIZE] = "";
+
+    if (request.id[0] == '\0') {
+        int rv = find_only_id(cli, request.name, id, error);
+        if (rv != 0) {
+            return rv;
+        }
+        request.id = id;
+    }
+    for (int attempt = 1;; attempt++) {
+        int rv = admin_deleted_topics(cli->client, &request, answer, error);
+        if (rv != CAIRN_ERR_TOPIC_EXISTS || attempt == REPLACE_ATTEMPTS) {
+            return rv;
+        }
+        rv = admin_delete_topic(cli->client, name, false, cli_left_ms(cli), error);
+        if (rv != 0) {
+            return rv;
+        }
+        (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; see \"cairn topic list --deleted\".\n",
+                      name);
+    }
+}
 
 static int run_change(struct cli *cli, const struct command *command, int argc, char **argv)
 {
@@ -100,11 +161,18 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     request.id = (char *)(uintptr_t)(a.id != NULL ? a.id : "");
     request.new_name = (char *)(uintptr_t)(a.new_name != NULL ? a.new_name : "");
     request.timeout_ms = cli_left_ms(cli);
-    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
+    rv = a.replace ? undelete_replacing(cli, request, &answer, &error)
+                   : admin_deleted_topics(cli->client, &request, &answer, &error);
+    if (rv != 0) {
         return cli_fail(&error);
     }
+    name = a.new_name != NULL ? a.new_name : name;
+    rv = cli_done(cli, "topic", name, purge ? "purged" : "undeleted");
+    if (!purge && (answer->replaced || !answer->name_tracked)) {
+        undelete_warn(cli, name, answer->name_tracked);
+    }
     message_free(answer);
-    return cli_done(cli, "topic", a.new_name != NULL ? a.new_name : name, purge ? "purged" : "undeleted");
+    return rv;
 }
 
 static void print_deleted(const struct cli *cli, const Cairn__Native__DeletedTopicsResponse *m)
@@ -115,7 +183,7 @@ static void print_deleted(const struct cli *cli, const Cairn__Native__DeletedTop
     for (size_t i = 0; i < m->n_topics; i++) {
         const Cairn__Native__DeletedTopic *topic = m->topics[i];
         char cells[3][32];
-        char id[37] = "-";
+        char id[ID_TEXT_SIZE] = "-";
 
         snprintf(cells[0], sizeof cells[0], "%u", topic->partitions);
         if (topic->topic_id.len == CAIRN_ID_SIZE) {
@@ -179,7 +247,9 @@ const struct command command_topic_undelete = {
     .summary = "Restore a deleted topic with its records, configs and groups' offsets",
     .operands = "NAME",
     .examples = "  cairn topic undelete refunds\n  cairn topic undelete refunds --as refunds-old\n",
-    .notes = "\"cairn topic list --deleted\" shows which topics can be restored, and until when.",
+    .notes = "\"cairn topic list --deleted\" shows which topics can be restored, and until when. If another topic "
+             "has had the name since, members of consumer groups return to their committed offsets by themselves; stop "
+             "consumers that assign partitions themselves first.",
     .args = undelete_table,
     .run = run_change,
 };

@@ -29,7 +29,7 @@ void accum_close(struct accum *a)
     assert(list_empty(&a->all));
     HASH_ITER (hh, a->topics, t, next) {
         HASH_DEL(a->topics, t);
-        for (uint32_t i = 0; i < t->partition_count; i++) {
+        for (uint32_t i = 0; i < t->allocated; i++) {
             free(t->partitions[i]->last_text);
             free(t->partitions[i]);
         }
@@ -78,19 +78,19 @@ int accum_topic_update(struct accum *a, struct accum_topic *t, uint32_t count, i
     struct producer_partition **partitions;
 
     t->error = error;
-    if (count > t->partition_count) {
+    if (count > t->allocated) {
         partitions = realloc(t->partitions, count * sizeof *partitions);
         if (partitions == NULL) {
             return ERR_NOMEM;
         }
         t->partitions = partitions;
-        while (t->partition_count < count) {
+        while (t->allocated < count) {
             struct producer_partition *p = calloc(1, sizeof *p);
             if (p == NULL) {
                 return ERR_NOMEM;
             }
             p->topic = t;
-            p->partition = t->partition_count;
+            p->partition = t->allocated;
             list_init(&p->ready_link);
             list_init(&p->sealed);
             list_init(&p->active_link);
@@ -98,9 +98,12 @@ int accum_topic_update(struct accum *a, struct accum_topic *t, uint32_t count, i
             list_init(&p->queue);
             p->room = a->config.in_flight_max;
             p->producer_id = -1;
-            t->partitions[t->partition_count++] = p;
+            t->partitions[t->allocated++] = p;
         }
-        t->sticky = (uint32_t)rng_below(&a->rng, t->partition_count);
+    }
+    if (count > 0 && count != t->partition_count) {
+        t->partition_count = count;
+        t->sticky = (uint32_t)rng_below(&a->rng, count);
     }
     if (a->host->changed != NULL) {
         a->host->changed(a->host);

@@ -43,6 +43,7 @@ struct accum_topic {
     uint32_t partition_count; /* 0: not known yet */
     int error;                /* why not */
     struct producer_partition **partitions;
+    uint32_t allocated; /* of @partitions: more than the count if an earlier topic of this name had more */
     uint32_t sticky;        /* the partition that gets records without a key now */
     uint32_t sticky_before; /* the partition that got them before */
     size_t sticky_bytes;    /* of records without a key, since they go to this partition */

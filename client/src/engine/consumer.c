@@ -337,6 +337,7 @@ static void partition_missing(struct consumer_partition *p)
 static void partition_renew(struct consumer *c, struct consumer_partition *p)
 {
     bool renewed = p->topic_known && memcmp(p->topic_id, p->meta->id, sizeof p->topic_id) != 0;
+    bool restarts = c->group != NULL && p->meta->replaced_index != 0; /* its coordinator assigns the partition anew */
     bool wake = false;
 
     if (p->meta->partition_count == 0 || (p->topic_known && !renewed)) {
@@ -353,7 +354,7 @@ static void partition_renew(struct consumer *c, struct consumer_partition *p)
     p->committed_offset = -1;
     if (p->position < 0) {
         consumer_seek(c, p, p->position, &wake);
-    } else if (c->config.on_out_of_range != POLICY_ERROR) {
+    } else if (c->config.on_out_of_range != POLICY_ERROR || restarts) {
         consumer_seek(c, p, CONSUMER_EARLIEST, &wake);
     } else {
         consumer_seek(c, p, p->position, &wake);

@@ -288,12 +288,21 @@ static uint64_t lowest_group(const Cairn__Native__TopicInfo *in)
     return group;
 }
 
-static bool meta_apply_topic(struct meta_topic *topic, const Cairn__Native__TopicInfo *in)
+static bool is_older_topic(const struct meta_topic *topic, const Cairn__Native__TopicInfo *in)
 {
     uint64_t group = lowest_group(in);
+
+    if (group == topic->group || in->replaced_index == 0) {
+        return group < topic->group;
+    }
+    return in->replaced_index < topic->replaced_index;
+}
+
+static bool meta_apply_topic(struct meta_topic *topic, const Cairn__Native__TopicInfo *in)
+{
     bool complete = true;
 
-    if (in->error == 0 && group < topic->group) {
+    if (in->error == 0 && is_older_topic(topic, in)) {
         return false; /* a node that is behind still reports the old topic, which was deleted before this one was
                          created */
     }
@@ -303,10 +312,9 @@ static bool meta_apply_topic(struct meta_topic *topic, const Cairn__Native__Topi
     }
     if (in->topic_id.len == sizeof topic->id && memcmp(topic->id, in->topic_id.data, sizeof topic->id) != 0) {
         memcpy(topic->id, in->topic_id.data, sizeof topic->id); /* first seen, or deleted and created again */
-        topic->group = group;
-        for (uint32_t i = 0; i < topic->partition_count; i++) {
-            topic->partitions[i] = (struct meta_partition){0};
-        }
+        topic->group = lowest_group(in);
+        topic->replaced_index = in->replaced_index;
+        topic->partition_count = 0; /* it may have fewer partitions than the old one */
     }
     if (in->n_partitions == 0 || !meta_topic_size(topic, (uint32_t)in->n_partitions)) {
         return false;

@@ -40,6 +40,7 @@ struct meta_topic {
     uint8_t id[16];
     uint64_t group; /* the lowest group id of its partitions. These ids only grow, so an answer with lower ones is
                        about an older topic of the same name */
+    uint64_t replaced_index; /* see TopicInfo. It counts before @group, because an undeleted topic has its old ids */
     unsigned refs;  /* how many producers and consumers need it */
     int error;      /* error of the last answer: ERR_UNKNOWN_TOPIC, ...; ERR_LEADER_NOT_READY before the first one */
     uint32_t partition_count; /* 0: not known */

@@ -390,6 +390,9 @@ static int apply_command(struct consumer_groups *f, const Cairn__Command__Consum
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ENABLE_OFFSETS_LOG:
         offsets_log_enable(f);
         return 0;
+    case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_TOPIC_NAMES:
+        offsets_log_names_changed(f, c->topic_names);
+        return 0;
     default:
         return ERR_VERSION; /* the command's kind is newer than this program */
     }
@@ -442,6 +445,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     }
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS) {
         command->version = 7;
+    }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_TOPIC_NAMES) {
+        command->version = 8;
     }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {

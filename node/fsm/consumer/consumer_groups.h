@@ -43,7 +43,7 @@ struct saved_group {
     bool assigned; /* false: the members have joined and wait for their assignments */
     bool managed;      /* KIP-848: the coordinator assigns, and @generation is the group's epoch */
     uint64_t sequence; /* managed: counts the saves */
-    uint64_t revision; /* managed: of the metadata from which the targets were computed */
+    uint64_t revision; /* of the metadata; see struct live_group */
     int64_t empty_since_ms;
     uint32_t n_members;
     struct consumer_member *members;

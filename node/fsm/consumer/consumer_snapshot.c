@@ -34,6 +34,7 @@ static int put_head(const struct consumer_groups *f, struct snapshot *s)
     head.age_ms = f->age.ms;
     head.offsets_log = f->log.enabled;
     head.offsets_log_end = f->log.end;
+    head.offsets_log_names_index = f->log.names_index;
     item.kind_case = CAIRN__STATE__CONSUMER_GROUPS_ITEM__KIND_HEAD;
     item.head = &head;
     return snapshot_put(s, &item.base);
@@ -62,6 +63,7 @@ static int put_tombstone(const struct consumer_groups *f, const struct offsets_t
     tombstone.group = text_of(t->group);
     tombstone.topic_id = (ProtobufCBinaryData){sizeof t->topic.bytes, (uint8_t *)(uintptr_t)t->topic.bytes};
     tombstone.partition = t->partition;
+    tombstone.topic_name = text_of(t->topic_name);
     item.kind_case = CAIRN__STATE__CONSUMER_GROUPS_ITEM__KIND_TOMBSTONE;
     item.tombstone = &tombstone;
     return snapshot_put(s, &item.base);
@@ -294,6 +296,7 @@ static int take_head(struct consumer_groups *f, const Cairn__State__ConsumerGrou
     f->age = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
     f->log.enabled = head->offsets_log;
     f->log.end = head->offsets_log_end;
+    f->log.names_index = head->offsets_log_names_index;
     return f->log.end == 0 || (f->log.enabled && f->log.end > 0) ? 0 : ERR_MALFORMED;
 }
 
@@ -303,16 +306,19 @@ static int take_tombstone(struct consumer_groups *f, const Cairn__State__Offsets
     int rv;
 
     if (from->record == NULL || from->topic_id.len != sizeof tombstone.topic.bytes ||
-        strlen(from->group) > CONSUMER_NAME_MAX) {
+        strlen(from->group) > CONSUMER_NAME_MAX || strlen(from->topic_name) > CONSUMER_SHORT_NAME_MAX) {
         return ERR_MALFORMED;
     }
     memcpy(tombstone.topic.bytes, from->topic_id.data, sizeof tombstone.topic.bytes);
     tombstone.group = blob_text(from->group);
-    if (tombstone.group == NULL) {
-        return ERR_NOMEM;
+    tombstone.topic_name = from->topic_name[0] == '\0' ? NULL : blob_text(from->topic_name);
+    if (tombstone.group == NULL || (tombstone.topic_name == NULL && from->topic_name[0] != '\0')) {
+        rv = ERR_NOMEM;
+    } else {
+        rv = offsets_log_restore_tombstone(&f->log, &tombstone, from->record);
     }
-    rv = offsets_log_restore_tombstone(&f->log, &tombstone, from->record);
     blob_release(tombstone.group);
+    blob_release(tombstone.topic_name);
     return rv;
 }
 

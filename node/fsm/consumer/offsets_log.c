@@ -1,6 +1,7 @@
 /* Keeps the order of the records of __consumer_offsets, and their tombstones. */
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/fsm/consumer/consumer_state.h"
 #include "proto/base/crc32c.h"
@@ -90,7 +91,9 @@ static void append(struct offsets_log *log, int64_t *record, struct offsets_slot
 
 static size_t tombstone_bytes(const struct offsets_tombstone *tombstone)
 {
-    return OFFSETS_LOG_TOMBSTONE_BYTES + (size_t)tombstone->group->size;
+    size_t name_size = tombstone->topic_name == NULL ? 0 : tombstone->topic_name->size;
+
+    return OFFSETS_LOG_TOMBSTONE_BYTES + (size_t)tombstone->group->size + name_size;
 }
 
 static struct offsets_tombstone *keep_tombstone(struct offsets_log *log, const struct offsets_tombstone *from)
@@ -103,6 +106,7 @@ static struct offsets_tombstone *keep_tombstone(struct offsets_log *log, const s
     }
     *tombstone = *from;
     blob_acquire(tombstone->group);
+    blob_acquire(tombstone->topic_name);
     list_push_back(&log->tombstones, &tombstone->link);
     log->tombstone_bytes += tombstone_bytes(tombstone);
     return tombstone;
@@ -113,6 +117,7 @@ static void free_tombstone(struct offsets_log *log, struct offsets_tombstone *to
     list_remove(&tombstone->link);
     log->tombstone_bytes -= tombstone_bytes(tombstone);
     blob_release(tombstone->group);
+    blob_release(tombstone->topic_name);
     free(tombstone);
 }
 
@@ -186,6 +191,77 @@ void offsets_log_commit_deleted(struct consumer_groups *f, const struct saved_it
         append_tombstone(f, (struct offsets_tombstone){.group = group->group.id,
                                                        .topic = commit->key.topic,
                                                        .partition = commit->key.partition});
+    }
+}
+
+static int compare_topic(const Cairn__Command__TopicNameChange *change, const struct uuid *topic)
+{
+    return change->topic_id.len == sizeof topic->bytes ? memcmp(change->topic_id.data, topic, sizeof topic->bytes) : -1;
+}
+
+/* The index of the first change whose topic id is not below @topic. */
+static size_t first_change(const Cairn__Command__TopicNamesChanged *c, const struct uuid *topic)
+{
+    size_t begin = 0;
+    size_t end = c->n_changes;
+
+    while (begin < end) {
+        size_t middle = begin + (end - begin) / 2;
+        if (compare_topic(c->changes[middle], topic) < 0) {
+            begin = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    return begin;
+}
+
+static void delete_under_name(struct consumer_groups *f, const struct saved_item *group,
+                              const struct offset_item *commit, const char *name)
+{
+    struct offsets_tombstone key = {.group = group->group.id,
+                                    .topic = commit->key.topic,
+                                    .partition = commit->key.partition,
+                                    .topic_name = blob_text(name)};
+
+    if (key.topic_name == NULL) {
+        f->log.failed = true;
+        return;
+    }
+    append_tombstone(f, key);
+    blob_release(key.topic_name);
+}
+
+/* Returns whether the topic of @commit is among the changed ones. */
+static bool delete_under_lost_names(struct consumer_groups *f, const struct saved_item *group,
+                                    const struct offset_item *commit, const Cairn__Command__TopicNamesChanged *c)
+{
+    size_t first = first_change(c, &commit->key.topic);
+    size_t i = first;
+
+    for (; i < c->n_changes && compare_topic(c->changes[i], &commit->key.topic) == 0; i++) {
+        if (c->changes[i]->released_name[0] != '\0' && !MUTANT(RENAMED_TOPIC_KEEPS_COMMIT)) {
+            delete_under_name(f, group, commit, c->changes[i]->released_name);
+        }
+    }
+    return i > first;
+}
+
+void offsets_log_names_changed(struct consumer_groups *f, const Cairn__Command__TopicNamesChanged *c)
+{
+    if (!f->log.enabled || c->index <= f->log.names_index) {
+        return;
+    }
+    f->log.names_index = c->index;
+    list_for_each (pos, &f->groups) {
+        const struct saved_item *group = saved_item_of(list_entry(pos, struct saved_group, link));
+        bool changed = false;
+        for (const struct offset_item *commit = group->offsets; commit != NULL; commit = commit->hh.next) {
+            changed |= delete_under_lost_names(f, group, commit, c);
+        }
+        if (changed) {
+            offsets_log_repeat_commits(f, group);
+        }
     }
 }
 
@@ -294,6 +370,9 @@ uint32_t offsets_log_digest(const struct offsets_log *log)
 {
     uint32_t crc = log->enabled ? crc32c(1, &log->end, sizeof log->end) : 0;
 
+    if (log->names_index != 0) {
+        crc = crc32c(crc, &log->names_index, sizeof log->names_index);
+    }
     for (size_t i = 0; i < log->n; i++) {
         const struct offsets_slot *slot = &log->slots[i];
         if (offsets_slot_has_record(slot)) {
@@ -303,6 +382,7 @@ uint32_t offsets_log_digest(const struct offsets_log *log)
             crc = crc32c(crc, words, sizeof words);
             crc = crc32c(crc, &key.topic, sizeof key.topic);
             crc = crc32c(crc, key.group->data, key.group->size);
+            crc = key.topic_name == NULL ? crc : crc32c(crc, key.topic_name->data, key.topic_name->size);
         }
     }
     return crc;

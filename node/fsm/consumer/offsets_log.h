@@ -22,6 +22,7 @@ struct offsets_record {
     struct blob *group;
     struct uuid topic;
     int32_t partition;
+    struct blob *topic_name; /* of a tombstone for a name that the topic has lost; otherwise NULL */
     uint8_t *value; /* Kafka's OffsetCommitValue or GroupMetadataValue; NULL: a tombstone */
     uint32_t value_size;
 };
@@ -31,6 +32,7 @@ struct offsets_page {
     struct offsets_record *records;
     uint32_t n;
     int64_t end; /* where the next read begins; the offsets between the last record and this one were compacted */
+    uint64_t names_index; /* see offsets_log_names_index(); older metadata would give the records wrong keys */
 };
 
 bool offsets_log_enabled(const struct consumer_groups *f);
@@ -38,6 +40,9 @@ bool offsets_log_enabled(const struct consumer_groups *f);
 struct entry *offsets_log_enable_entry(void);
 /* The high watermark. The log always starts at 0. */
 int64_t offsets_log_end(const struct consumer_groups *f);
+
+/* The index of the metadata up to which the log reflects the changes of topic names (TopicNamesChanged). */
+uint64_t offsets_log_names_index(const struct consumer_groups *f);
 
 /* Copy the records from @offset on, about @max_bytes of them but at least one. Errors: ERR_NOMEM. */
 int offsets_log_read(const struct consumer_groups *f, int64_t offset, uint32_t max_bytes,

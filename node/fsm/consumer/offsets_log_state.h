@@ -15,6 +15,7 @@ struct offsets_tombstone {
     struct blob *group;
     struct uuid topic;
     int32_t partition;
+    struct blob *topic_name; /* see struct offsets_record */
 };
 
 /* A record is a tombstone, a commit of @group, or the metadata of @group. A slot without a pointer was compacted. */
@@ -30,6 +31,7 @@ struct offsets_log {
     bool enabled;
     bool failed; /* out of memory, so the replica must stop */
     int64_t end;
+    uint64_t names_index;
     struct offsets_slot *slots; /* by offset */
     size_t n;
     size_t n_compacted;
@@ -51,7 +53,7 @@ size_t offsets_log_seek(const struct offsets_log *log, int64_t offset);
 /* Groups, commits and tombstones have a field @record: their offset plus one, or 0 if they are not in the log. */
 struct offsets_slot *offsets_log_slot(const struct offsets_log *log, int64_t record);
 
-/* The record of @slot without its value. It borrows the group id. */
+/* The record of @slot without its value. It borrows the names. */
 struct offsets_record offsets_slot_key(const struct offsets_slot *slot);
 
 /* ---- changes. A disabled log ignores all but the first; without memory they set @failed ---- */
@@ -65,6 +67,8 @@ void offsets_log_commit_deleted(struct consumer_groups *f, const struct saved_it
 /* Write all commits of @group again. A topic that was deleted and created again has a new id but the same keys, so a
  * tombstone for the old topic would otherwise delete the reader's commit for the new one. */
 void offsets_log_repeat_commits(struct consumer_groups *f, const struct saved_item *group);
+/* Delete the commits of the changed topics under the names that these have lost, and write them again. */
+void offsets_log_names_changed(struct consumer_groups *f, const Cairn__Command__TopicNamesChanged *c);
 void offsets_log_expire_tombstones(struct consumer_groups *f);
 
 /* ---- restoring a snapshot, whose records come in any order. Errors: ERR_MALFORMED, ERR_NOMEM ---- */

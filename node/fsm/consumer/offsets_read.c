@@ -123,6 +123,7 @@ struct offsets_record offsets_slot_key(const struct offsets_slot *slot)
         key.group = slot->tombstone->group;
         key.topic = slot->tombstone->topic;
         key.partition = slot->tombstone->partition;
+        key.topic_name = slot->tombstone->topic_name;
         return key;
     }
     key.group = slot->group->group.id;
@@ -140,7 +141,7 @@ int offsets_log_read(const struct consumer_groups *f, int64_t offset, uint32_t m
     size_t n_max = MIN(log->n - i, OFFSETS_PAGE_RECORDS_MAX);
     size_t bytes = 0;
 
-    *page = (struct offsets_page){.records = calloc(n_max + 1, sizeof *page->records)};
+    *page = (struct offsets_page){.records = calloc(n_max + 1, sizeof *page->records), .names_index = log->names_index};
     if (page->records == NULL) {
         return ERR_NOMEM;
     }
@@ -160,6 +161,7 @@ int offsets_log_read(const struct consumer_groups *f, int64_t offset, uint32_t m
             return ERR_NOMEM;
         }
         blob_acquire(record.group);
+        blob_acquire(record.topic_name);
         page->records[page->n++] = record;
         page->end = record.offset + 1;
     }
@@ -171,6 +173,7 @@ void offsets_page_release(struct offsets_page *page)
 {
     for (uint32_t i = 0; i < page->n; i++) {
         blob_release(page->records[i].group);
+        blob_release(page->records[i].topic_name);
         free(page->records[i].value);
     }
     free(page->records);
@@ -185,6 +188,11 @@ bool offsets_log_enabled(const struct consumer_groups *f)
 int64_t offsets_log_end(const struct consumer_groups *f)
 {
     return f->log.end;
+}
+
+uint64_t offsets_log_names_index(const struct consumer_groups *f)
+{
+    return f->log.names_index;
 }
 
 int64_t offsets_log_find_time(const struct consumer_groups *f, int64_t *time_ms)

@@ -80,6 +80,11 @@ bool coordinator_begin(struct coordinator *c, uint64_t now_ms, struct coordinato
     if (request->revision != 0) { /* its sender knows the metadata */
         c->migration = request->migration;
     }
+    if (coordinator_note_replaced(c, &request->replaced) != 0) {
+        coordinator_answer(c, NULL, request, ERR_NOMEM);
+        coordinator_end(c, NULL);
+        return false;
+    }
     return true;
 }
 
@@ -164,6 +169,14 @@ int coordinator_propose(struct coordinator *c, Cairn__Command__ConsumerGroupComm
     }
     list_push_back(&c->tickets, &t->link);
     return 0;
+}
+
+void coordinator_propose_quietly(struct coordinator *c, Cairn__Command__ConsumerGroupCommand *command)
+{
+    struct entry *entry = consumer_groups_entry(command);
+    if (entry != NULL && c->ops.propose(c->data, entry, ++c->token) != 0) {
+        entry_release(entry);
+    }
 }
 
 int coordinator_confirm(struct coordinator *c, struct coordinator_request *request)
@@ -319,6 +332,7 @@ void coordinator_step_down(struct coordinator *c)
         coordinator_drop_group(c, g, ERR_NOT_COORDINATOR);
     }
     deadline_clear(&c->deadlines, &c->expire);
+    topic_table_clear(&c->replaced);
     c->n_deadlines = 0;
     assert(c->deadlines.n == 0);
     coordinator_end(c, NULL);
@@ -343,6 +357,7 @@ void coordinator_abandon(struct coordinator *c)
         coordinator_free_group(c, g);
     }
     list_init(&c->answered);
+    topic_table_clear(&c->replaced);
     deadline_clear(&c->deadlines, &c->expire);
 }
 

@@ -72,6 +72,7 @@ struct coordinator_request {
     int error;        /* answer: err.h */
     uint8_t migration; /* COORDINATOR_NO_UPGRADE and COORDINATOR_NO_DOWNGRADE */
     uint64_t revision; /* of the caller's metadata */
+    struct topic_table replaced; /* the topics that have taken their names over from others. Borrowed; may be empty */
     struct coordinator_lookup *lookup; /* answer; NULL in a new request */
     uint64_t save;    /* used by the coordinator: the answer waits until this change of the group is saved */
 };
@@ -220,6 +221,7 @@ struct coordinator_part {
     uint32_t metadata_size;
     struct blob *metadata_out; /* fetch; NULL: nothing committed */
     int error;                 /* commit, forget: parts whose error is already set are skipped */
+    bool of_old_topic; /* commit, with @error: the member was assigned the topic that had this name before */
 };
 
 /* OffsetCommit. Errors: ERR_UNKNOWN_MEMBER, ERR_ILLEGAL_GENERATION, ERR_FENCED_INSTANCE, ERR_REBALANCE,
@@ -410,6 +412,14 @@ void coordinator_describe(struct coordinator *c, uint64_t now_ms, struct coordin
 void coordinator_list(struct coordinator *c, uint64_t now_ms, struct coordinator_list *list);
 /* A topic was deleted: delete its offsets. Best effort: call it again after a change of leaders. */
 void coordinator_forget_topic(struct coordinator *c, const struct uuid *topic);
+/* Topics have lost or got names up to the metadata's @index: update __consumer_offsets. @changes are sorted by id, and
+ * may have an id several times. Best effort: call it again until offsets_log_names_index() has reached @index. */
+struct coordinator_name_change {
+    struct uuid id;
+    char released_name[CONSUMER_SHORT_NAME_MAX + 1]; /* "": the topic has got a name */
+};
+void coordinator_names_changed(struct coordinator *c, uint64_t index, struct coordinator_name_change *changes,
+                               uint32_t n);
 /* KIP-211: delete a consumer group's offsets of topics that no member subscribes to, once the retention time has passed
  * since the last commit. Subscriptions contain topic names, which only the caller knows: it passes all @topics, sorted
  * by id. Best effort: call it again from time to time. */

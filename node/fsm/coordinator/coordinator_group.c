@@ -46,6 +46,7 @@ static int new_group(struct coordinator *c, struct blob *id, struct live_group *
     g->protocol_type = blob_acquire(c->none);
     g->protocol = blob_acquire(c->none);
     g->leader = blob_acquire(c->none);
+    g->revision = c->replaced.revision;
     *out = g;
     return 0;
 }
@@ -140,7 +141,9 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
     g->generation = saved->generation;
     g->managed = saved->managed;
     g->sequence = saved->sequence;
-    g->revision = saved->revision;
+    if (saved->n_members > 0 || saved->revision > g->revision) {
+        g->revision = saved->revision;
+    }
     g->assigned = saved->assigned && saved->n_members > 0;
     for (uint32_t i = 0; i < saved->n_members; i++) {
         struct consumer_member info;

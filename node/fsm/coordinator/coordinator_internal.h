@@ -70,12 +70,13 @@ struct live_group {
     bool dirty;       /* a save could not be proposed; the retry saves the whole group */
     uint32_t tickets; /* saves under way */
     struct list held; /* answers that wait for a save */
+    /* Of the metadata from which the targets were computed, or whose replaced topics were checked, if that is later. */
+    uint64_t revision;
     /* A managed group (managed.h). @generation is the epoch of its targets. */
     bool managed;
     bool replan;          /* the targets may be out of date */
     bool members_changed; /* the epoch rises even if they are not */
     uint64_t plan_ms;     /* no targets are computed before this time */
-    uint64_t revision;    /* of the metadata from which they were computed */
     uint64_t sequence;    /* of the last save */
     bool unsaved;         /* the call in progress has changed something, */
     bool save_whole;      /* more than some members, */
@@ -103,6 +104,7 @@ struct coordinator {
     uint64_t now_ms;   /* time of the call in progress */
     struct blob *none; /* "" */
     struct live_group *groups;
+    struct topic_table replaced; /* the newest that a request has had in this leadership */
     struct deadlines deadlines;
     size_t n_deadlines; /* deadlines that may be set at the same time; memory is reserved for all of them */
     struct deadline expire;
@@ -116,7 +118,8 @@ struct coordinator {
 
 /* ---- coordinator.c ---------------------------------------------------------------------------------------------- */
 
-/* Every verb begins with this call. False: this replica does not lead, and the request is already answered. */
+/* Every verb begins with this call. False: the request is already answered, usually because this replica does not
+ * lead. */
 bool coordinator_begin(struct coordinator *c, uint64_t now_ms, struct coordinator_request *request, uint8_t verb);
 /* Every call into the coordinator ends with this one. Frees @g (may be NULL) if nothing needs it, and sends the
  * answers. */
@@ -127,6 +130,8 @@ void coordinator_answer(struct coordinator *c, struct live_group *g, struct coor
  * nothing was proposed. */
 int coordinator_propose(struct coordinator *c, Cairn__Command__ConsumerGroupCommand *command, struct live_group *g,
                         struct coordinator_request *request) MUST_USE;
+/* Propose without a ticket: nobody waits for the result. */
+void coordinator_propose_quietly(struct coordinator *c, Cairn__Command__ConsumerGroupCommand *command);
 int coordinator_confirm(struct coordinator *c, struct coordinator_request *request) MUST_USE;
 
 /* ---- coordinator_group.c ---------------------------------------------------------------------------------------- */
@@ -191,6 +196,14 @@ void group_check_syncs(struct coordinator *c, struct live_group *g);
 
 void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch *fetch);
 void coordinator_expire(struct coordinator *c);
+
+/* ---- replaced_topics.c ------------------------------------------------------------------------------------------ */
+
+/* If @replaced is news, remove the members that may have positions in the earlier topics. Errors: ERR_NOMEM. */
+int coordinator_note_replaced(struct coordinator *c, const struct topic_table *replaced) MUST_USE;
+/* Whether a member of a managed group that commits for @topic, without holding the partition, means the topic that had
+ * this name before. */
+bool managed_means_old_topic(const struct coordinator *c, const struct live_member *m, const struct uuid *topic);
 
 /* ---- coordinator_activity.c ------------------------------------------------------------------------------------- */
 

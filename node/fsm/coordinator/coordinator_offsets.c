@@ -15,18 +15,25 @@ static ProtobufCBinaryData topic_bytes(const struct uuid *topic)
     return (ProtobufCBinaryData){.len = sizeof topic->bytes, .data = (uint8_t *)(uintptr_t)topic->bytes};
 }
 
-/* A member that lags behind its group commits only what it holds. Clients go by names, so after a topic was made again,
- * it may have read a partition that belongs to another member. Returns how many parts were refused. */
-static uint32_t refuse_foreign(const struct live_member *m, struct coordinator_commit *r)
+/* Clients go by names, so after a topic was made again, a member may commit an offset of the old topic, or may have read
+ * a partition that belongs to another member. Then, and whenever it lags behind its group, it commits only what it
+ * holds. Returns how many parts were refused. */
+static uint32_t refuse_foreign(const struct coordinator *c, const struct live_member *m, struct coordinator_commit *r)
 {
     const struct managed_member *held = &m->info.managed;
     uint32_t n = 0;
 
-    for (uint32_t i = 0; i < r->n_parts && held->epoch != m->group->generation; i++) {
-        struct part part = part_make(&r->parts[i].topic, (int32_t)r->parts[i].partition);
-        if (r->parts[i].error == 0 && part_set_find(held->assigned, &part) == NULL &&
-            part_set_find(held->revoking, &part) == NULL) {
-            r->parts[i].error = consumer_member_is_classic(&m->info) ? ERR_ILLEGAL_GENERATION : ERR_STALE_MEMBER_EPOCH;
+    for (uint32_t i = 0; i < r->n_parts; i++) {
+        struct coordinator_part *p = &r->parts[i];
+        struct part part = part_make(&p->topic, (int32_t)p->partition);
+        p->of_old_topic = p->error == ERR_UNKNOWN_TOPIC && part_set_find(held->revoking, &part) != NULL; /* by its id */
+        if (p->error != 0 || part_set_find(held->assigned, &part) != NULL ||
+            part_set_find(held->revoking, &part) != NULL) {
+            continue;
+        }
+        p->of_old_topic = managed_means_old_topic(c, m, &p->topic);
+        if (p->of_old_topic || held->epoch != m->group->generation) {
+            p->error = consumer_member_is_classic(&m->info) ? ERR_ILLEGAL_GENERATION : ERR_STALE_MEMBER_EPOCH;
             n++;
         }
     }
@@ -84,7 +91,7 @@ static int check_commit(struct coordinator *c, struct live_group *g, struct coor
             return ERR_VERSION;
         }
         accept_earlier_epoch(m, r);
-        *n -= refuse_foreign(m, r);
+        *n -= refuse_foreign(c, m, r);
         return consumer_member_check_epoch(&m->info, r->generation);
     }
     if ((r->generation != g->generation || m->fresh) && !MUTANT(COMMIT_OF_OLDER_GENERATION)) {
@@ -115,15 +122,6 @@ static int check_parts(struct coordinator_commit *r, uint32_t *n)
         }
     }
     return bytes > CONSUMER_COMMIT_BYTES_MAX ? ERR_TOO_BIG : 0;
-}
-
-/* Propose without a ticket: nobody waits for the result. */
-static void propose_quietly(struct coordinator *c, Cairn__Command__ConsumerGroupCommand *command)
-{
-    struct entry *entry = consumer_groups_entry(command);
-    if (entry != NULL && c->ops.propose(c->data, entry, ++c->token) != 0) {
-        entry_release(entry);
-    }
 }
 
 static int propose_commit(struct coordinator *c, struct coordinator_commit *r, bool simple, uint32_t n)
@@ -169,7 +167,7 @@ static int propose_commit(struct coordinator *c, struct coordinator_commit *r, b
         command.pend = &pend;
     }
     if (MUTANT(COMMIT_TOLD_EARLY)) {
-        propose_quietly(c, &command);
+        coordinator_propose_quietly(c, &command);
         rv = 0;
         goto out;
     }
@@ -397,7 +395,7 @@ static int propose_forget(struct coordinator *c, const struct coordinator_forget
     if (request != NULL) {
         rv = coordinator_propose(c, &command, NULL, request);
     } else {
-        propose_quietly(c, &command);
+        coordinator_propose_quietly(c, &command);
     }
 out:
     free(items);
@@ -463,7 +461,7 @@ void coordinator_expire(struct coordinator *c)
     expire.spared = spared;
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_EXPIRE;
     command.expire = &expire;
-    propose_quietly(c, &command);
+    coordinator_propose_quietly(c, &command);
 out:
     free(spared);
 }
@@ -558,5 +556,29 @@ void coordinator_forget_topic(struct coordinator *c, const struct uuid *topic)
     forget.topic_id = topic_bytes(topic);
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TOPIC;
     command.forget_topic = &forget;
-    propose_quietly(c, &command);
+    coordinator_propose_quietly(c, &command);
+}
+
+void coordinator_names_changed(struct coordinator *c, uint64_t index, struct coordinator_name_change *changes,
+                               uint32_t n)
+{
+    Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
+    Cairn__Command__TopicNamesChanged names = CAIRN__COMMAND__TOPIC_NAMES_CHANGED__INIT;
+    Cairn__Command__TopicNameChange *items = calloc((size_t)n + 1, sizeof *items);
+
+    names.index = index;
+    names.changes = (Cairn__Command__TopicNameChange **)calloc((size_t)n + 1, sizeof(void *));
+    if (c->leading && items != NULL && names.changes != NULL) {
+        for (uint32_t i = 0; i < n; i++) {
+            cairn__command__topic_name_change__init(&items[i]);
+            items[i].topic_id = topic_bytes(&changes[i].id);
+            items[i].released_name = changes[i].released_name;
+            names.changes[names.n_changes++] = &items[i];
+        }
+        command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_TOPIC_NAMES;
+        command.topic_names = &names;
+        coordinator_propose_quietly(c, &command);
+    }
+    free((void *)names.changes);
+    free(items);
 }

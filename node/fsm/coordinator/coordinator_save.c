@@ -101,12 +101,12 @@ static int propose_save(struct coordinator *c, struct live_group *g, bool partia
     save.protocol = text_of(g->protocol);
     save.leader = text_of(g->leader);
     save.assigned = g->assigned;
+    save.revision = g->revision;
     save.members = p.member_pointers;
     save.n_members = pack_members(&p, g, partial);
     if (g->managed) {
         save.managed = true;
         save.sequence = ++g->sequence;
-        save.revision = g->revision;
         save.partial = partial;
         save.removed = text_of(partial ? g->removed : NULL);
     }

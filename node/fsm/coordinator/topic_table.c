@@ -75,7 +75,12 @@ int topic_table_init(struct topic_table *t, struct topic_found *topics, uint32_t
             uint32_t size = (uint32_t)strlen(topics[i].name);
             if (i == 0 || compare_found(&topics[i], &topics[i - 1]) != 0) {
                 names[kept] = topics[i].name;
-                rows[kept++] = (struct topic_row){topics[i].id, topics[i].n_partitions, at + 2, size};
+                rows[kept++] = (struct topic_row){.id = topics[i].id,
+                                                  .n_partitions = topics[i].n_partitions,
+                                                  .name_at = at + 2,
+                                                  .name_size = size,
+                                                  .began_empty = topics[i].began_empty,
+                                                  .replaced_index = topics[i].replaced_index};
                 at += 2 + size;
             }
         }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 
 const struct list *metadata_fsm_restorable_topics(const struct metadata_fsm *m)
@@ -144,7 +145,8 @@ int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__Me
             return 0;
         }
     }
-    if (metadata_mirror_topic_deleted(m, &item->topic, index) != 0) {
+    if (metadata_mirror_topic_deleted(m, &item->topic, index) != 0 ||
+        name_history_note(m, &item->topic, NAME_DELETED, index) != 0) {
         return ERR_NOMEM;
     }
     unlink_topic(m, item);
@@ -174,7 +176,8 @@ int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__
     item->topic.deleted_ms = 0;
     snprintf(item->topic.name, sizeof item->topic.name, "%s", c->name);
     reply->topic_id = id;
-    return metadata_link_topic(m, item);
+    int rv = metadata_link_topic(m, item);
+    return rv != 0 ? rv : name_history_note(m, &item->topic, NAME_UNDELETED, index);
 }
 
 /* A topic that was undeleted since the proposal is left alone. */

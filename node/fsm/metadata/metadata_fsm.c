@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "proto/base/crc32c.h"
 
@@ -17,6 +18,7 @@ struct metadata_fsm *metadata_fsm_new(void)
     }
     list_init(&m->topics);
     list_init(&m->restorable);
+    list_init(&m->names.changes);
     m->replica_next = METADATA_ID_FIRST;
     m->group_next = METADATA_ID_FIRST;
     m->producer_id_next = 1;
@@ -75,6 +77,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
         metadata_node_free(m->nodes[i]);
     }
     free(m->tombstones);
+    name_history_free(m);
     metadata_mirrors_free(m);
     restore_job_free(m);
     registry_free(&m->registry);
@@ -522,6 +525,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     for (const struct deleted_topic *del = m->deleted; del != NULL; del = del->hh.next) {
         crc = crc32c(crc32c(crc, &del->id, sizeof del->id), del->name, strlen(del->name));
     }
+    crc = name_history_digest(m, crc);
     crc = metadata_mirrors_digest(m, crc);
     crc = restore_job_digest(m, crc);
     crc = metadata_backup_digest(&m->backup, crc);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/name_history.h"
 #include "proto/native/state.pb-c.h"
 
 #define STATE_VERSION 1
@@ -176,6 +177,21 @@ static int put_deleted(const struct deleted_topic *del, struct snapshot *s)
     return snapshot_put(s, &item.base);
 }
 
+static int put_name_change(const struct name_change *from, struct snapshot *s)
+{
+    Item item = CAIRN__STATE__METADATA_ITEM__INIT;
+    Cairn__State__NameChange change = CAIRN__STATE__NAME_CHANGE__INIT;
+
+    change.index = from->index;
+    change.topic_id = uuid_bytes(&from->topic);
+    change.released = from->released;
+    change.replaced_index = from->replaced_index;
+    change.name = (char *)(uintptr_t)from->name;
+    item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_NAME_CHANGE;
+    item.name_change = &change;
+    return snapshot_put(s, &item.base);
+}
+
 static int put_config(const struct metadata_setting *from, struct snapshot *s)
 {
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
@@ -195,6 +211,7 @@ enum {
     STEP_TOPICS,
     STEP_COORDINATORS,
     STEP_DELETED,
+    STEP_NAMES,
     STEP_REGISTRY,
     STEP_ACCESS,
     STEP_END
@@ -290,7 +307,7 @@ static int encode(const void *fsm, struct snapshot *s)
     case STEP_DELETED: {
         const struct deleted_topic *del = s->at;
         if (del == NULL) {
-            go_to(s, STEP_REGISTRY, NULL);
+            go_to(s, STEP_NAMES, name_history_after(m, NULL));
             return 0;
         }
         rv = put_deleted(del, s);
@@ -299,6 +316,16 @@ static int encode(const void *fsm, struct snapshot *s)
         }
         return rv;
     }
+    case STEP_NAMES:
+        if (s->at == NULL) {
+            go_to(s, STEP_REGISTRY, NULL);
+            return 0;
+        }
+        rv = put_name_change(s->at, s);
+        if (rv == 0) {
+            s->at = name_history_after(m, s->at);
+        }
+        return rv;
     case STEP_REGISTRY:
         rv = registry_encode(&m->registry, s, &last);
         if (last) {
@@ -479,6 +506,18 @@ static int take_deleted(struct metadata_fsm *m, const ProtobufCBinaryData *bytes
     return metadata_remember_deleted(m, &id, name);
 }
 
+static int take_name_change(struct metadata_fsm *m, const Cairn__State__NameChange *from)
+{
+    struct name_change change = {
+        .index = from->index, .released = from->released, .replaced_index = from->replaced_index, .name = from->name};
+
+    if (!get_uuid(&from->topic_id, &change.topic) || strlen(from->name) > METADATA_NAME_MAX ||
+        from->index <= name_history_index(m) || from->replaced_index > from->index) {
+        return ERR_MALFORMED;
+    }
+    return name_history_append(m, &change);
+}
+
 static int take_access(struct metadata_fsm *m, const Cairn__Native__AccessChange *change)
 {
     struct metadata_reply reply = {0};
@@ -517,6 +556,8 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
         rv = take_partition(m, item->partition);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_DELETED_TOPIC) {
         rv = take_deleted(m, &item->deleted_topic, item->deleted_topic_name);
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_NAME_CHANGE) {
+        rv = take_name_change(m, item->name_change);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_HEAD ||
                item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SCHEMA ||
                item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SUBJECT) {

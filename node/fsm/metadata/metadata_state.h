@@ -87,6 +87,12 @@ struct metadata_fsm {
     struct group_item *groups;
     struct metadata_changes changes;
     struct deleted_topic *deleted;
+    struct {
+        struct list changes;      /* oldest first */
+        struct name_item *newest; /* by name */
+        uint32_t count;
+        uint64_t last_replacement;
+    } names; /* see name_history.h */
     struct topic_item *coordinators; /* not in the topic tables; NULL: not created yet */
     struct metadata_topic offsets_topic; /* derived from @coordinators, whose partitions it borrows */
     struct access access;

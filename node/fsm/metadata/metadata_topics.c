@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/topic_config.h"
@@ -377,6 +378,10 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
         metadata_mirror_topic_created(m, t, c->mirrored, index);
     }
     metadata_tier_topic_created(m, t);
+    if (name_history_note(m, t, NAME_CREATED, index) != 0) {
+        metadata_topic_free(item);
+        return ERR_NOMEM;
+    }
     reply->topic_id = id;
     return link_topic(m, item);
 }

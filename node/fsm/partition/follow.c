@@ -193,23 +193,6 @@ int follow_apply_open(struct partition_fsm *p, const Cairn__Command__PartitionOp
     return epochs_note(&p->epochs, term, p->high_watermark);
 }
 
-/* Compaction at the source leaves gaps in a producer's sequence numbers, but its remembered batches must be
- * consecutive.
- */
-void follow_note_batch(struct partition_fsm *p, const struct record_batch_header *batch)
-{
-    struct producer *known = producers_find(p->applied, batch->producer_id);
-    int32_t last;
-
-    if (known == NULL || known->epoch != batch->producer_epoch) {
-        return;
-    }
-    last = known->batches[known->n - 1].last;
-    if (batch->base_sequence != (last == INT32_MAX ? 0 : last + 1)) {
-        producers_remove(p->applied, known);
-    }
-}
-
 /* A consumer that comes from the source asks with the source's leader epochs, which mean nothing here. Any other answer
  * makes it read everything again, skip records or hang. */
 bool follow_epoch_end(const struct partition_fsm *p, uint64_t asked, int64_t *end_offset)

@@ -64,9 +64,6 @@ static int apply_producer(struct partition_fsm *p, const struct record_batch_hea
     struct producer *producer;
     int rv;
 
-    if (follow_is_following(p)) {
-        follow_note_batch(p, h);
-    }
     rv = producers_note(p->applied, h, h->base_offset, time_ms);
     if (rv != 0) {
         return rv;
@@ -430,7 +427,7 @@ static enum partition_verdict judge_gap(const struct partition_fsm *p, const str
     bool begins_again = refusal != NULL && refusal->sequence == batch->base_sequence;
     bool maybe_ours;
 
-    if (producer == NULL) {
+    if (producer == NULL || producer->batches[producer->n - 1].base_offset < p->undeleted_offset) {
         return begins_again || MUTANT(ACCEPT_UNKNOWN_PRODUCER) ? PARTITION_APPEND : PARTITION_EARLIER_MISSING;
     }
     maybe_ours = (refusal != NULL && !is_outdated(refusal, producer)) ||
@@ -469,6 +466,14 @@ enum partition_verdict partition_fsm_judge(const struct partition_fsm *p, const 
     case PRODUCER_UNKNOWN: /* the batch may never have been written: answering "duplicate" would acknowledge it */
     default:
         return PARTITION_OUT_OF_ORDER;
+    }
+}
+
+void partition_fsm_undeleted(struct partition_fsm *p, uint64_t index)
+{
+    if (index > p->undeleted_index) {
+        p->undeleted_index = index;
+        p->undeleted_offset = p->offset_next;
     }
 }
 

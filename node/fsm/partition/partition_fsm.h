@@ -101,6 +101,9 @@ void partition_fsm_refused(struct partition_fsm *p, const struct record_batch_he
 /* This replica begins to serve as leader. Batches that it has not accepted itself may have been refused by earlier
  * leaders. */
 void partition_fsm_begin_leading(struct partition_fsm *p);
+/* The topic was undeleted at the metadata's @index, after another topic had its name (0: never). Producers count their
+ * sequence numbers by name, so each of them may continue once like one that was forgotten. Not replicated. */
+void partition_fsm_undeleted(struct partition_fsm *p, uint64_t index);
 
 /* The batch, or marker, was proposed to the group at @base_offset. Errors: ERR_NOMEM, nothing was changed. */
 int partition_fsm_inflight(struct partition_fsm *p, const struct record_batch_header *batch, int64_t base_offset) MUST_USE;

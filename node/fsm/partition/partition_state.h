@@ -34,6 +34,8 @@ struct partition_fsm {
     /* offset; if a producer's newest batch is at or after it, this leader has seen everything that the producer sent
      * since */
     int64_t trusted_from;
+    uint64_t undeleted_index; /* see partition_fsm_undeleted() */
+    int64_t undeleted_offset; /* the end of the log when this replica learned of it */
 };
 
 struct entry *partition_command_entry(const Cairn__Command__PartitionCommand *c); /* NULL: out of memory */
@@ -49,7 +51,6 @@ int partition_take_marks(struct partition_fsm *p, const Cairn__Command__Partitio
 /* follow.c. Errors: ERR_NOMEM, and ERR_MALFORMED for a snapshot. */
 int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow *c) MUST_USE;
 int follow_apply_open(struct partition_fsm *p, const Cairn__Command__PartitionOpen *c, uint64_t term) MUST_USE;
-void follow_note_batch(struct partition_fsm *p, const struct record_batch_header *batch); /* before its producer is */
 void follow_move_log_start(struct partition_fsm *p);                                      /* after the end has moved */
 /* True: the answer is @asked itself, and *end_offset. */
 bool follow_epoch_end(const struct partition_fsm *p, uint64_t asked, int64_t *end_offset);

@@ -145,7 +145,9 @@ int producers_note(struct producers *t, const struct record_batch_header *batch,
         unlink_time(t, p);
         link_newest(t, p);
     }
-    if (batch->producer_epoch != p->epoch) {
+    /* The remembered batches must be consecutive. Compaction at a mirror's source leaves gaps, and so does an undelete. */
+    if (batch->producer_epoch != p->epoch ||
+        (p->n > 0 && batch->base_sequence != sequence_add(p->batches[p->n - 1].last, 1))) {
         p->epoch = batch->producer_epoch;
         p->began = batch->base_sequence;
         p->n = 0;

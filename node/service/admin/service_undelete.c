@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/admin_internal.h"
 
@@ -87,11 +88,20 @@ static int check_name(struct service_undelete *u, const char *name)
         rv = service_authorize_as(t->service, t->ctx, ACL_READ, ACL_TOPIC, t->name);
     }
     if (rv == 0 && (metadata_fsm_topic_named(m, name) != NULL || offsets_topic_owns_name(m, name))) {
-        snprintf(t->text, sizeof t->text,
-                 "another topic is named \"%.150s\" now: delete that one, or undelete under a new name (--as)", name);
+        snprintf(
+            t->text, sizeof t->text,
+            "another topic is named \"%.150s\" now: delete that one (--replace), or undelete under a new name (--as)",
+            name);
         return ERR_TOPIC_EXISTS;
     }
     return rv;
+}
+
+static bool replaces(const struct metadata_fsm *m, const Cairn__Command__UndeleteTopic *undelete)
+{
+    const struct uuid *last = name_history_last_topic(m, undelete->name);
+
+    return last != NULL && memcmp(last->bytes, undelete->topic_id.data, sizeof last->bytes) != 0;
 }
 
 static void undelete_known(struct cluster_barrier *barrier, int error)
@@ -110,6 +120,7 @@ static void undelete_known(struct cluster_barrier *barrier, int error)
     if (error == 0) {
         command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_UNDELETE_TOPIC;
         command.undelete_topic = &body;
+        u->replaces = replaces(service_metadata(u->topic.service), &body);
         u->topic.deadline_ms = env_now_ms(u->topic.service->env) + service_topic_timeout_ms(&u->topic);
         propose(&u->topic, &command, service_topic_created);
     } else {

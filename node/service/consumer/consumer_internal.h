@@ -35,12 +35,15 @@ struct consumer_feature {
     struct timer lag_timer; /* begins the next one */
     struct group_status *statuses;
     struct lag_monitor monitor;
+    struct topic_table replaced; /* see service_replaced_topics() */
 };
 
 /* Give the call the configs of its group. Errors: ERR_VERSION, those of service_authorize() for its topics. */
 int service_managed_prepare(struct service *s, struct service_group_call *call) MUST_USE;
 /* Answer the coordinator's question for topics. service_group_resume() follows, perhaps inside the call. */
 void service_managed_look_up(struct service *s, struct service_group_call *call);
+/* Set @out to the topics that have taken their names over from others. The caller clears it. Errors: ERR_NOMEM. */
+int service_replaced_topics(struct service *s, struct topic_table *out) MUST_USE;
 void service_group_resume(struct service_group_call *call, int error);
 /* Remove the queues of the share group that @call deletes. service_group_resume() follows. */
 void service_clear_queues(struct service *s, struct service_group_call *call);

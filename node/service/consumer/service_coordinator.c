@@ -195,6 +195,7 @@ void service_abandon_groups(struct service *s)
 
 void service_free_groups(struct service *s)
 {
+    topic_table_clear(&s->consumer->replaced);
     lag_monitor_free(s);
     env_timer_stop(s->env, &s->consumer->lag_timer);
 }

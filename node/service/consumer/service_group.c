@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/fsm/consumer/consumer_loss.h"
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "raft/env/env_uuid.h"
@@ -37,6 +38,7 @@ void service_groups_free(struct service_groups *g)
             g->calls[i].op.u.request.verb = COORDINATOR_BEAT;
         }
         coordinator_request_release(&g->calls[i].op.u.request);
+        topic_table_clear(&g->calls[i].op.u.request.replaced);
         free(g->calls[i].matching);
     }
     if (g->loss_check != NULL) {
@@ -136,12 +138,28 @@ static void name_parts(const struct service *s, struct coordinator_part *parts, 
     }
 }
 
+/* Whether @part has a leader epoch that its partition has not reached, and that may be one of an earlier topic of this
+ * name. Java's consumer would wait for it for ever. */
+static bool has_epoch_of_old_topic(const struct service *s, const struct metadata_topic *t,
+                                   const struct coordinator_part *part)
+{
+    const struct metadata_partition *p = metadata_topic_partition(t, part->partition);
+    uint64_t term = 0;
+
+    if (p == NULL || part->leader_epoch < 0 || name_history_replaced_index(service_metadata(s), t) == 0) {
+        return false;
+    }
+    (void)service_leader_of(s, p->group, &term);
+    return (uint64_t)part->leader_epoch > term;
+}
+
 /* A consumer that came from the source of a mirror or a restore may have committed a leader epoch of that cluster. */
 static void hide_source_epochs(const struct service *s, struct coordinator_part *parts, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         const struct metadata_topic *t = metadata_readable_topic(service_metadata(s), &parts[i].topic);
-        if (t != NULL && (t->mirroring.state != MIRROR_NONE || t->restored_by != 0)) {
+        if (t != NULL &&
+            (t->mirroring.state != MIRROR_NONE || t->restored_by != 0 || has_epoch_of_old_topic(s, t, &parts[i]))) {
             parts[i].leader_epoch = -1;
         }
     }
@@ -337,6 +355,9 @@ static void call_done(struct shard_op *op)
 void service_group_resume(struct service_group_call *call, int error)
 {
     struct service *s = call->request->service;
+    if (error == 0) {
+        error = service_replaced_topics(s, &call->op.u.request.replaced);
+    }
     if (error != 0) {
         call->op.u.request.error = error;
         release_one(call->request);

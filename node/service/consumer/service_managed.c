@@ -143,7 +143,7 @@ static void find_name(void *data, const char *name, size_t size)
     memcpy(text, name, size < sizeof text ? size : 0);
     t = f->share ? metadata_fsm_topic_named(f->metadata, text) : metadata_readable_topic_named(f->metadata, text);
     if (t != NULL) {
-        f->topics[f->n++] = (struct topic_found){t->name, t->id, t->n_partitions};
+        f->topics[f->n++] = (struct topic_found){.name = t->name, .id = t->id, .n_partitions = t->n_partitions};
     }
 }
 

@@ -405,7 +405,11 @@ void coordinator_topics_run(struct shard *shard, struct shard_op *shard_op)
 
     op->topics = NULL;
     op->n = 0;
+    op->names_index = UINT64_MAX;
     if (coordinator_replica_check(r) == 0) {
+        if (offsets_log_enabled(r->fsm)) {
+            op->names_index = offsets_log_names_index(r->fsm);
+        }
         list_for_each (pos, consumer_groups_groups(r->fsm)) {
             const struct saved_group *g = list_entry(pos, struct saved_group, link);
             const struct consumer_offset *o = NULL;
@@ -429,6 +433,9 @@ void coordinator_topics_forget_run(struct shard *shard, struct shard_op *shard_o
 {
     struct coordinator_topics *op = container_of(shard_op, struct coordinator_topics, op);
     struct coordinator_replica *r = coordinator_replica_find(shard, op->group);
+    if (op->changes != NULL && coordinator_replica_check(r) == 0) {
+        coordinator_names_changed(r->coordinator, op->names_index, op->changes, op->n_changes);
+    }
     for (uint32_t i = 0; i < op->n && coordinator_replica_check(r) == 0; i++) {
         coordinator_forget_topic(r->coordinator, &op->topics[i]);
     }

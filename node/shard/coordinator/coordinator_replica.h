@@ -49,6 +49,11 @@ struct coordinator_topics {
     uint32_t n;
     struct coordinator_topic *living; /* in order of their ids; NULL: only forget */
     uint32_t n_living;
+    /* The first op returns offsets_log_names_index(), or UINT64_MAX if nobody reads __consumer_offsets here. For the
+     * second one, these are the arguments of coordinator_names_changed(); @changes NULL: it is not called. */
+    uint64_t names_index;
+    struct coordinator_name_change *changes;
+    uint32_t n_changes;
 };
 void coordinator_topics_run(struct shard *shard, struct shard_op *op);
 void coordinator_topics_forget_run(struct shard *shard, struct shard_op *op);

@@ -300,6 +300,7 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
     if (partition_awaits_verification(p, produce)) {
         return;
     }
+    partition_fsm_undeleted(p->fsm, produce->undeleted_index);
     verdict = partition_fsm_judge(p->fsm, &batch, &produce->base_offset);
     switch (verdict) {
     case PARTITION_APPEND:

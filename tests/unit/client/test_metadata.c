@@ -156,6 +156,45 @@ static void a_topic_is_gone_only_when_it_is_denied_for_long(void **state)
     world_close(&w);
 }
 
+static void a_producer_follows_the_topic_that_has_the_name(void **state)
+{
+    struct host host = {.host = {.now_ns = host_now}};
+    struct accum_record r = {.topic = WORLD_TOPIC, .partition = 3, .key_length = -1, .value = "v", .value_length = 1};
+    struct attempt a = {.topic = WORLD_TOPIC};
+    struct producer_config config;
+    struct meta_topic *topic;
+    struct world w;
+    bool wake = false;
+
+    world_init(&w, 4, 7);
+    host.w = &w;
+    producer_config_init(&config);
+    config.accum.linger_ms = 60000;
+    assert_int_equal(producer_new(&w.engine, &host.host, &config, &a.producer), 0);
+    assert_true(world_run(&w, 1000, attempt, &a));
+    topic = meta_topic_acquire(&w.engine, WORLD_TOPIC);
+
+    world_renew_topic(&w); /* with fewer partitions */
+    w.partition_count = 1;
+    w.replaced_index = 10;
+    meta_topic_refresh(&w.engine, topic);
+    (void)world_run(&w, 2000, NULL, NULL);
+    assert_int_equal(topic->partition_count, 1);
+    assert_int_equal(accum_append(&a.producer->accum, &r, &wake), ERR_INVALID);
+
+    w.topic_id[6]--; /* the first one is undeleted, and has its old group ids */
+    w.topic_group -= WORLD_PARTITIONS_MAX;
+    w.partition_count = 4;
+    w.replaced_index = 20;
+    meta_topic_refresh(&w.engine, topic);
+    (void)world_run(&w, 2000, NULL, NULL);
+    assert_memory_equal(topic->id, w.topic_id, sizeof topic->id);
+    assert_int_equal(accum_append(&a.producer->accum, &r, &wake), 0);
+    meta_topic_release(&w.engine, topic);
+    producer_close(a.producer);
+    world_close(&w);
+}
+
 static void note_status(struct engine_call *call, int status, const struct frame *frame)
 {
     *(int *)call->owner = status;
@@ -212,6 +251,7 @@ int main(void)
         cmocka_unit_test(portions_shrink_when_a_node_takes_less),
         cmocka_unit_test(the_first_send_to_a_topic_asks_about_that_one),
         cmocka_unit_test(a_topic_is_gone_only_when_it_is_denied_for_long),
+        cmocka_unit_test(a_producer_follows_the_topic_that_has_the_name),
         cmocka_unit_test(an_answer_that_is_always_slow_arrives_if_it_may_be_large),
         cmocka_unit_test(connections_do_not_pile_up_while_all_nodes_are_slow),
     };

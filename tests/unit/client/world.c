@@ -322,6 +322,7 @@ static void topic_fill(struct world *w, Cairn__Native__TopicInfo *t, Cairn__Nati
     t->topic_id.data = w->topic_id;
     t->topic_id.len = 16;
     t->replication = 3;
+    t->replaced_index = w->replaced_index;
     for (uint32_t i = 0; i < w->partition_count; i++) {
         cairn__native__partition_info__init(&parts[i]);
         parts[i].partition = i;

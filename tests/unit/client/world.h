@@ -90,6 +90,7 @@ struct world {
     bool topic_missing;
     uint8_t topic_id[16];
     uint64_t topic_group;              /* of partition 0 */
+    uint64_t replaced_index;           /* see TopicInfo */
     bool node_behind[WORLD_NODES + 1]; /* its metadata is about the topic before the last world_renew_topic() */
     uint64_t latency_ns;
     uint32_t piece_bytes; /* answers arrive in pieces of this size, one each piece_ns; 0: in one piece */

@@ -22,6 +22,7 @@ void scene_free(struct scene *s)
     for (unsigned i = 0; i < s->n; i++) {
         player_drop(&s->players[i]);
     }
+    topic_table_clear(&s->replaced);
     free(s->players);
     free(s);
 }
@@ -30,6 +31,13 @@ void scene_set_topic(struct scene *s, unsigned topic, uint32_t partitions)
 {
     s->partitions[topic] = partitions;
     s->revision++;
+}
+
+void scene_replace_topic(struct scene *s, unsigned topic, bool created)
+{
+    struct topic_found found = {names[topic], topic_uuid(topic), s->partitions[topic], created, ++s->revision};
+    topic_table_clear(&s->replaced);
+    assert_int_equal(topic_table_init(&s->replaced, &found, 1, s->revision), 0);
 }
 
 const struct saved_group *scene_saved(const struct scene *s)
@@ -44,7 +52,7 @@ static void look_up(const struct scene *s, const struct blob *subscription, stru
     uint32_t n = 0;
     for (unsigned t = 0; t < SCENE_TOPICS; t++) {
         if (s->partitions[t] > 0 && (subscription == NULL || consumer_subscribes(subscription, names[t]))) {
-            found[n++] = (struct topic_found){names[t], topic_uuid(t), s->partitions[t]};
+            found[n++] = (struct topic_found){.name = names[t], .id = topic_uuid(t), .n_partitions = s->partitions[t]};
         }
     }
     assert_int_equal(topic_table_init(out, found, n, s->revision), 0);
@@ -58,6 +66,7 @@ static int ask(struct scene *s, enum coordinator_verb verb)
 
     call->answers = 0;
     call->request.revision = s->revision;
+    call->request.replaced = s->replaced;
     call->request.migration = s->migration;
     s->memory_fails = s->short_of_memory;
     if (verb == COORDINATOR_BEAT) {

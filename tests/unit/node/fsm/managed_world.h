@@ -28,6 +28,7 @@ struct scene {
     struct group_world w;
     uint32_t partitions[SCENE_TOPICS]; /* 0: there is no such topic */
     uint64_t revision;
+    struct topic_table replaced;
     uint8_t migration;
     struct player *players;
     unsigned n;
@@ -41,6 +42,8 @@ struct scene {
 struct scene *scene_new(unsigned n, uint32_t partitions);
 void scene_free(struct scene *s);
 void scene_set_topic(struct scene *s, unsigned topic, uint32_t partitions);
+/* The topic takes its name over from another one: it is created, or undeleted. */
+void scene_replace_topic(struct scene *s, unsigned topic, bool created);
 
 /* These return the error of the answer. */
 int scene_beat(struct scene *s, struct player *p); /* joins if it must */

@@ -111,6 +111,81 @@ static void a_member_that_lags_commits_only_what_it_holds(void **state)
     scene_free(s);
 }
 
+/* Topic 1 stands for the successor of topic 0. */
+static void a_commit_for_the_successor_of_a_held_topic_is_not_stored(void **state)
+{
+    struct scene *s = scene_new(1, 1);
+    struct player *p = s->players;
+    struct coordinator_part part = {.topic = topic_uuid(1), .offset = 20};
+
+    p->topics = 3;
+    start(s, 1);
+    scene_set_topic(s, 0, 0);
+    scene_set_topic(s, 1, 1);
+    p->stuck = true; /* it commits before it gives the partition up */
+    assert_int_equal(scene_beat(s, p), 0);
+    send_commit(&s->w, &s->call, p->id, p->epoch, &part);
+    world_commit(&s->w);
+    assert_true(part.of_old_topic);
+    part = (struct coordinator_part){.topic = topic_uuid(0), .offset = 20, .error = ERR_UNKNOWN_TOPIC};
+    send_commit(&s->w, &s->call, p->id, p->epoch, &part);
+    assert_true(part.of_old_topic);
+    assert_int_equal(scene_saved(s)->n_offsets, 0);
+    p->stuck = false;
+    scene_settle(s);
+    part = (struct coordinator_part){.topic = topic_uuid(1), .offset = 3};
+    send_commit(&s->w, &s->call, p->id, p->epoch, &part);
+    world_commit(&s->w);
+    assert_false(part.of_old_topic);
+    assert_int_equal(consumer_groups_offset(scene_saved(s), &part.topic, 0)->offset, 3);
+    scene_free(s);
+}
+
+static void a_classic_member_starts_over_once_when_its_topic_is_replaced(void **state)
+{
+    struct scene *s = scene_new(1, 2);
+    struct player *p = s->players;
+    struct uuid topic = topic_uuid(0);
+
+    p->classic = true;
+    start(s, 1);
+    scene_set_topic(s, 1, 1);
+    scene_replace_topic(s, 1, true); /* not its topic */
+    assert_int_equal(scene_classic(s, p), 0);
+
+    scene_replace_topic(s, 0, false);
+    world_change_leader(&s->w, 0); /* before any coordinator has heard of it */
+    assert_int_equal(scene_classic(s, p), ERR_UNKNOWN_MEMBER);
+    assert_int_equal(scene_saved(s)->n_offsets, 0);
+    world_change_leader(&s->w, 0);
+    assert_int_equal(scene_classic(s, p), 0);
+
+    scene_replace_topic(s, 0, true);
+    assert_int_equal(scene_classic(s, p), ERR_UNKNOWN_MEMBER);
+    assert_int_equal(consumer_groups_offset(scene_saved(s), &topic, 1)->offset, 0);
+    assert_int_equal(scene_classic(s, p), 0);
+    scene_free(s);
+}
+
+static void a_member_starts_over_if_its_topic_has_lost_and_regained_its_name(void **state)
+{
+    struct scene *s = scene_new(2, 2);
+    struct player *p = s->players;
+
+    scene_set_topic(s, 1, 1);
+    p[1].topics = 2;
+    start(s, 2);
+    scene_replace_topic(s, 0, false);
+    assert_int_equal(scene_beat(s, &p[1]), 0);
+    assert_int_equal(scene_commit(s, &p[0], p[0].epoch), ERR_UNKNOWN_MEMBER);
+    assert_int_equal(scene_beat(s, &p[0]), ERR_UNKNOWN_MEMBER);
+    scene_settle(s);
+    world_change_leader(&s->w, 0);
+    assert_int_equal(scene_beat(s, &p[0]), 0);
+    assert_int_equal(p[1].lost, 0);
+    scene_free(s);
+}
+
 /* KIP-1251 */
 static void an_earlier_epoch_counts_for_partitions_that_were_kept(void **state)
 {
@@ -374,6 +449,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_partition_moves_after_it_was_released),
         cmocka_unit_test(a_member_that_lags_commits_only_what_it_holds),
+        cmocka_unit_test(a_commit_for_the_successor_of_a_held_topic_is_not_stored),
+        cmocka_unit_test(a_classic_member_starts_over_once_when_its_topic_is_replaced),
+        cmocka_unit_test(a_member_starts_over_if_its_topic_has_lost_and_regained_its_name),
         cmocka_unit_test(an_earlier_epoch_counts_for_partitions_that_were_kept),
         cmocka_unit_test(only_the_epoch_before_is_forgiven),
         cmocka_unit_test(a_member_that_does_not_let_go_is_removed),

@@ -326,6 +326,36 @@ static void a_group_that_leaves_the_classic_protocol_gets_one_tombstone(void **s
     offsets_page_release(&page);
 }
 
+static void a_renamed_topic_gets_tombstones_under_its_old_name(void **state)
+{
+    static char old_name[] = "orders";
+    struct uuid renamed = {{1}};
+    Cairn__Command__TopicNameChange change = CAIRN__COMMAND__TOPIC_NAME_CHANGE__INIT;
+    Cairn__Command__TopicNameChange *changes = &change;
+    Cairn__Command__TopicNamesChanged c = CAIRN__COMMAND__TOPIC_NAMES_CHANGED__INIT;
+
+    pass_hours(1);
+    commit(group_ids[0], renamed, 0, 7, 0);
+    commit(group_ids[1], topic, 0, 8, 0);
+    int64_t end = offsets_log_end(f);
+    change.topic_id = (ProtobufCBinaryData){sizeof renamed.bytes, renamed.bytes};
+    change.released_name = old_name;
+    c.index = 9;
+    c.changes = &changes;
+    c.n_changes = 1;
+    APPLY(TOPIC_NAMES, topic_names, &c);
+    restart();
+    APPLY(TOPIC_NAMES, topic_names, &c); /* it changes nothing the second time */
+
+    struct offsets_page page = read_from(end, UINT32_MAX);
+    assert_int_equal(page.n, 2);
+    assert_int_equal(page.names_index, 9);
+    assert_null(page.records[0].value);
+    assert_true(blob_is(page.records[0].topic_name, old_name));
+    assert_int_equal(committed_offset(&page.records[1]), 7);
+    offsets_page_release(&page);
+}
+
 static void a_damaged_snapshot_is_refused(void **state)
 {
     pass_hours(1);
@@ -402,6 +432,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_log_is_compacted_and_tombstones_stay_for_a_day, set_up, tear_down),
         cmocka_unit_test_setup_teardown(tombstones_take_bounded_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_group_that_leaves_the_classic_protocol_gets_one_tombstone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_renamed_topic_gets_tombstones_under_its_old_name, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_damaged_snapshot_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_reader_converges_whatever_happens, set_up, tear_down),
     };

@@ -352,6 +352,24 @@ static void a_forgotten_producer_goes_on_where_it_was(void **state)
     assert_int_equal(judge(log, 9, 0, 7, 1, &offset), PARTITION_OUT_OF_ORDER);
 }
 
+static void a_producer_may_skip_once_after_an_undelete(void **state)
+{
+    struct log *log = *state;
+    int64_t offset;
+
+    propose(log, 9, 0, 0);
+    partition_fsm_undeleted(log->fsm, 5); /* numbers 1 to 6 went to the topic that had the name meanwhile */
+    for (int32_t sequence = 7; sequence < 9; sequence++) {
+        assert_int_equal(judge(log, 9, 0, sequence, 1, &offset), PARTITION_EARLIER_MISSING);
+        refuse(log, 9, 0, sequence);
+    }
+    propose(log, 9, 0, 7);
+    propose(log, 9, 0, 8);
+    partition_fsm_undeleted(log->fsm, 5);
+    assert_int_equal(judge(log, 9, 0, 10, 1, &offset), PARTITION_OUT_OF_ORDER);
+    assert_int_equal(judge(log, 9, 0, 3, 1, &offset), PARTITION_OUT_OF_ORDER); /* it was never written here */
+}
+
 static void a_new_producers_second_batch_never_overtakes_its_first(void **state)
 {
     struct log *log = *state;
@@ -806,6 +824,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_gap_behind_a_refused_batch_is_not_the_producers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_holds_no_gap_against_anybody, setup, teardown),
         cmocka_unit_test_setup_teardown(a_forgotten_producer_goes_on_where_it_was, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_producer_may_skip_once_after_an_undelete, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_producers_second_batch_never_overtakes_its_first, setup, teardown),
         cmocka_unit_test_setup_teardown(refusals_have_a_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(producers_survive_a_jump_of_the_entry_time, setup, teardown),

@@ -1,0 +1,11 @@
+/* After an undelete: names the consumers that the cluster cannot return to their committed offsets. */
+#ifndef CAIRN_CLI_UNDELETE_WARNING_H
+#define CAIRN_CLI_UNDELETE_WARNING_H
+
+#include "client/cli/cli.h"
+
+/* Prints to standard error. With @replaced, another topic had the name, and the cluster restarts the members of groups.
+ * Otherwise the cluster is too old for both, and nothing is printed unless a group may be affected. */
+void undelete_warn(struct cli *cli, const char *topic, bool replaced);
+
+#endif

@@ -1,0 +1,145 @@
+#include "node/fsm/metadata/name_history.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "proto/base/crc32c.h"
+
+struct name_item {
+    struct name_change change;
+    struct list link;
+    UT_hash_handle hh; /* in use while this is the newest entry for its name */
+    char name[];
+};
+
+static struct name_item *newest_named(const struct metadata_fsm *m, const char *name)
+{
+    struct name_item *item;
+
+    HASH_FIND(hh, m->names.newest, name, strlen(name), item);
+    return item;
+}
+
+static const struct list *link_of(const struct metadata_fsm *m, const struct name_change *change)
+{
+    return change == NULL ? &m->names.changes : &((const struct name_item *)change)->link;
+}
+
+static const struct name_change *change_at(const struct metadata_fsm *m, struct list *link)
+{
+    return link == &m->names.changes ? NULL : &list_entry(link, struct name_item, link)->change;
+}
+
+const struct name_change *name_history_before(const struct metadata_fsm *m, const struct name_change *later)
+{
+    return change_at(m, link_of(m, later)->prev);
+}
+
+const struct name_change *name_history_after(const struct metadata_fsm *m, const struct name_change *earlier)
+{
+    return change_at(m, link_of(m, earlier)->next);
+}
+
+uint64_t name_history_index(const struct metadata_fsm *m)
+{
+    const struct name_change *newest = name_history_before(m, NULL);
+
+    return newest == NULL ? 0 : newest->index;
+}
+
+uint64_t name_history_last_replacement(const struct metadata_fsm *m)
+{
+    return m->names.last_replacement;
+}
+
+uint64_t name_history_replaced_index(const struct metadata_fsm *m, const struct metadata_topic *t)
+{
+    const struct name_item *item = newest_named(m, t->name);
+
+    return item == NULL ? 0 : item->change.replaced_index;
+}
+
+const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const char *name)
+{
+    const struct name_item *item = newest_named(m, name);
+
+    return item == NULL ? NULL : &item->change.topic;
+}
+
+static void drop_oldest(struct metadata_fsm *m)
+{
+    struct name_item *item = list_entry(list_pop_front(&m->names.changes), struct name_item, link);
+
+    if (newest_named(m, item->name) == item) {
+        HASH_DELETE(hh, m->names.newest, item);
+    }
+    m->names.count--;
+    free(item);
+}
+
+int name_history_append(struct metadata_fsm *m, const struct name_change *change)
+{
+    size_t length = strlen(change->name);
+    struct name_item *before = newest_named(m, change->name);
+    struct name_item *item = calloc(1, sizeof *item + length + 1);
+
+    if (item == NULL) {
+        return ERR_NOMEM;
+    }
+    memcpy(item->name, change->name, length + 1);
+    item->change = *change;
+    item->change.name = item->name;
+    if (before != NULL) {
+        HASH_DELETE(hh, m->names.newest, before);
+    }
+    HASH_ADD_KEYPTR(hh, m->names.newest, item->name, length, item);
+    if (item->hh.tbl == NULL) {
+        free(item);
+        return ERR_NOMEM;
+    }
+    list_push_back(&m->names.changes, &item->link);
+    m->names.count++;
+    if (change->replaced_index > m->names.last_replacement) {
+        m->names.last_replacement = change->replaced_index;
+    }
+    if (m->names.count > NAME_HISTORY_MAX) {
+        drop_oldest(m);
+    }
+    return 0;
+}
+
+int name_history_note(struct metadata_fsm *m, const struct metadata_topic *t, enum name_event event, uint64_t index)
+{
+    const struct name_item *before = newest_named(m, t->name);
+    struct name_change change = {.index = index, .topic = t->id, .released = event == NAME_DELETED, .name = t->name};
+
+    /* A restore stores the groups' offsets first, and the creation of their topic makes them visible. */
+    bool unremarkable = event == NAME_CREATED && before == NULL && t->restored_by == 0;
+
+    if (metadata_fsm_version(m) < NAME_HISTORY_VERSION || unremarkable) {
+        return 0;
+    }
+    if (before != NULL) {
+        change.replaced_index = uuid_equal(&before->change.topic, &t->id) ? before->change.replaced_index : index;
+    }
+    return name_history_append(m, &change);
+}
+
+uint32_t name_history_digest(const struct metadata_fsm *m, uint32_t crc)
+{
+    for (const struct name_change *c = name_history_after(m, NULL); c != NULL; c = name_history_after(m, c)) {
+        uint64_t words[] = {c->index, c->released, c->replaced_index};
+        crc = crc32c(crc, words, sizeof words);
+        crc = crc32c(crc, &c->topic, sizeof c->topic);
+        crc = crc32c(crc, c->name, strlen(c->name));
+    }
+    return crc;
+}
+
+void name_history_free(struct metadata_fsm *m)
+{
+    while (m->names.count > 0) {
+        drop_oldest(m);
+    }
+}
