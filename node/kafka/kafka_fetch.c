@@ -10,7 +10,7 @@
 #include "proto/record/record_batch.h"
 
 #define IDS_VERSION_MIN 13     /* from this version on, topics are named by id */
-#define EMPTY_VERSION_MIN 12   /* ... all clients step over empty batches */
+#define EMPTY_VERSION_MIN 12   /* ... all clients but librdkafka step over empty batches */
 #define CONTROL_VERSION_MIN 11 /* ... all clients hide control records */
 #define OLDEST_VERSION 4       /* that of kafka-python 2.0 */
 #define READ_UNCOMMITTED 0     /* isolation levels */
@@ -94,6 +94,13 @@ static bool is_empty(const struct entry *batch)
     return batch->length == RECORD_BATCH_HEADER_SIZE;
 }
 
+/* librdkafka takes a response with only empty batches for a record that is too large. It doubles its fetch size each
+ * time, and from the eleventh time on reports MSG_SIZE_TOO_LARGE to the application. */
+static bool accepts_empty_batches(const struct kafka_request *r)
+{
+    return r->version >= EMPTY_VERSION_MIN && !kafka_is_librdkafka(r->session);
+}
+
 /* A control batch that takes the client to the end of @op. NULL: out of memory. */
 static struct entry *stand_in(const struct kafka_request *r, const struct partition_fetch *op)
 {
@@ -170,7 +177,7 @@ static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *resp
     if (c->read == NULL) {
         return true;
     }
-    if (r->version < EMPTY_VERSION_MIN && !hide_empty_batches(r, c->read)) {
+    if (!accepts_empty_batches(r) && !hide_empty_batches(r, c->read)) {
         return false;
     }
     out->records = kafka_records_of(c->read);

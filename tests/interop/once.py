@@ -187,6 +187,9 @@ def no_empty_batches(shop, payer):
             check(fetch(version, 298) == [(302, 302, 0, 1)], "Fetch %d has %s" % (version, fetch(version, 298)))
         check(fetch(10, 303) == [(302, 303, CONTROL, 1)], "kafka-go would show a control record")
         check(fetch(11, 303) == [(303, 303, CONTROL, 1)], "kafkajs would not go on")
+        check(fetch(12, 303) == [(303, 303, 0, 0)], "Fetch 12 has %s" % fetch(12, 303))
+        door.ask("api_versions", 3, client_software_name="librdkafka", client_software_version="2.16.0")
+        check(fetch(12, 303) == [(303, 303, CONTROL, 1)], "librdkafka would report MSG_SIZE_TOO_LARGE")
 
 
 def rules(args):
