@@ -425,6 +425,19 @@ static void a_topic_that_is_created_again_is_another_topic(void **state)
     assert_string_equal(ask(&by_name, ""), "0:0-1+0");
 }
 
+static void a_fetch_from_a_deleted_topic_cannot_loop(void **state)
+{
+    EXPECT("0@0", "0:0-0");
+    assert_int_equal(door_delete_topic(&d, "s"), 0);
+    c.max_wait_ms = LONG_MS;
+    send_fetch(&c, "");
+    assert_string_equal(receive(&c, 50), "nothing");
+    assert_string_equal(receive(&c, 200), "0:UNKNOWN_TOPIC_ID");
+    c.max_wait_ms = 0;
+    send_fetch(&c, "");
+    assert_string_equal(receive(&c, 50), "0:UNKNOWN_TOPIC_ID");
+}
+
 static void a_lost_leadership_ends_the_wait(void **state)
 {
     EXPECT("0@0", "0:0-0");
@@ -512,6 +525,7 @@ int main(void)
         TEST(only_unused_sessions_are_evicted),
         TEST(revoked_rights_end_the_reading),
         TEST(a_topic_that_is_created_again_is_another_topic),
+        TEST(a_fetch_from_a_deleted_topic_cannot_loop),
         TEST(a_native_fetch_reports_what_it_names_and_can_be_interrupted),
         cmocka_unit_test_setup_teardown(a_lost_leadership_ends_the_wait, three_nodes, close_cluster),
     };
