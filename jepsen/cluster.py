@@ -35,6 +35,7 @@ class Node:
         self.seeds = ",".join("%d@%s:%d" % (id, address(number), PEER) for number, id in seeds)
         self.leaving = False   # the cluster was told to remove it
         self.disk = Disk(cluster.folder.disks, self.name)
+        self.data_path = os.path.join(self.disk.path, "data")
         self.log_path = os.path.join(cluster.folder.path, self.name + ".log")
         self.faults_path = os.path.join(cluster.folder.disks, self.name + ".faults")
         with open(self.faults_path, "w+b") as f:
@@ -57,7 +58,7 @@ class Node:
         c = self.cluster
         own = address(self.number)
         command = ["nsenter", "--net=" + Network.namespace(self.number), c.cairnd, "--node.id=%d" % self.id,
-                   "--data.dir=" + os.path.join(self.disk.path, "data"),
+                   "--data.dir=" + self.data_path,
                    "--cluster.seeds=" + self.seeds,
                    "--insecure=true",
                    "--peer.listen=%s:%d" % (own, PEER), "--listeners=client@%s:%d" % (own, CLIENT),
@@ -166,6 +167,7 @@ class Cluster:
         self.removed = 0
         self.unexpected = Counter()  # what no fault explains, and how often
         self.lock = threading.Lock()
+        self.machines = threading.Lock()  # held by a fault, and by an operator who starts or stops a node
         self.healthy = self.written = False
         self.beside = beside
         self.prefix, first = ("s", NODES_MAX + 1) if beside else ("n", 1)

@@ -18,6 +18,7 @@ class Network:
         self.ports = range(nodes + 1)
         self.links = {}
         self.asked = {}  # owner -> links
+        self.to_clients = FAR
         self.lock = threading.Lock()
         for port in self.ports[1:]:
             subprocess.run(["ip", "netns", "add", "n%d" % port], check=True)
@@ -44,12 +45,17 @@ class Network:
             links = {pair: link for each in self.asked.values() for pair, link in each.items()}
             for a in self.ports:
                 for b in self.ports:
-                    wanted = links.get((a, b), NOTHING if a and b else FAR)
+                    wanted = links.get((a, b), NOTHING if a and b else self.to_clients)
                     if a != b and wanted != self.links.get((a, b)):
                         self.process.stdin.write("%d %d %d %d %d %d %d\n" % (a, b, *wanted))
                         if self.process.stdout.readline() != "ok\n":
                             raise RuntimeError("the switch has ended")
                         self.links[a, b] = wanted
+
+    def bring_clients_near(self):
+        """Removes the delay between clients and nodes, which would slow down a client that retries without a pause."""
+        self.to_clients = NOTHING
+        self.set({})
 
     def close(self):
         self.process.stdin.close()

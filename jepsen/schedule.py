@@ -67,7 +67,8 @@ class Schedule(threading.Thread):
         try:
             pause_s = min(self.pause(), PAUSE_S)  # short runs need a fault too
             while self.names and not self.over.wait(pause_s):
-                self.strike(self.rng.choice(self.names))
+                with self.cluster.machines:
+                    self.strike(self.rng.choice(self.names))
                 pause_s = self.pause()
         except Exception as e:  # noqa: BLE001: the runner reports it
             self.error = e

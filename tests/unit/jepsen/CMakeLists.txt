@@ -6,3 +6,5 @@ add_test(NAME jepsen_failover_checkers COMMAND Python3::Interpreter -B ${CMAKE_C
 set_tests_properties(jepsen_failover_checkers PROPERTIES TIMEOUT 300 LABELS unit)
 add_test(NAME jepsen_restored_checkers COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_restored.py)
 set_tests_properties(jepsen_restored_checkers PROPERTIES TIMEOUT 300 LABELS unit)
+add_test(NAME jepsen_operations_checkers COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_operations.py)
+set_tests_properties(jepsen_operations_checkers PROPERTIES TIMEOUT 300 LABELS unit)

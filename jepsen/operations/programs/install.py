@@ -1,0 +1,58 @@
+"""Installs the client libraries as tests/interop does, and builds this folder's programs: install.py DIR LIBRARY...
+Prints the command of each program as JSON. It runs as a process of its own, because both folders have a cluster.py."""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+TESTS = HERE.parents[2] / "tests"
+sys.path[:0] = [str(TESTS / "interop"), str(TESTS / "integration"), str(TESTS)]
+
+import clients
+from exactly_once import FRANZ_GO
+
+
+def librdkafka(_folder: Path) -> list[str]:
+    client = clients.Confluent2()
+    client.prepare()
+    return ["env", f"PYTHONPATH={client.home}", sys.executable, "-B", str(HERE / "librdkafka.py")]
+
+
+def java(folder: Path) -> list[str]:
+    client = clients.Java("4.4.0")
+    client.prepare()
+    path = f"{folder}:{client.home}/lib/*"
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-cp", path, "-d", folder, HERE / "Clients.java"], check=True)
+    return [
+        "java",
+        "-Xmx384m",
+        "-XX:+UseSerialGC",
+        "-XX:TieredStopAtLevel=1",
+        "-XX:-UsePerfData",
+        "-cp",
+        path,
+        "Clients",
+    ]
+
+
+def franz_go(folder: Path) -> list[str]:
+    shutil.copy(HERE / "franz.go", folder)
+    (folder / "go.mod").write_text("module franz\n")
+    for step in "get " + FRANZ_GO, "build -mod=mod -buildvcs=false":
+        subprocess.run(["go", *step.split()], cwd=folder, check=True)
+    return [str(folder / "franz")]
+
+
+def kafkajs(_folder: Path) -> list[str]:
+    client = clients.KafkaJs()
+    client.prepare()
+    return ["env", f"NODE_PATH={client.home}/node_modules", "node", str(HERE / "kafkajs.js")]
+
+
+if __name__ == "__main__":
+    INSTALL = {"librdkafka": librdkafka, "java": java, "franz-go": franz_go, "kafkajs": kafkajs}
+    Path(sys.argv[1]).mkdir(parents=True, exist_ok=True)
+    print(json.dumps({library: INSTALL[library](Path(sys.argv[1])) for library in sys.argv[2:]}))

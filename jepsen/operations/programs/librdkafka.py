@@ -1,0 +1,157 @@
+"""The librdkafka clients of the workload, one thread each. ../clients.py describes the commands and the output."""
+
+import json
+import os
+import queue
+import struct
+import sys
+import threading
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
+
+OFFSETS_TOPIC = "__consumer_offsets"
+OFFSET_COMMIT_KEY = b"\0\1"
+POLL_S = 0.5
+METADATA_S = 5
+
+
+class Client(threading.Thread):
+    def __init__(self, name: str, role: str, servers: str, topics: str) -> None:
+        super().__init__(name=name, daemon=True)
+        self.role, self.topics = role, topics.split(",")
+        self.config = {"bootstrap.servers": servers, "client.id": name}
+        self.commands: queue.Queue[list[str]] = queue.Queue()
+
+    def say(self, *words: object) -> None:
+        os.write(1, (" ".join(map(str, (self.name, *words))).replace("\n", " ") + "\n").encode())
+
+    def run(self) -> None:
+        try:
+            {"idempotent": self.produce, "transactional": self.produce, "monitor": self.monitor}.get(
+                self.role, self.consume
+            )()
+        except Exception as error:
+            self.say("error", "ended:", error)
+        self.say("stopped")
+
+    def consume(self) -> None:
+        config = {**self.config, "group.id": self.name}
+        if self.role == "share":
+            consumer = ShareConsumer(config)
+        else:
+            protocol = "consumer" if self.role == "kip848" else "classic"
+            consumer = Consumer({**config, "group.protocol": protocol, "auto.offset.reset": "earliest"})
+        consumer.subscribe(self.topics)
+        while self.commands.empty():
+            try:
+                records = consumer.poll(POLL_S) if self.role == "share" else consumer.consume(500, POLL_S)
+            except KafkaException as error:
+                self.say("error", error)
+                if error.args[0].fatal():
+                    raise
+                continue
+            for record in records:
+                if record.error():
+                    self.say("error", record.error())
+                else:
+                    self.say("got", record.topic(), record.partition(), record.offset(), record.value().decode())
+        if self.role == "share":
+            consumer.commit_sync()
+        consumer.close()
+
+    def produce(self) -> None:
+        config = {**self.config, "enable.idempotence": True, "partitioner": "murmur2"}
+        transactional = self.role == "transactional"
+        producer = Producer({**config, "transactional.id": self.name} if transactional else config)
+        if transactional:
+            retry(producer.init_transactions)
+        while (command := self.commands.get())[0] == "send":
+            try:
+                if transactional:
+                    self.transact(producer, command[1], command[2:])
+                else:
+                    self.send(producer, command[2:])
+                self.say("done")
+            except KafkaException as error:
+                self.say("done", error)
+
+    def send(self, producer: Producer, records: list[str]) -> None:
+        def report(error: object, record) -> None:
+            if error:
+                self.say("error", error)
+            else:
+                self.say("acked", record.value().decode(), record.partition(), record.offset())
+
+        try:
+            for topic, key, value in (record.split(",") for record in records):
+                try:
+                    producer.produce(topic, value, key, headers={"id": value.encode()}, on_delivery=report)
+                except KafkaException as error:
+                    self.say("error", topic, error)
+                    # With any broker, librdkafka would look for a missing topic only every five minutes.
+                    producer.list_topics(topic, METADATA_S)
+        finally:
+            producer.flush()
+
+    def transact(self, producer: Producer, outcome: str, records: list[str]) -> None:
+        producer.begin_transaction()
+        try:
+            self.send(producer, records)
+            retry(producer.commit_transaction if outcome == "commit" else producer.abort_transaction)
+        except KafkaException as error:
+            if error.args[0].txn_requires_abort():
+                retry(producer.abort_transaction)
+            raise
+
+    def monitor(self) -> None:
+        """Follows __consumer_offsets, as a lag monitor does."""
+        consumer = Consumer({**self.config, "group.id": self.name, "enable.auto.commit": False})
+        known: dict[tuple[str, str, int], int] = {}
+        while True:
+            try:
+                if not consumer.assignment():
+                    partitions = consumer.list_topics(OFFSETS_TOPIC, METADATA_S).topics[OFFSETS_TOPIC].partitions
+                    consumer.assign([TopicPartition(OFFSETS_TOPIC, p, OFFSET_BEGINNING) for p in partitions])
+                for record in consumer.consume(500, POLL_S):
+                    if not record.error() and record.key().startswith(OFFSET_COMMIT_KEY):
+                        apply_commit(known, record.key(), record.value())
+            except KafkaException as error:
+                self.say("error", error)
+            if self.commands.empty():
+                continue
+            if self.commands.get() == ["stop"]:
+                return consumer.close()
+            self.say("done", json.dumps([[*where, offset] for where, offset in known.items()]))
+
+
+def retry(call) -> None:
+    while True:
+        try:
+            return call()
+        except KafkaException as error:
+            if not error.args[0].retriable():
+                raise
+
+
+def apply_commit(known: dict[tuple[str, str, int], int], key: bytes, value: bytes | None) -> None:
+    group_end = 4 + struct.unpack(">h", key[2:4])[0]
+    where = (key[4:group_end].decode(), key[group_end + 2 : -4].decode(), struct.unpack(">i", key[-4:])[0])
+    if value is None:
+        known.pop(where, None)
+    else:
+        known[where] = struct.unpack(">q", value[2:10])[0]
+
+
+def main() -> None:
+    clients = {}
+    for line in sys.stdin:
+        name, *command = line.rstrip("\n").split(" ")
+        if command[0] == "start":
+            clients[name] = Client(name, *command[1:])
+            clients[name].start()
+        else:
+            clients[name].commands.put(command)
+
+
+if __name__ == "__main__":
+    main()
