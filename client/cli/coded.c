@@ -17,6 +17,7 @@ struct known {
 
 struct coded {
     struct cli *cli;
+    enum schema_view view;
     struct known *known;
     char *texts[2]; /* by part */
     struct known *used[2];
@@ -29,11 +30,12 @@ struct sources {
     uint32_t n;
 };
 
-struct coded *coded_new(struct cli *cli)
+struct coded *coded_new(struct cli *cli, bool raw_avro)
 {
     struct coded *c = calloc(1, sizeof *c);
     if (c != NULL) {
         c->cli = cli;
+        c->view = raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE;
     }
     return c;
 }
@@ -150,7 +152,8 @@ void coded_read(struct coded *c, enum coded_part part, const void **bytes, size_
         return;
     }
     schema = find(c, (uint32_t)from[1] << 24 | (uint32_t)from[2] << 16 | (uint32_t)from[3] << 8 | from[4]);
-    if (schema == NULL || schema_decode(schema, from + PREFIX_SIZE, *size - PREFIX_SIZE, &text, &text_size) != 0) {
+    if (schema == NULL ||
+        schema_decode_as(schema, c->view, from + PREFIX_SIZE, *size - PREFIX_SIZE, &text, &text_size) != 0) {
         return;
     }
     free(c->texts[part]);
@@ -182,7 +185,7 @@ bool coded_write(struct coded *c, enum coded_part part, const void **bytes, size
     if (used == NULL || *bytes == NULL) {
         return true;
     }
-    if (schema_encode(used->schema, *bytes, *size, &encoded, &encoded_size, errmsg) != 0) {
+    if (schema_encode_as(used->schema, c->view, *bytes, *size, &encoded, &encoded_size, errmsg) != 0) {
         snprintf(why, CODED_WHY_SIZE, "the %s does not fit schema %u: %s", part == CODED_KEY ? "key" : "value",
                  used->id, escaped(errmsg));
         return false;

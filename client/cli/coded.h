@@ -8,8 +8,8 @@
 struct cli;
 struct coded;
 
-/* NULL: out of memory. */
-struct coded *coded_new(struct cli *cli);
+/* @raw_avro: see SCHEMA_VIEW_RAW. NULL: out of memory. */
+struct coded *coded_new(struct cli *cli, bool raw_avro);
 void coded_free(struct coded *c);
 
 enum coded_part { CODED_KEY, CODED_VALUE };

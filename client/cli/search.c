@@ -10,7 +10,11 @@
 #include "client/cli/times.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/api/record_json.h"
+#include "proto/base/text.h"
 #include "proto/native/merge.h"
+
+#define CURSOR_MAX_BYTES (1u << 20) /* as much as a request takes */
+#define RAW_AVRO_CLUSTER_VERSION 9
 
 bool search_wanted(const struct search_args *a)
 {
@@ -66,15 +70,18 @@ static int cursor_failed(const char *path)
 /* *@cursor stays NULL if there is none yet. */
 static int load_cursor(const char *path, char **cursor)
 {
-    FILE *f = path != NULL ? fopen(path, "r") : NULL;
+    char errmsg[ERRMSG_SIZE];
+    int rv = path != NULL ? text_read_file(path, CURSOR_MAX_BYTES, cursor, errmsg) : ERR_NOT_FOUND;
 
-    if (f == NULL) {
-        return path == NULL || errno == ENOENT ? EXIT_OK : cursor_failed(path);
+    if (rv == 0) {
+        char *word = text_trim(*cursor);
+
+        word[strcspn(word, " \t\n")] = '\0';
+        memmove(*cursor, word, strlen(word) + 1);
+    } else if (rv != ERR_NOT_FOUND) {
+        fprintf(stderr, "cairn: --cursor %s: %s\n", escaped(path), errmsg);
+        return EXIT_FAILED;
     }
-    if (fscanf(f, "%ms", cursor) != 1) {
-        *cursor = NULL;
-    }
-    fclose(f);
     return EXIT_OK;
 }
 
@@ -193,6 +200,24 @@ static int take_steps(struct search *s)
     return rv;
 }
 
+/* An older node would ignore the option, and show the values in the other form. */
+static int check_raw_avro(struct cli *cli)
+{
+    struct cairn_cluster_status *status;
+    struct cairn_error error;
+    bool supported;
+
+    if (cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
+        return cli_fail(&error);
+    }
+    supported = status->cluster_version_possible >= RAW_AVRO_CLUSTER_VERSION;
+    cairn_cluster_status_free(status);
+    if (!supported) {
+        fprintf(stderr, "cairn: a search with --raw-avro needs release 0.3.0 on all nodes\n");
+    }
+    return supported ? EXIT_OK : EXIT_FAILED;
+}
+
 int search_run(struct search *s)
 {
     Cairn__Native__SearchRequest *m = &s->request;
@@ -200,6 +225,9 @@ int search_run(struct search *s)
     char *cursor = NULL;
     int rv = read_bounds(s);
 
+    if (rv == EXIT_OK && m->raw_avro) {
+        rv = check_raw_avro(s->cli);
+    }
     m->key = lend(&a->keys, s->texts[0], &m->n_key);
     m->key_contains = lend(&a->key_parts, s->texts[1], &m->n_key_contains);
     m->value_contains = lend(&a->value_parts, s->texts[2], &m->n_value_contains);

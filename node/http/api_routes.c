@@ -12,7 +12,7 @@
 #define ACL_FIELDS "user permission operation resource name prefixed host"
 #define SEARCH_FIELDS                                                                                                  \
     "key key_contains value_contains header field since_ms until_ms partition from_offset before_offset oldest_first " \
-    "follow uncommitted schema cut_bytes limit cursor progress"
+    "follow uncommitted schema raw_avro cut_bytes limit cursor progress"
 
 /* clang-format off */
 const struct api_route api_routes[] = {

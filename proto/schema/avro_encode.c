@@ -1,5 +1,6 @@
 /* Turns JSON into Avro's binary records. The value of a union may stand alone, or be wrapped in an object with the name
  * of its type, as in Avro's own JSON encoding. If both readings fit, Avro's applies. */
+#include <ctype.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ struct encoder {
     unsigned depth;
     unsigned attempts; /* above 0: a branch of a union is tried, so a failure needs no message */
     bool exact;        /* in such an attempt: do not round a number, or take a string for one */
-    bool in_default;   /* defaults are values of the underlying type, not of the logical one */
+    bool raw;          /* values are of the underlying type, not of the logical one, as in a default */
     char path[PATH_SIZE];
     char why[ERRMSG_SIZE - PATH_SIZE - 16];
 };
@@ -54,7 +55,7 @@ static bool fail_in(struct encoder *e, const char *name)
     return false;
 }
 
-static void describe(const struct avro_type *t, char out[WHAT_SIZE])
+static void describe(const struct avro_type *t, bool raw, char out[WHAT_SIZE])
 {
     static const char *const words[] = {[AVRO_NULL] = "null",
                                         [AVRO_BOOLEAN] = "true or false",
@@ -70,7 +71,7 @@ static void describe(const struct avro_type *t, char out[WHAT_SIZE])
                                         [AVRO_MAP] = "a map (an object)",
                                         [AVRO_UNION] = "one of the types"};
 
-    if (t->logical != NULL) {
+    if (t->logical != NULL && !raw) {
         avro_logical_describe(t, out, WHAT_SIZE);
     } else if (t->kind == AVRO_FIXED) {
         snprintf(out, WHAT_SIZE, "%lld bytes (a string of characters up to U+00FF)", (long long)t->size);
@@ -92,7 +93,7 @@ static bool fail_expected(struct encoder *e, const struct avro_type *t, const js
         return false;
     }
     char *got = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(15));
-    describe(t, what);
+    describe(t, e->raw, what);
     fail(e, "expected %s, got %.*s%s", what, SHOWN_MAX, got != NULL ? got : "",
          got != NULL && strlen(got) > SHOWN_MAX ? "..." : "");
     free(got);
@@ -146,7 +147,7 @@ static bool write_real(struct encoder *e, const struct avro_type *t, const json_
         const char *text = json_string_value(value);
         char *end;
         number = strtod(text, &end);
-        if (end == text || *end != '\0' || (!e->in_default && strpbrk(text, "0123456789") != NULL)) {
+        if (end == text || *end != '\0' || (!e->raw && strpbrk(text, "0123456789") != NULL)) {
             return false;
         }
     } else if (!json_is_number(value)) {
@@ -193,10 +194,24 @@ static bool was_rounded(struct encoder *e, double number)
     return false;
 }
 
+/* The significant digits of the number in @text, which may be NULL. */
+static size_t count_digits(const char *text)
+{
+    size_t n = 0;
+
+    for (text = text != NULL ? text + strspn(text, "+-0.") : ""; isdigit((uint8_t)*text) || *text == '.'; text++) {
+        n += *text != '.';
+    }
+    return n;
+}
+
 static bool write_logical(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
     if (json_is_real(value) && avro_is_decimal(t) && was_rounded(e, json_real_value(value))) {
         return fail(e, "a decimal number with more than %d digits must be in quotes", AVRO_EXACT_DIGITS);
+    }
+    if (avro_is_decimal(t) && count_digits(json_string_value(value)) > DECIMAL_DIGITS_MAX) {
+        return fail(e, "a decimal number can have at most %d digits", DECIMAL_DIGITS_MAX);
     }
     return avro_logical_write(t, value, e->out);
 }
@@ -204,7 +219,7 @@ static bool write_logical(struct encoder *e, const struct avro_type *t, const js
 /* Avro treats an invalid decimal type as plain bytes, but whoever gives it a number does not mean its characters. */
 static bool write_plain_bytes(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
-    const char *fault = e->in_default ? NULL : avro_decimal_fault(t);
+    const char *fault = e->raw ? NULL : avro_decimal_fault(t);
     const char *text = json_string_value(value);
     struct decimal d;
 
@@ -217,14 +232,14 @@ static bool write_plain_bytes(struct encoder *e, const struct avro_type *t, cons
 
 static bool write_field(struct encoder *e, const struct avro_field *f, const json_t *given)
 {
-    bool in_default = e->in_default;
+    bool raw = e->raw;
 
     if (given == NULL && f->value == NULL) {
         return fail(e, "it is missing, and has no default");
     }
-    e->in_default |= given == NULL;
+    e->raw |= given == NULL;
     bool ok = write_value(e, f->type, given != NULL ? given : f->value);
-    e->in_default = in_default;
+    e->raw = raw;
     return ok;
 }
 
@@ -315,7 +330,7 @@ static uint32_t try_bare(struct encoder *e, const struct avro_type *t, const jso
 /* Writes @value if it is in Avro's JSON encoding, which wraps neither null nor defaults. */
 static bool try_wrapped(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
-    for (uint32_t i = 0; !e->in_default && json_object_size(value) == 1 && i < t->n; i++) {
+    for (uint32_t i = 0; !e->raw && json_object_size(value) == 1 && i < t->n; i++) {
         const json_t *inner = json_object_get(value, avro_name_of(t->branches[i]));
         if (inner != NULL && t->branches[i]->kind != AVRO_NULL && try_branch(e, t, i, inner, false)) {
             return true;
@@ -333,7 +348,7 @@ static bool write_union(struct encoder *e, const struct avro_type *t, const json
     for (uint32_t i = 0; json_object_size(value) == 1 && i < t->n; i++) {
         const json_t *inner = json_object_get(value, avro_name_of(t->branches[i]));
         if (inner != NULL) {
-            return (e->attempts == 0 || e->in_default || json_is_null(inner)) && write_branch(e, t, i, inner);
+            return (e->attempts == 0 || e->raw || json_is_null(inner)) && write_branch(e, t, i, inner);
         }
     }
     for (uint32_t i = 0; json_object_size(value) == 1 && i < t->n; i++) {
@@ -401,11 +416,11 @@ static bool write_kind(struct encoder *e, const struct avro_type *t, json_t *val
 static bool write_value(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
     if (++e->steps > AVRO_RECORD_STEPS_MAX || e->depth == AVRO_RECORD_DEPTH_MAX) {
-        return fail(e, "the value is too large, or nested too deeply");
+        return fail(e, "the value is too large, or nested too deeply: the limits are %u items and %u levels",
+                    AVRO_RECORD_STEPS_MAX, AVRO_RECORD_DEPTH_MAX);
     }
     e->depth++;
-    bool ok = t->logical != NULL && !e->in_default ? write_logical(e, t, value)
-                                                   : write_kind(e, t, (json_t *)(uintptr_t)value);
+    bool ok = t->logical != NULL && !e->raw ? write_logical(e, t, value) : write_kind(e, t, (json_t *)(uintptr_t)value);
     e->depth--;
     return ok || fail_expected(e, t, value);
 }
@@ -433,9 +448,10 @@ bool avro_needs_wrapping(const struct avro_type *t, uint32_t branch, const char 
     return needed;
 }
 
-int avro_encode(const struct avro *a, const char *text, size_t size, char **out, size_t *out_size, char *errmsg)
+int avro_encode(const struct avro *a, const char *text, size_t size, enum schema_view view, char **out,
+                size_t *out_size, char *errmsg)
 {
-    struct encoder e = {.text = text, .size = size};
+    struct encoder e = {.text = text, .size = size, .raw = view == SCHEMA_VIEW_RAW};
     json_error_t error;
     json_t *value = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
 

@@ -367,7 +367,10 @@ bool avro_logical_write(const struct avro_type *t, const json_t *value, FILE *ou
 
 void avro_logical_describe(const struct avro_type *t, char *out, size_t size)
 {
-    if (t->logical->write == write_decimal) {
+    if (t->logical->write == write_decimal && attribute(t, "precision") > DECIMAL_DIGITS_MAX) {
+        snprintf(out, size, "a decimal number with at most %d digits, counting %lld after the point",
+                 DECIMAL_DIGITS_MAX, (long long)attribute(t, "scale"));
+    } else if (t->logical->write == write_decimal) {
         snprintf(out, size, "a decimal number with at most %lld digits before the point and %lld after it",
                  (long long)(attribute(t, "precision") - attribute(t, "scale")), (long long)attribute(t, "scale"));
     } else {

@@ -13,7 +13,7 @@ struct coding {
     uint32_t steps;
     unsigned depth;
     size_t union_steps; /* spent by avro_needs_wrapping() */
-    bool for_search;    /* see schema_decode_for_search() */
+    enum schema_view view;
 };
 
 static bool read_value(struct coding *c, const struct avro_type *t);
@@ -131,7 +131,10 @@ static bool read_union(struct coding *c, const struct avro_type *t)
         return false;
     }
     branch = t->branches[index];
-    if (c->for_search || branch->kind == AVRO_NULL || branch->kind == AVRO_BOOLEAN || branch->kind == AVRO_ARRAY) {
+    if (c->view != SCHEMA_VIEW_READABLE) {
+        return true;
+    }
+    if (branch->kind == AVRO_NULL || branch->kind == AVRO_BOOLEAN || branch->kind == AVRO_ARRAY) {
         return true; /* no other branch can take these */
     }
     if (begin < 0 || fflush(c->to.f) != 0) {
@@ -156,18 +159,34 @@ static bool read_union(struct coding *c, const struct avro_type *t)
     return !c->to.failed;
 }
 
-static bool read_logical(struct coding *c, const struct avro_type *t)
+/* See SCHEMA_VIEW_SEARCH. */
+static bool read_logical_for_search(struct coding *c, const struct avro_type *t)
 {
-    off_t begin = c->for_search && avro_is_decimal(t) ? ftello(c->to.f) : -1;
+    off_t begin = ftello(c->to.f);
+    struct cursor at_value = c->from;
 
+    if (t->kind == AVRO_INT || t->kind == AVRO_LONG) { /* all logical types of these are dates or times */
+        fprintf(c->to.f, "%lld", (long long)avro_read_long(&c->from));
+        (void)avro_logical_print(t, &at_value, c->to.f);
+        return true;
+    }
     if (!avro_logical_print(t, &c->from, c->to.f)) {
         return false;
     }
-    if (begin >= 0 && fflush(c->to.f) == 0) { /* without its quotes, it is a number */
+    if (avro_is_decimal(t) && begin >= 0 && fflush(c->to.f) == 0) { /* without its quotes, it is a number */
         c->to.text[begin] = ' ';
         c->to.text[c->to.size - 1] = ' ';
     }
     return true;
+}
+
+/* False: the value must be shown as its underlying type. */
+static bool read_logical(struct coding *c, const struct avro_type *t)
+{
+    if (c->view == SCHEMA_VIEW_SEARCH) {
+        return read_logical_for_search(c, t);
+    }
+    return c->view == SCHEMA_VIEW_READABLE && avro_logical_print(t, &c->from, c->to.f);
 }
 
 static bool read_kind(struct coding *c, const struct avro_type *t)
@@ -233,9 +252,10 @@ static bool read_value(struct coding *c, const struct avro_type *t)
     return ok;
 }
 
-int avro_decode(const struct avro *a, const void *bytes, size_t size, bool for_search, char **out, size_t *out_size)
+int avro_decode(const struct avro *a, const void *bytes, size_t size, enum schema_view view, char **out,
+                size_t *out_size)
 {
-    struct coding c = {.for_search = for_search};
+    struct coding c = {.view = view};
     bool ok;
     int rv = json_printer_open(&c.to, false);
     if (rv != 0) {

@@ -89,7 +89,8 @@ bool descend(const Subschema *schema, json_t *value, const Path &path, Results *
 {
     spend(1);
     if (++run.depth > DEPTH_MAX) {
-        throw std::length_error("the value or the schema is nested too deeply");
+        throw std::length_error("the value or the schema is nested too deeply: the limit is " +
+                                std::to_string(DEPTH_MAX) + " levels");
     }
     std::unique_ptr<Results> inner = results != nullptr ? std::make_unique<Results>() : nullptr;
     bool valid = satisfies(schema, value, inner.get());

@@ -177,21 +177,33 @@ static int copy_json(const char *text, size_t size, char **out, size_t *out_size
 
 int schema_decode(struct schema *s, const void *bytes, size_t size, char **out, size_t *out_size)
 {
-    return s->format == SCHEMA_AVRO       ? avro_decode(s->avro, bytes, size, false, out, out_size)
-           : s->format == SCHEMA_PROTOBUF ? protobuf_decode(s->protobuf, bytes, size, out, out_size)
-                                          : copy_json(bytes, size, out, out_size);
+    return schema_decode_as(s, SCHEMA_VIEW_READABLE, bytes, size, out, out_size);
 }
 
-int schema_decode_for_search(struct schema *s, const void *bytes, size_t size, char **out, size_t *out_size)
+int schema_decode_as(struct schema *s, enum schema_view view, const void *bytes, size_t size, char **out,
+                     size_t *out_size)
 {
-    return s->format == SCHEMA_AVRO ? avro_decode(s->avro, bytes, size, true, out, out_size) : ERR_NOT_FOUND;
+    if (s->format == SCHEMA_AVRO) {
+        return avro_decode(s->avro, bytes, size, view, out, out_size);
+    }
+    if (view == SCHEMA_VIEW_SEARCH) {
+        return ERR_NOT_FOUND;
+    }
+    return s->format == SCHEMA_PROTOBUF ? protobuf_decode(s->protobuf, bytes, size, out, out_size)
+                                        : copy_json(bytes, size, out, out_size);
 }
 
 int schema_encode(struct schema *s, const char *text, size_t size, char **out, size_t *out_size, char *errmsg)
 {
+    return schema_encode_as(s, SCHEMA_VIEW_READABLE, text, size, out, out_size, errmsg);
+}
+
+int schema_encode_as(struct schema *s, enum schema_view view, const char *text, size_t size, char **out,
+                     size_t *out_size, char *errmsg)
+{
     errmsg[0] = '\0';
     if (s->format == SCHEMA_AVRO) {
-        return avro_encode(s->avro, text, size, out, out_size, errmsg);
+        return avro_encode(s->avro, text, size, view, out, out_size, errmsg);
     }
     if (s->format == SCHEMA_PROTOBUF) {
         return protobuf_encode(s->protobuf, text, size, out, out_size, errmsg);

@@ -61,12 +61,24 @@ int schema_serialize(enum schema_format format, const char *text, size_t size, c
 /* Turn a record into JSON for people, and JSON into a record. Both without the schema's id in front. The caller frees
  * *out. Errors: ERR_MALFORMED the input does not fit the schema; ERR_NOMEM. */
 int schema_decode(struct schema *s, const void *bytes, size_t size, char **out, size_t *out_size) MUST_USE;
-/* JSON for conditions on fields, which cannot be encoded again: decimals are numbers, and no value of a union is
- * wrapped. Errors: ERR_NOT_FOUND the format is not Avro, so schema_decode() serves; those of schema_decode(). */
-int schema_decode_for_search(struct schema *s, const void *bytes, size_t size, char **out, size_t *out_size) MUST_USE;
 /* On an error, @errmsg names the field and what was expected. On success it is empty, or a warning that names the part
  * of a JSON Schema that cannot be checked. */
 int schema_encode(struct schema *s, const char *text, size_t size, char **out, size_t *out_size, char *errmsg) MUST_USE;
+
+/* How Avro values appear in JSON. The other formats have only one view. */
+enum schema_view {
+    SCHEMA_VIEW_READABLE, /* that of schema_decode(): logical types as dates, decimals and so on */
+    SCHEMA_VIEW_RAW,      /* logical types as their underlying types, and no value of a union is wrapped */
+    /* For conditions on fields; it cannot be encoded again. No value of a union is wrapped, decimals are numbers, and a
+     * date or time is its number directly followed by its text, as in 19000"2022-01-08". */
+    SCHEMA_VIEW_SEARCH
+};
+
+/* Errors: ERR_NOT_FOUND the view is for a search, and the format is not Avro; those of schema_decode(). */
+int schema_decode_as(struct schema *s, enum schema_view view, const void *bytes, size_t size, char **out,
+                     size_t *out_size) MUST_USE;
+int schema_encode_as(struct schema *s, enum schema_view view, const char *text, size_t size, char **out,
+                     size_t *out_size, char *errmsg) MUST_USE;
 
 /* A record without the schema's id. Protobuf's path to the message stands before the message, or apart from it. */
 struct schema_record {

@@ -32,6 +32,7 @@ struct consume_args {
     bool uncommitted;
     const char *format;
     bool schema;
+    bool raw_avro;
     struct arg_list options;
     struct search_args search;
 };
@@ -76,6 +77,9 @@ static const struct arg consume_table[] = {
      "%h headers, %% percent sign, \\n newline, \\t tab (%v\\n)"},
     {"schema", 's', ARG_FLAG, offsetof(struct consume_args, schema), NULL,
      "show keys and values that were written with a schema (Avro, Protobuf, JSON) as JSON"},
+    {"raw-avro", 0, ARG_FLAG, offsetof(struct consume_args, raw_avro), NULL,
+     "like --schema, but show Avro's logical types as their underlying types: dates and times as numbers, decimals as "
+     "bytes; and unions without the names of their branches"},
     {"option", 'X', ARG_LIST, offsetof(struct consume_args, options), "NAME=VALUE",
      "any consumer option of <cairn/options.h>, or client.rack=RACK to fetch from a replica in that rack"},
     {0},
@@ -548,6 +552,7 @@ static int search_topic(struct consume *c, size_t topic, int64_t from)
     s.request.follow = a->follow;
     s.request.uncommitted = a->uncommitted;
     s.request.schema = a->schema;
+    s.request.raw_avro = a->raw_avro;
     return search_run(&s);
 }
 
@@ -595,12 +600,13 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (output_unusable()) {
         return EXIT_FAILED;
     }
+    a.schema |= a.raw_avro;
     rv = parse_from(&a, command, &from);
     rv = rv == EXIT_OK ? cli_open_in_rack(cli, &a.options) : rv;
     if (rv != EXIT_OK) {
         return rv;
     }
-    c.coded = a.schema ? coded_new(cli) : NULL;
+    c.coded = a.schema ? coded_new(cli, a.raw_avro) : NULL;
     if (!record_out_init(&c.out, cli) || (a.schema && c.coded == NULL)) {
         return EXIT_FAILED;
     }

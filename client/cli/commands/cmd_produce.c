@@ -15,6 +15,7 @@
 #include "client/cli/output.h"
 #include "client/cli/record_print.h"
 #include "client/cli/record_read.h"
+#include "proto/base/list.h"
 
 #define LOOK_EVERY 1024    /* how many records are sent before signals and progress are checked */
 #define STOP_FLUSH_MS 1000 /* after a signal: time for the answers that are under way */
@@ -33,6 +34,7 @@ struct produce_args {
     uint32_t delivery_timeout_ms;
     const char *schema;
     const char *key_schema;
+    bool raw_avro;
     struct arg_list headers;
     struct arg_list options;
 };
@@ -46,7 +48,7 @@ static const struct arg produce_table[] = {
     {"input", 0, ARG_TEXT, offsetof(struct produce_args, input), "text|json|raw|file",
      "text: each line is a value; json: each line is a record as `cairn consume --json` writes it; raw: like text, but "
      "only LF ends a line and no byte is changed; file: each file is one value, byte for byte (text; json with --json, "
-     "if the first line is such a record and --key-delimiter is not given)"},
+     "if the first line with content is such a record and --key-delimiter is not given)"},
     {"header", 'H', ARG_LIST, offsetof(struct produce_args, headers), "NAME[=VALUE]",
      "add this header to each record; may be repeated"},
     {"partition", 'p', ARG_TEXT, offsetof(struct produce_args, partition), "N",
@@ -61,9 +63,20 @@ static const struct arg produce_table[] = {
      "each value is JSON, and is written with the latest schema of this subject (such as TOPIC-value)"},
     {"key-schema", 0, ARG_TEXT, offsetof(struct produce_args, key_schema), "SUBJECT",
      "the same for each key (such as TOPIC-key)"},
+    {"raw-avro", 0, ARG_FLAG, offsetof(struct produce_args, raw_avro), NULL,
+     "take Avro's logical types as their underlying numbers and bytes, as `cairn consume --raw-avro` prints them"},
     {"option", 'X', ARG_LIST, offsetof(struct produce_args, options), "NAME=VALUE",
      "any producer option of <cairn/options.h>, or client.rack"},
     {0},
+};
+
+/* A comment or blank line at the start of the input. Only a later line shows whether it is a value. */
+struct held_line {
+    struct list link;
+    const char *name; /* of its file */
+    uint64_t number;
+    size_t size;
+    char text[];
 };
 
 struct produce {
@@ -72,7 +85,9 @@ struct produce {
     int32_t partition;
     uint32_t delivery_timeout_ms; /* 0: the library's */
     bool json;                    /* lines are JSON */
-    bool json_assumed;            /* only because of --json: the first line decides */
+    bool json_assumed;            /* only because of --json: the first line with content decides */
+    struct list held;             /* of struct held_line, until then */
+    size_t held_bytes;
     bool exact;                   /* --input raw or file */
     bool whole;                   /* --input file */
     struct cairn_header headers[ARG_LIST_MAX + RECORD_HEADERS_MAX]; /* those of --header, then a record's own */
@@ -224,29 +239,74 @@ static bool line_is_filler(const struct produce *p, const char *line, size_t siz
     return (p->json && !p->json_assumed) || p->args->schema != NULL || (p->delimiter_size > 0 && !p->args->key_optional);
 }
 
-static bool line_send(struct produce *p, const char *line, size_t size)
+static bool record_send(struct produce *p, const char *line, size_t size)
 {
     struct cairn_message m = {.topic = p->args->topic, .partition = p->partition};
     struct record_read record;
     bool ok;
 
-    if (line_is_filler(p, line, size)) {
-        return true;
-    }
-    if (p->json_assumed && !record_is_json(line, size)) {
-        fprintf(stderr,
-                "cairn: warning: the first line of %s is not a JSON record, so each line is written as a value; "
-                "choose with --input text or --input json\n",
-                p->name);
-        p->json = false;
-    }
-    p->json_assumed = false;
     if (!p->json) {
         return line_split(p, line, size, &m) && message_send(p, &m);
     }
     ok = record_read_json(&record, line, size, &m) ? message_send(p, &m) : line_refuse(p, record.error);
     record_read_close(&record);
     return ok;
+}
+
+static bool line_hold(struct produce *p, const char *line, size_t size)
+{
+    struct held_line *held = malloc(sizeof *held + size);
+
+    if (held == NULL) {
+        return line_refuse(p, "out of memory");
+    }
+    *held = (struct held_line){.name = p->name, .number = p->line, .size = size};
+    memcpy(held->text, line, size);
+    list_push_back(&p->held, &held->link);
+    p->held_bytes += sizeof *held + size;
+    return true;
+}
+
+/* Settles whether the input of --json is JSON Lines. If not, the held lines are values too, and are sent. */
+static bool format_decide(struct produce *p, bool json)
+{
+    const char *name = p->name;
+    uint64_t number = p->line;
+    bool ok = true;
+
+    if (!json) {
+        fprintf(stderr,
+                "cairn: warning: the first line of %s is not a JSON record, so each line is written as a value; "
+                "choose with --input text or --input json\n",
+                p->name);
+    }
+    p->json = json;
+    p->json_assumed = false;
+    while (!list_empty(&p->held)) {
+        struct held_line *held = list_entry(list_pop_front(&p->held), struct held_line, link);
+
+        p->name = held->name;
+        p->line = held->number;
+        ok = ok && (json || record_send(p, held->text, held->size));
+        free(held);
+    }
+    p->name = name;
+    p->line = number;
+    return ok;
+}
+
+static bool line_send(struct produce *p, const char *line, size_t size)
+{
+    if (line_is_filler(p, line, size)) {
+        return true;
+    }
+    if (p->json_assumed && text_is_blank_or_comment(line, size) && p->held_bytes < LINE_MAX_BYTES) {
+        return line_hold(p, line, size);
+    }
+    if (p->json_assumed && !format_decide(p, record_is_json(line, size))) {
+        return false;
+    }
+    return record_send(p, line, size);
 }
 
 /* Waits until the descriptor is readable. Returns false if a signal came. */
@@ -283,7 +343,7 @@ static bool fd_send(struct produce *p, int fd, const char *name)
         if (result == LINES_OK) {
             p->line = lines.count;
             ok = line_send(p, line, size);
-            p->line_taken = ok ? lines.count : p->line_taken;
+            p->line_taken = ok && list_empty(&p->held) ? lines.count : p->line_taken;
             p->bytes += size + 1;
         } else if (result == LINES_WAIT && wait_readable(p, fd)) {
             result = lines_read(&lines);
@@ -455,6 +515,7 @@ static int input_parse(struct produce *p, const struct command *command)
 
     p->json = a->input != NULL ? strcmp(a->input, "json") == 0 : p->cli->json && a->delimiter == NULL;
     p->json_assumed = p->json && a->input == NULL;
+    list_init(&p->held);
     p->whole = a->input != NULL && strcmp(a->input, "file") == 0;
     p->exact = p->whole || (a->input != NULL && strcmp(a->input, "raw") == 0);
     if (a->input != NULL && !p->json && !p->exact && strcmp(a->input, "text") != 0) {
@@ -514,7 +575,7 @@ static int schemas_open(struct produce *p)
 
     for (enum coded_part part = CODED_KEY; part <= CODED_VALUE && rv == EXIT_OK; part++) {
         if (subjects[part] != NULL) {
-            p->coded = p->coded != NULL ? p->coded : coded_new(p->cli);
+            p->coded = p->coded != NULL ? p->coded : coded_new(p->cli, p->args->raw_avro);
             rv = p->coded == NULL ? EXIT_FAILED : coded_use(p->coded, part, subjects[part]);
         }
     }
@@ -555,6 +616,9 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
     p.begin_ns = clock_ns();
     progress_begin(&p.progress, cli, inputs_size(argc - operands, argv + operands), true);
     ok = inputs_send(&p, argc - operands, argv + operands);
+    if (!list_empty(&p.held)) { /* the input has nothing else, or it was cut short */
+        ok = format_decide(&p, !ok || cli_interrupted(cli)) && ok;
+    }
     rv = produce_end(&p, ok);
     coded_free(p.coded);
     headers_free(&p);

@@ -52,12 +52,12 @@ static int open_batch(struct scan_records *s, bool forwards)
 }
 
 /* Returns the text that @r then points to, which the caller frees. NULL: nothing has changed. */
-static char *decode(struct scan_records *s, struct record *r, bool key)
+static char *decode(struct scan_records *s, struct record *r, bool key, enum schema_view view)
 {
     struct contract *c = s->contracts[key ? 0 : 1];
     char *text = NULL;
     size_t size = 0;
-    int rv = c != NULL ? contract_decode(c, r, key, false, &text, &size) : ERR_NOT_FOUND;
+    int rv = c != NULL ? contract_decode(c, r, key, view, &text, &size) : ERR_NOT_FOUND;
 
     s->work_bytes += rv == 0 ? DECODE_COST * size : rv != ERR_NOT_FOUND ? SCAN_SLICE_BYTES : 0;
     if (rv != 0 || size > CODEC_DECOMPRESSED_MAX / 4) {
@@ -75,7 +75,7 @@ static char *decode_typed(struct scan_records *s, const struct record *r)
     char *text;
     size_t size;
 
-    if (contract_decode(s->contracts[1], r, false, true, &text, &size) != 0) {
+    if (contract_decode(s->contracts[1], r, false, SCHEMA_VIEW_SEARCH, &text, &size) != 0) {
         return NULL;
     }
     s->work_bytes += DECODE_COST * size;
@@ -134,18 +134,29 @@ static bool keep(struct scan_records *s, const struct record *r)
     return true;
 }
 
+/* Whether a key that is an Avro date or time was asked for by its number. */
+static bool matches_raw_key(struct scan_records *s, struct record stored)
+{
+    char *key = decode(s, &stored, true, SCHEMA_VIEW_RAW);
+    bool matches = key != NULL && search_matches_key(s->request->search, &stored);
+
+    free(key);
+    return matches;
+}
+
 /* False: the next scan must begin with this record. */
 static bool look_at(struct scan_records *s, struct record r)
 {
     const SearchRequest *search = s->request->search;
     const struct record stored = r;
+    enum schema_view view = search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE;
     bool ok = search_matches_frame(search, &r);
-    char *key = ok ? decode(s, &r, true) : NULL;
+    char *key = ok ? decode(s, &r, true, view) : NULL;
     char *value;
     char *typed;
 
-    ok = ok && search_matches_key(search, &r);
-    value = ok ? decode(s, &r, false) : NULL;
+    ok = ok && (search_matches_key(search, &r) || (key != NULL && search->n_key > 0 && matches_raw_key(s, stored)));
+    value = ok ? decode(s, &r, false, view) : NULL;
     typed = value != NULL && search->n_field > 0 ? decode_typed(s, &stored) : NULL;
     ok = !ok || !search_matches_value(search, &r, typed) || keep(s, &r);
     s->work_bytes += (size_t)(RECORD_COST_BYTES + r.key_length + r.value_length + (r.headers_end - r.headers));

@@ -153,37 +153,65 @@ static bool compare_times(struct text string, const char *wanted, int *order)
     return *order != 0 || strlen(wanted) != size_of(string) - 2;
 }
 
-/* The value at the path that @condition begins with. It is empty if there is none. */
-static struct text find_field(const char *condition, struct text json)
+/* The value at the path that @condition begins with. It is empty if there is none. With @skip_branches, a name that
+ * @json lacks is taken for that of a union's branch. */
+static struct text find_field(const char *condition, struct text json, bool skip_branches)
 {
     const char *sign = condition + strcspn(condition, OPERATORS);
 
     for (const char *name = condition; name < sign; name += strcspn(name, "." OPERATORS) + 1) {
-        if (!enter(&json, name, strcspn(name, "." OPERATORS))) {
+        struct text member = json;
+
+        if (enter(&member, name, strcspn(name, "." OPERATORS))) {
+            json = member;
+        } else if (!skip_branches) {
             return (struct text){json.at, json.at};
         }
     }
     return take_value(&json);
 }
 
+/* Of an Avro date or time, which is a number followed by a string, returns the part that is comparable to @wanted. */
+static struct text choose_form(struct text value, const char *wanted)
+{
+    bool is_number = size_of(value) > 0 && (isdigit((uint8_t)*value.at) || *value.at == '-');
+    const char *quote = is_number ? memchr(value.at, '"', size_of(value)) : NULL;
+    struct decimal number;
+
+    if (quote == NULL) {
+        return value;
+    }
+    return decimal_parse(wanted, &number) ? (struct text){value.at, quote} : (struct text){quote, value.end};
+}
+
+/* The field from @typed if there is one, otherwise from @json. */
+static struct text find_comparable(const char *condition, const char *wanted, struct text json, const char *typed)
+{
+    struct text all;
+    struct text value;
+
+    if (typed == NULL) {
+        return find_field(condition, json, false);
+    }
+    all = (struct text){typed, typed + strlen(typed)};
+    value = find_field(condition, all, false);
+    if (size_of(value) == 0 && size_of(find_field(condition, json, false)) > 0) {
+        value = find_field(condition, all, true);
+    }
+    return choose_form(value, wanted);
+}
+
 static bool field_holds(const char *condition, struct text json, const char *typed)
 {
     const char *sign = condition + strcspn(condition, OPERATORS);
     bool is_range = *sign == '<' || *sign == '>';
-    struct text value = {json.at, json.at};
-    const char *wanted;
+    const char *wanted = *sign == '\0' ? sign : sign + (*sign != '=' && sign[1] == '=' ? 2 : 1);
+    struct text value = find_comparable(condition, wanted, json, typed);
     int order;
 
-    if (typed != NULL) {
-        value = find_field(condition, (struct text){typed, typed + strlen(typed)});
-    }
-    if (size_of(value) == 0) {
-        value = find_field(condition, json);
-    }
     if (size_of(value) == 0 || *sign == '\0') {
         return size_of(value) > 0;
     }
-    wanted = sign + (*sign != '=' && sign[1] == '=' ? 2 : 1);
     if (is_string(value)) { /* Protobuf's JSON has large numbers in quotes */
         if (!(is_range && compare_numbers((struct text){value.at + 1, value.end - 1}, wanted, &order)) &&
             !compare_times(value, wanted, &order)) {

@@ -19,7 +19,7 @@ const char *search_fault(const SearchRequest *s); /* what is wrong with it, in s
 /* In three parts, so that keys and values are decoded only where the record can still match. */
 bool search_matches_frame(const SearchRequest *s, const struct record *r); /* its time and its headers */
 bool search_matches_key(const SearchRequest *s, const struct record *r);
-/* @typed: the value from schema_decode_for_search(), or NULL. A field is looked up there first, and then in @r. */
+/* @typed: the value in SCHEMA_VIEW_SEARCH, or NULL. A field is looked up there first, and then in @r. */
 bool search_matches_value(const SearchRequest *s, const struct record *r, const char *typed);
 
 #endif

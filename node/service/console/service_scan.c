@@ -166,8 +166,9 @@ static void take_contracts(struct scan *s)
     const struct metadata_fsm *m = service_metadata(s->q->service);
     const struct metadata_partition *p = metadata_fsm_partition_of_group(m, s->fetch.group);
     char subject[METADATA_NAME_MAX + sizeof "-value"];
+    bool decodes = s->records.request->search->schema || s->records.request->search->raw_avro;
 
-    for (unsigned i = 0; i < 2 && p != NULL && s->records.request->search->schema; i++) {
+    for (unsigned i = 0; i < 2 && p != NULL && decodes; i++) {
         struct contract **c = &s->console->scanner.contracts[i];
 
         snprintf(subject, sizeof subject, "%s-%s", p->topic->name, i == 0 ? "key" : "value");

@@ -398,6 +398,8 @@ void service_search(struct service_question *q)
         q->done(q, rv != 0 ? rv : ERR_UNKNOWN_TOPIC);
     } else if (search_fault(m) != NULL) {
         question_fail(q, ERR_INVALID, "%s", search_fault(m));
+    } else if (m->raw_avro && metadata_fsm_version_possible(service_metadata(q->service)) < SEARCH_RAW_AVRO_VERSION) {
+        question_fail(q, ERR_REFUSED, "raw_avro needs release 0.3.0 on all nodes");
     } else if (!has_place(q)) {
         question_fail(q, ERR_BUSY,
                       "too many searches run on this node (%u, or %u of one client): stop one, or try again later",

@@ -147,7 +147,8 @@ static int check_bytes(struct contract_term *term, const struct schema_record *r
     return schema_check(term->parsed, record, fault);
 }
 
-int contract_decode(struct contract *c, const struct record *record, bool key, bool for_search, char **out, size_t *size)
+int contract_decode(struct contract *c, const struct record *record, bool key, enum schema_view view, char **out,
+                    size_t *size)
 {
     int32_t length = key ? record->key_length : record->value_length;
     struct contract_term *term;
@@ -166,8 +167,7 @@ int contract_decode(struct contract *c, const struct record *record, bool key, b
     if (rv != 0) {
         return rv;
     }
-    return for_search ? schema_decode_for_search(term->parsed, cursor_bytes(&payload, left), left, out, size)
-                      : schema_decode(term->parsed, cursor_bytes(&payload, left), left, out, size);
+    return schema_decode_as(term->parsed, view, cursor_bytes(&payload, left), left, out, size);
 }
 
 int contract_check(struct contract *c, const struct record *record, bool key, bool full, char *text, size_t size)

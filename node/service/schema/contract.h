@@ -5,6 +5,7 @@
 
 #include "node/fsm/schema/registry.h"
 #include "proto/record/record_iter.h"
+#include "proto/schema/schema.h"
 
 struct contract {
     char *subject;
@@ -27,9 +28,8 @@ bool contract_is_current(const struct contract *c, const struct registry *r);
 int contract_check(struct contract *c, const struct record *record, bool key, bool full, char *text,
                    size_t size) MUST_USE;
 /* The key or the value of @record as JSON, which the caller frees. On a worker, and only on one at a time.
- * @for_search: use schema_decode_for_search().
- * Errors: ERR_NOT_FOUND it names none of the schemas; those of schema_parse() and schema_decode(). */
-int contract_decode(struct contract *c, const struct record *record, bool key, bool for_search, char **out,
+ * Errors: ERR_NOT_FOUND it names none of the schemas; those of schema_parse() and schema_decode_as(). */
+int contract_decode(struct contract *c, const struct record *record, bool key, enum schema_view view, char **out,
                     size_t *size) MUST_USE;
 
 #endif

@@ -92,9 +92,14 @@ static void avro_fields_are_compared_by_their_types(void **state)
         "{\"name\":\"amt\",\"type\":{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"precision\":9,\"scale\":2}},"
         "{\"name\":\"big\",\"type\":[\"string\",{\"type\":\"bytes\",\"logicalType\":\"big-decimal\"}]},"
         "{\"name\":\"id\",\"type\":\"string\"},{\"name\":\"version\",\"type\":\"string\"},"
-        "{\"name\":\"n\",\"type\":[\"int\",\"long\"]}]}";
+        "{\"name\":\"n\",\"type\":[\"int\",\"long\"]},"
+        "{\"name\":\"day\",\"type\":{\"type\":\"int\",\"logicalType\":\"date\"}},"
+        "{\"name\":\"at\",\"type\":{\"type\":\"array\",\"items\":{\"type\":\"int\",\"logicalType\":\"time-millis\"}}},"
+        "{\"name\":\"us\",\"type\":[\"string\",{\"type\":\"long\",\"logicalType\":\"timestamp-micros\"}]}]}";
     static const char json[] = "{\"amt\":\"12.50\",\"big\":{\"bytes\":\"-1234567890123456789012345.10\"},"
-                               "\"id\":\"007\",\"version\":\"1.10\",\"n\":{\"long\":5}}";
+                               "\"id\":\"007\",\"version\":\"1.10\",\"n\":{\"long\":5},\"day\":\"2022-01-08\","
+                               "\"at\":[\"00:00:01.000\",\"12:00:00.000\"],"
+                               "\"us\":{\"long\":\"1969-12-31T23:59:59.000000Z\"}}";
     static const char *const yes[] = {"amt=12.5",
                                       "amt=12.50",
                                       "amt=1.25e1",
@@ -105,12 +110,25 @@ static void avro_fields_are_compared_by_their_types(void **state)
                                       "id!=7",
                                       "n=5",
                                       "n.long=5",
+                                      "day=19000",
+                                      "day<19500",
+                                      "day>1.8e4",
+                                      "day=2022-01-08",
+                                      "day>2022-01-07T23:00:00Z",
+                                      "at.0=1000",
+                                      "at.1>9999999",
+                                      "at.1>11:59",
+                                      "us=-1000000",
+                                      "us.long<0",
+                                      "us.long=1969-12-31T23:59:59.000000Z",
                                       "big<0",
                                       "big=-1234567890123456789012345.1",
                                       "big>-1234567890123456789012345.11"};
-    static const char *const no[] = {"amt!=12.5", "amt=125", "amt=-12.5",
-                                     "amt>12.5",  "id=7",    "version=1.1",
-                                     "n!=5",      "n.int",   "big=-1234567890123456789012345.11"};
+    static const char *const no[] = {"amt!=12.5",  "amt=125",    "amt=-12.5",
+                                     "amt>12.5",   "id=7",       "version=1.1",
+                                     "n!=5",       "n.int",      "big=-1234567890123456789012345.11",
+                                     "day>19500",  "day!=19000", "day<2022-01-08",
+                                     "at.0>1000",  "at.2",       "us.long>0"};
     char errmsg[ERRMSG_SIZE];
     char *bytes, *typed;
     size_t size, typed_size;
@@ -119,7 +137,7 @@ static void avro_fields_are_compared_by_their_types(void **state)
     assert_int_equal(schema_parse(SCHEMA_AVRO, &(struct schema_source){"", text, strlen(text)}, 1, true, &s, errmsg),
                      0);
     assert_int_equal(schema_encode(s, json, strlen(json), &bytes, &size, errmsg), 0);
-    assert_int_equal(schema_decode_for_search(s, bytes, size, &typed, &typed_size), 0);
+    assert_int_equal(schema_decode_as(s, SCHEMA_VIEW_SEARCH, bytes, size, &typed, &typed_size), 0);
     for (size_t i = 0; i < sizeof yes / sizeof yes[0]; i++) {
         assert_true(holds_typed(yes[i], json, typed));
     }
