@@ -50,12 +50,11 @@ struct slot {
 
 static int number_set(const struct command *command, const struct arg *arg, const char *value, void *target)
 {
-    unsigned min = arg->kind == ARG_POSITIVE;
-    uint64_t max = arg->kind == ARG_U64 ? INT64_MAX : UINT32_MAX - 1; /* commands take the largest for "not given" */
+    uint64_t max = arg->kind == ARG_U64 ? UINT64_MAX : UINT32_MAX - 1; /* UINT32_MAX stands for "not given" */
     uint64_t n;
 
-    if (!units_number(value, &n) || n < min || n > max) {
-        return cli_usage(command, "--%s: \"%s\" is not allowed, only a number from %u to %llu", arg->name, value, min,
+    if (!units_number(value, &n) || n > max) {
+        return cli_usage(command, "--%s: \"%s\" is not allowed, only a number from 0 to %llu", arg->name, value,
                          (unsigned long long)max);
     }
     if (arg->kind == ARG_U64) {
@@ -83,11 +82,9 @@ static int slot_set(const struct command *command, const struct slot *slot, cons
         break;
     case ARG_U32:
     case ARG_U64:
-    case ARG_POSITIVE:
         return number_set(command, arg, value, target);
     case ARG_SIZE:
-    case ARG_RATE:
-        if (!units_size(value, target) || (arg->kind == ARG_RATE && *(uint64_t *)target == 0)) {
+        if (!units_size(value, target)) {
             return cli_usage(command, "--%s: \"%s\" is not allowed, only a size such as 100, 64k, 10MiB or 2GB",
                              arg->name, value);
         }

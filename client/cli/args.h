@@ -15,9 +15,7 @@ enum arg_kind {
     ARG_TEXT,        /* const char * */
     ARG_U32,         /* uint32_t */
     ARG_U64,         /* uint64_t */
-    ARG_POSITIVE,    /* uint32_t, at least 1: for a field in which 0 stands for "not given" */
     ARG_SIZE,        /* uint64_t bytes: units_size() */
-    ARG_RATE,        /* the same, but at least 1 */
     ARG_DURATION_MS, /* uint32_t: cli_duration() */
     ARG_LIST         /* struct arg_list: may be given more than once */
 };
@@ -59,7 +57,8 @@ struct command {
     const char *operands;
     const char *examples; /* lines that work as they are; a test runs the first one */
     const char *notes;    /* other things to know; may be NULL */
-    const char *confirm;  /* "Delete topic": cli_begin() asks so about the operand; NULL: it destroys nothing */
+    const char *confirm;  /* "Delete topic": for cli_confirm_if_wanted(); NULL: it destroys nothing */
+    bool confirm_always;  /* it has asked since its first release, so it uses cli_confirm_at_terminal() instead */
     const struct arg *args;
     int (*run)(struct cli *cli, const struct command *command, int argc, char **argv);
 };

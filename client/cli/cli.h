@@ -15,6 +15,7 @@
 enum cli_exit { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
 
 #define CLI_BOOTSTRAP_DEFAULT "127.0.0.1:7400"
+#define CLI_BOOTSTRAP_MAX_BYTES 40000 /* enough for 128 of the longest host names */
 #define CLI_TIMEOUT_MS_DEFAULT 10000
 #define CLI_SMALL_CLUSTER_NODES 16 /* of a larger cluster, commands show summaries */
 #define CLI_REPEATED_LINES_MAX 50  /* messages of one kind, one for each partition; the others are counted */
@@ -23,7 +24,8 @@ struct cli {
     const char *bootstrap; /* without --bootstrap, NULL until cli_open() */
     const char *profile;      /* --profile */
     const char *profile_used; /* its name or file, also from the environment; NULL: none */
-    char profile_bootstrap[4096];
+    char profile_bootstrap[CLI_BOOTSTRAP_MAX_BYTES];
+    bool profile_confirm; /* confirm = true */
     char cluster[512]; /* for people, after cli_open(): the addresses, and where they come from */
     bool yes;          /* of a command with @confirm */
     bool json;
@@ -61,6 +63,8 @@ int cli_open(struct cli *cli);
 int cli_open_in_rack(struct cli *cli, const struct arg_list *given);
 /* Adds the lines of the profile to @options. Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
 int profile_read(struct cli *cli, struct cairn_options *options);
+/* Takes one setting of a profile. Returns what is wrong with it, or NULL. */
+const char *profile_set(struct cli *cli, const char *name, const char *value, struct cairn_options *options);
 /* Prints "cairn: <text>" to stderr and returns the exit code for @error. */
 int cli_fail(const struct cairn_error *error);
 /* @command NULL: `cairn` itself. */
@@ -73,6 +77,9 @@ void cli_answered(struct cli *cli);
 int cli_confirm(struct cli *cli, bool yes, const char *question);
 /* The same for `@action "@name"`, but without a terminal it only names the cluster, and goes on. */
 int cli_confirm_at_terminal(struct cli *cli, bool yes, const char *action, const char *name);
+/* The same, but only if the profile has confirm = true. For commands that a release ran without a question: a script
+ * that is started from a terminal would wait for the answer. */
+int cli_confirm_if_wanted(struct cli *cli, bool yes, const char *action, const char *name);
 
 /* SIGINT or SIGTERM came. */
 bool cli_interrupted(struct cli *cli);

@@ -38,3 +38,8 @@ int cli_confirm_at_terminal(struct cli *cli, bool yes, const char *action, const
     }
     return EXIT_OK;
 }
+
+int cli_confirm_if_wanted(struct cli *cli, bool yes, const char *action, const char *name)
+{
+    return cli_confirm_at_terminal(cli, yes || !cli->profile_confirm, action, name);
+}

@@ -126,7 +126,7 @@ static json_t *args_json(const struct arg *args)
 {
     static const char *const kinds[] = {[ARG_FLAG] = "flag",  [ARG_TEXT] = "text", [ARG_U32] = "number",
                                         [ARG_U64] = "number", [ARG_SIZE] = "size", [ARG_DURATION_MS] = "duration",
-                                        [ARG_LIST] = "list",  [ARG_RATE] = "size", [ARG_POSITIVE] = "number"};
+                                        [ARG_LIST] = "list"};
     json_t *out = json_array();
 
     for (const struct arg *a = args; a != NULL && a->name != NULL; a++) {

@@ -138,7 +138,7 @@ enum lines_result lines_read(struct lines *l)
         l->begin = 0;
     }
     if (l->end >= LINE_MAX_BYTES) {
-        return fail(l, strerror(EMSGSIZE));
+        return fail(l, l->whole ? "the file exceeds the limit of 256 MiB" : "the line exceeds the limit of 256 MiB");
     }
     if (!reserve(l, READ_SIZE)) {
         return fail(l, "out of memory");

@@ -13,7 +13,6 @@
 #include "client/cli/profiles.h"
 #include "client/cli/suggest.h"
 
-#define TIMEOUT_NOT_GIVEN UINT32_MAX
 #define CLOSE_MS 1000  /* the client may need this long to close */
 #define ANSWER_MS 1000 /* a call that did not end at its timeout is ended after this additional time */
 
@@ -136,10 +135,7 @@ int cli_parse(struct cli *cli, const struct command *command, int argc, char **a
     case ARGS_OK:
         break;
     }
-    if (cli->timeout_ms == 0) {
-        return cli_usage(command, "--timeout must be above 0");
-    }
-    cli->timeout_given = cli->timeout_ms != TIMEOUT_NOT_GIVEN;
+    cli->timeout_given = cli->timeout_ms != 0;
     cli->timeout_ms = cli->timeout_given ? cli->timeout_ms : CLI_TIMEOUT_MS_DEFAULT;
     return -1;
 }
@@ -163,8 +159,10 @@ int cli_begin(struct cli *cli, const struct command *command, int argc, char **a
         *operand = argv[operands];
     }
     rv = cli_open(cli);
-    if (rv == EXIT_OK && command->confirm != NULL) {
+    if (rv == EXIT_OK && command->confirm_always) {
         rv = cli_confirm_at_terminal(cli, cli->yes, command->confirm, argv[operands]);
+    } else if (rv == EXIT_OK && command->confirm != NULL) {
+        rv = cli_confirm_if_wanted(cli, cli->yes, command->confirm, argv[operands]);
     }
     if (rv != EXIT_OK) {
         return rv;
@@ -286,7 +284,8 @@ int cli_options(const struct command *command, const struct arg_list *list, stru
         char name[64];
 
         if (equals == NULL || equals == list->items[i] || (size_t)(equals - list->items[i]) >= sizeof name) {
-            return cli_usage(command, "\"%s\" is not NAME=VALUE", list->items[i]);
+            return cli_usage(command, "\"%s\" is not NAME=VALUE with a name of up to %zu bytes", list->items[i],
+                             sizeof name - 1);
         }
         snprintf(name, sizeof name, "%.*s", (int)(equals - list->items[i]), list->items[i]);
         if (rack_of(list->items[i]) == NULL) {
@@ -349,7 +348,7 @@ static int command_run(struct cli *cli, int argc, char **argv)
 int main(int argc, char **argv)
 {
     /* Static, because a signal may come after main() has returned. */
-    static struct cli cli = {.timeout_ms = TIMEOUT_NOT_GIVEN, .stop_fd = -1, .result = -1};
+    static struct cli cli = {.stop_fd = -1, .result = -1};
     int words;
     int rv;
 

@@ -64,6 +64,12 @@ struct cairn_move *plan_moves(const json_t *document, size_t *n)
         m->partition = (uint32_t)number(item, "partition");
         m->node_count = read_nodes(json_object_get(item, "to"), m->nodes);
         m->only_if = (struct cairn_partition_stamp){(uint64_t)number(item, "id"), (uint64_t)number(item, "revision")};
+        if (json_array_size(json_object_get(item, "to")) > CAIRN_REPLICAS_MAX) {
+            fprintf(stderr, "cairn: move %zu of the plan: a partition has at most %d replicas\n", *n + 1,
+                    CAIRN_REPLICAS_MAX);
+            free(moves);
+            return NULL;
+        }
         if (wrong_field(item, m) != NULL) {
             fprintf(stderr, "cairn: move %zu of the plan: \"%s\" is missing or invalid; numbers take no quotes\n",
                     *n + 1, wrong_field(item, m));

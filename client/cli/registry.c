@@ -8,7 +8,7 @@
 
 #include "proto/base/text.h"
 
-#define FILE_MAX_BYTES (1u << 30) /* of a schema, or of an export of all schemas */
+#define REQUEST_MAX_BYTES (1u << 20) /* of the native protocol */
 
 static char *escape(char *to, const char *end, const char *text)
 {
@@ -63,6 +63,12 @@ static int send_request(struct cli *cli, const char *method, json_t *body, const
 
     make_target(target, format, args);
     json_decref(body);
+    if (text != NULL && strlen(text) + strlen(target) > REQUEST_MAX_BYTES) {
+        fprintf(stderr, "cairn: the schema is too large: it has %zu bytes as a JSON request, and the limit is 1 MiB\n",
+                strlen(text));
+        free(text);
+        return EXIT_FAILED;
+    }
     rv = cairn_admin_registry(cli->client, method, target, text, cli_left_ms(cli), in, &error);
     free(text);
     if (rv != 0) {
@@ -129,13 +135,13 @@ int registry_list(struct cli *cli, bool deleted, json_t **all)
     return EXIT_OK;
 }
 
-char *registry_read_file(const char *path)
+char *registry_read_file(const char *path, size_t max_bytes)
 {
     bool input = path == NULL || strcmp(path, "-") == 0;
     char errmsg[ERRMSG_SIZE];
     char *text;
-    int rv = input ? text_read_fd(STDIN_FILENO, FILE_MAX_BYTES, &text, errmsg)
-                   : text_read_file(path, FILE_MAX_BYTES, &text, errmsg);
+    int rv = input ? text_read_fd(STDIN_FILENO, max_bytes, &text, errmsg)
+                   : text_read_file(path, max_bytes, &text, errmsg);
 
     if (rv != 0) {
         fprintf(stderr, "cairn: %s: %s\n", input ? "standard input" : path, errmsg);

@@ -23,7 +23,7 @@ int registry_list(struct cli *cli, bool deleted, json_t **all);
 
 /* The whole text of a file, or of standard input for NULL and "-". NULL after an error, which was printed. free() it.
  */
-char *registry_read_file(const char *path);
+char *registry_read_file(const char *path, size_t max_bytes);
 
 /* A schema's text for people: JSON is indented. free() it. */
 char *registry_pretty(const json_t *version);

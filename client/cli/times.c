@@ -79,14 +79,13 @@ int cli_time_or_age(const struct command *command, const char *option, const cha
     if (time_read(option, text, ms)) {
         return EXIT_OK;
     }
-    if (bare && number >= 1970 && number <= 2100) {
-        return cli_usage(command, "--%s: \"%s\" is ambiguous: write %s-01-01 for the year, or %ss for seconds ago",
-                         option, text, text, text);
-    }
     if ((bare && number > BARE_SECONDS_MAX) || !units_duration(text, 1000, ms)) {
         return time_refused(command, option, text, ", nor an age like 1h30m");
     }
-    if (bare) {
+    if (bare && number >= 1970 && number <= 2100) {
+        fprintf(stderr, "cairn: warning: --%s %s means %s seconds ago; for the year, write %s-01-01\n", option, text,
+                text, text);
+    } else if (bare) {
         fprintf(stderr, "cairn: --%s %s means %s seconds ago\n", option, text, text);
     }
     *ms = wall_clock_ms() - *ms;

@@ -126,6 +126,9 @@ static int pair_apply(const struct option_pair *pair, const struct option_field 
             return number_apply(&fields[i], pair->value, error);
         }
     }
+    if (strpbrk(pair->name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL) {
+        return error_set(error, ERR_CONFIG, "option %.80s is not known here: names are in lower case", pair->name);
+    }
     return error_set(error, ERR_CONFIG, "option %.80s is not known here: see <cairn/options.h>", pair->name);
 }
 

@@ -69,6 +69,10 @@ struct nodes {
 static int choose(const struct control *c, const struct metadata_partition *p, struct nodes *nodes,
                   struct control_move *m)
 {
+    if (m->replicas > METADATA_REPLICAS_MAX) {
+        snprintf(m->text, sizeof m->text, "%u replicas; allowed: 1 to %d", m->replicas, METADATA_REPLICAS_MAX);
+        return ERR_INVALID_REPLICAS;
+    }
     if (nodes->n == 0) {
         nodes->n = placement_gather(c, nodes->all);
     }

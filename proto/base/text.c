@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define SPACE " \t\r\n"
@@ -149,13 +150,28 @@ int text_decode(const void *bytes, size_t size, char **out, char *errmsg)
     return 0;
 }
 
+static int fail_too_big(size_t max_bytes, char *errmsg)
+{
+    snprintf(errmsg, ERRMSG_SIZE, "the file must have at most %zu bytes", max_bytes);
+    return ERR_TOO_BIG;
+}
+
+/* Tells without reading it, where that is possible. */
+static bool is_too_big(int fd, size_t max_bytes)
+{
+    struct stat status;
+
+    return fstat(fd, &status) == 0 && S_ISREG(status.st_mode) &&
+           status.st_size - lseek(fd, 0, SEEK_CUR) > (off_t)max_bytes;
+}
+
 int text_read_fd(int fd, size_t max_bytes, char **out, char *errmsg)
 {
     char *bytes = NULL;
     size_t capacity = 0;
     size_t size = 0;
     ssize_t n = 1;
-    int rv = 0;
+    int rv = is_too_big(fd, max_bytes) ? fail_too_big(max_bytes, errmsg) : 0;
 
     while (rv == 0 && n != 0) {
         if (size == capacity) {
@@ -176,8 +192,10 @@ int text_read_fd(int fd, size_t max_bytes, char **out, char *errmsg)
         if (n < 0 && errno != EINTR) {
             rv = fail(ERR_IO, strerrordesc_np(errno), errmsg);
         } else if (size > max_bytes) {
-            snprintf(errmsg, ERRMSG_SIZE, "the file must have at most %zu bytes", max_bytes);
-            rv = ERR_TOO_BIG;
+            rv = fail_too_big(max_bytes, errmsg);
+        } else if (n > 0 && size == capacity && text_encoding_of(bytes, size) == TEXT_UTF8 &&
+                   memchr(bytes, '\0', size) != NULL) {
+            break; /* text_decode() refuses it, whatever follows */
         }
     }
     if (rv == 0) {

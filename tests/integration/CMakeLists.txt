@@ -71,6 +71,9 @@ set_tests_properties(integration_command PROPERTIES TIMEOUT 900) # every command
 add_test(NAME integration_command_habits
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_habits.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_command_habits PROPERTIES LABELS integration TIMEOUT 600)
+add_test(NAME integration_command_limits
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_limits.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_command_limits PROPERTIES LABELS integration TIMEOUT 600)
 add_test(NAME integration_full_disks
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)

@@ -92,13 +92,11 @@ def typed_values(u):
     u.run(reset + "--to-datetime '2026-03-01 12:00:00'", "taken as UTC")
     u.run(reset + "--to-datetime 2026-03-01T12:00:00", "taken as UTC", TZ="CET-1")
     u.run(reset + "--by-duration PT1H")
-    u.run("consume orders --since 2026", "2026-01-01", 2)
+    u.run("consume orders --since 2026", "for the year, write 2026-01-01")
     u.run("consume orders --since 600", "600 seconds ago")
     u.run("topic list --timeout 30000", "30000 seconds")
     u.run("topic create w --once-by key --window 604800000", "needs a unit", 2)
-    for zero in ("topic create z --partitions", "schema delete s --version", "rebalance plan --throttle"):
-        u.run(zero + " 0", '"0" is not allowed', 2)
-    u.run("topic list --timeout 0", "above 0", 2)
+    u.run("topic create z --partitions 0 --replication 0 --validate-only", "could be created")
     plan = json.loads(u.run("rebalance plan --json"))
     plan["moves"] = [{"topic": "orders", "partition": "1", "to": [1], "id": 1, "revision": 1}]
     (u.home / "plan.json").write_text(json.dumps(plan))
@@ -187,7 +185,19 @@ def doubtful_input(u):
     u.run("topic delete mixed", "CAIRN_BOOTSTRAP overrides", CAIRN_PROFILE="./other")
 
 
+def comments_before_json_lines(u):
+    u.run("topic create commented -p 1")
+    (u.home / "heading").write_text("# exported on Monday\n\n")
+    u.run("produce commented --json heading -", stdin='// by ann\r\n{"key": "k", "value": "v"}\n')
+    u.run("produce commented --json heading -", "not a JSON record", stdin="text\n")
+    stored = u.run("consume commented --format '%k|%v;'")
+    check(stored == "k|v;|# exported on Monday;|;|text;", f"the topic has {stored}")
+    u.run("topic delete commented")
+
+
 def confirmation(u):
+    u.run(f"profile create careful -b {u.address} -X confirm=true")
+    u.run("profile use careful")
     for line in (
         "topic delete audit",
         "group delete g",
@@ -202,6 +212,9 @@ def confirmation(u):
     check(u.at_terminal("topic delete audit", "y")[0] == 0, "yes does not delete")
     check(u.at_terminal("topic delete orders-eu --yes", "n")[0] == 0, "--yes asks")
     u.run("topic delete orders-us", f"Cluster: {u.address} (CAIRN_BOOTSTRAP)")
+    u.run("profile delete careful")
+    u.run("topic create scratch -p 1")
+    check(u.at_terminal("topic delete scratch", "n")[0] == 0, "it asks without confirm = true")
     check(u.topics() == ["orders"], f"topics after deleting: {u.topics()}")
 
 
@@ -317,6 +330,7 @@ def main(build):
             configs,
             delete_records,
             profiles,
+            comments_before_json_lines,
             confirmation,
             hostile_names,
             hostile_schema,

@@ -30,12 +30,12 @@ struct bench_args {
     }
 #define BENCH_ARG_PARTITIONS                                                                                           \
     {                                                                                                                  \
-        "partitions", 'p', ARG_POSITIVE, offsetof(struct bench_args, partitions), "N",                                 \
+        "partitions", 'p', ARG_U32, offsetof(struct bench_args, partitions), "N",                                      \
             "partitions, if the topic is created"                                                                      \
     }
 #define BENCH_ARG_REPLICATION                                                                                          \
     {                                                                                                                  \
-        "replication", 0, ARG_POSITIVE, offsetof(struct bench_args, replication), "N",                                 \
+        "replication", 0, ARG_U32, offsetof(struct bench_args, replication), "N",                                      \
             "replicas of each partition, if the topic is created"                                                      \
     }
 #define BENCH_ARG_RECORDS                                                                                              \

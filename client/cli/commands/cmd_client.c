@@ -11,7 +11,7 @@ struct list_args {
 };
 
 static const struct arg list_table[] = {
-    {"node", 0, ARG_POSITIVE, offsetof(struct list_args, node), "ID", "only the clients of this node"},
+    {"node", 0, ARG_U32, offsetof(struct list_args, node), "ID", "only the clients of this node"},
     {0},
 };
 

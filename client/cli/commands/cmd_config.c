@@ -112,8 +112,11 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
     if (rv >= 0) {
         return rv;
     }
-    if (operands == argc || argc - operands > ARG_LIST_MAX) {
-        return cli_usage(command, "nothing to change: give NAME=VALUE, up to %d times", ARG_LIST_MAX);
+    if (operands == argc) {
+        return cli_usage(command, "nothing to change: give NAME=VALUE");
+    }
+    if (argc - operands > ARG_LIST_MAX) {
+        return cli_usage(command, "one command can change at most %d configs, not %d", ARG_LIST_MAX, argc - operands);
     }
     for (int i = operands; i < argc; i++) {
         char *equals = strchr(argv[i], '=');

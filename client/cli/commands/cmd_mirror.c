@@ -199,6 +199,7 @@ const struct command command_mirror_delete = {
         "It is refused while the mirror has topics that are not promoted. Afterwards nothing watches the source for "
         "forgotten producers, and \"cairn mirror export\" is no longer possible.",
     .confirm = "Delete mirror",
+    .confirm_always = true,
     .args = delete_table,
     .run = run_delete,
 };

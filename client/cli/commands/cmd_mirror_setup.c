@@ -37,7 +37,7 @@ struct setup_args {
      ARG_TEXT,   AT(connection.registry),                                                                              \
      "URL",      "the source's schema registry, whose schemas are copied with their ids"}
 #define REPLICATION_ARG                                                                                                \
-    {"replication", 'r', ARG_POSITIVE, AT(replication), "N", "replicas of new topics (the cluster's default)"}
+    {"replication", 'r', ARG_U32, AT(replication), "N", "replicas of new topics (the cluster's default)"}
 #define ACLS_ARG {"acls", 0, ARG_FLAG, AT(acls), NULL, "copy the source's ACLs, once"}
 #define RATE_ARG                                                                                                       \
     {"rate", 0, ARG_SIZE, AT(rate), "SIZE", "read at most this many bytes per second from the source; 0: no limit"}

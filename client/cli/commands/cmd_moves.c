@@ -137,8 +137,8 @@ const struct command command_rebalance_status = {
 /* ---- pause, resume ----------------------------------------------------------------------------------------------- */
 
 static const struct arg resume_table[] = {
-    {"throttle", 0, ARG_RATE, offsetof(struct moves_args, pace.throttle), "BYTES", MOVES_THROTTLE_HELP},
-    {"concurrency", 0, ARG_POSITIVE, offsetof(struct moves_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
+    {"throttle", 0, ARG_SIZE, offsetof(struct moves_args, pace.throttle), "BYTES", MOVES_THROTTLE_HELP},
+    {"concurrency", 0, ARG_U32, offsetof(struct moves_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
     {0},
 };
 

@@ -21,7 +21,7 @@ struct move_args {
 static const struct arg move_table[] = {
     {"to", 0, ARG_TEXT, offsetof(struct move_args, to), "NODE[,..]",
      "the new replica nodes; the first is the preferred leader"},
-    {"replicas", 0, ARG_POSITIVE, offsetof(struct move_args, replicas), "N",
+    {"replicas", 0, ARG_U32, offsetof(struct move_args, replicas), "N",
      "set the number of replicas; the cluster chooses the nodes, and prefers the current ones"},
     {"cancel", 0, ARG_FLAG, offsetof(struct move_args, cancel), NULL,
      "cancel the move, and return to the previous nodes"},
@@ -135,7 +135,7 @@ struct list_args {
 static const struct arg list_table[] = {
     {"topic", 't', ARG_TEXT, offsetof(struct list_args, topic), "NAME",
      "only partitions of this topic; may contain the wildcards * and ?"},
-    {"node", 0, ARG_POSITIVE, offsetof(struct list_args, node), "NODE", "only partitions with a replica on this node"},
+    {"node", 0, ARG_U32, offsetof(struct list_args, node), "NODE", "only partitions with a replica on this node"},
     {"moving", 0, ARG_FLAG, offsetof(struct list_args, moving), NULL, "only partitions that are being reassigned"},
     {"leaderless", 0, ARG_FLAG, offsetof(struct list_args, leaderless), NULL,
      "only partitions without a leader, including coordinators"},

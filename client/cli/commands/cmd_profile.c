@@ -45,20 +45,22 @@ static int expect_profile(const char *name, const char *path)
 /* ---- create ------------------------------------------------------------------------------------------------------ */
 
 static const struct arg create_table[] = {
-    {"option", 'X', ARG_LIST, 0, "NAME=VALUE", "an option of the client, such as user or tls_ca_file; may be repeated"},
+    {"option", 'X', ARG_LIST, 0, "NAME=VALUE",
+     "an option of the client, such as user or tls_ca_file, or confirm=true; may be repeated"},
     {0},
 };
 
 /* Paths become absolute, because the profile is used in other directories. */
-static int line_add(const struct command *command, const char *item, FILE *text, struct cairn_options *options)
+static int line_add(struct cli *cli, const char *item, FILE *text, struct cairn_options *options)
 {
     int length = (int)strcspn(item, "=");
     const char *value = item + length + 1;
     char path[PATH_MAX];
     char name[64];
+    const char *wrong;
 
     if (item[length] != '=' || strpbrk(item, "\r\n") != NULL) {
-        return cli_usage(command, "--option takes NAME=VALUE, on one line");
+        return cli_usage(cli->command, "--option takes NAME=VALUE, on one line");
     }
     snprintf(name, sizeof name, "%.*s", length, item);
     if (length > 5 && strncmp(item + length - 5, "_file", 5) == 0 && value[0] != '/') {
@@ -71,11 +73,12 @@ static int line_add(const struct command *command, const char *item, FILE *text,
     }
     /* The reader removes one pair of quotes, so a value that begins with a quote needs another pair. */
     fprintf(text, value[0] == '"' || value[0] == '\'' ? "%s = \"%s\"\n" : "%s = %s\n", name, value);
-    return cairn_options_set(options, name, value) == 0 ? EXIT_OK : EXIT_FAILED;
+    wrong = profile_set(cli, name, value, options);
+    return wrong == NULL ? EXIT_OK : cli_usage(cli->command, "--option %s: %s", name, wrong);
 }
 
 /* Writes the profile to @text. Opening a client checks the addresses and the options, and connects to nothing. */
-static int profile_compose(const struct cli *cli, const struct arg_list *items, FILE *text)
+static int profile_compose(struct cli *cli, const struct arg_list *items, FILE *text)
 {
     const char *bootstrap = cli->bootstrap != NULL ? cli->bootstrap : CLI_BOOTSTRAP_DEFAULT;
     struct cairn_options *options = cairn_options_new();
@@ -85,7 +88,7 @@ static int profile_compose(const struct cli *cli, const struct arg_list *items, 
 
     fprintf(text, "bootstrap = %s\n", bootstrap);
     for (size_t i = 0; i < items->count && rv == EXIT_OK; i++) {
-        rv = line_add(cli->command, items->items[i], text, options);
+        rv = line_add(cli, items->items[i], text, options);
     }
     if (rv == EXIT_OK && cairn_client_open(bootstrap, options, &client, &error) != 0) {
         rv = cli_fail(&error);
@@ -305,9 +308,10 @@ const struct command command_profile_create = {
     .summary = "Save a cluster's addresses and credentials as a named profile (context)",
     .operands = "NAME",
     .examples = "  cairn profile create staging --bootstrap node1:7400,node2:7400\n"
-                "  cairn profile create production -b node7:9092 -X tls_ca_file=ca.crt -X token_file=token\n",
+                "  cairn profile create production -b node7:9092 -X confirm=true -X token_file=token\n",
     .notes = "The profile is the file ~/.config/cairn/profiles/NAME. Edit it to change the profile, or to add user and "
-             "password without showing them on a command line.",
+             "password without showing them on a command line. With confirm=true, commands that delete or "
+             "reset something ask first on a terminal.",
     .args = create_table,
     .run = run_create,
 };

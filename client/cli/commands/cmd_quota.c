@@ -85,9 +85,11 @@ static int print_quotas(struct cli *cli, const struct cairn_quota *only)
     return EXIT_OK;
 }
 
-/* A size, or a number with a fraction. */
+/* A size, or any other number, such as .5 or 1e3, with k, M or G for powers of 1024. */
 static bool parse_value(const char *text, double *value)
 {
+    static const char units[] = "kMG";
+    const char *unit;
     uint64_t size;
     char *end;
 
@@ -96,7 +98,11 @@ static bool parse_value(const char *text, double *value)
         return size > 0;
     }
     *value = strtod(text, &end);
-    return *value > 0 && *end == '\0' && strspn(text, "0123456789.e+-") == strlen(text);
+    unit = *end != '\0' ? strchr(units, *end) : NULL;
+    if (unit != NULL) {
+        *value *= 1 << 10 * (unit - units + 1);
+    }
+    return *value > 0 && end[unit != NULL] == '\0' && text + strspn(text, "0123456789.eE+-") == end;
 }
 
 static int run_set(struct cli *cli, const struct command *command, int argc, char **argv)

@@ -12,6 +12,7 @@
 #define GOALS_HELP "what to balance: racks, load, replicas, bytes, leaders (all of them)"
 
 #define PLAN_MAX_BYTES (1u << 30)
+#define PLAN_ADVICE "To make one: cairn rebalance plan --output FILE\n"
 
 struct rebalance_args {
     const char *goals;
@@ -43,38 +44,38 @@ static unsigned parse_goals(const char *text)
     return goals;
 }
 
-/* NULL: @error says why. */
-static json_t *read_json(const char *file, json_error_t *error)
+/* NULL: the reason was printed. */
+static json_t *read_plan(const char *file)
 {
     char errmsg[ERRMSG_SIZE];
+    json_error_t error;
     json_t *document;
     char *text;
 
     if (text_read_file(file, PLAN_MAX_BYTES, &text, errmsg) != 0) {
-        snprintf(error->text, sizeof error->text, "%.150s", errmsg);
+        fprintf(stderr, "cairn: %s: %s. " PLAN_ADVICE, escaped(file), errmsg);
         return NULL;
     }
     text_blank_json_comments(text);
-    document = json_loads(text, JSON_REJECT_DUPLICATES, error);
+    document = json_loads(text, JSON_REJECT_DUPLICATES, &error);
     free(text);
+    if (document == NULL) {
+        fprintf(stderr, "cairn: %s, line %d: %s. " PLAN_ADVICE, escaped(file), error.line, escaped(error.text));
+    }
     return document;
 }
 
-static json_t *load(const char *file, const struct cairn_survey *s)
+static bool is_for_cluster(const json_t *document, const char *file, const struct cairn_survey *s)
 {
-    json_error_t error;
-    json_t *document = read_json(file, &error);
     const char *cluster = json_string_value(json_object_get(document, "cluster_id"));
     char id[37];
 
     id_text(s->cluster_id, id);
-    if (cluster != NULL && strcmp(cluster, id) == 0) {
-        return document;
+    if (cluster == NULL || strcmp(cluster, id) != 0) {
+        fprintf(stderr, "cairn: %s: this is not a plan for this cluster. " PLAN_ADVICE, escaped(file));
+        return false;
     }
-    fprintf(stderr, "cairn: %s: %s. To make one: cairn rebalance plan --output FILE\n", file,
-            document == NULL ? error.text : "this is not a plan for this cluster");
-    json_decref(document);
-    return NULL;
+    return true;
 }
 
 /* The plan in @file, or without a file a new one. */
@@ -88,20 +89,32 @@ static int get_plan(struct cli *cli, const struct rebalance_args *a, const char 
         return cli_usage(cli->command, "--goals: \"%s\" is not allowed, only racks, load, replicas, bytes and leaders",
                          a->goals);
     }
+    if (file != NULL) { /* first, because the time to read a large plan is not the cluster's */
+        *document = read_plan(file);
+        if (*document == NULL) {
+            return EXIT_FAILED;
+        }
+        cli_answered(cli);
+    }
     rv = survey_ask(cli, file != NULL ? 0 : CAIRN_SURVEY_PARTITIONS, &s);
     if (rv != EXIT_OK) {
+        json_decref(*document);
         return rv;
     }
     if (s->stale) {
         fprintf(stderr,
                 "cairn: the metadata group has no quorum, so nothing can move. To see why: cairn cluster check\n");
+        rv = EXIT_UNREACHABLE;
     } else if (file != NULL) {
-        *document = load(file, s);
+        rv = is_for_cluster(*document, file, s) ? EXIT_OK : EXIT_FAILED;
     } else if ((*document = document_plan(admin_answer_of(s), goals, a->pace.throttle)) == NULL) {
         fprintf(stderr, "cairn: out of memory\n");
+        rv = EXIT_FAILED;
     }
-    rv = s->stale ? EXIT_UNREACHABLE : *document == NULL ? EXIT_FAILED : EXIT_OK;
     cairn_survey_free(s);
+    if (rv != EXIT_OK) {
+        json_decref(*document);
+    }
     return rv;
 }
 
@@ -110,7 +123,7 @@ static int get_plan(struct cli *cli, const struct rebalance_args *a, const char 
 static const struct arg plan_table[] = {
     {"goals", 0, ARG_TEXT, offsetof(struct rebalance_args, goals), "GOAL[,..]", GOALS_HELP},
     {"output", 'o', ARG_TEXT, offsetof(struct rebalance_args, file), "FILE", "save the plan for \"rebalance apply\""},
-    {"throttle", 0, ARG_RATE, offsetof(struct rebalance_args, pace.throttle), "BYTES",
+    {"throttle", 0, ARG_SIZE, offsetof(struct rebalance_args, pace.throttle), "BYTES",
      "estimate the duration with this throttle"},
     {0},
 };
@@ -155,8 +168,8 @@ const struct command command_rebalance_plan = {
 
 static const struct arg apply_table[] = {
     {"goals", 0, ARG_TEXT, offsetof(struct rebalance_args, goals), "GOAL[,..]", "without a file: " GOALS_HELP},
-    {"throttle", 0, ARG_RATE, offsetof(struct rebalance_args, pace.throttle), "BYTES", MOVES_THROTTLE_HELP},
-    {"concurrency", 0, ARG_POSITIVE, offsetof(struct rebalance_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
+    {"throttle", 0, ARG_SIZE, offsetof(struct rebalance_args, pace.throttle), "BYTES", MOVES_THROTTLE_HELP},
+    {"concurrency", 0, ARG_U32, offsetof(struct rebalance_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
     {"detach", 0, ARG_FLAG, offsetof(struct rebalance_args, detach), NULL, "start the moves, and do not wait for them"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct rebalance_args, dry_run), NULL, "only show which moves would be skipped"},
     {"yes", 'y', ARG_FLAG, offsetof(struct rebalance_args, yes), NULL, "do not ask for confirmation"},

@@ -24,7 +24,7 @@ static const struct arg table[] = {
      "accept the loss of acknowledged records that only the lost replicas have"},
     {"all", 0, ARG_FLAG, offsetof(struct recover_args, all), NULL,
      "the metadata, and every partition that has lost its majority and still has a replica"},
-    {"from", 0, ARG_POSITIVE, offsetof(struct recover_args, from), "NODE",
+    {"from", 0, ARG_U32, offsetof(struct recover_args, from), "NODE",
      "keep this node's copy instead of the best one"},
     {"empty", 0, ARG_FLAG, offsetof(struct recover_args, empty), NULL, "keep no copy, and begin again at offset 0"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct recover_args, dry_run), NULL, "only show what would be lost"},

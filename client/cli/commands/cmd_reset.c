@@ -288,7 +288,7 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
         rv = item_plan(&r, &r.items[i]);
     }
     if (rv == EXIT_OK && r.args.execute && r.count > 0) {
-        rv = cli_confirm_at_terminal(cli, r.args.yes, "Reset the offsets of group", r.group);
+        rv = cli_confirm_if_wanted(cli, r.args.yes, "Reset the offsets of group", r.group);
         rv = rv == EXIT_OK ? plan_execute(&r) : rv;
     }
     if (rv == EXIT_OK && cli->json) {

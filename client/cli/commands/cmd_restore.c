@@ -11,6 +11,7 @@
 #define LOOK_FIRST_MS 50
 #define LOOK_MAX_MS 500
 #define LINE_EVERY_NS 10000000000ull /* progress, if stderr is no terminal */
+#define POINTS_MAX 1000              /* that a node lists */
 #define POINTS_DEFAULT 10
 
 typedef Cairn__Native__RestoreRequest Request;
@@ -152,7 +153,7 @@ static const struct arg start_table[] = {
      "accept an incomplete point, in which some partitions are older or empty"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
      "only list restore points and sizes, and check that the restore can start"},
-    {"list", 0, ARG_POSITIVE, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
+    {"list", 0, ARG_U32, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
     {"no-wait", 0, ARG_FLAG, offsetof(struct start_args, no_wait), NULL, "return as soon as the restore has started"},
     {"cluster", 0, ARG_TEXT, offsetof(struct start_args, cluster), "ID",
      "whose backup, if the bucket has those of several clusters"},
@@ -176,6 +177,10 @@ static int check_start(const struct command *command, const struct start_args *a
     }
     if (args->time != NULL && args->point != 0) {
         return cli_usage(command, "use either --time or --point");
+    }
+    if (args->list > POINTS_MAX) {
+        fprintf(stderr, "cairn: warning: --list shows at most %d points; to see earlier ones, add --time\n",
+                POINTS_MAX);
     }
     return args->list != 0 && !args->dry_run ? cli_usage(command, "--list needs --dry-run") : EXIT_OK;
 }

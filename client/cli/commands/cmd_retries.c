@@ -4,6 +4,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/queue_print.h"
 
+#define GROUP_MAX_BYTES 249
 #define NAME_SIZE 320
 
 enum { ATTEMPTS, FIRST_DELAY, LONGEST_DELAY, NUMBERS };
@@ -16,7 +17,7 @@ struct retries_args {
 };
 
 static const struct arg args[] = {
-    {"attempts", 0, ARG_POSITIVE, offsetof(struct retries_args, numbers[ATTEMPTS]), "N",
+    {"attempts", 0, ARG_U32, offsetof(struct retries_args, numbers[ATTEMPTS]), "N",
      "attempts per record (default 24)"},
     {"first-delay", 0, ARG_DURATION_MS, offsetof(struct retries_args, numbers[FIRST_DELAY]), "TIME",
      "delay after the first failure; it doubles each time (default 1s)"},
@@ -24,7 +25,7 @@ static const struct arg args[] = {
      "longest delay between attempts (default 5m)"},
     {"order", 0, ARG_TEXT, offsetof(struct retries_args, order), "key|none",
      "share groups: one record of a key at a time (default none)"},
-    {"partitions", 0, ARG_POSITIVE, offsetof(struct retries_args, partitions), "N",
+    {"partitions", 0, ARG_U32, offsetof(struct retries_args, partitions), "N",
      "partitions of a new GROUP.retry (default 1)"},
     {0},
 };
@@ -127,6 +128,10 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
     if (wish == NULL &&
         (a.order != NULL || (a.numbers[ATTEMPTS] & a.numbers[FIRST_DELAY] & a.numbers[LONGEST_DELAY]) != NOT_GIVEN)) {
         return cli_usage(command, "to change something, add on or off");
+    }
+    if (wish != NULL && strlen(argv[at]) > GROUP_MAX_BYTES) {
+        fprintf(stderr, "cairn: the name of a group with retries has at most %d bytes\n", GROUP_MAX_BYTES);
+        return EXIT_FAILED;
     }
     rv = cli_open(cli);
     return rv != EXIT_OK ? rv : change(cli, argv[at], wish, &a);

@@ -8,6 +8,8 @@
 #include "proto/base/text.h"
 #include "proto/schema/schema.h"
 
+#define SCHEMA_FILE_MAX_BYTES (4u << 20) /* the largest schema, also in UTF-16 */
+
 /* ---- a schema from a file ---------------------------------------------------------------------------------------- */
 
 struct new_args {
@@ -71,7 +73,7 @@ static json_t *read_schema(const struct command *command, const struct new_args 
                               json_pack("{s:s%, s:s%, s:i}", "name", item, (size_t)(subject - item), "subject",
                                         subject + 1, (size_t)(version - subject - 1), "version", atoi(version + 1)));
     }
-    text = registry_read_file(a->file);
+    text = registry_read_file(a->file, SCHEMA_FILE_MAX_BYTES);
     *rv = EXIT_FAILED;
     if (text == NULL) {
         json_decref(references);
@@ -121,7 +123,7 @@ static const struct arg check_table[] = {
     FILE_ARG,
     FORMAT_ARG,
     REFERENCE_ARG,
-    {"version", 'v', ARG_POSITIVE, offsetof(struct new_args, version), "VERSION",
+    {"version", 'v', ARG_U32, offsetof(struct new_args, version), "VERSION",
      "compare with this version only (as the compatibility level requires)"},
     {0},
 };
@@ -223,8 +225,8 @@ static int get_version(struct cli *cli, const char *subject, uint32_t version, j
 }
 
 static const struct arg show_table[] = {
-    {"version", 'v', ARG_POSITIVE, offsetof(struct look_args, version), "VERSION", "the version (the latest)"},
-    {"id", 'i', ARG_POSITIVE, offsetof(struct look_args, id), "ID", "the schema with this id, whatever its subject"},
+    {"version", 'v', ARG_U32, offsetof(struct look_args, version), "VERSION", "the version (the latest)"},
+    {"id", 'i', ARG_U32, offsetof(struct look_args, id), "ID", "the schema with this id, whatever its subject"},
     {0},
 };
 
@@ -313,9 +315,9 @@ static int print_difference(char *was, char *is)
 }
 
 static const struct arg diff_table[] = {
-    {"from", 0, ARG_POSITIVE, offsetof(struct look_args, from), "VERSION",
+    {"from", 0, ARG_U32, offsetof(struct look_args, from), "VERSION",
      "the older version (the one before the newer)"},
-    {"version", 'v', ARG_POSITIVE, offsetof(struct look_args, version), "VERSION", "the newer version (the latest)"},
+    {"version", 'v', ARG_U32, offsetof(struct look_args, version), "VERSION", "the newer version (the latest)"},
     {0},
 };
 
@@ -360,7 +362,7 @@ static int run_diff(struct cli *cli, const struct command *command, int argc, ch
 /* ---- delete ------------------------------------------------------------------------------------------------------ */
 
 static const struct arg delete_table[] = {
-    {"version", 'v', ARG_POSITIVE, offsetof(struct look_args, version), "VERSION", "only this version (all)"},
+    {"version", 'v', ARG_U32, offsetof(struct look_args, version), "VERSION", "only this version (all)"},
     {"permanent", 0, ARG_FLAG, offsetof(struct look_args, permanent), NULL,
      "permanently remove soft-deleted versions; records written with them can no longer be decoded"},
     {0},

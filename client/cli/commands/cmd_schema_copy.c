@@ -8,6 +8,8 @@
 #include "client/cli/json.h"
 #include "client/cli/registry.h"
 
+#define IMPORT_MAX_BYTES (1u << 30)
+
 /* ---- export ------------------------------------------------------------------------------------------------------ */
 
 /* Print the rule for a subject, or for all with NULL. */
@@ -118,7 +120,7 @@ static int run_import(struct cli *cli, const struct command *command, int argc, 
         return rv;
     }
     cli_limit(0);
-    records = registry_read_file(NULL);
+    records = registry_read_file(NULL, IMPORT_MAX_BYTES);
     rv = records != NULL ? registry_import(cli, records, &in) : EXIT_FAILED;
     free(records);
     if (rv == EXIT_OK && cli->json) {

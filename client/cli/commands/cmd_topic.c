@@ -25,11 +25,11 @@ struct create_args {
 };
 
 static const struct arg create_table[] = {
-    {"partitions", 'p', ARG_POSITIVE, offsetof(struct create_args, partitions), "N",
+    {"partitions", 'p', ARG_U32, offsetof(struct create_args, partitions), "N",
      "partitions (the cluster's default)"},
-    {"replication", 'r', ARG_POSITIVE, offsetof(struct create_args, replication), "N",
+    {"replication", 'r', ARG_U32, offsetof(struct create_args, replication), "N",
      "replicas of each partition (the cluster's default)"},
-    {"replicas", 0, ARG_POSITIVE, offsetof(struct create_args, replication), "N", "the same as --replication"},
+    {"replicas", 0, ARG_U32, offsetof(struct create_args, replication), "N", "the same as --replication"},
     {"config", 'c', ARG_LIST, offsetof(struct create_args, configs), "NAME=VALUE",
      "a setting of the topic; may be repeated"},
     {"once-by", 0, ARG_TEXT, offsetof(struct create_args, once_by), "WHAT",
@@ -53,7 +53,8 @@ static int configs_parse(const struct command *command, const struct arg_list *l
         const char *equals = strchr(list->items[i], '=');
 
         if (equals == NULL || (size_t)(equals - list->items[i]) >= sizeof names[0]) {
-            return cli_usage(command, "--config: \"%s\" is not NAME=VALUE", list->items[i]);
+            return cli_usage(command, "--config: \"%s\" is not NAME=VALUE with a name of up to %zu bytes",
+                             list->items[i], sizeof names[0] - 1);
         }
         snprintf(names[i], sizeof names[i], "%.*s", (int)(equals - list->items[i]), list->items[i]);
         settings[i] = (struct cairn_setting){.name = names[i], .value = equals + 1};
@@ -347,9 +348,9 @@ struct alter_args {
 };
 
 static const struct arg alter_table[] = {
-    {"partitions", 'p', ARG_POSITIVE, offsetof(struct alter_args, partitions), "N",
+    {"partitions", 'p', ARG_U32, offsetof(struct alter_args, partitions), "N",
      "increase the partition count to N; this changes the partition of existing keys"},
-    {"replicas", 'r', ARG_POSITIVE, offsetof(struct alter_args, replicas), "N",
+    {"replicas", 'r', ARG_U32, offsetof(struct alter_args, replicas), "N",
      "set the replication factor to N; the topic stays available"},
     {"config", 'c', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE",
      "a new value; NAME= resets it to the default; can be repeated"},

@@ -262,5 +262,6 @@ const struct command command_topic_purge = {
     .notes = "A topic that has this name now is not affected.",
     .args = purge_table,
     .confirm = "Purge the deleted topic",
+    .confirm_always = true,
     .run = run_change,
 };

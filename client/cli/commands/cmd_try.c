@@ -44,7 +44,7 @@ static const struct arg try_table[] = {
      "the loopback address of node 1; the others take the next two (127.0.0.1)"},
     {"restart-after", 0, ARG_DURATION_MS, offsetof(struct try_args, restart_ms), "TIME",
      "how long a node that you kill stays down (30s)"},
-    {"nodes", 0, ARG_POSITIVE, offsetof(struct try_args, nodes), "1|3", "how many nodes to run (3)"},
+    {"nodes", 0, ARG_U32, offsetof(struct try_args, nodes), "1|3", "how many nodes to run (3)"},
     {"free-ports", 0, ARG_FLAG, offsetof(struct try_args, free_ports), NULL,
      "run all nodes on one address, with ports that the system chooses"},
     {"no-sample-data", 0, ARG_FLAG, offsetof(struct try_args, no_sample_data), NULL,

@@ -146,6 +146,9 @@ static int finalize(struct cli *cli, bool yes, const struct cairn_upgrade_previe
     int rv;
 
     if (!preview->known || deletes_records(preview)) {
+        if (!yes && !cli->profile_confirm) { /* a script that was started from a terminal must not wait for an answer */
+            return cli_usage(cli->command, "finalizing can delete records: confirm with --yes");
+        }
         rv = cli_confirm(cli, yes, "Finalize the upgrade and let it delete records?");
         if (rv != EXIT_OK) {
             return rv;

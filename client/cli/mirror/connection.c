@@ -97,6 +97,7 @@ static bool is_address(const char *text)
 /* Kafka's clients ignore the "SASL_SSL://" before an address. */
 static bool read_addresses(struct reader *r, const char *name, const char *list)
 {
+    size_t ignored = 0;
     Cairn__Native__MirrorSource *source = r->out->source;
     char *text = strdup(list);
     char *rest = text;
@@ -118,9 +119,17 @@ static bool read_addresses(struct reader *r, const char *name, const char *list)
                         strstr(item, ".properties") != NULL ? "; name a file with --source-config" : "");
         } else if (source->n_bootstrap < ADDRESSES_MAX) { /* any broker names the others */
             ok = copy(r, &source->bootstrap[source->n_bootstrap++], item);
+        } else if (strcmp(name, "--from") == 0) {
+            ok = refuse(r, "--from: a mirror has at most %d addresses; any broker names the others", ADDRESSES_MAX);
+        } else { /* the file is shared with other clients, so it must stay usable */
+            ignored++;
         }
     }
     free(text);
+    if (ok && ignored > 0) {
+        fprintf(stderr, "cairn: warning: %s: a mirror has at most %d addresses, so the last %zu are not used\n", name,
+                ADDRESSES_MAX, ignored);
+    }
     return ok && (source->n_bootstrap > 0 || refuse(r, "%s has no address", name));
 }
 
@@ -341,7 +350,10 @@ static void report_unused(const struct reader *r)
         bool other_protocol = (strncmp(p->key, "ssl.", 4) == 0 && !r->out->source->tls) ||
                               (strncmp(p->key, "sasl.", 5) == 0 && r->out->source->sasl_mechanism[0] == '\0');
 
-        if (!p->used) {
+        if (!p->used && strchr(p->key, '.') != NULL && strpbrk(p->key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL) {
+            fprintf(stderr, "cairn: warning: %s, line %u: the line is ignored; keys must be in lower case\n",
+                    escaped(r->path), p->line);
+        } else if (!p->used) {
             fprintf(stderr, "cairn: warning: %s, line %u: %s is ignored%s\n", escaped(r->path), p->line,
                     named ? p->key : "the line",
                     other_protocol ? ", because security.protocol does not ask for it" : "");

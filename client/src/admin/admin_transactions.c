@@ -127,7 +127,9 @@ int cairn_admin_list_transactions(struct cairn_client *client, const char *id, u
         return rv;
     }
     if (id != NULL && (id[0] == '\0' || id[0] == '\n' || strlen(id) >= TRANSACTIONAL_ID_SIZE)) {
-        return error_set(error, ERR_NOT_FOUND, "no producer can have the transactional id \"%.100s\"", id);
+        return error_set(error, ERR_NOT_FOUND,
+                         "no producer can have the transactional id \"%.100s\": an id has 1 to %d bytes", id,
+                         TRANSACTIONAL_ID_SIZE - 1);
     }
     m.long_answer = true;
     rv = id != NULL ? ask_coordinator(client, id, timeout_ms, &parts, error)

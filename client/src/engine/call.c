@@ -134,7 +134,11 @@ static void call_found(struct engine_call *c, const struct frame *frame)
         return;
     }
     c->last_error = rv;
-    snprintf(c->text, sizeof c->text, "the coordinator of group %.100s: %s", c->group, err_text(rv));
+    if (rv == ERR_INVALID_GROUP && strlen(c->group) > MEMBERSHIP_ID_MAX) {
+        snprintf(c->text, sizeof c->text, "a group's name has at most %d bytes", MEMBERSHIP_ID_MAX);
+    } else {
+        snprintf(c->text, sizeof c->text, "the coordinator of group %.100s: %s", c->group, err_text(rv));
+    }
     if (err_retriable(rv)) {
         call_again(c);
     } else {
@@ -264,7 +268,7 @@ static void call_turn(struct engine_call *c)
     struct engine *engine = c->engine;
 
     if (c->message_size > FRAME_MESSAGE_MAX) {
-        snprintf(c->text, sizeof c->text, "the request has %zu bytes, a node takes %u: name fewer topics or partitions",
+        snprintf(c->text, sizeof c->text, "the request has %zu bytes, but the limit is %u: send less in one request",
                  c->message_size, FRAME_MESSAGE_MAX);
         call_end(c, ERR_TOO_BIG, NULL);
         return;

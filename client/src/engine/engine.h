@@ -65,7 +65,7 @@ struct engine_task {
 struct engine {
     struct client_io *io; /* borrowed */
     struct engine_config config;
-    char client_id[64];
+    char client_id[1026]; /* a quota names up to 1,024 bytes; one more keeps longer ids from matching it */
     char rack[CLIENT_RACK_MAX + 1];
     struct buf_pool *pool;
     struct rng rng;

@@ -133,6 +133,10 @@ void membership_end(struct membership *g, int err, const char *text)
 {
     struct consumer_host *host = g->consumer->host;
 
+    if (err == ERR_INVALID_SESSION_TIMEOUT) { /* the node does not send its range */
+        text = "the session timeout is outside the allowed range: see the nodes' group.min.session.timeout.ms and "
+               "group.max.session.timeout.ms, by default 6 s and 30 minutes";
+    }
     membership_stop(g);
     g->state = MEMBERSHIP_FAILED;
     g->generation = -1;

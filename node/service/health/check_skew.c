@@ -59,7 +59,7 @@ static void report(struct check *c, const struct metadata_partition *p, const Ca
     }
     snprintf(fix, sizeof fix, "%s: cairn topic describe %s",
              keyed ? "produce with a key that has more values" : "check how producers choose partitions", t->name);
-    check_concerns(check_add(c, keyed ? CHECK_WARNING : CHECK_NOTE, "partition_skew", fix,
+    check_concerns(check_add(c, CHECK_NOTE, "partition_skew", fix,
                              "Topic \"%s\" is skewed: partition %u of its %u gets %.0f %% of the bytes%s", t->name,
                              p->partition, t->n_partitions, 100 * share, cause),
                    p);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/service/health/service_check.h"
 #include "node/shard/keys/key_sketch.h"
 #include "node/shard/partition/traffic.h"
 #include "proto/native/key_text.h"
@@ -81,6 +82,7 @@ static const char *skew(void)
     text[0] = '\0';
     for (size_t i = 0; i < r->n_findings; i++) {
         if (strcmp(r->findings[i]->code, "partition_skew") == 0) {
+            assert_int_equal(r->findings[i]->severity, CHECK_NOTE); /* so that "cluster check" exits with 0 */
             snprintf(text, sizeof text, "%s", r->findings[i]->text);
         }
     }
