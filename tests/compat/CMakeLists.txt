@@ -4,7 +4,11 @@ endif()
 
 file(GLOB releases RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/releases CONFIGURE_DEPENDS releases/*)
 foreach(release ${releases})
-    foreach(part abi interface data long)
+    set(parts abi interface data long)
+    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/releases/${release}/scripts.txt)
+        list(APPEND parts scripts)
+    endif()
+    foreach(part ${parts})
         add_test(NAME compat_${part}_${release}
                  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run ${part} ${release} --build-dir ${CMAKE_BINARY_DIR})
         set_tests_properties(compat_${part}_${release} PROPERTIES LABELS compat TIMEOUT 1800 COST 50)

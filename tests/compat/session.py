@@ -15,6 +15,7 @@ from cluster import Cluster, check, free_ports, wait_until
 LIMIT_S = 90
 PRELUDE = """set -o pipefail
 cairn() { case "$*" in *--timeout*) "$CAIRN" "$@" ;; *) "$CAIRN" "$@" --timeout 60s ;; esac; }
+field() { grep -o "\\"$1\\": *[^,}]*" | tr -d ' '; }
 records() {
     cairn consume --format '%p %o %t %k %v %h\\n' --topic "$@" | LC_ALL=C sort >records &&
         wc -l <records && sha256sum <records
@@ -47,6 +48,7 @@ class Session(Cluster):
         super().__init__(build.cairnd, shards=2, config=release.settings("config"))
         self.release, self.cairn = release, cairn or build.cairn
         self.first_port, self.source = first_port, None
+        self.variables = {}
         self.http_ports = dict(zip(self.nodes, free_ports(len(self.nodes)), strict=True))
         for node in self.nodes.values():
             node.peer_port = first_port + node.id if first_port else node.peer_port
@@ -88,6 +90,13 @@ class Session(Cluster):
         action = getattr(self, "do_" + command.split()[0].replace("-", "_"), None)
         if action:
             return action(*shlex.split(command)[1:]) or (0, "", "")
+        done = subprocess.run(
+            **self.shell(command), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * LIMIT_S
+        )
+        return done.returncode, done.stdout, done.stderr
+
+    def shell(self, command):
+        """The arguments with which subprocess runs a step."""
         environment = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN")}
         environment.update(CAIRN=self.cairn, CAIRN_BOOTSTRAP=self.bootstrap(), KAFKA=self.kafka_bootstrap())
         environment.update(
@@ -95,16 +104,7 @@ class Session(Cluster):
         )
         if self.source:
             environment.update(SOURCE=self.source.kafka_bootstrap())
-        done = subprocess.run(
-            ["bash", "-c", PRELUDE + command],
-            cwd=self.dir,
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=2 * LIMIT_S,
-        )
-        return done.returncode, done.stdout, done.stderr
+        return {"args": ["bash", "-c", PRELUDE + command], "cwd": self.dir, "env": environment | self.variables}
 
     def request(self, method, path, body=None, node=1, **headers):
         connection = http.client.HTTPConnection("127.0.0.1", self.http_ports[node], timeout=LIMIT_S)

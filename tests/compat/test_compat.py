@@ -1,4 +1,6 @@
-"""The checks fail when a struct grows, a constant changes, or a metric or flag is renamed: test_compat.py BUILD_DIR"""
+"""The checks fail when a struct grows, a constant changes, a metric or flag is renamed, or a command asks a question.
+
+test_compat.py BUILD_DIR"""
 
 import re
 import shutil
@@ -8,10 +10,12 @@ import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integration"))
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "integration"), str(TESTS)]
 
 import abi
 import interface
+import scripts
 from cluster import TestFailure
 from release import RELEASES, ROOT, Build
 from session import Session, Step
@@ -72,6 +76,16 @@ class Breaks(unittest.TestCase):
             problem = wanted.missing(step.line, interface.lines_of(step, session.run(step)))
         self.assertIn("process_cpu_seconds_total counter", problem)
         self.assertNotIn("process_resident_memory_bytes", problem)
+
+    def test_a_question_is_noticed(self):
+        step = "cairn topic delete lines --json | field deleted"
+        recorded = dict(scripts.steps_of(RELEASE))["$ " + step]
+        with Session(RELEASE, self.build) as session:
+            session.begin()
+            session.run(Step("cairn topic create lines -p 1 && echo 'confirm = true' >careful"))
+            asking = scripts.run_step(session, "CAIRN_PROFILE=./careful " + step)[0]
+            self.assertEqual(asking, ["    [asks]", "    [status 1]"])
+            self.assertEqual(scripts.run_step(session, step)[0], recorded)
 
 
 if __name__ == "__main__":
