@@ -1,8 +1,17 @@
 #include "client/cli/json.h"
 
+#include <stdlib.h>
+
+#include "proto/schema/json_printer.h"
+
 void json_print(json_t *document)
 {
-    json_dumpf(document, stdout, JSON_INDENT(2));
-    printf("\n");
+    char *text = json_dumps(document, JSON_INDENT(2));
+
+    if (text == NULL) { /* a schema's metadata can have numbers that Jansson cannot write */
+        text = json_printer_dump(document, true);
+    }
+    puts(text != NULL ? text : "");
+    free(text);
     json_decref(document);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base/text.h"
+#include "proto/schema/json_printer.h"
 
 #define REQUEST_MAX_BYTES (1u << 20) /* of the native protocol */
 
@@ -38,7 +39,7 @@ static void make_target(char out[REGISTRY_TARGET_MAX], const char *format, va_li
 
 static int read_answer(const struct cairn_registry_answer *in, bool missing, json_t **answer)
 {
-    json_t *json = json_loadb(in->body, in->body_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    json_t *json = json_exact_load(in->body, in->body_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     const char *message = json_string_value(json_object_get(json, "message"));
     *answer = NULL;
     if (in->status == 200 && json != NULL) {
@@ -57,7 +58,7 @@ static int send_request(struct cli *cli, const char *method, json_t *body, const
                         struct cairn_registry_answer **in)
 {
     char target[REGISTRY_TARGET_MAX];
-    char *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
+    char *text = body == NULL ? NULL : json_printer_dump(body, false);
     struct cairn_error error;
     int rv;
 
@@ -153,9 +154,8 @@ char *registry_read_file(const char *path, size_t max_bytes)
 char *registry_pretty(const json_t *version)
 {
     const char *text = json_string_value(json_object_get(version, "schema"));
-    json_t *schema = json_loads(text == NULL ? "" : text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    char *out =
-        schema == NULL ? strdup(text == NULL ? "" : text) : json_dumps(schema, JSON_INDENT(2) | JSON_ENCODE_ANY);
+    json_t *schema = text == NULL ? NULL : json_exact_load(text, strlen(text), JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    char *out = schema == NULL ? strdup(text == NULL ? "" : text) : json_printer_dump(schema, true);
     json_decref(schema);
     return out;
 }

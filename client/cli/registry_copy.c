@@ -4,11 +4,12 @@
 
 #include "client/cli/registry.h"
 #include "proto/base/text.h"
+#include "proto/schema/json_printer.h"
 #include "proto/schema/schema.h"
 
 void registry_write_record(FILE *out, json_t *key, json_t *value)
 {
-    char *texts[2] = {json_dumps(key, JSON_COMPACT), json_dumps(value, JSON_COMPACT)};
+    char *texts[2] = {json_dumps(key, JSON_COMPACT), json_printer_dump(value, false)};
     json_t *record = json_pack("{s:s, s:s}", "key", texts[0], "value", texts[1]);
     json_dumpf(record, out, JSON_COMPACT);
     fputc('\n', out);
@@ -108,7 +109,8 @@ static void note_rule(struct import *in, const char *key_text, const json_t *key
 static bool note_record(struct import *in, const char *key_text, const char *value_text)
 {
     json_t *key = json_loads(key_text == NULL ? "" : key_text, 0, NULL);
-    json_t *value = value_text == NULL ? json_null() : json_loads(value_text, JSON_ALLOW_NUL, NULL);
+    json_t *value =
+        value_text == NULL ? json_null() : json_exact_load(value_text, strlen(value_text), JSON_ALLOW_NUL, NULL);
     const char *type = json_string_value(json_object_get(key, "keytype"));
     bool ok = type != NULL && value != NULL;
     if (ok && strcmp(type, "SCHEMA") == 0) {

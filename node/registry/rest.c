@@ -24,8 +24,13 @@ bool rest_may(const struct rest *r, enum acl_operation operation, const struct r
 
 bool rest_require_version(struct rest *r, const char *what)
 {
+    return rest_require_since(r, REGISTRY_CONTEXTS_VERSION, what);
+}
+
+bool rest_require_since(struct rest *r, uint32_t version, const char *what)
+{
     char text[ERRMSG_SIZE];
-    int rv = service_require_registry(r->service, REGISTRY_CONTEXTS_VERSION, what, text);
+    int rv = service_require_registry(r->service, version, what, text);
     if (rv != 0) {
         rest_fail(r, rv == ERR_VERSION ? REST_NOT_PERMITTED : REST_UNAVAILABLE, "%s", text);
     }

@@ -143,6 +143,7 @@ bool rest_authorize(struct rest *r, enum acl_operation operation, const char *su
 bool rest_may(const struct rest *r, enum acl_operation operation, const struct registry_subject *s);
 /* Whether the cluster has REGISTRY_CONTEXTS_VERSION, which @what needs. If not, the request has been answered. */
 bool rest_require_version(struct rest *r, const char *what);
+bool rest_require_since(struct rest *r, uint32_t version, const char *what) MUST_USE; /* the same for any @version */
 /* NULL: out of memory, and the request has been answered. */
 void *rest_calloc(struct rest *r, size_t n, size_t size);
 /* Have @command committed, then call @changed. If another request was faster, the whole request runs again. */

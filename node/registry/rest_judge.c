@@ -55,8 +55,8 @@ static bool read_references(struct rest_post *p)
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *from = json_array_get(all, i);
         struct rest_reference *ref = &p->references[p->n_references++];
-        ref->name = json_string_value(json_object_get(from, "name"));
-        ref->subject_sent = json_string_value(json_object_get(from, "subject"));
+        ref->name = json_exact_string(json_object_get(from, "name"));
+        ref->subject_sent = json_exact_string(json_object_get(from, "subject"));
         if (ref->name == NULL || ref->subject_sent == NULL) {
             refuse(p, REST_INVALID_BODY, "a reference needs \"name\", \"subject\" and \"version\"");
             return false;
@@ -103,7 +103,7 @@ static bool read_extras(struct rest_post *p)
             refuse(p, REST_INVALID_BODY, "\"%s\" is not an object", extras_keys[i]);
         }
     }
-    p->extras = json_object_size(extras) == 0 ? strdup("") : json_dumps(extras, JSON_COMPACT);
+    p->extras = json_object_size(extras) == 0 ? strdup("") : json_printer_dump(extras, false);
     json_decref(extras);
     if (p->extras == NULL) {
         refuse(p, REST_STORE, "%s", err_text(ERR_NOMEM));
@@ -121,7 +121,7 @@ void rest_decode(struct service_schema *c)
     const json_t *text;
     const json_t *type;
 
-    p->body = json_loadb(r->call->body, r->call->body_size, JSON_ALLOW_NUL, &at);
+    p->body = json_exact_load(r->call->body, r->call->body_size, JSON_ALLOW_NUL, &at);
     if (p->body == NULL) {
         refuse(p, REST_INVALID_BODY, "the request is not a JSON object: line %d, column %d: %s", at.line, at.column,
                at.text);
@@ -131,15 +131,15 @@ void rest_decode(struct service_schema *c)
     type = json_object_get(p->body, "schemaType");
     p->format = type == NULL || json_is_null(type)
                     ? SCHEMA_AVRO
-                    : schema_format_named(json_is_string(type) ? json_string_value(type) : "");
-    if (!json_is_string(text)) {
+                    : schema_format_named(json_exact_string(type) != NULL ? json_exact_string(type) : "");
+    if (json_exact_string(text) == NULL) {
         refuse(p, REST_INVALID_SCHEMA, "the request has no \"schema\", or it is not a text");
     } else if (p->format == 0) {
         refuse(p, REST_INVALID_SCHEMA, "Invalid schema type %.40s",
-               json_is_string(type) ? json_string_value(type) : "");
+               json_exact_string(type) != NULL ? json_exact_string(type) : "");
     } else if (check_members(p) && read_references(p) && read_number(p, p->body, "id", &p->id) &&
                read_number(p, p->body, "version", &p->version)) {
-        p->text = json_string_value(text);
+        p->text = json_exact_string(text);
         p->text_size = json_string_length(text);
         (void)read_extras(p);
     }
@@ -172,13 +172,33 @@ static void identify(const struct rest_post *p, const char *text, size_t size, c
     sha256_final(&h, identity);
 }
 
+/* Before release 0.3.0, fractions were stored as the nearest doubles. Producers must still find those schemas. */
+static void add_rounded_lookup(struct rest_post *p, const char *text, size_t size, const char *extras)
+{
+    json_t *schema = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL); /* NULL for Protobuf */
+    json_t *parsed_extras = json_loads(extras, JSON_ALLOW_NUL, NULL);
+    char *rounded = schema != NULL ? json_printer_dump(schema, false) : NULL;
+    char *rounded_extras = json_dumps(parsed_extras, JSON_COMPACT);
+
+    identify(p, rounded != NULL ? rounded : text, rounded != NULL ? strlen(rounded) : size,
+             rounded_extras != NULL ? rounded_extras : extras, p->lookups[p->n_lookups++]);
+    free(rounded_extras);
+    free(rounded);
+    json_decref(parsed_extras);
+    json_decref(schema);
+}
+
 static void add_lookups(struct rest_post *p, const char *text, size_t size)
 {
-    assert(p->n_lookups + 2 <= REST_LOOKUPS_MAX);
-    if (p->extras_inherited != NULL) {
-        identify(p, text, size, p->extras_inherited, p->lookups[p->n_lookups++]);
+    const char *const extras[] = {p->extras_inherited, p->extras};
+
+    assert(p->n_lookups + 4 <= REST_LOOKUPS_MAX);
+    for (size_t i = 0; i < 2; i++) {
+        if (extras[i] != NULL) {
+            add_rounded_lookup(p, text, size, extras[i]);
+            identify(p, text, size, extras[i], p->lookups[p->n_lookups++]);
+        }
     }
-    identify(p, text, size, p->extras, p->lookups[p->n_lookups++]);
 }
 
 static json_t *properties_of(const json_t *extras)
@@ -206,7 +226,8 @@ static bool set_version_property(const struct rest_post *p, json_t *extras, cons
  * for finding it. */
 static int inherit_extras(struct rest_post *p, bool is_new)
 {
-    json_t *was = p->latest != NULL ? json_loads(p->latest->extras, JSON_ALLOW_NUL, NULL) : json_object();
+    const char *stored = p->latest != NULL ? p->latest->extras : "{}";
+    json_t *was = json_exact_load(stored, strlen(stored), JSON_ALLOW_NUL, NULL);
     json_t *extras = json_object();
     bool ok = was != NULL && extras != NULL;
     bool inherits = json_object_get(properties_of(p->body), VERSION_PROPERTY) != NULL;
@@ -221,7 +242,7 @@ static int inherit_extras(struct rest_post *p, bool is_new)
     }
     ok = ok && set_version_property(p, extras, was, is_new);
     free(p->extras_inherited);
-    p->extras_inherited = ok && inherits ? json_dumps(extras, JSON_COMPACT) : NULL;
+    p->extras_inherited = ok && inherits ? json_printer_dump(extras, false) : NULL;
     json_decref(extras);
     json_decref(was);
     if (!ok || (inherits && p->extras_inherited == NULL)) {
@@ -382,6 +403,8 @@ void rest_judge(struct service_schema *c)
     rv = parse(p, &s);
     if (rv == 0 && p->code == 0) {
         p->editions = schema_is_edition(s);
+        p->big_numbers = (p->format != SCHEMA_PROTOBUF && json_overflows(p->text, p->text_size)) ||
+                         json_overflows(p->extras, strlen(p->extras));
         rv = pack(p, s, &scratch);
         for (uint32_t i = 0; i < p->n_olds && rv == 0 && p->problems.n == 0; i++) {
             p->problem_version = p->olds[i].version;

@@ -348,6 +348,9 @@ static void finish_register(struct rest *r)
     if (!rest_check_writable(r) || (feature != NULL && !rest_require_version(r, feature))) {
         return;
     }
+    if (r->post->big_numbers && !rest_require_since(r, REGISTRY_BIG_NUMBERS_VERSION, "schemas with big numbers")) {
+        return;
+    }
     if (r->post->id == 0 && !rest_check_contract(r)) { /* an import brings what its registry has accepted */
         return;
     }

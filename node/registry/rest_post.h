@@ -19,7 +19,7 @@ struct rest_reference {
 };
 
 /* Three forms of the text and the references, each with the extras that were sent and with inherited ones. */
-#define REST_LOOKUPS_MAX 6
+#define REST_LOOKUPS_MAX 12
 
 struct rest_post {
     /* the request, read by a worker */
@@ -47,6 +47,7 @@ struct rest_post {
     char errmsg[ERRMSG_SIZE];
     bool loose;    /* only older registries take it as a new schema; @errmsg says why */
     bool editions; /* it is written in a Protobuf edition */
+    bool big_numbers; /* it has a number that nodes before release 0.3.0 cannot parse */
     uint8_t identity[SHA256_SIZE];
     uint8_t lookups[REST_LOOKUPS_MAX][SHA256_SIZE]; /* the identities under which it may be registered already */
     uint32_t n_lookups;

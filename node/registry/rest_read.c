@@ -249,7 +249,7 @@ void rest_get_referrers(struct rest *r)
 
 static bool has_properties(const struct rest_query *q, const struct registry_schema *s)
 {
-    json_t *extras = json_loads(s->extras, JSON_ALLOW_NUL, NULL);
+    json_t *extras = json_exact_load(s->extras, strlen(s->extras), JSON_ALLOW_NUL, NULL);
     const json_t *properties = json_object_get(json_object_get(extras, "metadata"), "properties");
     bool all = json_is_object(properties);
 

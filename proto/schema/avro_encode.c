@@ -9,6 +9,7 @@
 
 #include "proto/schema/avro.h"
 #include "proto/schema/decimal.h"
+#include "proto/schema/json_number.h"
 
 #define PATH_SIZE 80
 #define WHAT_SIZE 112
@@ -141,16 +142,16 @@ static bool fits_float(double number)
 
 static bool write_real(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
-    double number = json_number_value(value);
+    double number = json_number_nearest(value);
 
-    if (json_is_string(value) && !e->exact) { /* JSON has no numbers for NaN and Infinity */
+    if (json_exact_string(value) != NULL && !e->exact) { /* JSON has no numbers for NaN and Infinity */
         const char *text = json_string_value(value);
         char *end;
         number = strtod(text, &end);
         if (end == text || *end != '\0' || (!e->raw && strpbrk(text, "0123456789") != NULL)) {
             return false;
         }
-    } else if (!json_is_number(value)) {
+    } else if (!json_exact_is_number(value)) {
         return false;
     }
     if (t->kind == AVRO_DOUBLE) {
@@ -396,7 +397,7 @@ static bool write_kind(struct encoder *e, const struct avro_type *t, json_t *val
     case AVRO_STRING:
         avro_write_long(e->out, (int64_t)json_string_length(value));
         fwrite(json_is_string(value) ? json_string_value(value) : "", 1, json_string_length(value), e->out);
-        return json_is_string(value);
+        return json_exact_string(value) != NULL;
     case AVRO_BYTES:
     case AVRO_FIXED:
         return write_plain_bytes(e, t, value);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/schema/avro.h"
+#include "proto/schema/json_printer.h"
 
 #define ARENA_MAX_BYTES (64u << 20)
 #define ALIASES_MAX 1000u          /* of one type or field */
@@ -81,15 +82,15 @@ static bool is_name(const char *s, size_t size)
 /* The name of a field or symbol. */
 static const char *plain_name(struct parser *p, const json_t *json, const char *what)
 {
-    if (!json_is_string(json)) {
+    if (json_exact_string(json) == NULL) {
         return fail(p, ERR_INVALID, "a %s needs a name", what);
     }
-    if (!is_name(json_string_value(json), json_string_length(json))) {
+    if (!is_name(json_exact_string(json), json_string_length(json))) {
         return fail(p, ERR_INVALID,
                     "\"%.60s\" cannot be the name of a %s: names have letters, digits and _, and no digit at the start",
-                    json_string_value(json), what);
+                    json_exact_string(json), what);
     }
-    return json_string_value(json);
+    return json_exact_string(json);
 }
 
 /* The full name of @name, which may begin with a namespace. Without one it gets @space. */
@@ -185,7 +186,7 @@ static bool read_aliases(struct parser *p, const json_t *object, const char *spa
         return false;
     }
     for (size_t i = 0; i < json_array_size(aliases); i++) {
-        const char *name = json_string_value(json_array_get(aliases, i));
+        const char *name = json_exact_string(json_array_get(aliases, i));
         if (name == NULL) {
             fail(p, ERR_INVALID, "\"aliases\" has something that is not a name");
             return false;
@@ -207,19 +208,19 @@ static bool define(struct parser *p, struct avro_type *t)
     const json_t *name = json_object_get(t->json, "name");
     const json_t *space = json_object_get(t->json, "namespace");
     const char *own;
-    if (!json_is_string(name)) {
+    if (json_exact_string(name) == NULL) {
         fail(p, ERR_INVALID, "a type of kind %s needs a name", avro_kind_names[t->kind]);
         return false;
     }
-    t->name = full_name(p, json_string_value(name), json_is_string(space) ? json_string_value(space) : p->space);
+    t->name = full_name(p, json_exact_string(name), json_exact_string(space) != NULL ? json_exact_string(space) : p->space);
     if (t->name == NULL) {
         return false;
     }
     t->name_short = last_part(t->name);
-    if (strlen(json_string_value(name)) != json_string_length(name) || !is_name(t->name_short, strlen(t->name_short))) {
+    if (strlen(json_exact_string(name)) != json_string_length(name) || !is_name(t->name_short, strlen(t->name_short))) {
         fail(p, ERR_INVALID,
              "\"%.60s\" cannot be the name of a type: names have letters, digits and _, and no digit at the start",
-             json_string_value(name));
+             json_exact_string(name));
         return false;
     }
     if (primitive_named(t->name) >= 0) {
@@ -295,10 +296,10 @@ static bool items_fit(const struct avro_type *t, json_t *value, struct fitting f
 static bool is_number(const json_t *value)
 {
     char *end;
-    if (!json_is_string(value)) {
-        return json_is_number(value);
+    if (json_exact_string(value) == NULL) {
+        return json_exact_is_number(value);
     }
-    (void)strtod(json_string_value(value), &end);
+    (void)strtod(json_exact_string(value), &end);
     return json_string_length(value) > 0 && *end == '\0';
 }
 
@@ -330,7 +331,7 @@ static bool fits(const struct avro_type *t, const json_t *value, struct fitting 
         /* Avro 1.12 takes any branch. Programs with older libraries could not read such a schema. */
         return t->n > 0 && fits(t->branches[0], value, f);
     default:
-        return json_is_string(value);
+        return json_exact_string(value) != NULL;
     }
 }
 
@@ -371,15 +372,15 @@ static bool parse_field(struct parser *p, struct avro_type *record, const json_t
     if (f->type == NULL || !read_aliases(p, json, NULL, &f->aliases)) {
         return false;
     }
-    if (order != NULL && (!json_is_string(order) || (strcasecmp(json_string_value(order), "ascending") != 0 &&
-                                                     strcasecmp(json_string_value(order), "descending") != 0 &&
-                                                     strcasecmp(json_string_value(order), "ignore") != 0))) {
+    if (order != NULL && (json_exact_string(order) == NULL || (strcasecmp(json_exact_string(order), "ascending") != 0 &&
+                                                     strcasecmp(json_exact_string(order), "descending") != 0 &&
+                                                     strcasecmp(json_exact_string(order), "ignore") != 0))) {
         fail(p, ERR_INVALID, "\"order\" is ascending, descending or ignore");
         return false;
     }
     f->value = json_object_get(json, "default");
     if (f->value != NULL && p->strict && !fits(f->type, f->value, (struct fitting){.steps = &p->steps})) {
-        char *value = json_dumps(f->value, JSON_ENCODE_ANY | JSON_COMPACT);
+        char *value = json_printer_dump(f->value, false);
         fail(p, ERR_INVALID, "the default %.60s is no value of its type, %s%s", value == NULL ? "" : value,
              avro_kind_names[f->type->kind],
              f->type->kind == AVRO_UNION ? ": the type of the default must be the first one in the union" : "");
@@ -464,7 +465,7 @@ static bool parse_enum(struct parser *p, struct avro_type *t)
     if (value == NULL || t->symbols == NULL) {
         return t->symbols != NULL;
     }
-    t->symbol_default = json_string_value(value);
+    t->symbol_default = json_exact_string(value);
     found = NULL;
     if (t->symbol_default != NULL) {
         HASH_FIND_STR(t->symbols_by_name, t->symbol_default, found);
@@ -502,7 +503,7 @@ static bool parse_items(struct parser *p, struct avro_type *t, const char *key)
 
 static struct avro_type *parse_object(struct parser *p, const json_t *json)
 {
-    const char *word = json_string_value(json_object_get(json, "type"));
+    const char *word = json_exact_string(json_object_get(json, "type"));
     const char *space = p->space;
     struct avro_type *t;
     int kind;
@@ -590,8 +591,8 @@ static struct avro_type *parse_type(struct parser *p, const json_t *json)
         return fail(p, ERR_TOO_BIG, "types stand inside each other more than %d deep", SCHEMA_DEPTH_MAX);
     }
     p->depth++;
-    if (json_is_string(json)) {
-        const char *word = json_string_value(json);
+    if (json_exact_string(json) != NULL) {
+        const char *word = json_exact_string(json);
         int primitive = primitive_named(word);
         t = primitive >= 0 ? &p->avro->primitives[primitive] : find(p, word);
         if (t == NULL) {
@@ -613,7 +614,7 @@ static struct avro_type *parse_type(struct parser *p, const json_t *json)
 static void parse_source(struct parser *p, const struct schema_source *s)
 {
     json_error_t at;
-    json_t *json = json_loadb(s->text, s->size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &at);
+    json_t *json = json_exact_load(s->text, s->size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &at);
     if (json == NULL) {
         fail(p, ERR_INVALID, "line %d, column %d: %s", at.line, at.column, at.text);
         return;

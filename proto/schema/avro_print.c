@@ -62,7 +62,7 @@ static void print_names(struct printing *p, const struct avro_names *names, bool
 static void print_doc(struct printing *p, const json_t *json)
 {
     const json_t *doc = json_object_get(json, "doc");
-    if (json_is_string(doc)) {
+    if (json_exact_string(doc) != NULL) {
         print_key(p, "doc");
         json_printer_value(&p->to, doc);
     }
@@ -71,7 +71,7 @@ static void print_doc(struct printing *p, const json_t *json)
 static void print_field(struct printing *p, const struct avro_field *f)
 {
     static const char *const known[] = {"name", "type", "doc", "default", "order", "aliases", NULL};
-    const char *order = json_string_value(json_object_get(f->json, "order"));
+    const char *order = json_exact_string(json_object_get(f->json, "order"));
 
     fputs("{\"name\":", p->to.f);
     json_printer_text(&p->to, f->name);

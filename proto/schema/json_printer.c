@@ -53,6 +53,13 @@ void json_printer_text(struct json_printer *p, const char *text)
     json_decref(json);
 }
 
+static void new_line(struct json_printer *p)
+{
+    if (p->indented) {
+        fprintf(p->f, "\n%*s", (int)(2 * p->depth), "");
+    }
+}
+
 static int by_text(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -105,32 +112,62 @@ void json_printer_members(struct json_printer *p, const json_t *object, const ch
         if (comma || i > 0) {
             putc(',', p->f);
         }
+        new_line(p);
         json_printer_text(p, keys[i]);
-        putc(':', p->f);
+        fputs(p->indented ? ": " : ":", p->f);
         json_printer_value(p, json_object_get(object, keys[i]));
     }
     free(keys);
 }
 
-void json_printer_value(struct json_printer *p, const json_t *json)
+static void print_container(struct json_printer *p, const json_t *json)
 {
     static const char *const none[] = {NULL};
-    if (json_is_real(json)) {
-        print_real(p->f, json_real_value(json));
-    } else if (json_is_array(json)) {
-        putc('[', p->f);
-        for (size_t i = 0; i < json_array_size(json); i++) {
-            if (i > 0) {
-                putc(',', p->f);
-            }
-            json_printer_value(p, json_array_get(json, i));
+
+    putc(json_is_array(json) ? '[' : '{', p->f);
+    p->depth++;
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        if (i > 0) {
+            putc(',', p->f);
         }
-        putc(']', p->f);
-    } else if (json_is_object(json)) {
-        putc('{', p->f);
+        new_line(p);
+        json_printer_value(p, json_array_get(json, i));
+    }
+    if (json_is_object(json)) {
         json_printer_members(p, json, none, false);
-        putc('}', p->f);
+    }
+    p->depth--;
+    if (json_array_size(json) + json_object_size(json) > 0) {
+        new_line(p);
+    }
+    putc(json_is_array(json) ? ']' : '}', p->f);
+}
+
+void json_printer_value(struct json_printer *p, const json_t *json)
+{
+    if (p->canonical_numbers && json_exact_is_number(json)) {
+        json_number_print_canonical(json, p->f);
+    } else if (json_big_literal(json) != NULL) {
+        fputs(json_big_literal(json), p->f);
+    } else if (json_is_real(json)) {
+        print_real(p->f, json_real_value(json));
+    } else if (json_is_array(json) || json_is_object(json)) {
+        print_container(p, json);
     } else {
         p->failed = json_dumpf(json, p->f, JSON_ENCODE_ANY | JSON_COMPACT) != 0 || p->failed;
     }
+}
+
+char *json_printer_dump(const json_t *json, bool indented)
+{
+    struct json_printer p;
+    char *text;
+    size_t size;
+
+    if (json_printer_open(&p, false) != 0) {
+        return NULL;
+    }
+    p.indented = indented;
+    json_printer_value(&p, json);
+    return json_printer_close(&p, &text, &size) == 0 ? text : NULL;
 }

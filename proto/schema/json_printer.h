@@ -8,12 +8,16 @@
 #include <jansson.h>
 
 #include "proto/base/err.h"
+#include "proto/schema/json_exact.h"
 
 struct json_printer {
     FILE *f;
     bool sorted; /* write the members of objects by name, not in their own order */
+    bool canonical_numbers; /* write 1 and 1.0 alike */
+    bool indented;          /* one value on each line */
     bool failed; /* out of memory */
     /* private */
+    unsigned depth;
     char *text;
     size_t size;
 };
@@ -22,6 +26,9 @@ struct json_printer {
 int json_printer_open(struct json_printer *p, bool sorted) MUST_USE;
 /* End the text, which is then the caller's to free. Errors: ERR_NOMEM; there is no text. */
 int json_printer_close(struct json_printer *p, char **out, size_t *size) MUST_USE;
+
+/* @json as text, which the caller frees. NULL: out of memory, or @json is NULL. */
+char *json_printer_dump(const json_t *json, bool indented);
 
 void json_printer_value(struct json_printer *p, const json_t *json); /* without blanks */
 void json_printer_text(struct json_printer *p, const char *text);    /* in quotes, with escapes */

@@ -4,7 +4,6 @@
  * equal. */
 #include "proto/schema/json_schema.h"
 
-#include <math.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -16,6 +15,7 @@
 #include "proto/schema/problems.h"
 
 #define STEPS_MAX 1000000u
+#define DIGITS_PER_STEP 16
 #define COMPARE_DEPTH_MAX 300u
 
 struct json_schema {
@@ -49,8 +49,8 @@ static const struct {
 /* 0: there is no such type. */
 static unsigned type_named(const json_t *name)
 {
-    for (size_t i = 0; json_is_string(name) && i < sizeof type_names / sizeof type_names[0]; i++) {
-        if (strcmp(json_string_value(name), type_names[i].name) == 0) {
+    for (size_t i = 0; json_exact_string(name) != NULL && i < sizeof type_names / sizeof type_names[0]; i++) {
+        if (strcmp(json_exact_string(name), type_names[i].name) == 0) {
             return type_names[i].types;
         }
     }
@@ -152,12 +152,13 @@ static int check(struct checking *c, const json_t *schema)
         }
     }
     if (type != NULL && !json_is_array(type) && type_named(type) == 0) {
-        return refuse(c, "\"type\": \"%.40s\" is no type", json_is_string(type) ? json_string_value(type) : "");
+        const char *word = json_exact_string(type);
+        return refuse(c, "\"type\": \"%.40s\" is no type", word != NULL ? word : "");
     }
-    if (json_is_string(reference) &&
-        json_schema_resolve(c->schema, c->document, json_string_value(reference), &in) == NULL) {
+    if (json_exact_string(reference) != NULL &&
+        json_schema_resolve(c->schema, c->document, json_exact_string(reference), &in) == NULL) {
         return refuse(c, "\"$ref\": \"%.100s\" is neither in the schema nor among its references",
-                      json_string_value(reference));
+                      json_exact_string(reference));
     }
     c->depth++;
     rv = check_members(c, schema);
@@ -178,7 +179,7 @@ int json_schema_parse(const struct schema_source *sources, uint32_t n, bool stri
     rv = s->texts == NULL || s->names == NULL ? ERR_NOMEM : 0;
     while (s->n < n && rv == 0) {
         json_error_t at;
-        s->texts[s->n] = json_loadb(sources[s->n].text, sources[s->n].size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &at);
+        s->texts[s->n] = json_exact_load(sources[s->n].text, sources[s->n].size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &at);
         s->names[s->n] = strdup(sources[s->n].name);
         if (s->texts[s->n] == NULL) {
             snprintf(errmsg, ERRMSG_SIZE, "line %d, column %d: %s", at.line, at.column, at.text);
@@ -246,7 +247,7 @@ static const json_t *find_document(const struct json_schema *s, const char *name
 {
     for (uint32_t i = 0; i < s->n; i++) {
         const json_t *id = json_object_get(s->texts[i], "$id");
-        const char *own = json_is_string(id) ? json_string_value(id) : "";
+        const char *own = json_exact_string(id) != NULL ? json_exact_string(id) : "";
         if ((strlen(s->names[i]) == size && memcmp(s->names[i], name, size) == 0) ||
             (strlen(own) == size && memcmp(own, name, size) == 0)) {
             return s->texts[i];
@@ -281,8 +282,8 @@ static const json_t *find_anchor(const json_t *document, const char *name)
         json_t *one;
         json_object_foreach(json_object_get(document, places[i]), key, one)
         {
-            const char *anchor = json_string_value(json_object_get(one, "$anchor"));
-            const char *id = json_string_value(json_object_get(one, "$id"));
+            const char *anchor = json_exact_string(json_object_get(one, "$anchor"));
+            const char *id = json_exact_string(json_object_get(one, "$id"));
             if ((anchor != NULL && strcmp(anchor, name) == 0) ||
                 (id != NULL && id[0] == '#' && strcmp(id + 1, name) == 0)) {
                 return one;
@@ -329,7 +330,7 @@ struct comparison {
     const struct open_pair *open;
     unsigned quiet; /* above 0: an attempt, whose failure is no problem yet */
     unsigned depth;
-    unsigned steps;
+    size_t steps;
     int error;
 };
 
@@ -377,10 +378,10 @@ static struct side follow(struct side s)
     for (int i = 0; i < 20; i++) {
         const json_t *reference = json_object_get(s.schema, "$ref");
         const json_t *in;
-        if (!json_is_string(reference)) {
+        if (json_exact_string(reference) == NULL) {
             break;
         }
-        s.schema = json_schema_resolve(s.of, s.document, json_string_value(reference), &in);
+        s.schema = json_schema_resolve(s.of, s.document, json_exact_string(reference), &in);
         s.document = in;
     }
     return s;
@@ -405,17 +406,24 @@ static const struct limit {
     {"exclusiveMinimum", false, "EXCLUSIVE_MINIMUM_INCREASED"},
 };
 
+static bool is_stricter(const struct limit *limit, const json_t *mine, const json_t *other)
+{
+    if (!json_exact_is_number(mine)) {
+        return json_is_true(mine) && !json_is_true(other); /* draft 4 */
+    }
+    if (!json_exact_is_number(other)) {
+        return true;
+    }
+    return limit->upper ? json_number_compare(mine, other) < 0 : json_number_compare(mine, other) > 0;
+}
+
 static bool limits_fit(struct comparison *c, const json_t *r, const json_t *w)
 {
     bool fit = true;
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         const json_t *mine = json_object_get(r, limits[i].key);
         const json_t *other = json_object_get(w, limits[i].key);
-        double a = json_number_value(mine);
-        double b = json_number_value(other);
-        if (json_is_true(mine)
-                ? !json_is_true(other) /* draft 4 */
-                : json_is_number(mine) && (!json_is_number(other) || (limits[i].upper ? a < b : a > b))) {
+        if (is_stricter(&limits[i], mine, other)) {
             fit = complain(c, limits[i].rule, "\"%s\" is stricter than what %s may have. Leave it as it was",
                            limits[i].key, records(c));
         }
@@ -425,11 +433,26 @@ static bool limits_fit(struct comparison *c, const json_t *r, const json_t *w)
 
 static bool multiples_fit(struct comparison *c, const json_t *r, const json_t *w)
 {
-    double a = json_number_value(json_object_get(r, "multipleOf"));
-    double b = json_number_value(json_object_get(w, "multipleOf"));
-    return a <= 0 || (b > 0 && fmod(b, a) == 0) ||
+    const json_t *mine = json_object_get(r, "multipleOf");
+    const json_t *other = json_object_get(w, "multipleOf");
+
+    if (!json_number_is_positive(mine)) {
+        return true;
+    }
+    c->steps += json_number_is_positive(other) ? json_number_division_cost(other, mine) / DIGITS_PER_STEP : 0;
+    if (c->steps > STEPS_MAX) {
+        c->error = ERR_TOO_BIG;
+        return true;
+    }
+    return (json_number_is_positive(other) && json_number_is_multiple(other, mine)) ||
            complain(c, "MULTIPLE_OF_CHANGED", "\"multipleOf\" is stricter than what %s may have. Leave it as it was",
                     records(c));
+}
+
+static bool equal(const json_t *a, const json_t *b)
+{
+    size_t steps = 0;
+    return json_exact_equal(a, b, &steps);
 }
 
 /* Keywords whose effect cannot be compared. What the reader demands, the writer must demand, too. */
@@ -451,7 +474,7 @@ static bool rest_fits(struct comparison *c, const json_t *r, const json_t *w)
     bool fit = true;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         const json_t *mine = json_object_get(r, keys[i]);
-        if (mine != NULL && !json_is_true(mine) && !json_equal(mine, json_object_get(w, keys[i]))) {
+        if (mine != NULL && !json_is_true(mine) && !equal(mine, json_object_get(w, keys[i]))) {
             fit = complain(c, "KEYWORD_CHANGED", "\"%s\" has changed, and %s may not fulfil it. Leave it as it was",
                            keys[i], records(c));
         }
@@ -467,11 +490,11 @@ static bool has_value(const json_t *schema, const json_t *value)
 {
     const json_t *values = json_object_get(schema, "enum");
     for (size_t i = 0; i < json_array_size(values); i++) {
-        if (json_equal(json_array_get(values, i), value)) {
+        if (equal(json_array_get(values, i), value)) {
             return true;
         }
     }
-    return json_equal(json_object_get(schema, "const"), value);
+    return equal(json_object_get(schema, "const"), value);
 }
 
 static bool is_enum(const json_t *schema)
@@ -494,7 +517,7 @@ static bool values_fit(struct comparison *c, const json_t *r, const json_t *w)
     for (size_t i = 0; i < json_array_size(values) + (one != NULL); i++) {
         const json_t *value = i < json_array_size(values) ? json_array_get(values, i) : one;
         if (!has_value(r, value)) {
-            char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+            char *text = json_printer_dump(value, false);
             fit = complain(c, "ENUM_ARRAY_NARROWED", "%s may have the value %.60s, which \"enum\" lacks. Keep it",
                            records(c), text == NULL ? "" : text);
             free(text);
@@ -506,8 +529,11 @@ static bool values_fit(struct comparison *c, const json_t *r, const json_t *w)
 static unsigned type_of_value(const json_t *value)
 {
     static const unsigned types[] = {
-        [JSON_OBJECT] = T_OBJECT, [JSON_ARRAY] = T_ARRAY,  [JSON_STRING] = T_STRING, [JSON_INTEGER] = T_INTEGER,
-        [JSON_REAL] = T_FRACTION, [JSON_TRUE] = T_BOOLEAN, [JSON_FALSE] = T_BOOLEAN, [JSON_NULL] = T_NULL};
+        [JSON_OBJECT] = T_OBJECT, [JSON_ARRAY] = T_ARRAY,  [JSON_STRING] = T_STRING,
+        [JSON_TRUE] = T_BOOLEAN, [JSON_FALSE] = T_BOOLEAN, [JSON_NULL] = T_NULL};
+    if (json_exact_is_number(value)) {
+        return json_number_is_written_as_integer(value) ? T_INTEGER : T_FRACTION;
+    }
     return value == NULL ? 0 : types[json_typeof(value)];
 }
 
@@ -543,7 +569,7 @@ static bool is_required(const json_t *schema, const char *name)
 {
     const json_t *required = json_object_get(schema, "required");
     for (size_t i = 0; i < json_array_size(required); i++) {
-        const char *one = json_string_value(json_array_get(required, i));
+        const char *one = json_exact_string(json_array_get(required, i));
         if (one != NULL && strcmp(one, name) == 0) {
             return true;
         }
@@ -556,7 +582,7 @@ static bool required_fit(struct comparison *c, const json_t *r, const json_t *w)
     const json_t *required = json_object_get(r, "required");
     bool fit = true;
     for (size_t i = 0; i < json_array_size(required); i++) {
-        const char *name = json_string_value(json_array_get(required, i));
+        const char *name = json_exact_string(json_array_get(required, i));
         const json_t *property = name == NULL ? NULL : json_object_get(json_object_get(r, "properties"), name);
         if (name != NULL && !is_required(w, name) && json_object_get(property, "default") == NULL) {
             size_t mark = problem_enter(&c->path, ".", name);
@@ -783,7 +809,7 @@ int json_schema_compare(const struct json_schema *reader, const struct json_sche
 {
     struct comparison c = {.path = {.problems = problems, .reader_is_new = reader_is_new}};
     const json_t *title = json_object_get(reader->root, "title");
-    (void)problem_enter(&c.path, "", json_is_string(title) ? json_string_value(title) : "$");
+    (void)problem_enter(&c.path, "", json_exact_string(title) != NULL ? json_exact_string(title) : "$");
     (void)accepts(&c, (struct side){reader, reader->root, reader->root},
                   (struct side){writer, writer->root, writer->root});
     return c.path.failed ? ERR_NOMEM : c.error;

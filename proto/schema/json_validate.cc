@@ -21,6 +21,7 @@
 
 extern "C" {
 #include "proto/schema/iso_time.h"
+#include "proto/schema/json_exact.h"
 }
 
 namespace
@@ -188,7 +189,7 @@ class Builder
     void expect(const char *keyword, const vc::Constraint &constraint, int type = -1)
     {
         expect(keyword, [schema = only(constraint), type](json_t *value) {
-            int own = json_is_integer(value) ? JSON_REAL : json_typeof(value);
+            int own = json_exact_is_number(value) ? JSON_REAL : json_typeof(value);
             return (type >= 0 && own != type) || satisfies(schema, value);
         });
     }
@@ -262,7 +263,7 @@ class Builder
         const json_t *type = get("type");
         bool integer = false;
         for (size_t i = 0; i < (json_is_array(type) ? json_array_size(type) : 1); i++) {
-            const char *name = json_string_value(json_is_array(type) ? json_array_get(type, i) : type);
+            const char *name = json_exact_string(json_is_array(type) ? json_array_get(type, i) : type);
             try {
                 types.addNamedType(vc::TypeConstraint::jsonTypeFromString(std::string(name != nullptr ? name : "")));
             } catch (const std::runtime_error &) {
@@ -271,9 +272,10 @@ class Builder
             }
             integer |= name != nullptr && strcmp(name, "integer") == 0;
         }
-        integer &= draft_of(at.document) != 4; /* since draft 6, 1.0 is an integer */
-        expect("type", [schema = only(types), integer](json_t *value) {
-            return (integer && json_is_real(value) && std::trunc(json_real_value(value)) == json_real_value(value)) ||
+        /* Since draft 6, 1.0 is an integer. */
+        auto is_integer = draft_of(at.document) == 4 ? json_number_is_written_as_integer : json_number_is_whole;
+        expect("type", [schema = only(types), integer, is_integer](json_t *value) {
+            return (integer && json_exact_is_number(value) && (json_is_integer(value) || is_integer(value))) ||
                    satisfies(schema, value);
         });
     }
@@ -281,61 +283,60 @@ class Builder
     void add_values()
     {
         if (get("const") != nullptr) {
-            vc::ConstConstraint value;
-            value.setValue(Adapter(get("const")));
-            expect("const", value);
+            expect("const", [wanted = get("const")](json_t *value) { return is_equal(wanted, value); });
         }
         if (get("enum") != nullptr) {
-            vc::EnumConstraint values;
-            for (size_t i = 0; i < json_array_size(get("enum")); i++) {
-                values.addValue(Adapter(json_array_get(get("enum"), i)));
-            }
-            expect("enum", values);
+            expect("enum", [values = get("enum")](json_t *value) {
+                bool found = false;
+                for (size_t i = 0; i < json_array_size(values) && !found; i++) {
+                    found = is_equal(json_array_get(values, i), value);
+                }
+                return found;
+            });
         }
     }
 
-    template <typename C>
-    void add_bounds(const char *inclusive, const char *exclusive, void (C::*set)(double), void (C::*exclude)(bool))
+    /* @direction: 1 if valid values are above the bound, -1 if they are below. Valijson would compare doubles. */
+    void add_bounds(const char *inclusive, const char *exclusive, int direction)
     {
         for (const char *keyword : {inclusive, exclusive}) {
-            if (json_is_number(get(keyword))) {
-                C bound;
-                (bound.*set)(json_number_value(get(keyword)));
-                (bound.*exclude)(keyword == exclusive || json_is_true(get(exclusive))); /* a boolean in draft 4 */
-                expect(keyword, bound, JSON_REAL);
+            if (json_exact_is_number(get(keyword))) {
+                int margin = keyword == exclusive || json_is_true(get(exclusive)) ? 1 : 0; /* a boolean in draft 4 */
+                expect(keyword, [bound = get(keyword), direction, margin](json_t *value) {
+                    spend(json_string_length(value) / 64); /* the digits of a big number */
+                    return !json_exact_is_number(value) || direction * json_number_compare(value, bound) >= margin;
+                });
             }
         }
     }
 
     template <typename C> void add_count(const char *keyword, void (C::*set)(uint64_t), json_type type)
     {
-        if (json_is_number(get(keyword))) {
+        if (json_exact_is_number(get(keyword))) {
             C count;
-            (count.*set)(static_cast<uint64_t>(std::clamp(json_number_value(get(keyword)), 0.0, 1e18)));
+            (count.*set)(static_cast<uint64_t>(std::clamp(json_number_nearest(get(keyword)), 0.0, 1e18)));
             expect(keyword, count, type);
         }
     }
 
     void add_limits()
     {
-        add_bounds("minimum", "exclusiveMinimum", &vc::MinimumConstraint::setMinimum,
-                   &vc::MinimumConstraint::setExclusiveMinimum);
-        add_bounds("maximum", "exclusiveMaximum", &vc::MaximumConstraint::setMaximum,
-                   &vc::MaximumConstraint::setExclusiveMaximum);
+        add_bounds("minimum", "exclusiveMinimum", 1);
+        add_bounds("maximum", "exclusiveMaximum", -1);
         add_count("minLength", &vc::MinLengthConstraint::setMinLength, JSON_STRING);
         add_count("maxLength", &vc::MaxLengthConstraint::setMaxLength, JSON_STRING);
         add_count("minItems", &vc::MinItemsConstraint::setMinItems, JSON_ARRAY);
         add_count("maxItems", &vc::MaxItemsConstraint::setMaxItems, JSON_ARRAY);
         add_count("minProperties", &vc::MinPropertiesConstraint::setMinProperties, JSON_OBJECT);
         add_count("maxProperties", &vc::MaxPropertiesConstraint::setMaxProperties, JSON_OBJECT);
-        if (json_number_value(get("multipleOf")) > 0) {
+        if (json_number_is_positive(get("multipleOf"))) {
             expect("multipleOf", [divisor = get("multipleOf")](json_t *value) {
-                return !json_is_number(value) || is_multiple(value, divisor);
+                return !json_exact_is_number(value) || is_multiple(value, divisor);
             });
         }
         for (const char *keyword : {"minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems",
                                     "minProperties", "maxProperties", "multipleOf"}) {
-            if (get(keyword) != nullptr && !json_is_number(get(keyword))) {
+            if (get(keyword) != nullptr && !json_exact_is_number(get(keyword))) {
                 unsupported(std::string("\"") + keyword + "\": " + shown(get(keyword)) + ", which is not a number");
             }
         }
@@ -343,20 +344,22 @@ class Builder
 
     void add_strings()
     {
-        const RE2 *compiled = json_is_string(get("pattern")) ? pattern(json_string_value(get("pattern"))) : nullptr;
+        const RE2 *compiled =
+            json_exact_string(get("pattern")) != nullptr ? pattern(json_exact_string(get("pattern"))) : nullptr;
         if (compiled != nullptr) {
             expect("pattern", [compiled](json_t *value) {
-                return !json_is_string(value) ||
-                       matches(*compiled, json_string_value(value), json_string_length(value));
+                return json_exact_string(value) == nullptr ||
+                       matches(*compiled, json_exact_string(value), json_string_length(value));
             });
         }
         /* Other formats are annotations, as the specification allows. Many serializers omit the zone. */
-        std::string format = json_is_string(get("format")) ? json_string_value(get("format")) : "";
+        std::string format = json_exact_string(get("format")) != nullptr ? json_exact_string(get("format")) : "";
         if (format == "date" || format == "date-time") {
             expect("format", [parts = format == "date" ? ISO_DATE : ISO_DATE | ISO_TIME](json_t *value) {
                 struct iso_time time;
-                return !json_is_string(value) || (iso_time_parse(json_string_value(value), &time) &&
-                                                  static_cast<int>(time.parts & (ISO_DATE | ISO_TIME)) == parts);
+                return json_exact_string(value) == nullptr ||
+                       (iso_time_parse(json_exact_string(value), &time) &&
+                        static_cast<int>(time.parts & (ISO_DATE | ISO_TIME)) == parts);
             });
         }
     }
@@ -391,8 +394,8 @@ class Builder
     {
         vc::RequiredConstraint all;
         for (size_t i = 0; i < json_array_size(names); i++) {
-            if (json_is_string(json_array_get(names, i))) {
-                all.addRequiredProperty(json_string_value(json_array_get(names, i)));
+            if (json_exact_string(json_array_get(names, i)) != nullptr) {
+                all.addRequiredProperty(json_exact_string(json_array_get(names, i)));
             }
         }
         return all;
@@ -507,7 +510,7 @@ class Builder
     void add_keywords()
     {
         int draft = draft_of(at.document);
-        const char *id = json_string_value(get(draft == 4 ? "id" : "$id"));
+        const char *id = json_exact_string(get(draft == 4 ? "id" : "$id"));
         at.rebased |= at.schema != at.document && id != nullptr && id[0] != '#';
         if (draft < 0) {
             unsupported("the draft " + shown(json_object_get(at.document, "$schema")));
@@ -518,8 +521,8 @@ class Builder
                 return fail(path, results, "the schema does not allow it");
             }));
         }
-        if (json_is_string(get("$ref"))) {
-            add_reference(json_string_value(get("$ref")));
+        if (json_exact_string(get("$ref")) != nullptr) {
+            add_reference(json_exact_string(get("$ref")));
             if (draft >= 4 && draft <= 7) {
                 return; /* these drafts ignore the keywords beside it */
             }
@@ -606,11 +609,8 @@ json_verdict json_validate(const json_validator *v, const char *text, size_t siz
 {
     constexpr size_t FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES;
     json_error_t error;
-    std::unique_ptr<json_t, void (*)(json_t *)> value(json_loadb(text, size, FLAGS, &error), json_decref);
+    std::unique_ptr<json_t, void (*)(json_t *)> value(json_exact_load(text, size, FLAGS, &error), json_decref);
 
-    if (value == nullptr && json_error_code(&error) == json_error_numeric_overflow) {
-        value.reset(json_loadb(text, size, FLAGS | JSON_DECODE_INT_AS_REAL, &error));
-    }
     if (value == nullptr) {
         snprintf(errmsg, ERRMSG_SIZE, "invalid JSON at column %d: %s", error.column, error.text);
         return JSON_INVALID;

@@ -14,6 +14,10 @@
 #include <valijson/internal/basic_adapter.hpp>
 #include <valijson/internal/frozen_value.hpp>
 
+extern "C" {
+#include "proto/schema/json_number.h"
+}
+
 namespace json_adapter
 {
 
@@ -168,7 +172,7 @@ struct Value {
     }
     bool getDouble(double &out) const
     {
-        out = json_number_value(json);
+        out = json_number_nearest(json);
         return isDouble();
     }
     bool getInteger(int64_t &out) const
@@ -198,7 +202,7 @@ struct Value {
     }
     bool isDouble() const
     {
-        return json_is_real(json);
+        return isNumber() && !isInteger();
     }
     bool isInteger() const
     {
@@ -210,7 +214,7 @@ struct Value {
     }
     bool isNumber() const
     {
-        return json_is_number(json);
+        return json_exact_is_number(json);
     }
     bool isObject() const
     {
@@ -218,7 +222,7 @@ struct Value {
     }
     bool isString() const
     {
-        return json_is_string(json);
+        return json_exact_string(json) != nullptr;
     }
 };
 

@@ -8,7 +8,7 @@
 #include "proto/schema/json_validate_adapter.h"
 
 extern "C" {
-#include "proto/schema/decimal.h"
+#include "proto/schema/json_printer.h"
 }
 
 namespace json_values
@@ -19,10 +19,13 @@ using json_adapter::spend;
 std::string shown(const json_t *json)
 {
     constexpr size_t SHOWN_MAX = 60;
-    std::unique_ptr<char, void (*)(void *)> text(
-        json_dumps(json, JSON_ENCODE_ANY | JSON_COMPACT | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(15)), free);
+    std::unique_ptr<char, void (*)(void *)> text(json_printer_dump(json, false), free);
     std::string all = text != nullptr ? text.get() : "";
-    return all.size() > SHOWN_MAX ? all.substr(0, SHOWN_MAX) + "..." : all;
+    size_t size = std::min(all.size(), SHOWN_MAX);
+    while (size < all.size() && (all[size] & 0xc0) == 0x80) { /* inside a UTF-8 character */
+        size--;
+    }
+    return size < all.size() ? all.substr(0, size) + "..." : all;
 }
 
 bool matches(const RE2 &pattern, const char *text, size_t size)
@@ -47,38 +50,39 @@ std::string to_re2(const std::string &pattern)
     return out;
 }
 
-/* In decimal, because 19.99 is not a multiple of 0.01 in binary. */
 bool is_multiple(const json_t *value, const json_t *divisor)
 {
-    struct decimal a;
-    struct decimal b;
-    if (!decimal_parse(shown(value).c_str(), &a) || !decimal_parse(shown(divisor).c_str(), &b) ||
-        !decimal_rescale(&a, b.scale)) {
-        return false;
-    }
-    __extension__ unsigned __int128 rest = 0;
-    uint64_t modulus = std::stoull(std::string(b.digits, b.n));
-    for (size_t i = 0; i < a.n; i++) {
-        rest = (rest * 10 + static_cast<unsigned>(a.digits[i] - '0')) % modulus;
-    }
-    return rest == 0;
+    spend(json_number_division_cost(value, divisor) / 16);
+    return json_number_is_multiple(value, divisor);
 }
 
-/* Equal values have equal text here, except for numbers such as 1 and 1.0 inside of them. */
+bool is_equal(const json_t *a, const json_t *b)
+{
+    size_t steps = 0;
+    bool equal = json_exact_equal(a, b, &steps);
+    spend(steps);
+    return equal;
+}
+
+/* Equal values have equal text here. */
 bool is_unique(json_t *array)
 {
     std::vector<std::string> texts;
     for (size_t i = 0; i < json_array_size(array); i++) {
-        const json_t *item = json_array_get(array, i);
-        std::unique_ptr<char, void (*)(void *)> text(json_dumps(item, JSON_ENCODE_ANY | JSON_SORT_KEYS), free);
-        if (text == nullptr) {
+        struct json_printer printer;
+        char *text = nullptr;
+        size_t size = 0;
+        if (json_printer_open(&printer, true) != 0) {
             throw std::bad_alloc();
         }
-        std::string &added = texts.emplace_back(text.get());
-        spend(1 + added.size() / 4);
-        if (json_is_real(item) && added.compare(added.size() - 2, 2, ".0") == 0) {
-            added.resize(added.size() - 2);
+        printer.canonical_numbers = true;
+        json_printer_value(&printer, json_array_get(array, i));
+        if (json_printer_close(&printer, &text, &size) != 0) {
+            throw std::bad_alloc();
         }
+        std::unique_ptr<char, void (*)(void *)> owner(text, free);
+        spend(1 + size / 4);
+        texts.emplace_back(text, size);
     }
     std::sort(texts.begin(), texts.end());
     return std::adjacent_find(texts.begin(), texts.end()) == texts.end();
@@ -89,7 +93,7 @@ int draft_of(const json_t *document)
     static const std::pair<const char *, int> drafts[] = {{"draft-04/", 4},         {"draft-06/", 6},
                                                           {"draft-07/", 7},         {"draft/2019-09/", 2019},
                                                           {"draft/2020-12/", 2020}, {"schema", 0}};
-    const char *uri = json_string_value(json_object_get(document, "$schema"));
+    const char *uri = json_exact_string(json_object_get(document, "$schema"));
     for (const auto &[name, draft] : drafts) {
         if (uri != nullptr && strstr(uri, (std::string("://json-schema.org/") + name).c_str()) != nullptr) {
             return draft;

@@ -15,6 +15,7 @@ std::string shown(const json_t *json); /* shortened, for messages */
 std::string to_re2(const std::string &pattern);
 bool matches(const RE2 &pattern, const char *text, size_t size);
 bool is_multiple(const json_t *value, const json_t *divisor);
+bool is_equal(const json_t *a, const json_t *b);
 bool is_unique(json_t *array);
 /* The number of the draft, such as 7 or 2020. 0: @document names none. -1: it is not supported. */
 int draft_of(const json_t *document);

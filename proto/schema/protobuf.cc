@@ -25,6 +25,7 @@
 #include "proto/schema/protobuf_editions.h"
 #include "proto/schema/protobuf_known.h"
 #include "proto/schema/protobuf_normalize.h"
+#include "proto/schema/protobuf_numbers.h"
 
 namespace pb = google::protobuf;
 
@@ -140,7 +141,7 @@ bool read_schema(const char *text, size_t size, pb::FileDescriptorProto *out, in
     if (read_base64(text, size, out)) {
         *edition = editions::edition_of(*out, &errors->text);
     } else {
-        std::string prepared(text, size);
+        std::string prepared = protobuf_rewrite_numbers(std::string(text, size));
         out->Clear();
         *edition = editions::prepare_text(&prepared, &errors->text);
         if (!read_text(prepared.data(), prepared.size(), out, errors)) {
@@ -151,6 +152,7 @@ bool read_schema(const char *text, size_t size, pb::FileDescriptorProto *out, in
         editions::make_carrier(out, &errors->text);
     }
     out->clear_source_code_info();
+    protobuf_resolve_non_finite(out);
     for (auto &message : *out->mutable_message_type()) {
         drop_json_names(&message);
     }
@@ -237,6 +239,22 @@ int copy_out(const std::string &from, char **out, size_t *size)
     return 0;
 }
 
+/* Only comments, or base64 that happens to decode. Both are valid for libprotobuf. */
+bool is_blank(const pb::FileDescriptorProto &file, const struct schema_source &source)
+{
+    pb::FileDescriptorProto decoded;
+    if (read_base64(source.text, source.size, &decoded)) {
+        return !file.has_syntax() && !file.has_package() && !file.has_options() &&
+               file.dependency_size() + file.message_type_size() + file.enum_type_size() + file.service_size() == 0;
+    }
+    pb::io::ArrayInputStream input(source.text, static_cast<int>(source.size));
+    Errors ignored;
+    pb::io::Tokenizer tokenizer(&input, &ignored);
+    while (tokenizer.Next() && tokenizer.current().text == ";") {
+    }
+    return tokenizer.current().type == pb::io::Tokenizer::TYPE_END;
+}
+
 int parse(const struct schema_source *sources, uint32_t n, bool strict, struct protobuf *p, char *errmsg)
 {
     std::set<std::string> names;
@@ -249,7 +267,12 @@ int parse(const struct schema_source *sources, uint32_t n, bool strict, struct p
         if (!strict && i + 1 < n && !names.insert(name).second) {
             continue;
         }
-        if (read_schema(sources[i].text, sources[i].size, &file, &p->edition, &errors)) {
+        if (!read_schema(sources[i].text, sources[i].size, &file, &p->edition, &errors)) {
+            break;
+        }
+        if (strict && i + 1 == n && p->edition == 0 && is_blank(file, sources[i])) {
+            errors.text = "it is empty: it has no syntax statement, import or declaration";
+        } else {
             p->file =
                 p->edition != 0 ? link_edition(p, &file, name, &errors) : link(p->pool.get(), &file, name, &errors);
         }

@@ -13,6 +13,8 @@
 #include <sstream>
 #include <vector>
 
+#include "proto/schema/protobuf_visit.h"
+
 namespace editions
 {
 namespace
@@ -57,25 +59,6 @@ int features_number(const pb::Message &options)
         }
     }
     return 0;
-}
-
-/* Call @visitor for @message and for each message inside it. */
-void visit(pb::Message *message, const std::function<void(pb::Message *)> &visitor)
-{
-    const pb::Reflection *reflection = message->GetReflection();
-    std::vector<const pb::FieldDescriptor *> fields;
-
-    visitor(message);
-    reflection->ListFields(*message, &fields);
-    for (const auto *f : fields) {
-        if (f->message_type() != nullptr && !f->is_repeated()) {
-            visit(reflection->MutableMessage(message, f), visitor);
-        } else if (f->message_type() != nullptr) {
-            for (int i = 0; i < reflection->FieldSize(*message, f); i++) {
-                visit(reflection->MutableRepeatedMessage(message, f, i), visitor);
-            }
-        }
-    }
 }
 
 const pb::UnknownField *find_unknown(const pb::Message &message, int number)
@@ -361,7 +344,7 @@ int edition_of(const pb::FileDescriptorProto &file, std::string *error)
 
 void make_carrier(pb::FileDescriptorProto *file, std::string *error)
 {
-    visit(file, [&](pb::Message *element) {
+    protobuf_visit(file, [&](pb::Message *element) {
         int number = features_number(*element);
         check_element(*element, error);
         if (number != 0) {
@@ -401,7 +384,7 @@ bool restore_descriptor(pb::FileDescriptorProto *file, int edition, const pb::De
     pb::DynamicMessageFactory factory;
     bool ok = true;
 
-    visit(file, [&](pb::Message *element) {
+    protobuf_visit(file, [&](pb::Message *element) {
         int number = features_number(*element);
         ok = ok && (number == 0 || restore_features(element, number, *factory.GetPrototype(features)));
     });

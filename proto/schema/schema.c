@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/schema/avro.h"
+#include "proto/schema/json_exact.h"
 #include "proto/schema/json_schema.h"
 #include "proto/schema/json_validate.h"
 #include "proto/schema/problems.h"
@@ -167,7 +168,7 @@ static int copy(const char *text, size_t size, char **out, size_t *out_size)
 /* JSON is JSON already. */
 static int copy_json(const char *text, size_t size, char **out, size_t *out_size)
 {
-    json_t *json = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+    json_t *json = json_exact_load(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     if (json == NULL) {
         return ERR_MALFORMED;
     }

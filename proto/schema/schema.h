@@ -26,6 +26,8 @@ const char *schema_format_name(uint32_t format);
 uint32_t schema_format_named(const char *name); /* 0: there is no such format */
 /* The format of a schema file, by the extension .avsc or .proto, or else by @text. @file_name may be NULL. */
 enum schema_format schema_detect(const char *file_name, const char *text);
+/* Why @text does not seem to hold a schema of the detected @format, even if it parses as one. NULL: it may hold one. */
+const char *schema_why_absent(enum schema_format format, const char *text);
 
 struct schema;
 

@@ -46,7 +46,7 @@ foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
              backup_directory backup_clone queues mirror_commands mirror_credentials restore tiered_readers
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
-             start_orders start_deaths grow grow_from_one rolling_restart wiped_disk second_cluster recreate group_failover bad_input schema_limits schema_import config_errors examples exactly_once command
+             start_orders start_deaths grow grow_from_one rolling_restart wiped_disk second_cluster recreate group_failover bad_input schema_limits schema_import schema_numbers config_errors examples exactly_once command
              record_files command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)
     add_test(NAME integration_${name}
              COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})

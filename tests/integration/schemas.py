@@ -8,6 +8,8 @@ import subprocess
 from cluster import Cluster, check, free_ports
 from operating import Operator
 
+from cairntest import Cairn
+
 
 def start_cluster(env, nodes):
     cluster = Cluster(os.path.join(env.build_dir, "node", "cairnd"), nodes=nodes)
@@ -98,4 +100,36 @@ def schema_import(env):
         check(ask(cluster.nodes[1], "PUT", "/mode/loose", '{"mode": "IMPORT"}')[0] == 422, "HTTP needs force=true")
 
 
-TESTS = {"schema_limits": schema_limits, "schema_import": schema_import}
+def schema_numbers(env):
+    """Big numbers survive requests, the command and an export. Files that hold no schema are refused."""
+    number = "18446744073709551615"
+    schema = '{"maximum":%s,"minimum":0.1,"multipleOf":1e-400}' % number
+    extras = '"metadata":{"properties":{"n":1e400,"f":0.1}}'
+
+    def post(path, text, more=""):
+        body = '{"schemaType":"JSON",%s"schema":%s}' % (more, json.dumps(text))
+        status, answer = ask(cluster.nodes[1], "POST", path, body)
+        return status, json.loads(answer)
+
+    with start_cluster(env, 1) as cluster:
+        cairn = Cairn(cluster)
+        cairn.until("schema register old", stdin='{"maximum":3.141592653589793}')
+        check(post("/subjects/old", '{"maximum":3.14159265358979323846}')[1].get("version") == 1,
+              "a schema that an earlier release has rounded is still found")
+        check(post("/subjects/s/versions?normalize=true", schema, extras + ",")[0] == 200, "it is registered")
+        check(post("/subjects/s/versions", schema.replace(number, number[:-1] + "4"))[0] == 409, "one less is narrower")
+        cairn.run("schema register s", stdin=schema.replace(number, number + "0"))
+        cairn.run("schema show s", says='"maximum": %s0,\n  "minimum": 0.1,' % number)
+        cairn.run("schema show s --json", says='"n": 1e400')
+        for text in "", "// nothing", "{}", "[]", '{"id": 7, "price": 3}', json.dumps({"schema": schema}):
+            cairn.run("schema register none", 1, "holds no schema", text)
+        cairn.run("schema register none --type PROTOBUF", 1, "it is empty", "// nothing")
+        cairn.run("schema register any --type JSON", stdin="{}")
+        backup = cairn.run("schema export")
+    with start_cluster(env, 1) as cluster:
+        Cairn(cluster).until("schema import", stdin=backup)
+        answer = ask(cluster.nodes[1], "GET", "/subjects/s/versions/1")[1].decode()
+        check(json.loads(answer)["schema"] == schema and extras in answer, "nothing has changed: " + answer)
+
+
+TESTS = {"schema_limits": schema_limits, "schema_import": schema_import, "schema_numbers": schema_numbers}

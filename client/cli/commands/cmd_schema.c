@@ -33,7 +33,8 @@ struct new_args {
             "another schema that this one uses; can be repeated"                                                       \
     }
 
-/* The value of --type, or else the format that was detected. Removes the comments from a schema in JSON. */
+/* The value of --type, or else the format that was detected. Removes the comments from a schema in JSON.
+ * NULL: the file holds no schema, which was printed. */
 static const char *format_of(const struct new_args *a, char *text)
 {
     enum schema_format format = schema_detect(a->file, text);
@@ -41,6 +42,12 @@ static const char *format_of(const struct new_args *a, char *text)
     if (format != SCHEMA_PROTOBUF && (a->format == NULL || strcasecmp(a->format, "PROTOBUF") != 0)) {
         text_blank_json_comments(text);
         format = schema_detect(a->file, text);
+    }
+    const char *why = a->format == NULL ? schema_why_absent(format, text) : NULL;
+    if (why != NULL) {
+        fprintf(stderr, "cairn: %s holds no schema: %s. If it is one, name its format with --type\n",
+                a->file != NULL ? escaped(a->file) : "standard input", why);
+        return NULL;
     }
     if (a->format == NULL && format != SCHEMA_AVRO) {
         fprintf(stderr, "cairn: detected the schema type %s; --type selects another\n", schema_format_name(format));
@@ -75,11 +82,12 @@ static json_t *read_schema(const struct command *command, const struct new_args 
     }
     text = registry_read_file(a->file, SCHEMA_FILE_MAX_BYTES);
     *rv = EXIT_FAILED;
-    if (text == NULL) {
+    format = text != NULL ? format_of(a, text) : NULL;
+    if (format == NULL) {
+        free(text);
         json_decref(references);
         return NULL;
     }
-    format = format_of(a, text);
     body = json_pack("{s:s, s:s, s:o}", "schema", text, "schemaType", format, "references", references);
     free(text);
     if (body == NULL) {

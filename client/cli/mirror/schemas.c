@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/cli/registry.h"
+#include "proto/schema/json_exact.h"
 
 #define ANSWER_MAX_BYTES (256u << 20)
 #define URL_SIZE (2 * REGISTRY_TARGET_MAX)
@@ -81,7 +82,7 @@ static int get(struct download *d, const char *before, const char *subject, cons
         curl_easy_getinfo(d->curl, CURLINFO_RESPONSE_CODE, &status);
         fclose(d->answer);
     }
-    *out = code == CURLE_OK && status == 200 ? json_loadb(body, size, JSON_ALLOW_NUL, NULL) : NULL;
+    *out = code == CURLE_OK && status == 200 ? json_exact_load(body, size, JSON_ALLOW_NUL, NULL) : NULL;
     free(body);
     curl_free(name);
     if (*out != NULL || (code == CURLE_OK && status == 404 && missing)) {
