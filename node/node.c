@@ -102,7 +102,8 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
                   .default_partitions = params->control.default_partitions,
                   .default_replication = params->control.default_replication,
                   .connections_max = params->connections_max,
-                  .idle_timeout_ms = params->idle_timeout_ms},
+                  .idle_timeout_ms = params->idle_timeout_ms,
+                  .retention_check_ms = params->control.cluster.retention_check_ms},
     };
     struct control_params *control_params = malloc(sizeof *control_params);
     struct node *n = calloc(1, sizeof *n);

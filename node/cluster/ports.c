@@ -203,6 +203,7 @@ int ports_open(struct cluster *c, const struct cluster_tls_params *params, char 
             continue;
         }
         p->name = port == PORT_PEERS ? "peers" : port == PORT_HTTP ? "http" : c->listeners[port].name;
+        p->address = address;
         p->exposed = !address_is_local(address);
         p->guarded = p->exposed && !c->ports.insecure && c->id.guarded;
         any_exposed |= p->exposed;

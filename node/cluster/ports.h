@@ -25,6 +25,7 @@ struct cluster_tls_params {
 
 struct cluster_port {
     const char *name; /* NULL: there is no such port */
+    const char *address; /* as bound */
     bool exposed;     /* to the network */
     bool guarded;     /* it requires TLS and authentication, whatever the cluster's settings say */
     enum tls_mode mode;

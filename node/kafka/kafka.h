@@ -32,6 +32,7 @@ struct kafka_settings {
     uint32_t default_replication;
     uint32_t connections_max;
     uint32_t idle_timeout_ms;
+    uint32_t retention_check_ms; /* 0: the default */
     struct coordinator_config groups;
 };
 

@@ -5,16 +5,19 @@
 #include "proto/kafka/messages/api_versions.h"
 
 #define LEVEL_0_VERSION_MIN 4 /* older Java clients fail on a supported feature that begins with level 0 */
+#define METADATA_LEVEL_MIN 7  /* 3.3-IV3, as in Kafka 4 */
 
 /* KIP-584. Clients use a feature when it is finalized, which it is from the cluster version @since on. */
 static const struct {
     const char *name;
+    int16_t level_min; /* that is reported as supported */
     int16_t level;
     uint32_t since;
 } features[] = {
-    {"group.version", 1, 6},
-    {"share.version", 2, 7},
-    {"transaction.version", 2, TXN_VERSION_2_SINCE},
+    {"group.version", 0, 1, 6},
+    {"metadata.version", METADATA_LEVEL_MIN, KAFKA_METADATA_LEVEL, KAFKA_METADATA_LEVEL_SINCE},
+    {"share.version", 0, 2, 7},
+    {"transaction.version", 0, 2, TXN_VERSION_2_SINCE},
 };
 #define FEATURES (sizeof features / sizeof features[0])
 
@@ -41,9 +44,9 @@ static bool fill_features(struct kafka_request *r, struct kafka_api_versions_res
     response->finalized_features_epoch = version;
     for (size_t i = 0; i < FEATURES; i++) {
         struct kafka_string name = kafka_string(features[i].name);
-        if (r->version >= LEVEL_0_VERSION_MIN) {
+        if (r->version >= LEVEL_0_VERSION_MIN || features[i].level_min > 0) {
             response->supported_features[response->supported_features_count++] =
-                (struct kafka_api_versions_response_supported_feature){name, 0, features[i].level};
+                (struct kafka_api_versions_response_supported_feature){name, features[i].level_min, features[i].level};
         }
         if (version >= features[i].since) {
             response->finalized_features[response->finalized_features_count++] =

@@ -43,6 +43,10 @@ struct kafka_synonym {
 /* All sources of @config, beginning with the one that counts. Returns how many. */
 uint32_t kafka_config_synonyms(const struct kafka_config *config, struct kafka_synonym out[KAFKA_SYNONYMS_MAX]);
 
+/* The broker's name for a topic's @key. NULL: Kafka has none. */
+const char *kafka_config_broker_name(const char *key);
+bool kafka_config_has_cluster_default(const char *key); /* of a topic's @key */
+
 /* The cluster's config, or else the setting in cairnd.conf. */
 uint32_t kafka_default_partitions(const struct kafka_request *r);
 bool kafka_auto_creates(const struct kafka_request *r);
@@ -56,7 +60,7 @@ struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_s
 /* Whether @key of the cluster is the first config that is set for a consumer group, and for which. */
 bool kafka_group_of_config(const struct metadata_fsm *m, const char *key, char group[CLUSTER_CONFIG_KEY_SIZE]);
 /* The configs of the broker with the id @node that can be changed. They are valid until the next apply. */
-#define KAFKA_THROTTLES 2
+#define KAFKA_THROTTLES 3
 void kafka_broker_throttles(const struct metadata_fsm *m, const char *node, struct kafka_config out[KAFKA_THROTTLES]);
 /* Explains the key, for people. NULL: there is no text for it. */
 const char *kafka_config_documentation(const char *name);

@@ -2,6 +2,7 @@
  * batches. A directory's size is what its logs may use: their part of log.max.bytes, or less if the disk is smaller. */
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_parts.h"
+#include "node/kafka/kafka_replicas.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
 
 static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void *result, struct service_part *part)
@@ -10,12 +11,7 @@ static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void 
     const struct metadata_partition *at =
         metadata_topic_partition(metadata_readable_topic(service_metadata(s), &part->topic_id), part->partition);
 
-    for (uint32_t i = 0; i < at->n_replicas; i++) {
-        if (at->replicas[i].node == service_self(s)) {
-            return KAFKA_PART_ASK;
-        }
-    }
-    return KAFKA_PART_LEFT_OUT;
+    return kafka_has_local_replica(s, at) ? KAFKA_PART_ASK : KAFKA_PART_LEFT_OUT;
 }
 
 static bool fill(const struct kafka_parts *p, const void *asked, void *result, const struct service_part *part)
@@ -68,7 +64,7 @@ static bool select_replicas(struct kafka_request *r, const struct kafka_describe
         }
         for (int32_t k = 0; k < from->partitions_count; k++) {
             const struct metadata_partition *at = metadata_topic_partition(t, from->partitions[k].partition_index);
-            if (at != NULL && (shards >> (at->group % service_shards(r->service)) & 1) != 0) {
+            if (at != NULL && (shards >> service_shard_of(r->service, at->group) & 1) != 0) {
                 to->partitions[to->partitions_count++] = from->partitions[k];
             }
         }

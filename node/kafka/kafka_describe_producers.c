@@ -1,10 +1,16 @@
-/* DescribeProducers: the producers that a partition's leader remembers, and their open transactions. */
+/* DescribeProducers: the producers that a replica remembers, and their open transactions. Followers answer too, because
+ * kafka-transactions asks a broker about all of its replicas. */
+#include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_parts.h"
+#include "node/kafka/kafka_replicas.h"
 #include "proto/kafka/messages/describe_producers.h"
 
 static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void *result, struct service_part *part)
 {
-    part->op.describe.leader_only = true;
+    const struct service *s = p->r->service;
+    const struct metadata_topic *t = metadata_readable_topic(service_metadata(s), &part->topic_id);
+
+    part->op.describe.leader_only = !kafka_has_local_replica(s, metadata_topic_partition(t, part->partition));
     part->op.describe.with_producers = true;
     return KAFKA_PART_ASK;
 }

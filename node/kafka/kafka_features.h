@@ -4,6 +4,13 @@
 
 #include "node/kafka/kafka_internal.h"
 
+/* Tools take metadata.version for the broker's release. Cairn reports Kafka 4.0, whose levels bring the consumer
+ * protocol and version 2 of transactions. Later levels also imply eligible leader replicas and streams groups, which it
+ * lacks. */
+#define KAFKA_METADATA_LEVEL 25
+#define KAFKA_METADATA_LEVEL_NAME "4.0-IV3"
+#define KAFKA_METADATA_LEVEL_SINCE TXN_VERSION_2_SINCE
+
 /* The finalized level of the feature @name. 0: it is off, or unknown. */
 int16_t kafka_feature_level(const struct kafka_request *r, struct kafka_string name);
 

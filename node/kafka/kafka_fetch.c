@@ -9,6 +9,7 @@
 #include "proto/kafka/messages/fetch.h"
 #include "proto/record/record_batch.h"
 
+#define DEBUGGING_REPLICA_ID (-2) /* kafka-replica-verification reads every replica with it */
 #define IDS_VERSION_MIN 13     /* from this version on, topics are named by id */
 #define EMPTY_VERSION_MIN 12   /* ... all clients but librdkafka step over empty batches */
 #define CONTROL_VERSION_MIN 11 /* ... all clients hide control records */
@@ -288,6 +289,7 @@ static void set_limits(struct kafka_request *r, const struct kafka_fetch_request
         /* Read on after a lone empty batch: kafka-python 2.0 does not step over one that ends at offset 0. */
         f->min_bytes = RECORD_BATCH_HEADER_SIZE + 1;
     }
+    f->any_replica = m->replica_id == DEBUGGING_REPLICA_ID || m->replica_state.replica_id == DEBUGGING_REPLICA_ID;
     service_fetch_set_rack(f, m->rack_id.data, m->rack_id.length > 0 ? (size_t)m->rack_id.length : 0);
     r->ctx.bytes_max = m->max_bytes > 0 ? (uint32_t)m->max_bytes : 1;
 }

@@ -38,9 +38,14 @@
     X(DELETE_ACLS, delete_acls, READS)                                                                                 \
     X(DESCRIBE_CONFIGS, describe_configs, DESCRIBES)                                                                   \
     X(ALTER_CONFIGS, alter_configs, CHANGES)                                                                           \
+    X(ALTER_REPLICA_LOG_DIRS, alter_replica_log_dirs, READS)                                                           \
     X(DESCRIBE_LOG_DIRS, describe_log_dirs, DESCRIBES)                                                                 \
     X(SASL_AUTHENTICATE, sasl_authenticate, CHANGES)                                                                   \
     X(CREATE_PARTITIONS, create_partitions, CHANGES)                                                                   \
+    X(CREATE_DELEGATION_TOKEN, create_delegation_token, READS)                                                         \
+    X(RENEW_DELEGATION_TOKEN, renew_delegation_token, READS)                                                           \
+    X(EXPIRE_DELEGATION_TOKEN, expire_delegation_token, READS)                                                         \
+    X(DESCRIBE_DELEGATION_TOKEN, describe_delegation_token, READS)                                                     \
     X(DELETE_GROUPS, delete_groups, CHANGES)                                                                           \
     X(ELECT_LEADERS, elect_leaders, READS)                                                                             \
     X(INCREMENTAL_ALTER_CONFIGS, incremental_alter_configs, CHANGES)                                                   \

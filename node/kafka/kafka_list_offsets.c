@@ -42,7 +42,7 @@ static bool fill(const struct kafka_parts *p, const void *asked, void *result, c
         out->timestamp = part->op.list_offsets.timestamp_ms;
     }
     if (p->r->version >= EPOCH_VERSION_MIN && out->offset >= 0) {
-        out->leader_epoch = (int32_t)part->where.leader_epoch;
+        out->leader_epoch = part->op.list_offsets.leader_epoch;
     }
     return true;
 }

@@ -20,3 +20,13 @@ bool kafka_replicas(struct kafka_request *r, const struct metadata_partition *p,
     }
     return true;
 }
+
+bool kafka_has_local_replica(const struct service *s, const struct metadata_partition *p)
+{
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        if (p->replicas[i].node == service_self(s)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -16,5 +16,6 @@ struct kafka_replicas {
 
 /* False: out of memory. */
 bool kafka_replicas(struct kafka_request *r, const struct metadata_partition *p, struct kafka_replicas *out) MUST_USE;
+bool kafka_has_local_replica(const struct service *s, const struct metadata_partition *p);
 
 #endif

@@ -337,7 +337,8 @@ int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_pa
     part->topic_id = last->topic->id;
     *group = last->topic->partitions[part->partition].group;
     if (!metadata_is_coordinator(*group)) {
-        read_replica_choose(f->service, f->ctx, f->rack, &last->topic->partitions[part->partition], &part->cursor);
+        read_replica_choose(f->service, f->ctx, f->any_replica ? NULL : f->rack,
+                            &last->topic->partitions[part->partition], &part->cursor);
     }
     return part->cursor.offset < 0 ? ERR_OFFSET_OUT_OF_RANGE : 0;
 }

@@ -39,6 +39,7 @@ struct service_fetch {
     bool stable;        /* see struct partition_fetch */
     bool drop_aborted;
     char rack[SERVICE_RACK_SIZE]; /* of the client: service_fetch_set_rack() */
+    bool any_replica;             /* this node serves its replicas, whatever the racks are */
     int refusal;                  /* every part that the client may read gets this error */
     struct list link;             /* for the caller's use */
     /* The partitions of the request. In @done they are those of the response, which in a session may be others. */

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/service_guard.h"
 #include "proto/auth/host.h"
 
-#define BURST_MS 1000             /* a client may use so much of its rate at once */
 #define BURST_PARTITIONS_MS 11000 /* as Kafka's window */
 #define BUCKETS_MAX 50000         /* beyond it, new clients share the bucket of their quota */
 #define SWEEP_MS 10000
@@ -151,7 +151,7 @@ uint32_t service_quota_owed_ms(struct service *s, const struct service_context *
 
     for (unsigned i = find(s, ctx, kind, buckets); i-- > 0;) {
         double ms = buckets[i]->paid_ms - (double)env_now_ms(s->env) -
-                    (kind == QUOTA_PARTITIONS ? BURST_PARTITIONS_MS : BURST_MS);
+                    (kind == QUOTA_PARTITIONS ? BURST_PARTITIONS_MS : SERVICE_QUOTA_BURST_MS);
         most_ms = ms > most_ms ? ms : most_ms;
     }
     return most_ms < SERVICE_THROTTLE_MAX_MS ? (uint32_t)most_ms : SERVICE_THROTTLE_MAX_MS;
@@ -173,7 +173,9 @@ uint32_t service_quota_limit(struct service *s, const struct service_context *ct
     struct quota_bucket *buckets[2];
 
     for (unsigned i = find(s, ctx, kind, buckets); i-- > 0;) {
-        amount = buckets[i]->rate < amount ? (uint32_t)buckets[i]->rate : amount;
+        double used_ms = MAX(buckets[i]->paid_ms - (double)env_now_ms(s->env), 0);
+        double allowed = buckets[i]->rate * MAX(SERVICE_QUOTA_BURST_MS - used_ms, 1000) / 1000;
+        amount = allowed < amount ? (uint32_t)allowed : amount;
     }
     return amount > 0 ? amount : 1;
 }

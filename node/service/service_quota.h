@@ -10,6 +10,8 @@
 
 /* A client is told to wait at most so long at a time, which is less than the usual limit for a request. */
 #define SERVICE_THROTTLE_MAX_MS 20000u
+/* An idle client may use so much of its rate at once, because Kafka averages a rate over at least 10 s. */
+#define SERVICE_QUOTA_BURST_MS 10000
 
 /* Count @amount bytes or partitions. */
 void service_quota_use(struct service *s, const struct service_context *ctx, enum quota_kind kind, uint64_t amount);
@@ -17,7 +19,7 @@ void service_quota_use(struct service *s, const struct service_context *ctx, enu
 uint32_t service_quota_owed_ms(struct service *s, const struct service_context *ctx, enum quota_kind kind);
 /* The same for the quota that the context's call uses. */
 uint32_t service_throttle_ms(struct service *s, const struct service_context *ctx);
-/* @amount, or what the client's quota allows in one second, if that is less. At least 1. */
+/* @amount, or if it is less, what is left of the client's burst; but at least one second of its rate, and 1. */
 uint32_t service_quota_limit(struct service *s, const struct service_context *ctx, enum quota_kind kind,
                              uint32_t amount);
 /* The connection has ended. May be called twice. */

@@ -161,10 +161,10 @@ void read_replica_choose(struct service *s, const struct service_context *ctx, c
 
     c->from_follower = false;
     memset(c->near_nodes, 0, sizeof c->near_nodes);
-    if (rack[0] == '\0' || !read_replica_enabled(service_metadata(s))) {
+    if ((rack != NULL && rack[0] == '\0') || !read_replica_enabled(service_metadata(s))) {
         return;
     }
-    if (read_replica_is_local(s, rack)) {
+    if (rack == NULL || read_replica_is_local(s, rack)) {
         c->from_follower = has_replica(partition, service_self(s));
         return;
     }

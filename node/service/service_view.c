@@ -62,6 +62,11 @@ uint32_t service_shards(const struct service *s)
     return shards_count(cluster_shards(s->cluster));
 }
 
+uint32_t service_shard_of(const struct service *s, uint64_t group)
+{
+    return (uint32_t)(group % service_shards(s));
+}
+
 const char *service_log_dir(const struct service *s, uint32_t shard)
 {
     return cluster_log_dir(s->cluster, shard);

@@ -66,6 +66,7 @@
     X(TIER_FAILURE_OUT_OF_RANGE, "a failed read from the bucket is reported as an offset out of range")                \
     X(TIER_FETCH_FORGETS_ABORTS, "a fetch from the bucket names no aborted transactions")                              \
     X(TIER_QUEUE_FORGETS_ABORTS, "a share group takes aborted records in the bucket for committed ones")               \
+    X(LIST_OFFSETS_CURRENT_EPOCH, "an offset is listed with the current leader epoch instead of its record's")         \
     X(TIER_TIME_SKIPS_BUCKET, "a lookup by time begins at the local start")                                            \
     X(FETCH_FROM_FOLLOWER, "replicas that do not lead answer fetches")                                                 \
     X(OUT_OF_RANGE_WITHOUT_BARRIER, "a leader that may be deposed answers OFFSET_OUT_OF_RANGE")                        \

@@ -154,3 +154,11 @@ def quotas(s):
     for title, components in filters.items():
         s.ask(title, "DescribeClientQuotas", view=ordered, components=components)
     s.ask_each_version("removes", "AlterClientQuotas", entries=[entry(erin, remove=True)])
+
+
+@scenario
+def delegation_tokens(s):
+    for verb in "Create", "Renew", "Expire", "Describe":
+        s.ask_each_version(
+            "disabled", verb + "DelegationToken", view=lambda answer: {"error_code": answer["error_code"]}
+        )

@@ -231,3 +231,6 @@ def log_directories(s):
     s.ask("without an error code", "DescribeLogDirs", 1, rights=True, topics=topics)
     s.ask("none", "DescribeLogDirs", topics=[])
     s.ask("all", "DescribeLogDirs", view=lambda a: only("topics", "name", "stored")(a["results"][0]), topics=None)
+    elsewhere = [{"path": "/absent", "topics": [{"name": "stored", "partitions": [0]}]}]
+    s.ask_each_version("no such directory", "AlterReplicaLogDirs", dirs=elsewhere)
+    s.ask("no such directory", "AlterReplicaLogDirs", rights=True, dirs=elsewhere)

@@ -1,8 +1,8 @@
 """The deliberate differences from Kafka. Each key is a statement under "What differs" in
 deploy/site/kafka-compatibility.md, and its patterns (with * and ?) match the lines that run.py would print."""
 
-UNSERVED_APIS = 34, 38, 39, 40, 41, 64, 80, 81, 83, 84, 85, 86, 87, 88, 89, 93, 94
-UNSERVED_FEATURES = "kraft", "metadata", "streams", "eligible.leader.replicas"
+UNSERVED_APIS = 64, 80, 81, 83, 84, 85, 86, 87, 88, 89, 93, 94
+UNSERVED_FEATURES = "kraft", "streams", "eligible.leader.replicas"
 FURTHER_CONFIGS = (
     "backup.enable",
     "confluent.*",
@@ -17,13 +17,14 @@ VALUE = "values_of_topics: IncrementalAlterConfigs "
 DEFAULT = "cluster_defaults: IncrementalAlterConfigs "
 
 DELIBERATE = {
-    "delegation tokens and moving replicas between log directories are not supported": [
+    "KRaft quorum, share coordinator and streams groups are not supported": [
         *(f"handshakes: ApiVersions the list/api_keys/{key}: present -> absent" for key in UNSERVED_APIS),
         *(
             f"handshakes: ApiVersions the list/*_features/{name}.version: present -> absent"
             for name in UNSERVED_FEATURES
         ),
     ],
+    "`metadata.version` is 4.0-IV3": ["handshakes: ApiVersions the list/*_features/metadata.version/*: * -> 25"],
     "and level 0 of an unknown feature": [
         "cluster: UpdateFeatures absent to 0 v?/error_code: 95 -> 0",
         "cluster: UpdateFeatures absent to 0 v1/results/absent: absent -> present",

@@ -85,6 +85,8 @@ KAFKA = [
     Case("describe_cluster", ""),
     Case("describe_quorum list_partition_reassignments describe_acls describe_user_scram_credentials", "describe cluster"),
     Case("describe_log_dirs", "describe cluster", TOPIC),
+    Case("alter_replica_log_dirs", "alter cluster"),
+    Case("create_delegation_token renew_delegation_token expire_delegation_token describe_delegation_token", ""),
     Case("elect_leaders alter_partition_reassignments update_features", "alter cluster", replicas=1),
     Case("create_acls", "alter cluster", resource_type=2, resource_name="x", principal="User:x", host="*", operation=3,
          permission_type=3),

@@ -297,19 +297,19 @@ def quotas(env):
         cluster.begin()
         node = cluster.nodes[1]
         for line in ("user create billing", "topic create t --partitions 1", "config set authentication=optional --force",
-                     "quota set --user billing --produce 1000000 --consume 1000000",
+                     "quota set --user billing --produce 300000 --consume 300000",
                      "quota set --client slow --produce 100 --consume 1 --partitions 0.01 --connections 3"):
             cluster.cairn(line)
         lines = "\n".join("%0999d" % i for i in range(4000))
-        takes("libcairn writes 4 MB at 1 MB/s", 1.5, lambda: cluster.cairn("produce --topic t", profile=BILLING, stdin=lines))
+        takes("libcairn writes 4 MB at 300 kB/s", 1.5, lambda: cluster.cairn("produce --topic t", profile=BILLING, stdin=lines))
         takes("libcairn reads them", 1.5, lambda: cluster.cairn("consume --topic t", 0, lines, BILLING))
         slow = [Kafka(node, "slow") for _ in range(4)]
         check([works(client) for client in slow] == [True, True, True, False], "three connections are allowed")
         fetched = [client.ask("fetch", 12, topic="t", partition_max_bytes=9999) for client in slow[:2]]
         check([bool(a.all("records")[0]) for a in fetched] == [True, False] and fetched[1].all("throttle_time_ms")[0] > 0,
               "a fetch over the quota is empty")
-        takes("a client that does not wait writes 260 bytes at 100 B/s, and again", 1.5, lambda: [
-            slow[2].ask("produce", 9, name="t", acks=1, records=wire.batch(bytes(190))) for _ in range(2)])
+        takes("a client that does not wait writes 1,160 bytes at 100 B/s, and again", 1.5, lambda: [
+            slow[2].ask("produce", 9, name="t", acks=1, records=wire.batch(bytes(1090))) for _ in range(2)])
         for client in slow:
             client.close()
         client = wait_until("closed connections do not count", lambda: works(c := Kafka(node, "slow")) and c)
@@ -317,8 +317,8 @@ def quotas(env):
                             assignments=[], configs=[])
         check(answer.errors() == [89] and answer.all("throttle_time_ms")[0] > 0, "the second topic is over the quota")
         cluster.cairn("quota set --client sly --produce 1000")
-        takes("a client writes 23 kB at 1 kB/s, and again on a new connection", 1.5, lambda: [
-            Kafka(node, "sly").ask("produce", 9, name="t", acks=1, records=wire.batch(bytes(23000))) for _ in range(2)])
+        takes("a client writes 32 kB at 1 kB/s, and again on a new connection", 1.5, lambda: [
+            Kafka(node, "sly").ask("produce", 9, name="t", acks=1, records=wire.batch(bytes(32000))) for _ in range(2)])
         cluster.cairn("quota set --address '*' --new-connections 0.01")
         check([works(Native(node)) for _ in range(2)] == [True, False], "the second connection is over the quota")
         cluster.cairn("quota set --address '*' --new-connections none")

@@ -68,6 +68,16 @@ int epochs_end(const struct epochs *e, uint64_t asked, int64_t end, uint64_t *ep
     return 0;
 }
 
+int64_t epochs_at(const struct epochs *e, int64_t offset)
+{
+    size_t n = e->n;
+
+    while (n > 0 && e->items[n - 1].offset > offset) {
+        n--;
+    }
+    return n > 0 ? (int64_t)e->items[n - 1].epoch : -1;
+}
+
 uint32_t epochs_digest(const struct epochs *e, uint32_t crc)
 {
     for (size_t i = 0; i < e->n; i++) {

@@ -30,6 +30,8 @@ int epochs_note(struct epochs *e, uint64_t epoch, int64_t offset) MUST_USE;
  * log. If @asked is older than every known epoch, returns @asked itself and the offset where the first known epoch
  * begins. Errors: ERR_NOT_FOUND @asked is newer than every epoch. */
 int epochs_end(const struct epochs *e, uint64_t asked, int64_t end, uint64_t *epoch, int64_t *end_offset) MUST_USE;
+/* The epoch in which @offset was, or will be, written. -1: it is older than every known epoch. */
+int64_t epochs_at(const struct epochs *e, int64_t offset);
 uint32_t epochs_digest(const struct epochs *e, uint32_t crc);
 
 #endif

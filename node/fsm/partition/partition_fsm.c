@@ -553,6 +553,11 @@ int64_t partition_fsm_offset_next(const struct partition_fsm *p)
     return p->offset_next;
 }
 
+int64_t partition_fsm_epoch_at(const struct partition_fsm *p, int64_t offset)
+{
+    return epochs_at(&p->epochs, offset);
+}
+
 int partition_fsm_epoch_end(const struct partition_fsm *p, uint64_t asked, uint64_t *epoch, int64_t *end_offset)
 {
     if (follow_epoch_end(p, asked, end_offset)) {

@@ -115,6 +115,7 @@ int64_t partition_fsm_offset_next(const struct partition_fsm *p);
  * ERR_NOT_FOUND @asked is newer than every applied epoch. A partition that follows or has followed (follow.h) accepts
  * any epoch, because it may be the source's. */
 int partition_fsm_epoch_end(const struct partition_fsm *p, uint64_t asked, uint64_t *epoch, int64_t *end_offset) MUST_USE;
+int64_t partition_fsm_epoch_at(const struct partition_fsm *p, int64_t offset); /* see epochs_at() */
 
 /* ---- transactions (transactions.h) ------------------------------------------------------------------------------- */
 

@@ -193,8 +193,10 @@ void offsets_server_end_waiting(struct offsets_server *server)
 
 static void look_up(const struct consumer_groups *f, struct partition_list_offsets *list)
 {
+    list->leader_epoch = -1; /* as in its batches */
     if (list->time_ms == TIME_HIGH_WATERMARK) {
         list->offset = offsets_log_end(f);
+        list->leader_epoch = (int32_t)list->where.leader_epoch;
     } else if (list->time_ms == TIME_LOG_START || list->time_ms == TIME_LOCAL_START) {
         list->offset = 0;
     } else if (list_offsets_is_search(list->time_ms)) {

@@ -188,6 +188,7 @@ struct partition_list_offsets {
     struct partition_where where;
     int64_t offset;
     int64_t timestamp_ms;
+    int32_t leader_epoch; /* of the record at @offset; the current one at the end of the log; -1: not known */
     /* the partition's */
     uint64_t term; /* of of the leadership that answers */
     struct group_barrier barrier;
@@ -196,6 +197,7 @@ struct partition_list_offsets {
     struct batch_place place;     /* the part of the log that is searched now */
     uint64_t next;                /* the next entry to read in it; 0: it is finished */
     int64_t batch_offset;         /* the batch that is searched now */
+    int32_t batch_epoch;          /* its leader epoch */
     int64_t batch_time;           /* no record of it is newer */
     uint32_t batches;             /* searched so far */
     bool local_searched;          /* TIME_NEWEST has gone on to the bucket, ... */

@@ -16,6 +16,7 @@ static void answer(struct partition_list_offsets *list, int64_t offset, int64_t 
 {
     list->offset = offset;
     list->timestamp_ms = timestamp_ms;
+    list->leader_epoch = offset >= 0 ? list->batch_epoch : -1;
 }
 
 static void list_finish(struct partition_list_offsets *list, int error)
@@ -25,6 +26,9 @@ static void list_finish(struct partition_list_offsets *list, int error)
     if (error == 0 && list->stable && list_offsets_is_search(list->time_ms) &&
         (p == NULL || list->offset >= partition_fsm_last_stable(p->fsm))) {
         answer(list, -1, -1);
+    }
+    if (list->leader_epoch != (int32_t)list->term && MUTANT(LIST_OFFSETS_CURRENT_EPOCH)) {
+        list->leader_epoch = (int32_t)list->term;
     }
     partition_fill_end(p, &list->where, error, list->term);
     shard_op_complete(&list->op);
@@ -103,7 +107,12 @@ static bool look_at(struct partition_list_offsets *list, const struct entry *ent
         list->next = 0;
         return false;
     }
+    if (!list_offsets_is_search(list->time_ms)) { /* only the epoch was missing */
+        list->leader_epoch = batch.leader_epoch;
+        return true;
+    }
     list->batch_offset = batch.base_offset;
+    list->batch_epoch = batch.leader_epoch;
     list->batch_time = batch_time_max(&batch, entry);
     if (batch.count == 0 || !is_candidate(list)) {
         if (list->time_ms != TIME_NEWEST) {
@@ -367,6 +376,16 @@ static int64_t named_offset(const struct partition *p, const struct partition_li
     }
 }
 
+static void search_from(struct partition *p, struct partition_list_offsets *list, int64_t position)
+{
+    list->position = position;
+    list->place = (struct batch_place){.time_max = INT64_MAX};
+    list->next = 0;
+    list->batches = 0;
+    list->local_searched = false;
+    look_on(p, list);
+}
+
 static void list_confirmed(struct group_barrier *barrier, int status)
 {
     struct partition_list_offsets *list = container_of(barrier, struct partition_list_offsets, barrier);
@@ -375,16 +394,18 @@ static void list_confirmed(struct group_barrier *barrier, int status)
         list_finish(list, p == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOT_LEADER);
         return;
     }
-    if (!list_offsets_is_search(list->time_ms)) {
-        list->offset = named_offset(p, list);
-        list_finish(list, 0);
+    if (list_offsets_is_search(list->time_ms)) {
+        search_from(p, list, partition_fsm_log_start(p->fsm));
+        return;
+    }
+    list->offset = named_offset(p, list);
+    list->leader_epoch = (int32_t)partition_fsm_epoch_at(p->fsm, list->offset);
+    /* A promoted mirror has forgotten the epochs of the records that it copied, but their batches have them. The bucket
+     * is not asked, because consumers must be able to start while it is unavailable. */
+    if (list->leader_epoch < 0 && list->offset >= partition_fsm_local_start(p->fsm)) {
+        search_from(p, list, list->offset);
     } else {
-        list->position = partition_fsm_log_start(p->fsm);
-        list->place = (struct batch_place){.time_max = INT64_MAX};
-        list->next = 0;
-        list->batches = 0;
-        list->local_searched = false;
-        look_on(p, list);
+        list_finish(list, 0);
     }
 }
 
@@ -396,6 +417,7 @@ void partition_list_offsets_run(struct shard *shard, struct shard_op *op)
 
     list->offset = -1;
     list->timestamp_ms = -1;
+    list->leader_epoch = -1;
     if (p == NULL) {
         list->error = ERR_UNKNOWN_TOPIC;
         shard_op_complete(op);

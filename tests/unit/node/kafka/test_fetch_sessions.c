@@ -264,7 +264,7 @@ static void records_that_a_quota_held_back_come_later(void **state)
 
     quota.user = any;
     quota.kind = QUOTA_FETCH;
-    quota.value = 200;
+    quota.value = 40;
     assert_int_equal(access_wait(admin, access_send_item(admin, ACCESS_QUOTAS, &quota.base, true)), 0);
     open_session();
     append(0);

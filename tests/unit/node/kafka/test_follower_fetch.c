@@ -12,6 +12,7 @@
 #include "node/service/service_read_replica.h"
 #include "node/service/service_view.h"
 #include "proto/kafka/messages/describe_configs.h"
+#include "proto/kafka/messages/describe_producers.h"
 #include "proto/record/record_batch.h"
 #include "raft/group/readers.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -28,6 +29,7 @@ struct reader {
     const char *rack;
     int32_t leader_epoch;
     bool in_session;
+    bool debugging; /* as kafka-replica-verification */
     int32_t session_id;
     int32_t session_epoch;
     int64_t named_offset; /* in the session */
@@ -54,6 +56,7 @@ static void send_fetch(struct reader *r, int64_t offset, int32_t max_wait_ms)
     m.session_epoch = r->in_session ? r->session_epoch : -1;
     m.max_wait_ms = max_wait_ms;
     m.min_bytes = 1;
+    m.replica_state.replica_id = r->debugging ? -2 : -1;
     m.rack_id = kafka_string(r->rack);
     m.topics = &t;
     m.topics_count = r->session_id == 0 || offset != r->named_offset;
@@ -236,6 +239,29 @@ static void other_racks_stay_with_leader(void **state)
         assert_string_equal(ask(&at_leader, 0), "0-1+0");
         assert_string_equal(ask(&at_follower, 0), "NOT_LEADER_OR_FOLLOWER");
     }
+}
+
+static void debugging_consumer_reads_every_replica(void **state)
+{
+    at_leader.debugging = at_follower.debugging = true;
+    at_follower.rack = "";
+    assert_string_equal(ask(&at_leader, 0), "0-1+0");
+    assert_string_equal(ask(&at_follower, 0), "0-1+0");
+}
+
+static void follower_describes_producers(void **state)
+{
+    struct kafka_describe_producers_request_topic t = {kafka_string("t"), &(int32_t){0}, 1};
+    struct kafka_describe_producers_request m = {.topics = &t, .topics_count = 1};
+    struct kafka_describe_producers_response r;
+    uint8_t batch[BATCH_ROOM];
+
+    assert_int_equal(produce(NEWEST, "t", 0, -1, batch, door_batch(batch, sizeof batch, 42, 0, 0, 10, 1000)).error_code,
+                     0);
+    door_run(&d, SETTLE_MS);
+    kafka_door_ask(&at_follower.at, KAFKA_API_DESCRIBE_PRODUCERS, 0, &m, &r);
+    assert_int_equal(r.topics[0].partitions[0].active_producers_count, 1);
+    assert_int_equal(r.topics[0].partitions[0].active_producers[0].producer_id, 42);
 }
 
 static void needs_cluster_version(void **state)
@@ -441,6 +467,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(leader_names_follower_in_rack),
         TEST(other_racks_stay_with_leader),
+        TEST(follower_describes_producers),
+        TEST(debugging_consumer_reads_every_replica),
         cmocka_unit_test_setup_teardown(needs_cluster_version, before_finalizing, close_cluster),
         TEST(can_be_switched_off),
         TEST(follower_serves_each_commit_at_once),

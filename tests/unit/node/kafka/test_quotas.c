@@ -1,4 +1,4 @@
-/* Which quota counts for a client with a long id, and which clients share one. */
+/* Which quota counts for a client with a long id, and which clients share one, and how large a burst may be. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,6 +14,7 @@
 #include "tests/unit/node/fixture/access_calls.h"
 
 #define RATE 1000
+#define OVER_BURST (15 * RATE)
 
 static struct door d;
 static char longest[5001];
@@ -69,7 +70,7 @@ static void a_quota_counts_for_the_whole_id(void **state)
     assert_int_equal(set_quota(id_of(1024)), 0);
     assert_int_equal(set_quota(id_of(1025)), ERR_INVALID);
     for (size_t length = 1; length < 1100; length++) {
-        assert_int_equal(is_throttled(length, 5000), length == 63 || length == 100 || length == 1024);
+        assert_int_equal(is_throttled(length, OVER_BURST), length == 63 || length == 100 || length == 1024);
     }
 }
 
@@ -82,7 +83,7 @@ static void each_id_has_the_default_quota_for_itself(void **state)
     assert_int_equal(set_quota(any), 0);
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
         assert_false(is_throttled(lengths[i], 1));
-        assert_true(is_throttled(lengths[i], 5000));
+        assert_true(is_throttled(lengths[i], OVER_BURST));
     }
 }
 
@@ -91,8 +92,46 @@ static void a_quota_names_the_beginning_before_the_upgrade(void **state)
     open_version(7);
     assert_int_equal(set_quota(id_of(64)), ERR_VERSION);
     assert_int_equal(set_quota(id_of(63)), 0);
-    assert_true(is_throttled(100, 5000));
+    assert_true(is_throttled(100, OVER_BURST));
     assert_false(is_throttled(101, 1));
+}
+
+static void a_burst_of_ten_seconds_is_free_and_the_rate_holds(void **state)
+{
+    uint64_t bytes = 0;
+
+    open_version(0);
+    assert_int_equal(set_quota(id_of(1)), 0);
+    for (int idle = 0; idle < 2; idle++) { /* a long pause earns no larger burst */
+        door_run(&d, 60000);
+        assert_false(is_throttled(1, 10 * RATE));
+        assert_true(is_throttled(1, RATE / 10));
+    }
+    for (int ms = 0; ms < 100000; ms += 100) {
+        door_run(&d, 100);
+        while (!is_throttled(1, 0)) {
+            (void)is_throttled(1, 9 * RATE);
+            bytes += 9 * RATE;
+        }
+    }
+    assert_in_range(bytes, 99 * RATE, 109 * RATE);
+}
+
+static void a_response_may_use_what_is_left_of_the_burst(void **state)
+{
+    struct service_identity who;
+    const struct service_context ctx = {.who = &who, .listener = "client", .client = "", .address = "127.0.0.1:1"};
+
+    open_version(0);
+    assert_int_equal(set_quota(id_of(1)), 0);
+    struct service *s = node_service(d.nodes[0].node);
+    service_identity_init(&who);
+    service_identity_set_client(&who, id_of(1), 1);
+    assert_int_equal(service_quota_limit(s, &ctx, QUOTA_PRODUCE, UINT32_MAX), 10 * RATE);
+    assert_false(is_throttled(1, 6 * RATE));
+    assert_int_equal(service_quota_limit(s, &ctx, QUOTA_PRODUCE, UINT32_MAX), 4 * RATE);
+    assert_true(is_throttled(1, 6 * RATE));
+    assert_int_equal(service_quota_limit(s, &ctx, QUOTA_PRODUCE, UINT32_MAX), RATE);
 }
 
 int main(void)
@@ -101,6 +140,8 @@ int main(void)
         cmocka_unit_test_teardown(a_quota_counts_for_the_whole_id, teardown),
         cmocka_unit_test_teardown(each_id_has_the_default_quota_for_itself, teardown),
         cmocka_unit_test_teardown(a_quota_names_the_beginning_before_the_upgrade, teardown),
+        cmocka_unit_test_teardown(a_burst_of_ten_seconds_is_free_and_the_rate_holds, teardown),
+        cmocka_unit_test_teardown(a_response_may_use_what_is_left_of_the_burst, teardown),
     };
 
     memset(longest, 'x', sizeof longest - 1);

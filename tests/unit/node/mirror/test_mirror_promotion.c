@@ -226,6 +226,9 @@ static void check_promoted(bool forced)
         }
         assert_int_equal(produce_here("out", i, producer, 0, &offset, NULL), 0);
         assert_int_equal(offset, end);
+        check_listed_epoch("out", i, TIME_LOG_START);
+        check_listed_epoch("out", i, TIME_NEWEST);
+        check_listed_epoch("out", i, 0);
     }
     assert_int_equal(stored_offset(MOVED, "in", 0), MOVED_OFFSET);
 }

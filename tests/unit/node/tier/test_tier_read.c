@@ -569,6 +569,8 @@ static void check_times(int64_t log_start)
     }
     assert_int_equal(list_offset(0).offset, log_start);
     assert_int_equal(list_offset(TIME_LOG_START).offset, log_start);
+    assert_true(list_offset(0).leader_epoch > 0);
+    assert_int_equal(list_offset(0).leader_epoch, list_offset(TIME_LOG_START).leader_epoch);
     assert_int_equal(list_offset(TIME_NEWEST).offset, newest);
     assert_int_equal(list_offset(TIME_NEWEST).timestamp, written[newest].time_ms);
 }
