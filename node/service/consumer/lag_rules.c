@@ -5,6 +5,9 @@
 #define TREND_MARGIN 20    /* a change of less than a twentieth is no trend */
 #define RISK_SHARE 3       /* at risk when the time that is left is less than a third of the record's age */
 #define TREND_FIRST_MS 900 /* the first estimate needs this much time */
+#define CLOCK_NOISE_MS 500 /* inactive_ms comes from the wall clock, and now_ms does not */
+#define LOOP_RUNS 2        /* so many runs without progress are a crash loop */
+#define LOOP_REWINDS 3     /* fewer may be an operator's replays */
 
 #define X(NAME, word) word,
 const char *const lag_status_words[LAG_STATUS_COUNT] = {LAG_STATUSES(X)};
@@ -52,8 +55,27 @@ void lag_note_commit(struct lag_group_history *g, int64_t now_ms)
     g->noted_ms = now_ms;
 }
 
+/* A group without members for this long may just be restarting. */
+static int64_t short_gap_ms(const struct lag_group_sample *gs)
+{
+    return LAG_ALARM_FACTOR * gs->tolerance_ms + LAG_TREND_MS;
+}
+
+/* A consumer that crashes at once is rarely there when a sample is taken, but the time at which it left shows it. */
+static void note_activity(struct lag_group_history *g, const struct lag_group_sample *gs)
+{
+    int64_t active_ms = gs->now_ms - gs->inactive_ms;
+
+    g->first_sample = !g->begun;
+    g->members_came_and_left = g->begun && !g->has_members && !gs->has_members && !gs->commits_alone &&
+                               active_ms > g->active_ms + CLOCK_NOISE_MS && gs->inactive_ms <= LAG_TREND_MS;
+    g->has_members = gs->has_members;
+    g->active_ms = active_ms;
+}
+
 void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample *gs, int64_t waited_ms)
 {
+    note_activity(g, gs);
     if (!g->begun || gs->commit_stamp != g->commit_stamp) {
         if (g->begun) { /* time in which there was nothing to commit does not count */
             int64_t gap_ms = g->longest_gap_ms > 0 ? g->longest_gap_ms : gs->now_ms - g->commit_seen_ms;
@@ -65,7 +87,7 @@ void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample 
         g->commit_seen_ms = gs->now_ms;
     }
     if (gs->has_members) {
-        if (!g->had_members || gs->now_ms - g->members_seen_ms > LAG_ALARM_FACTOR * gs->tolerance_ms + LAG_TREND_MS) {
+        if (!g->had_members || gs->now_ms - g->members_seen_ms > short_gap_ms(gs)) {
             g->members_since_ms = gs->now_ms;
         }
         g->had_members = true;
@@ -115,6 +137,50 @@ static void measure_trend(struct lag_history *h, const struct lag_mark *now)
     }
 }
 
+static void add_attempt(struct lag_attempts *a, int64_t began_ms, int64_t now_ms)
+{
+    if (a->count == 0) {
+        *a = (struct lag_attempts){.since_ms = began_ms, .last_ms = now_ms};
+    }
+    a->count++;
+    a->gap_ms = now_ms - a->last_ms;
+    a->last_ms = now_ms;
+}
+
+/* Whether at least @count attempts have failed, and the next one is not overdue. Supervisors double their delay. */
+static bool is_loop(const struct lag_attempts *a, uint32_t count, const struct lag_group_sample *gs)
+{
+    return a->count >= count && gs->now_ms - a->last_ms <= short_gap_ms(gs) + MIN(2 * a->gap_ms, LAG_RETRY_GAP_MAX_MS);
+}
+
+static void track_runs(const struct lag_group_history *g, const struct lag_group_sample *gs, struct lag_history *h,
+                       bool in_run, bool progressed)
+{
+    bool ended = (h->in_run && !in_run) || (g->members_came_and_left && h->begun);
+
+    h->run_progressed = progressed || (h->in_run && h->run_progressed);
+    if (progressed) {
+        h->failed_runs.count = 0;
+    } else if (ended && !h->run_progressed) {
+        add_attempt(&h->failed_runs, gs->now_ms - lag_waited_ms(h, gs->now_ms), gs->now_ms);
+    }
+    h->in_run = in_run;
+}
+
+static void track_rewinds(struct lag_history *h, int64_t offset, bool unread, int64_t now_ms)
+{
+    if (!unread || offset > h->peak || now_ms - h->rewinds.last_ms > LAG_RETRY_GAP_MAX_MS) {
+        h->rewinds.count = 0;
+    }
+    if (h->begun && offset > h->offset) {
+        h->advanced = true;
+    } else if (h->begun && offset < h->offset && h->advanced) {
+        h->peak = h->rewinds.count == 0 ? h->offset : h->peak;
+        h->advanced = false;
+        add_attempt(&h->rewinds, now_ms, now_ms);
+    }
+}
+
 /* Returns the age of the oldest unread record. */
 static int64_t remember(const struct lag_group_history *g, const struct lag_group_sample *gs, struct lag_history *h,
                         const struct lag_sample *s)
@@ -125,9 +191,11 @@ static int64_t remember(const struct lag_group_history *g, const struct lag_grou
     bool unread = s->readable && offset < s->end_offset;
     bool moved = h->begun && (offset != h->offset || s->backs_off);
     /* The wait of a consumer that is no member goes on: only its next commit shows that it is there. */
-    bool waits = unread && (g->running || gs->commits_alone);
+    bool waits = unread && s->subscribed && (g->running || gs->commits_alone);
     struct lag_mark now = {gs->now_ms, offset, s->lag, unread ? s->age_ms : 0};
 
+    track_runs(g, gs, h, gs->has_members && s->subscribed, moved || !unread);
+    track_rewinds(h, offset, unread, gs->now_ms);
     if (!unread) {
         h->was_caught_up = true;
         h->caught_up_ms = gs->now_ms;
@@ -136,13 +204,15 @@ static int64_t remember(const struct lag_group_history *g, const struct lag_grou
     } else {
         h->was_caught_up = false;
     }
-    if (!h->waiting || offset < h->offset) {
+    if (!h->waiting || offset < h->mark.offset) {
         restart_trend(h, &now);
     } else if (moved) {
         measure_trend(h, &now);
     }
     if (!h->waiting || moved) {
         h->waiting_since_ms = gs->now_ms;
+        /* A new coordinator knows the time of the last commit. Share groups do not commit there. */
+        h->inherited_ms = g->first_sample && s->committed && !gs->share ? MAX(MIN(now.age_ms, gs->inactive_ms), 0) : 0;
     }
     h->waiting = waits;
     h->offset = offset;
@@ -150,17 +220,34 @@ static int64_t remember(const struct lag_group_history *g, const struct lag_grou
     return unread ? now.age_ms : -1;
 }
 
+/* For how long the group has tried without getting any further; 0: it is not trying, or it deserves more time. */
+static int64_t no_progress_ms(const struct lag_group_history *g, const struct lag_group_sample *gs,
+                              const struct lag_history *h)
+{
+    int64_t waited_ms = lag_waited_ms(h, gs->now_ms);
+    bool hangs = g->running && waited_ms >= g->allowed_ms;
+    int64_t ms = hangs ? waited_ms + h->inherited_ms : 0;
+
+    if (is_loop(&h->failed_runs, h->in_run ? 1 : LOOP_RUNS, gs) || (hangs && h->failed_runs.count > 0)) {
+        ms = MAX(ms, gs->now_ms - h->failed_runs.since_ms);
+    }
+    if (is_loop(&h->rewinds, LOOP_REWINDS, gs)) {
+        ms = MAX(ms, gs->now_ms - h->rewinds.since_ms);
+    }
+    return ms;
+}
+
 static enum lag_status status_of(const struct lag_group_history *g, const struct lag_group_sample *gs,
                                  const struct lag_history *h, int64_t age_ms)
 {
+    if (age_ms > g->allowed_ms && no_progress_ms(g, gs, h) >= g->allowed_ms) {
+        return LAG_STALLED;
+    }
     if (!g->running) {
         return LAG_STOPPED;
     }
     if (age_ms <= g->allowed_ms) {
         return LAG_KEEPING_UP;
-    }
-    if (lag_waited_ms(h, gs->now_ms) >= g->allowed_ms) {
-        return LAG_STALLED;
     }
     if (h->trend == LAG_UNKNOWN) { /* it has not moved yet: it has just started, or it is about to stall */
         return h->was_caught_up && h->mark.age_ms <= g->allowed_ms ? LAG_KEEPING_UP : LAG_CATCHING_UP;
@@ -171,7 +258,8 @@ static enum lag_status status_of(const struct lag_group_history *g, const struct
 static unsigned alarms_of(const struct lag_group_history *g, const struct lag_group_sample *gs,
                           const struct lag_history *h, const struct lag_verdict *v)
 {
-    bool cautious = !gs->share && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN;
+    /* Members that keep leaving without a commit are not waiting for a long commit interval. */
+    bool cautious = !gs->share && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN && h->failed_runs.count < LOOP_RUNS;
     int64_t alarm_ms = MAX(g->allowed_ms, LAG_ALARM_FACTOR * gs->tolerance_ms);
     int64_t stall_ms = cautious ? MAX(alarm_ms, LAG_CAUTIOUS_FACTOR * gs->tolerance_ms) : alarm_ms;
     bool was_service = g->members_seen_ms - g->members_since_ms >= LAG_SERVICE_MS;
@@ -202,13 +290,11 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
                              struct lag_history *h, const struct lag_sample *s)
 {
     struct lag_verdict v = LAG_VERDICT_NONE;
-    int64_t age_ms;
+    int64_t age_ms = remember(g, gs, h, s);
 
-    if (!s->subscribed) {
-        *h = (struct lag_history){0};
-        return v;
+    if (!s->subscribed && !is_loop(&h->failed_runs, LOOP_RUNS, gs)) {
+        return v; /* unless the members that read this topic keep crashing, the group has given it up */
     }
-    age_ms = remember(g, gs, h, s);
     if (age_ms < 0) {
         v.status = s->committed || !s->readable ? LAG_KEEPING_UP : LAG_UNKNOWN;
         return v;
@@ -217,7 +303,7 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
     v.behind_ms = age_ms;
     v.loss_in_ms = s->committed ? s->expires_in_ms : -1;
     if (v.status == LAG_STALLED) {
-        v.stalled_ms = lag_waited_ms(h, gs->now_ms);
+        v.stalled_ms = no_progress_ms(g, gs, h);
     } else if (v.status == LAG_CATCHING_UP && h->trend == LAG_CATCHING_UP) {
         v.catch_up_ms = (int64_t)MIN((double)s->lag / h->shrink_per_ms, (double)INT32_MAX * 1000);
     }

@@ -16,6 +16,7 @@
 #define LAG_COMMIT_BURST_MS 1000                 /* commits within this time count as one */
 #define LAG_INTERVALS_ALLOWED 3                  /* a group may be behind by this many of its commit intervals */
 #define LAG_TREND_MS 30000                       /* a trend is measured over at least this time */
+#define LAG_RETRY_GAP_MAX_MS 3600000             /* so long after its last attempt, a loop is over */
 #define LAG_SERVICE_MS (INT64_C(12) * 3600000)   /* a group that has had members for so long is no batch job */
 #define LAG_ABANDONED_MS (INT64_C(72) * 3600000) /* without members and commits */
 
@@ -26,7 +27,7 @@
     X(CATCHING_UP, "catching_up")       /* behind, and the lag shrinks or the group has just started */                \
     X(FALLING_BEHIND, "falling_behind") /* it moves, but too slowly */                                                 \
     X(STOPPED, "stopped")               /* there are unread records, and nobody reads them */                          \
-    X(STALLED, "stalled")               /* members are there, but the offset does not move */
+    X(STALLED, "stalled")               /* members try, but the offset does not advance */
 
 /* X(NAME, the code of the finding) */
 #define LAG_ALARMS(X)                                                                                                  \
@@ -85,8 +86,12 @@ struct lag_group_history {
     bool had_members;
     int64_t members_since_ms; /* short gaps do not count */
     int64_t members_seen_ms;
+    bool has_members;  /* at the last sample */
+    int64_t active_ms; /* its last commit, or when its last member left */
     /* derived by lag_judge_group() */
     bool running;
+    bool first_sample;
+    bool members_came_and_left; /* between the last two samples */
     bool abandoned;
     int64_t allowed_ms; /* a partition that is behind by more is not keeping up */
 };
@@ -101,6 +106,14 @@ struct lag_sample {
     int64_t lag;
     int64_t age_ms; /* of the batch at @offset */
     int64_t expires_in_ms;
+};
+
+/* Consecutive attempts of a group that have not got it any further. */
+struct lag_attempts {
+    uint32_t count;
+    int64_t since_ms; /* when the group last got further */
+    int64_t last_ms;  /* when the last one ended */
+    int64_t gap_ms;   /* between the last two */
 };
 
 /* Begins zeroed. */
@@ -121,6 +134,15 @@ struct lag_history {
     enum lag_status trend; /* LAG_UNKNOWN: none was measured yet */
     bool trend_settled;    /* it was measured over LAG_TREND_MS */
     double shrink_per_ms;
+    /* A crash loop. A run lasts while the group has members that subscribe to the topic. */
+    bool in_run;
+    bool run_progressed; /* the offset has moved in this run, or nothing was unread */
+    struct lag_attempts failed_runs;
+    int64_t inherited_ms; /* of the present wait, this much had passed before the first sample */
+    /* Commits that go back and forth. */
+    bool advanced; /* since the last rewind */
+    int64_t peak;  /* the highest offset before one of @rewinds */
+    struct lag_attempts rewinds;
 };
 
 void lag_note_commit(struct lag_group_history *g, int64_t now_ms);

@@ -147,13 +147,28 @@ static bool add_partitions(struct group_status *g, const struct service_lag_grou
     return true;
 }
 
-static void drop_unseen(struct group_status *g)
+/* A partition without a commit is measured only while a member subscribes to it. Its history is kept for a while,
+ * because the member may be crashing on the first record. */
+static void judge_unseen(const struct service *s, struct group_status *g, const struct lag_group_sample *gs)
 {
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < g->n_partitions; i++) {
-        if (g->partitions[i].seen) {
-            g->partitions[n++] = g->partitions[i];
+        struct partition_status *p = &g->partitions[i];
+        bool keep = p->seen;
+
+        if (!p->seen && p->history.begun && !p->sample.committed &&
+            gs->now_ms - p->measured_ms <= LAG_RETRY_GAP_MAX_MS &&
+            metadata_fsm_topic(service_metadata(s), &p->topic) != NULL) {
+            struct lag_sample sample = p->sample;
+
+            sample.subscribed = false;
+            sample.age_ms += gs->now_ms - p->measured_ms;
+            p->verdict = lag_judge(&g->history, gs, &p->history, &sample);
+            keep = true;
+        }
+        if (keep) {
+            g->partitions[n++] = *p;
         }
     }
     g->n_partitions = n;
@@ -231,7 +246,7 @@ static struct lag_group_sample sample_group(const struct service *s, const struc
     };
 }
 
-static struct lag_verdict judge(struct group_status *g, const struct lag_group_sample *gs, struct lag_history *history,
+static struct lag_verdict judge(struct group_status *g, const struct lag_group_sample *gs, struct partition_status *p,
                                 const struct service_lag_part *part)
 {
     struct lag_verdict v = LAG_VERDICT_NONE;
@@ -248,7 +263,9 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
     };
 
     if (part->error == 0) {
-        v = lag_judge(&g->history, gs, history, &sample);
+        p->sample = sample;
+        p->measured_ms = gs->now_ms;
+        v = lag_judge(&g->history, gs, &p->history, &sample);
     }
     v.lost = part->verdict.lost;
     v.alarms |= v.lost > 0 ? 1u << LAG_ALARM_LOST : 0;
@@ -296,12 +313,12 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         struct partition_status *p = find(g, &part->topic, part->partition);
 
         p->seen = true;
-        p->verdict = part->verdict = judge(g, &gs, &p->history, part);
+        p->verdict = part->verdict = judge(g, &gs, p, part);
         part->owner = p->owner;
         lag_verdict_add(&group->verdict, &p->verdict);
     }
     if (l == &s->consumer->monitor.lag) { /* other callers may not see all partitions */
-        drop_unseen(g);
+        judge_unseen(s, g, &gs);
     }
     g->objective_ms = group->objective_ms = gs.objective_ms;
     g->round = s->consumer->monitor.round;

@@ -16,6 +16,8 @@ struct partition_status {
     struct uuid topic;
     int32_t partition;
     bool seen; /* by the monitor's present sample */
+    int64_t measured_ms;
+    struct lag_sample sample; /* of that time */
     struct lag_history history;
     struct lag_verdict verdict;
     const struct coordinator_owner *owner; /* only during an evaluation */

@@ -34,6 +34,16 @@ static void describe_stall(const struct service *s, const struct group_status *g
         snprintf(out, size, "has been stalled for %s at offset %lld of %.80s/%d", duration(p->verdict.stalled_ms, time),
                  (long long)p->history.offset, t != NULL ? t->name : "", p->partition);
 
+    if (p->history.failed_runs.count > 1) {
+        (void)snprintf(out + n, size - (size_t)n, ": its members have left %u times without advancing it",
+                       p->history.failed_runs.count);
+        return;
+    }
+    if (p->history.rewinds.count > 1) {
+        (void)snprintf(out + n, size - (size_t)n, ": its commits go back and forth, and do not pass offset %lld",
+                       (long long)p->history.peak);
+        return;
+    }
     if (g->stalled_member == NULL || g->stalled_host == NULL) {
         (void)snprintf(out + n, size - (size_t)n, ", which is assigned to no member");
         return;

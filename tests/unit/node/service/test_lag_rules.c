@@ -30,6 +30,7 @@ static struct {
     bool members;
     bool alone; /* it reads without joining */
     bool never_commits;
+    bool unsubscribed;       /* its members read only other topics */
     int64_t markers;         /* at the end of the partition */
     int64_t earlier_commits; /* one a second before each commit, which no sample sees */
     int64_t tolerance_ms;
@@ -88,7 +89,7 @@ static void sample(void)
                                            .inactive_ms = w.now_ms - w.active_ms};
     int64_t age_ms = age_of(w.committed);
     const struct lag_sample partition = {.committed = !w.never_commits,
-                                         .subscribed = true,
+                                         .subscribed = !w.unsubscribed,
                                          .readable = w.committed < w.end - w.markers,
                                          .offset = w.never_commits ? -1 : w.committed,
                                          .end_offset = w.end,
@@ -375,6 +376,148 @@ static void objective_holds_for_a_stopped_group_too(void **state)
     assert_int_equal(w.last.alarms, ALARM(OBJECTIVE));
 }
 
+/* ---- attempts that get no further -------------------------------------------------------------------------------- */
+
+/* The consumer crashes on one record, @times times. Returns the alarms of all samples. */
+static unsigned crash(int times, int64_t up_ms, int64_t down_ms)
+{
+    unsigned alarms = 0;
+
+    w.reads = 0;
+    for (int i = 0; i < times; i++) {
+        w.members = true;
+        run(up_ms);
+        alarms |= w.alarms;
+        w.members = false;
+        w.active_ms = w.now_ms + 1; /* with @up_ms 0, no sample has seen the member */
+        run(down_ms);
+        alarms |= w.alarms;
+    }
+    return alarms;
+}
+
+static void crash_loop_is_a_stall_at_any_pace(void **state)
+{
+    static const int64_t paces[][2] = {{STEP, STEP},       {0, 2 * STEP},      {0, 5 * MINUTE},
+                                       {STEP, 5 * MINUTE}, {3 * MINUTE, STEP}, {2 * STEP, 20 * MINUTE}};
+
+    for (size_t i = 0; i < 2 * sizeof paces / sizeof paces[0]; i++) {
+        const int64_t *pace = paces[i / 2];
+        int64_t cycle_ms = pace[0] + pace[1];
+
+        setup(state);
+        w.produces = 100;
+        w.recommits = i % 2 == 1;
+        run(10 * MINUTE);
+        assert_int_equal(crash((int)(4 * MINUTE / cycle_ms), pace[0], pace[1]), 0);
+        (void)crash((int)(12 * MINUTE / cycle_ms) + 3, pace[0], pace[1]);
+        for (int again = 0; again < 5; again++) { /* the warning does not come and go */
+            (void)crash(1, pace[0], pace[1]);
+            expect(STATUS(STALLED), ALARM(STALLED));
+        }
+        w.members = true;
+        w.reads = 1000000;
+        run(MINUTE);
+        expect(STATUS(KEEPING_UP), 0);
+    }
+}
+
+static void crash_loop_is_found_without_known_commits(void **state)
+{
+    w.produces = 100;
+    w.never_commits = true;
+    assert_int_equal(crash(20, STEP, STEP), ALARM(STALLED));
+}
+
+static void crash_loop_that_is_given_up_is_only_stopped(void **state)
+{
+    w.produces = 100;
+    run(10 * MINUTE);
+    assert_int_equal(crash(20, STEP, STEP), ALARM(STALLED));
+    run(10 * MINUTE);
+    run(HOUR);
+    expect(STATUS(STOPPED), 0);
+}
+
+static void crash_loop_beside_members_of_other_topics_is_a_stall(void **state)
+{
+    w.produces = 100;
+    run(10 * MINUTE);
+    w.reads = 0;
+    for (int i = 0; i < 40; i++) {
+        w.unsubscribed = i % 2 == 1;
+        run(STEP);
+    }
+    expect(STATUS(STALLED), ALARM(STALLED));
+    run(10 * MINUTE);
+    assert_int_equal(w.last.status, LAG_UNKNOWN);
+}
+
+static void frequent_batch_job_is_no_alarm(void **state)
+{
+    w.produces = 100;
+    for (int i = 0; i < 100; i++) {
+        assert_int_equal(crash(i % 10 == 9, 2 * STEP, 2 * MINUTE), 0); /* a single run may fail */
+        w.members = true;
+        w.reads = 1000000;
+        run(STEP);
+        w.members = false;
+        run(2 * MINUTE);
+        expect(STATUS(STOPPED), 0);
+    }
+}
+
+static void rewind_to(int64_t offset)
+{
+    w.position = w.committed = offset;
+}
+
+static void commits_that_go_back_and_forth_are_a_stall(void **state)
+{
+    w.produces = 100;
+    run(10 * MINUTE);
+    int64_t offset = w.committed;
+    w.reads = 5;
+    for (int i = 0; i < 30; i++) {
+        rewind_to(offset);
+        run(3 * STEP);
+        if (i > 12) {
+            expect(STATUS(STALLED), ALARM(STALLED));
+        }
+    }
+    w.reads = 1000;
+    run(STEP);
+    assert_int_not_equal(w.last.status, LAG_STALLED);
+}
+
+static void two_replays_are_no_alarm(void **state)
+{
+    w.produces = 100;
+    run(DAY);
+    w.reads = 1000;
+    for (int i = 0; i < 2; i++) {
+        rewind_to(0);
+        run(20 * MINUTE);
+        assert_int_equal(w.alarms, 0);
+        assert_int_equal(w.last.status, LAG_CATCHING_UP);
+    }
+}
+
+static void new_coordinator_counts_a_stall_from_the_last_commit(void **state)
+{
+    const struct lag_sample partition = {
+        .committed = true, .subscribed = true, .readable = true, .end_offset = 9, .lag = 9, .age_ms = 3 * HOUR};
+    struct lag_group_sample group = {.tolerance_ms = MINUTE, .has_members = true, .inactive_ms = 2 * HOUR};
+
+    for (; group.now_ms <= MINUTE; group.now_ms += STEP, group.inactive_ms += STEP) {
+        assert_int_equal(w.last.alarms & ALARM(STALLED), 0); /* after an outage, its members need time to come back */
+        lag_judge_group(&w.group, &group, lag_waited_ms(&w.partition, group.now_ms));
+        w.last = lag_judge(&w.group, &group, &w.partition, &partition);
+    }
+    assert_true((w.last.alarms & ALARM(STALLED)) != 0);
+    assert_int_equal(w.last.stalled_ms, 2 * HOUR + MINUTE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -397,6 +540,14 @@ int main(void)
         cmocka_unit_test_setup(service_that_stops_is_an_alarm, setup),
         cmocka_unit_test_setup(retention_risk_comes_before_the_loss, setup),
         cmocka_unit_test_setup(objective_holds_for_a_stopped_group_too, setup),
+        cmocka_unit_test_setup(crash_loop_is_a_stall_at_any_pace, setup),
+        cmocka_unit_test_setup(crash_loop_is_found_without_known_commits, setup),
+        cmocka_unit_test_setup(crash_loop_that_is_given_up_is_only_stopped, setup),
+        cmocka_unit_test_setup(crash_loop_beside_members_of_other_topics_is_a_stall, setup),
+        cmocka_unit_test_setup(frequent_batch_job_is_no_alarm, setup),
+        cmocka_unit_test_setup(commits_that_go_back_and_forth_are_a_stall, setup),
+        cmocka_unit_test_setup(two_replays_are_no_alarm, setup),
+        cmocka_unit_test_setup(new_coordinator_counts_a_stall_from_the_last_commit, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
