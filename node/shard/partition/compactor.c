@@ -179,6 +179,7 @@ static int publish(struct compactor *c, uint64_t index, uint64_t term)
     free(next.note);
     if (rv == 0) {
         shard_of(c)->stats.compactions++;
+        partition_unread_compacted(c->partition);
         c->partition->salvages = false;
         c->partition->overdue_bytes = 0;
     }

@@ -9,7 +9,7 @@
 #define ROUGH_READ_MS 50     /* rough lags may read once in this time, ... */
 #define ROUGH_BURST_MS 10000 /* ... and may save that up for so long */
 #define ROUGH_SHARE 20       /* they do not read if the index knows the age within a twentieth */
-#define SCANS_MAX 64         /* reads in search of a readable record; then one is assumed to follow */
+#define SCANS_MAX 64         /* reads in search of a readable record; the next request continues it */
 #define BUCKET_WAIT_MS 500   /* for one GET; then the time is estimated */
 
 static void finish(struct partition_lag *lag, int error)
@@ -44,8 +44,8 @@ static bool in_doubt(struct partition *p, const struct partition_lag *lag)
     return p != NULL && lag->question.asked && partition_unread_in_doubt(p, first_unread(lag));
 }
 
-/* Batches before the one with the offset may come first. Markers are passed over: one may be much older than the record
- * after it. */
+/* Batches before the one with the offset may come first. Markers and empty batches are passed over: one may be much
+ * older than the record after it. */
 static int64_t time_of_first(struct entry *const *entries, uint32_t n, int64_t offset)
 {
     int64_t time_ms = entries[0]->time_ms;
@@ -57,11 +57,24 @@ static int64_t time_of_first(struct entry *const *entries, uint32_t n, int64_t o
             continue;
         }
         time_ms = entry->time_ms;
-        if (record_batch_offset_next(&h) > offset && !record_batch_is_control(&h)) {
+        if (record_batch_offset_next(&h) > offset && !record_batch_is_control(&h) && h.count > 0) {
             break;
         }
     }
     return time_ms;
+}
+
+/* Moves the search past what is known to hold no readable record. False: it is there already. */
+static bool skip_scanned(struct partition *p, struct partition_lag *lag)
+{
+    int64_t offset = partition_unread_scan_from(p, first_unread(lag));
+    struct partition_seek seek;
+
+    if (offset <= lag->seek.offset || partition_seek_begin(p, offset, &seek) != 0) {
+        return false;
+    }
+    lag->seek = seek;
+    return true;
 }
 
 static void read_done(struct wal_read *read, int status)
@@ -84,12 +97,18 @@ static void read_done(struct wal_read *read, int status)
         }
         free(read->entries);
         read->entries = NULL;
+        if (goes_on && lag->scans == 0) {
+            (void)skip_scanned(p, lag);
+        }
         if (goes_on && ++lag->scans < SCANS_MAX) {
             read_on(p, lag);
             return;
         }
-    }
-    if (lag->scans > 0 && in_doubt(p, lag)) { /* too far, or the read has left the compacted part */
+    } else if (lag->scans > 0 && in_doubt(p, lag)) {
+        if (skip_scanned(p, lag)) { /* the read has left the compacted part */
+            read_on(p, lag);
+            return;
+        }
         partition_unread_assume(p, first_unread(lag));
     }
     status = lag->scans > 0 ? 0 : status;

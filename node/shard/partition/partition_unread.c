@@ -7,6 +7,7 @@
 #include "node/fsm/partition/transactions.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "proto/record/record_iter.h"
 #include "proto/record/record_marker.h"
 
 #define FORECAST_MAX_MS (INT64_C(3650) * 86400000) /* anything later counts as never */
@@ -20,7 +21,7 @@ static struct partition_unread *state_at(struct partition *p, int64_t offset)
 
     if (u->next != offset) {
         u->next = u->data_end = u->readable_end_max = offset;
-        u->data_end_exact = false;
+        u->data_end_min = 0;
     }
     return u;
 }
@@ -30,7 +31,7 @@ void partition_unread_applied(struct partition *p, const struct entry *entry)
     struct record_batch_header h;
     struct record_marker marker;
     struct partition_unread *u;
-    bool readable;
+    bool readable = false;
 
     if (entry->kind != ENTRY_BATCH || record_batch_peek(entry->data, entry->length, &h) != 0) {
         return;
@@ -39,15 +40,27 @@ void partition_unread_applied(struct partition *p, const struct entry *entry)
     u->next = record_batch_offset_next(&h);
     if (record_batch_is_control(&h)) {
         readable = record_marker_read(entry->data, entry->length, &marker) == 0 && marker.commit;
-    } else {
+        if (!readable && h.producer_id == u->data_producer) {
+            u->data_end_min = 0;
+        }
+    } else if (h.count > 0) {
         u->data_end = u->next;
-        u->data_end_exact = true;
+        u->data_end_min = h.base_offset + h.count; /* less than its end if duplicates were dropped from it */
+        u->data_producer = h.producer_id;
         readable = !record_batch_is_transactional(&h);
     }
     if (readable) {
         u->readable_end_max = u->data_end;
-        u->readable_end_min = u->data_end_exact ? u->data_end : u->readable_end_min;
     }
+    if (readable && h.producer_id == u->data_producer) {
+        u->readable_end_min = MAX(u->readable_end_min, u->data_end_min);
+    }
+}
+
+void partition_unread_compacted(struct partition *p)
+{
+    p->unread.readable_end_min = 0;
+    p->unread.data_end_min = 0;
 }
 
 static int64_t readable_end(struct partition *p)
@@ -65,7 +78,7 @@ static bool is_readable(const struct partition *p, const struct record_batch_hea
                         const struct segment_footer *footer)
 {
     struct aborted_transaction *aborted = NULL;
-    bool readable = !record_batch_is_control(h);
+    bool readable = !record_batch_is_control(h) && h->count > 0;
     uint32_t n = 0;
 
     for (size_t i = 0; readable && record_batch_is_transactional(h) && footer != NULL && i < footer->n_aborted; i++) {
@@ -83,6 +96,42 @@ static bool is_readable(const struct partition *p, const struct record_batch_hea
     return readable;
 }
 
+/* The offset after the last record of a batch. A batch keeps its range of offsets when records are removed from it. */
+static int64_t records_end(struct partition *p, const struct entry *entry, const struct record_batch_header *h)
+{
+    int64_t end = record_batch_offset_next(h);
+    int64_t last_end = end;
+    struct record_iter records;
+    struct record record;
+
+    if (h->base_offset + h->count == end ||
+        record_iter_init(&records, entry->data, entry->length, &p->replica.shard->scratch) != 0) {
+        return end;
+    }
+    while (record_iter_next(&records, &record)) {
+        last_end = record.offset + 1;
+    }
+    return record_iter_error(&records) == 0 ? last_end : end;
+}
+
+int64_t partition_unread_scan_from(const struct partition *p, int64_t offset)
+{
+    const struct partition_unread *u = &p->unread;
+
+    return offset >= u->scanned_begin && offset < u->scanned_end ? u->scanned_end : offset;
+}
+
+static void note_unreadable(struct partition *p, int64_t begin, int64_t end)
+{
+    struct partition_unread *u = &p->unread;
+
+    if (partition_unread_scan_from(p, begin) == begin) {
+        u->scanned_begin = begin;
+        u->scanned_end = end;
+    }
+    u->scanned_end = MAX(u->scanned_end, end);
+}
+
 bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *const *entries, uint32_t n,
                            const struct segment_footer *footer)
 {
@@ -95,8 +144,9 @@ bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *co
             record_batch_offset_next(&h) <= offset) {
             continue;
         }
-        if (is_readable(p, &h, footer)) {
-            partition_unread_assume(p, record_batch_offset_next(&h) - 1);
+        int64_t found_end = is_readable(p, &h, footer) ? records_end(p, entries[i], &h) : 0;
+        if (found_end > offset) {
+            partition_unread_assume(p, found_end - 1);
             return true;
         }
         if (record_batch_offset_next(&h) >= end) {
@@ -106,6 +156,7 @@ bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *co
             }
             return true;
         }
+        note_unreadable(p, offset, record_batch_offset_next(&h));
     }
     return false;
 }

@@ -21,8 +21,9 @@ struct unread_question {
 /* Zeroed: the question was not asked, or the leader runs an older release. */
 struct unread_answer {
     bool known;
-    /* From @readable_end to @stable_end there are only transaction markers and aborted records. After that come open
-     * transactions. A consumer that has processed everything may have committed any offset from @readable_end on. */
+    /* From @readable_end to @stable_end there are only transaction markers, aborted records, and offsets whose records
+     * were dropped as duplicates or compacted. After that come open transactions. A consumer that has processed
+     * everything may have committed any offset from @readable_end on. */
     int64_t readable_end;
     int64_t stable_end;
     int64_t expires_in_ms; /* until retention may delete the first unread record; -1: it will not */
@@ -31,14 +32,18 @@ struct unread_answer {
     int64_t missed_end;
 };
 
-/* Part of each partition; not replicated. The end of the readable records is known exactly once a batch is applied.
- * After a restart it is only known to be between two bounds, which reads narrow. */
+/* Part of each partition; not replicated. The end of the readable records is known to be between two bounds. Applying a
+ * batch usually makes them equal; otherwise reads narrow them. */
 struct partition_unread {
     int64_t next;     /* the offset after the last batch that was seen here */
     int64_t data_end; /* no batch with records ends after it */
-    bool data_end_exact;
+    /* The last batch with records has one at or after @data_end_min - 1. 0: not known, or it was aborted. */
+    int64_t data_end_min;
+    int64_t data_producer;
     int64_t readable_end_min;
     int64_t readable_end_max;
+    int64_t scanned_begin; /* reads have found no readable record in this range of offsets */
+    int64_t scanned_end;
     struct unread_miss {
         int64_t offset;
         int64_t log_start;
@@ -55,6 +60,10 @@ bool partition_unread_in_doubt(struct partition *p, int64_t offset);
  * have no readable record from there on, and the log has more. @footer: that of their segment, or NULL. */
 bool partition_unread_scan(struct partition *p, int64_t offset, struct entry *const *entries, uint32_t n,
                            const struct segment_footer *footer);
+/* Where the search for a readable record at or after @offset continues. */
+int64_t partition_unread_scan_from(const struct partition *p, int64_t offset);
+/* Compaction may have removed the last readable records. */
+void partition_unread_compacted(struct partition *p);
 /* Stop asking about @offset: assume that a readable record follows it. */
 void partition_unread_assume(struct partition *p, int64_t offset);
 struct unread_answer partition_unread_answer(struct partition *p, int64_t offset, const struct unread_question *q);

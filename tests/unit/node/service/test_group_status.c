@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -439,6 +440,98 @@ static void markers_and_aborted_records_at_the_end_are_neither_lag_nor_loss(void
     assert_int_equal(lag_of("g")->status->lost_records, 5);
 }
 
+static void expect_nothing_unread(int64_t lag)
+{
+    for (int i = 0; i < 2; i++) {
+        assert_false(warns("group_lag_objective", ""));
+        assert_int_equal(lag_of("g")->partitions[0]->lag, lag);
+        assert_int_equal(lag_of("g")->partitions[0]->lag_ms, 0);
+        expect_healthy("g");
+        leader_partition(&topic)->unread = (struct partition_unread){0}; /* as after a start from a snapshot */
+    }
+}
+
+/* The keys are the characters of @keys. A capital letter is a tombstone for the small one. */
+static void write_keys(const char *keys)
+{
+    Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
+    Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
+    Cairn__Native__ProducePartition *parts = &part;
+    struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
+    struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 0));
+    struct record_builder b;
+    uint8_t memory[256];
+    uint8_t *batch;
+    size_t size;
+
+    record_builder_init(&b, memory, sizeof memory);
+    for (const char *at = keys; *at != '\0'; at++) {
+        char key = (char)tolower(*at);
+        assert_int_equal(record_builder_append(&b, &key, 1, key == *at ? "v" : NULL, key == *at ? 1 : -1, NULL, 0,
+                                               sim_world_wall_ms(d.world)),
+                         0);
+    }
+    assert_int_equal(record_builder_finish(&b, &stamp, NULL, &batch, &size), 0);
+    part.topic_id = (ProtobufCBinaryData){sizeof topic.bytes, topic.bytes};
+    part.size = (uint32_t)size;
+    m.partitions = &parts;
+    m.n_partitions = 1;
+    assert_int_equal(door_wait_produce(c, door_send(c, CALL_PRODUCE, &m.base, batch, size), LIMIT_MS, NULL), 0);
+    door_disconnect(c);
+}
+
+static void dropped_duplicates_at_the_end_are_not_unread(void **state)
+{
+    int32_t epoch = join("g", "t", false);
+
+    set_config("group.g.lag.objective.seconds", "1");
+    set_topic_config("t", "once.by", "key");
+    write_keys("a");
+    commit_as("g", "m", epoch, 1);
+    write_keys("a");
+    expect_nothing_unread(1);
+
+    write_keys("abab"); /* only offset 3 is new */
+    assert_true(warns("group_lag_objective", ""));
+    commit_as("g", "m", epoch, 3);
+    assert_true(warns("group_lag_objective", ""));
+    commit_as("g", "m", epoch, 4);
+    expect_nothing_unread(2);
+}
+
+static void compacted_records_at_the_end_are_not_unread(void **state)
+{
+    int32_t epoch = join("g", "t", false);
+
+    set_config("group.g.lag.objective.seconds", "1");
+    set_topic_config("t", "cleanup.policy", "compact");
+    set_topic_config("t", "delete.retention.ms", "1000");
+    set_topic_config("t", "max.compaction.lag.ms", "1000");
+    write_keys("ab");
+    write_keys("B");
+    commit_as("g", "m", epoch, 1);
+    door_run(&d, 240000);
+    expect_nothing_unread(2);
+}
+
+static void member_that_crashes_before_its_first_commit_is_a_warning(void **state)
+{
+    Cairn__Native__ConsumerHeartbeatRequest leave = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
+
+    leave.group = TEXT("g");
+    leave.member = TEXT("m");
+    leave.epoch = -1;
+    set_config("group.lag.tolerance.seconds", "5");
+    for (int i = 0; i < 4; i++) {
+        (void)join("g", "t", false);
+        write_records(&topic, 0, 10);
+        door_run(&d, LAG_MONITOR_MS);
+        release(ASK(coordinator_of("g"), CONSUMER_HEARTBEAT, &leave, consumer_heartbeat));
+        door_run(&d, LAG_MONITOR_MS);
+    }
+    assert_true(warns("group_stalled", "without advancing it"));
+}
+
 static void offsets_of_a_topic_that_is_no_longer_read_are_no_alarm(void **state)
 {
     struct uuid other;
@@ -469,6 +562,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(markers_and_aborted_records_at_the_end_are_neither_lag_nor_loss, open_monitored,
                                         close_all),
         cmocka_unit_test_setup_teardown(offsets_of_a_topic_that_is_no_longer_read_are_no_alarm, open_monitored,
+                                        close_all),
+        cmocka_unit_test_setup_teardown(dropped_duplicates_at_the_end_are_not_unread, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(compacted_records_at_the_end_are_not_unread, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(member_that_crashes_before_its_first_commit_is_a_warning, open_monitored,
                                         close_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
