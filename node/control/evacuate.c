@@ -145,12 +145,36 @@ static bool goal_without(struct round *r, const struct metadata_partition *p, ui
     return true;
 }
 
+/* A replica cannot leave before the move of its partition ends, and that needs all targets. Returns a target that is
+ * down and so keeps a node from being emptied, or 0. A move that was made for that node waits out a restart. */
+static uint32_t dead_target(struct round *r, const struct metadata_partition *p)
+{
+    const struct control *c = r->control;
+    bool needs_new_goal = false;
+    bool empties_node = false;
+
+    for (const struct metadata_replica *k = p->replicas; p->moves && k < p->replicas + p->n_replicas; k++) {
+        empties_node |= must_go(r, k->node);
+        needs_new_goal |= must_go(r, k->node) && !k->removing;
+    }
+    for (const struct metadata_replica *k = p->replicas; empties_node && k < p->replicas + p->n_replicas; k++) {
+        if (k->adding && !k->removing && !must_go(r, k->node) && !cluster_node_alive(c->cluster, k->node) &&
+            (needs_new_goal || metadata_fsm_node(c->metadata, k->node)->missing_ms > 0)) {
+            return k->node;
+        }
+    }
+    return 0;
+}
+
 /* The node that should be the next to leave the goal of @p: dead ones before living ones. 0: none. */
 static uint32_t next_to_go(struct round *r, const struct metadata_partition *p)
 {
     const struct cluster *cluster = r->control->cluster;
-    uint32_t node = 0;
+    uint32_t node = dead_target(r, p);
 
+    if (node != 0) {
+        return node;
+    }
     for (const struct metadata_replica *k = p->replicas; k < p->replicas + metadata_partition_wanted(p); k++) {
         bool no_room = p->automatic && k->adding && cluster_node_full(cluster, k->node);
         if ((must_go(r, k->node) || no_room) && (node == 0 || !cluster_node_alive(cluster, k->node))) {
@@ -282,17 +306,23 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
     struct control_move move;
 
     if (!is_led(r->control, p)) {
-        snprintf(why, ERRMSG_SIZE, "%.150s/%u has no leader: start the nodes of its replicas", p->topic->name,
-                 p->partition);
+        snprintf(why, ERRMSG_SIZE,
+                 "%.150s/%u has no leader: start the nodes of its replicas, or see cairn partition recover",
+                 p->topic->name, p->partition);
         snprintf(help, ERRMSG_SIZE, "cairn partition list --leaderless");
     } else if (goes != NULL && !goal_without(r, p, goes->node, &move)) {
         snprintf(why, ERRMSG_SIZE, "no live node with enough disk space is left for %.150s/%u: start or add a node",
                  p->topic->name, p->partition);
         snprintf(help, ERRMSG_SIZE, "cairn node list");
     } else if (own->removing && target != NULL && !must_go(r, target->node)) {
-        snprintf(why, ERRMSG_SIZE, "%.150s/%u moves to node %u, which is down or full: mend it, or give it up",
+        snprintf(why, ERRMSG_SIZE,
+                 "%.100s/%u moves to node %u, which is down or full: start it, free its disk, or decommission it too",
                  p->topic->name, p->partition, target->node);
         snprintf(help, ERRMSG_SIZE, "cairn node decommission %u", target->node);
+    } else if (p->moves && !p->automatic && cluster_config_number(r->control->metadata, CLUSTER_CONFIG_MOVES_PAUSED)) {
+        snprintf(why, ERRMSG_SIZE, "%.150s/%u is being moved, and moves are paused: run cairn rebalance resume",
+                 p->topic->name, p->partition);
+        snprintf(help, ERRMSG_SIZE, "cairn rebalance resume");
     } else {
         return false;
     }

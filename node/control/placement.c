@@ -245,10 +245,22 @@ static void shuffle(Cairn__Command__PartitionPlacement **placements, size_t n, u
     }
 }
 
+/* Nodes that are being decommissioned take no new replicas. */
+static uint32_t usable_nodes(const struct control *c)
+{
+    uint32_t usable = 0;
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
+        usable += !n->leaving && cluster_node_alive(c->cluster, n->node);
+    }
+    return usable;
+}
+
 static int check(const struct control *c, const char *name, uint32_t partitions, uint32_t replication, char *text)
 {
-    uint32_t n = metadata_fsm_nodes(c->metadata);
-    uint32_t alive = 0;
+    uint32_t n = metadata_fsm_nodes_staying(c->metadata);
+    uint32_t alive = usable_nodes(c);
     const struct metadata_topic *other = metadata_fsm_topic_like(c->metadata, name);
     int rv = metadata_check_topic_name(name, text);
 
@@ -266,10 +278,6 @@ static int check(const struct control *c, const char *name, uint32_t partitions,
         snprintf(text, ERRMSG_SIZE, "%u partitions; allowed: 1 to %u", partitions, METADATA_PARTITIONS_MAX);
         return ERR_INVALID_PARTITIONS;
     }
-    for (uint32_t i = 0; i < n; i++) {
-        alive += cluster_node_alive(c->cluster, metadata_fsm_node_at(c->metadata, i)->node);
-    }
-    n = metadata_fsm_nodes_staying(c->metadata);
     if (replication > METADATA_REPLICAS_MAX || replication > n) {
         snprintf(text, ERRMSG_SIZE, "%u replicas on %u nodes; allowed: 1 to %u", replication, n,
                  n < METADATA_REPLICAS_MAX ? n : METADATA_REPLICAS_MAX);
@@ -335,8 +343,8 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
 
 static int check_more(const struct control *c, const struct metadata_topic *t, uint32_t total, char *text)
 {
-    uint32_t alive = 0;
-    uint32_t n = metadata_fsm_nodes(c->metadata);
+    uint32_t alive = usable_nodes(c);
+    uint32_t n = metadata_fsm_nodes_staying(c->metadata);
 
     if (metadata_fsm_version(c->metadata) < METADATA_CREATE_PARTITIONS_VERSION) {
         snprintf(text, ERRMSG_SIZE, "not while nodes of an older version are part of the cluster");
@@ -346,9 +354,6 @@ static int check_more(const struct control *c, const struct metadata_topic *t, u
         snprintf(text, ERRMSG_SIZE, "topic \"%s\" has %u partitions, %u are asked for; allowed: more than it has, up to %u",
                  t->name, t->n_partitions, total, METADATA_PARTITIONS_MAX);
         return ERR_INVALID_PARTITIONS;
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        alive += cluster_node_alive(c->cluster, metadata_fsm_node_at(c->metadata, i)->node);
     }
     if (t->replication > n || alive < t->replication / 2 + 1) {
         snprintf(text, ERRMSG_SIZE, "%u replicas, but only %u of %u nodes are alive: no majority of them could start",

@@ -315,7 +315,8 @@ static int check_room(const struct removal *r)
         }
         for (const struct cairn_shard_status *s = status->shards; s < status->shards + status->shard_count; s++) {
             uint64_t limit = s->log_bytes_max != 0 ? s->log_bytes_max : UINT64_MAX;
-            room += limit > s->log_bytes ? (double)(limit - s->log_bytes) : 0;
+            uint64_t live = s->log_bytes - s->log_dead_bytes;
+            room += limit > live ? (double)(limit - live) : 0;
         }
         cairn_cluster_status_free(status);
         cli_answered(r->cli);

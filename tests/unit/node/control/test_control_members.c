@@ -204,6 +204,49 @@ static void a_decommission_waits_for_the_only_target(void **state)
     fleet_close(&cl);
 }
 
+/* Gives every partition the goal @a, @b, @c. */
+static void move_all(struct fleet *cl, uint32_t a, uint32_t b, uint32_t c)
+{
+    for (uint32_t i = 0; i < 6; i++) {
+        struct control_move m = {.topic = "t", .partition = i, .nodes = {a, b, c}, .n_nodes = 3};
+        assert_int_equal(fleet_move(cl, 1, &m), 0);
+    }
+}
+
+static void a_decommission_does_not_wait_for_a_dead_target(void **state)
+{
+    struct fleet cl;
+
+    fleet_init(&cl, 11, 5);
+    begin(&cl, 5);
+    move_all(&cl, 1, 2, 3);
+    settle(&cl);
+    fleet_kill(&cl, 4, SIM_END_KILL);
+    move_all(&cl, 1, 2, 4);
+    assert_int_equal(change(&cl, 3, METADATA_NODE_LEAVE), 0);
+    fleet_run(&cl, 5000);
+    assert_waits(&cl, 3, "moves to node 4, which is down"); /* it may only be restarting */
+    fleet_run(&cl, 2 * MINUTE_MS);
+    assert_null(node(&cl, 3));
+    assert_int_equal(replicas_on(&cl, 5), 6);
+    fleet_close(&cl);
+}
+
+static void a_decommission_says_that_moves_are_paused(void **state)
+{
+    struct fleet cl;
+
+    fleet_init(&cl, 12, 4);
+    begin(&cl, 4);
+    move_all(&cl, 1, 2, 3);
+    settle(&cl);
+    set(&cl, "moves.paused", "true");
+    move_all(&cl, 1, 2, 4);
+    assert_int_equal(change(&cl, 3, METADATA_NODE_LEAVE), 0);
+    assert_waits(&cl, 3, "cairn rebalance resume");
+    fleet_close(&cl);
+}
+
 /* ---- replace ---------------------------------------------------------------------------------------------------- */
 
 static void a_voter_is_replaced_while_another_is_down_for_a_moment(void **state)
@@ -413,6 +456,8 @@ int main(void)
         cmocka_unit_test(healing_waits_if_many_nodes_or_a_rack_are_missing),
         cmocka_unit_test(one_broken_link_makes_no_node_missing),
         cmocka_unit_test(voters_spread_over_racks),
+        cmocka_unit_test(a_decommission_does_not_wait_for_a_dead_target),
+        cmocka_unit_test(a_decommission_says_that_moves_are_paused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
