@@ -120,6 +120,8 @@ struct transport *cluster_transport(struct cluster *c);
 const char *cluster_peer_address(const struct cluster *c); /* as bound */
 /* Damage has hit the shard log of @group, and nobody knows which replicas. So one that is missing there may have voted. */
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group);
+/* Whether this node's replica of @group may be in any shard, and not only in its default one. */
+bool cluster_chooses_shard(const struct cluster *c, uint64_t group);
 /* Every replica that such logs may have lost has a successor by now. */
 void cluster_logs_healed(struct cluster *c);
 
@@ -140,6 +142,7 @@ bool cluster_node_link_cut(const struct cluster *c, uint32_t node);
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
 /* At least one log of @node is full, or its disk stands still. */
 bool cluster_node_full(const struct cluster *c, uint32_t node);
+bool cluster_shard_full(const struct cluster *c, uint32_t shard); /* of this node */
 /* The same for the log that holds, or would hold, @group on @node. So that replica can neither lead nor be copied. */
 bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group);
 /* The metadata of @node is not current (cluster_is_current()), so it refuses clients. Older programs do not tell it. */

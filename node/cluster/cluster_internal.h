@@ -33,6 +33,11 @@ struct cluster_peer {
     bool in_cluster;   /* its hello named our cluster */
     bool member;       /* known to be one (cluster_peers_is_member) */
     uint32_t full_shards; /* one bit for each of its logs that it has reported as full */
+    struct {
+        uint64_t *exceptions; /* ascending; see FullGroups in cluster.proto */
+        size_t n;
+        bool all;
+    } full_groups;
     uint32_t shards;      /* 0: not known, so a full log counts for all groups */
     bool starting;     /* it has said that its metadata is not current */
     bool link_cut;     /* it has said that its link to a living node is cut */

@@ -31,6 +31,7 @@
 #define CLUSTER_METADATA_RETRY_MS 500          /* how often founding, registering and confirming are tried */
 #define CLUSTER_COMMAND_MAX_BYTES (900u << 10) /* per encoded command; it must fit in a frame's message */
 #define CLUSTER_LEADERS_MAX (1u << 20)         /* groups whose leader is remembered */
+#define CLUSTER_FULL_EXCEPTIONS_MAX 4096       /* per message */
 #define CLUSTER_HINTS_MAX 2000                 /* per message */
 /* how often all leaders are announced again, because messages may have been lost */
 #define CLUSTER_LEADERS_ALL_MS 60000

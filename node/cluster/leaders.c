@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/shard/shard_map.h"
 
 void leaders_init(struct cluster *c)
 {
@@ -141,6 +142,25 @@ void cluster_leader_forget(struct cluster *c, uint64_t group)
     }
 }
 
+static int compare_groups(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+/* Takes the array out of @m. */
+static void take_full_groups(struct cluster_peer *p, Cairn__Cluster__FullGroups *m)
+{
+    free(p->full_groups.exceptions);
+    p->full_groups.exceptions = m->exceptions;
+    p->full_groups.n = m->n_exceptions;
+    p->full_groups.all = m->all;
+    m->exceptions = NULL;
+    m->n_exceptions = 0;
+}
+
 void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, size_t size)
 {
     struct cluster_peer *p = cluster_peers_find(c, node);
@@ -159,6 +179,9 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
         p->link_cut = m->link_cut;
         p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
         p->starting = m->starting;
+    }
+    if (p != NULL && m->full_groups != NULL) {
+        take_full_groups(p, m->full_groups);
     }
     missed_receive(c, node, m);
     if (m->again) {
@@ -185,6 +208,8 @@ struct hints {
     Cairn__Cluster__LeaderHint items[CLUSTER_HINTS_MAX];
     Cairn__Cluster__LeaderHint *pointers[CLUSTER_HINTS_MAX];
     size_t n;
+    Cairn__Cluster__FullGroups full_groups;
+    uint64_t exceptions[CLUSTER_FULL_EXCEPTIONS_MAX];
 };
 
 Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
@@ -199,6 +224,18 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
     return m;
 }
 
+static Cairn__Cluster__FullGroups *describe_full_groups(const struct cluster *c, struct hints *h)
+{
+    size_t n = shard_map_exceptions(c->shards, c->leaders.full_shards, h->exceptions, CLUSTER_FULL_EXCEPTIONS_MAX);
+
+    cairn__cluster__full_groups__init(&h->full_groups);
+    h->full_groups.all = n > CLUSTER_FULL_EXCEPTIONS_MAX;
+    h->full_groups.n_exceptions = h->full_groups.all ? 0 : n;
+    h->full_groups.exceptions = h->exceptions;
+    qsort(h->exceptions, h->full_groups.n_exceptions, sizeof h->exceptions[0], compare_groups);
+    return &h->full_groups;
+}
+
 /* Send to one node, or to all connected ones (@node 0). */
 static void send_hints(struct cluster *c, uint32_t node, struct hints *h)
 {
@@ -206,6 +243,9 @@ static void send_hints(struct cluster *c, uint32_t node, struct hints *h)
     uint8_t *message;
     size_t size;
 
+    if (c->leaders.full_shards != 0 && !c->closing) {
+        m.full_groups = describe_full_groups(c, h);
+    }
     m.hints = h->pointers;
     m.n_hints = h->n;
     h->n = 0;
@@ -292,15 +332,26 @@ bool cluster_node_full(const struct cluster *c, uint32_t node)
     return node == c->node ? c->leaders.full_shards != 0 : p != NULL && p->full_shards != 0;
 }
 
+bool cluster_shard_full(const struct cluster *c, uint32_t shard)
+{
+    return (c->leaders.full_shards >> shard & 1) != 0;
+}
+
 bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group)
 {
     const struct cluster_peer *p;
 
     if (node == c->node) {
-        return (c->leaders.full_shards >> (group % c->id.shards) & 1) != 0;
+        return cluster_shard_full(c, shard_map_find(c->shards, group));
     }
     p = cluster_peers_find(c, node);
-    return p != NULL && (p->full_shards >> (p->shards > 0 ? group % p->shards : 0) & 1) != 0;
+    if (p == NULL || p->full_shards == 0) {
+        return false;
+    }
+    bool by_default = (p->full_shards >> (p->shards > 0 ? group % p->shards : 0) & 1) != 0;
+    bool is_exception = p->full_groups.n > 0 && bsearch(&group, p->full_groups.exceptions, p->full_groups.n,
+                                                        sizeof group, compare_groups) != NULL;
+    return p->full_groups.all || by_default != is_exception;
 }
 
 void leaders_turn(struct cluster *c)

@@ -384,6 +384,7 @@ static void drop(struct cluster *c, struct cluster_peer *p)
     cluster_peers_link(c, p->node, false);
     HASH_DEL(c->peers, p);
     free(p->parts.bytes);
+    free(p->full_groups.exceptions);
     free(p);
 }
 
@@ -464,6 +465,7 @@ void cluster_peers_free(struct cluster *c)
     HASH_ITER (hh, c->peers, p, next) {
         HASH_DEL(c->peers, p);
         free(p->parts.bytes);
+        free(p->full_groups.exceptions);
         free(p);
     }
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "proto/base/mutant.h"
 
 void metadata_renew(struct cluster *c, const char *why)
 {
@@ -185,8 +186,17 @@ bool renew_missing_logs(struct cluster *c, struct shards *set)
     return true;
 }
 
+bool cluster_chooses_shard(const struct cluster *c, uint64_t group)
+{
+    return c->id.has_log_dirs && group != METADATA_GROUP && !metadata_is_coordinator(group) &&
+           metadata_fsm_version(c->metadata.fsm) >= METADATA_DISK_CHOICE_VERSION;
+}
+
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group)
 {
+    if (cluster_chooses_shard(c, group) && !MUTANT(LOST_LOG_BY_GROUP_ID)) {
+        return c->id.wals_lost != 0; /* only the log itself knew that it had the replica */
+    }
     return (c->id.wals_lost >> (group % c->id.shards) & 1) != 0;
 }
 

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/log_starts.h"
 #include "node/cluster/small_file.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
@@ -132,6 +133,31 @@ static bool write_history(struct cluster *c, const struct start_history *history
     return rv == 0;
 }
 
+static int encode(struct cluster *c);
+
+/* Does not use the worker. If that has the file just now, or the write fails, the tick writes it. */
+static void write_now(struct cluster *c)
+{
+    struct starts *s = &c->starts;
+
+    s->changed = true;
+    if (s->data == NULL && encode(c) == 0) {
+        s->changed = small_file_replace(c->env, s->dir, "starts", s->data, s->size) != 0;
+        free(s->data);
+        s->data = NULL;
+    }
+}
+
+/* Whether the refusal may have been about a disk that is gone now: a newer one is in its place, or an empty one, which
+ * needs "cairn node replace". The peers then judge the node again. */
+static bool disk_was_exchanged(const struct cluster *c, const struct log_starts *logs)
+{
+    if (!c->id.has_log_dirs || logs->older != 0) {
+        return false;
+    }
+    return c->new_logs != 0 || (logs->extended && logs->unknown == 0);
+}
+
 void starts_recovered(struct cluster *c)
 {
     struct log_progress recovered = {.n = shards_count(c->shards)};
@@ -140,15 +166,24 @@ void starts_recovered(struct cluster *c)
         recovered.ids[i] = log_id(shards_at(c->shards, i));
         recovered.flushes[i] = shard_recovery(shards_at(c->shards, i))->last_flush;
     }
-    if (start_history_end(&c->id.history, &recovered)) {
+    struct log_starts logs = log_starts_end(&c->id, &recovered);
+    if (c->starts.stale && disk_was_exchanged(c, &logs)) {
+        log_event(c->env->logger, LOG_INFO, "refused_disk_exchanged", "node=%u", c->node);
+        c->starts.stale = false;
+        write_now(c); /* before the history, after which no start would see the exchange again */
+    }
+    if (start_history_end(&c->id.history, &recovered) || logs.changed) {
         (void)write_history(c, &c->id.history); /* or with the next change of the identity */
     }
     c->starts.tag = env_random(c->env) | 1;
     transport_set_recovered(c->transport, &recovered, c->starts.tag, &c->id.history);
     if (c->starts.stale) {
         cluster_refuse(c, ERR_STALE_BOOT,
-                       "a peer has refused this data directory as an old copy at an earlier start; bring the newest "
-                       "data directory back, or empty it and run \"cairn node replace\"");
+                       c->id.has_log_dirs
+                           ? "a peer has refused one of this node's disks as an old copy at an earlier start; mount "
+                             "the newest one, or empty the old log's directory and run \"cairn node replace\""
+                           : "a peer has refused this data directory as an old copy at an earlier start; bring the "
+                             "newest data directory back, or empty it and run \"cairn node replace\"");
     }
 }
 
@@ -166,7 +201,11 @@ static bool enter_history(struct cluster *c)
     c->starts.history_retry_ms = env_now_ms(c->env) + CLUSTER_STARTS_RETRY_MS;
     history = c->id.history;
     start_history_add(&history, c->starts.tag, c->id.boot);
-    return write_history(c, &history);
+    if (!write_history(c, &history)) {
+        return false;
+    }
+    log_starts_begin(&c->id, c->starts.tag);
+    return true;
 }
 
 void starts_own_progress(void *data, struct log_progress *out)
@@ -241,12 +280,7 @@ void starts_refused(struct cluster *c)
         return;
     }
     s->stale = true;
-    s->changed = true;
-    if (s->data == NULL && encode(c) == 0) {
-        s->changed = small_file_replace(c->env, s->dir, "starts", s->data, s->size) != 0;
-        free(s->data);
-        s->data = NULL;
-    }
+    write_now(c);
 }
 
 static void write_file(struct env_work *work)

@@ -110,6 +110,11 @@ struct local *reconcile_find(const struct control *c, uint64_t group);
 /* The replica of @p that the metadata places on this node's disk. NULL: none. */
 const struct metadata_replica *reconcile_own_replica(const struct control *c, const struct metadata_partition *p);
 
+/* ---- disks.c ------------------------------------------------------------------------------------------------- */
+
+/* The shard for a new local replica of @group: with log.dirs, one on the emptiest disk. */
+uint32_t disks_choose_shard(const struct control *c, uint64_t group);
+
 /* ---- replace.c: asks for successors of corrupt replicas ------------------------------------------------------ */
 
 struct replace {

@@ -4,6 +4,7 @@
 
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/shard/shard_map.h"
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
@@ -111,7 +112,7 @@ static bool is_on_shard(const struct control *c, const struct metadata_topic *t,
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct metadata_partition *p = &t->partitions[i];
 
-        if (p->group % shards_count(c->shards) == shard && reconcile_own_replica(c, p) != NULL) {
+        if (shard_map_find(c->shards, p->group) == shard && reconcile_own_replica(c, p) != NULL) {
             return true;
         }
     }
@@ -167,7 +168,7 @@ static void measure_next(struct control *c)
 {
     c->purge.busy = true;
     c->purge.op = (struct shard_op){.run = measure, .done = measured};
-    shards_submit(c->shards, c->purge.shard, &c->purge.op); /* group id i is on shard i */
+    shards_submit_to(c->shards, c->purge.shard, &c->purge.op);
 }
 
 void purge_tick(struct control *c, uint64_t now_ms)

@@ -14,6 +14,7 @@
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/metadata/producer_ids.h"
+#include "node/shard/shard_map.h"
 
 struct reconcile_op {
     struct control *control;
@@ -31,6 +32,7 @@ struct reconcile_op {
 struct scan_op {
     struct replica_list list;
     struct control *control;
+    uint32_t shard;
 };
 
 struct local *reconcile_find(const struct control *c, uint64_t group)
@@ -51,7 +53,8 @@ static void local_fail(struct control *c, struct local *l)
 static struct local *local_add(struct control *c, uint64_t group, uint64_t replica, enum local_state state)
 {
     struct local *l = calloc(1, sizeof *l);
-    if (l == NULL) {
+    if (l == NULL || shard_map_assign(c->shards, group, disks_choose_shard(c, group)) != 0) {
+        free(l);
         return NULL;
     }
     l->group = group;
@@ -76,6 +79,8 @@ static void local_drop(struct control *c, struct local *l)
     free(l);
 }
 
+static bool delete_superseded(struct control *c, uint64_t group, uint32_t shard);
+
 static void scan_done(struct shard_op *op)
 {
     struct scan_op *scan = container_of(op, struct scan_op, list.op);
@@ -84,6 +89,10 @@ static void scan_done(struct shard_op *op)
 
     for (size_t i = 0; i < scan->list.n && !failed; i++) {
         const struct replica_found *found = &scan->list.found[i];
+        if (shard_map_find(c->shards, found->group) != scan->shard) {
+            failed = !delete_superseded(c, found->group, scan->shard);
+            continue;
+        }
         enum local_state sound = found->unfinished ? LOCAL_UNIMPORTED : LOCAL_OPEN;
         struct local *l = local_add(c, found->group, found->replica, found->damaged ? LOCAL_FAILED : sound);
         if (l == NULL) {
@@ -114,9 +123,10 @@ void reconcile_open(struct control *c)
             env_fatal(c->env, "out of memory while listing the local replicas");
         }
         scan->control = c;
+        scan->shard = i;
         scan->list.op.run = replica_list_run;
         scan->list.op.done = scan_done;
-        shards_submit(c->shards, i, &scan->list.op); /* group id i is on shard i */
+        shards_submit_to(c->shards, i, &scan->list.op);
     }
 }
 
@@ -288,6 +298,7 @@ static void deleted(struct shard_op *shard_op)
     struct reconcile_op *op = container_of(shard_op, struct reconcile_op, u.delete.op);
     struct control *c = op->control;
     local_drop(c, reconcile_find(c, op->group));
+    shard_map_remove(c->shards, op->group);
     if (metadata_fsm_group_deleted(c->metadata, op->group)) {
         cluster_leader_forget(c->cluster, op->group);
     }
@@ -307,6 +318,25 @@ static void delete_replica(struct control *c, struct local *l)
     op->u.delete.op.run = replica_delete_run;
     op->u.delete.op.done = deleted;
     shards_submit(c->shards, l->group, &op->u.delete.op);
+}
+
+static void superseded_deleted(struct shard_op *shard_op)
+{
+    op_end(container_of(shard_op, struct reconcile_op, u.delete.op));
+}
+
+/* Another shard has a newer replica of @group (node/shard/shard_map.c). False: out of memory. */
+static bool delete_superseded(struct control *c, uint64_t group, uint32_t shard)
+{
+    struct reconcile_op *op = op_new(c, group);
+    if (op == NULL) {
+        return false;
+    }
+    op->u.delete.group = group;
+    op->u.delete.op.run = replica_delete_run;
+    op->u.delete.op.done = superseded_deleted;
+    shards_submit_to(c->shards, shard, &op->u.delete.op);
+    return true;
 }
 
 static void configured(struct shard_op *shard_op)

@@ -34,7 +34,7 @@ const struct metrics_row metrics_shard_rows[] = {
     GAUGE32(shard_stats, log_full, "log_full", "1 while record batches are refused because the log is full."),
     GAUGE(shard_stats, log_dead_bytes, "log_dead_bytes", "Bytes in the shard log that wait for the cleaner."),
     GAUGE(shard_stats, log_full_in_s, "log_full_in_seconds",
-          "Time until the log is full, if it goes on growing as in the last 24 hours. Ten years if it does not grow."),
+          "Time until the log is full, if its live data grows as in the last 24 hours. Ten years if it does not grow."),
     COUNTER(shard_stats, refused_full, "log_full_refusals_total",
             "Record batches that were refused because the log was full."),
     COUNTER(shard_stats, compactions, "compactions_total", "Passes of compaction over a partition."),

@@ -403,7 +403,7 @@ static int begin_part(struct service_fetch *f, struct service_fetch_part *part, 
         f->pending -= rv != 0;
         return rv;
     }
-    service_fetch_shard_add(&f->shards[part->cursor.group % service_shards(f->service)], &part->cursor);
+    service_fetch_shard_add(&f->shards[service_shard_of(f->service, part->cursor.group)], &part->cursor);
     return 0;
 }
 

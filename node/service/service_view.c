@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
+#include "node/shard/shard_map.h"
 
 #define LISTED_MS 1500 /* outlasts a failover */
 
@@ -64,7 +65,7 @@ uint32_t service_shards(const struct service *s)
 
 uint32_t service_shard_of(const struct service *s, uint64_t group)
 {
-    return (uint32_t)(group % service_shards(s));
+    return shard_map_find(cluster_shards(s->cluster), group);
 }
 
 const char *service_log_dir(const struct service *s, uint32_t shard)

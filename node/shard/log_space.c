@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "node/shard/shard_internal.h"
 
@@ -19,33 +20,54 @@ static enum log_space_state state_of(const struct wal_space *space, enum log_spa
 
 /* ---- how fast it grows ------------------------------------------------------------------------------------------- */
 
+/* The cleaner frees the other bytes when their space is needed. */
+static uint64_t live_bytes(const struct wal_space *space)
+{
+    return space->used_bytes - space->dead_bytes;
+}
+
 static void take_sample(struct shard *shard, const struct wal_space *space)
 {
     struct log_growth *g = &shard->log_growth;
     uint64_t now_ms = env_now_ms(shard->env);
     if (g->n == 0 || now_ms - g->time_ms[(g->n - 1) % LOG_GROWTH_SAMPLES] >= LOG_GROWTH_STEP_MS) {
         g->time_ms[g->n % LOG_GROWTH_SAMPLES] = now_ms;
-        g->bytes[g->n % LOG_GROWTH_SAMPLES] = space->used_bytes;
+        g->bytes[g->n % LOG_GROWTH_SAMPLES] = live_bytes(space);
         g->n++;
     }
+}
+
+/* The largest sample from number @first until @until_ms. */
+static uint64_t peak_bytes(const struct log_growth *g, uint32_t first, uint64_t until_ms)
+{
+    uint64_t peak = 0;
+
+    for (uint32_t i = first; i < g->n && g->time_ms[i % LOG_GROWTH_SAMPLES] <= until_ms; i++) {
+        peak = MAX(peak, g->bytes[i % LOG_GROWTH_SAMPLES]);
+    }
+    return peak;
 }
 
 uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *space)
 {
     const struct log_growth *g = &shard->log_growth;
-    uint32_t oldest = g->n > LOG_GROWTH_SAMPLES ? g->n % LOG_GROWTH_SAMPLES : 0;
-    uint64_t past_ms = env_now_ms(shard->env) - g->time_ms[oldest];
+    uint32_t first = g->n > LOG_GROWTH_SAMPLES ? g->n - LOG_GROWTH_SAMPLES : 0;
+    uint64_t first_ms = g->time_ms[first % LOG_GROWTH_SAMPLES];
+    uint64_t past_ms = env_now_ms(shard->env) - first_ms;
+    uint64_t live = live_bytes(space);
     double seconds;
 
     if (space->used_bytes >= space->limit_bytes) {
         return 0;
     }
+    /* Under retention or compaction a log levels off, and then only moves up and down. So it counts as growing only if
+     * it is larger than at any time in the first third of the samples. */
     if (g->n == 0 || past_ms < LOG_GROWTH_LEAST_MS ||
-        space->used_bytes <= g->bytes[oldest] + space->limit_bytes / LOG_GROWTH_LEAST_PART) {
+        live <= peak_bytes(g, first, first_ms + past_ms / 3) + space->limit_bytes / LOG_GROWTH_LEAST_PART) {
         return LOG_FULL_IN_MAX_S;
     }
-    seconds = (double)(space->limit_bytes - space->used_bytes) * (double)past_ms / 1000 /
-              (double)(space->used_bytes - g->bytes[oldest]);
+    seconds = (double)(space->limit_bytes - live) * (double)past_ms / 1000 /
+              (double)(live - g->bytes[first % LOG_GROWTH_SAMPLES]);
     return seconds < LOG_FULL_IN_MAX_S ? (uint64_t)seconds : LOG_FULL_IN_MAX_S;
 }
 
@@ -87,7 +109,7 @@ static enum group_space space_for_groups(const struct wal_space *space, enum log
     if (state != LOG_SPACE_ENOUGH) {
         return GROUP_SPACE_NEARLY_FULL;
     }
-    return space->used_bytes - space->dead_bytes >= space->limit_bytes / 100 * LOG_SPACE_SHORT_PERCENT
+    return live_bytes(space) >= space->limit_bytes / 100 * LOG_SPACE_SHORT_PERCENT
                ? GROUP_SPACE_SHORT
                : GROUP_SPACE_ENOUGH;
 }
@@ -106,6 +128,8 @@ void log_space_turn(struct shard *shard)
     struct wal_space space;
     wal_space(shard->wal, &space);
     take_sample(shard, &space);
+    uint64_t live_percent = live_bytes(&space) * 100 / MAX(space.limit_bytes, 1);
+    atomic_store_explicit(&shard->live_percent, (uint32_t)MIN(live_percent, 100), memory_order_relaxed);
     enum log_space_state state = state_of(&space, shard->log_space);
     group_host_space(shard->host, space_for_groups(&space, state));
     if (state == shard->log_space) {

@@ -20,13 +20,13 @@ struct wal_space;
 
 enum log_space_state { LOG_SPACE_ENOUGH, LOG_SPACE_LOW, LOG_SPACE_FULL };
 
-#define LOG_GROWTH_SAMPLES 24        /* the rate at which the log grows is that of the last day */
-#define LOG_GROWTH_STEP_MS 3600000   /* from sample to sample */
+#define LOG_GROWTH_SAMPLES 1440      /* the rate at which the log grows is that of the last day */
+#define LOG_GROWTH_STEP_MS 60000     /* from sample to sample */
 #define LOG_GROWTH_LEAST_MS 600000   /* a shorter time tells no rate */
-#define LOG_GROWTH_LEAST_PART 100    /* growth by less than this part of the limit is that of single files */
+#define LOG_GROWTH_LEAST_PART 100    /* growth by less than this part of the limit is noise */
 #define LOG_FULL_IN_MAX_S 315360000u /* ten years: the log does not grow, or its rate is not known yet */
 
-/* The size of the log, hour by hour. */
+/* The size of the live data in the log, minute by minute. */
 struct log_growth {
     uint64_t time_ms[LOG_GROWTH_SAMPLES];
     uint64_t bytes[LOG_GROWTH_SAMPLES];
@@ -38,7 +38,7 @@ struct log_growth {
 void log_space_tick(struct shard *shard);
 /* Log a line if the state has changed. Each turn. */
 void log_space_turn(struct shard *shard);
-/* In how many seconds the log is full, if it goes on growing as it did. At most LOG_FULL_IN_MAX_S. */
+/* In how many seconds the log is full, if its live data goes on growing as it did. At most LOG_FULL_IN_MAX_S. */
 uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *space);
 /* 0, or ERR_NO_SPACE with @text (ERRMSG_SIZE): which limit was reached and what to do. Counts refusals. */
 int log_space_accepts(struct shard *shard, char *text) MUST_USE;

@@ -220,8 +220,7 @@ struct resume_scan {
     uint32_t damaged;
 };
 
-/* Other groups in the shard log are the metadata group, snapshots, and what was deleted. */
-static bool is_replica(const struct wal_group_info *info)
+bool replica_is_stored(const struct wal_group_info *info)
 {
     return info->group != METADATA_GROUP && (info->group & GROUP_STATE_LOG) == 0 && !info->tombstone;
 }
@@ -236,7 +235,8 @@ static void resume_one(void *data, struct wal_group *g)
     if (info.tombstone && info.group != METADATA_GROUP) {
         wal_tombstone_forget(scan->shard->wal, info.group); /* see deleted() */
     }
-    if (!is_replica(&info) || scan->err != 0) {
+    if (!replica_is_stored(&info) || scan->err != 0 ||
+        shard_map_find(scan->shard->set, info.group) != scan->shard->id) {
         return;
     }
     if (info.damaged) {
@@ -430,7 +430,7 @@ static void list_one(void *data, struct wal_group *g)
     struct wal_group_info info;
 
     wal_group_info(g, &info);
-    if (!is_replica(&info)) {
+    if (!replica_is_stored(&info)) {
         return;
     }
     if (list->n == list->capacity) {

@@ -201,6 +201,11 @@ void shards_submit_to(struct shards *set, uint32_t id, struct shard_op *op)
     env_post(shard->env, &op->message);
 }
 
+void shards_submit_after(const struct shard_op *earlier, struct shard_op *op)
+{
+    shards_submit_to(earlier->shard->set, earlier->shard->id, op);
+}
+
 void shard_run_own(struct shard *shard, struct shard_op *op, void (*run)(struct shard *shard, struct shard_op *op))
 {
     op->shard = shard;
@@ -358,6 +363,7 @@ static void drop_all(struct shards *set)
         }
         shard_free(shard);
     }
+    shard_map_free(set);
     free(set);
 }
 
@@ -396,6 +402,10 @@ int shards_open(const struct shards_params *params, struct shards **out, char *e
     rv = shards_recover(params, set, errmsg);
     if (rv != 0) {
         goto err_told;
+    }
+    rv = shard_map_recover(set);
+    if (rv != 0) {
+        goto err_after_set;
     }
     rv = params->ops->recovered != NULL ? params->ops->recovered(params->data, set, errmsg) : 0;
     if (rv != 0) {
@@ -448,6 +458,7 @@ static void all_stopped(struct shards *set)
         }
         shard_free(set->shards[i]);
     }
+    shard_map_free(set);
     free(set);
     closed(data);
 }
@@ -531,7 +542,7 @@ struct shard *shards_at(struct shards *set, uint32_t i)
 
 uint32_t shards_index_of_group(const struct shards *set, uint64_t group)
 {
-    return (uint32_t)(group % set->count);
+    return shard_map_find(set, group);
 }
 
 struct shard *shards_of_group(struct shards *set, uint64_t group)

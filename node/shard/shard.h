@@ -105,6 +105,7 @@ uint64_t shards_next_age(struct shards *set);
 /* Hub thread. */
 void shards_submit(struct shards *set, uint64_t group, struct shard_op *op);
 void shards_submit_to(struct shards *set, uint32_t shard, struct shard_op *op);
+void shards_submit_after(const struct shard_op *earlier, struct shard_op *op); /* to the shard that has @earlier */
 /* The shard's thread. */
 void shard_op_complete(struct shard_op *op);
 

@@ -6,6 +6,7 @@
 #include "node/shard/log_space.h"
 #include "node/shard/replica.h"
 #include "node/shard/shard.h"
+#include "node/shard/shard_map.h"
 #include "proto/record/record_iter.h"
 
 #define SHARD_STILL_MS 400 /* a loop that answers nothing for this long stands still */
@@ -34,6 +35,7 @@ struct shard {
     bool told_full;                 /* the hub knows that this log is full or stands still */
     bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */
     struct log_growth log_growth;
+    _Atomic uint32_t live_percent; /* for the hub: see struct shard_load */
     struct shard_stats stats;
 };
 
@@ -54,6 +56,7 @@ struct shards {
     uint32_t count;
     uint32_t node;
     struct shard *shards[SHARDS_MAX];
+    struct shard_map map;
     uint32_t closing; /* shards whose log is not closed yet */
     void (*closed)(void *data);
     void *closed_data;
@@ -70,6 +73,9 @@ void shard_run_own(struct shard *shard, struct shard_op *op, void (*run)(struct 
 /* Open the log of each shard, before any loop runs. Errors, with @errmsg: those of wal_open(), for the first shard that
  * failed; the logs of other shards may be open. */
 int shards_recover(const struct shards_params *params, struct shards *set, char *errmsg) MUST_USE;
+
+/* Whether a group of a shard's log is a replica, and not the metadata group, a snapshot or something deleted. */
+bool replica_is_stored(const struct wal_group_info *info);
 
 /* Tell the hub that this shard's log is full, or has room again. */
 void shard_tell_full(struct shard *shard, bool full);

@@ -291,6 +291,7 @@
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \
     X(BOOTSTRAP_SERVES_AT_ONCE, "a lone seed on an empty disk serves before its old cluster can call it")              \
+    X(LOST_LOG_BY_GROUP_ID, "a replica that was on a lost disk starts empty under its old id")                         \
     X(LOG_DIR_NOT_SYNCED, "a log is recorded before its name in one of log.dirs is durable")                           \
     X(MISSING_LOG_CREATED, "a node creates an empty log where a disk is not mounted")                                  \
     X(IDENTITY_NOT_SYNCED, "a node acts on its identity before it is durable")

@@ -10,6 +10,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/fetch/session_cache.h"
 #include "node/service/service_internal.h"
+#include "node/shard/shard_map.h"
 #include "proto/base/mutant.h"
 
 static struct session_entry *entry_of(struct fetch_cursor *cursor)
@@ -212,11 +213,12 @@ static void resolve_all(struct fetch_session *session, const struct service_fetc
 {
     const struct service_context *ctx = f->ctx;
     uint64_t revision = metadata_fsm_revision(service_metadata(f->service));
+    uint64_t map_revision = shard_map_revision(cluster_shards(f->service->cluster));
     struct service_fetch_topic last = {0};
 
-    if (session->stable == f->stable && session->resolved.call == ctx->call &&
-        session->resolved.listener == ctx->listener && strcmp(session->resolved.address, ctx->address) == 0 &&
-        strcmp(session->resolved.rack, f->rack) == 0 &&
+    if (session->resolved.shard_map_revision == map_revision && session->stable == f->stable &&
+        session->resolved.call == ctx->call && session->resolved.listener == ctx->listener &&
+        strcmp(session->resolved.address, ctx->address) == 0 && strcmp(session->resolved.rack, f->rack) == 0 &&
         (session->resolved.revision == revision || MUTANT(SESSION_KEEPS_RIGHTS))) {
         return;
     }
@@ -225,12 +227,14 @@ static void resolve_all(struct fetch_session *session, const struct service_fetc
         uint64_t group = 0;
         if (list_empty(&e->link) &&
             (session->stable != f->stable || service_fetch_resolve(f, &e->part, &last, &group) != 0 ||
-             group != e->part.cursor.group || from_follower != e->part.cursor.from_follower)) {
+             group != e->part.cursor.group || from_follower != e->part.cursor.from_follower ||
+             e->shard != service_shard_of(f->service, group))) {
             mark_changed(session, e);
         }
     }
     session->stable = f->stable;
     session->resolved.revision = revision;
+    session->resolved.shard_map_revision = map_revision;
     session->resolved.call = ctx->call;
     session->resolved.listener = ctx->listener;
     snprintf(session->resolved.address, sizeof session->resolved.address, "%s", ctx->address);
@@ -251,7 +255,11 @@ static int attach(struct fetch_session *session, const struct service_fetch *f, 
     if (metadata_is_coordinator(group) || (e->attached && group != e->part.cursor.group)) {
         return ERR_UNKNOWN_TOPIC; /* the topic was created again, and the cursor must leave its old shard first */
     }
-    shard = &session->shards[group % service_shards(f->service)];
+    if (e->attached && e->shard != service_shard_of(f->service, group)) {
+        return ERR_NOT_LEADER; /* the same for a replica that was created or deleted meanwhile */
+    }
+    e->shard = service_shard_of(f->service, group);
+    shard = &session->shards[e->shard];
     shard->parts += !e->attached;
     e->attached = true;
     e->part.cursor.group = group;

@@ -276,7 +276,7 @@ void session_entry_forget(struct fetch_session *session, struct session_entry *e
 void session_entry_detach(struct fetch_session *session, struct session_entry *e)
 {
     if (e->attached) {
-        struct service_fetch_shard *shard = &session->shards[e->part.cursor.group % service_shards(session->service)];
+        struct service_fetch_shard *shard = &session->shards[e->shard];
         e->attached = false;
         e->part.cursor.removed = true;
         shard->parts--;

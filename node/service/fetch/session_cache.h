@@ -12,8 +12,9 @@ struct session_entry {
         int64_t last_stable;
         int64_t log_start;
     } reported;
-    uint64_t turn;    /* the entry with the lowest is served first */
-    bool attached;    /* its cursor is in the fetch set of its shard */
+    uint64_t turn; /* the entry with the lowest is served first */
+    bool attached; /* its cursor is in the fetch set of @shard */
+    uint32_t shard;
     struct list link; /* in session->changed, in session->forgotten, or in neither */
     UT_hash_handle hh;
     char key[]; /* the partition, then the topic's name or id */
@@ -30,6 +31,7 @@ struct fetch_session {
     /* For this, all entries have been authorized and their groups looked up. */
     struct {
         uint64_t revision; /* of the metadata */
+        uint64_t shard_map_revision;
         const struct service_call *call;
         const char *listener;
         char address[SERVICE_PEER_SIZE];

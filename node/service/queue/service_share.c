@@ -82,7 +82,7 @@ static void hurry(struct share_run *run)
         if (part->under_way) {
             run->pending++;
             part->op.hurry = (struct shard_op){.run = queue_hurry_run, .done = hurried};
-            shards_submit(cluster_shards(s->cluster), part->op.raft_group, &part->op.hurry);
+            shards_submit_after(&part->op.op, &part->op.hurry);
         }
     }
 }

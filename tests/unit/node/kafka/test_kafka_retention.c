@@ -147,6 +147,25 @@ static void a_log_that_grows_is_full_at_some_time(void **state)
     assert_in_range(log_space_full_in_s(shard, &space), 2 * 3600 * (1000 / 90), 2 * 3600 * (1000 / 30));
 }
 
+static void a_log_that_retention_keeps_level_is_never_full(void **state)
+{
+    struct shards *shards = cluster_shards(node_cluster(d.nodes[0].node));
+    const struct metadata_topic *t = metadata_fsm_topic(cluster_metadata(node_cluster(d.nodes[0].node)), &topic);
+    struct shard *shard = shards_of_group(shards, t->partitions[0].group);
+    struct wal_space space;
+
+    assert_int_equal(set_config("retention.bytes", "20000000", SET), 0);
+    for (int minute = 0; minute < 20; minute++) {
+        for (int i = 0; i < 2500; i++) {
+            produce_one(0, 3000, now_ms());
+        }
+        door_run(&d, 60000);
+    }
+    wal_space(shard->wal, &space);
+    assert_true(space.used_bytes > space.limit_bytes / 50);
+    assert_int_equal(log_space_full_in_s(shard, &space), LOG_FULL_IN_MAX_S);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +176,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_idle_partition_writes_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_log_that_grows_is_full_at_some_time, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_that_jumps_deletes_nothing_for_a_day, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_log_that_retention_keeps_level_is_never_full, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""What Cairn tells an operator to do after a failure works: repair_advice.py BUILD_DIR SCENARIO"""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from cairntest import Cairn, Cluster, check, wait_until
+
+HOOK = Path(__file__).resolve().parents[2] / "deploy" / "node-hook"
+RECORDS = "".join(f"{i}\n" for i in range(100))
+
+
+def write_and_wait(cairn, node):
+    """Returns when the peers have heard how far the logs of `node` have got."""
+    known = Path(cairn.cluster.nodes[2].data_dir, "starts")
+    cairn.until(f"node undrain {node.id} --wait")
+    for _ in range(3):
+        before = known.read_bytes()
+        for partition in range(4):
+            cairn.until(f"produce --topic t --partition {partition}", stdin=RECORDS)
+        wait_until("node 2 stores the progress of its peers", lambda old=before: known.read_bytes() != old, 60)
+
+
+def expect_refusal(node):
+    size = len(node.log())
+    node.start()
+    check(node.wait_exit(60) == 2 and "node_refused" in node.log()[size:], node.log()[size:])
+
+
+def old_copy_of_one_disk(build_dir):
+    with Cluster(os.path.join(build_dir, "node", "cairnd"), 3, shards=2) as cluster:
+        node = cluster.nodes[1]
+        first, disk, old, newest = (Path(cluster.dir, name) for name in ("first", "disk", "old", "newest"))
+        first.mkdir()
+        disk.mkdir()
+        node.config["log.dirs"] = f"{first},{disk}"
+        cluster.start()
+        cluster.wait_formed(limit_s=120)
+        cairn = Cairn(cluster)
+        cairn.run("topic create t --partitions 4")
+        node.term()
+        shutil.copytree(disk, old)
+
+        def mount_old_copy():
+            node.start()
+            write_and_wait(cairn, node)
+            node.term()
+            disk.rename(newest)
+            old.rename(disk)
+            expect_refusal(node)
+
+        mount_old_copy()
+        for peer in (2, 3):  # it stays refused without the nodes that know better
+            cluster.nodes[peer].term()
+        for _ in range(3):
+            expect_refusal(node)
+        for peer in (2, 3):
+            cluster.nodes[peer].start()
+        disk.rename(old)
+        newest.rename(disk)
+
+        mount_old_copy()  # the node works with the right disk, and refuses the old one again
+        (log,) = disk.glob("shard-*")
+        shutil.rmtree(log)
+        log.mkdir()
+        cairn.until("node replace 1 --yes")
+        node.start()
+        write_and_wait(cairn, node)
+        cairn.until("cluster check")
+
+
+def majority_lost(build_dir):
+    with Cluster.started(build_dir) as cluster:
+        cairn = Cairn(cluster)
+        cairn.run("topic create t --partitions 3")
+        cairn.run("produce --topic t", stdin=RECORDS)
+        cairn.until("node undrain 3 --wait")
+        for number in (1, 2):
+            cluster.nodes[number].kill()
+
+        # systemd runs this before it restarts a node that has crashed
+        path = os.pathsep.join([str(Path(cairn.program).parent), os.environ["PATH"]])
+        environment = {**cairn.environment, "PATH": path}
+        environment["CAIRN_BOOTSTRAP"] = f"unix:{cluster.nodes[1].data_dir}/admin.sock"
+        hook = subprocess.run([HOOK, "stopping", "1"], env=environment, capture_output=True, text=True, check=False)
+        check(hook.returncode == 0 and "is not running" in hook.stdout, str(hook))
+
+        cairn.until("partition recover --all --accept-data-loss --yes")
+        cairn.until("partition list --leaderless")
+        for _ in range(2):
+            cluster.add_node().start()
+        wait_until("the new nodes have joined", lambda: cairn.attempt("node list").stdout.count("alive") == 3, 120)
+        for number in (1, 2):
+            cairn.run(f"node decommission {number} --yes --wait", says="was removed")
+        cairn.until("cluster check")
+
+
+if __name__ == "__main__":
+    {"old_copy_of_one_disk": old_copy_of_one_disk, "majority_lost": majority_lost}[sys.argv[2]](sys.argv[1])
