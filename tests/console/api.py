@@ -88,6 +88,15 @@ def conditions(s):
     same("with a schema", [json.loads(r["value"])["id"] for r in s.read("payments", "--schema --field amount=7")], ["pay_7"])
 
 
+def raw_avro(s):
+    s.run("topic create days --partitions 1")
+    s.run("schema register days-value", stdin=json.dumps({"type": "int", "logicalType": "date"}))
+    s.run("produce days --schema days-value", stdin='"2022-01-08"')
+    same("as a date", [r["value"] for r in s.search("days", schema="true")[0]], ['"2022-01-08"'])
+    same("as a number", [r["value"] for r in s.search("days", raw_avro="true")[0]], ["19000"])
+    s.run("topic delete days --purge")
+
+
 def nothing_is_missed(s):
     """A key in the wrong partition, a record that came late, more records in a batch than a scan holds, many partitions."""
     found, steps = s.search("orders", key="cus_5", limit=3)
@@ -234,8 +243,8 @@ def main():
         s.config["http.hosts"] = "other, *.cairn.test"
         s.begin()
         s.fill()
-        for test in (conditions, nothing_is_missed, described_and_like_the_command, follow, bad_requests, history, *changes.TESTS,
-                     a_node_stops, who_may, *changes.TESTS_WITH_USERS):
+        for test in (conditions, raw_avro, nothing_is_missed, described_and_like_the_command, follow, bad_requests, history,
+                     *changes.TESTS, a_node_stops, who_may, *changes.TESTS_WITH_USERS):
             say(test.__name__)
             test(s)
         same("exit codes", [node.term() for node in s.nodes.values()], [0, 0, 0])
