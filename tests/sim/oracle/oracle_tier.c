@@ -46,19 +46,19 @@ void oracle_tier_close(struct oracle *o)
     o->tier = NULL;
 }
 
-bool oracle_tier_is_open(const struct oracle *o)
-{
-    return o->tier != NULL;
-}
-
-bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reader *reader)
+bool oracle_tier_offset_has_left_disk(const struct oracle *o, uint64_t group, int64_t offset)
 {
     struct tiered_group *g = NULL;
 
     if (o->tier != NULL) {
-        HASH_FIND(hh, o->tier->groups, &reader->part->group, sizeof reader->part->group, g);
+        HASH_FIND(hh, o->tier->groups, &group, sizeof group, g);
     }
-    return g != NULL && reader->offset < g->local_start;
+    return g != NULL && offset < g->local_start;
+}
+
+bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reader *reader)
+{
+    return oracle_tier_offset_has_left_disk(o, reader->part->group, reader->offset);
 }
 
 static void fail(struct oracle *o, uint64_t group, const struct tier_segment *s, const char *what)

@@ -9,9 +9,9 @@ struct partition;
 
 void oracle_tier_open(struct oracle *o);
 void oracle_tier_close(struct oracle *o);
-bool oracle_tier_is_open(const struct oracle *o); /* topics may be tiered */
-/* Whether the next record of @reader may have to come from the bucket, so that a fetch may end without it. */
-bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reader *reader);
+/* Whether the record at @offset may have to come from the bucket, so that a fetch may end without it. */
+bool oracle_tier_offset_has_left_disk(const struct oracle *o, uint64_t group, int64_t offset);
+bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reader *reader); /* its next record */
 /* After a turn in which the replica has changed. Does nothing unless oracle_tier_open() was called. */
 void oracle_tier_follow(struct oracle *o, const struct partition *p);
 

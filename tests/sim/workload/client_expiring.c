@@ -22,6 +22,7 @@ struct expiring;
 struct lane {
     struct expiring *client;
     unsigned partition;
+    uint64_t group;
     unsigned leader; /* 0: not known */
     bool under_way;
     bool fresh; /* a batch was acknowledged that was sent after healing */
@@ -95,6 +96,7 @@ static void on_metadata(void *data, int status, const struct frame *frame)
     if (m->n_topics == 1 && m->topics[0]->error == 0 && m->topics[0]->topic_id.len == sizeof c->id.bytes) {
         memcpy(c->id.bytes, m->topics[0]->topic_id.data, sizeof c->id.bytes);
         for (size_t i = 0; i < m->topics[0]->n_partitions && i < PARTITIONS; i++) {
+            c->lanes[i].group = m->topics[0]->partitions[i]->group;
             c->lanes[i].leader = m->topics[0]->partitions[i]->leader_node;
         }
     }
@@ -141,8 +143,8 @@ static void on_fetched(void *data, int status, const struct frame *frame)
     m = cairn__native__fetch_response__unpack(NULL, frame->header.message_length, frame->message);
     assert(m != NULL && m->n_partitions == 1);
     r = m->partitions[0];
-    if (r->error == 0 && r->size == 0 && oracle_tier_is_open(o)) { /* the bucket has not answered yet: ask again */
-        answered(lane, 0);
+    if (r->error == 0 && r->size == 0 && oracle_tier_offset_has_left_disk(o, lane->group, lane->acked)) {
+        answered(lane, 0); /* the bucket has not answered yet: ask again */
         cairn__native__fetch_response__free_unpacked(m, NULL);
         return;
     }
