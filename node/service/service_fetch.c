@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/service_answer.h"
+#include "node/service/service_fetch_limits.h"
 #include "node/service/service_fetch_offsets.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_read_replica.h"
@@ -67,21 +68,15 @@ void service_fetch_free(struct service_fetch *f)
 
 /* ---- the answer -------------------------------------------------------------------------------------------------- */
 
-/* Keep the answer within max_bytes by leaving out whole partitions. The first one always stays, so that a reader with a
- * small limit still makes progress. A client that has exceeded its quota gets no records. */
+/* A client that has exceeded its quota gets no records. */
 static void trim(struct service_fetch *f)
 {
-    bool throttled = service_quota_owed_ms(f->service, f->ctx, QUOTA_FETCH) > 0;
     uint64_t bytes = 0;
-    for (uint32_t i = f->first; i < f->first + f->n; i++) {
-        struct fetch_cursor *c = &f->parts[i < f->n ? i : i - f->n].cursor;
-        if (c->read == NULL) {
-            continue;
-        }
-        if (throttled || (bytes > 0 && bytes + c->read->bytes > f->limits.max_bytes)) {
-            fetch_cursor_release(c);
-        }
-        bytes += fetch_cursor_bytes(c);
+
+    if (service_quota_owed_ms(f->service, f->ctx, QUOTA_FETCH) > 0) {
+        service_fetch_drop_records(f);
+    } else {
+        bytes = service_fetch_apply_limits(f);
     }
     service_quota_use(f->service, f->ctx, QUOTA_FETCH, bytes);
     meter_rack_bytes(f->service, METER_FETCH, f->rack, strlen(f->rack), bytes);

@@ -66,6 +66,7 @@ static void move_result(struct service_fetch_part *to, struct service_fetch_part
                                       .topic_unknown = from->topic_unknown,
                                       .cursor = {.group = from->cursor.group,
                                                  .offset = from->cursor.offset,
+                                                 .max_bytes = from->cursor.max_bytes,
                                                  .leader_epoch = from->cursor.leader_epoch,
                                                  .visited = from->cursor.visited,
                                                  .error = from->cursor.error,

@@ -453,6 +453,21 @@ static void prepare_parts(struct share_run *run, const struct share_session *ses
     }
 }
 
+static void limit_to_window(struct share_run *run, const struct share_session *session)
+{
+    const struct share_window *w = &session->window;
+    uint32_t lock_ms = run->request->lock_ms;
+    uint32_t partitions = 0;
+
+    for (uint32_t i = 0; i < run->n; i++) {
+        partitions += run->parts[i].wanted;
+    }
+    run->window = share_window_size(w);
+    run->allowance.window = run->window;
+    run->allowance.backlog_max = share_window_backlog(w, lock_ms, partitions);
+    run->allowance.party = (struct queue_party){.most = MAX(run->window, share_window_backlog(w, lock_ms, 1))};
+}
+
 static void prepare_fetch(struct share_run *run, struct share_session *session)
 {
     struct service *s = session->service;
@@ -466,14 +481,13 @@ static void prepare_fetch(struct share_run *run, struct share_session *session)
     run->session = session;
     run->takes = true;
     run->allowance.records = run->allowance.records_max = run->request->max_records;
-    run->allowance.bytes = service_quota_limit(s, run->ctx, QUOTA_FETCH, bytes);
+    run->allowance.max_bytes = service_quota_limit(s, run->ctx, QUOTA_FETCH, bytes);
     run->allowance.whole_batches = run->request->whole_batches;
     if (run->request->max_wait_ms > 0 && run->request->min_bytes > 1) {
-        run->allowance.missing_bytes = MIN(run->request->min_bytes, run->allowance.bytes);
+        run->allowance.missing_bytes = MIN(run->request->min_bytes, run->allowance.max_bytes);
     }
     if (!run->request->plain && service_queue_rules(s, run->group)->adaptive) {
-        run->window = share_window_size(&session->window);
-        run->allowance.party = (struct queue_party){.most = run->window};
+        limit_to_window(run, session);
     }
     for (uint32_t i = 0; i < run->n && (i == 0 || !run->parts[run->first].wanted); i++) {
         run->first = session->rotor++ % run->n;

@@ -119,6 +119,10 @@ static struct partition_fetch *read_new(struct fetch_set *set, struct fetch_curs
     r->fetch.in_set = true;
     r->fetch.from_follower = c->from_follower;
     r->fetch.max_bytes = asked <= limits->share_bytes ? asked : MIN(limits->share_bytes, limits->max_bytes);
+    if (c->max_bytes != 0) {
+        r->fetch.oversized_read = &set->oversized_read;
+        r->fetch.oversized_bytes = c->max_bytes;
+    }
     if (limits->disk_share_bytes > 0) {
         r->fetch.disk_room = &set->disk_room;
         r->fetch.disk_max_bytes = MIN(asked, limits->disk_share_bytes);
@@ -315,6 +319,7 @@ static void run(struct shard *shard, struct shard_op *op)
     set->visited = NULL;
     set->visited_end = &set->visited;
     set->disk_room = set->limits == NULL ? 0 : set->limits->disk_bytes;
+    set->oversized_read = false;
     set->state = set->wait ? FETCH_SET_WAITING : FETCH_SET_ENDING;
     advance(set);
 }

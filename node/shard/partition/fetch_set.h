@@ -70,6 +70,7 @@ struct fetch_set {
     bool visiting;
     uint32_t reads; /* under way */
     int64_t disk_room;
+    bool oversized_read; /* see struct partition_fetch */
     struct fetch_cursor **visited_end;
     struct list ready;
     struct list link; /* in shard_partitions.woken_sets */

@@ -129,6 +129,10 @@ struct partition_fetch {
     bool hurried;        /* ... or not at all */
     int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */
     uint32_t disk_max_bytes; /* with @disk_room: in place of @max_bytes, for reads from disk */
+    /* A response has at most one batch above its partition's limit, @oversized_bytes. The first fetch that meets one
+     * sets *@oversized_read, and the others do not read theirs from disk or the bucket. NULL: no such limit. */
+    bool *oversized_read;
+    uint32_t oversized_bytes;
     /* results: whole batches, in order; the caller releases them with partition_fetch_release() */
     int error;
     struct partition_where where;
@@ -158,6 +162,8 @@ struct partition_fetch {
 };
 void partition_fetch_run(struct shard *shard, struct shard_op *op);
 void partition_fetch_release(struct partition_fetch *fetch);
+/* Keep only the first @n batches, at least one. Any thread. */
+void partition_fetch_truncate(struct partition_fetch *fetch, uint32_t n);
 /* A control batch in the place of the offsets [@begin, @end). Readers skip it, and continue after it. Any thread. NULL:
  * out of memory. */
 struct entry *partition_placeholder(int64_t begin, int64_t end);

@@ -177,6 +177,41 @@ void partition_fetch_release(struct partition_fetch *fetch)
     fetch->bytes = 0;
 }
 
+void partition_fetch_truncate(struct partition_fetch *fetch, uint32_t n)
+{
+    struct record_batch_header last;
+    int rv;
+
+    assert(n > 0 && n <= fetch->n);
+    if (n == fetch->n) {
+        return;
+    }
+    while (fetch->n > n) {
+        struct entry *entry = fetch->entries[--fetch->n];
+        fetch->bytes -= entry->length;
+        entry_release(entry);
+    }
+    rv = record_batch_peek(fetch->entries[n - 1]->data, fetch->entries[n - 1]->length, &last);
+    assert(rv == 0); /* the fetch has parsed it before */
+    fetch->position = record_batch_offset_next(&last);
+    while (fetch->n_aborted > 0 && fetch->aborted[fetch->n_aborted - 1].first_offset >= fetch->position) {
+        fetch->n_aborted--;
+    }
+}
+
+bool partition_fetch_take_oversized(struct partition_fetch *fetch, uint64_t bytes)
+{
+    if (fetch->oversized_read == NULL || fetch->n > 0 || bytes <= fetch->oversized_bytes) {
+        return true;
+    }
+    if (*fetch->oversized_read) {
+        return false;
+    }
+    *fetch->oversized_read = true;
+    fetch->oversized_read = NULL;
+    return true;
+}
+
 /* The offset at which @fetch stops. */
 static int64_t end_for(const struct partition *p, const struct partition_fetch *fetch)
 {
@@ -488,11 +523,16 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch)
     uint64_t index = fetch->seek.begin;
     struct shard *shard = p->replica.shard;
     bool on_disk = is_on_disk(p, index);
+    const struct wal_group *log = on_disk ? log_with(p, index) : NULL;
     uint32_t max_bytes = fetch->max_bytes;
     size_t room = reading_room(shard);
 
+    if (log != NULL && !partition_fetch_take_oversized(fetch, wal_group_length(log, index))) {
+        fetch_finish(fetch, 0);
+        return;
+    }
     /* Reads from the disk need memory. If there is none, they wait in order, except for small batches. */
-    if (room == 0 && on_disk && !is_small_read(shard, log_with(p, index), index)) {
+    if (room == 0 && on_disk && !is_small_read(shard, log, index)) {
         fetch->parked = true;
         fetch->turn_ms = env_now_ms(shard->env);
         list_push_back(&shard_partitions(shard)->readers, &fetch->link);

@@ -36,6 +36,9 @@ static int take_batches(struct partition_fetch *fetch, const struct tiered_block
     struct record_batch_header last;
     struct entry **grown;
 
+    if (first < b->batches->n && !partition_fetch_take_oversized(fetch, entries[first]->length)) {
+        return 0;
+    }
     while (end < b->batches->n && (bytes + entries[end]->length <= max_bytes || (end == first && at_least_one))) {
         bytes += entries[end++]->length;
     }

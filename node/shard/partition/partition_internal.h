@@ -145,6 +145,8 @@ void partition_wake_fetch_sets(struct shard *shard);
 void partition_fetch_give_up(struct partition_fetch *fetch);
 /* Add batches from the bucket, where the fetch's position is. Results as segment_cache_block(), with fetch->waiter. */
 int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch) MUST_USE;
+/* Whether @fetch may read its next batch, which has about @bytes: see its @oversized_read. */
+bool partition_fetch_take_oversized(struct partition_fetch *fetch, uint64_t bytes);
 /* Add one of the batches after fetch->named_end, in the order of first offsets. Errors: ERR_NOMEM. */
 int partition_fetch_add_aborted(struct partition_fetch *fetch, const struct aborted_transaction *a) MUST_USE;
 

@@ -46,11 +46,15 @@ struct queue_party {
 /* What the partitions of one fetch may still take together. They are on different threads. */
 struct queue_allowance {
     _Atomic int64_t records;
-    _Atomic int64_t bytes;
+    _Atomic uint64_t taken_bytes;
     _Atomic int64_t missing_bytes; /* of the fetch's minimum: no partition takes while this is above 0 */
     _Atomic struct queue_party party;
     uint32_t records_max;
-    bool whole_batches; /* the rest of a batch may exceed both */
+    uint32_t max_bytes; /* only the first batch may exceed it (KIP-74) */
+    bool whole_batches; /* the rest of a batch may exceed @records */
+    /* If a partition has more than @backlog_max records waiting, the fetch takes at most @window. 0: no such limit */
+    uint32_t window;
+    uint32_t backlog_max;
 };
 
 struct queue_taken {

@@ -2,6 +2,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/shard/queue/queue_office.h"
 
@@ -12,6 +13,7 @@ struct taking {
     const struct entry *entry; /* the batch of op->taken[sent] and those after it */
     struct record_batch_header batch;
     uint32_t sent;
+    bool full; /* a batch did not fit into the response */
 };
 
 static bool is_taken(void *data, const struct record *record)
@@ -23,9 +25,23 @@ static bool is_taken(void *data, const struct record *record)
     return taken;
 }
 
+static bool reserve_bytes(struct queue_allowance *a, uint32_t size)
+{
+    uint64_t taken = a->taken_bytes;
+
+    while (taken == 0 || taken + size <= a->max_bytes) {
+        if (atomic_compare_exchange_weak(&a->taken_bytes, &taken, taken + size)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The size of a part of a batch is known only now. If it does not fit, its records are not taken after all. */
 static int send_batch(struct taking *t)
 {
     struct buf *part = NULL;
+    uint32_t sent = t->sent;
     uint32_t size;
     uint8_t *room;
 
@@ -39,6 +55,12 @@ static int send_batch(struct taking *t)
         if (rv != 0) {
             return rv;
         }
+    }
+    if (!reserve_bytes(t->op->allowance, size)) {
+        t->op->n_taken = t->sent = sent;
+        t->full = true;
+        buf_release(part);
+        return 0;
     }
     t->sent = t->op->n_taken;
     room = queue_op_extend(t->op, size);
@@ -74,7 +96,16 @@ static bool join_party(struct queue_allowance *a, uint32_t company)
 
 static bool is_spent(const struct queue_allowance *a)
 {
-    return a->records <= 0 || a->bytes <= 0 || !has_place(a->party, UINT32_MAX);
+    return a->records <= 0 || a->taken_bytes >= a->max_bytes || !has_place(a->party, UINT32_MAX);
+}
+
+/* How many records the fetch may have if it takes some of this queue. */
+static uint32_t window_for(const struct queue_desk *d, const struct queue_allowance *a)
+{
+    const struct queue *q = d->queue;
+    int64_t backlog = q->counts[QUEUE_READY] + partition_fsm_high_watermark(d->office->partition->fsm) - q->next;
+
+    return a->window != 0 && backlog > a->backlog_max ? a->window : UINT32_MAX;
 }
 
 static int choose(struct taking *t, struct queue_change *lost)
@@ -82,6 +113,7 @@ static int choose(struct taking *t, struct queue_change *lost)
     struct queue_reader reader = {.office = t->desk->office};
     const struct queue *q = t->desk->queue;
     struct queue_op *op = t->op;
+    uint32_t window = window_for(t->desk, op->allowance);
     uint32_t passed = 0;
     int rv = 0;
 
@@ -89,7 +121,8 @@ static int choose(struct taking *t, struct queue_change *lost)
         const struct queue_item *item = &q->items[i];
         uint32_t company = queue_company(t->desk->rules, item->attempts, op->allowance->records_max);
         bool extra = completes_batch(t, item->offset);
-        if (rv != 0 || op->n_taken >= t->most || passed == QUEUE_STEP_RECORDS || (is_spent(op->allowance) && !extra)) {
+        company = MIN(company, window);
+        if (op->n_taken >= t->most || passed == QUEUE_STEP_RECORDS || (is_spent(op->allowance) && !extra)) {
             break;
         }
         if (!has_place(op->allowance->party, company)) {
@@ -104,18 +137,20 @@ static int choose(struct taking *t, struct queue_change *lost)
             passed++;
             continue;
         }
-        if ((op->allowance->records-- <= 0 && !extra) || !join_party(op->allowance, company)) {
-            break; /* another shard was faster */
-        }
-        op->allowance->bytes -= (int64_t)letter_record_bytes(&reader.record);
         if (reader.entry != t->entry) {
             rv = send_batch(t);
             t->entry = reader.entry;
             t->batch = reader.iter.batch;
         }
+        if (rv != 0 || t->full) {
+            return rv;
+        }
+        if ((op->allowance->records-- <= 0 && !extra) || !join_party(op->allowance, company)) {
+            break; /* another shard was faster */
+        }
         op->taken[op->n_taken++] = (struct queue_taken){item->offset, item->attempts + 1};
     }
-    return rv != 0 ? rv : send_batch(t);
+    return send_batch(t);
 }
 
 static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
@@ -154,7 +189,7 @@ static bool has_minimum(struct queue_desk *d, struct queue_op *op, uint32_t room
     int64_t bytes = 0;
 
     if (op->hurried || a->missing_bytes <= 0 || ready >= room || ready >= a->records_max ||
-        (party.most != 0 && ready >= party.most)) {
+        ready >= window_for(d, a) || (party.most != 0 && ready >= party.most)) {
         return true;
     }
     for (uint32_t i = queue_next(q, QUEUE_READY, 0); i < q->n && bytes < wanted; i = queue_next(q, QUEUE_READY, i + 1)) {

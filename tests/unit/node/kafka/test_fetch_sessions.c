@@ -30,6 +30,7 @@ struct consumer {
     int32_t max_wait_ms;
     int32_t min_bytes;
     int32_t max_bytes;
+    int32_t partition_max_bytes; /* 0: 1 MiB */
     struct uuid topic_id;
 };
 
@@ -106,7 +107,7 @@ static void send_fetch(const struct consumer *from, const char *changes)
             p->partition = partition;
             p->fetch_offset = strtol(end + 1, &end, 10);
             p->current_leader_epoch = from->leader_epoch;
-            p->partition_max_bytes = 1 << 20;
+            p->partition_max_bytes = from->partition_max_bytes == 0 ? 1 << 20 : from->partition_max_bytes;
         }
     }
     kafka_fetch_request_init(&m);
@@ -253,6 +254,59 @@ static void partitions_take_turns_in_a_small_response(void **state)
     EXPECT("1@1 2@1", "3:0-1+0");
     EXPECT("3@1", "0:0-2+1");
     EXPECT("0@2", "");
+}
+
+/* Each batch has a little over 500 bytes. */
+static void min_bytes_does_not_exceed_a_limit(void **state)
+{
+    for (int i = 0; i < 5; i++) {
+        append(0);
+    }
+    c.max_wait_ms = LONG_MS;
+    c.min_bytes = 1500;
+    for (c.epoch = -1; c.epoch <= 0; c.epoch++) {
+        struct consumer by_partition = c;
+        struct consumer by_response = c;
+        by_partition.partition_max_bytes = 1500;
+        assert_string_equal(ask(&by_partition, "0@0"), "0:0-5+0+1");
+        by_response.max_bytes = 1500;
+        assert_string_equal(ask(&by_response, "0@1"), "0:0-5+1+2");
+    }
+}
+
+static void only_one_batch_exceeds_the_limit_of_its_partition(void **state)
+{
+    c.partition_max_bytes = 100;
+    open_session();
+    for (uint32_t i = 0; i < 2 * PARTITIONS; i++) {
+        append(i % PARTITIONS);
+    }
+    EXPECT("", "0:0-2+0 1:0-2 2:0-2 3:0-2");
+    EXPECT("0@1", "1:0-2+0");
+    EXPECT("1@1", "2:0-2+0");
+    EXPECT("2@1", "3:0-2+0");
+    EXPECT("3@1", "0:0-2+1");
+}
+
+static void without_a_session_a_large_batch_comes_first_and_in_turn(void **state)
+{
+    struct door_conn *conn = door_connect(&d, 1);
+    unsigned large = 0;
+
+    assert_int_equal(door_produce(conn, &c.topic_id, 0, 10), 0);
+    assert_int_equal(door_produce(conn, &c.topic_id, 3, 10), 0);
+    append(1);
+    c.partition_max_bytes = 300;
+    for (int i = 0; i < PARTITIONS; i++) {
+        const char *got;
+        c.epoch = -1;
+        got = ask(&c, "0@0 1@0 2@0 3@0");
+        if (strcmp(got, "0:0-1+0 1:0-1 2:0-0 3:0-1+0") != 0) {
+            assert_string_equal(got, "0:0-1 1:0-1+0 2:0-0 3:0-1+0");
+            large++;
+        }
+    }
+    assert_in_range(large, 1, PARTITIONS - 1);
 }
 
 static void records_that_a_quota_held_back_come_later(void **state)
@@ -516,6 +570,9 @@ int main(void)
         TEST(a_new_log_start_is_reported),
         TEST(errors_are_repeated_and_their_end_is_reported),
         TEST(partitions_take_turns_in_a_small_response),
+        TEST(min_bytes_does_not_exceed_a_limit),
+        TEST(only_one_batch_exceeds_the_limit_of_its_partition),
+        TEST(without_a_session_a_large_batch_comes_first_and_in_turn),
         TEST(records_that_a_quota_held_back_come_later),
         TEST(a_fetch_waits_for_min_bytes_of_all_shards),
         TEST(a_session_has_one_fetch_at_a_time),

@@ -51,12 +51,48 @@ static void a_slow_worker_gets_each_record_once(void **state)
 }
 
 /* Clients merge the records of all nodes into one poll. */
-static void three_nodes_each_begin_with_one_record_and_double_it(void **state)
+static void three_nodes_each_begin_a_large_backlog_with_one_record(void **state)
 {
     write_records(&topic, 0, 600);
-    for (uint32_t records = 1; records <= 8; records *= 2) {
+    for (uint32_t records = 1; records <= 64; records *= 8) {
         assert_int_equal(member_poll(&m), records);
     }
+}
+
+/* Tests of applications write a few records, and poll once. */
+static void a_small_backlog_comes_in_one_poll(void **state)
+{
+    static const uint32_t backlogs[] = {5, 1, 100, 50};
+
+    for (size_t i = 0; i < sizeof backlogs / sizeof backlogs[0]; i++) {
+        write_records(&topic, 0, backlogs[i]);
+        assert_int_equal(member_poll(&m), backlogs[i]);
+    }
+}
+
+static void a_slow_worker_does_not_get_the_end_of_a_backlog_at_once(void **state)
+{
+    write_records(&topic, 0, 101);
+    assert_int_equal(work_off(4000), 101);
+    write_records(&topic, 0, 20);
+    assert_int_equal(work_off(4000), 20);
+}
+
+static void a_small_backlog_costs_a_slow_worker_one_attempt(void **state)
+{
+    write_records(&topic, 0, 60);
+    assert_int_equal(work_off(1000), 2 * 60);
+    assert_false(has_finding("share_locks_expire", "", ""));
+}
+
+static void a_small_backlog_depends_on_the_lock_and_the_partitions(void **state)
+{
+    struct share_window w;
+
+    share_window_init(&w, 3);
+    assert_int_equal(share_window_backlog(&w, LOCK_MS, 4), 25);
+    assert_int_equal(share_window_backlog(&w, LOCK_MS / 2, 1), 50);
+    assert_int_equal(share_window_backlog(&w, 1000, 100), SHARE_BACKLOG_MIN);
 }
 
 static void without_sizing_a_fetch_brings_what_it_asks_for(void **state)
@@ -202,6 +238,27 @@ static void a_fetch_waits_for_its_minimum_of_bytes(void **state)
     assert_true(sim_world_now(d.world) - began_ns >= 9999 * SIM_MS);
 }
 
+static void only_the_first_batch_exceeds_max_bytes(void **state)
+{
+    const struct kafka_share_fetch_response_partition *p;
+    int32_t batch_bytes;
+
+    for (int i = 0; i < 16; i++) {
+        write_records(&topic, 0, 2);
+    }
+    m.request.max_bytes = 1;
+    assert_int_equal(member_poll(&m), 2);
+    p = &m.response.responses[0].partitions[0];
+    batch_bytes = p->records.length;
+    for (m.request.share_acquire_mode = 0; m.request.share_acquire_mode <= 1; m.request.share_acquire_mode++) {
+        m.request.max_bytes = 3 * batch_bytes - 1;
+        assert_int_equal(member_poll(&m), 4);
+        m.request.max_bytes = 3 * batch_bytes;
+        assert_int_equal(member_poll(&m), 6);
+    }
+    assert_int_equal(m.held[5], 21); /* nothing was skipped */
+}
+
 static void acquired_ranges_have_the_batch_size(void **state)
 {
     set_config("group.g.share.adaptive.delivery.enable", "false");
@@ -229,7 +286,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_slow_worker_gets_each_record_once),
-        TEST(three_nodes_each_begin_with_one_record_and_double_it),
+        TEST(three_nodes_each_begin_a_large_backlog_with_one_record),
+        TEST(a_small_backlog_comes_in_one_poll),
+        TEST(a_slow_worker_does_not_get_the_end_of_a_backlog_at_once),
+        TEST(a_small_backlog_costs_a_slow_worker_one_attempt),
+        cmocka_unit_test(a_small_backlog_depends_on_the_lock_and_the_partitions),
         TEST(without_sizing_a_fetch_brings_what_it_asks_for),
         cmocka_unit_test(deliveries_settle_at_half_of_the_lock),
         cmocka_unit_test(a_trickle_does_not_prepare_a_flood),
@@ -238,6 +299,7 @@ int main(void)
         TEST(healthy_records_leave_a_poison_record_in_bulk),
         TEST(they_also_do_so_if_each_fetch_is_large),
         TEST(a_fetch_waits_for_its_minimum_of_bytes),
+        TEST(only_the_first_batch_exceeds_max_bytes),
         TEST(acquired_ranges_have_the_batch_size),
         TEST(contradictory_or_unknown_fields_are_refused),
     };
