@@ -84,6 +84,30 @@ static bool must_await_quota(struct kafka_session *session, const struct kafka_h
     return true;
 }
 
+static void end_session(struct kafka_session *session)
+{
+    session->hung_up = true;
+    session->send(session, NULL);
+}
+
+static void hang_up(struct kafka_session *session, const char *why)
+{
+    if (!session->closed) {
+        snprintf(session->end_reason, sizeof session->end_reason, "%s", why);
+        end_session(session);
+    }
+}
+
+static void txn_outdated(struct txn_client *client)
+{
+    struct kafka_session *session = container_of(client, struct kafka_session, txn);
+
+    if (session->requests == 0 && !session->is_held) {
+        list_remove(&client->link);
+        hang_up(session, "this node has become the coordinator of the transactional producer, which must reconnect");
+    }
+}
+
 void kafka_session_init(struct kafka_session *session, struct service *service, const struct kafka_settings *settings,
                         const char *listener)
 {
@@ -99,6 +123,8 @@ void kafka_session_init(struct kafka_session *session, struct service *service, 
     list_init(&session->under_way);
     list_init(&session->fetches);
     share_client_init(&session->shares);
+    session->txn = (struct txn_client){.ctx = &session->ctx, .outdated = txn_outdated};
+    list_init(&session->txn.link);
     list_init(&session->start.link);
     session->start.holds = service_has_started;
     session->start.done = started;
@@ -188,6 +214,7 @@ static void send_answered(struct kafka_session *session)
     while (!list_empty(&session->under_way)) {
         struct kafka_request *r = list_entry(session->under_way.next, struct kafka_request, link);
         struct service_answer *answer = r->answer;
+        const char *last_reason = r->last_reason;
         if (!r->answered) {
             return;
         }
@@ -199,6 +226,9 @@ static void send_answered(struct kafka_session *session)
             session->send(session, answer);
         } else if (answer != NULL) {
             service_answer_release(answer);
+        }
+        if (last_reason != NULL) {
+            hang_up(session, last_reason);
         }
     }
 }
@@ -435,6 +465,7 @@ bool kafka_session_close(struct kafka_session *session)
 {
     session->closed = true;
     service_quota_leave(&session->who);
+    list_remove(&session->txn.link);
     drop_held(session);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
     share_client_close(&session->shares);
@@ -449,6 +480,7 @@ bool kafka_session_close(struct kafka_session *session)
 void kafka_session_abandon(struct kafka_session *session)
 {
     struct list *pos;
+    list_remove(&session->txn.link);
     drop_held(session);
     while ((pos = list_pop_front(&session->fetches)) != NULL) {
         service_fetch_free(list_entry(pos, struct service_fetch, link));
@@ -551,12 +583,6 @@ err:
     return rv;
 }
 
-static void end_session(struct kafka_session *session)
-{
-    session->hung_up = true;
-    session->send(session, NULL);
-}
-
 static void answer(struct kafka_request *r, int16_t version, const void *response, struct service_fetch *fetch)
 {
     struct kafka_session *session = r->session;
@@ -639,9 +665,6 @@ void kafka_answer_nothing(struct kafka_request *r)
 
 void kafka_hang_up(struct kafka_request *r, const char *why)
 {
-    if (!r->session->closed) {
-        snprintf(r->session->end_reason, sizeof r->session->end_reason, "%s", why);
-        end_session(r->session);
-    }
+    hang_up(r->session, why);
     request_answered(r);
 }

@@ -12,6 +12,7 @@
 #include "node/service/service_bulk.h"
 #include "node/service/access/service_login.h"
 #include "node/service/queue/service_share_client.h"
+#include "node/service/txn/service_txn_client.h"
 
 #define KAFKA_REQUEST_MAX_BYTES (100u << 20) /* per request; Kafka's socket.request.max.bytes */
 /* answers queued for a client that does not read; beyond it, fetches that are under way are answered without records */
@@ -76,6 +77,8 @@ struct kafka_session {
     struct list under_way; /* struct kafka_request, in the order of their frames */
     struct list fetches;   /* struct service_fetch: waiting or under way */
     struct share_client shares;
+    bool names_software;   /* in ApiVersions 3 or later */
+    struct txn_client txn; /* see kafka_txn_note() */
 };
 
 void kafka_session_init(struct kafka_session *session, struct service *service, const struct kafka_settings *settings,

@@ -1,7 +1,7 @@
 /* FindCoordinator. */
 #include "node/kafka/kafka_group.h"
+#include "node/kafka/kafka_txn.h"
 #include "node/service/service_ids.h"
-#include "node/service/txn/service_txn.h"
 #include "proto/kafka/messages/find_coordinator.h"
 
 #define KEY_TYPE_GROUP 0
@@ -151,6 +151,7 @@ int kafka_find_coordinator(struct kafka_request *r)
     state->pending = state->n + 1; /* one for this loop: answers may come inside the calls */
     for (uint32_t i = 0; i < state->n; i++) {
         state->finds[i].transactional = m->key_type == KEY_TYPE_TRANSACTION;
+        kafka_txn_note(r, state->finds[i].transactional ? state->finds[i].group : NULL);
         state->finds[i].data = r;
         state->finds[i].done = found;
         service_find_coordinator(r->service, &r->ctx, &state->finds[i]);

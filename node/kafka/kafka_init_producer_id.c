@@ -35,7 +35,9 @@ static void initialized(struct service_init_producer *init)
 static void begun(struct service_txn *t)
 {
     struct kafka_request *r = t->data;
-    if (!kafka_txn_hangs_up(r, t->op.error)) {
+    if (kafka_txn_answers_and_hangs_up(r, t->op.error)) {
+        answer(r, KAFKA_ERROR_COORDINATOR_LOAD_IN_PROGRESS, -1, -1);
+    } else if (!kafka_txn_hangs_up(r, t->op.error)) {
         answer(r, kafka_txn_error(r, t->op.error, FENCED_VERSION_MIN), t->op.producer_id, t->op.epoch);
     }
 }

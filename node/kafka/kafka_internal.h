@@ -38,6 +38,7 @@ struct kafka_request {
     bool bulk;    /* it counts as one of the node's bulk requests (service_bulk.h) */
     bool too_big; /* its answer has exceeded KAFKA_ANSWER_MAX_BYTES */
     bool refused; /* its answer is that of kafka_refuse() */
+    const char *last_reason; /* not NULL: the connection is closed after its answer, and this is logged */
 };
 
 /* What the server does for an API. @handle decodes r->message with kafka_<api>_request_decode(&r->message, r->version,

@@ -6,6 +6,7 @@
 
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_internal.h"
+#include "node/kafka/kafka_txn.h"
 #include "node/service/txn/service_txn.h"
 #include "proto/kafka/messages/produce.h"
 #include "proto/record/record_batch.h"
@@ -320,6 +321,7 @@ int kafka_produce(struct kafka_request *r)
     if (s->m.transactional_id.length > 0 && s->m.transactional_id.length <= TXN_ID_MAX) {
         p->transaction = strndup(s->m.transactional_id.data, (size_t)s->m.transactional_id.length);
         p->adds = r->version >= ADDS_VERSION_MIN && service_has_transactions_2(r->service);
+        kafka_txn_note(r, p->transaction);
     }
     p->data = r;
     p->done = produced;

@@ -1,5 +1,8 @@
 #include "node/kafka/kafka_txn.h"
 
+#define KAFKAJS_VERSION_MAX 1 /* of InitProducerId and TxnOffsetCommit */
+#define TOO_OLD "the connection is older than the producer's newest one, its last abort or its coordinator"
+
 void kafka_txn_ask(struct kafka_request *r, struct service_txn *t, void (*done)(struct service_txn *t))
 {
     t->data = r;
@@ -12,8 +15,25 @@ bool kafka_txn_hangs_up(struct kafka_request *r, int error)
     if (error != ERR_CLOSED) {
         return false;
     }
-    kafka_hang_up(r, "the transactional producer has a newer connection");
+    kafka_hang_up(r, TOO_OLD);
     return true;
+}
+
+bool kafka_txn_answers_and_hangs_up(struct kafka_request *r, int error)
+{
+    if (error != ERR_CLOSED || r->version > KAFKAJS_VERSION_MAX) {
+        return false;
+    }
+    r->last_reason = TOO_OLD;
+    return true;
+}
+
+void kafka_txn_note(struct kafka_request *r, const char *id)
+{
+    /* The clients that name their software all retry after a disconnect, and some would log a needless one. */
+    if (id != NULL && !r->session->names_software && !r->session->closed) {
+        service_txn_client_note(r->service, &r->session->txn, id);
+    }
 }
 
 int16_t kafka_txn_error(const struct kafka_request *r, int error, int16_t fenced_min)
@@ -30,5 +50,6 @@ int kafka_txn_id(struct kafka_request *r, struct kafka_string id, const char **o
         return ERR_INVALID;
     }
     *out = kafka_text(r, id);
+    kafka_txn_note(r, *out);
     return *out == NULL ? ERR_NOMEM : 0;
 }

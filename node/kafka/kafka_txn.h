@@ -11,6 +11,11 @@ void kafka_txn_ask(struct kafka_request *r, struct service_txn *t, void (*done)(
 /* The connection is older than the producer's newest one, so the request may be a late one: it is not answered, and the
  * connection is closed. True: that was done. */
 bool kafka_txn_hangs_up(struct kafka_request *r, int error);
+/* The same for InitProducerId and TxnOffsetCommit. kafkajs does not retry these after a disconnect, but it does after
+ * some errors. So in its versions, the caller answers with such an error, and the connection is closed after that. */
+bool kafka_txn_answers_and_hangs_up(struct kafka_request *r, int error);
+/* The client uses this connection for the transactional id @id, which may be NULL (service_txn_client.h). */
+void kafka_txn_note(struct kafka_request *r, const char *id);
 /* The error as this version of the API has it: before @fenced_min, clients know INVALID_PRODUCER_EPOCH instead of
  * PRODUCER_FENCED. */
 int16_t kafka_txn_error(const struct kafka_request *r, int error, int16_t fenced_min);

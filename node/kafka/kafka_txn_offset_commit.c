@@ -26,6 +26,9 @@ static int16_t code_of(struct kafka_request *r, const struct coordinator_commit 
     bool by_id = r->version >= TOPIC_ID_VERSION_MIN;
     int16_t code = kafka_group_commit_error(r, part, by_id, kafka_group_error(error));
 
+    if (error == ERR_CLOSED) {
+        return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION; /* all clients retry this one, and kafkajs 2.2 no other */
+    }
     if (code == KAFKA_ERROR_STALE_MEMBER_EPOCH && !by_id) {
         return KAFKA_ERROR_ILLEGAL_GENERATION; /* older producers know only this one */
     }
@@ -72,7 +75,7 @@ static void committed(struct service_groups *g)
 {
     struct kafka_request *r = kafka_group_request(g);
     int error = service_group_error(&g->calls[0]);
-    if (!kafka_txn_hangs_up(r, error)) {
+    if (kafka_txn_answers_and_hangs_up(r, error) || !kafka_txn_hangs_up(r, error)) {
         answer(r, error);
     }
 }

@@ -14,3 +14,7 @@ foreach(rule newest since-leader new-epoch verify cancel number confirm keep-ope
 endforeach()
 model_test(without_offsets BREAKS offsets=1 breaks=1 without=offsets)
 model_test(without_renew BREAKS java=1 offsets=1 breaks=1 without=renew)
+model_test(kafkajs HOLDS kafkajs=1 offsets=1 breaks=1 moves=2)
+foreach(rule renew answer-first close-idle)
+    model_test(kafkajs_without_${rule} BREAKS kafkajs=1 offsets=1 breaks=1 moves=1 without=${rule})
+endforeach()

@@ -72,7 +72,7 @@ void client_hears(State &s, int target, Request r, Answer answer)
     } else if (r.kind == WRITE) { // the answer to a batch also counts for the one before it
         c.acknowledged[target] = r.index + 1;
         c.written[target] |= record(r.txn, r.index) | (s.excused ? 0 : record(r.txn, 0));
-    } else if (r.kind == ABORT && (answer == ASK_FOR_EPOCH || (options.java && is_unresolved(c)))) {
+    } else if (r.kind == ABORT && (answer == ASK_FOR_EPOCH || (options.java && !options.kafkajs && is_unresolved(c)))) {
         c.phase = RENEWING;
     } else {
         c.committed |= r.kind == COMMIT ? records(r.txn) : 0;
@@ -81,6 +81,14 @@ void client_hears(State &s, int target, Request r, Answer answer)
             c.epoch = s.coordinator.epoch;
             c.sequence[0] = c.sequence[1] = 0;
         }
+    }
+}
+
+// Only kafkajs cares. It retries Add with its batch.
+void client_is_hung_up_on(State &s, int target, Request r)
+{
+    if (r.kind == COMMIT || r.kind == ABORT || is_group(target)) {
+        s.violation = HUNG_UP;
     }
 }
 
@@ -115,7 +123,8 @@ static void open_steps(const State &now)
     if (!c.used || in_flight(now, 0)->kind != NOTHING || in_flight(now, 1)->kind != NOTHING) {
         return;
     }
-    if (!options.java || c.added != 0) { // Java sends EndTxn only after AddPartitionsToTxn was answered
+    bool retries = options.kafkajs && is_unresolved(c); // a batch, until it has an answer
+    if (!retries && (!options.java || c.added != 0)) {  // Java sends EndTxn only after AddPartitionsToTxn was answered
         s.client.phase = ABORTING;
         step(s, "application: aborts T%d", c.txn + 1);
     }

@@ -6,8 +6,11 @@
 static void close_before(State &s, int target, int end)
 {
     for (int i = 0; i < end; i++) {
-        if (s.connections[target][i].node == s.leader[target]) {
-            s.connections[target][i] = {};
+        Connection &c = s.connections[target][i];
+        if (c.node == s.leader[target] && options.kafkajs && c.alive) {
+            c.old = true;
+        } else if (c.node == s.leader[target]) {
+            c = {};
         }
     }
 }
@@ -31,6 +34,19 @@ static void answer(State s, int target, int i, Answer a)
         client_hears(s, target, r, a);
     }
     step(s, "%s on node %d: %s%s: %s", name(target), c.node, c.alive ? "" : "LATE ", name(r), names[a]);
+}
+
+// The connection is too old, so the request is not carried out.
+static void hang_up(State s, int target, int i)
+{
+    Connection c = s.connections[target][i];
+    bool answers = is_group(target) && has(ANSWER_FIRST);
+
+    s.connections[target][i] = {};
+    if (c.alive && !answers) {
+        client_is_hung_up_on(s, target, c.queue[0]);
+    }
+    step(s, "%s: %s: %s", name(target), name(c.queue[0]), answers ? "try again, and closes" : "CLOSES the connection");
 }
 
 // ---- the coordinator: node/fsm/txn/txn_judge.c ----
@@ -206,12 +222,28 @@ static void marker_steps(const State &now, int part)
 
 // ---- faults ----
 
+// kafkajs looks for the coordinator before each request, and already has a connection to its node.
+static void find_again(State &s, int target)
+{
+    for (Connection &c : s.connections[target]) {
+        if (options.kafkajs && c.alive && c.queue[0].kind == NOTHING) {
+            c.node = s.leader[target];
+        }
+    }
+}
+
 static void move(State s, int target)
 {
     if (s.faults[MOVE]-- > 0) {
         s.leader[target] ^= 1;
+        find_again(s, target);
         s.deposed = target == COORDINATOR && !has(CONFIRM) ? s.coordinator : s.deposed;
         close_before(s, target, has(SINCE_LEADER) ? CONNECTIONS : 0);
+        for (Connection &c : s.connections[target]) {
+            if (target == COORDINATOR && c.old && has(CLOSE_IDLE)) {
+                c = {}; // in the same step, so no request comes just before the close
+            }
+        }
         step(s, "%s: moves to node %d", name(target), s.leader[target]);
     }
 }
@@ -261,6 +293,8 @@ void cluster_steps(const State &now)
         for (int i = 0; i < CONNECTIONS && now.connections[target][i].queue[0].kind != NOTHING; i++) {
             if (now.connections[target][i].node != now.leader[target]) {
                 turn_away(now, target, i);
+            } else if (now.connections[target][i].old) {
+                hang_up(now, target, i);
             } else if (target == COORDINATOR) {
                 coordinate(now, i);
             } else {

@@ -27,6 +27,7 @@ static const char *const violations[] = {
     "the coordinator has an open transaction that the client does not know",
     "the client gets a fatal error without a cause",
     "a committed offset falls",
+    "a node closes the connection on a request that kafkajs does not retry",
 };
 
 static Violation check(const State &s)
@@ -143,7 +144,8 @@ static int explore(const State &start)
 }
 
 static const char *const rules[RULES] = {"newest", "since-leader", "new-epoch", "verify", "cancel",
-                                         "number", "confirm",      "offsets",   "renew",  "keep-open"};
+                                         "number", "confirm",      "offsets",   "renew",  "keep-open",
+                                         "answer-first", "close-idle"};
 
 static const struct {
     const char *name;
@@ -153,6 +155,7 @@ static const struct {
     {"transactions", &options.transactions, TRANSACTIONS_MAX},
     {"batches", &options.batches, BATCHES_MAX},
     {"java", &options.java, 1},
+    {"kafkajs", &options.kafkajs, 1},
     {"offsets", &options.offsets, 1},
     {"breaks", &options.faults[BREAK], BREAKS_MAX},
     {"moves", &options.faults[MOVE], 3},
@@ -195,6 +198,7 @@ int main(int argc, char **argv)
         }
         return 2;
     }
+    options.java |= options.kafkajs;
     std::copy_n(options.faults, FAULTS, start.faults);
     return explore(start);
 }

@@ -13,7 +13,8 @@ constexpr int CONNECTIONS = BREAKS_MAX + 1;
 constexpr int TRANSACTIONS_MAX = 3;
 constexpr int BATCHES_MAX = 2;
 
-enum Rule { NEWEST, SINCE_LEADER, NEW_EPOCH, VERIFY, CANCEL, NUMBER, CONFIRM, OFFSETS, RENEW, KEEP_OPEN, RULES };
+enum Rule { NEWEST, SINCE_LEADER, NEW_EPOCH, VERIFY, CANCEL, NUMBER, CONFIRM, OFFSETS, RENEW, KEEP_OPEN,
+            ANSWER_FIRST, CLOSE_IDLE, RULES };
 enum Fault { BREAK, MOVE, TIMEOUT, LATE_MARKER, EXPIRY, EVICTION, DELETION, FAULTS };
 
 struct Options {
@@ -21,6 +22,7 @@ struct Options {
     int batches = 1; // of a transaction in part 0; they may all be in flight together
     int faults[FAULTS] = {};
     int java = 0;    // else the client behaves as librdkafka does
+    int kafkajs = 0; // like Java, but it keeps its connections to all nodes, and a node must not hang up on it
     int offsets = 0; // part 1 is a consumer group
     bool without[RULES] = {};
 };
@@ -62,6 +64,7 @@ struct Request {
 struct Connection {
     u8 node;
     bool alive; // the client still listens
+    bool old;   // its next request will be refused. Only for kafkajs: others retry, so it is as good as closed
     Request queue[BATCHES_MAX];
 };
 
@@ -106,7 +109,7 @@ struct Part {
     bool late_commit;
 };
 
-enum Violation : u8 { NONE, ABORTED_READ, LOST, TORN, TWICE, HANGS, GHOST, FATAL, OFFSET_BACK };
+enum Violation : u8 { NONE, ABORTED_READ, LOST, TORN, TWICE, HANGS, GHOST, FATAL, OFFSET_BACK, HUNG_UP };
 
 // Only bytes, so that equal states have equal memory.
 struct State {
@@ -129,6 +132,8 @@ const char *name(Request r);
 // client.cc
 void client_steps(const State &now);
 void client_hears(State &s, int target, Request r, Answer answer);
+
+void client_is_hung_up_on(State &s, int target, Request r);
 
 // cluster.cc
 void cluster_steps(const State &now);

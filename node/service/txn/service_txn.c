@@ -332,6 +332,7 @@ int service_init_txns(struct service *s)
     list_init(&s->txns->markings);
     list_init(&s->txns->serving);
     list_init(&s->txns->verifies);
+    list_init(&s->txns->clients);
     timer_init(&s->txns->timer, on_timer);
     cluster_on_ask(s->cluster, CLUSTER_ASK_TRANSACTIONS, service_txn_serve, s);
     return 0;

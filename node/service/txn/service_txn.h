@@ -153,6 +153,7 @@ struct service_txns {
     struct list markings; /* struct marking: decided transactions */
     struct list serving;  /* questions of other nodes, and of this one to itself */
     struct list verifies; /* struct verify */
+    struct list clients;  /* struct txn_client */
     struct timer timer;
     struct orphan_hunt hunt;
 };

@@ -3,6 +3,7 @@
 
 #include "node/service/service_internal.h"
 #include "node/service/txn/service_txn.h"
+#include "node/service/txn/service_txn_client.h"
 #include "proto/base/mutant.h"
 
 struct marking {
@@ -157,6 +158,9 @@ static void swept(struct shard_op *op)
         } else {
             service_txn_end_due(s, txn);
         }
+    }
+    if (!s->ending) {
+        service_txn_clients_check(s, sweep->op.group, sweep->op.age_min);
     }
     free(sweep->op.txns);
     free(sweep);

@@ -501,6 +501,7 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
 
     sweep->txns = NULL;
     sweep->n = 0;
+    sweep->age_min = 0;
     sweep->error = coordinator_replica_check(r);
     if (sweep->error != 0) {
         shard_op_complete(op);
@@ -508,6 +509,7 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     }
     c = coordinator_replica_txns(r);
     sweep->term = c->replica->term;
+    sweep->age_min = c->age_min;
     end_holds(c);
     unused = now_ms(c) >= c->forget_at_ms;
     if (sweep->all || unused || txns_open(txns_of(c)) > 0) {

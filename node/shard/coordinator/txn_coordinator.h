@@ -4,7 +4,7 @@
  * Old connections. Clients like librdkafka keep their epoch from transaction to transaction. So a request that a broken
  * connection delivers late could change the next transaction. Each connection has an age: a counter of the node, taken
  * when it answers ApiVersions there. A request from an older connection than the newest one that was heard of is not
- * carried out and not answered, and its connection is closed. A new leader knows no connections, so it refuses all that
+ * carried out, and its connection is closed. A new leader knows no connections, so it refuses all that
  * are older than its leadership.
  *
  * Shard's thread, except where a comment says hub. */
@@ -18,7 +18,7 @@
 
 /* One request. The hub submits it to the internal group @group. The caller keeps what @request points at until op.done.
  * Errors, besides those of txn_judge(): ERR_NOT_COORDINATOR (a change may have been made nevertheless),
- * ERR_LEADER_NOT_READY, ERR_BUSY, and ERR_CLOSED: the connection is too old, close it without an answer. */
+ * ERR_LEADER_NOT_READY, ERR_BUSY, and ERR_CLOSED: the connection is too old, and must be closed. */
 struct txn_op {
     struct shard_op op;
     uint64_t group;
@@ -51,6 +51,7 @@ struct txn_sweep {
     struct txn **txns;
     uint32_t n;
     uint64_t term;
+    uint64_t age_min; /* older connections were made before this leadership. 0: it does not lead */
 };
 void txn_sweep_run(struct shard *shard, struct shard_op *op);
 

@@ -48,6 +48,8 @@ static void greet(struct kafka_door *at)
     struct kafka_api_versions_request m;
     struct kafka_api_versions_response r;
     kafka_api_versions_request_init(&m);
+    m.client_software_name = kafka_string("test");
+    m.client_software_version = kafka_string("1");
     kafka_door_ask(at, KAFKA_API_API_VERSIONS, 3, &m, &r);
     assert_int_equal(r.error_code, 0);
 }
@@ -834,6 +836,72 @@ static void late_offsets_of_an_older_connection_do_not_count(void **state)
     assert_closed(&new, KAFKA_API_TXN_OFFSET_COMMIT, 3, &late);
 }
 
+/* kafkajs retries after these errors, but not after a disconnect. */
+static void old_versions_get_an_error_before_the_connection_is_closed(void **state)
+{
+    struct producer p = {-1, -1, {0, 0}};
+    struct kafka_txn_offset_commit_request m;
+    struct kafka_txn_offset_commit_response r;
+    struct kafka_door old;
+    struct kafka_door new;
+
+    kafka_door_open(&old, &d, 1);
+    old.session.ctx.age = 1;
+    assert_int_equal(init(&old, 1, &p), KAFKA_ERROR_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_true(old.ended);
+    kafka_door_close(&old);
+
+    kafka_door_open(&old, &d, 1);
+    assert_int_equal(init(&k, 1, &p), 0);
+    assert_int_equal(add_group(&k, &p), 0);
+    assert_int_equal(commit_offset(&old, &p, 5), 0);
+    assert_int_equal(end(&k, 1, &p, true), 0);
+    assert_int_equal(add_group(&k, &p), 0);
+    assert_int_equal(end(&k, 1, &p, false), 0);
+    assert_int_equal(add_group(&k, &p), 0);
+    fill_commit(&m, &p, 20);
+    kafka_door_ask(&old, KAFKA_API_TXN_OFFSET_COMMIT, 1, &m, &r);
+    assert_int_equal(r.topics[0].partitions[0].error_code, KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_true(old.ended);
+    kafka_door_close(&old);
+    assert_int_equal(end(&k, 1, &p, true), 0);
+    door_run(&d, 1000);
+    assert_int_equal(committed(true), 5);
+
+    kafka_door_open(&new, &d, 1);
+    assert_int_equal(add_group(&k, &p), 0);
+    assert_int_equal(commit_offset(&new, &p, 20), 0);
+    assert_int_equal(end(&k, 1, &p, true), 0);
+    await_offset(20);
+    kafka_door_close(&new);
+}
+
+static void a_coordinator_closes_the_idle_connections_that_it_would_refuse(void **state)
+{
+    enum { OLD, NEW, NAMES_SOFTWARE, OTHER_USE, DOORS };
+    struct kafka_find_coordinator_request m;
+    struct kafka_find_coordinator_response r;
+    struct kafka_door doors[DOORS];
+
+    kafka_find_coordinator_request_init(&m);
+    m.key = kafka_string(ID);
+    for (int i = 0; i < DOORS; i++) {
+        kafka_door_open(&doors[i], &d, 1);
+        doors[i].session.ctx.age = i == NEW ? doors[i].session.ctx.age : 1;
+        doors[i].session.names_software = i == NAMES_SOFTWARE;
+        m.key_type = (int8_t)(i != OTHER_USE);
+        kafka_door_ask(&doors[i], KAFKA_API_FIND_COORDINATOR, 2, &m, &r);
+        assert_int_equal(r.error_code, 0);
+    }
+    door_run(&d, 400);
+    assert_false(doors[OLD].ended);
+    door_run(&d, 1000);
+    for (int i = 0; i < DOORS; i++) {
+        assert_int_equal(doors[i].ended, i == OLD);
+        kafka_door_close(&doors[i]);
+    }
+}
+
 static unsigned coordinator_by(unsigned node)
 {
     struct kafka_find_coordinator_request m;
@@ -1236,6 +1304,8 @@ int main(void)
         TEST(a_marker_that_comes_twice_does_not_end_the_next_transaction),
         TEST(a_transaction_whose_marker_was_lost_ends_as_it_was_decided),
         TEST(late_offsets_of_an_older_connection_do_not_count),
+        TEST(old_versions_get_an_error_before_the_connection_is_closed),
+        TEST(a_coordinator_closes_the_idle_connections_that_it_would_refuse),
         cmocka_unit_test_teardown(a_deposed_coordinator_confirms_no_commit, teardown),
         TEST(parts_add_themselves_and_each_end_raises_the_epoch),
         TEST(the_transaction_with_the_last_epoch_gets_its_markers),
