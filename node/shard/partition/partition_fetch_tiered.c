@@ -36,9 +36,6 @@ static int take_batches(struct partition_fetch *fetch, const struct tiered_block
     struct record_batch_header last;
     struct entry **grown;
 
-    if (first < b->batches->n && !partition_fetch_take_oversized(fetch, entries[first]->length)) {
-        return 0;
-    }
     while (end < b->batches->n && (bytes + entries[end]->length <= max_bytes || (end == first && at_least_one))) {
         bytes += entries[end++]->length;
     }
@@ -59,8 +56,13 @@ static int take_batches(struct partition_fetch *fetch, const struct tiered_block
 }
 
 /* As on the disk, a few partitions of a large fetch get long reads, and the others have their turn next time. */
-static bool take_turn(struct partition_fetch *fetch)
+static bool take_turn(struct partition_fetch *fetch, const struct tiered_block *b)
 {
+    uint32_t first = tiered_block_find(b, fetch->position);
+
+    if (first < b->batches->n && !partition_fetch_take_oversized(fetch, b->batches->entries[first]->length)) {
+        return false;
+    }
     if (fetch->disk_room == NULL) {
         return true;
     }
@@ -81,7 +83,7 @@ int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch)
     uint32_t max_bytes;
     int rv = partition_tiered_block(p, fetch->position, fetch->hurried ? NULL : &fetch->waiter, &b);
 
-    if (rv != 0 || !take_turn(fetch)) {
+    if (rv != 0 || !take_turn(fetch, &b)) {
         return rv == SEGMENT_PENDING && fetch->hurried ? 0 : rv;
     }
     max_bytes = fetch->max_bytes == 0 ? SHARD_FETCH_BYTES_MAX : MIN(fetch->max_bytes, SHARD_FETCH_BYTES_MAX);

@@ -509,9 +509,9 @@ static void read_ahead_hides_the_latency_across_segments(void **state)
 }
 
 /* KAFKA-14915 */
-static void many_cold_partitions_advance_through_a_small_cache(void **state)
+static void read_many_cold_partitions(int32_t part_max_bytes, int read_percent_max)
 {
-    struct reader r = {.n = PARTITIONS_MAX, .max_wait_ms = 500, .part_max_bytes = 1};
+    struct reader r = {.n = PARTITIONS_MAX, .max_wait_ms = 500, .part_max_bytes = part_max_bytes};
     const int records = 12;
 
     for (int i = 0; i < records * PARTITIONS_MAX; i++) {
@@ -529,7 +529,18 @@ static void many_cold_partitions_advance_through_a_small_cache(void **state)
     }
     read_to_end(&r);
     assert_int_equal(r.errors, 0);
-    assert_true(segment_cache_stats(cache()).bytes_read < (uint64_t)records * PARTITIONS_MAX * VALUE_BYTES * 3 / 2);
+    assert_in_range(segment_cache_stats(cache()).bytes_read, 0,
+                    records * PARTITIONS_MAX * VALUE_BYTES / 100 * read_percent_max - 1);
+}
+
+static void many_cold_partitions_advance_through_a_small_cache(void **state)
+{
+    read_many_cold_partitions(VALUE_BYTES * 3 / 2, 150); /* one batch of each partition in a response */
+}
+
+static void cold_partitions_with_oversized_batches_take_turns(void **state)
+{
+    read_many_cold_partitions(1, 200); /* one batch in a response (KIP-74) */
 }
 
 static void a_node_stops_or_crashes_while_readers_wait(void **state)
@@ -727,6 +738,8 @@ int main(void)
         TEST(a_cold_partition_delays_no_other),
         TEST(read_ahead_hides_the_latency_across_segments),
         cmocka_unit_test_setup_teardown(many_cold_partitions_advance_through_a_small_cache,
+                                        open_many_partitions_and_a_small_cache, close_cluster),
+        cmocka_unit_test_setup_teardown(cold_partitions_with_oversized_batches_take_turns,
                                         open_many_partitions_and_a_small_cache, close_cluster),
         TEST(a_node_stops_or_crashes_while_readers_wait),
         TEST(offsets_are_found_by_time_in_both_tiers),
