@@ -30,6 +30,7 @@ struct mirror_client {
     struct list connections;
     struct list finished; /* requests whose @done is about to run */
     uint64_t connections_made;
+    uint64_t nonces_made;
 };
 
 enum mirror_connection_state {

@@ -117,7 +117,7 @@ static void mechanism_agreed(struct mirror_connection *k, const struct kafka_sas
 {
     const struct mirror_settings *settings = &k->client->settings;
     char message[ACCESS_USER_SIZE + SASL_PASSWORD_SIZE + SCRAM_MESSAGE_SIZE];
-    uint8_t nonce[SCRAM_RANDOM_SIZE];
+    uint8_t nonce[sizeof settings->nonce_key]; /* SCRAM uses its first SCRAM_RANDOM_SIZE bytes */
 
     if (m->error_code != 0) {
         mechanism_refused(k, m);
@@ -128,8 +128,10 @@ static void mechanism_agreed(struct mirror_connection *k, const struct kafka_sas
         authenticate(k, message, (size_t)size);
         return;
     }
-    for (size_t i = 0; i < sizeof nonce; i++) {
-        nonce[i] = (uint8_t)env_random(k->env);
+    k->client->nonces_made++;
+    if (scram_hmac(SCRAM_SHA_256, settings->nonce_key, &k->client->nonces_made, sizeof(uint64_t), nonce) != 0) {
+        client_conn_fail(k, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+        return;
     }
     scram_client_first(&k->scram, settings->user, nonce, message);
     authenticate(k, message, strlen(message));

@@ -24,6 +24,9 @@ static void op_done(struct shard_op *shard_op)
     list_remove(&op->link);
     list_push_back(&op->copier->returned, &op->link);
     copier_wake(op->copier, 0);
+    if (op->copier->stopped && list_empty(&op->copier->running)) {
+        op->copier->stopped_cb(op->copier->stopped_data);
+    }
 }
 
 /* NULL: out of memory, and the partition restarts. */

@@ -130,6 +130,8 @@ struct mirror_copier {
     char name[MIRROR_NAME_MAX + 1];
     bool paused;
     bool stopped;
+    void (*stopped_cb)(void *data); /* when @running is empty */
+    void *stopped_data;
     bool fetches_by_name; /* a topic has no id at the source */
     struct copy_topic *by_name;
     struct copy_topic *by_source_id;

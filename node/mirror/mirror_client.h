@@ -29,6 +29,7 @@ struct mirror_settings {
     enum mirror_sasl sasl;
     char user[ACCESS_USER_SIZE];
     char password[SASL_PASSWORD_SIZE];
+    uint8_t nonce_key[32]; /* secret random bytes, from which the SCRAM nonces are derived */
 };
 
 enum mirror_target {

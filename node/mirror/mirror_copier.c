@@ -391,18 +391,18 @@ struct mirror_copier *mirror_copier_new(struct env *env, struct cluster *cluster
     return c;
 }
 
-void mirror_copier_stop(struct mirror_copier *c)
+void mirror_copier_stop(struct mirror_copier *c, void (*stopped)(void *data), void *data)
 {
     c->stopped = true;
     c->client = NULL;
     env_timer_stop(c->env, &c->turn);
     mirror_request_release(&c->metadata);
     remove_unused(c); /* between ticks, no topic is marked as seen */
-}
-
-bool mirror_copier_is_idle(const struct mirror_copier *c)
-{
-    return list_empty(&c->running);
+    c->stopped_cb = stopped;
+    c->stopped_data = data;
+    if (list_empty(&c->running)) {
+        stopped(data);
+    }
 }
 
 void mirror_copier_free(struct mirror_copier *c)

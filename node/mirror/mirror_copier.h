@@ -19,10 +19,10 @@ void mirror_copier_tick(struct mirror_copier *c, const struct metadata_mirror *m
 void mirror_copier_report(struct mirror_copier *c, void (*each)(void *data, const struct mirror_partition_status *),
                           void *data);
 
-/* It begins nothing more. Batches that the shards have got are still appended. */
-void mirror_copier_stop(struct mirror_copier *c);
-bool mirror_copier_is_idle(const struct mirror_copier *c); /* the shards have nothing of it */
-/* After mirror_copier_stop(), when it is idle or the shards are gone. NULL is allowed. */
+/* It begins nothing more. Batches that the shards have got are still appended, and then @stopped runs, perhaps inside
+ * the call. */
+void mirror_copier_stop(struct mirror_copier *c, void (*stopped)(void *data), void *data);
+/* After @stopped, or when the shards are gone. NULL is allowed. */
 void mirror_copier_free(struct mirror_copier *c);
 
 #endif

@@ -7,11 +7,12 @@
 
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
+#include "node/service/task/peer.h"
 #include "proto/native/merge.h"
 
 #define ADDRESSES_SIZE ((METADATA_LISTENERS_MAX + 1) * ENV_ADDRESS_MAX)
 
-/* ---- this node's answer ---- */
+/* ---- this node's response ---- */
 
 struct row {
     Cairn__Native__ConnectedClient client; /* first */
@@ -70,14 +71,14 @@ static void join_equal(Cairn__Native__NodeCensus *m, size_t bytes_max)
     }
 }
 
-/* The caller frees the result. NULL: out of memory. */
-static uint8_t *answer(struct service *s, const Cairn__Native__CensusQuestion *q, size_t *size)
+void admin_handle_clients(struct task *t, void *data)
 {
+    const Cairn__Native__CensusQuestion *q = data;
+    struct service *s = t->service;
     struct tls_context *own = cluster_certificate(s->cluster, TLS_PEER)->context;
     Cairn__Native__PeerCertificate certificate = CAIRN__NATIVE__PEER_CERTIFICATE__INIT;
     Cairn__Native__NodeCensus m = CAIRN__NATIVE__NODE_CENSUS__INIT;
     struct lockout future;
-    uint8_t *bytes = NULL;
     struct row *rows;
     size_t count = 1;
 
@@ -96,8 +97,8 @@ static uint8_t *answer(struct service *s, const Cairn__Native__CensusQuestion *q
         certificate.n_trusted = own->n_trusted;
         m.certificate = &certificate;
     }
-    rows = calloc(count, sizeof *rows);
-    m.clients = calloc(count, sizeof m.clients[0]);
+    rows = task_alloc(t, count, sizeof *rows);
+    m.clients = task_alloc(t, count, sizeof m.clients[0]);
     if (rows != NULL && m.clients != NULL) {
         list_for_each (pos, &s->clients) {
             const struct service_client *client = list_entry(pos, struct service_client, link);
@@ -108,111 +109,93 @@ static uint8_t *answer(struct service *s, const Cairn__Native__CensusQuestion *q
             }
         }
         join_equal(&m, MIN(q->bytes_max, SERVICE_CENSUS_MAX_BYTES));
-        bytes = message_pack(&m, size);
+        peer_respond(t, &m);
     }
-    free(m.clients);
-    free(rows);
-    return bytes;
 }
 
-void service_census_serve(void *service, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
-{
-    struct service *s = service;
-    Cairn__Native__CensusQuestion *q = cairn__native__census_question__unpack(NULL, size, bytes);
-    uint8_t *packed = q != NULL ? answer(s, q, &size) : NULL;
+/* ---- calling all nodes ---- */
 
-    if (packed != NULL) {
-        cluster_answer(s->cluster, node, id, packed, size);
-    }
-    free(packed);
-    cairn__native__census_question__free_unpacked(q, NULL);
-}
-
-/* ---- asking all ---- */
-
-struct census_part {
-    struct cluster_ask ask;
-    struct census *census;
-    Cairn__Native__NodeCensus *answer; /* NULL: there is none */
-    Cairn__Native__NodeCensus shown;
-    char addresses[ADDRESSES_SIZE];
-};
-
-struct census {
+struct client_listing {
     service_census_cb done;
     void *data;
-    uint32_t pending;
+    Cairn__Native__NodeCensus *nodes[METADATA_NODES_MAX]; /* until a node responds, only its id and addresses */
     uint32_t n;
-    struct census_part parts[];
 };
 
-static void count_down(struct census *c)
+static void client_listing_check(const struct task *t)
 {
-    static const Cairn__Native__NodeCensus silent = CAIRN__NATIVE__NODE_CENSUS__INIT;
-    Cairn__Native__NodeCensus *nodes[METADATA_NODES_MAX];
+    const struct client_listing *l = t->state;
 
-    if (--c->pending > 0) {
+    for (uint32_t i = 0; i < l->n; i++) {
+        assert(l->nodes[i]->node != 0 && (i == 0 || l->nodes[i]->node != l->nodes[i - 1]->node));
+    }
+}
+
+static void client_listing_cancelled(struct task *t)
+{
+    const struct client_listing *l = t->state;
+
+    l->done(l->data, task_new_error(t->service), NULL, 0);
+}
+
+static void client_listing_complete(struct task *t)
+{
+    struct client_listing *l = t->state;
+
+    task_finish(t);
+    l->done(l->data, 0, l->nodes, l->n);
+}
+
+static void clients_received(struct task *t, struct peer_response *response)
+{
+    Cairn__Native__NodeCensus *shown = response->data;
+    const Cairn__Native__NodeCensus *m = response->message != NULL ? task_own(t, response->message, message_free) : NULL;
+    char *addresses = shown->addresses;
+
+    response->message = NULL;
+    if (m != NULL) {
+        *shown = *m;
+        shown->node = response->node;
+        shown->addresses = addresses;
+    }
+}
+
+static void request_clients(struct task *t, const struct metadata_node *node, const Cairn__Native__CensusQuestion *q)
+{
+    struct client_listing *l = t->state;
+    Cairn__Native__NodeCensus *shown = task_alloc(t, 1, sizeof *shown + ADDRESSES_SIZE);
+
+    assert(l->n < METADATA_NODES_MAX);
+    if (shown == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < c->n; i++) {
-        struct census_part *part = &c->parts[i];
-        part->shown = part->answer != NULL ? *part->answer : silent;
-        part->shown.node = part->ask.node;
-        part->shown.addresses = part->addresses;
-        nodes[i] = &part->shown;
-    }
-    c->done(c->data, 0, nodes, c->n);
-    for (uint32_t i = 0; i < c->n; i++) {
-        cairn__native__node_census__free_unpacked(c->parts[i].answer, NULL);
-    }
-    free(c);
-}
-
-static void answered(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
-{
-    struct census_part *part = container_of(ask, struct census_part, ask);
-
-    part->answer = error == 0 ? cairn__native__node_census__unpack(NULL, size, bytes) : NULL;
-    count_down(part->census);
-}
-
-static void ask_node(struct service *s, struct census *c, const struct metadata_node *node,
-                     const Cairn__Native__CensusQuestion *q)
-{
-    struct census_part *part = &c->parts[c->n++];
-    bool self = node->node == cluster_self(s->cluster);
-    size_t n = (size_t)snprintf(part->addresses, ADDRESSES_SIZE, "%s", node->peer_address);
-    size_t size = 0;
-    uint8_t *bytes = message_pack(q, &size);
-
+    cairn__native__node_census__init(shown);
+    shown->node = node->node;
+    shown->addresses = (char *)(shown + 1);
+    size_t n = (size_t)snprintf(shown->addresses, ADDRESSES_SIZE, "%s", node->peer_address);
     for (uint32_t i = 0; i < node->n_listeners && n < ADDRESSES_SIZE; i++) {
-        n += (size_t)snprintf(part->addresses + n, ADDRESSES_SIZE - n, ",%s", node->listeners[i].value);
+        n += (size_t)snprintf(shown->addresses + n, ADDRESSES_SIZE - n, ",%s", node->listeners[i].value);
     }
-    part->census = c;
-    part->ask = (struct cluster_ask){.node = node->node, .subject = CLUSTER_ASK_CENSUS, .done = answered};
-    c->pending++;
-    if (bytes == NULL) {
-        answered(&part->ask, ERR_NOMEM, NULL, 0);
-    } else if (!self && metadata_fsm_version(service_metadata(s)) < SERVICE_CENSUS_VERSION) {
-        answered(&part->ask, ERR_VERSION, NULL, 0);
-    } else {
-        cluster_ask(s->cluster, &part->ask, bytes, size);
-    }
-    free(bytes);
+    l->nodes[l->n++] = shown;
+    task_call(t, &(struct peer_call){.name = PEER_CLIENTS, .request = q, .node = node->node, .data = shown},
+              clients_received);
 }
 
 void service_census(struct service *s, uint32_t node, const struct metadata_setting *changes, uint32_t n_changes,
                     service_census_cb done, void *data)
 {
+    static const struct task_kind kind = {
+        .size = sizeof(struct client_listing), .cancelled = client_listing_cancelled, .check = client_listing_check};
     Cairn__Native__CensusQuestion q = CAIRN__NATIVE__CENSUS_QUESTION__INIT;
     Cairn__Native__KeyValue items[SERVICE_CONFIG_CHANGES_MAX];
     Cairn__Native__KeyValue *pointers[SERVICE_CONFIG_CHANGES_MAX];
     const struct metadata_fsm *m = service_metadata(s);
     uint32_t nodes = metadata_fsm_nodes(m);
-    struct census *c = calloc(1, sizeof *c + nodes * sizeof c->parts[0]);
+    struct task *t = task_new(s, &kind);
 
-    if (c == NULL) {
-        done(data, ERR_NOMEM, NULL, 0);
+    assert(n_changes <= SERVICE_CONFIG_CHANGES_MAX);
+    if (t == NULL) {
+        done(data, task_new_error(s), NULL, 0);
         return;
     }
     for (uint32_t i = 0; i < n_changes; i++) {
@@ -224,15 +207,13 @@ void service_census(struct service *s, uint32_t node, const struct metadata_sett
     q.changes = pointers;
     q.n_changes = n_changes;
     q.bytes_max = SERVICE_CENSUS_MAX_BYTES / (node == 0 ? MAX(nodes, 1) : 1);
-    c->done = done;
-    c->data = data;
-    c->pending = 1; /* for this loop: answers may come inside the calls */
+    *(struct client_listing *)t->state = (struct client_listing){.done = done, .data = data};
     for (uint32_t i = 0; i < nodes; i++) {
         if (node == 0 || metadata_fsm_node_at(m, i)->node == node) {
-            ask_node(s, c, metadata_fsm_node_at(m, i), &q);
+            request_clients(t, metadata_fsm_node_at(m, i), &q);
         }
     }
-    count_down(c);
+    task_when_idle(t, client_listing_complete);
 }
 
 void service_list_clients(struct service *s, const struct service_context *ctx, uint32_t node, service_census_cb done,

@@ -249,7 +249,6 @@ static void counted(void *data, int error, Cairn__Native__NodeCensus **nodes, ui
 {
     struct service_config *c = data;
 
-    error = c->service->ending ? ERR_SHUTDOWN : error;
     checked(c, error != 0 ? error : lockout_judge(c, nodes, n));
 }
 

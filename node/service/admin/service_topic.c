@@ -8,7 +8,6 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/service/admin/admin_internal.h"
-#include "node/service/admin/service_census.h"
 
 #define LEADER_POLL_MS 10 /* how often to check, while a new topic's leaders are awaited */
 
@@ -560,6 +559,5 @@ int service_init_admin(struct service *s)
     s->admin->service = s;
     list_init(&s->admin->creating);
     list_init(&s->admin->initializing);
-    cluster_on_ask(s->cluster, CLUSTER_ASK_CENSUS, service_census_serve, s);
     return 0;
 }

@@ -4,20 +4,20 @@
 
 #include "node/service/balance/service_balance.h"
 #include "node/service/service_internal.h"
+#include "node/service/task/job.h"
 
 struct balance_feature {
     struct service *service;
     struct balance_status status;
-    uint64_t resume_ms;          /* no round begins before this time */
-    uint64_t disturbed_ms;       /* when a node was last down or draining, or a partition last moved; 0: never */
-    uint64_t leading_ms;         /* since when this node leads the metadata group; 0: it does not */
-    struct balance_round *round; /* NULL: none is under way */
-    bool abandoned;              /* the node is gone (simulation), so no worker will finish */
+    uint64_t resume_ms;    /* no round begins before this time */
+    uint64_t disturbed_ms; /* when a node was last down or draining, or a partition last moved; 0: never */
+    uint64_t leading_ms;   /* when the job last started, because this node leads the metadata group */
 };
 
-/* Asks the nodes, plans, and begins the moves. b->round is NULL again when that is over. */
-void balance_round_begin(struct balance_feature *b);
-void balance_round_drop(struct balance_feature *b); /* the service is being freed */
+/* The hooks of the job's instance. */
+task_hook balance_job_init;
+void balance_job_tick(struct job *job);
+void balance_job_check(const struct task *t);
 /* Updates the status. False: no move may begin now. */
 bool balance_may_act(struct balance_feature *b);
 void balance_set_state(struct balance_feature *b, const char *state, const char *format, ...)

@@ -1,4 +1,4 @@
-/* One round of automatic rebalancing: survey all nodes, plan on a worker thread, and begin the moves. */
+/* The job of automatic rebalancing: read the status of all nodes, plan on a worker thread, and begin the moves. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,12 +13,10 @@
 #define MOVE_TIMEOUT_MS 10000
 
 struct balance_round {
-    struct balance_feature *balance;      /* NULL: the service was freed while the worker ran */
-    Cairn__Native__SurveyResponse *whole; /* this node's answer, into which the others are merged */
-    size_t next_node;                     /* of whole->nodes; they are asked one after the other */
+    Cairn__Native__SurveyResponse *whole; /* this node's status, into which those of the others are merged */
+    size_t next_node;                     /* of whole->nodes; they are read one after the other */
+    struct task_op op;                    /* of @pass or @move */
     struct service_pass pass;
-    struct env_work work;
-    bool planning;
     json_t *plan;
     struct service_move move;
 };
@@ -26,15 +24,21 @@ struct balance_round {
 static const struct service_context as_node = {
     .who = &service_identity_node, .listener = "", .client = "", .address = ""};
 
-static void end(struct balance_round *r)
+static void balance_round_free(struct task *t)
 {
-    if (r->balance != NULL) {
-        r->balance->round = NULL;
-    }
+    struct balance_round *r = t->state;
+
+    message_free(r->pass.answer);
     message_free(r->whole);
     json_decref(r->plan);
-    free(r->move.moves);
-    free(r);
+}
+
+static void balance_round_check(const struct task *t)
+{
+    const struct balance_round *r = t->state;
+
+    assert(r->whole != NULL ? r->next_node <= r->whole->n_nodes : r->next_node == 0);
+    assert(r->move.n <= SERVICE_MOVES_MAX && (r->move.n == 0 || r->plan != NULL));
 }
 
 static json_int_t number(const json_t *object, const char *name)
@@ -47,10 +51,13 @@ static const char *reason_of(const struct balance_round *r)
     return json_string_value(json_object_get(r->plan, "reason"));
 }
 
-static void moved(struct service_move *m)
+/* The moves are recorded even if the job was cancelled meanwhile, so that the next leader sees them. */
+static void moves_begun(struct service_move *m)
 {
     struct balance_round *r = container_of(m, struct balance_round, move);
-    struct balance_decision decision = {.time_ms = cluster_wall_ms(r->balance->service->cluster)};
+    struct balance_feature *b = r->op.task->service->balance;
+    bool running = task_op_end(&r->op);
+    struct balance_decision decision = {.time_ms = cluster_wall_ms(b->service->cluster)};
 
     for (uint32_t i = 0; i < m->n; i++) {
         const json_t *item = json_array_get(json_object_get(r->plan, "moves"), i);
@@ -63,21 +70,21 @@ static void moved(struct service_move *m)
     }
     if (decision.partitions > 0) {
         (void)snprintf(decision.reason, sizeof decision.reason, "%s", reason_of(r));
-        balance_record(r->balance, &decision);
-    } else {
-        balance_set_state(r->balance, "paused", "the moves were refused: %s", m->moves[0].text);
+        balance_record(b, &decision);
+    } else if (running) {
+        balance_set_state(b, "paused", "the moves were refused: %s", m->moves[0].text);
+        job_fail(r->op.task, "%s", b->status.why);
     }
-    end(r);
 }
 
-static void begin_moves(struct balance_round *r, const json_t *moves)
+static void begin_moves(struct task *t, const json_t *moves)
 {
+    struct balance_round *r = t->state;
     struct service_move *m = &r->move;
 
     m->n = json_array_size(moves) < SERVICE_MOVES_MAX ? (uint32_t)json_array_size(moves) : SERVICE_MOVES_MAX;
-    m->moves = calloc(m->n, sizeof *m->moves);
+    m->moves = task_alloc(t, m->n, sizeof *m->moves);
     if (m->moves == NULL) {
-        end(r);
         return;
     }
     for (uint32_t i = 0; i < m->n; i++) {
@@ -93,36 +100,29 @@ static void begin_moves(struct balance_round *r, const json_t *moves)
         }
     }
     m->timeout_ms = MOVE_TIMEOUT_MS;
-    m->done = moved;
-    service_move(r->balance->service, &as_node, m);
+    m->done = moves_begun;
+    task_op_begin(t, &r->op, NULL);
+    service_move(t->service, &as_node, m);
 }
 
-static void make_plan(struct env_work *work)
+static void apply_plan(struct task *t)
 {
-    struct balance_round *r = container_of(work, struct balance_round, work);
-
-    r->plan = document_plan(r->whole, PLAN_ALL, 0);
-}
-
-static void planned(struct env_work *work)
-{
-    struct balance_round *r = container_of(work, struct balance_round, work);
+    struct balance_round *r = t->state;
     const json_t *moves = json_object_get(r->plan, "moves");
     const char *too_hot =
         json_string_value(json_object_get(json_array_get(json_object_get(r->plan, "too_hot"), 0), "text"));
 
-    r->planning = false;
-    if (r->balance == NULL || reason_of(r) == NULL || !balance_may_act(r->balance)) {
-        end(r);
-    } else if (reason_of(r)[0] == '\0' || json_array_size(moves) == 0) {
-        balance_set_state(r->balance, "watching", "%s", too_hot != NULL ? too_hot : "no move is needed");
-        end(r);
+    if (reason_of(r) == NULL || !balance_may_act(t->service->balance)) {
+        return;
+    }
+    if (reason_of(r)[0] == '\0' || json_array_size(moves) == 0) {
+        balance_set_state(t->service->balance, "watching", "%s", too_hot != NULL ? too_hot : "no move is needed");
     } else {
-        begin_moves(r, moves);
+        begin_moves(t, moves);
     }
 }
 
-/* Whether the survey shows a healthy cluster, whose figures can be relied on. */
+/* Whether the status shows a healthy cluster, whose figures can be relied on. */
 static bool is_steady(struct balance_feature *b, const Cairn__Native__SurveyResponse *whole)
 {
     const struct service *s = b->service;
@@ -148,73 +148,90 @@ static bool is_steady(struct balance_feature *b, const Cairn__Native__SurveyResp
     return true;
 }
 
-static void ask(struct balance_round *r, uint32_t node);
-
-static bool take_answer(struct balance_round *r, Cairn__Native__SurveyResponse *answer)
+static void plan_on_worker(void *data)
 {
-    bool ok = true;
+    struct balance_round *r = data;
 
-    if (r->whole == NULL) {
-        r->whole = answer;
-        merge_survey_begin(answer);
-        return !answer->stale;
+    r->plan = document_plan(r->whole, PLAN_ALL, 0);
+}
+
+static void make_plan(struct task *t)
+{
+    struct balance_round *r = t->state;
+
+    assert(r->next_node == r->whole->n_nodes);
+    if (is_steady(t->service->balance, r->whole)) {
+        task_on_worker(t, plan_on_worker, NULL, r);
+    } else {
+        job_end_round(t);
     }
-    ok = merge_survey(r->whole, r->whole->nodes[r->next_node++], answer, "");
-    message_free(answer);
+}
+
+static bool merge_status(struct balance_round *r)
+{
+    Cairn__Native__SurveyResponse *status = r->pass.answer;
+
+    r->pass.answer = NULL;
+    if (r->whole == NULL) {
+        r->whole = status;
+        merge_survey_begin(status);
+        return !status->stale;
+    }
+    bool ok = merge_survey(r->whole, r->whole->nodes[r->next_node++], status, "");
+    message_free(status);
     return ok;
 }
 
-static void answered(struct service_pass *pass)
+static void status_received(struct task *t, void *data)
 {
-    struct balance_round *r = container_of(pass, struct balance_round, pass);
-    struct balance_feature *b = r->balance;
+    struct balance_round *r = t->state;
+    struct balance_feature *b = t->service->balance;
 
-    if (pass->error != 0) {
-        balance_set_state(b, "paused", "node %u did not answer: %s", pass->node, pass->text);
+    if (r->pass.error != 0) {
+        balance_set_state(b, "paused", "node %u did not answer: %s", r->pass.node, r->pass.text);
+        job_fail(t, "%s", b->status.why);
     }
-    if (pass->error != 0 || !take_answer(r, pass->answer)) {
-        end(r);
+    if (r->pass.error != 0 || !merge_status(r)) {
+        job_end_round(t);
         return;
     }
     if (r->next_node < r->whole->n_nodes && r->whole->nodes[r->next_node]->node == r->whole->node) {
         r->next_node++;
     }
     if (r->next_node < r->whole->n_nodes) {
-        ask(r, r->whole->nodes[r->next_node]->node);
-    } else if (!b->service->ending && is_steady(b, r->whole)) {
-        r->planning = true;
-        r->work = (struct env_work){.run = make_plan, .done = planned};
-        env_work(b->service->env, ENV_QUEUE_POOL, &r->work);
-    } else {
-        end(r);
+        job_repeat(t, 0, 0);
     }
 }
 
-static void ask(struct balance_round *r, uint32_t node)
+static void pass_done(struct service_pass *pass)
+{
+    task_op_complete(&container_of(pass, struct balance_round, pass)->op, status_received, NULL);
+}
+
+static void read_status(struct task *t)
 {
     Cairn__Native__SurveyRequest request = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
+    struct balance_round *r = t->state;
+    uint32_t node = r->whole == NULL ? service_self(t->service) : r->whole->nodes[r->next_node]->node;
 
     request.whole = r->whole == NULL;
     request.partitions = true;
     r->pass = (struct service_pass){
-        .node = node, .call = CALL_SURVEY, .kind = &cairn__native__survey_response__descriptor, .done = answered};
-    service_pass(r->balance->service, &as_node, &r->pass, &request);
+        .node = node, .call = CALL_SURVEY, .kind = &cairn__native__survey_response__descriptor, .done = pass_done};
+    task_op_begin(t, &r->op, NULL);
+    service_pass(t->service, &as_node, &r->pass, &request);
 }
 
-void balance_round_begin(struct balance_feature *b)
-{
-    b->round = calloc(1, sizeof *b->round);
-    if (b->round != NULL) {
-        b->round->balance = b;
-        ask(b->round, service_self(b->service));
-    }
-}
+static const struct job_step steps[] = {
+    {"read_status", read_status}, {"make_plan", make_plan}, {"apply_plan", apply_plan}, {0}};
 
-void balance_round_drop(struct balance_feature *b)
-{
-    if (b->round != NULL && b->round->planning && !b->abandoned) {
-        b->round->balance = NULL;
-    } else if (b->round != NULL) {
-        end(b->round);
-    }
-}
+/* It also runs while rebalancing is off, to know how long this node has led. Its tick starts the rounds. */
+const struct job_kind auto_rebalance_job = {
+    .name = "auto_rebalance",
+    .where = JOB_ON_METADATA_LEADER,
+    .tick = balance_job_tick,
+    .steps = steps,
+    .pause_ms = JOB_NEVER,
+    .instance = {.init = balance_job_init, .check = balance_job_check},
+    .round = {.size = sizeof(struct balance_round), .free = balance_round_free, .check = balance_round_check},
+};

@@ -93,19 +93,18 @@ static bool is_disturbed(struct balance_feature *b)
     return false;
 }
 
+static bool is_enabled(const struct service *s)
+{
+    return cluster_config_number(service_metadata(s), CLUSTER_CONFIG_REBALANCE_AUTO) != 0;
+}
+
 bool balance_may_act(struct balance_feature *b)
 {
     const struct service *s = b->service;
     uint64_t now_ms = env_now_ms(s->env);
-    bool enabled = cluster_config_number(service_metadata(s), CLUSTER_CONFIG_REBALANCE_AUTO) != 0;
 
-    if (!cluster_leads_metadata(s->cluster)) {
-        b->leading_ms = 0;
-    } else if (b->leading_ms == 0) {
-        b->leading_ms = now_ms;
-    }
-    if (!enabled || b->leading_ms == 0 || s->ending) {
-        b->status.state = enabled ? "" : "off";
+    if (!is_enabled(s)) {
+        b->status.state = "off";
         b->status.why[0] = '\0';
         return false;
     }
@@ -123,17 +122,35 @@ bool balance_may_act(struct balance_feature *b)
     return now_ms >= until_ms;
 }
 
-void service_balance_tick(struct service *s)
+void balance_job_init(struct task *t)
 {
+    struct balance_feature *b = t->service->balance;
+
+    b->leading_ms = env_now_ms(t->service->env);
+    b->resume_ms = 0;
+    job_schedule(job_of(t), JOB_NEVER);
+}
+
+void balance_job_tick(struct job *job)
+{
+    struct service *s = job->instance->service;
     struct balance_feature *b = s->balance;
     uint64_t now_ms = env_now_ms(s->env);
 
     if (!balance_may_act(b)) {
         b->resume_ms = 0;
-    } else if (b->round == NULL && now_ms >= b->resume_ms) {
+    } else if (job->round == NULL && now_ms >= b->resume_ms) {
         b->resume_ms = now_ms + MIN(balance_cooldown_ms(s), ROUND_EVERY_MS);
-        balance_round_begin(b);
+        job_schedule(job, 0);
     }
+}
+
+void balance_job_check(const struct task *t)
+{
+    const struct balance_feature *b = t->service->balance;
+
+    assert(MAX(b->leading_ms, b->disturbed_ms) <= env_now_ms(t->service->env));
+    assert(b->status.n_decisions <= BALANCE_DECISIONS_MAX && (b->status.n_decisions == 0 || b->disturbed_ms != 0));
 }
 
 int service_init_balance(struct service *s)
@@ -147,17 +164,13 @@ int service_init_balance(struct service *s)
     return 0;
 }
 
-void service_abandon_balance(struct service *s)
-{
-    s->balance->abandoned = true;
-}
-
-void service_free_balance(struct service *s)
-{
-    balance_round_drop(s->balance);
-}
-
 const struct balance_status *service_balance_status(const struct service *s)
 {
-    return &s->balance->status;
+    struct balance_status *status = &s->balance->status;
+
+    if (service_is_formed(s) && job_find(s, &auto_rebalance_job, 0) == NULL) {
+        status->state = is_enabled(s) ? "" : "off";
+        status->why[0] = '\0';
+    }
+    return status;
 }

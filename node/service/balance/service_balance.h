@@ -1,5 +1,6 @@
 /* Automatic rebalancing (rebalance.auto.enable). The leader of the metadata group does what an operator would do with
- * `cairn rebalance apply`: it asks all nodes, makes the same plan, and begins ordinary, throttled moves. Hub thread. */
+ * `cairn rebalance apply`: it reads the status of all nodes, makes the same plan, and begins ordinary, throttled moves.
+ * Hub thread. */
 #ifndef CAIRN_SERVICE_BALANCE_H
 #define CAIRN_SERVICE_BALANCE_H
 

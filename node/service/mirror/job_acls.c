@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "node/service/access/service_access.h"
-#include "node/service/mirror/job.h"
+#include "node/service/mirror/mirror_job.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_acls.h"
@@ -19,30 +19,38 @@ enum { FILTER_ANY = 1 };
 enum { PATTERN_LITERAL = 3, PATTERN_PREFIXED };
 enum { PERMISSION_DENY = 2, PERMISSION_ALLOW };
 
+/* Only @job outlasts a round. */
 struct acl_copy {
-    struct job *job;
+    struct mirror_job job;
     uint64_t spec_revision;
     ProtobufCMessage **rules; /* in the round's memory */
     size_t n_rules;
     size_t n_stored;
     size_t n_skipped;
     struct service_access access;
-    struct cluster_proposal done;
+    struct task_op storing;
 };
+
+static void acl_copy_check(const struct task *t)
+{
+    const struct acl_copy *c = t->state;
+
+    assert(c->n_stored <= c->n_rules && (c->n_rules == 0 || c->rules != NULL));
+}
 
 /* ---- reading ---- */
 
-static void take_rule(struct acl_copy *c, const struct kafka_describe_acls_response_resource *resource,
+static void take_rule(struct mirror_round *round, const struct kafka_describe_acls_response_resource *resource,
                       const char *name, const struct kafka_describe_acls_response_acl *from)
 {
-    struct job *job = c->job;
-    const char *principal = job_text(job, from->principal);
-    const char *host = job_text(job, from->host);
-    Acl *rule = job_alloc(job, 1, sizeof *rule);
+    struct acl_copy *c = round->state;
+    const char *principal = round_text(round, from->principal);
+    const char *host = round_text(round, from->host);
+    Acl *rule = round_alloc(round, 1, sizeof *rule);
     char why[ERRMSG_SIZE] = "only literal or prefixed rules for \"" USER_PREFIX "\" principals are supported";
     bool is_user;
 
-    if (job->ended) {
+    if (round->job->ended) {
         return;
     }
     is_user = strncmp(principal, USER_PREFIX, strlen(USER_PREFIX)) == 0;
@@ -56,41 +64,42 @@ static void take_rule(struct acl_copy *c, const struct kafka_describe_acls_respo
         return;
     }
     c->n_skipped++;
-    job_note(job, job->kind->code, NULL, -1, "the ACL that %s \"%.100s\" access to \"%.100s\" was skipped: %s",
-             rule->deny ? "denies" : "allows", principal, name, why);
+    round_note(round, round->code, NULL, -1, "the ACL that %s \"%.100s\" access to \"%.100s\" was skipped: %s",
+               rule->deny ? "denies" : "allows", principal, name, why);
 }
 
-static void described(struct job_request *r)
+static void rules_received(struct task *task, struct mirror_request *request)
 {
-    const struct kafka_describe_acls_response *m = r->request.response;
-    struct job *job = r->job;
-    struct acl_copy *c = job->state;
+    struct mirror_round *round = task->state;
+    const struct kafka_describe_acls_response *m = request->response;
+    struct acl_copy *c = round->state;
     size_t n = 0;
 
-    if (r->request.error == 0 && m->error_code == KAFKA_ERROR_SECURITY_DISABLED) {
-        job_note(job, job->kind->code, NULL, -1, "the source has no ACLs, because it runs without an authorizer");
+    if (request->error == 0 && m->error_code == KAFKA_ERROR_SECURITY_DISABLED) {
+        round_note(round, round->code, NULL, -1, "the source has no ACLs, because it runs without an authorizer");
         return;
     }
-    if (r->request.error != 0 || m->error_code != 0) {
-        job_fail(job, NULL, -1, "cannot read the source's ACLs: %s",
-                 r->request.error != 0 ? r->request.text : kafka_error_name(m->error_code));
-        job_end(job);
+    if (request->error != 0 || m->error_code != 0) {
+        round_fail(round, NULL, -1, "cannot read the source's ACLs: %s",
+                   request->error != 0 ? request->text : kafka_error_name(m->error_code));
+        job_end_round(round->task);
         return;
     }
     for (int32_t i = 0; i < m->resources_count; i++) {
         n += (size_t)m->resources[i].acls_count;
     }
-    c->rules = (ProtobufCMessage **)job_alloc(job, n, sizeof(ProtobufCMessage *));
+    c->rules = (ProtobufCMessage **)round_alloc(round, n, sizeof(ProtobufCMessage *));
     for (int32_t i = 0; i < m->resources_count; i++) {
-        const char *name = job_text(job, m->resources[i].resource_name);
+        const char *name = round_text(round, m->resources[i].resource_name);
         for (int32_t k = 0; k < m->resources[i].acls_count; k++) {
-            take_rule(c, &m->resources[i], name, &m->resources[i].acls[k]);
+            take_rule(round, &m->resources[i], name, &m->resources[i].acls[k]);
         }
     }
 }
 
-static void read_rules(struct job *job)
+static void read_rules(struct task *task)
 {
+    struct mirror_round *round = task->state;
     static const struct kafka_describe_acls_request all = {
         .resource_type_filter = FILTER_ANY,
         .resource_name_filter = {NULL, -1},
@@ -100,13 +109,17 @@ static void read_rules(struct job *job)
         .operation = FILTER_ANY,
         .permission_type = FILTER_ANY,
     };
-    struct job_request *r = job_alloc(job, 1, sizeof *r);
+    struct source_request *r = round_alloc(round, 1, sizeof *r);
+    const struct metadata_mirror *mirror = round_mirror(round);
+    struct acl_copy *c = round->state;
 
-    *(struct acl_copy *)job->state = (struct acl_copy){.job = job, .spec_revision = job_mirror(job)->spec_revision};
-    if (r != NULL) {
+    *c = (struct acl_copy){.job = c->job, .spec_revision = mirror->spec_revision};
+    round_list_topics(round, "acls_not_copied", NULL);
+    round_start(round, mirror->spec->copy_acls);
+    round->keeps_notes = c->job.idle; /* they name the rules that were skipped */
+    if (!round->job->ended) {
         r->request = (struct mirror_request){.api = KAFKA_API_DESCRIBE_ACLS, .body = &all};
-        r->answered = described;
-        job_send(job, r);
+        round_send(round, r, rules_received);
     }
 }
 
@@ -124,19 +137,19 @@ static int put_rules(struct service_access *a)
 
 static void rules_stored(struct service_access *a)
 {
-    struct job *job = container_of(a, struct acl_copy, access)->job;
+    struct task_op *op = &container_of(a, struct acl_copy, access)->storing;
 
-    if (a->error != 0) {
-        job_fail(job, NULL, -1, "cannot store the source's ACLs: %s", a->text);
-        job_end(job);
+    if (task_op_end(op) && a->error != 0) {
+        round_fail(op->task->state, NULL, -1, "cannot store the source's ACLs: %s", a->text);
+        job_end_round(op->task);
     }
-    job_release(job);
 }
 
 /* Rules that deny come first, so that nobody has more rights in between than at the source. */
-static void put_denials_first(struct job *job)
+static void put_denials_first(struct task *task)
 {
-    struct acl_copy *c = job->state;
+    struct mirror_round *round = task->state;
+    struct acl_copy *c = round->state;
     size_t n = 0;
 
     for (size_t i = 0; i < c->n_rules; i++) {
@@ -148,58 +161,53 @@ static void put_denials_first(struct job *job)
     }
 }
 
-static void store_rules(struct job *job)
+static void store_rules(struct task *task)
 {
+    struct mirror_round *round = task->state;
     static const struct service_context own = {
         .who = &service_identity_node, .listener = "", .client = "mirror", .address = ""};
-    struct acl_copy *c = job->state;
+    struct acl_copy *c = round->state;
 
     if (c->n_stored < c->n_rules) {
         c->access = (struct service_access){.tables = 1u << ACCESS_ACLS, .change = put_rules, .done = rules_stored};
-        job_hold(job);
-        job_go_back(job, 0, 0);
-        service_access(job->service, &own, &c->access);
+        task_op_begin(task, &c->storing, NULL);
+        job_repeat(task, 0, 0);
+        service_access(round->service, &own, &c->access);
     }
 }
 
-static void request_cleared(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+/* After an error, the next round copies again. */
+static void clear_request(struct task *task)
 {
-    job_release(container_of(proposal, struct acl_copy, done)->job); /* after an error, the next round copies again */
-}
-
-static void clear_request(struct job *job)
-{
+    struct mirror_round *round = task->state;
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Native__SetMirror set = CAIRN__NATIVE__SET_MIRROR__INIT;
-    Cairn__Native__MirrorSpec spec = *job_mirror(job)->spec;
-    struct acl_copy *c = job->state;
+    Cairn__Native__MirrorSpec spec = *round_mirror(round)->spec;
+    struct acl_copy *c = round->state;
 
-    log_event(job->service->env->logger, c->n_skipped > 0 ? LOG_WARN : LOG_INFO, "mirror_acls_copied",
+    assert(c->n_stored == c->n_rules);
+    log_event(round->service->env->logger, c->n_skipped > 0 ? LOG_WARN : LOG_INFO, "mirror_acls_copied",
               "mirror=%s copied=%zu skipped=%zu", spec.name, c->n_stored, c->n_skipped);
     spec.copy_acls = false;
-    set.id = job->mirror;
+    set.id = round->job->key;
     set.spec_revision = c->spec_revision;
     set.spec = &spec;
-    set.time_ms = service_wall_ms(job->service);
+    set.time_ms = service_wall_ms(round->service);
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_MIRROR;
     command.set_mirror = &set;
-    c->done = (struct cluster_proposal){.done = request_cleared, .timeout_ms = DONE_TIMEOUT_MS};
-    job_hold(job);
-    cluster_propose(job->service->cluster, &command, &c->done);
+    task_propose(task, &command, DONE_TIMEOUT_MS, NULL);
 }
 
-static bool is_requested(const struct metadata_mirror *mirror, uint32_t n_topics)
-{
-    return mirror->spec->copy_acls;
-}
+static const struct job_step steps[] = {
+    {"read_rules", read_rules},
+    {"put_denials_first", put_denials_first},
+    {"store_rules", store_rules},
+    {"clear_request", clear_request},
+    {0},
+};
 
-static job_step *const steps[] = {read_rules, put_denials_first, store_rules, clear_request, NULL};
-
-const struct job_kind job_copy_acls = {
-    .code = "acls_not_copied",
-    .wanted = is_requested,
-    .steps = steps,
-    .pause_ms = PAUSE_MS,
-    .keeps_notes = true,
-    .state_size = sizeof(struct acl_copy),
+const struct job_kind mirror_acls_job = {
+    MIRROR_JOB(struct acl_copy),      .name = "mirror_acls", .generation = mirror_job_generation,
+    .tick = mirror_job_tick,          .steps = steps,        .pause_ms = PAUSE_MS,
+    .instance.check = acl_copy_check,
 };

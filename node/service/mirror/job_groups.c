@@ -1,4 +1,4 @@
-/* Reads the source's groups. Each broker lists those that it coordinates, and is then asked for their offsets. */
+/* Reads the source's groups. Each broker lists those that it coordinates, and then returns their offsets. */
 #include "node/service/mirror/job_groups.h"
 
 #include <strings.h>
@@ -13,11 +13,12 @@
 #define OFFSET_FETCH_ALL_VERSION 2    /* from this one on, it can ask for all topics */
 #define OFFSET_FETCH_STABLE_VERSION 7 /* ... it has require_stable */
 #define OFFSET_FETCH_GROUPS_VERSION 8 /* ... it takes several groups */
-#define OFFSET_FETCH_NAMES_VERSION 9  /* the last one that answers with topic names */
+#define OFFSET_FETCH_NAMES_VERSION 9  /* the last one that responds with topic names */
 
 /* The requests to one broker, one after the other. */
 struct reader {
-    struct job_request r;
+    struct source_request r;
+    struct mirror_round *round;
     struct job_group *groups;
     uint32_t n_groups;
     uint32_t at;    /* the first group of the request under way, ... */
@@ -40,22 +41,22 @@ struct source_offset {
     bool drained;
 };
 
-static void fail_group(struct job *job, const struct job_group *g, int16_t error_code)
+static void fail_group(struct mirror_round *round, const struct job_group *g, int16_t error_code)
 {
     if (error_code != KAFKA_ERROR_GROUP_ID_NOT_FOUND) { /* it was deleted a moment ago */
-        job_fail(job, NULL, -1, "cannot read the offsets of group \"%.200s\" at the source: %s", g->name.data,
-                 kafka_error_name(error_code));
+        round_fail(round, NULL, -1, "cannot read the offsets of group \"%.200s\" at the source: %s", g->name.data,
+                   kafka_error_name(error_code));
     }
 }
 
 /* @room: how many offsets the response has for the group. */
-static void take_offset(struct job *job, struct job_group *g, struct source_offset from, size_t room)
+static void take_offset(struct mirror_round *round, struct job_group *g, struct source_offset from, size_t room)
 {
-    const struct job_topic *t = job_find_topic(job, from.topic);
+    const struct job_topic *t = round_find_topic(round, from.topic);
     struct imported_offset *to;
 
     if (t == NULL && g->other == NULL && from.offset >= 0) {
-        g->other = job_text(job, from.topic);
+        g->other = round_text(round, from.topic);
     }
     if (t == NULL || t->source != JOB_SOURCE_SAME || (uint32_t)from.partition >= t->n_partitions) {
         return;
@@ -63,29 +64,30 @@ static void take_offset(struct job *job, struct job_group *g, struct source_offs
     if (from.error_code == KAFKA_ERROR_UNSTABLE_OFFSET_COMMIT) {
         g->unstable = true;
     } else if (from.error_code != 0) {
-        fail_group(job, g, from.error_code);
+        fail_group(round, g, from.error_code);
     }
     if (from.error_code != 0 || from.offset < 0) {
         return;
     }
     if (g->offsets == NULL) {
-        g->offsets = job_alloc(job, room, sizeof *g->offsets);
-        g->drained = job_alloc(job, room, sizeof *g->drained);
+        g->offsets = round_alloc(round, room, sizeof *g->offsets);
+        g->drained = round_alloc(round, room, sizeof *g->drained);
     }
-    if (job->ended) {
+    if (round->job->ended) {
         return;
     }
+    assert(g->n_offsets < room);
     g->drained[g->n_offsets] = from.drained;
     to = &g->offsets[g->n_offsets++];
     *to = (struct imported_offset){.topic = t->id, .partition = from.partition, .offset = from.offset};
     if (from.metadata.length > 0) {
-        to->metadata = job_text(job, from.metadata);
+        to->metadata = round_text(round, from.metadata);
         to->metadata_size = to->metadata == NULL ? 0 : (uint32_t)from.metadata.length;
     }
 }
 
 /* The digest does not depend on the order in which the source lists the offsets. */
-static void keep_group(struct job *job, struct job_group *g)
+static void keep_group(struct mirror_round *round, struct job_group *g)
 {
     uint64_t seed = XXH3_64bits_withSeed(g->name.data, (size_t)g->name.length, g->share);
 
@@ -98,30 +100,30 @@ static void keep_group(struct job *job, struct job_group *g)
                             XXH3_64bits(o->metadata, o->metadata_size)};
         g->digest += XXH3_64bits_withSeed(words, sizeof words, seed);
     }
-    g->next = job->round.groups->first;
-    job->round.groups->first = g;
+    g->next = round->groups->first;
+    round->groups->first = g;
 }
 
 /* The three responses have topics with partitions, in types of their own. @offset makes a struct source_offset of the
  * topic t and the partition p. */
-#define TAKE_GROUP(job, g, answer, offset)                                                                             \
+#define TAKE_GROUP(round, g, response, offset)                                                                         \
     do {                                                                                                               \
         size_t room = 0;                                                                                               \
-        if ((answer)->error_code != 0) {                                                                               \
-            fail_group(job, g, (answer)->error_code);                                                                  \
+        if ((response)->error_code != 0) {                                                                             \
+            fail_group(round, g, (response)->error_code);                                                              \
             break;                                                                                                     \
         }                                                                                                              \
-        for (int32_t i = 0; i < (answer)->topics_count; i++) {                                                         \
-            room += (size_t)(answer)->topics[i].partitions_count;                                                      \
+        for (int32_t i = 0; i < (response)->topics_count; i++) {                                                       \
+            room += (size_t)(response)->topics[i].partitions_count;                                                    \
         }                                                                                                              \
-        for (int32_t i = 0; i < (answer)->topics_count; i++) {                                                         \
-            const __typeof__(*(answer)->topics) *t = &(answer)->topics[i];                                             \
+        for (int32_t i = 0; i < (response)->topics_count; i++) {                                                       \
+            const __typeof__(*(response)->topics) *t = &(response)->topics[i];                                         \
             for (int32_t k = 0; k < t->partitions_count; k++) {                                                        \
                 const __typeof__(*t->partitions) *p = &t->partitions[k];                                               \
-                take_offset(job, g, offset, room);                                                                     \
+                take_offset(round, g, offset, room);                                                                   \
             }                                                                                                          \
         }                                                                                                              \
-        keep_group(job, g);                                                                                            \
+        keep_group(round, g);                                                                                          \
     } while (0)
 #define COMMITTED                                                                                                      \
     ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code, false})
@@ -131,19 +133,19 @@ static void keep_group(struct job *job, struct job_group *g)
 static void take_committed(struct reader *reader, struct job_group *g)
 {
     const struct kafka_offset_fetch_response *m = reader->r.request.response;
-    struct job *job = reader->r.job;
+    struct mirror_round *round = reader->round;
 
     if (reader->r.request.version < OFFSET_FETCH_GROUPS_VERSION) {
-        TAKE_GROUP(job, g, m, COMMITTED);
+        TAKE_GROUP(round, g, m, COMMITTED);
         return;
     }
     for (int32_t at = 0; at < m->groups_count; at++) {
         if (kafka_string_equal(m->groups[at].group_id, g->name)) {
-            TAKE_GROUP(job, g, &m->groups[at], COMMITTED);
+            TAKE_GROUP(round, g, &m->groups[at], COMMITTED);
             return;
         }
     }
-    fail_group(job, g, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
+    fail_group(round, g, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
 }
 
 static void take_started(struct reader *reader, struct job_group *g)
@@ -151,10 +153,10 @@ static void take_started(struct reader *reader, struct job_group *g)
     const struct kafka_describe_share_group_offsets_response *m = reader->r.request.response;
 
     if (m->groups_count != 1) {
-        fail_group(reader->r.job, g, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
+        fail_group(reader->round, g, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
         return;
     }
-    TAKE_GROUP(reader->r.job, g, m->groups, STARTED);
+    TAKE_GROUP(reader->round, g, m->groups, STARTED);
 }
 
 static void prepare_fetch(struct mirror_request *request)
@@ -183,14 +185,15 @@ static void prepare_fetch(struct mirror_request *request)
     reader->fetch.groups_count = (int32_t)reader->count;
 }
 
-static void offsets_answered(struct job_request *r);
+static source_response_cb offsets_received;
 
-static void ask_next(struct reader *reader)
+static void request_offsets(struct reader *reader)
 {
     struct mirror_request *request = &reader->r.request;
     int32_t broker = request->broker;
 
-    if (reader->at == reader->n_groups) {
+    assert(reader->at <= reader->n_groups);
+    if (reader->at == reader->n_groups || reader->round->job->ended) {
         return;
     }
     mirror_request_release(request);
@@ -210,27 +213,27 @@ static void ask_next(struct reader *reader)
     }
     request->target = MIRROR_TO_BROKER;
     request->broker = broker;
-    reader->r.answered = offsets_answered;
-    job_send(reader->r.job, &reader->r);
+    round_send(reader->round, &reader->r, offsets_received);
 }
 
-static void offsets_answered(struct job_request *r)
+static void offsets_received(struct task *task, struct mirror_request *request)
 {
-    struct reader *reader = container_of(r, struct reader, r);
+    struct mirror_round *round = task->state;
+    struct reader *reader = container_of(request, struct reader, r.request);
     struct job_group *groups = &reader->groups[reader->at];
 
-    if (r->request.error != 0) {
-        job_fail(r->job, NULL, -1, "cannot read the offsets of group \"%.200s\" at the source: %s", groups[0].name.data,
-                 r->request.text);
+    if (request->error != 0) {
+        round_fail(round, NULL, -1, "cannot read the offsets of group \"%.200s\" at the source: %s",
+                   groups[0].name.data, request->text);
     }
-    if (r->request.error != 0 && !groups[0].share) {
+    if (request->error != 0 && !groups[0].share) {
         return;
     }
-    for (uint32_t i = 0; r->request.error == 0 && i < reader->count; i++) {
+    for (uint32_t i = 0; request->error == 0 && i < reader->count; i++) {
         (groups[i].share ? take_started : take_committed)(reader, &groups[i]);
     }
     reader->at += reader->count;
-    ask_next(reader);
+    request_offsets(reader);
 }
 
 /* ---- groups ---- */
@@ -240,47 +243,45 @@ static bool is_word(struct kafka_string text, const char *word)
     return text.length == (int32_t)strlen(word) && strncasecmp(text.data, word, strlen(word)) == 0;
 }
 
-static void groups_answered(struct job_request *r)
+static void groups_received(struct task *task, struct mirror_request *request)
 {
-    const struct kafka_list_groups_response *m = r->request.response;
-    struct reader *reader = container_of(r, struct reader, r);
-    struct job *job = r->job;
+    struct mirror_round *round = task->state;
+    const struct kafka_list_groups_response *m = request->response;
+    struct reader *reader = container_of(request, struct reader, r.request);
 
-    if (r->request.error != 0 || m->error_code != 0) {
-        job_fail(job, NULL, -1, "cannot list the groups of the source's broker %d: %s", (int)r->request.broker,
-                 r->request.error != 0 ? r->request.text : kafka_error_name(m->error_code));
+    if (request->error != 0 || m->error_code != 0) {
+        round_fail(round, NULL, -1, "cannot list the groups of the source's broker %d: %s", (int)request->broker,
+                   request->error != 0 ? request->text : kafka_error_name(m->error_code));
         return;
     }
-    reader->groups = job_alloc(job, (size_t)m->groups_count, sizeof *reader->groups);
-    for (int32_t i = 0; !job->ended && i < m->groups_count; i++) {
+    reader->groups = round_alloc(round, (size_t)m->groups_count, sizeof *reader->groups);
+    for (int32_t i = 0; !round->job->ended && i < m->groups_count; i++) {
         const struct kafka_list_groups_response_group *from = &m->groups[i];
         struct kafka_string state = from->group_state;
         reader->groups[reader->n_groups++] = (struct job_group){
-            .name = {job_text(job, from->group_id), from->group_id.length},
+            .name = {round_text(round, from->group_id), from->group_id.length},
             .share = is_word(from->group_type, "share") || is_word(from->protocol_type, "share"),
             .members_known = state.length > 0,
             .has_members = state.length > 0 && !is_word(state, "Empty") && !is_word(state, "Dead"),
         };
     }
-    if (!job->ended) {
-        ask_next(reader);
-    }
+    request_offsets(reader);
 }
 
-void job_read_groups(struct job *job)
+void job_read_groups(struct task *task)
 {
-    struct job_round *round = &job->round;
+    struct mirror_round *round = task->state;
 
-    round->groups = job_alloc(job, 1, sizeof *round->groups);
-    for (uint32_t i = 0; !job->ended && i < round->n_brokers; i++) {
-        struct reader *reader = job_alloc(job, 1, sizeof *reader);
+    round->groups = round_alloc(round, 1, sizeof *round->groups);
+    for (uint32_t i = 0; !round->job->ended && i < round->n_brokers; i++) {
+        struct reader *reader = round_alloc(round, 1, sizeof *reader);
         if (reader != NULL) {
             reader->r.request = (struct mirror_request){.target = MIRROR_TO_BROKER,
                                                         .broker = round->brokers[i],
                                                         .api = KAFKA_API_LIST_GROUPS,
                                                         .body = &reader->list};
-            reader->r.answered = groups_answered;
-            job_send(job, &reader->r);
+            reader->round = round;
+            round_send(round, &reader->r, groups_received);
         }
     }
 }

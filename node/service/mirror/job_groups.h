@@ -2,8 +2,8 @@
 #ifndef CAIRN_SERVICE_MIRROR_JOB_GROUPS_H
 #define CAIRN_SERVICE_MIRROR_JOB_GROUPS_H
 
-#include "node/service/mirror/job.h"
-#include "node/service/mirror/offset_import.h"
+#include "node/service/consumer/offset_import.h"
+#include "node/service/mirror/mirror_job.h"
 
 struct job_group {
     struct job_group *next;
@@ -31,7 +31,6 @@ struct job_groups {
 };
 
 /* After job_read_topics(). A group's members are read before its offsets. */
-job_step job_read_groups;
-job_step job_store_groups;
+task_hook job_read_groups, job_store_groups;
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "node/service/mirror/job_groups.h"
+#include "node/service/mirror/mirror_progress.h"
 #include "node/service/service_internal.h"
 #include "proto/base/mutant.h"
 
@@ -17,7 +18,8 @@
 #define QUIET_WAIT_MS 60000 /* a longer wait gets a note */
 
 struct copying {
-    uint64_t copied_ms;
+    struct mirror_job job;
+    uint64_t copied_ms; /* when the last complete round began; 0: there was none */
     uint64_t refreshed_ms;
     uint64_t *stored; /* the digests of the groups that are stored as the source had them last; sorted */
     size_t n_stored;
@@ -31,12 +33,13 @@ static int by_digest(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-static void remember_stored(struct job *job)
+static void remember_stored(struct task *task)
 {
-    struct copying *c = job->state;
+    struct mirror_round *round = task->state;
+    struct copying *c = round->state;
     size_t n = 0;
 
-    for (const struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         n++;
     }
     free(c->stored);
@@ -45,59 +48,62 @@ static void remember_stored(struct job *job)
     if (c->stored == NULL) {
         return;
     }
-    for (const struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         if (!g->to_store) {
             c->stored[c->n_stored++] = g->digest;
         }
     }
     qsort(c->stored, c->n_stored, sizeof *c->stored, by_digest);
-    if (!job->round.incomplete) {
-        c->copied_ms = job->round.began_ms;
+    if (!round->incomplete) {
+        c->copied_ms = round->began_ms;
     }
 }
 
-/* If no offset has changed, the source is spared the question for its ends. */
-static void choose_groups(struct job *job)
+/* If no offset has changed, the source is spared the request for its ends. */
+static void choose_groups(struct task *task)
 {
-    struct copying *c = job->state;
+    struct mirror_round *round = task->state;
+    struct copying *c = round->state;
     bool any = false;
 
-    if (job->round.began_ms - c->refreshed_ms >= REFRESH_MS) {
-        c->refreshed_ms = job->round.began_ms;
+    if (round->began_ms - c->refreshed_ms >= REFRESH_MS) {
+        c->refreshed_ms = round->began_ms;
         c->n_stored = 0;
     }
-    for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+    for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         bool known =
             c->n_stored > 0 && bsearch(&g->digest, c->stored, c->n_stored, sizeof *c->stored, by_digest) != NULL;
         g->to_store = g->n_offsets > 0 && !known;
         any = any || g->to_store;
     }
     if (!any) {
-        remember_stored(job);
-        job_end(job);
+        remember_stored(task);
+        job_end_round(round->task);
     }
 }
 
 /* A topic that the source has deleted gets no more records, so nothing waits for it. */
-static void check_ends(struct job *job)
+static void check_ends(struct task *task)
 {
-    for (uint32_t i = 0; i < job->round.n_partitions; i++) {
-        const struct job_partition *p = &job->round.partitions[i];
+    struct mirror_round *round = task->state;
+
+    for (uint32_t i = 0; i < round->n_partitions; i++) {
+        const struct job_partition *p = &round->partitions[i];
         if (p->source_end < 0 && p->topic->source != JOB_SOURCE_GONE) {
-            if (!job->round.incomplete) {
-                job_fail(job, p->topic->name, p->number, "%s-%d has no leader at the source", p->topic->name,
-                         (int)p->number);
+            if (!round->incomplete) {
+                round_fail(round, p->topic->name, p->number, "%s-%d has no leader at the source", p->topic->name,
+                           (int)p->number);
             }
-            job_end(job);
+            job_end_round(round->task);
             return;
         }
     }
 }
 
-static bool topics_still_follow(const struct job *job)
+static bool topics_still_follow(const struct mirror_round *round)
 {
-    for (uint32_t i = 0; i < job->round.n_topics; i++) {
-        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(job->service), &job->round.topics[i].id);
+    for (uint32_t i = 0; i < round->n_topics; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(round->service), &round->topics[i].id);
         if (t == NULL || !topic_follows(&t->mirroring)) {
             return false;
         }
@@ -106,10 +112,10 @@ static bool topics_still_follow(const struct job *job)
 }
 
 /* NULL: none. */
-static const struct job_partition *first_behind(const struct job *job, uint64_t waited_ms)
+static const struct job_partition *first_behind(const struct mirror_round *round, uint64_t waited_ms)
 {
-    for (uint32_t i = 0; i < job->round.n_partitions; i++) {
-        const struct job_partition *p = &job->round.partitions[i];
+    for (uint32_t i = 0; i < round->n_partitions; i++) {
+        const struct job_partition *p = &round->partitions[i];
         bool exempt = p->here.group != 0 && !p->here.first_copy_done && waited_ms >= FIRST_COPY_WAIT_MS;
         if (p->here.last_stable < p->source_end && !exempt && !MUTANT(IMPORT_AHEAD_OF_OUTPUT)) {
             return p;
@@ -120,14 +126,15 @@ static const struct job_partition *first_behind(const struct job *job, uint64_t 
 
 /* A consumer that began beyond the end of a first copy would reset its offset. The group's digest is changed, so that
  * the next round stores it again. */
-static void drop_offsets_beyond_end(const struct job *job, struct job_group *g)
+static void drop_offsets_beyond_end(const struct mirror_round *round, struct job_group *g)
 {
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < g->n_offsets; i++) {
         const struct imported_offset *o = &g->offsets[i];
-        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(job->service), &o->topic);
-        const struct job_partition *p = &job_find_topic(job, kafka_string(t->name))->partitions[o->partition];
+        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(round->service), &o->topic);
+        const struct job_partition *p = &round_find_topic(round, kafka_string(t->name))->partitions[o->partition];
+        assert((uint32_t)o->partition < p->topic->n_partitions);
         if (o->offset <= p->here.end || p->here.end >= p->source_end) {
             g->offsets[kept++] = *o;
         }
@@ -137,29 +144,30 @@ static void drop_offsets_beyond_end(const struct job *job, struct job_group *g)
 }
 
 /* The ends stay those of this round, so a mirror that always lags reaches them all the same. */
-static void await_records(struct job *job)
+static void await_records(struct task *task)
 {
-    uint64_t waited_ms = env_now_ms(job->service->env) - job->round.began_ms;
-    const struct job_partition *p = first_behind(job, waited_ms);
+    struct mirror_round *round = task->state;
+    uint64_t waited_ms = env_now_ms(round->service->env) - round->began_ms;
+    const struct job_partition *p = first_behind(round, waited_ms);
 
-    if (!topics_still_follow(job) || job_mirror(job)->spec->paused) {
-        job_end(job);
+    if (!topics_still_follow(round) || round_mirror(round)->spec->paused) {
+        job_end_round(round->task);
         return;
     }
     if (p == NULL) {
-        for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
-            drop_offsets_beyond_end(job, g);
+        for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
+            drop_offsets_beyond_end(round, g);
         }
         return;
     }
     if (waited_ms >= QUIET_WAIT_MS) {
-        job_note(job, job->kind->code, p->topic->name, p->number,
-                 "group offsets wait until %s-%d is copied up to offset %" PRId64 "%s", p->topic->name, (int)p->number,
-                 p->source_end,
-                 p->here.end >= p->source_end ? ", and until a transaction has ended that is open before it" : "");
-        job_show_notes(job);
+        round_note(round, round->code, p->topic->name, p->number,
+                   "group offsets wait until %s-%d is copied up to offset %" PRId64 "%s", p->topic->name,
+                   (int)p->number, p->source_end,
+                   p->here.end >= p->source_end ? ", and until a transaction has ended that is open before it" : "");
+        round_show_notes(round);
     }
-    job_go_back(job, 1, waited_ms < PAUSE_MS ? JOB_POLL_MS : 4 * JOB_POLL_MS);
+    job_repeat(task, 1, waited_ms < PAUSE_MS ? JOB_POLL_MS : 4 * JOB_POLL_MS);
 }
 
 static bool follows(const struct metadata_topic *t, int64_t wall_ms)
@@ -167,32 +175,60 @@ static bool follows(const struct metadata_topic *t, int64_t wall_ms)
     return topic_follows(&t->mirroring);
 }
 
-static bool is_running(const struct metadata_mirror *mirror, uint32_t n_topics)
+static void list_topics(struct task *task)
 {
-    return n_topics > 0 && !mirror->spec->paused;
+    struct mirror_round *round = task->state;
+
+    round_list_topics(round, "offsets_not_copied", follows);
+    round_start(round, round->n_topics > 0 && !round_mirror(round)->spec->paused);
 }
 
-static void free_copying(void *state)
+static void copying_free(struct task *t)
 {
-    free(((struct copying *)state)->stored);
+    free(((struct copying *)t->state)->stored);
 }
 
-static job_step *const steps[] = {
-    job_read_topics,    job_read_groups, choose_groups,    job_read_ends,   check_ends,
-    job_read_positions, await_records,   job_store_groups, remember_stored, NULL,
+static void copying_check(const struct task *t)
+{
+    const struct copying *c = t->state;
+
+    assert(c->copied_ms <= env_now_ms(t->service->env));
+    for (size_t i = 1; i < c->n_stored; i++) {
+        assert(c->stored[i - 1] <= c->stored[i]);
+    }
+}
+
+static const struct job_step steps[] = {
+    {"list_topics", list_topics},
+    {"read_topics", job_read_topics},
+    {"read_groups", job_read_groups},
+    {"choose_groups", choose_groups},
+    {"read_ends", job_read_ends},
+    {"check_ends", check_ends},
+    {"read_positions", job_read_positions},
+    {"await_records", await_records},
+    {"store_groups", job_store_groups},
+    {"remember_stored", remember_stored},
+    {0},
 };
 
-const struct job_kind job_copy_offsets = {
-    .code = "offsets_not_copied",
-    .selects = follows,
-    .wanted = is_running,
+const struct job_kind mirror_offsets_job = {
+    MIRROR_JOB(struct copying),
+    .name = "mirror_offsets",
+    .generation = mirror_job_generation,
+    .tick = mirror_job_tick,
     .steps = steps,
     .pause_ms = PAUSE_MS,
-    .state_size = sizeof(struct copying),
-    .free_state = free_copying,
+    .instance.free = copying_free,
+    .instance.check = copying_check,
 };
 
-uint64_t job_offsets_copied_ms(const struct job *job)
+int64_t service_mirror_offsets_age_ms(const struct service *s, const struct metadata_mirror *mirror)
 {
-    return ((const struct copying *)job->state)->copied_ms;
+    const struct copying *c = mirror_job_state(s, &mirror_offsets_job, mirror);
+
+    if (c == NULL || c->copied_ms == 0 || (c->job.idle && !mirror->spec->paused)) {
+        return -1;
+    }
+    return (int64_t)(env_now_ms(s->env) - c->copied_ms);
 }

@@ -8,6 +8,7 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/service/mirror/job_groups.h"
+#include "node/service/mirror/mirror_progress.h"
 #include "node/service/service_internal.h"
 #include "proto/base/mutant.h"
 
@@ -23,99 +24,120 @@ struct topic_activity {
 };
 
 struct promoting {
+    struct mirror_job job;
     uint64_t digest;   /* of the source's ends and offsets, ... */
     uint64_t since_ms; /* ... which have not changed since then; 0: the last round found something to wait for */
     uint64_t previous_since_ms;
-    struct cluster_proposal decision;
-    struct job *job;
     struct topic_activity *activity; /* in the order of the round's topics */
     uint32_t n_activity;
 };
 
-static void free_state(void *state)
+static void promoting_free(struct task *t)
 {
-    free(((struct promoting *)state)->activity);
+    free(((struct promoting *)t->state)->activity);
 }
 
-/* A round that fails or ends early interrupts the quiet time. */
-static void begin(struct job *job)
+static void promoting_check(const struct task *t)
 {
-    struct promoting *state = job->state;
+    const struct promoting *state = t->state;
+
+    assert(state->since_ms <= env_now_ms(t->service->env));
+    assert(state->since_ms == 0 || state->since_ms >= state->previous_since_ms);
+    assert(state->n_activity == 0 || state->activity != NULL);
+}
+
+static bool is_promoting(const struct metadata_topic *t, int64_t wall_ms)
+{
+    return t->mirroring.state == MIRROR_PROMOTING;
+}
+
+/* A mirror is also promoted as a whole if it has no topics, or all of them are promoted already. A round that fails or
+ * ends early interrupts the quiet time. */
+static void list_topics(struct task *task)
+{
+    struct mirror_round *round = task->state;
+    struct promoting *state = round->state;
 
     state->previous_since_ms = state->since_ms;
     state->since_ms = 0;
+    round_list_topics(round, MIRROR_PROMOTION_WAITS, is_promoting);
+    round_start(round, round->n_topics > 0 || round_mirror(round)->state == MIRROR_PROMOTING);
 }
 
 /* ---- what it waits for ---- */
 
-static void check_partition(struct job *job, const struct job_partition *p)
+static void check_partition(struct mirror_round *round, const struct job_partition *p)
 {
     const char *name = p->topic->name;
     int number = p->number;
 
     if (p->source_end < 0) {
-        job_fail(job, name, number, "the end of %s-%d at the source is not known", name, number);
+        round_wait(round, name, number, "the end of %s-%d at the source is not known", name, number);
     } else if (p->here.group == 0) {
-        job_fail(job, name, number, "%s-%d has no leader in this cluster", name, number);
+        round_wait(round, name, number, "%s-%d has no leader in this cluster", name, number);
     } else if (p->here.end < p->source_end && !MUTANT(PROMOTE_WITH_LAG)) {
-        job_fail(job, name, number, "%s-%d is %" PRId64 " records behind the source%s", name, number,
-                 p->source_end - p->here.end, job_mirror(job)->spec->paused ? ", and the mirror is paused" : "");
+        round_wait(round, name, number, "%s-%d is %" PRId64 " records behind the source%s", name, number,
+                   p->source_end - p->here.end, round_mirror(round)->spec->paused ? ", and the mirror is paused" : "");
     } else if (p->here.end > p->source_end) {
-        job_fail(
-            job, name, number,
+        round_wait(
+            round, name, number,
             "%s-%d is still being written at the source, or the source has lost records: it ended at offset %" PRId64
             " there, and ends at %" PRId64 " here",
             name, number, p->source_end, p->here.end);
     } else if (p->here.open_producer >= 0) {
-        job_fail(job, name, number, "producer %" PRId64 " has a transaction open in %s-%d at the source",
-                 p->here.open_producer, name, number);
+        round_wait(round, name, number, "producer %" PRId64 " has a transaction open in %s-%d at the source",
+                   p->here.open_producer, name, number);
     }
 }
 
-static void check_topic(struct job *job, const struct job_topic *t)
+static void check_topic(struct mirror_round *round, const struct job_topic *t)
 {
     if (t->source == JOB_SOURCE_GONE) {
-        job_fail(job, t->name, -1,
-                 "topic \"%s\" was deleted%s at the source, so its copy cannot be compared: promote it with --force%s",
-                 t->name, t->recreated ? " and created again" : "",
-                 t->recreated ? " to keep the old records, or delete it here to copy the new topic" : "");
+        round_wait(
+            round, t->name, -1,
+            "topic \"%s\" was deleted%s at the source, so its copy cannot be compared: promote it with --force%s",
+            t->name, t->recreated ? " and created again" : "",
+            t->recreated ? " to keep the old records, or delete it here to copy the new topic" : "");
         return;
     }
     if (t->n_source_partitions > t->n_partitions) {
-        job_fail(job, t->name, -1, "topic \"%s\" has %" PRIu32 " partitions at the source, and only %" PRIu32 " here",
-                 t->name, t->n_source_partitions, t->n_partitions);
+        round_wait(round, t->name, -1,
+                   "topic \"%s\" has %" PRIu32 " partitions at the source, and only %" PRIu32 " here", t->name,
+                   t->n_source_partitions, t->n_partitions);
     }
     for (uint32_t i = 0; i < t->n_partitions; i++) {
-        check_partition(job, &t->partitions[i]);
+        check_partition(round, &t->partitions[i]);
     }
 }
 
-static void check_group(struct job *job, const struct job_group *g)
+static void check_group(struct mirror_round *round, const struct job_group *g)
 {
     if (g->has_members) {
-        job_fail(job, NULL, -1, "group \"%.200s\" still has members at the source: stop its consumers", g->name.data);
+        round_wait(round, NULL, -1, "group \"%.200s\" still has members at the source: stop its consumers",
+                   g->name.data);
     } else if (g->unstable) {
-        job_fail(job, NULL, -1, "an open transaction at the source commits offsets of group \"%.200s\"", g->name.data);
+        round_wait(round, NULL, -1, "an open transaction at the source commits offsets of group \"%.200s\"",
+                   g->name.data);
     }
 }
 
-static uint64_t digest_source(const struct job *job)
+static uint64_t digest_source(const struct mirror_round *round)
 {
     uint64_t digest = 0;
 
-    for (uint32_t i = 0; i < job->round.n_partitions; i++) {
-        const struct job_partition *p = &job->round.partitions[i];
+    for (uint32_t i = 0; i < round->n_partitions; i++) {
+        const struct job_partition *p = &round->partitions[i];
         digest += XXH3_64bits_withSeed(&p->source_end, sizeof p->source_end, p->group);
     }
-    for (const struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         digest += g->digest;
     }
     return digest;
 }
 
-static void note_if_written(struct job *job, const struct job_topic *t, struct topic_activity *seen)
+static void note_if_written(struct mirror_round *round, const struct job_topic *t, struct topic_activity *seen)
 {
-    uint64_t now_ms = env_now_ms(job->service->env);
+    uint64_t now_ms = env_now_ms(round->service->env);
     uint64_t ends = 0;
 
     for (uint32_t i = 0; i < t->n_partitions; i++) {
@@ -131,61 +153,61 @@ static void note_if_written(struct job *job, const struct job_topic *t, struct t
         seen->changed_ms = now_ms;
     }
     if (seen->changed_ms != 0 && now_ms < seen->changed_ms + QUIET_MS) {
-        job_note(job, WARNING, t->name, -1, "topic \"%s\" is still being written at the source: stop its producers",
-                 t->name);
+        round_note(round, WARNING, t->name, -1, "topic \"%s\" is still being written at the source: stop its producers",
+                   t->name);
     }
 }
 
 /* This only explains the wait. check_quiet() decides. */
-static void name_written_topics(struct job *job)
+static void name_written_topics(struct mirror_round *round)
 {
-    struct promoting *state = job->state;
+    struct promoting *state = round->state;
 
-    if (state->n_activity != job->round.n_topics) {
+    if (state->n_activity != round->n_topics) {
         free(state->activity);
-        state->activity = calloc((size_t)job->round.n_topics + 1, sizeof *state->activity);
-        state->n_activity = state->activity != NULL ? job->round.n_topics : 0;
+        state->activity = calloc((size_t)round->n_topics + 1, sizeof *state->activity);
+        state->n_activity = state->activity != NULL ? round->n_topics : 0;
     }
     for (uint32_t i = 0; i < state->n_activity; i++) {
-        note_if_written(job, &job->round.topics[i], &state->activity[i]);
+        note_if_written(round, &round->topics[i], &state->activity[i]);
     }
 }
 
 /* ---- what may surprise afterwards ---- */
 
-static void warn_of_groups(struct job *job)
+static void warn_of_groups(struct mirror_round *round)
 {
     bool members_unknown = false;
 
-    for (const struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         if (g->other != NULL) {
-            job_note(job, WARNING, NULL, -1,
-                     "group \"%.200s\" also reads topic \"%.200s\", which this promotion leaves out", g->name.data,
-                     g->other);
+            round_note(round, WARNING, NULL, -1,
+                       "group \"%.200s\" also reads topic \"%.200s\", which this promotion leaves out", g->name.data,
+                       g->other);
         }
         members_unknown = members_unknown || !g->members_known;
     }
     if (members_unknown) {
-        job_note(job, WARNING, NULL, -1,
-                 "the source is too old to tell whether groups have members: stop all consumers");
+        round_note(round, WARNING, NULL, -1,
+                   "the source is too old to tell whether groups have members: stop all consumers");
     }
 }
 
 /* The rule with which an operator stops the producers at the source may have been copied. */
-static void warn_of_rules(struct job *job)
+static void warn_of_rules(struct mirror_round *round)
 {
-    const struct access_list *rules = &metadata_fsm_access(service_metadata(job->service))->tables[ACCESS_ACLS];
+    const struct access_list *rules = &metadata_fsm_access(service_metadata(round->service))->tables[ACCESS_ACLS];
 
     for (size_t i = 0; i < rules->n; i++) {
         const Acl *rule = (const Acl *)rules->items[i];
         if (!rule->deny || rule->resource != ACL_TOPIC || !acl_covers_operation(rule, ACL_WRITE)) {
             continue;
         }
-        for (uint32_t k = 0; k < job->round.n_topics; k++) {
-            const char *name = job->round.topics[k].name;
+        for (uint32_t k = 0; k < round->n_topics; k++) {
+            const char *name = round->topics[k].name;
             if (acl_covers_name(rule, name)) {
-                job_note(job, WARNING, name, -1,
-                         "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"", rule->user, name);
+                round_note(round, WARNING, name, -1,
+                           "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"", rule->user, name);
                 break;
             }
         }
@@ -194,51 +216,55 @@ static void warn_of_rules(struct job *job)
 
 /* ---- the decision ---- */
 
-static void check_quiet(struct job *job)
+static void check_quiet(struct mirror_round *round)
 {
-    struct promoting *state = job->state;
-    uint64_t digest = digest_source(job);
+    struct promoting *state = round->state;
+    uint64_t digest = digest_source(round);
     bool same = state->previous_since_ms != 0 && digest == state->digest;
 
     /* From the end of the first round to the beginning of this one, so that slow rounds do not count. */
-    state->since_ms = same ? state->previous_since_ms : env_now_ms(job->service->env);
+    state->since_ms = same ? state->previous_since_ms : env_now_ms(round->service->env);
     state->digest = digest;
-    if (job->round.began_ms < state->since_ms + QUIET_MS) {
-        job_fail(job, NULL, -1,
-                 "the topics to promote have caught up; the source's topics and groups must stay unchanged for %d s",
-                 QUIET_MS / 1000);
+    if (round->began_ms < state->since_ms + QUIET_MS) {
+        round_wait(round, NULL, -1,
+                   "the topics to promote have caught up; the source's topics and groups must stay unchanged for %d s",
+                   QUIET_MS / 1000);
     }
 }
 
-static void check(struct job *job)
+static void check(struct task *task)
 {
-    name_written_topics(job);
-    for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
-        check_group(job, g);
+    struct mirror_round *round = task->state;
+
+    name_written_topics(round);
+    for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
+        check_group(round, g);
         g->to_store = !MUTANT(PROMOTE_WITHOUT_OFFSETS);
     }
-    for (uint32_t i = 0; i < job->round.n_topics; i++) {
-        check_topic(job, &job->round.topics[i]);
+    for (uint32_t i = 0; i < round->n_topics; i++) {
+        check_topic(round, &round->topics[i]);
     }
-    if (!job->round.incomplete) {
-        check_quiet(job);
+    if (!round->incomplete) {
+        check_quiet(round);
     }
-    warn_of_groups(job);
-    warn_of_rules(job);
-    if (job->round.incomplete) {
-        job_end(job);
+    warn_of_groups(round);
+    warn_of_rules(round);
+    if (round->incomplete) {
+        job_end_round(round->task);
     }
 }
 
 /* Kafka stores a share group's start offset one acknowledgement late, but its lag is exact. Only now, when the ends
  * have not moved for a while, does a lag of 0 say which records are finished. */
-static void skip_finished_records(struct job *job)
+static void skip_finished_records(struct task *task)
 {
-    for (struct job_group *g = job->round.groups->first; g != NULL; g = g->next) {
+    struct mirror_round *round = task->state;
+
+    for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         for (uint32_t i = 0; g->share && i < g->n_offsets; i++) {
             struct imported_offset *o = &g->offsets[i];
-            const struct metadata_topic *known = metadata_fsm_topic(service_metadata(job->service), &o->topic);
-            const struct job_topic *t = known == NULL ? NULL : job_find_topic(job, kafka_string(known->name));
+            const struct metadata_topic *known = metadata_fsm_topic(service_metadata(round->service), &o->topic);
+            const struct job_topic *t = known == NULL ? NULL : round_find_topic(round, kafka_string(known->name));
             if (t != NULL && g->drained[i]) {
                 o->offset = t->partitions[o->partition].source_end;
             }
@@ -246,71 +272,67 @@ static void skip_finished_records(struct job *job)
     }
 }
 
-static void decided(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+static void promotion_committed(struct task *task, int error, const struct metadata_reply *reply)
 {
-    struct job *job = container_of(proposal, struct promoting, decision)->job;
-    const struct metadata_mirror *mirror = error == 0 ? job_mirror(job) : NULL;
+    struct mirror_round *round = task->state;
+    const struct metadata_mirror *mirror = error == 0 ? round_mirror(round) : NULL;
 
     if (mirror != NULL) {
-        log_event(job->service->env->logger, LOG_INFO, "mirror_promoted", "mirror=%s topics=%" PRIu32,
-                  mirror->spec->name, job->round.n_topics);
+        log_event(round->service->env->logger, LOG_INFO, "mirror_promoted", "mirror=%s topics=%" PRIu32,
+                  mirror->spec->name, round->n_topics);
     } else if (error != 0) {
-        job_fail(job, NULL, -1, "the promotion is not committed yet: %s", err_text(error));
+        round_fail(round, NULL, -1, "the promotion is not committed yet: %s", err_text(error));
     }
-    job_release(job);
 }
 
 /* The command is refused if a topic was added, or the promotion was cancelled, since the round began. */
-static void decide(struct job *job)
+static void decide(struct task *task)
 {
+    struct mirror_round *round = task->state;
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Native__ChangeMirrorTopics change = CAIRN__NATIVE__CHANGE_MIRROR_TOPICS__INIT;
-    struct promoting *state = job->state;
+    const struct promoting *state = round->state;
 
-    change.topic_ids = job_alloc(job, job->round.n_topics, sizeof *change.topic_ids);
-    if (job->round.incomplete) {
+    change.topic_ids = round_alloc(round, round->n_topics, sizeof *change.topic_ids);
+    if (round->incomplete) {
         return;
     }
-    if (job_mirror(job)->state != MIRROR_PROMOTING) {
-        change.n_topic_ids = job->round.n_topics;
+    assert(state->since_ms != 0 && round->began_ms >= state->since_ms + QUIET_MS);
+    if (round_mirror(round)->state != MIRROR_PROMOTING) {
+        change.n_topic_ids = round->n_topics;
     }
     for (size_t i = 0; i < change.n_topic_ids; i++) {
-        change.topic_ids[i] = (ProtobufCBinaryData){sizeof(struct uuid), job->round.topics[i].id.bytes};
+        change.topic_ids[i] = (ProtobufCBinaryData){sizeof(struct uuid), round->topics[i].id.bytes};
     }
-    change.id = job->mirror;
+    change.id = round->job->key;
     change.state = MIRROR_PROMOTED;
-    change.topics_revision = job->round.topics_revision;
-    change.time_ms = service_wall_ms(job->service);
+    change.topics_revision = round->topics_revision;
+    change.time_ms = service_wall_ms(round->service);
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_MIRROR_TOPICS;
     command.change_mirror_topics = &change;
-    state->job = job;
-    state->decision = (struct cluster_proposal){.done = decided, .timeout_ms = DECISION_TIMEOUT_MS};
-    job_hold(job);
-    cluster_propose(job->service->cluster, &command, &state->decision);
+    task_propose(task, &command, DECISION_TIMEOUT_MS, promotion_committed);
 }
 
-static bool is_promoting(const struct metadata_topic *t, int64_t wall_ms)
-{
-    return t->mirroring.state == MIRROR_PROMOTING;
-}
-
-/* A mirror is also promoted as a whole if it has no topics, or all of them are promoted already. */
-static bool is_requested(const struct metadata_mirror *mirror, uint32_t n_topics)
-{
-    return n_topics > 0 || mirror->state == MIRROR_PROMOTING;
-}
-
-static job_step *const steps[] = {
-    begin, job_read_topics,       job_read_groups,  job_read_ends, job_read_positions,
-    check, skip_finished_records, job_store_groups, decide,        NULL,
+static const struct job_step steps[] = {
+    {"list_topics", list_topics},
+    {"read_topics", job_read_topics},
+    {"read_groups", job_read_groups},
+    {"read_ends", job_read_ends},
+    {"read_positions", job_read_positions},
+    {"check", check},
+    {"skip_finished_records", skip_finished_records},
+    {"store_groups", job_store_groups},
+    {"decide", decide},
+    {0},
 };
 
-const struct job_kind job_promote = {
-    .code = "promotion_waits",
-    .selects = is_promoting,
-    .wanted = is_requested,
+const struct job_kind mirror_promotion_job = {
+    MIRROR_JOB(struct promoting),
+    .name = "mirror_promotion",
+    .generation = mirror_job_generation,
+    .tick = mirror_job_tick,
     .steps = steps,
     .pause_ms = PAUSE_MS,
-    .state_size = sizeof(struct promoting),
-    .free_state = free_state,
+    .instance.free = promoting_free,
+    .instance.check = promoting_check,
 };

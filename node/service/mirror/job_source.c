@@ -1,5 +1,5 @@
 /* Steps that read the source's topics and their end offsets. */
-#include "node/service/mirror/job.h"
+#include "node/service/mirror/mirror_job.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/metadata.h"
@@ -11,7 +11,8 @@
 
 /* ---- topics ---- */
 
-static void take_topic(struct job *job, struct job_topic *t, const struct kafka_metadata_response_topic *from)
+static void take_topic(struct mirror_round *round, struct job_topic *t,
+                       const struct kafka_metadata_response_topic *from)
 {
     const struct uuid *id = &t->mirroring.source_id;
 
@@ -22,8 +23,8 @@ static void take_topic(struct job *job, struct job_topic *t, const struct kafka_
         return;
     }
     if (from->error_code != 0) {
-        job_fail(job, t->name, -1, "the source does not describe topic \"%s\": %s", t->name,
-                 kafka_error_name(from->error_code));
+        round_fail(round, t->name, -1, "the source does not describe topic \"%s\": %s", t->name,
+                   kafka_error_name(from->error_code));
         return;
     }
     t->source = JOB_SOURCE_SAME;
@@ -36,114 +37,113 @@ static void take_topic(struct job *job, struct job_topic *t, const struct kafka_
 }
 
 /* No broker lists the groups of a coordinator that is offline, and none reports an error for them. */
-static void check_coordinators(struct job *job, const struct kafka_metadata_response_topic *from)
+static void check_coordinators(struct mirror_round *round, const struct kafka_metadata_response_topic *from)
 {
     for (int32_t i = 0; i < from->partitions_count; i++) {
         if (from->partitions[i].leader_id < 0) {
-            job_fail(job, NULL, -1,
-                     "some groups cannot be read: partition %d of " OFFSETS_TOPIC " has no leader at the source",
-                     (int)from->partitions[i].partition_index);
+            round_fail(round, NULL, -1,
+                       "some groups cannot be read: partition %d of " OFFSETS_TOPIC " has no leader at the source",
+                       (int)from->partitions[i].partition_index);
             return;
         }
     }
 }
 
-static void topics_answered(struct job_request *r)
+static void topics_received(struct task *task, struct mirror_request *request)
 {
-    const struct kafka_metadata_response *m = r->request.response;
-    struct job *job = r->job;
-    struct job_round *round = &job->round;
+    struct mirror_round *round = task->state;
+    const struct kafka_metadata_response *m = request->response;
 
-    if (r->request.error != 0) {
-        job_fail(job, NULL, -1, "cannot read the source's topics: %s", r->request.text);
-        job_end(job);
+    if (request->error != 0) {
+        round_fail(round, NULL, -1, "cannot read the source's topics: %s", request->text);
+        job_end_round(round->task);
         return;
     }
-    round->brokers = job_alloc(job, (size_t)m->brokers_count, sizeof *round->brokers);
+    round->brokers = round_alloc(round, (size_t)m->brokers_count, sizeof *round->brokers);
     for (int32_t i = 0; round->brokers != NULL && i < m->brokers_count; i++) {
         round->brokers[round->n_brokers++] = m->brokers[i].node_id;
     }
     for (int32_t i = 0; i < m->topics_count; i++) {
-        const struct job_topic *t = job_find_topic(job, m->topics[i].name);
+        const struct job_topic *t = round_find_topic(round, m->topics[i].name);
         if (t != NULL) {
-            take_topic(job, &round->topics[t - round->topics], &m->topics[i]);
+            take_topic(round, &round->topics[t - round->topics], &m->topics[i]);
         } else if (kafka_string_equal(m->topics[i].name, kafka_string(OFFSETS_TOPIC))) {
-            check_coordinators(job, &m->topics[i]);
+            check_coordinators(round, &m->topics[i]);
         }
     }
 }
 
-void job_read_topics(struct job *job)
+void job_read_topics(struct task *task)
 {
-    const struct job_round *round = &job->round;
-    struct job_request *r = job_alloc(job, 1, sizeof *r);
-    struct kafka_metadata_request *m = job_alloc(job, 1, sizeof *m);
-    struct kafka_metadata_request_topic *topics = job_alloc(job, round->n_topics + 1, sizeof *topics);
+    struct mirror_round *round = task->state;
+    struct source_request *r = round_alloc(round, 1, sizeof *r);
+    struct kafka_metadata_request *m = round_alloc(round, 1, sizeof *m);
+    struct kafka_metadata_request_topic *topics = round_alloc(round, round->n_topics + 1, sizeof *topics);
 
     if (r == NULL || m == NULL || topics == NULL) {
         return;
     }
     for (uint32_t i = 0; i < round->n_topics; i++) {
+        assert(round->topics[i].source == JOB_SOURCE_UNKNOWN);
         topics[i].name = kafka_string(round->topics[i].name);
     }
     topics[round->n_topics].name = kafka_string(OFFSETS_TOPIC);
     m->topics = topics;
     m->topics_count = (int32_t)round->n_topics + 1;
     r->request = (struct mirror_request){.api = KAFKA_API_METADATA, .version_min = METADATA_VERSION_MIN, .body = m};
-    r->answered = topics_answered;
-    job_send(job, r);
+    round_send(round, r, topics_received);
 }
 
 /* ---- end offsets ---- */
 
-static void take_ends(struct job *job, const struct kafka_list_offsets_response_topic *from)
+static void take_ends(struct mirror_round *round, const struct kafka_list_offsets_response_topic *from)
 {
-    const struct job_topic *t = job_find_topic(job, from->name);
+    const struct job_topic *t = round_find_topic(round, from->name);
 
     for (int32_t i = 0; t != NULL && i < from->partitions_count; i++) {
         const struct kafka_list_offsets_response_partition *p = &from->partitions[i];
         if (p->error_code != 0) {
-            job_fail(job, t->name, p->partition_index, "the source does not tell where %s-%d ends: %s", t->name,
-                     (int)p->partition_index, kafka_error_name(p->error_code));
+            round_fail(round, t->name, p->partition_index, "the source does not tell where %s-%d ends: %s", t->name,
+                       (int)p->partition_index, kafka_error_name(p->error_code));
         } else if ((uint32_t)p->partition_index < t->n_partitions) {
             t->partitions[p->partition_index].source_end = p->offset;
         }
     }
 }
 
-static void ends_answered(struct job_request *r)
+static void ends_received(struct task *task, struct mirror_request *request)
 {
-    const struct kafka_list_offsets_response *m = r->request.response;
+    struct mirror_round *round = task->state;
+    const struct kafka_list_offsets_response *m = request->response;
 
-    if (r->request.error != 0) {
-        job_fail(r->job, NULL, -1, "cannot read the source's end offsets: %s", r->request.text);
+    if (request->error != 0) {
+        round_fail(round, NULL, -1, "cannot read the source's end offsets: %s", request->text);
         return;
     }
     for (int32_t i = 0; i < m->topics_count; i++) {
-        take_ends(r->job, &m->topics[i]);
+        take_ends(round, &m->topics[i]);
     }
 }
 
-static void ask_leader(struct job *job, int32_t broker)
+static void request_ends(struct mirror_round *round, int32_t broker)
 {
-    const struct job_round *round = &job->round;
     struct kafka_list_offsets_request_partition *partitions;
     struct kafka_list_offsets_request *m;
     const struct job_topic *last = NULL;
-    struct job_request *r;
+    struct source_request *r;
     size_t n = 0;
 
     for (uint32_t i = 0; i < round->n_partitions; i++) {
         n += round->partitions[i].source_leader == broker;
     }
-    r = n == 0 ? NULL : job_alloc(job, 1, sizeof *r);
-    m = r == NULL ? NULL : job_alloc(job, 1, sizeof *m);
-    partitions = m == NULL ? NULL : job_alloc(job, n, sizeof *partitions);
+    r = n == 0 ? NULL : round_alloc(round, 1, sizeof *r);
+    m = r == NULL ? NULL : round_alloc(round, 1, sizeof *m);
+    partitions = m == NULL ? NULL : round_alloc(round, n, sizeof *partitions);
     if (partitions == NULL) {
         return;
     }
     *m = (struct kafka_list_offsets_request){
-        .replica_id = -1, .topics = job_alloc(job, n, sizeof *m->topics), .timeout_ms = LIST_OFFSETS_TIMEOUT_MS};
+        .replica_id = -1, .topics = round_alloc(round, n, sizeof *m->topics), .timeout_ms = LIST_OFFSETS_TIMEOUT_MS};
     if (m->topics == NULL) {
         return;
     }
@@ -163,13 +163,14 @@ static void ask_leader(struct job *job, int32_t broker)
     }
     r->request =
         (struct mirror_request){.target = MIRROR_TO_BROKER, .broker = broker, .api = KAFKA_API_LIST_OFFSETS, .body = m};
-    r->answered = ends_answered;
-    job_send(job, r);
+    round_send(round, r, ends_received);
 }
 
-void job_read_ends(struct job *job)
+void job_read_ends(struct task *task)
 {
-    for (uint32_t i = 0; i < job->round.n_brokers; i++) {
-        ask_leader(job, job->round.brokers[i]);
+    struct mirror_round *round = task->state;
+
+    for (uint32_t i = 0; i < round->n_brokers; i++) {
+        request_ends(round, round->brokers[i]);
     }
 }

@@ -7,38 +7,42 @@
 #define GROUPS_AT_ONCE 64
 #define ATTEMPTS_MAX 20 /* enough to create and elect the coordinators */
 
-struct storing {
-    struct service_import import;
-    struct job *job;
+static void group_stored(struct mirror_round *round, struct job_group *g, int error)
+{
+    assert(g->to_store && !g->refused);
+    if (error == 0) {
+        g->to_store = false;
+    } else if (err_retriable(error) && round->groups->attempts + 1 < ATTEMPTS_MAX) {
+        round->groups->again = true;
+    } else {
+        g->refused = true;
+        round_fail(round, NULL, -1, "cannot store the offsets of group \"%.200s\": %s", g->name.data,
+                   error == ERR_GROUP_NOT_FOUND ? "this cluster has a group of another type with that name"
+                                                : err_text(error));
+    }
+}
+
+struct share_start {
+    struct task_op op;
     struct job_group *group;
 };
 
-static void stored(void *data, int error)
+static void share_group_started(void *data, int error)
 {
-    struct storing *st = data;
-    struct job *job = st->job;
+    struct share_start *start = data;
 
-    if (error == 0) {
-        st->group->to_store = false;
-    } else if (err_retriable(error) && job->round.groups->attempts + 1 < ATTEMPTS_MAX) {
-        job->round.groups->again = true;
-    } else {
-        st->group->refused = true;
-        job_fail(job, NULL, -1, "cannot store the offsets of group \"%.200s\": %s", st->group->name.data,
-                 error == ERR_GROUP_NOT_FOUND ? "this cluster has a group of another type with that name"
-                                              : err_text(error));
+    if (task_op_end(&start->op)) {
+        group_stored(start->op.task->state, start->group, error);
     }
-    job_release(job);
 }
 
-static void start_share_group(struct storing *st)
+static void start_share_group(struct mirror_round *round, struct job_group *g)
 {
-    const struct metadata_fsm *m = service_metadata(st->job->service);
-    const struct job_group *g = st->group;
-    struct queue_place *places = job_alloc(st->job, g->n_offsets, sizeof *places);
+    const struct metadata_fsm *m = service_metadata(round->service);
+    struct queue_place *places = round_alloc(round, g->n_offsets, sizeof *places);
+    struct share_start *start = round_alloc(round, 1, sizeof *start);
 
-    if (places == NULL) {
-        stored(st, ERR_NOMEM);
+    if (places == NULL || start == NULL) {
         return;
     }
     for (uint32_t i = 0; i < g->n_offsets; i++) {
@@ -47,46 +51,43 @@ static void start_share_group(struct storing *st)
         places[i] = p == NULL ? (struct queue_place){.error = ERR_UNKNOWN_TOPIC}
                               : (struct queue_place){.raft_group = p->group, .offset = g->offsets[i].offset};
     }
-    service_change_queues(st->job->service, g->name.data, QUEUE_IMPORT, places, g->n_offsets, stored, st);
+    start->group = g;
+    task_op_begin(round->task, &start->op, NULL);
+    service_change_queues(round->service, g->name.data, QUEUE_IMPORT, places, g->n_offsets, share_group_started, start);
 }
 
-static void imported(struct service_import *import, int error)
+static void offsets_imported(struct task *task, void *data)
 {
-    struct storing *st = container_of(import, struct storing, import);
+    const struct offset_import *import = data;
 
-    if (error == 0 && import->share && !st->job->ended) {
-        start_share_group(st);
+    if (import->error == 0 && import->share) {
+        start_share_group(task->state, import->data);
     } else {
-        stored(st, error);
+        group_stored(task->state, import->data, import->error);
     }
 }
 
-static void store(struct job *job, struct job_group *g)
+static void store(struct mirror_round *round, struct job_group *g)
 {
-    struct storing *st = job_alloc(job, 1, sizeof *st);
+    struct offset_import import = {.group = g->name.data,
+                                   .round = round->job->round_id,
+                                   .offsets = g->offsets,
+                                   .n = g->share ? 0 : g->n_offsets,
+                                   .share = g->share,
+                                   .data = g};
 
-    if (st == NULL) {
-        return;
-    }
-    *st = (struct storing){.job = job, .group = g};
-    st->import = (struct service_import){.group = g->name.data,
-                                         .round = job->round.number,
-                                         .offsets = g->offsets,
-                                         .n = g->share ? 0 : g->n_offsets,
-                                         .share = g->share,
-                                         .done = imported};
-    job_hold(job);
     if (strlen(g->name.data) != (size_t)g->name.length) {
-        stored(st, ERR_INVALID_GROUP);
+        group_stored(round, g, ERR_INVALID_GROUP);
     } else {
-        service_import_offsets(job->service, &st->import);
+        import_offsets(round->task, &import, offsets_imported);
     }
 }
 
 /* Each run takes the next few groups. After the last ones, it begins again if some could not be stored yet. */
-void job_store_groups(struct job *job)
+void job_store_groups(struct task *task)
 {
-    struct job_groups *groups = job->round.groups;
+    struct mirror_round *round = task->state;
+    struct job_groups *groups = round->groups;
     uint32_t n = 0;
 
     if (!groups->begun) {
@@ -96,15 +97,15 @@ void job_store_groups(struct job *job)
     if (groups->next == NULL) {
         if (groups->again) {
             *groups = (struct job_groups){.first = groups->first, .attempts = groups->attempts + 1};
-            job_go_back(job, 0, JOB_POLL_MS);
+            job_repeat(task, 0, JOB_POLL_MS);
         }
         return;
     }
     for (; groups->next != NULL && n < GROUPS_AT_ONCE; groups->next = groups->next->next) {
         if (groups->next->to_store && !groups->next->refused) {
-            store(job, groups->next);
+            store(round, groups->next);
             n++;
         }
     }
-    job_go_back(job, 0, 0);
+    job_repeat(task, 0, 0);
 }

@@ -23,7 +23,8 @@ struct mirror_edit {
 int mirror_edit(const struct service *s, const Cairn__Native__ChangeMirrorRequest *request, struct mirror_edit *out,
                 char *text) MUST_USE;
 
-/* The caller zeroes it, sets the first part, and keeps it and the request until @done. */
+/* The caller zeroes it, sets the first part, and keeps it and the request until @done. The request's secrets are
+ * wiped by then. */
 struct service_mirror_change {
     Cairn__Native__ChangeMirrorRequest *request;
     void (*done)(struct service_mirror_change *c);
@@ -35,6 +36,7 @@ struct service_mirror_change {
     struct service *service;
     struct cluster_barrier barrier;
     struct cluster_proposal proposal;
+    bool secrets_stored;
 };
 void service_mirror_change(struct service *s, const struct service_context *ctx, struct service_mirror_change *c);
 
@@ -43,7 +45,8 @@ void service_mirror_change(struct service *s, const struct service_context *ctx,
 /* Runs once, unless the node is abandoned. @response is borrowed, and NULL with an error. */
 typedef void (*service_mirror_checked)(void *data, int error, const char *text,
                                        const Cairn__Native__CheckMirrorResponse *response);
-/* Borrows @request until @done. Fails only if the source gives no list of topics; other problems become notes. */
+/* Borrows @request until @done, and wipes its secrets. Fails only if the source gives no list of topics; other problems
+ * become notes. */
 void service_mirror_check(struct service *s, const struct service_context *ctx,
                           const Cairn__Native__ChangeMirrorRequest *request, service_mirror_checked done, void *data);
 

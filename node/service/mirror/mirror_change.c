@@ -144,6 +144,7 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
 
 static void finish(struct service_mirror_change *c, int error)
 {
+    mirror_secrets_wipe(c->request->secrets);
     c->error = error;
     c->done(c);
 }
@@ -167,7 +168,26 @@ static void propose(struct service_mirror_change *c, Cairn__Command__MetadataCom
     cluster_propose(c->service->cluster, command, &c->proposal);
 }
 
-/* These return 0 once they have proposed their command. */
+static int set_mirror(struct service_mirror_change *c);
+
+/* The spec is edited once more, because the metadata may have changed meanwhile. */
+static void secrets_stored(void *data, int error)
+{
+    struct service_mirror_change *c = data;
+
+    c->secrets_stored = true;
+    if (error != 0) {
+        snprintf(c->text, sizeof c->text, "node %u cannot store the credentials: %s", service_self(c->service),
+                 err_text(error));
+    } else {
+        error = set_mirror(c);
+    }
+    if (error != 0) {
+        finish(c, error);
+    }
+}
+
+/* These return 0 once the change is under way. */
 
 static int set_mirror(struct service_mirror_change *c)
 {
@@ -181,7 +201,9 @@ static int set_mirror(struct service_mirror_change *c)
         rv = metadata_check_mirror(&e.spec, c->text);
     }
     if (rv == 0 && request->source != NULL && !request->only_addresses && request->secrets != NULL) {
-        rv = service_mirror_store_secrets(c->service, request->secrets, c->text);
+        if (!c->secrets_stored) {
+            return service_mirror_store_secrets(c->service, request->secrets, c->text, secrets_stored, c);
+        }
         e.source.secrets_id = request->secrets->id;
     }
     if (rv != 0) {

@@ -1,4 +1,4 @@
-/* "cairn mirror check": asks a source what a mirror would copy, and notes what would not carry over. It sends one
+/* "cairn mirror check": reads from a source what a mirror would copy, and notes what would not carry over. It sends one
  * request at a time: Metadata; DescribeConfigs for the selected topics; then to each broker DescribeLogDirs, ListGroups
  * and DescribeGroups. So every advertised address is tried too. */
 #include <stdio.h>
@@ -8,6 +8,7 @@
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_secrets.h"
+#include "node/service/mirror/mirror_source.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_groups.h"
@@ -16,16 +17,10 @@
 #include "proto/native/merge.h"
 
 #define CHECKS_MAX 8 /* at the same time, on one node */
-#define REQUEST_TIMEOUT_MS 15000
-#define BATCH 100 /* topics or groups in one request */
+#define BATCH 100    /* topics or groups in one request */
 #define NOTES_MAX 20000
 
 typedef Cairn__Native__CheckMirrorResponse Response;
-
-struct mirror_checks {
-    struct list running;
-    uint32_t n;
-};
 
 struct source_topic {
     char name[METADATA_NAME_MAX + 1];
@@ -37,8 +32,8 @@ struct source_topic {
 
 struct source_check {
     struct service *service;
-    struct list link;
-    service_mirror_checked done; /* NULL: it has run */
+    struct task *task;
+    service_mirror_checked done;
     void *data;
     uint64_t mirror; /* its id; 0: it is only planned */
     Cairn__Native__MirrorSpec *spec;
@@ -46,10 +41,8 @@ struct source_check {
     bool out_of_memory;
     struct mirror_client *client;
 
-    struct mirror_request metadata; /* its response is kept until the end */
+    struct source_request metadata; /* its response is kept until the end */
     struct kafka_metadata_request metadata_body;
-    struct env_work selection;
-    bool selecting;
     int selection_error;
     enum mirror_topic_verdict *verdicts;
     bool matched[MIRROR_PATTERNS_MAX];
@@ -59,8 +52,8 @@ struct source_check {
     size_t next;    /* topic or group */
     int32_t broker; /* index in the Metadata response */
     bool cluster_forbidden;
-    struct mirror_request request;
-    struct mirror_request groups; /* ListGroups, whose response is kept while its groups are described */
+    struct source_request request;
+    struct source_request groups; /* ListGroups, whose response is kept while its groups are described */
     struct kafka_list_groups_request groups_body;
     union {
         struct kafka_describe_configs_request configs;
@@ -77,7 +70,7 @@ struct source_check {
 
 static const struct kafka_metadata_response *source_of(const struct source_check *c)
 {
-    return c->metadata.response;
+    return c->metadata.request.response;
 }
 
 static bool string_is(struct kafka_string s, const char *text)
@@ -93,28 +86,42 @@ static const char *text_of(struct kafka_string s, char *out, size_t size)
 
 /* ---- the end ---- */
 
-static void check_free(struct source_check *c)
+static void source_check_stop(struct task *t)
 {
-    mirror_request_release(&c->metadata);
-    mirror_request_release(&c->request);
-    mirror_request_release(&c->groups);
-    message_free(c->spec);
-    message_free(c->response);
-    free(c->verdicts);
-    free(c->topics);
-    free(c);
+    mirror_source_disconnect(t, &((struct source_check *)t->state)->client);
 }
 
-static void finish(struct source_check *c, int error, const char *text)
+static void source_check_cancelled(struct task *t)
 {
-    list_remove(&c->link);
-    c->service->mirror_checks->n--;
-    mirror_client_close(c->client);
+    const struct source_check *c = t->state;
+
+    c->done(c->data, task_new_error(t->service), NULL, NULL);
+}
+
+static void source_check_free(struct task *t)
+{
+    struct source_check *c = t->state;
+
+    mirror_request_release(&c->metadata.request);
+    mirror_request_release(&c->groups.request);
+    message_free(c->spec);
+    message_free(c->response);
+}
+
+static void source_check_check(const struct task *t)
+{
+    const struct source_check *c = t->state;
+
+    assert(c->client != NULL && c->spec != NULL && c->response != NULL);
+    assert(source_of(c) != NULL ? c->n_topics <= (size_t)source_of(c)->topics_count : c->n_topics == 0);
+    assert(!mirror_request_active(&c->request.request) || !mirror_request_active(&c->groups.request));
+}
+
+static void respond(struct source_check *c, int error, const char *text)
+{
+    assert(c->task->status == TASK_RUNNING);
+    task_finish(c->task);
     c->done(c->data, error, text, error == 0 ? c->response : NULL);
-    c->done = NULL;
-    if (!c->selecting) {
-        check_free(c);
-    }
 }
 
 static void list_added_topics(struct source_check *c)
@@ -163,32 +170,30 @@ static void conclude(struct source_check *c)
     }
     list_added_topics(c);
     find_replication(c);
-    finish(c, c->out_of_memory ? ERR_NOMEM : 0, NULL);
+    respond(c, c->out_of_memory ? ERR_NOMEM : 0, NULL);
 }
 
 /* ---- brokers and groups ---- */
 
-static void send_to(struct source_check *c, struct mirror_request *request, int16_t api, const void *body,
-                    void (*done)(struct mirror_request *request))
+static void send_to(struct source_check *c, struct source_request *r, int16_t api, const void *body,
+                    source_response_cb *cb)
 {
     bool any = api == KAFKA_API_METADATA || api == KAFKA_API_DESCRIBE_CONFIGS;
 
-    request->target = any ? MIRROR_TO_ANY : MIRROR_TO_BROKER;
-    request->broker = any ? 0 : source_of(c)->brokers[c->broker].node_id;
-    request->api = api;
-    request->body = body;
-    request->timeout_ms = REQUEST_TIMEOUT_MS;
-    request->done = done;
-    request->data = c;
-    mirror_send(c->client, request);
+    r->request.target = any ? MIRROR_TO_ANY : MIRROR_TO_BROKER;
+    r->request.broker = any ? 0 : source_of(c)->brokers[c->broker].node_id;
+    r->request.api = api;
+    r->request.body = body;
+    r->keeps_response = r != &c->request;
+    mirror_source_send(c->task, c->client, r, cb);
 }
 
-static void ask_broker(struct source_check *c);
+static void check_broker(struct source_check *c);
 
 static void next_broker(struct source_check *c)
 {
     c->broker++;
-    ask_broker(c);
+    check_broker(c);
 }
 
 /* True: the request has failed, and the check goes on with the next broker. */
@@ -203,11 +208,11 @@ static bool broker_failed(struct source_check *c, const struct mirror_request *r
     return true;
 }
 
-static void groups_described(struct mirror_request *request);
+static void groups_described(struct task *task, struct mirror_request *request);
 
 static void describe_groups(struct source_check *c)
 {
-    const struct kafka_list_groups_response *listed = c->groups.response;
+    const struct kafka_list_groups_response *listed = c->groups.request.response;
     struct kafka_describe_groups_request *body = &c->body.described;
 
     kafka_describe_groups_request_init(body);
@@ -222,10 +227,10 @@ static void describe_groups(struct source_check *c)
     }
 }
 
-static void groups_described(struct mirror_request *request)
+static void groups_described(struct task *task, struct mirror_request *request)
 {
     const struct kafka_describe_groups_response *m = request->response;
-    struct source_check *c = request->data;
+    struct source_check *c = task->state;
     char group[ERRMSG_SIZE];
 
     if (broker_failed(c, request)) {
@@ -241,10 +246,10 @@ static void groups_described(struct mirror_request *request)
     describe_groups(c);
 }
 
-static void groups_listed(struct mirror_request *request)
+static void groups_listed(struct task *task, struct mirror_request *request)
 {
     const struct kafka_list_groups_response *m = request->response;
-    struct source_check *c = request->data;
+    struct source_check *c = task->state;
     char group[ERRMSG_SIZE];
 
     if (broker_failed(c, request)) {
@@ -311,10 +316,10 @@ static void add_sizes(struct source_check *c, const struct kafka_describe_log_di
     }
 }
 
-static void log_dirs_described(struct mirror_request *request)
+static void log_dirs_described(struct task *task, struct mirror_request *request)
 {
     const struct kafka_describe_log_dirs_response *m = request->response;
-    struct source_check *c = request->data;
+    struct source_check *c = task->state;
 
     if (request->error != ERR_VERSION && broker_failed(c, request)) { /* some hosted services lack this API */
         return;
@@ -329,7 +334,7 @@ static void log_dirs_described(struct mirror_request *request)
     send_to(c, &c->groups, KAFKA_API_LIST_GROUPS, &c->groups_body, groups_listed);
 }
 
-static void ask_broker(struct source_check *c)
+static void check_broker(struct source_check *c)
 {
     if (c->broker >= source_of(c)->brokers_count) {
         conclude(c);
@@ -367,7 +372,7 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
     }
 }
 
-static void configs_described(struct mirror_request *request);
+static void configs_described(struct task *task, struct mirror_request *request);
 
 static void describe_configs(struct source_check *c)
 {
@@ -382,21 +387,21 @@ static void describe_configs(struct source_check *c)
                                                              .configuration_keys_count = -1};
     }
     if (body->resources_count == 0) {
-        ask_broker(c);
+        check_broker(c);
     } else {
         send_to(c, &c->request, KAFKA_API_DESCRIBE_CONFIGS, body, configs_described);
     }
 }
 
-static void configs_described(struct mirror_request *request)
+static void configs_described(struct task *task, struct mirror_request *request)
 {
     const struct kafka_describe_configs_response *m = request->response;
-    struct source_check *c = request->data;
+    struct source_check *c = task->state;
 
     if (request->error != 0) {
         NOTE(c, MIRROR_ERROR, "source_unreachable", NULL, "The configs of the topics cannot be read: %s",
              request->text);
-        ask_broker(c);
+        check_broker(c);
         return;
     }
     for (int32_t i = 0; i < m->results_count; i++) {
@@ -455,25 +460,20 @@ static void take_topic(struct source_check *c, const struct kafka_metadata_respo
     }
 }
 
-static void select_topics(struct env_work *work)
+static void select_topics(void *data)
 {
-    struct source_check *c = container_of(work, struct source_check, selection);
+    struct source_check *c = data;
 
     c->selection_error = mirror_select_topics(c->spec, source_of(c), c->verdicts, c->matched);
 }
 
-static void topics_selected(struct env_work *work)
+static void topics_selected(struct task *task, void *data)
 {
-    struct source_check *c = container_of(work, struct source_check, selection);
+    struct source_check *c = data;
     const struct kafka_metadata_response *m = source_of(c);
 
-    c->selecting = false;
-    if (c->done == NULL) { /* the node is closing */
-        check_free(c);
-        return;
-    }
     if (c->selection_error != 0) {
-        finish(c, c->selection_error, NULL);
+        respond(c, c->selection_error, NULL);
         return;
     }
     for (int32_t i = 0; i < m->topics_count; i++) {
@@ -498,40 +498,38 @@ static void topics_selected(struct env_work *work)
 }
 
 /* The error is always ERR_REFUSED: the client would take others for a failure of this cluster, and try again. */
-static void metadata_answered(struct mirror_request *request)
+static void metadata_received(struct task *task, struct mirror_request *request)
 {
     const struct kafka_metadata_response *m = request->response;
-    struct source_check *c = request->data;
+    struct source_check *c = task->state;
     struct uuid own = service_cluster_id(c->service);
     char id[MIRROR_CLUSTER_ID_SIZE];
     char text[2 * ERRMSG_SIZE];
 
     if (request->error != 0) {
         snprintf(text, sizeof text, "node %u cannot use the source: %s", service_self(c->service), request->text);
-        finish(c, ERR_REFUSED, text);
+        respond(c, ERR_REFUSED, text);
         return;
     }
     if (string_is(m->cluster_id, uuid_format(&own, id))) {
-        finish(c, ERR_REFUSED,
-               "the source is this cluster itself: --from names the source, and --bootstrap the target");
+        respond(c, ERR_REFUSED,
+                "the source is this cluster itself: --from names the source, and --bootstrap the target");
         return;
     }
     c->response->source_cluster = strdup(text_of(m->cluster_id, id, sizeof id));
     c->response->brokers = (uint32_t)m->brokers_count;
-    c->verdicts = calloc((size_t)m->topics_count + 1, sizeof *c->verdicts);
-    c->topics = calloc((size_t)m->topics_count + 1, sizeof *c->topics);
+    c->verdicts = task_alloc(task, (size_t)m->topics_count, sizeof *c->verdicts);
+    c->topics = task_alloc(task, (size_t)m->topics_count, sizeof *c->topics);
     if (c->response->source_cluster == NULL || c->verdicts == NULL || c->topics == NULL) {
-        finish(c, ERR_NOMEM, NULL);
+        respond(c, ERR_NOMEM, NULL);
         return;
     }
-    c->selecting = true;
-    c->selection = (struct env_work){.run = select_topics, .done = topics_selected};
-    env_work(c->service->env, ENV_QUEUE_POOL, &c->selection);
+    task_on_worker(task, select_topics, topics_selected, c);
 }
 
-static void ask_for_rights(struct mirror_request *request)
+static void request_permissions(struct mirror_request *request)
 {
-    struct source_check *c = request->data;
+    struct source_check *c = container_of(request, struct source_check, metadata.request);
 
     c->metadata_body.include_topic_authorized_operations = request->version >= 8;
 }
@@ -540,8 +538,6 @@ static int prepare(struct source_check *c, const Cairn__Native__ChangeMirrorRequ
 {
     const Cairn__Native__MirrorSecrets *secrets = request->only_addresses ? NULL : request->secrets;
     struct mirror_edit e;
-    uint8_t *bytes;
-    size_t size;
     int rv = mirror_edit(c->service, request, &e, text);
 
     if (rv != 0) {
@@ -549,78 +545,42 @@ static int prepare(struct source_check *c, const Cairn__Native__ChangeMirrorRequ
     }
     c->mirror = e.mirror != NULL ? e.mirror->id : 0;
     c->response = message_new(&cairn__native__check_mirror_response__descriptor);
-    bytes = message_pack(&e.spec, &size);
-    if (bytes != NULL) {
-        c->spec = cairn__native__mirror_spec__unpack(NULL, size, bytes);
-        free(bytes);
-    }
+    c->spec = mirror_spec_copy(&e.spec);
     if (c->spec == NULL || c->response == NULL) {
         return ERR_NOMEM;
     }
-    return service_mirror_connect(c->service, c->spec, request->source != NULL ? secrets : NULL, NULL, &c->client,
-                                  text);
+    return mirror_source_connect(c->service, c->spec, request->source != NULL ? secrets : NULL, NULL, &c->client, text);
 }
 
 void service_mirror_check(struct service *s, const struct service_context *ctx,
                           const Cairn__Native__ChangeMirrorRequest *request, service_mirror_checked done, void *data)
 {
-    struct source_check *c;
+    static const struct task_kind kind = {.size = sizeof(struct source_check),
+                                          .stop = source_check_stop,
+                                          .cancelled = source_check_cancelled,
+                                          .free = source_check_free,
+                                          .check = source_check_check};
+    bool busy = task_count(s, &kind) >= CHECKS_MAX;
+    struct task *t = busy ? NULL : task_new(s, &kind);
     char text[ERRMSG_SIZE] = "";
-    int rv;
 
     service_enter(ctx);
-    if (s->ending || s->mirror_checks->n == CHECKS_MAX) {
-        done(data, s->ending ? ERR_SHUTDOWN : ERR_BUSY, NULL, NULL);
+    if (t == NULL) {
+        mirror_secrets_wipe(request->secrets);
+        done(data, busy ? ERR_BUSY : task_new_error(s), NULL, NULL);
         return;
     }
-    c = calloc(1, sizeof *c);
-    if (c == NULL) {
-        done(data, ERR_NOMEM, NULL, NULL);
-        return;
-    }
-    c->service = s;
-    c->done = done;
-    c->data = data;
-    list_push_back(&s->mirror_checks->running, &c->link);
-    s->mirror_checks->n++;
-    rv = prepare(c, request, text);
+    struct source_check *c = t->state;
+    *c = (struct source_check){.service = s, .task = t, .done = done, .data = data};
+    int rv = prepare(c, request, text);
+    mirror_secrets_wipe(request->secrets);
     if (rv != 0) {
-        finish(c, rv, text);
+        respond(c, rv, text);
         return;
     }
     kafka_metadata_request_init(&c->metadata_body);
     c->metadata_body.topics_count = -1; /* all */
-    c->metadata.version_min = 1;
-    c->metadata.prepare = ask_for_rights;
-    send_to(c, &c->metadata, KAFKA_API_METADATA, &c->metadata_body, metadata_answered);
-}
-
-/* ---- life ---- */
-
-int service_init_mirror_checks(struct service *s)
-{
-    s->mirror_checks = calloc(1, sizeof *s->mirror_checks);
-    if (s->mirror_checks == NULL) {
-        return ERR_NOMEM;
-    }
-    list_init(&s->mirror_checks->running);
-    return 0;
-}
-
-void service_end_mirror_checks(struct service *s)
-{
-    list_for_each_safe (pos, &s->mirror_checks->running) {
-        finish(list_entry(pos, struct source_check, link), ERR_SHUTDOWN, NULL);
-    }
-}
-
-void service_abandon_mirror_checks(struct service *s)
-{
-    list_for_each_safe (pos, &s->mirror_checks->running) {
-        struct source_check *c = list_entry(pos, struct source_check, link);
-
-        list_remove(pos);
-        mirror_client_abandon(c->client);
-        check_free(c);
-    }
+    c->metadata.request.version_min = 1;
+    c->metadata.request.prepare = request_permissions;
+    send_to(c, &c->metadata, KAFKA_API_METADATA, &c->metadata_body, metadata_received);
 }

@@ -1,70 +1,57 @@
-/* A round reads the source's metadata, selects topics on a worker, and then takes them in chunks: it reads a chunk's
+/* The job that creates the source's topics that a mirror selects, and copies their partition counts and configs.
+ *
+ * A round reads the source's metadata, selects topics on a worker, and then takes them in chunks: it reads a chunk's
  * configs and proposes one change after the other. Whatever fails gets a note, and the next round tries again.
  *
  * A mirror that is promoted as a whole adds nothing. It has one more round, to name the topics that it has left out,
  * and another whenever its settings or the metadata leader change. */
-#include "node/service/mirror/mirror_discovery.h"
-
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/service/mirror/mirror_job.h"
 #include "node/service/mirror/mirror_rules.h"
+#include "node/service/mirror/mirror_run.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/native/merge.h"
 
+#define PAUSE_MS 4500
+#define NOTES_MAX 1000
 #define CHUNK_TOPICS 100
 #define PROPOSAL_TIMEOUT_MS 10000
 #define METADATA_VERSION_MIN 4
 
-struct note {
-    struct list link;
-    const char *code;
-    char topic[METADATA_NAME_MAX + 1];
-    char text[2 * ERRMSG_SIZE];
-};
-
-/* The source's topics, and which of them are selected. It outlives its round if a worker has it. */
-struct survey {
-    struct env_work work;
-    struct mirror_discovery *owner; /* NULL: the round has ended */
-    bool working;
-    struct mirror_request request;
-    Cairn__Native__MirrorSpec *spec; /* a copy */
-    enum mirror_topic_verdict *verdicts;
-    bool *matched;
-    int error;
-};
-
+/* Only the first three members outlast a round. */
 struct mirror_discovery {
-    struct service *service;
-    uint64_t mirror;
-    struct mirror_client *client;
-    char problem[ERRMSG_SIZE];
+    struct mirror_job job;
     uint64_t spec_revision; /* with which the last round began */
     bool began_promoted;    /* likewise */
-    uint64_t next_round_ms;
-    struct list notes; /* of the last round */
 
-    /* the round under way */
-    struct survey *survey; /* NULL: there is none */
-    struct list new_notes;
-    uint32_t n_new_notes[2];
-    struct kafka_metadata_request all_topics;
-    int32_t surveyed; /* topics that earlier chunks have covered */
-    struct mirror_request configs;
+    struct mirror_round *round;
+    struct service *service;
+    uint32_t n_notes[2];
+    struct topic_selection *selection;
+    int32_t next_topic; /* of the source: the first that no chunk has covered */
+    struct source_request *configs;
     struct kafka_describe_configs_request configs_body;
     struct kafka_describe_configs_request_resource resources[CHUNK_TOPICS];
     const struct kafka_metadata_response_topic *chunk[CHUNK_TOPICS];
     int32_t at; /* in @chunk */
     bool partitions_done;
-    char topic[METADATA_NAME_MAX + 1]; /* the name of chunk[at] */
-    struct cluster_proposal proposal;
     bool proposing;
-    struct timer next; /* so that answers inside a call do not nest */
+    char topic[METADATA_NAME_MAX + 1]; /* the name of chunk[at] */
+};
+
+/* The source's topics, and which of them the mirror selects. A worker uses it. */
+struct topic_selection {
+    struct source_request metadata;  /* first */
+    Cairn__Native__MirrorSpec *spec; /* a copy */
+    enum mirror_topic_verdict *verdicts;
+    bool matched[MIRROR_PATTERNS_MAX];
+    int error;
 };
 
 /* The configs that a command sets. */
@@ -75,128 +62,77 @@ struct changes {
     size_t n;
 };
 
+static void mirror_discovery_check(const struct task *t)
+{
+    const struct mirror_discovery *d = t->state;
+
+    assert(d->at >= 0 && d->at <= d->configs_body.resources_count && d->configs_body.resources_count <= CHUNK_TOPICS);
+    assert(d->configs_body.resources_count <= d->next_topic);
+    assert(!d->partitions_done || d->at < d->configs_body.resources_count);
+}
+
 /* ---- notes ------------------------------------------------------------------------------------------------------- */
 
 static void __attribute__((format(printf, 4, 5))) note(struct mirror_discovery *d, const char *code, const char *topic,
                                                        const char *format, ...)
 {
     /* One config may be refused for every topic. That must not crowd out the notes about missing topics. */
-    uint32_t *count = &d->n_new_notes[strcmp(code, "config_not_copied") == 0];
-    struct note *n = *count <= MIRROR_NOTES_MAX ? calloc(1, sizeof *n) : NULL;
+    uint32_t count = ++d->n_notes[strcmp(code, "config_not_copied") == 0];
+    char text[2 * ERRMSG_SIZE];
     va_list args;
 
-    if (n == NULL) {
-        return;
-    }
-    n->code = code;
-    ++*count;
-    if (*count > MIRROR_NOTES_MAX) {
-        snprintf(n->text, sizeof n->text, "there are more problems; only the first %d are listed", MIRROR_NOTES_MAX);
-    } else {
-        snprintf(n->topic, sizeof n->topic, "%s", topic);
-        va_start(args, format);
-        vsnprintf(n->text, sizeof n->text, format, args);
-        va_end(args);
-    }
-    list_push_back(&d->new_notes, &n->link);
-}
-
-static void free_notes(struct list *notes)
-{
-    list_for_each_safe (pos, notes) {
-        free(list_entry(pos, struct note, link));
-    }
-    list_init(notes);
-}
-
-static bool is_promoted(const struct mirror_discovery *d)
-{
-    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(d->service), d->mirror);
-
-    return mirror != NULL && mirror->state == MIRROR_PROMOTED;
-}
-
-/* While the source does not answer, the topics that were left out are still missing. */
-static void keep_topic_notes(struct mirror_discovery *d)
-{
-    list_for_each_safe (pos, &d->notes) {
-        if (list_entry(pos, struct note, link)->topic[0] != '\0') {
-            list_remove(pos);
-            list_push_back(&d->new_notes, pos);
-        }
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    if (count <= NOTES_MAX) {
+        round_note(d->round, code, topic, -1, "%s", text);
+    } else if (count == NOTES_MAX + 1) {
+        round_note(d->round, code, "", -1, "there are more problems; only the first %d are listed", NOTES_MAX);
     }
 }
 
-void mirror_discovery_notes(const struct mirror_discovery *d, mirror_note_cb each, void *data)
+/* After a promotion, a source that is gone is no fault. */
+static void give_up(struct mirror_discovery *d, const char *code, const char *what, const char *why)
 {
-    bool promoted = is_promoted(d); /* then a source that is gone is no fault */
+    note(d, code, "", "%s%s", what, why);
+    if (!d->began_promoted) {
+        job_fail(d->round->task, "%s%s", what, why);
+    }
+    job_end_round(d->round->task);
+}
 
-    list_for_each (pos, &d->notes) {
-        const struct note *n = list_entry(pos, struct note, link);
-        if (!promoted || (n->topic[0] != '\0' && strcmp(n->code, "config_not_copied") != 0)) {
+void service_mirror_notes(struct service *s, const char *mirror_name, mirror_note_cb each, void *data)
+{
+    const struct metadata_mirror *mirror = metadata_fsm_mirror_named(service_metadata(s), mirror_name);
+    const struct mirror_job *job = mirror_job_state(s, &mirror_discovery_job, mirror);
+
+    for (uint32_t i = 0; job != NULL && i < job->notes.n; i++) {
+        const struct mirror_note *n = &job->notes.items[i];
+        if (mirror->state != MIRROR_PROMOTED || (n->topic[0] != '\0' && strcmp(n->code, "config_not_copied") != 0)) {
             each(data, n->code, n->topic, -1, n->text);
         }
     }
 }
 
-/* ---- the end of a round ------------------------------------------------------------------------------------------ */
-
-static void survey_free(struct survey *v)
-{
-    mirror_request_release(&v->request);
-    message_free(v->spec);
-    free(v->verdicts);
-    free(v->matched);
-    free(v);
-}
-
-static void end_round(struct mirror_discovery *d)
-{
-    if (d->survey != NULL && d->survey->working) {
-        d->survey->owner = NULL;
-    } else if (d->survey != NULL) {
-        survey_free(d->survey);
-    }
-    d->survey = NULL;
-    mirror_request_release(&d->configs);
-    env_timer_stop(d->service->env, &d->next);
-    free_notes(&d->notes);
-    list_splice_back(&d->notes, &d->new_notes);
-    d->n_new_notes[0] = d->n_new_notes[1] = 0;
-    d->next_round_ms = env_now_ms(d->service->env) + MIRROR_DISCOVERY_EVERY_MS - SERVICE_TICK_MS;
-}
-
-/* NULL: the round must end. */
-static const struct metadata_mirror *active_mirror(const struct mirror_discovery *d)
-{
-    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(d->service), d->mirror);
-
-    return mirror != NULL && !mirror->spec->paused && cluster_leads_metadata(d->service->cluster) ? mirror : NULL;
-}
-
 /* ---- one topic --------------------------------------------------------------------------------------------------- */
 
-static void proposed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+static void change_committed(struct task *task, int error, const struct metadata_reply *reply)
 {
-    struct mirror_discovery *d = container_of(proposal, struct mirror_discovery, proposal);
+    struct mirror_discovery *d = job_state(task);
 
     d->proposing = false;
-    if (d->survey == NULL) {
-        return;
-    }
     if (error != 0 && !err_retriable(error) && error != ERR_REFUSED) {
         note(d, "topic_refused", d->topic, "cannot be created or changed here: %s",
-             reply != NULL && reply->text[0] != '\0' ? reply->text : err_text(error));
+             reply->text[0] != '\0' ? reply->text : err_text(error));
     }
-    env_timer_start(d->service->env, &d->next, 0);
 }
 
 static void propose(struct mirror_discovery *d, Cairn__Command__MetadataCommand *command)
 {
+    assert(!d->proposing);
     command->version = MAX(command->version, METADATA_CONFIGS_TRUSTED_VERSION);
     d->proposing = true;
-    d->proposal = (struct cluster_proposal){.done = proposed, .timeout_ms = PROPOSAL_TIMEOUT_MS};
-    cluster_propose(d->service->cluster, command, &d->proposal);
+    task_propose(d->round->task, command, PROPOSAL_TIMEOUT_MS, change_committed);
 }
 
 /* The effective values count: a broker default of "keep for ever" must not become seven days here. @t NULL: a new
@@ -309,7 +245,7 @@ static void alter_topic(struct mirror_discovery *d, const struct metadata_topic 
 /* NULL: they are not known, and there is a note. */
 static const struct kafka_describe_configs_response_result *configs_of_topic(struct mirror_discovery *d, bool is_new)
 {
-    const struct kafka_describe_configs_response *m = d->configs.response;
+    const struct kafka_describe_configs_response *m = d->configs->request.response;
     int16_t code = KAFKA_ERROR_UNKNOWN_SERVER_ERROR;
 
     for (int32_t i = 0; i < m->results_count; i++) {
@@ -424,196 +360,178 @@ static bool needs_configs(struct mirror_discovery *d, const struct metadata_mirr
     return t == NULL && from->error_code == 0 && from->partitions_count > 0;
 }
 
-static void configs_read(struct mirror_request *r)
+static void configs_received(struct task *task, struct mirror_request *r)
 {
-    struct mirror_discovery *d = r->data;
-
     if (r->error != 0) {
-        note(d, "source_unreachable", "", "the topics' configs cannot be read: %s", r->text);
-        end_round(d);
-    } else {
-        env_timer_start(d->service->env, &d->next, 0);
+        give_up(job_state(task), "source_unreachable", "the topics' configs cannot be read: ", r->text);
     }
 }
 
-static void next_chunk(struct mirror_discovery *d, const struct metadata_mirror *mirror)
+/* Takes the next chunk. */
+static void read_configs(struct task *task)
 {
-    const struct kafka_metadata_response *m = d->survey->request.response;
+    struct mirror_discovery *d = job_state(task);
+    const struct kafka_metadata_response *m = d->selection->metadata.request.response;
     int32_t n = 0;
 
-    for (; d->surveyed < m->topics_count && n < CHUNK_TOPICS; d->surveyed++) {
-        const struct kafka_metadata_response_topic *from = &m->topics[d->surveyed];
-        if (needs_configs(d, mirror, from, d->survey->verdicts[d->surveyed] == MIRROR_TOPIC_SELECTED)) {
+    for (; d->next_topic < m->topics_count && n < CHUNK_TOPICS; d->next_topic++) {
+        const struct kafka_metadata_response_topic *from = &m->topics[d->next_topic];
+        bool selected = d->selection->verdicts[d->next_topic] == MIRROR_TOPIC_SELECTED;
+        if (needs_configs(d, round_mirror(d->round), from, selected)) {
             d->chunk[n] = from;
             d->resources[n++] = (struct kafka_describe_configs_request_resource){
                 .resource_type = MIRROR_RESOURCE_TOPIC, .resource_name = from->name, .configuration_keys_count = -1};
         }
     }
     if (n == 0) {
-        end_round(d);
+        job_end_round(task);
         return;
     }
     d->at = 0;
-    d->partitions_done = false;
     d->configs_body = (struct kafka_describe_configs_request){.resources = d->resources, .resources_count = n};
-    mirror_send(d->client, &d->configs);
+    round_send(d->round, d->configs, configs_received);
 }
 
-static void go_on(struct timer *timer)
+/* It is repeated after each proposal, and then goes back for the next chunk. */
+static void change_topics(struct task *task)
 {
-    struct mirror_discovery *d = container_of(timer, struct mirror_discovery, next);
-    const struct metadata_mirror *mirror = active_mirror(d);
+    struct mirror_discovery *d = job_state(task);
 
-    if (mirror == NULL) {
-        end_round(d);
-        return;
+    while (d->at < d->configs_body.resources_count && !d->proposing) {
+        take_topic(d, round_mirror(d->round));
     }
-    while (d->at < d->configs_body.resources_count) {
-        take_topic(d, mirror);
-        if (d->proposing || timer_active(&d->next)) {
-            return;
-        }
-    }
-    next_chunk(d, mirror);
+    job_repeat(task, d->at < d->configs_body.resources_count ? 0 : 1, 0);
 }
 
 /* ---- the start of a round ---------------------------------------------------------------------------------------- */
 
-static void select_topics(struct env_work *work)
+static void select_on_worker(void *data)
 {
-    struct survey *v = container_of(work, struct survey, work);
+    struct topic_selection *v = data;
 
-    v->error = mirror_select_topics(v->spec, v->request.response, v->verdicts, v->matched);
+    v->error = mirror_select_topics(v->spec, v->metadata.request.response, v->verdicts, v->matched);
 }
 
-static void topics_selected(struct env_work *work)
+static void topics_selected(struct task *task, void *data)
 {
-    struct survey *v = container_of(work, struct survey, work);
-    struct mirror_discovery *d = v->owner;
+    const struct topic_selection *v = data;
 
-    v->working = false;
-    if (d == NULL) {
-        survey_free(v);
-        return;
-    }
     if (v->error != 0) {
-        note(d, "topic_refused", "", "the topic patterns cannot be used: %s", err_text(v->error));
-        end_round(d);
-        return;
+        give_up(job_state(task), "topic_refused", "the topic patterns cannot be used: ", err_text(v->error));
     }
-    for (size_t k = 0; k < v->spec->n_topics; k++) {
+    for (size_t k = 0; v->error == 0 && k < v->spec->n_topics; k++) {
         if (!v->matched[k]) {
-            note(d, "topic_not_copied", "",
+            note(job_state(task), "topic_not_copied", "",
                  "the pattern \"%.200s\" matches no topic that the mirror's user may describe at the source",
                  v->spec->topics[k]);
         }
     }
-    d->surveyed = 0;
-    d->at = d->configs_body.resources_count = 0;
-    go_on(&d->next);
 }
 
-static void topics_listed(struct mirror_request *r)
+static void select_topics(struct task *task)
 {
-    struct survey *v = container_of(r, struct survey, request);
-    const struct kafka_metadata_response *m = r->response;
+    struct mirror_discovery *d = job_state(task);
+    struct topic_selection *v = d->selection;
+    const struct kafka_metadata_response *m = v->metadata.request.response;
+
+    v->spec = task_own(task, mirror_spec_copy(round_mirror(d->round)->spec), message_free);
+    v->verdicts = task_alloc(task, (size_t)m->topics_count, sizeof *v->verdicts);
+    if (v->spec != NULL && v->verdicts != NULL) {
+        assert(v->spec->n_topics <= MIRROR_PATTERNS_MAX);
+        task_on_worker(task, select_on_worker, topics_selected, v);
+    }
+}
+
+static void topics_received(struct task *task, struct mirror_request *r)
+{
+    struct mirror_discovery *d = job_state(task);
 
     if (r->error == 0) {
-        v->verdicts = calloc((size_t)m->topics_count + 1, sizeof *v->verdicts);
-        v->matched = calloc(v->spec->n_topics + 1, sizeof *v->matched);
-    }
-    if (v->verdicts == NULL || v->matched == NULL) {
-        note(v->owner, r->error == ERR_AUTHENTICATION ? "not_authorized" : "source_unreachable", "",
-             "the source's topics cannot be listed: %s", r->error != 0 ? r->text : err_text(ERR_NOMEM));
-        keep_topic_notes(v->owner);
-        end_round(v->owner);
         return;
     }
-    v->working = true;
-    v->work = (struct env_work){.run = select_topics, .done = topics_selected};
-    env_work(v->owner->service->env, ENV_QUEUE_POOL, &v->work);
-}
-
-static void begin_round(struct mirror_discovery *d, const struct metadata_mirror *mirror)
-{
-    struct survey *v = calloc(1, sizeof *v);
-    size_t size;
-    uint8_t *bytes = message_pack(mirror->spec, &size);
-
-    if (v != NULL && bytes != NULL) {
-        v->spec = cairn__native__mirror_spec__unpack(NULL, size, bytes);
-    }
-    free(bytes);
-    if (v == NULL || v->spec == NULL) {
-        free(v);
-        return;
-    }
-    v->owner = d;
-    v->request = (struct mirror_request){
-        .api = KAFKA_API_METADATA, .version_min = METADATA_VERSION_MIN, .body = &d->all_topics, .done = topics_listed};
-    d->survey = v;
-    d->spec_revision = mirror->spec_revision;
-    d->began_promoted = mirror->state == MIRROR_PROMOTED;
-    mirror_send(d->client, &v->request);
-}
-
-void mirror_discovery_tick(struct mirror_discovery *d, const struct metadata_mirror *mirror)
-{
-    bool finished = d->began_promoted && mirror->state == MIRROR_PROMOTED;
-    bool due =
-        (!finished && env_now_ms(d->service->env) >= d->next_round_ms) || mirror->spec_revision != d->spec_revision;
-
-    if (d->survey != NULL || d->proposing) {
-        return;
-    }
-    if (active_mirror(d) == NULL) {
-        free_notes(&d->notes);
-        d->began_promoted = false;
-        d->next_round_ms = 0;
-    } else if (d->client == NULL) {
-        note(d, "source_unreachable", "", "%s", d->problem);
-        end_round(d);
-    } else if (due) {
-        begin_round(d, mirror);
+    give_up(d, r->error == ERR_AUTHENTICATION ? "not_authorized" : "source_unreachable",
+            "the source's topics cannot be listed: ", r->text);
+    for (uint32_t i = 0; i < d->job.notes.n; i++) { /* the topics that were left out are still missing */
+        const struct mirror_note *n = &d->job.notes.items[i];
+        if (n->topic[0] != '\0') {
+            round_note(d->round, n->code, n->topic, -1, "%s", n->text);
+        }
     }
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
-
-struct mirror_discovery *mirror_discovery_new(struct service *s, uint64_t mirror, struct mirror_client *client,
-                                              const char *problem)
+/* @r begins with a struct mirror_request. */
+static void release_request(void *r)
 {
-    struct mirror_discovery *d = calloc(1, sizeof *d);
+    mirror_request_release(r);
+}
 
-    if (d == NULL) {
-        return NULL;
+static void read_topics(struct task *task)
+{
+    static const struct kafka_metadata_request all_topics = {.topics_count = -1};
+    struct mirror_round *round = task->state;
+    const struct metadata_mirror *mirror = round_mirror(round);
+    struct mirror_discovery *d = round->state;
+    char errmsg[ERRMSG_SIZE];
+
+    *d = (struct mirror_discovery){
+        .job = d->job,
+        .spec_revision = mirror->spec_revision,
+        .began_promoted = mirror->state == MIRROR_PROMOTED,
+        .round = round,
+        .service = task->service,
+    };
+    d->selection = task_own(task, task_alloc(task, 1, sizeof *d->selection), release_request);
+    d->configs = task_own(task, task_alloc(task, 1, sizeof *d->configs), release_request);
+    round->notes_max = 2 * (NOTES_MAX + 1);
+    if (d->began_promoted) {
+        job_schedule(round->job, JOB_NEVER);
     }
-    d->service = s;
-    d->mirror = mirror;
-    d->client = client;
-    snprintf(d->problem, sizeof d->problem, "%s", problem);
-    list_init(&d->notes);
-    list_init(&d->new_notes);
-    timer_init(&d->next, go_on);
-    d->all_topics = (struct kafka_metadata_request){.topics_count = -1};
-    d->configs = (struct mirror_request){
-        .api = KAFKA_API_DESCRIBE_CONFIGS, .body = &d->configs_body, .done = configs_read, .data = d};
-    return d;
+    if (round_connect(round, errmsg) != 0) {
+        give_up(d, "source_unreachable", "", errmsg);
+    } else if (d->selection != NULL && d->configs != NULL) {
+        d->configs->request = (struct mirror_request){
+            .api = KAFKA_API_DESCRIBE_CONFIGS, .body = &d->configs_body, .timeout_ms = MIRROR_REQUEST_TIMEOUT_MS};
+        d->selection->metadata.request = (struct mirror_request){.api = KAFKA_API_METADATA,
+                                                                 .version_min = METADATA_VERSION_MIN,
+                                                                 .body = &all_topics,
+                                                                 .timeout_ms = MIRROR_REQUEST_TIMEOUT_MS};
+        d->configs->keeps_response = d->selection->metadata.keeps_response = true;
+        round_send(round, &d->selection->metadata, topics_received);
+    }
 }
 
-void mirror_discovery_stop(struct mirror_discovery *d)
+static uint64_t discovery_generation(struct service *s, uint64_t key)
 {
-    end_round(d);
-    free_notes(&d->notes);
-    d->client = NULL;
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(s), key);
+
+    return mirror != NULL && !mirror->spec->paused ? mirror_source_connection_version(s, mirror->spec) : 0;
 }
 
-bool mirror_discovery_is_idle(const struct mirror_discovery *d)
+static void discovery_tick(struct job *job)
 {
-    return !d->proposing;
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(job->instance->service), job->key);
+    const struct mirror_discovery *d = job->instance->state;
+
+    if (job->round == NULL &&
+        (mirror->spec_revision != d->spec_revision || (d->began_promoted && mirror->state != MIRROR_PROMOTED))) {
+        job_schedule(job, 0);
+    }
 }
 
-void mirror_discovery_free(struct mirror_discovery *d)
-{
-    free(d);
-}
+static const struct job_step steps[] = {
+    {"read_topics", read_topics},
+    {"select_topics", select_topics},
+    {"read_configs", read_configs},
+    {"change_topics", change_topics},
+    {0},
+};
+
+const struct job_kind mirror_discovery_job = {
+    MIRROR_JOB(struct mirror_discovery),
+    .name = "mirror_discovery",
+    .generation = discovery_generation,
+    .tick = discovery_tick,
+    .steps = steps,
+    .pause_ms = PAUSE_MS,
+    .instance.check = mirror_discovery_check,
+};

@@ -7,6 +7,8 @@
 
 #include "node/service/service.h"
 
+#define MIRROR_PROMOTION_WAITS "promotion_waits"
+
 /* How long ago the source's group offsets were read that are now all stored here. -1: not known. */
 int64_t service_mirror_offsets_age_ms(const struct service *s, const struct metadata_mirror *mirror);
 

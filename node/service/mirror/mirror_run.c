@@ -1,165 +1,106 @@
+/* The job that copies a mirror's records on every node. Its one round connects; from then on the copier works by
+ * itself. Other connection settings get a new instance. */
 #include "node/service/mirror/mirror_run.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "node/mirror/mirror_copier.h"
-#include "node/service/mirror/mirror_discovery.h"
-#include "node/service/mirror/mirror_secrets.h"
+#include "node/service/mirror/mirror_job.h"
 #include "node/service/service_internal.h"
 
-/* One mirror with one set of connection settings. Other settings get a new one. */
 struct mirror_run {
-    struct list link;
-    uint64_t mirror;
-    uint64_t connection_version;
-    bool stopped; /* it is freed when its copier and its discovery are idle */
-    struct mirror_client *client;
+    struct mirror_client *client; /* NULL if the settings are unusable; the copier then reports why */
     struct mirror_copier *copier;
-    struct mirror_discovery *discovery;
+    struct task_op copying; /* until the shards have returned the copier's last batch */
 };
 
-struct mirror_runs {
-    struct list all;
-};
-
-static struct mirror_run *run_of(const struct service *s, const struct metadata_mirror *mirror)
+static void mirror_run_check(const struct task *t)
 {
-    list_for_each (pos, &s->mirror_runs->all) {
-        struct mirror_run *run = list_entry(pos, struct mirror_run, link);
-        if (mirror != NULL && run->mirror == mirror->id && !run->stopped) {
-            return run;
-        }
+    const struct mirror_run *run = t->state;
+
+    assert(run->copier != NULL ? run->copying.task == t : run->client == NULL);
+}
+
+static void copier_stopped(void *data)
+{
+    task_op_complete(data, NULL, NULL);
+}
+
+static void mirror_run_stop(struct task *t)
+{
+    struct mirror_run *run = t->state;
+
+    if (run->copier != NULL) {
+        mirror_copier_stop(run->copier, copier_stopped, &run->copying);
     }
-    return NULL;
+    mirror_source_disconnect(t, &run->client);
 }
 
-static struct mirror_run *run_named(const struct service *s, const char *name)
+static void mirror_run_free(struct task *t)
 {
-    return run_of(s, metadata_fsm_mirror_named(service_metadata(s), name));
+    mirror_copier_free(((struct mirror_run *)t->state)->copier);
 }
+
+static void mirror_run_tick(struct job *job)
+{
+    const struct mirror_run *run = job->instance->state;
+
+    if (run->copier != NULL) {
+        mirror_copier_tick(run->copier, metadata_fsm_mirror(service_metadata(job->instance->service), job->key));
+    }
+}
+
+static void start_copier(struct task *t)
+{
+    struct service *s = t->service;
+    struct job *job = job_of(t);
+    struct mirror_run *run = job_state(t);
+    char problem[ERRMSG_SIZE] = "";
+    int rv = mirror_source_connect(s, metadata_fsm_mirror(service_metadata(s), job->key)->spec, NULL,
+                                   shards_pool(cluster_shards(s->cluster)), &run->client, problem);
+
+    assert(run->copier == NULL);
+    if (rv != 0) {
+        job_fail(t, "%s", problem);
+    }
+    run->copier = rv != ERR_NOMEM ? mirror_copier_new(s->env, s->cluster, run->client, problem) : NULL;
+    if (run->copier == NULL) {
+        mirror_source_disconnect(t, &run->client);
+        job_schedule(job, SERVICE_TICK_MS);
+        return;
+    }
+    task_op_begin(job->instance, &run->copying, NULL);
+    mirror_run_tick(job);
+}
+
+static uint64_t connection_version(struct service *s, uint64_t key)
+{
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(s), key);
+
+    if (mirror == NULL || !service_is_current(s) || cluster_refused(s->cluster)) {
+        return 0;
+    }
+    return mirror_source_connection_version(s, mirror->spec);
+}
+
+const struct job_kind mirror_records_job = {
+    .name = "mirror_records",
+    .key_at = mirror_job_key_at,
+    .generation = connection_version,
+    .tick = mirror_run_tick,
+    .steps = (const struct job_step[]){{"start_copier", start_copier}, {0}},
+    .pause_ms = JOB_NEVER,
+    .instance = {.size = sizeof(struct mirror_run),
+                 .stop = mirror_run_stop,
+                 .free = mirror_run_free,
+                 .check = mirror_run_check},
+};
 
 void service_mirror_partitions(struct service *s, const char *mirror_name,
                                void (*each)(void *data, const struct mirror_partition_status *), void *data)
 {
-    const struct mirror_run *run = run_named(s, mirror_name);
+    const struct metadata_mirror *mirror = metadata_fsm_mirror_named(service_metadata(s), mirror_name);
+    const struct mirror_run *run = mirror_job_state(s, &mirror_records_job, mirror);
 
-    if (run != NULL) {
+    if (run != NULL && run->copier != NULL) {
         mirror_copier_report(run->copier, each, data);
-    }
-}
-
-void service_mirror_notes(struct service *s, const char *mirror_name, mirror_note_cb each, void *data)
-{
-    const struct mirror_run *run = run_named(s, mirror_name);
-
-    if (run != NULL) {
-        mirror_discovery_notes(run->discovery, each, data);
-    }
-}
-
-/* ---- life -------------------------------------------------------------------------------------------------------- */
-
-static void run_stop(struct mirror_run *run, void (*end_client)(struct mirror_client *client))
-{
-    if (run->stopped) {
-        return;
-    }
-    run->stopped = true;
-    mirror_copier_stop(run->copier);
-    mirror_discovery_stop(run->discovery);
-    end_client(run->client);
-    run->client = NULL;
-}
-
-static void run_free(struct mirror_run *run)
-{
-    list_remove(&run->link);
-    mirror_copier_free(run->copier);
-    mirror_discovery_free(run->discovery);
-    free(run);
-}
-
-/* NULL: out of memory. */
-static struct mirror_run *run_new(struct service *s, const struct metadata_mirror *mirror)
-{
-    struct mirror_run *run = calloc(1, sizeof *run);
-    char problem[ERRMSG_SIZE] = "";
-    int rv;
-
-    if (run == NULL) {
-        return NULL;
-    }
-    run->mirror = mirror->id;
-    run->connection_version = service_mirror_connection_version(s, mirror->spec);
-    list_push_back(&s->mirror_runs->all, &run->link);
-    rv = service_mirror_connect(s, mirror->spec, NULL, shards_pool(cluster_shards(s->cluster)), &run->client, problem);
-    run->copier = mirror_copier_new(s->env, s->cluster, run->client, problem);
-    run->discovery = mirror_discovery_new(s, mirror->id, run->client, problem);
-    if (rv == ERR_NOMEM || run->copier == NULL || run->discovery == NULL) {
-        mirror_client_close(run->client);
-        run_free(run);
-        return NULL;
-    }
-    return run;
-}
-
-void service_mirror_runs_tick(struct service *s)
-{
-    const struct metadata_fsm *m;
-
-    if (!service_is_current(s) || cluster_refused(s->cluster)) {
-        return;
-    }
-    m = service_metadata(s);
-    list_for_each_safe (pos, &s->mirror_runs->all) {
-        struct mirror_run *run = list_entry(pos, struct mirror_run, link);
-        const struct metadata_mirror *mirror = metadata_fsm_mirror(m, run->mirror);
-        if (mirror == NULL || service_mirror_connection_version(s, mirror->spec) != run->connection_version) {
-            run_stop(run, mirror_client_close);
-        }
-        if (run->stopped && mirror_copier_is_idle(run->copier) && mirror_discovery_is_idle(run->discovery)) {
-            run_free(run);
-        }
-    }
-    for (uint32_t i = 0; i < metadata_fsm_mirrors(m); i++) {
-        const struct metadata_mirror *mirror = metadata_fsm_mirror_at(m, i);
-        struct mirror_run *run = run_of(s, mirror);
-        run = run != NULL ? run : run_new(s, mirror);
-        if (run != NULL) {
-            mirror_copier_tick(run->copier, mirror);
-            mirror_discovery_tick(run->discovery, mirror);
-        }
-    }
-}
-
-int service_init_mirror_runs(struct service *s)
-{
-    s->mirror_runs = calloc(1, sizeof *s->mirror_runs);
-    if (s->mirror_runs == NULL) {
-        return ERR_NOMEM;
-    }
-    list_init(&s->mirror_runs->all);
-    return 0;
-}
-
-void service_end_mirror_runs(struct service *s)
-{
-    list_for_each (pos, &s->mirror_runs->all) {
-        run_stop(list_entry(pos, struct mirror_run, link), mirror_client_close);
-    }
-}
-
-void service_abandon_mirror_runs(struct service *s)
-{
-    list_for_each (pos, &s->mirror_runs->all) {
-        run_stop(list_entry(pos, struct mirror_run, link), mirror_client_abandon);
-    }
-}
-
-void service_free_mirror_runs(struct service *s)
-{
-    list_for_each_safe (pos, &s->mirror_runs->all) {
-        run_free(list_entry(pos, struct mirror_run, link));
     }
 }

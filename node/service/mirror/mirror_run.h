@@ -1,5 +1,5 @@
-/* Runs this node's part of each mirror: its client, the copier for the partitions that it leads, and on the metadata
- * leader the discovery of topics. A mirror that is new in the metadata is known here after the next tick.
+/* What this node's copier and the discovery of topics report about a mirror. A mirror that is new in the metadata is
+ * known here after the next tick.
  *
  * Hub thread. */
 #ifndef CAIRN_SERVICE_MIRROR_RUN_H

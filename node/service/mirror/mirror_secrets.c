@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "node/cluster/small_file.h"
+#include "node/service/mirror/mirror_job.h"
 #include "node/service/service_internal.h"
-#include "proto/base/crc32c.h"
+#include "node/service/task/peer.h"
 #include "proto/native/merge.h"
 
 #define FILE_PREFIX "mirror-secrets-"
-#define FILE_NAME_SIZE 64
 #define FILE_MAGIC 0x434d5343u
 #define KEPT_MAX (4 * MIRRORS_MAX)
 /* Secrets are stored before the command that names them is proposed. This is longer than any request may take. */
@@ -19,98 +19,54 @@
 
 typedef Cairn__Native__MirrorSecrets Secrets;
 
-struct kept_secrets {
-    Secrets *secrets;
-    uint64_t keep_until_ms; /* even if no mirror names them */
-};
-
 struct mirror_secrets {
-    struct service *service;
-    bool loaded; /* @kept has the files of the data directory */
     uint32_t n_kept;
-    struct kept_secrets kept[KEPT_MAX];
-    /* Missing secrets are asked of one node after the other. */
-    struct cluster_ask ask;
-    uint64_t wanted; /* their id; 0: no question is under way */
-    uint32_t next_node;
-    uint32_t next_mirror;
+    struct kept_secrets {
+        Secrets *secrets;
+        uint64_t keep_until_ms; /* even if no mirror names them */
+        bool writing;           /* a worker is reading @secrets */
+    } kept[KEPT_MAX];
 };
 
-/* ---- files ---- */
-
-static const char *file_name(uint64_t id, char out[FILE_NAME_SIZE])
+void mirror_secrets_wipe(const Secrets *secrets)
 {
-    snprintf(out, FILE_NAME_SIZE, FILE_PREFIX "%016" PRIx64, id);
-    return out;
+    if (secrets != NULL && secrets->sasl_password.len > 0) {
+        explicit_bzero(secrets->sasl_password.data, secrets->sasl_password.len);
+    }
+    if (secrets != NULL && secrets->key_pem.len > 0) {
+        explicit_bzero(secrets->key_pem.data, secrets->key_pem.len);
+    }
 }
 
-static void remove_file(struct service *s, const char *name)
+static void free_secrets(Secrets *secrets)
 {
-    char path[ENV_PATH_MAX + FILE_NAME_SIZE];
-
-    snprintf(path, sizeof path, "%s/%s", cluster_data_dir(s->cluster), name);
-    (void)env_path_unlink(s->env, path); /* if it stays, the next start tries again */
+    mirror_secrets_wipe(secrets);
+    message_free(secrets);
 }
 
-static int write_file(struct service *s, const Secrets *secrets)
+static void free_encoded(uint8_t *bytes, size_t size)
 {
-    char name[FILE_NAME_SIZE];
-    uint8_t *data;
-    size_t size;
-    int rv = small_file_encode(FILE_MAGIC, &secrets->base, &data, &size);
-
-    if (rv != 0) {
-        return rv;
+    if (bytes != NULL) {
+        explicit_bzero(bytes, size);
     }
-    rv = small_file_replace_private(s->env, cluster_data_dir(s->cluster), file_name(secrets->id, name), data, size);
-    explicit_bzero(data, size);
-    free(data);
-    return rv;
+    free(bytes);
 }
 
-/* A damaged file is replaced by the copy of another node. */
-static void load_file(void *data, const char *name)
-{
-    struct mirror_secrets *store = data;
-    struct service *s = store->service;
-    ProtobufCMessage *message;
-    int rv;
-
-    if (strncmp(name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 || store->n_kept == KEPT_MAX) {
-        return;
-    }
-    if (strchr(name, '.') != NULL) { /* an unfinished write */
-        remove_file(s, name);
-        return;
-    }
-    rv = small_file_load(s->env, cluster_data_dir(s->cluster), name, FILE_MAGIC,
-                         &cairn__native__mirror_secrets__descriptor, &message);
-    if (rv != 0) {
-        log_event(s->env->logger, LOG_WARN, "mirror_secrets_unreadable", "file=%s error=%s", name, err_name(rv));
-        return;
-    }
-    store->kept[store->n_kept++] = (struct kept_secrets){(Secrets *)message, env_now_ms(s->env) + UNUSED_MS};
-}
-
-static struct mirror_secrets *store_of(struct service *s)
-{
-    struct mirror_secrets *store = s->mirror_secrets;
-
-    if (!store->loaded) {
-        store->loaded = true;
-        (void)env_dir_list(s->env, cluster_data_dir(s->cluster), load_file, store); /* the other nodes have them too */
-    }
-    return store;
-}
-
-static const Secrets *find(const struct mirror_secrets *store, uint64_t id)
+static struct kept_secrets *find(struct mirror_secrets *store, uint64_t id)
 {
     for (uint32_t i = 0; i < store->n_kept; i++) {
         if (store->kept[i].secrets->id == id) {
-            return store->kept[i].secrets;
+            return &store->kept[i];
         }
     }
     return NULL;
+}
+
+const Secrets *mirror_secrets_find(const struct service *s, uint64_t id)
+{
+    const struct kept_secrets *k = find(s->mirror_secrets, id);
+
+    return k != NULL ? k->secrets : NULL;
 }
 
 static bool in_use(const struct service *s, uint64_t id)
@@ -123,250 +79,218 @@ static bool in_use(const struct service *s, uint64_t id)
     return false;
 }
 
-static void remove_unused(struct mirror_secrets *store)
-{
-    struct service *s = store->service;
-    char name[FILE_NAME_SIZE];
-    uint32_t n = 0;
+/* ---- files: each change is a task, because it waits for the disk ---- */
 
-    for (uint32_t i = 0; i < store->n_kept; i++) {
-        struct kept_secrets *k = &store->kept[i];
-        if (in_use(s, k->secrets->id)) {
-            k->keep_until_ms = 0;
-        } else if (env_now_ms(s->env) >= k->keep_until_ms) {
-            remove_file(s, file_name(k->secrets->id, name));
-            message_free(k->secrets);
-            continue;
-        }
-        store->kept[n++] = *k;
+struct file_change {
+    struct env *env;
+    char dir[ENV_PATH_MAX];
+    char name[64];
+    const Secrets *secrets; /* NULL: remove the file */
+    int error;
+    mirror_secrets_stored_cb *done;
+    void *data;
+};
+
+static void file_change_run(void *data)
+{
+    struct file_change *c = data;
+    char path[sizeof c->dir + sizeof c->name];
+    uint8_t *bytes = NULL;
+    size_t size = 0;
+
+    if (c->secrets == NULL) {
+        (void)snprintf(path, sizeof path, "%s/%s", c->dir, c->name);
+        (void)env_path_unlink(c->env, path); /* if it stays, the next start tries again */
+        return;
     }
-    store->n_kept = n;
+    c->error = small_file_encode(FILE_MAGIC, &c->secrets->base, &bytes, &size);
+    if (c->error == 0) {
+        c->error = small_file_replace_private(c->env, c->dir, c->name, bytes, size);
+        free_encoded(bytes, size);
+    }
 }
 
-int service_mirror_store_secrets(struct service *s, Secrets *secrets, char *errmsg)
+static void file_change_done(struct task *t, void *data)
 {
-    struct mirror_secrets *store = store_of(s);
-    Secrets *copy = NULL;
-    uint8_t *bytes;
+    const struct file_change *c = data;
+
+    task_finish(t);
+    if (c->secrets != NULL) {
+        find(t->service->mirror_secrets, c->secrets->id)->writing = false;
+        c->done(c->data, c->error);
+    }
+}
+
+static void file_change_cancelled(struct task *t)
+{
+    const struct file_change *c = t->state;
+
+    if (c->secrets != NULL) {
+        c->done(c->data, task_new_error(t->service));
+    }
+}
+
+static void file_change_check(const struct task *t)
+{
+    const struct file_change *c = t->state;
+
+    assert(c->secrets == NULL || find(t->service->mirror_secrets, c->secrets->id)->writing);
+}
+
+static int change_file(struct service *s, uint64_t id, struct file_change change)
+{
+    static const struct task_kind kind = {
+        .size = sizeof change, .cancelled = file_change_cancelled, .check = file_change_check};
+    struct task *t = task_new(s, &kind);
+
+    if (t == NULL) {
+        return task_new_error(s);
+    }
+    change.env = s->env;
+    (void)snprintf(change.dir, sizeof change.dir, "%s", cluster_data_dir(s->cluster));
+    (void)snprintf(change.name, sizeof change.name, FILE_PREFIX "%016" PRIx64, id);
+    *(struct file_change *)t->state = change;
+    task_on_worker(t, file_change_run, file_change_done, t->state);
+    return 0;
+}
+
+/* Takes over @secrets, which can be used at once. */
+static int keep(struct service *s, Secrets *secrets, mirror_secrets_stored_cb *done, void *data)
+{
+    struct mirror_secrets *store = s->mirror_secrets;
+    int rv = change_file(s, secrets->id, (struct file_change){.secrets = secrets, .done = done, .data = data});
+
+    assert(store->n_kept < KEPT_MAX && find(store, secrets->id) == NULL);
+    if (rv != 0) {
+        free_secrets(secrets);
+        return rv;
+    }
+    store->kept[store->n_kept++] = (struct kept_secrets){secrets, env_now_ms(s->env) + UNUSED_MS, true};
+    return 0;
+}
+
+int service_mirror_store_secrets(struct service *s, Secrets *secrets, char *errmsg, mirror_secrets_stored_cb *done,
+                                 void *data)
+{
     size_t size;
-    int rv;
 
     secrets->id = env_random(s->env) | 1;
     if (cairn__native__mirror_secrets__get_packed_size(secrets) > MIRROR_SECRETS_MAX_BYTES) {
-        snprintf(errmsg, ERRMSG_SIZE, "the client's key and certificates may have at most %u KiB",
-                 MIRROR_SECRETS_MAX_BYTES >> 10);
+        (void)snprintf(errmsg, ERRMSG_SIZE, "the client's key and certificates may have at most %u KiB",
+                       MIRROR_SECRETS_MAX_BYTES >> 10);
         return ERR_TOO_BIG;
     }
-    if (store->n_kept >= KEPT_MAX - MIRRORS_MAX) { /* the rest is for what other nodes have stored */
-        snprintf(errmsg, ERRMSG_SIZE, "too many changes of mirrors have failed on this node: try again in %u minutes",
-                 UNUSED_MS / 60000);
+    if (s->mirror_secrets->n_kept >= KEPT_MAX - MIRRORS_MAX) { /* the rest is for what other nodes have stored */
+        (void)snprintf(errmsg, ERRMSG_SIZE,
+                       "too many changes of mirrors have failed on this node: try again in %u minutes",
+                       UNUSED_MS / 60000);
         return ERR_BUSY;
     }
-    bytes = message_pack(secrets, &size);
-    if (bytes != NULL) {
-        copy = cairn__native__mirror_secrets__unpack(NULL, size, bytes);
-        free(bytes);
-    }
-    rv = copy == NULL ? ERR_NOMEM : write_file(s, copy);
-    if (rv != 0) {
-        snprintf(errmsg, ERRMSG_SIZE, "node %u cannot store the credentials: %s", service_self(s), err_text(rv));
-        message_free(copy);
-        return rv;
-    }
-    store->kept[store->n_kept++] = (struct kept_secrets){copy, env_now_ms(s->env) + UNUSED_MS};
-    return 0;
+    uint8_t *bytes = message_pack(secrets, &size);
+    Secrets *copy = bytes != NULL ? cairn__native__mirror_secrets__unpack(NULL, size, bytes) : NULL;
+    free_encoded(bytes, size);
+    return copy != NULL ? keep(s, copy, done, data) : ERR_NOMEM;
 }
 
-/* ---- between nodes: the question is a MirrorSecrets with only its id, and an empty answer means "not here" ---- */
+/* ---- between nodes: the request is a MirrorSecrets with only its id, and an empty response means "not here" ---- */
 
-static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
+void mirror_handle_secrets(struct task *t, void *data)
+{
+    const struct service *s = t->service;
+    uint64_t id = ((const Secrets *)data)->id;
+    bool allowed = in_use(s, id) && metadata_fsm_node(service_metadata(s), ((struct peer_request *)t->state)->node);
+    const Secrets *secrets = allowed ? mirror_secrets_find(s, id) : NULL;
+    size_t size = 0;
+    uint8_t *bytes = secrets != NULL ? message_pack(secrets, &size) : NULL;
+
+    peer_respond_bytes(t, bytes, bytes != NULL ? size : 0);
+    free_encoded(bytes, size);
+}
+
+/* After an error they are used all the same, and requested again after a restart. */
+static void received_secrets_stored(void *data, int error)
+{
+    const struct service *s = data;
+
+    if (error != 0 && error != ERR_SHUTDOWN) {
+        log_event(s->env->logger, LOG_WARN, "mirror_secrets_not_stored", "error=%s", err_name(error));
+    }
+}
+
+/* The id of the mirror's secrets if this node lacks them; otherwise 0. */
+static uint64_t missing_secrets(struct service *s, uint64_t key)
+{
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(s), key);
+    uint64_t id = mirror != NULL && service_is_current(s) ? mirror->spec->source->secrets_id : 0;
+
+    return find(s->mirror_secrets, id) == NULL ? id : 0;
+}
+
+static void secrets_received(struct task *t, struct peer_response *response)
+{
+    struct service *s = t->service;
+    Secrets *secrets = response->message;
+
+    response->message = NULL;
+    if (secrets == NULL || secrets->id == 0 || secrets->id != missing_secrets(s, job_of(t)->key) ||
+        s->mirror_secrets->n_kept == KEPT_MAX ||
+        cairn__native__mirror_secrets__get_packed_size(secrets) > MIRROR_SECRETS_MAX_BYTES) {
+        free_secrets(secrets);
+    } else {
+        (void)keep(s, secrets, received_secrets_stored, s); /* after an error, the next round tries again */
+    }
+}
+
+static void request_secrets(struct task *t)
+{
+    Secrets request = CAIRN__NATIVE__MIRROR_SECRETS__INIT;
+
+    request.id = missing_secrets(t->service, job_of(t)->key);
+    assert(request.id != 0);
+    task_call(t, &(struct peer_call){.name = PEER_MIRROR_SECRETS, .request = &request, .node = PEER_ALL_LIVE_NODES},
+              secrets_received);
+}
+
+/* The job would have been cancelled before this step if they had arrived. */
+static void report_missing(struct task *t)
+{
+    job_fail(t, "no node that is up has the credentials for the source");
+}
+
+const struct job_kind mirror_secrets_job = {
+    .name = "mirror_credentials",
+    .key_at = mirror_job_key_at,
+    .generation = missing_secrets,
+    .steps = (const struct job_step[]){{"request", request_secrets}, {"report_missing", report_missing}, {0}},
+    .pause_ms = SERVICE_TICK_MS,
+};
+
+/* ---- the feature's hooks ---- */
+
+/* During start-up. A damaged file is replaced by the copy of another node. */
+static void load_file(void *data, const char *name)
 {
     struct service *s = data;
-    Secrets *question = cairn__native__mirror_secrets__unpack(NULL, size, bytes);
-    const Secrets *secrets = NULL;
-    uint8_t *packed = NULL;
+    struct mirror_secrets *store = s->mirror_secrets;
+    char path[2 * ENV_PATH_MAX];
+    ProtobufCMessage *message;
 
-    if (question != NULL && in_use(s, question->id) && metadata_fsm_node(service_metadata(s), node) != NULL) {
-        secrets = find(store_of(s), question->id);
-    }
-    if (secrets != NULL) {
-        packed = message_pack(secrets, &size);
-    }
-    cluster_answer(s->cluster, node, id, packed, packed != NULL ? size : 0);
-    free(packed);
-    message_free(question);
-}
-
-static void ask_next_node(struct mirror_secrets *store);
-
-static void answered(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
-{
-    struct mirror_secrets *store = container_of(ask, struct mirror_secrets, ask);
-    struct service *s = store->service;
-    Secrets *secrets = NULL;
-    int rv;
-
-    if (error == 0 && size > 0 && size <= MIRROR_SECRETS_MAX_BYTES) {
-        secrets = cairn__native__mirror_secrets__unpack(NULL, size, bytes);
-    }
-    if (secrets == NULL || secrets->id != store->wanted || store->n_kept == KEPT_MAX) {
-        message_free(secrets);
-        ask_next_node(store);
+    if (strncmp(name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 || store->n_kept == KEPT_MAX) {
         return;
     }
-    rv = write_file(s, secrets);
-    if (rv != 0) { /* they are used all the same, and asked for again after a restart */
-        log_event(s->env->logger, LOG_WARN, "mirror_secrets_not_stored", "error=%s", err_name(rv));
-    }
-    store->kept[store->n_kept++] = (struct kept_secrets){secrets, 0};
-    store->wanted = 0;
-}
-
-static void ask_next_node(struct mirror_secrets *store)
-{
-    struct service *s = store->service;
-    Secrets question = CAIRN__NATIVE__MIRROR_SECRETS__INIT;
-    const struct metadata_node *node;
-    uint8_t bytes[16];
-
-    do {
-        node = metadata_fsm_node_at(service_metadata(s), store->next_node++);
-    } while (node != NULL && (node->node == service_self(s) || !service_node_alive(s, node->node)));
-    if (node == NULL || s->ending) {
-        store->wanted = 0;
+    if (strchr(name, '.') != NULL) { /* an unfinished write */
+        (void)snprintf(path, sizeof path, "%s/%s", cluster_data_dir(s->cluster), name);
+        (void)env_path_unlink(s->env, path);
         return;
     }
-    question.id = store->wanted;
-    store->ask = (struct cluster_ask){.node = node->node, .subject = CLUSTER_ASK_MIRROR_SECRETS, .done = answered};
-    cluster_ask(s->cluster, &store->ask, bytes, cairn__native__mirror_secrets__pack(&question, bytes));
-}
-
-void service_mirror_secrets_tick(struct service *s)
-{
-    uint32_t n = metadata_fsm_mirrors(service_metadata(s));
-    struct mirror_secrets *store;
-
-    if (!service_is_current(s)) {
+    int rv = small_file_load(s->env, cluster_data_dir(s->cluster), name, FILE_MAGIC,
+                             &cairn__native__mirror_secrets__descriptor, &message);
+    if (rv != 0) {
+        log_event(s->env->logger, LOG_WARN, "mirror_secrets_unreadable", "file=%s error=%s", name, err_name(rv));
         return;
     }
-    store = store_of(s);
-    remove_unused(store);
-    for (uint32_t i = 0; i < n && store->wanted == 0; i++) {
-        uint64_t id = metadata_fsm_mirror_at(service_metadata(s), store->next_mirror++ % n)->spec->source->secrets_id;
-        if (id != 0 && find(store, id) == NULL) {
-            store->wanted = id;
-            store->next_node = 0;
-            ask_next_node(store);
-        }
-    }
+    store->kept[store->n_kept++] = (struct kept_secrets){(Secrets *)message, env_now_ms(s->env) + UNUSED_MS, false};
 }
-
-/* ---- connections ---- */
-
-static int set_bootstrap(const Cairn__Native__MirrorSource *source, struct mirror_settings *out, char *errmsg)
-{
-    size_t at = 0;
-
-    for (size_t i = 0; i < source->n_bootstrap; i++) {
-        at += (size_t)snprintf(out->bootstrap + at, sizeof out->bootstrap - at, "%s%s", i > 0 ? "," : "",
-                               source->bootstrap[i]);
-        if (at >= sizeof out->bootstrap) {
-            snprintf(errmsg, ERRMSG_SIZE, "the source's addresses may have at most %d bytes",
-                     MIRROR_BOOTSTRAP_SIZE - 1);
-            return ERR_CONFIG;
-        }
-    }
-    return 0;
-}
-
-static int set_login(const Cairn__Native__MirrorSource *source, const Secrets *secrets, struct mirror_settings *out,
-                     char *errmsg)
-{
-    static const char *const mechanisms[] = {[MIRROR_SASL_NONE] = "",
-                                             [MIRROR_SASL_PLAIN] = "PLAIN",
-                                             [MIRROR_SASL_SCRAM_SHA_256] = "SCRAM-SHA-256",
-                                             [MIRROR_SASL_SCRAM_SHA_512] = "SCRAM-SHA-512"};
-
-    while (strcmp(mechanisms[out->sasl], source->sasl_mechanism) != 0) {
-        if (out->sasl == MIRROR_SASL_SCRAM_SHA_512) {
-            snprintf(errmsg, ERRMSG_SIZE, "a mirror cannot log in with the SASL mechanism \"%.64s\"",
-                     source->sasl_mechanism);
-            return ERR_CONFIG;
-        }
-        out->sasl++;
-    }
-    if (strlen(source->sasl_user) >= sizeof out->user || secrets->sasl_password.len >= sizeof out->password) {
-        snprintf(errmsg, ERRMSG_SIZE, "a user name may have at most %zu bytes, and a password %zu",
-                 sizeof out->user - 1, sizeof out->password - 1);
-        return ERR_CONFIG;
-    }
-    snprintf(out->user, sizeof out->user, "%s", source->sasl_user);
-    if (secrets->sasl_password.len > 0) {
-        memcpy(out->password, secrets->sasl_password.data, secrets->sasl_password.len);
-    }
-    return 0;
-}
-
-static char *text_of(ProtobufCBinaryData bytes)
-{
-    return strndup(bytes.len > 0 ? (const char *)bytes.data : "", bytes.len);
-}
-
-int service_mirror_connect(struct service *s, const Cairn__Native__MirrorSpec *spec, const Secrets *secrets,
-                           struct buf_pool *pool, struct mirror_client **out, char *errmsg)
-{
-    static const Secrets none = CAIRN__NATIVE__MIRROR_SECRETS__INIT;
-    const Cairn__Native__MirrorSource *source = spec->source;
-    struct mirror_settings settings = {
-        .tls = source->tls, .skip_host_check = source->any_host_name, .ca_pem = source->ca_pem};
-    char *certificate;
-    char *key;
-    int rv;
-
-    if (secrets == NULL) {
-        secrets = source->secrets_id == 0 ? &none : find(store_of(s), source->secrets_id);
-    }
-    if (secrets == NULL) {
-        snprintf(errmsg, ERRMSG_SIZE, "node %u lacks the credentials for the source, and no other node has sent them",
-                 service_self(s));
-        return ERR_NOT_FOUND;
-    }
-    snprintf(settings.cluster_id, sizeof settings.cluster_id, "%s", spec->source_cluster_id);
-    settings.certificate_pem = certificate = text_of(secrets->certificate_pem);
-    settings.key_pem = key = text_of(secrets->key_pem);
-    snprintf(errmsg, ERRMSG_SIZE, "%s", err_text(ERR_NOMEM));
-    rv = certificate == NULL || key == NULL ? ERR_NOMEM : set_bootstrap(source, &settings, errmsg);
-    if (rv == 0) {
-        rv = set_login(source, secrets, &settings, errmsg);
-    }
-    if (rv == 0) {
-        rv = mirror_client_new(s->env, pool, cluster_tls_library(s->cluster), &settings, out, errmsg);
-    }
-    free(certificate);
-    free(key);
-    return rv;
-}
-
-static uint32_t add_text(uint32_t crc, const char *text)
-{
-    return crc32c(crc, text, strlen(text) + 1);
-}
-
-uint64_t service_mirror_connection_version(struct service *s, const Cairn__Native__MirrorSpec *spec)
-{
-    const Cairn__Native__MirrorSource *source = spec->source;
-    uint64_t words[] = {source->tls, source->any_host_name, source->secrets_id,
-                        source->secrets_id != 0 && find(store_of(s), source->secrets_id) != NULL};
-    uint32_t crc = crc32c(0, words, sizeof words);
-
-    crc = add_text(add_text(add_text(crc, source->ca_pem), source->sasl_mechanism), source->sasl_user);
-    for (size_t i = 0; i < source->n_bootstrap; i++) {
-        crc = add_text(crc, source->bootstrap[i]);
-    }
-    return (uint64_t)crc << 1 | 1;
-}
-
-/* ---- life ---- */
 
 int service_init_mirror_secrets(struct service *s)
 {
@@ -374,14 +298,30 @@ int service_init_mirror_secrets(struct service *s)
     if (s->mirror_secrets == NULL) {
         return ERR_NOMEM;
     }
-    s->mirror_secrets->service = s;
-    cluster_on_ask(s->cluster, CLUSTER_ASK_MIRROR_SECRETS, serve, s);
+    (void)env_dir_list(s->env, cluster_data_dir(s->cluster), load_file, s); /* the other nodes have them too */
     return 0;
+}
+
+/* Removes the secrets that no mirror names. */
+void service_mirror_secrets_tick(struct service *s)
+{
+    struct mirror_secrets *store = s->mirror_secrets;
+
+    for (uint32_t i = store->n_kept; i > 0 && service_is_current(s); i--) {
+        struct kept_secrets *k = &store->kept[i - 1];
+        if (in_use(s, k->secrets->id)) {
+            k->keep_until_ms = 0;
+        } else if (!k->writing && env_now_ms(s->env) >= k->keep_until_ms &&
+                   change_file(s, k->secrets->id, (struct file_change){0}) == 0) {
+            free_secrets(k->secrets);
+            *k = store->kept[--store->n_kept];
+        }
+    }
 }
 
 void service_free_mirror_secrets(struct service *s)
 {
     for (uint32_t i = 0; i < s->mirror_secrets->n_kept; i++) {
-        message_free(s->mirror_secrets->kept[i].secrets);
+        free_secrets(s->mirror_secrets->kept[i].secrets);
     }
 }

@@ -116,6 +116,7 @@ static void start_round(struct timer *timer)
     struct job *job = container_of(timer, struct job, pause);
 
     assert(job->instance != NULL && job->round == NULL);
+    job->round_id = job->term << 32 | ++job->task->service->tasks->rounds;
     job->failed = job->ended = false;
     job->next_step = job->delay_ms = 0;
     job->pause_ms = job->kind->pause_ms;
@@ -135,6 +136,15 @@ void job_schedule(struct job *job, uint32_t delay_ms)
     if (job->instance != NULL && job->round == NULL && delay_ms != JOB_NEVER) {
         env_timer_start(env, &job->pause, delay_ms);
     }
+}
+
+void job_restart_round(struct job *job)
+{
+    job->status.step = NULL;
+    if (job->round != NULL) {
+        task_finish(job->round);
+    }
+    job_schedule(job, 0);
 }
 
 void job_repeat(struct task *t, uint32_t back, uint32_t delay_ms)

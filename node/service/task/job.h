@@ -53,6 +53,7 @@ struct job {
     const struct job_kind *kind;
     uint64_t key;
     uint64_t term;         /* of the metadata group, with JOB_ON_METADATA_LEADER */
+    uint64_t round_id;     /* there: higher than that of every earlier round of any job in the cluster */
     struct task *instance; /* NULL: it is being replaced */
     struct task *round;    /* NULL: between rounds */
     bool failed;           /* job_fail() was called in this round */
@@ -88,6 +89,7 @@ void job_fail(struct task *t, const char *format, ...) __attribute__((format(pri
 struct job *job_find(const struct service *s, const struct job_kind *kind, uint64_t key); /* NULL: no instance runs */
 /* Begin the next round after @delay_ms, counted from now or from the end of the present round. */
 void job_schedule(struct job *job, uint32_t delay_ms);
+void job_restart_round(struct job *job);  /* give up the present round, if any, and begin a new one */
 void jobs_update_soon(struct service *s); /* a generation may have changed: do not wait for the next tick */
 
 /* ---- for reports and tests ---- */

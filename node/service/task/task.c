@@ -184,6 +184,17 @@ int task_new_error(const struct service *s)
     return s->ending ? ERR_SHUTDOWN : ERR_NOMEM;
 }
 
+uint32_t task_count(const struct service *s, const struct task_kind *kind)
+{
+    uint32_t n = 0;
+
+    list_for_each (pos, &s->tasks->roots) {
+        const struct task *t = list_entry(pos, struct task, link);
+        n += t->kind == kind && t->status == TASK_RUNNING;
+    }
+    return n;
+}
+
 struct task *task_spawn(struct task *parent, const struct task_kind *kind, task_cb *done)
 {
     assert(parent->status == TASK_RUNNING);

@@ -55,6 +55,7 @@ struct task {
 /* NULL: the node is closing, or out of memory. task_new_error() tells which: ERR_SHUTDOWN or ERR_NOMEM. */
 struct task *task_new(struct service *s, const struct task_kind *kind) MUST_USE;
 int task_new_error(const struct service *s);
+uint32_t task_count(const struct service *s, const struct task_kind *kind); /* running, and without a parent */
 /* A child counts as an operation of @parent, and is cancelled when that stops. If it finishes, @done (may be NULL) runs
  * with @parent and the child's state, just before the child is freed. NULL: out of memory. */
 struct task *task_spawn(struct task *parent, const struct task_kind *kind, task_cb *done);

@@ -25,6 +25,7 @@ struct task_feature {
     /* job.c */
     struct list jobs;
     struct timer update;
+    uint32_t rounds;                    /* that have begun */
     const struct job_kind *cancel_kind; /* see jobs_cancel_at() */
     uint32_t cancel_step;
 };
