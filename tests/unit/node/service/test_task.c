@@ -201,16 +201,17 @@ static void work(void *data)
     event("work");
 }
 
-static void start_work_and_close(void)
+static void start_work(void)
 {
     task_on_worker(task, work, on_callback, NULL);
     task_sleep(task, 60000, on_callback, NULL);
-    door_stop(&d, 1);
 }
 
 static void a_closing_node_cancels_its_tasks(void **state)
 {
-    run(start_work_and_close, 5000);
+    run(start_work, 0);
+    door_stop(&d, 1);
+    door_run(&d, 5000);
     assert_true(d.nodes[0].stopped);
     assert_non_null(strstr(events, "work"));
     assert_non_null(strstr(events, "stop cancelled"));
