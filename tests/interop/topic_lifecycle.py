@@ -194,8 +194,10 @@ class Scenario:
 
         for program in self.consumers + self.producers:
             program.process.kill()
+        for deleted in self.cairn.json("topic list --deleted")["topics"]:  # clients may have created more than one
+            self.cairn.run(f"topic purge {TOPIC} --id {deleted['id']}")
+        self.compare("after the replaced topics were purged")
         for line in (
-            f"topic purge {TOPIC}",
             f"topic delete {TOPIC}",
             f"topic undelete {TOPIC}",
             f"topic delete {TOPIC}; topic undelete {TOPIC} --as renamed",
