@@ -114,6 +114,15 @@ const struct metadata_replica *reconcile_own_replica(const struct control *c, co
 
 /* The shard for a new local replica of @group: with log.dirs, one on the emptiest disk. */
 uint32_t disks_choose_shard(const struct control *c, uint64_t group);
+/* The local replica of @group has moved away. If it returns, it gets its disk again, because the rollback plan of
+ * kafka-reassign-partitions names that disk. */
+void disks_remember_shard(struct control *c, uint64_t group);
+
+#define FORMER_SHARDS 4096 /* indexed by group id; a later departure may replace an entry */
+struct former_shard {
+    uint64_t group;
+    uint32_t shard;
+};
 
 /* ---- replace.c: asks for successors of corrupt replicas ------------------------------------------------------ */
 
@@ -235,6 +244,7 @@ struct control {
     uint32_t default_replication;
     uint64_t memory_bytes;
     struct reconcile reconcile;
+    struct former_shard former_shards[FORMER_SHARDS];
     struct replace replace;
     struct list copies; /* struct copy_op under way */
     struct missing missing;

@@ -48,12 +48,23 @@ static struct disk_rank rank_shard(const struct control *c, uint32_t shard)
     return rank;
 }
 
+void disks_remember_shard(struct control *c, uint64_t group)
+{
+    if (cluster_chooses_shard(c->cluster, group) && !metadata_fsm_group_deleted(c->metadata, group)) {
+        c->former_shards[group % FORMER_SHARDS] = (struct former_shard){group, shard_map_find(c->shards, group)};
+    }
+}
+
 uint32_t disks_choose_shard(const struct control *c, uint64_t group)
 {
     uint32_t best = shard_map_default(c->shards, group);
 
     if (!cluster_chooses_shard(c->cluster, group)) {
         return best;
+    }
+    const struct former_shard *former = &c->former_shards[group % FORMER_SHARDS];
+    if (former->group == group && !rank_shard(c, former->shard).nearly_full) {
+        return former->shard;
     }
     struct disk_rank best_rank = rank_shard(c, best);
     for (uint32_t shard = 0; shard < shards_count(c->shards); shard++) {

@@ -298,6 +298,7 @@ static void deleted(struct shard_op *shard_op)
     struct reconcile_op *op = container_of(shard_op, struct reconcile_op, u.delete.op);
     struct control *c = op->control;
     local_drop(c, reconcile_find(c, op->group));
+    disks_remember_shard(c, op->group);
     shard_map_remove(c->shards, op->group);
     if (metadata_fsm_group_deleted(c->metadata, op->group)) {
         cluster_leader_forget(c->cluster, op->group);

@@ -68,6 +68,7 @@ def reassignments(t):
     plan([3, 2])
     [rollback] = json_in(tool("--execute --disallow-replication-factor-change", "Successfully started"))
     finish()
+    t.run("topics @ --create --topic uneven --replica-assignment 1:2", "Created")  # changes which disk is the emptiest
     t.file("plan.json", rollback)
     tool("--execute --replica-alter-log-dirs-throttle 1000000 --timeout 60000", "Successfully started moving log dir")
     finish()

@@ -74,7 +74,7 @@ static void numbers_come_back_unchanged(void **state)
                                           "1e99999999999999999999",
                                           "2e-320",
                                           "9007199254740993.0",
-                                          U64 U64 U64};
+                                          (U64 U64 U64)};
     static const struct {
         enum schema_format format;
         const char *pattern;
