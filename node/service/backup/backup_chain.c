@@ -1,12 +1,7 @@
 /* The first step of a run: find the point to continue from, and make sure that no other cluster writes under this id.
  * It comes before the pause, so nothing is paused while the bucket is down. */
-#include <stdlib.h>
-
 #include "node/service/backup/backup_internal.h"
 #include "proto/base/mutant.h"
-
-#define FAILING CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING
-#define UNCLAIMED CAIRN__NATIVE__BACKUP_STATE__BACKUP_UNCLAIMED
 
 static bool is_found(const struct found_point *listed)
 {
@@ -20,90 +15,65 @@ static bool is_point(const struct object_name *name, struct backup_point_id id)
 
 /* ---- reading the base -------------------------------------------------------------------------------------------- */
 
-static void continue_from(struct backup_leader *l, struct point *base)
+static void set_base(struct backup_leader *l, struct point *base)
 {
-    if (base != l->base) {
-        point_free(l->base);
-        l->base = base;
-    }
-    backup_rounds_begin(l);
+    point_free(l->base);
+    l->base = base;
 }
 
-static void read_chosen(struct backup_leader *l);
-
-static void chosen_read(struct bucket_request *request, int status)
+static void base_read(struct task *t, struct source_read *read, int status)
 {
-    struct backup_leader *l = container_of(request, struct backup_leader, request);
-    struct backup_run *run = &l->run;
-    struct point *point = NULL;
+    struct backup_leader *l = job_state(t);
 
-    if (status != 0) {
-        backup_run_failed(l, FAILING, "%s", request->errmsg);
-        return;
-    }
-    status = point_decode(backup_cluster(l), &run->chosen.name, request->result->data, run->chosen.size, &point);
-    buf_release(request->result);
     if (status == 0) {
-        continue_from(l, point);
-    } else if (++run->read_tries < BACKUP_READ_TRIES) {
-        read_chosen(l);
-    } else if (run->claims && status != ERR_NOMEM) {
-        run->claimed = run->newest.name.point;
-        continue_from(l, NULL);
+        set_base(l, read->point);
+        read->point = NULL;
+    } else if (status != ERR_CORRUPT && status != ERR_VERSION) {
+        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", read->req.errmsg);
+    } else if (l->run->claims) {
+        l->run->claimed = l->run->newest.name.point;
+        set_base(l, NULL);
     } else {
-        backup_run_failed(l, FAILING,
+        backup_run_failed(t, BACKUP_STATE(FAILING),
                           "the newest restore point %s cannot be read: %s. \"cairn bucket claim\" begins a new backup",
-                          request->name, err_text(status));
-    }
-}
-
-static void read_chosen(struct backup_leader *l)
-{
-    struct found_point *chosen = &l->run.chosen;
-    char name[OBJECT_NAME_SIZE];
-
-    if (!is_found(chosen)) {
-        continue_from(l, NULL);
-    } else if (l->base != NULL && object_name_compare(&l->base->self.name, &chosen->name) == 0) {
-        continue_from(l, l->base);
-    } else if (chosen->size < OBJECT_TRAILER_SIZE || chosen->size > OBJECT_SIZE_MAX) {
-        l->request.result = buf_new(NULL, 1);
-        object_name_format(backup_cluster(l), &chosen->name, l->request.name);
-        chosen->size = 0; /* which is refused like any damaged point */
-        chosen_read(&l->request, l->request.result == NULL ? ERR_NOMEM : 0);
-    } else {
-        bucket_get(l->bucket, &l->request, object_name_format(backup_cluster(l), &chosen->name, name), 0, chosen->size,
-                   chosen_read);
+                          read->req.name, err_text(status));
     }
 }
 
 /* Only the newest point that was taken, or its base, can be continued. So a point that a later one has named as its
  * base stays on the chain, and one that arrives after its successor was taken never gets there. */
-static void choose(struct backup_leader *l)
+static void choose_base(struct task *t)
 {
-    struct backup_run *run = &l->run;
+    struct backup_leader *l = job_state(t);
+    struct backup_run *run = t->state;
+    struct found_point chosen;
     char name[OBJECT_NAME_SIZE];
 
     if (is_found(&run->foreign) && !run->claims && !MUTANT(CLONE_IS_NOT_NOTICED)) {
-        backup_run_failed(l, UNCLAIMED,
+        backup_run_failed(t, BACKUP_STATE(UNCLAIMED),
                           "%s/%s is not a restore point of this cluster. A clone writes to the bucket, or the metadata "
                           "was recovered. If no other cluster uses it, run \"cairn bucket claim\"",
-                          bucket_url(l->bucket), object_name_format(backup_cluster(l), &run->foreign.name, name));
+                          bucket_url(l->source.bucket),
+                          object_name_format(backup_cluster(l), &run->foreign.name, name));
         return;
     }
     if (is_found(&run->foreign) && run->claims) {
-        run->chosen = run->newest;
+        chosen = run->newest;
         run->claimed = run->newest.name.point;
     } else if (is_found(&run->own)) {
-        run->chosen = run->own;
+        chosen = run->own;
     } else if (!is_found(&run->base) && run->known.base.number != 0 && is_found(&run->newest)) {
-        run->chosen = run->newest; /* a copy of the bucket that lacks the last points: the earlier ones stay usable */
+        chosen = run->newest; /* a copy of the bucket that lacks the last points: the earlier ones stay usable */
         run->claimed = run->newest.name.point;
     } else {
-        run->chosen = run->base;
+        chosen = run->base;
         run->claimed = run->known.claimed;
     }
-    read_chosen(l);
+    if (!is_found(&chosen)) {
+        set_base(l, NULL);
+    } else if (l->base == NULL || object_name_compare(&l->base->self.name, &chosen.name) != 0) {
+        source_read_point(&l->source, backup_read(t, &run->read, base_read), &chosen.name, chosen.size);
+    }
 }
 
 /* ---- the listing ------------------------------------------------------------------------------------------------- */
@@ -126,15 +96,15 @@ static void classify(struct backup_run *run, const struct found_point *listed)
     run->newest = *listed;
 }
 
-static void list_after(struct backup_leader *l, const char *after);
+static void list_points(struct task *t, const char *after);
 
-static void listed(struct bucket_request *request, int status)
+static void points_listed(struct task *t, struct source_read *read, int status)
 {
-    struct backup_leader *l = container_of(request, struct backup_leader, request);
-    struct backup_run *run = &l->run;
+    const struct bucket_request *request = &read->req;
+    struct backup_run *run = t->state;
 
     if (status != 0) {
-        backup_run_failed(l, FAILING, "%s", request->errmsg);
+        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", request->errmsg);
         return;
     }
     for (size_t i = 0; i < request->n_objects; i++) {
@@ -145,32 +115,41 @@ static void listed(struct bucket_request *request, int status)
         }
     }
     if (request->more && request->n_objects > 0) {
-        list_after(l, request->objects[request->n_objects - 1].name);
+        list_points(t, request->objects[request->n_objects - 1].name);
     } else if (!run->lists_all && !is_found(&run->base) && !is_found(&run->own)) {
         run->lists_all = true; /* it is another bucket, whose older points may be anybody's */
         run->known.claimed = 0;
-        list_after(l, "");
+        list_points(t, "");
     } else {
-        choose(l);
+        choose_base(t);
     }
 }
 
-static void list_after(struct backup_leader *l, const char *after)
+static void list_points(struct task *t, const char *after)
 {
+    struct backup_leader *l = job_state(t);
     char folder[OBJECT_NAME_SIZE];
 
-    bucket_list(l->bucket, &l->request, object_folder_format(backup_cluster(l), OBJECT_POINT, folder), after, false,
-                listed);
+    source_list(&l->source, backup_read(t, &l->run->read, points_listed),
+                object_folder_format(backup_cluster(l), OBJECT_POINT, folder), after, false);
 }
 
-void backup_chain_begin(struct backup_leader *l)
+void backup_find_base(struct task *t)
 {
-    struct backup_run *run = &l->run;
+    struct backup_leader *l = job_state(t);
+    struct backup_run *run = t->state;
     struct object_name before = {.kind = OBJECT_POINT, .id = UINT64_MAX};
     char name[OBJECT_NAME_SIZE];
+    char errmsg[ERRMSG_SIZE];
 
+    if (l->source.bucket == NULL &&
+        backup_source_open(t->parent, &l->location, (struct bucket_params){0}, &l->source, errmsg) != 0) {
+        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", errmsg);
+        return;
+    }
+    l->source.cluster = run->cluster = *backup_cluster(l);
     run->known = *metadata_fsm_backup(service_metadata(l->service));
     run->lists_all = run->known.base.number == 0;
     before.point = run->known.base.number - 1;
-    list_after(l, run->lists_all ? "" : object_name_format(backup_cluster(l), &before, name));
+    list_points(t, run->lists_all ? "" : object_name_format(backup_cluster(l), &before, name));
 }

@@ -3,23 +3,22 @@
  * partition. A group that has lost a pack or a copy gets a new full copy, so later points can be restored again. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
 #include "node/service/backup/segment_inventory.h"
 
-struct backup_check {
+struct check {
     struct backup_leader *leader;
-    struct bucket_request request;
+    struct backup_read read;
     int64_t age_ms;
     uint64_t first_needed;
     struct object_ref next; /* the point to read */
-    uint32_t read_tries;
-    bool in_floor;  /* the copies of the newest point are checked */
-    uint64_t group; /* the next one whose copy or segments are checked */
+    bool in_floor;          /* the copies of the newest point are checked */
+    uint64_t group;         /* the next one whose copy or segments are checked */
     /* What the present listing must find: the packs of @point, or the parts up to @copy. */
     struct point *point;
     struct object_name copy;
@@ -29,25 +28,15 @@ struct backup_check {
     struct backup_missing missing;
 };
 
-void backup_check_free(struct backup_leader *l)
+static void check_failed(struct task *t, const char *text)
 {
-    if (l->check != NULL) {
-        bucket_cancel(&l->check->request);
-        segment_inventory_close(&l->check->inventory);
-        point_free(l->check->point);
-        free(l->check);
-        l->check = NULL;
-    }
+    backup_report_error(t, "backup_check_failed", text);
+    task_finish(t);
 }
 
-static void fail(struct backup_check *c, const char *text)
+static void publish_result(struct task *t)
 {
-    backup_note(c->leader, "backup_check_failed", text);
-    backup_check_free(c->leader);
-}
-
-static void finish(struct backup_check *c)
-{
+    const struct check *c = t->state;
     struct backup_leader *l = c->leader;
 
     l->missing = c->missing;
@@ -57,7 +46,7 @@ static void finish(struct backup_check *c)
         log_event(l->service->env->logger, LOG_ERROR, "backup_objects_missing", "count=%" PRIu64 " first=%s",
                   c->missing.n, c->missing.names[0]);
     }
-    backup_check_free(l);
+    task_finish(t);
 }
 
 /* ---- what is missing --------------------------------------------------------------------------------------------- */
@@ -74,7 +63,7 @@ static void renew_rows(struct point *point, const struct object_name *lost)
     }
 }
 
-static void count_missing(struct backup_check *c, const char *name)
+static void count_missing(struct check *c, const char *name)
 {
     if (c->missing.n < BACKUP_MISSING_NAMED) {
         snprintf(c->missing.names[c->missing.n], sizeof c->missing.names[0], "%s", name);
@@ -82,47 +71,49 @@ static void count_missing(struct backup_check *c, const char *name)
     c->missing.n++;
 }
 
-static void note_missing(struct backup_check *c, const struct object_name *name)
+static void note_missing(struct check *c, const struct object_name *name)
 {
     char text[OBJECT_NAME_SIZE];
 
     count_missing(c, object_name_format(backup_cluster(c->leader), name, text));
     renew_rows(c->leader->base, name);
-    renew_rows(c->leader->run.draft, name);
 }
 
 /* Lists the objects whose names begin like that of @name, without its last number. */
-static void list_like(struct backup_check *c, const struct object_name *name, bucket_cb cb)
+static void list_like(struct task *t, const struct object_name *name, backup_read_cb *cb)
 {
+    struct check *c = t->state;
+
     object_name_format(backup_cluster(c->leader), name, c->prefix);
     strrchr(c->prefix, '-')[1] = '\0';
-    bucket_list(c->leader->bucket, &c->request, c->prefix, "", false, cb);
+    source_list(&c->leader->source, backup_read(t, &c->read, cb), c->prefix, "", false);
 }
 
 /* False: the listing has ended. */
-static bool list_more(struct backup_check *c, bucket_cb cb)
+static bool list_more(struct task *t, const struct bucket_request *page, backup_read_cb *cb)
 {
-    const struct bucket_request *request = &c->request;
+    struct check *c = t->state;
 
-    if (!request->more || request->n_objects == 0) {
+    if (!page->more || page->n_objects == 0) {
         return false;
     }
-    bucket_list(c->leader->bucket, &c->request, c->prefix, request->objects[request->n_objects - 1].name, false, cb);
+    source_list(&c->leader->source, backup_read(t, &c->read, cb), c->prefix, page->objects[page->n_objects - 1].name,
+                false);
     return true;
 }
 
 /* ---- segments ---------------------------------------------------------------------------------------------------- */
 
-static void next_partition(struct backup_check *c);
+static task_hook next_partition;
 
 /* A partition without a leader is left for the next check. */
-static void inventory_taken(struct segment_inventory *inventory, int status)
+static void inventory_taken(struct task *t, struct segment_inventory *inventory, int status)
 {
-    struct backup_check *c = container_of(inventory, struct backup_check, inventory);
+    struct check *c = t->state;
     char name[SEGMENT_NAME_SIZE];
 
     if (status != 0 && status != ERR_NOT_LEADER) {
-        fail(c, inventory->request.errmsg);
+        check_failed(t, inventory->listing.request.errmsg);
         return;
     }
     for (size_t i = 0; status == 0 && i < inventory->n_segments; i++) {
@@ -131,11 +122,12 @@ static void inventory_taken(struct segment_inventory *inventory, int status)
             count_missing(c, segment_name_format(backup_cluster(c->leader), inventory->group, &ref->name, name));
         }
     }
-    next_partition(c);
+    next_partition(t);
 }
 
-static void next_partition(struct backup_check *c)
+static void next_partition(struct task *t)
 {
+    struct check *c = t->state;
     struct backup_leader *l = c->leader;
 
     for (size_t i = 0; l->base != NULL && i < l->base->n_tiers; i++) {
@@ -143,19 +135,19 @@ static void next_partition(struct backup_check *c)
         if (tier->group >= c->group && tier->last_id != 0 &&
             !restore_job_imports(service_metadata(l->service), tier->group)) {
             c->group = tier->group + 1;
-            segment_inventory_take(&c->inventory, l->service, l->bucket, tier->group, INVENTORY_FINDS_MISSING,
+            segment_inventory_take(t, &c->inventory, l->source.bucket, tier->group, INVENTORY_FINDS_MISSING,
                                    inventory_taken);
             return;
         }
     }
-    finish(c);
+    publish_result(t);
 }
 
 /* ---- full copies ------------------------------------------------------------------------------------------------- */
 
-static void next_copy(struct backup_check *c);
+static task_hook next_copy;
 
-static void expect_parts_below(struct backup_check *c, uint32_t end)
+static void expect_parts_below(struct check *c, uint32_t end)
 {
     struct object_name part = c->copy;
 
@@ -165,12 +157,13 @@ static void expect_parts_below(struct backup_check *c, uint32_t end)
     c->next_part = end;
 }
 
-static void parts_listed(struct bucket_request *request, int status)
+static void parts_listed(struct task *t, struct source_read *read, int status)
 {
-    struct backup_check *c = container_of(request, struct backup_check, request);
+    const struct bucket_request *request = &read->req;
+    struct check *c = t->state;
 
     if (status != 0) {
-        fail(c, request->errmsg);
+        check_failed(t, request->errmsg);
         return;
     }
     for (size_t i = 0; i < request->n_objects; i++) {
@@ -181,14 +174,14 @@ static void parts_listed(struct bucket_request *request, int status)
             c->next_part++;
         }
     }
-    if (!list_more(c, parts_listed)) {
+    if (!list_more(t, request, parts_listed)) {
         expect_parts_below(c, c->copy.part + 1);
-        next_copy(c);
+        next_copy(t);
     }
 }
 
 /* The newest point changes meanwhile, so the position is a group id. NULL: there is no further copy. */
-static const struct point_row *row_with_copy(const struct backup_check *c, const struct point *point)
+static const struct point_row *row_with_copy(const struct check *c, const struct point *point)
 {
     for (size_t i = 0; point != NULL && i < point->n_rows; i++) {
         const struct point_row *row = &point->rows[i];
@@ -204,8 +197,9 @@ static const struct point_row *row_with_copy(const struct backup_check *c, const
     return NULL;
 }
 
-static void next_copy(struct backup_check *c)
+static void next_copy(struct task *t)
 {
+    struct check *c = t->state;
     const struct point_row *row = c->in_floor ? NULL : row_with_copy(c, c->leader->base);
 
     if (row == NULL) {
@@ -215,18 +209,18 @@ static void next_copy(struct backup_check *c)
     }
     if (row == NULL) {
         c->group = 0;
-        next_partition(c);
+        next_partition(t);
         return;
     }
     c->group = row->group + 1;
     c->copy = row->copy.last_part.name;
     c->next_part = 0;
-    list_like(c, &c->copy, parts_listed);
+    list_like(t, &c->copy, parts_listed);
 }
 
 /* ---- points and packs -------------------------------------------------------------------------------------------- */
 
-static void next_point(struct backup_check *c);
+static task_hook next_point;
 
 static void cross_off(struct point *point, const struct bucket_object *object)
 {
@@ -244,102 +238,109 @@ static void cross_off(struct point *point, const struct bucket_object *object)
     }
 }
 
-static void packs_listed(struct bucket_request *request, int status)
+static void packs_listed(struct task *t, struct source_read *read, int status)
 {
-    struct backup_check *c = container_of(request, struct backup_check, request);
+    const struct bucket_request *request = &read->req;
+    struct check *c = t->state;
 
     if (status != 0) {
-        fail(c, request->errmsg);
+        check_failed(t, request->errmsg);
         return;
     }
     for (size_t i = 0; i < request->n_objects; i++) {
         cross_off(c->point, &request->objects[i]);
     }
-    if (list_more(c, packs_listed)) {
+    if (list_more(t, request, packs_listed)) {
         return;
     }
     for (size_t i = 0; i < c->point->n_packs; i++) {
         note_missing(c, &c->point->packs[i].name);
     }
-    next_point(c);
+    next_point(t);
 }
 
-static int decode_footer(struct backup_check *c, struct buf *bytes)
+static void footer_read(struct task *t, struct source_read *read, int status)
 {
-    Cairn__Bucket__Footer *footer;
-    int rv = object_footer_read(backup_cluster(c->leader), &c->next, bytes->data, &footer);
+    struct check *c = t->state;
 
-    if (rv == 0) {
-        rv = point_from_footer(&c->next, footer, &c->point);
-    }
-    object_footer_free(footer);
-    buf_release(bytes);
-    return rv;
-}
-
-static void footer_read(struct bucket_request *request, int status)
-{
-    struct backup_check *c = container_of(request, struct backup_check, request);
-
-    if (status != 0 && status != ERR_NOT_FOUND && status != ERR_TORN) {
-        fail(c, request->errmsg);
-        return;
-    }
-    if (status == 0 && decode_footer(c, request->result) == 0) {
-        c->next = c->point->previous;
-        c->read_tries = 0;
-        list_like(c, &(struct object_name){.kind = OBJECT_PACK, .point = c->point->self.name.point}, packs_listed);
-    } else if (++c->read_tries < BACKUP_READ_TRIES) {
-        next_point(c);
-    } else {
+    if (status == ERR_NOT_FOUND || status == ERR_CORRUPT || status == ERR_VERSION) {
         note_missing(c, &c->next.name); /* nothing leads to the older ones */
-        next_copy(c);
+        next_copy(t);
+    } else if (status != 0) {
+        check_failed(t, read->req.errmsg);
+    } else if (point_from_footer(&c->next, read->footer, &c->point) != 0) {
+        check_failed(t, err_text(ERR_NOMEM));
+    } else {
+        c->next = c->point->previous;
+        list_like(t, &(struct object_name){.kind = OBJECT_PACK, .point = c->point->self.name.point}, packs_listed);
     }
 }
 
-static void next_point(struct backup_check *c)
+static void next_point(struct task *t)
 {
-    char name[OBJECT_NAME_SIZE];
+    struct check *c = t->state;
 
     point_free(c->point);
     c->point = NULL;
     if (c->next.name.point == 0 || c->next.name.point < c->first_needed) {
-        next_copy(c);
+        next_copy(t);
         return;
     }
-    bucket_get(c->leader->bucket, &c->request, object_name_format(backup_cluster(c->leader), &c->next.name, name),
-               c->next.footer_offset, c->next.footer_size, footer_read);
+    source_read_footer(&c->leader->source, backup_read(t, &c->read, footer_read), &c->next);
 }
 
-/* While objects are missing, the check is repeated as often as deletion runs, and by each new leader. */
-static bool is_due(const struct backup_leader *l)
+/* ---- the task ---------------------------------------------------------------------------------------------------- */
+
+static void check_init(struct task *t)
 {
-    int64_t wait_ms = backup_config(l, CLUSTER_CONFIG_BACKUP_CHECK_INTERVAL_MS);
-    int64_t delay_ms = backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS);
-    int64_t last_ms = l->base->expiry.checked_age_ms;
+    struct backup_leader *l = backup_leader_find(t->service);
+    uint64_t floor = l->base->expiry.floor.name.point;
+    struct check *c = t->state;
 
-    if (l->missing.n > 0 && delay_ms < wait_ms) {
-        wait_ms = delay_ms;
-    }
-    return l->base->age_ms - (l->checked_age_ms > last_ms ? l->checked_age_ms : last_ms) >= wait_ms;
-}
-
-void backup_check_begin(struct backup_leader *l)
-{
-    const struct point *base = l->base;
-    uint64_t floor = base == NULL ? 0 : base->expiry.floor.name.point;
-
-    l->check = base != NULL && is_due(l) ? calloc(1, sizeof *l->check) : NULL;
-    if (l->check == NULL) {
-        return;
-    }
     if (l->floor != NULL && l->floor->self.name.point != floor) {
         point_free(l->floor); /* the new one could not be read, and an earlier leader may have deleted by it */
         l->floor = NULL;
     }
-    l->check->leader = l;
-    l->check->age_ms = base->age_ms;
-    l->check->first_needed = l->floor != NULL ? backup_first_needed(l->floor) : floor;
-    l->check->next = base->self;
-    next_point(l->check);
+    c->leader = l;
+    c->age_ms = l->base->age_ms;
+    c->first_needed = l->floor != NULL ? backup_first_needed(l->floor) : floor;
+    c->next = l->base->self;
+    source_read_footer(&l->source, backup_read(t, &c->read, footer_read), &c->next);
+}
+
+static void check_stop(struct task *t)
+{
+    struct check *c = t->state;
+
+    source_cancel(&c->read.read);
+    segment_inventory_free(&c->inventory);
+    point_free(c->point);
+}
+
+static void progress_check(const struct task *t)
+{
+    const struct check *c = t->state;
+
+    assert(c->leader == backup_leader_find(t->service));
+    assert(c->point == NULL || !c->in_floor); /* packs come before copies */
+}
+
+/* While objects are missing, the check is repeated as often as deletion runs, and by each new leader. */
+bool backup_check_is_due(const struct backup_leader *l)
+{
+    int64_t wait_ms = backup_config(l, CLUSTER_CONFIG_BACKUP_CHECK_INTERVAL_MS);
+
+    if (l->missing.n > 0) {
+        wait_ms = MIN(wait_ms, backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS));
+    }
+    return l->base != NULL && l->base->age_ms - MAX(l->checked_age_ms, l->base->expiry.checked_age_ms) >= wait_ms;
+}
+
+void backup_check(struct task *t)
+{
+    static const struct task_kind kind = {sizeof(struct check), check_init, check_stop, .check = progress_check};
+
+    if (backup_check_is_due(backup_leader_find(t->service))) {
+        (void)task_spawn(t, &kind, NULL);
+    }
 }

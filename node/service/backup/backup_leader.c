@@ -1,96 +1,154 @@
-/* The metadata leader's state for backups, and when it takes a point. */
-#include <inttypes.h>
+/* The two jobs of the metadata leader, and when their rounds begin. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/backup/backup_internal.h"
 #include "node/service/service_audit.h"
+#include "proto/base/crc32c.h"
 
 #define FIRST_RUN_MS 3000 /* after an election, so that the partitions have their leaders too */
 #define SOONER_MS 1000    /* after a point that lacks full copies; it doubles with each such point */
 
-/* ---- runs -------------------------------------------------------------------------------------------------------- */
-
-static void run_clear(struct backup_leader *l)
+/* A new term or another bucket needs a new leader. */
+static uint64_t leader_generation(struct service *s, uint64_t key)
 {
-    backup_asks_disown(l->feature, l);
-    bucket_cancel(&l->request);
-    free(l->run.commits);
-    free(l->run.owners);
-    point_free(l->run.draft);
-    l->run = (struct backup_run){0};
-    l->running = false;
+    Cairn__Backup__Location at = backup_location(s);
+    struct group_info info;
+
+    if (at.url[0] == '\0' || !cluster_leads_metadata(s->cluster) || cluster_refused(s->cluster)) {
+        return 0;
+    }
+    group_info(cluster_metadata_group(s->cluster), &info);
+    uint32_t crc = crc32c(crc32c(0, at.url, strlen(at.url) + 1), at.endpoint, strlen(at.endpoint) + 1);
+    return info.term << 32 | crc32c(crc, at.region, strlen(at.region));
 }
 
-static void run_begin(struct timer *timer);
-
-static void schedule(struct backup_leader *l)
+struct backup_leader *backup_leader_find(const struct service *s)
 {
+    const struct job *job = job_find(s, &backup_job, 0);
+
+    return job != NULL ? job->instance->state : NULL;
+}
+
+bool backup_leader_is_settled(struct service *s)
+{
+    const struct backup_leader *l = backup_leader_find(s);
+
+    return leader_generation(s, 0) == (l != NULL ? l->generation : 0);
+}
+
+void backup_report_error(struct task *t, const char *event, const char *text)
+{
+    struct backup_leader *l = backup_leader_find(t->service);
+    char quoted[2 * ERRMSG_SIZE];
+
+    snprintf(l->error, sizeof l->error, "%s", text);
+    l->error_ms = service_wall_ms(l->service);
+    log_event(l->service->env->logger, LOG_WARN, event, "text=%s", log_quote(quoted, sizeof quoted, text));
+    job_fail(t, "%s", text);
+}
+
+/* ---- maintenance ---- */
+
+static void maintenance_init(struct task *t)
+{
+    job_schedule(job_of(t), JOB_NEVER);
+}
+
+static void maintenance_check(const struct task *t)
+{
+    assert(backup_leader_find(t->service) != NULL);
+}
+
+static void start_maintenance(struct backup_leader *l)
+{
+    struct job *job = job_find(l->service, &backup_maintenance_job, 0);
+
+    if (job != NULL && job->round == NULL && (backup_sweep_is_due(l) || backup_check_is_due(l))) {
+        job_schedule(job, 0);
+    }
+}
+
+static void cancel_maintenance(struct backup_leader *l)
+{
+    job_restart(job_find(l->service, &backup_maintenance_job, 0));
+}
+
+const struct job_kind backup_maintenance_job = {
+    .name = "backup_maintenance",
+    .where = JOB_ON_METADATA_LEADER,
+    .generation = leader_generation,
+    .steps = (const struct job_step[]){{"delete old objects", backup_sweep},
+                                       {"check for missing objects", backup_check},
+                                       {0}},
+    .pause_ms = JOB_NEVER,
+    .instance = {.init = maintenance_init},
+    .round = {.check = maintenance_check},
+};
+
+/* ---- runs ---- */
+
+/* Each tick calls it too, because the interval may change. */
+static void schedule_run(struct job *job)
+{
+    const struct backup_leader *l = job->instance->state;
     uint64_t wait_ms = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS);
     uint64_t past_ms = env_now_ms(l->service->env) - l->due_from_ms;
 
     if (l->sooner_ms != 0 && l->sooner_ms < wait_ms) {
         wait_ms = l->sooner_ms;
     }
-    if (!l->running) {
-        backup_continue(l, run_begin, l->wanted || past_ms >= wait_ms ? 0 : wait_ms - past_ms);
-    }
+    job_schedule(job, l->wanted || past_ms >= wait_ms ? 0 : (uint32_t)MIN(wait_ms - past_ms, JOB_NEVER));
 }
 
-static void run_begin(struct timer *timer)
+void backup_leader_want(struct backup_leader *l, bool claim)
 {
-    struct backup_leader *l = container_of(timer, struct backup_leader, timer);
-    struct shard *hub = shards_at(cluster_shards(l->service->cluster), 0);
-    char errmsg[ERRMSG_SIZE];
+    l->wanted = true;
+    l->claim_wanted = l->claim_wanted || claim;
+    schedule_run(l->job);
+}
 
-    if (l->feature->proposing || !cluster_leads_metadata(l->service->cluster)) {
-        return; /* the next tick looks again */
-    }
-    l->running = true;
-    l->run.claims = l->claim_wanted;
+static void run_init(struct task *t)
+{
+    struct backup_leader *l = job_state(t);
+
+    assert(l->run == NULL);
+    l->run = t->state;
+    l->run->claims = l->claim_wanted;
     l->wanted = l->claim_wanted = false;
     l->due_from_ms = env_now_ms(l->service->env);
-    if (l->bucket == NULL && shard_bucket_open(hub, &l->location, (struct bucket_params){0}, &l->bucket, errmsg) != 0) {
-        backup_run_failed(l, CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING, "%s", errmsg);
-        return;
-    }
-    backup_chain_begin(l);
 }
 
-static void run_end(struct backup_leader *l, Cairn__Native__BackupState state)
+static void run_end(struct task *t, Cairn__Native__BackupState state)
 {
-    run_clear(l);
+    struct backup_leader *l = job_state(t);
+
+    assert(l->run == t->state);
+    l->run = NULL;
     l->state = state;
     l->runs_ended++;
-    schedule(l);
+    job_end_round(t);
+    schedule_run(l->job);
 }
 
-void backup_note(struct backup_leader *l, const char *event, const char *text)
+void backup_run_failed(struct task *t, Cairn__Native__BackupState state, const char *format, ...)
 {
-    char quoted[2 * ERRMSG_SIZE];
-
-    snprintf(l->error, sizeof l->error, "%s", text);
-    l->error_ms = service_wall_ms(l->service);
-    log_event(l->service->env->logger, LOG_WARN, event, "text=%s", log_quote(quoted, sizeof quoted, text));
-}
-
-void backup_run_failed(struct backup_leader *l, Cairn__Native__BackupState state, const char *format, ...)
-{
+    struct backup_leader *l = job_state(t);
     char text[sizeof l->error];
     va_list args;
 
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    backup_note(l, "backup_failed", text);
-    if (state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_UNCLAIMED) {
-        backup_sweep_free(l);
-        backup_check_free(l);
+    backup_report_error(t, "backup_failed", text);
+    if (state == BACKUP_STATE(UNCLAIMED)) {
+        cancel_maintenance(l);
     }
     l->sooner_ms = 0;
-    run_end(l, state);
+    run_end(t, state);
 }
 
 /* With this hash, the whole backup can be verified against a record outside the bucket. */
@@ -110,13 +168,28 @@ static void audit(struct backup_leader *l)
     service_audit(l->service, &own, detail, NULL, true);
 }
 
-void backup_run_succeeded(struct backup_leader *l)
+/* The check marks damaged rows in the base, perhaps after the run has copied them. Only a new full copy repairs one. */
+static void keep_lost_rows(const struct point *base, struct point *point)
 {
+    for (size_t i = 0; base != NULL && i < base->n_rows; i++) {
+        const struct point_row *old = &base->rows[i];
+        const struct point_row *row = old->changed_age_ms == POINT_ROW_LOST ? point_row(point, old->group) : NULL;
+        if (row != NULL && row->since == old->since &&
+            object_name_compare(&row->copy.last_part.name, &old->copy.last_part.name) == 0) {
+            point->rows[row - point->rows].changed_age_ms = POINT_ROW_LOST;
+        }
+    }
+}
+
+void backup_run_succeeded(struct task *t)
+{
+    struct backup_leader *l = job_state(t);
     bool lacks_copies = false;
 
+    keep_lost_rows(l->base, l->run->draft);
     point_free(l->base);
-    l->base = l->run.draft;
-    l->run.draft = NULL;
+    l->base = l->run->draft;
+    l->run->draft = NULL;
     audit(l);
     for (uint32_t i = 0; i < l->n_members; i++) {
         lacks_copies = lacks_copies || l->members[i].stats.copies_needed > 0;
@@ -126,93 +199,96 @@ void backup_run_succeeded(struct backup_leader *l)
     } else if (l->sooner_ms < (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS)) {
         l->sooner_ms = l->sooner_ms == 0 || l->runs_ended == 0 ? SOONER_MS : 2 * l->sooner_ms;
     }
-    run_end(l, CAIRN__NATIVE__BACKUP_STATE__BACKUP_RUNNING);
-    if (l->sweep == NULL && l->check == NULL && !backup_sweep_begin(l)) {
-        backup_check_begin(l);
-    }
+    run_end(t, BACKUP_STATE(RUNNING));
+    start_maintenance(l);
 }
 
-void backup_leader_want(struct backup_leader *l, bool claim)
+static void run_stop(struct task *t)
 {
-    l->wanted = true;
-    l->claim_wanted = l->claim_wanted || claim;
-    schedule(l);
+    source_cancel(&((struct backup_run *)t->state)->read.read);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
-
-void backup_leader_free(struct backup_feature *f)
+static void run_free(struct task *t)
 {
-    struct backup_leader *l = f->leader;
+    struct backup_run *run = t->state;
 
-    if (l == NULL) {
-        return;
-    }
-    run_clear(l);
+    free(run->commits);
+    point_free(run->draft);
+    buf_release(run->object);
+}
+
+static void run_check(const struct task *t)
+{
+    const struct backup_run *run = t->state;
+
+    assert(run->draft == NULL || run->void_text[0] == '\0');
+    assert(run->draft == NULL || run->step == BACKUP_STEP(RESUME)); /* no shard was left paused */
+    assert(run->object == NULL || run->encode_error == 0);
+}
+
+/* ---- the leader ---- */
+
+static void leader_init(struct task *t)
+{
+    struct backup_leader *l = t->state;
+
+    l->service = t->service;
+    l->job = job_of(t);
+    l->generation = leader_generation(t->service, 0);
+    l->location = backup_location(t->service);
+    (void)backup_location_keep(t, &l->location);
+    l->state = BACKUP_STATE(STARTING);
+    l->due_from_ms = env_now_ms(t->service->env);
+    l->sooner_ms = metadata_fsm_backup(service_metadata(t->service))->n_taken > 0 ? FIRST_RUN_MS : 1;
+    job_schedule(l->job, (uint32_t)MIN(l->sooner_ms, (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS)));
+}
+
+static void leader_stop(struct task *t)
+{
+    struct backup_leader *l = t->state;
+
+    cancel_maintenance(l);
+    source_close(&l->source);
+}
+
+static void leader_free(struct task *t)
+{
+    struct backup_leader *l = t->state;
+
     backup_members_clear(l);
-    backup_sweep_free(l);
-    backup_check_free(l);
-    env_timer_stop(f->service->env, &l->timer);
-    bucket_close(l->bucket);
+    source_release(&l->source);
     point_free(l->base);
     point_free(l->floor);
-    free(l->location.url);
-    free(l->location.endpoint);
-    free(l->location.region);
-    free(l);
-    f->leader = NULL;
 }
 
-static void leader_new(struct backup_feature *f, uint64_t term)
+static void leader_check(const struct task *t)
 {
-    const struct metadata_fsm *m = service_metadata(f->service);
-    struct backup_leader *l = calloc(1, sizeof *l);
+    const struct backup_leader *l = t->state;
 
-    if (l == NULL) {
-        return;
-    }
-    f->leader = l;
-    l->feature = f;
-    l->service = f->service;
-    l->term = term;
-    l->state = CAIRN__NATIVE__BACKUP_STATE__BACKUP_STARTING;
-    l->due_from_ms = env_now_ms(f->service->env);
-    l->sooner_ms = metadata_fsm_backup(m)->n_taken > 0 ? FIRST_RUN_MS : 1;
-    timer_init(&l->timer, run_begin);
-    cairn__backup__location__init(&l->location);
-    l->location.url = strdup(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL));
-    l->location.endpoint = strdup(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT));
-    l->location.region = strdup(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION));
-    if (l->location.url == NULL || l->location.endpoint == NULL || l->location.region == NULL) {
-        backup_leader_free(f);
-    }
+    assert(l->run == NULL || (l->job->round != NULL && l->run == l->job->round->state));
+    assert(l->wanted || !l->claim_wanted);
+    assert((l->runs_ended == 0) == (l->state == BACKUP_STATE(STARTING)));
+    assert(l->source.bucket != NULL || (l->base == NULL && l->floor == NULL));
+    assert(l->pause_last_ms <= l->pause_max_ms);
 }
 
-static bool is_current(const struct backup_leader *l, const struct metadata_fsm *m, uint64_t term)
-{
-    return l->term == term && strcmp(l->location.url, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)) == 0 &&
-           strcmp(l->location.endpoint, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT)) == 0 &&
-           strcmp(l->location.region, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION)) == 0;
-}
-
-void backup_leader_follow(struct backup_feature *f)
-{
-    const struct metadata_fsm *m = service_metadata(f->service);
-    struct group_info info;
-
-    if (cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0' || !cluster_leads_metadata(f->service->cluster) ||
-        cluster_refused(f->service->cluster)) {
-        backup_leader_free(f);
-        return;
-    }
-    group_info(cluster_metadata_group(f->service->cluster), &info);
-    if (f->leader != NULL && !is_current(f->leader, m, info.term)) {
-        backup_leader_free(f);
-    }
-    if (f->leader == NULL) {
-        leader_new(f, info.term);
-    }
-    if (f->leader != NULL) {
-        schedule(f->leader);
-    }
-}
+const struct job_kind backup_job = {
+    .name = "backup",
+    .where = JOB_ON_METADATA_LEADER,
+    .generation = leader_generation,
+    .tick = schedule_run,
+    .steps = (const struct job_step[]){{"find the previous point", backup_find_base},
+                                       {"prepare the shards", backup_prepare},
+                                       {"pause commits", backup_pause},
+                                       {"choose the indexes of coordinators", backup_index_coordinators},
+                                       {"choose the indexes of partitions", backup_index_partitions},
+                                       {"resume commits", backup_resume},
+                                       {"review the attempt", backup_review_attempt},
+                                       {"commit the point", backup_commit_point},
+                                       {"upload packs", backup_upload_packs},
+                                       {"write the point", backup_write_point},
+                                       {0}},
+    .pause_ms = JOB_NEVER,
+    .instance = {sizeof(struct backup_leader), leader_init, leader_stop, .free = leader_free, .check = leader_check},
+    .round = {sizeof(struct backup_run), run_init, run_stop, .free = run_free, .check = run_check},
+};

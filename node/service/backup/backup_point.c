@@ -1,40 +1,54 @@
 /* The last steps of a run: commit PointTaken, have the shards upload their packs, and write the point's object. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
 
-#define FAILING CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING
 #define PROPOSE_TIMEOUT_MS 10000
 #define UPLOAD_LEAST_MS 5000 /* packs get an interval, or this time */
-#define ASK_AGAIN_MS 200     /* after a question that got no answer */
-
-static void out_of_memory(struct backup_leader *l)
-{
-    backup_run_failed(l, FAILING, "%s", err_text(ERR_NOMEM));
-}
+#define RETRY_MS 200         /* after a request that got no response */
 
 /* ---- the object -------------------------------------------------------------------------------------------------- */
 
-static void written(struct bucket_request *request, int status)
+static void point_written(struct task *t, struct bucket_request *request, int status)
 {
-    struct backup_leader *l = container_of(request, struct backup_leader, request);
-
     if (status != 0) {
-        backup_run_failed(l, FAILING, "%s", request->errmsg);
+        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", request->errmsg);
     } else {
-        backup_run_succeeded(l);
+        backup_run_succeeded(t);
     }
 }
 
-static void write_point(struct backup_leader *l)
+/* On a worker, because it converts and hashes a row for each partition. */
+static void encode_point(void *data)
 {
-    struct point *point = l->run.draft;
+    struct backup_run *run = data;
+
+    run->encode_error = point_encode(&run->cluster, run->draft, &run->object);
+}
+
+static void point_encoded(struct task *t, void *data)
+{
+    const struct backup_leader *l = job_state(t);
+    struct backup_run *run = data;
     char name[OBJECT_NAME_SIZE];
-    struct buf *buf;
-    int rv;
+
+    if (run->encode_error != 0) {
+        backup_run_failed(t, BACKUP_STATE(FAILING), "cannot encode the restore point: %s", err_text(run->encode_error));
+        return;
+    }
+    bucket_put(l->source.bucket, &run->put.request, object_name_format(&run->cluster, &run->draft->self.name, name),
+               run->object, run->object->data, object_size(&run->draft->self),
+               task_bucket_cb(t, &run->put, point_written));
+}
+
+void backup_write_point(struct task *t)
+{
+    struct backup_leader *l = job_state(t);
+    struct point *point = l->run->draft;
 
     point->complete = true;
     for (size_t i = 0; i < point->n_rows; i++) {
@@ -46,14 +60,7 @@ static void write_point(struct backup_leader *l)
     if (l->missing.n == 0 && l->checked_age_ms > point->expiry.checked_age_ms) {
         point->expiry.checked_age_ms = l->checked_age_ms;
     }
-    rv = point_encode(backup_cluster(l), point, &buf);
-    if (rv != 0) {
-        backup_run_failed(l, FAILING, "cannot encode the restore point: %s", err_text(rv));
-        return;
-    }
-    bucket_put(l->bucket, &l->request, object_name_format(backup_cluster(l), &point->self.name, name), buf, buf->data,
-               object_size(&point->self), written);
-    buf_release(buf);
+    task_on_worker(t, encode_point, point_encoded, l->run);
 }
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
@@ -65,16 +72,16 @@ static size_t row_number(const struct point *point, uint64_t group)
     return row == NULL ? SIZE_MAX : (size_t)(row - point->rows);
 }
 
-static bool rows_fit(const struct backup_run *run, uint32_t member, const BackupAnswer *answer)
+static bool rows_fit(const struct backup_run *run, uint32_t member, const BackupResponse *response)
 {
-    for (size_t i = 0; i < answer->n_rows; i++) {
-        size_t at = row_number(run->draft, answer->rows[i]->group);
+    for (size_t i = 0; i < response->n_rows; i++) {
+        size_t at = row_number(run->draft, response->rows[i]->group);
         struct point_row row;
         if (at == SIZE_MAX || run->owners[at] != member + 1) {
             return false;
         }
         row = run->draft->rows[at];
-        if (!backup_row_advance(run->draft, &row, answer->rows[i])) {
+        if (!backup_row_advance(run->draft, &row, response->rows[i])) {
             return false;
         }
     }
@@ -82,54 +89,54 @@ static bool rows_fit(const struct backup_run *run, uint32_t member, const Backup
 }
 
 /* A point has all of a shard's result or none of it, because rows must agree with the packs. */
-static void take_result(struct backup_run *run, uint32_t member, const BackupAnswer *answer)
+static void take_result(struct backup_run *run, uint32_t member, const BackupResponse *response)
 {
     struct point *point = run->draft;
-    struct object_ref *packs = realloc(point->packs, (point->n_packs + answer->n_packs + 1) * sizeof *packs);
+    struct object_ref *packs = realloc(point->packs, (point->n_packs + response->n_packs + 1) * sizeof *packs);
 
     if (packs == NULL) {
         return;
     }
     point->packs = packs;
-    for (size_t i = 0; i < answer->n_packs; i++) {
+    for (size_t i = 0; i < response->n_packs; i++) {
         struct object_ref *pack = &packs[point->n_packs + i];
-        if (!object_ref_decode(answer->packs[i], OBJECT_PACK, pack) || pack->name.point != point->self.name.point) {
+        if (!object_ref_decode(response->packs[i], OBJECT_PACK, pack) || pack->name.point != point->self.name.point) {
             return;
         }
     }
-    if (!rows_fit(run, member, answer)) {
+    if (!rows_fit(run, member, response)) {
         return;
     }
-    point->n_packs += answer->n_packs;
-    for (size_t i = 0; i < answer->n_rows; i++) {
-        (void)backup_row_advance(point, &point->rows[row_number(point, answer->rows[i]->group)], answer->rows[i]);
+    point->n_packs += response->n_packs;
+    for (size_t i = 0; i < response->n_rows; i++) {
+        (void)backup_row_advance(point, &point->rows[row_number(point, response->rows[i]->group)], response->rows[i]);
     }
 }
 
-static void poll_members(struct timer *timer);
+static task_cb request_upload;
 
-static void upload_answered(void *owner, uint32_t tag, BackupAnswer *answer)
+/* A shard responds within BACKUP_POLL_MS, and is polled until it has stored its packs. */
+static void upload_responded(struct task *t, struct peer_response *r)
 {
-    struct backup_leader *l = owner;
-    struct backup_member *member = &l->members[tag];
+    struct backup_leader *l = job_state(t);
+    struct backup_member *member = r->data;
+    const BackupResponse *response = r->message;
 
-    member->asked = false;
-    backup_member_note_stats(member, answer);
-    if (answer == NULL) {
-        member->active = env_now_ms(l->service->env) < l->run.upload_until_ms &&
-                         (member->node == service_self(l->service) || service_node_alive(l->service, member->node));
+    backup_member_note_stats(member, response);
+    if (response == NULL) {
+        if (env_now_ms(l->service->env) < l->run->upload_until_ms &&
+            (member->node == service_self(l->service) || service_node_alive(l->service, member->node))) {
+            task_sleep(t, RETRY_MS, request_upload, member);
+        }
+    } else if (response->error != 0) {
+        snprintf(member->error, sizeof member->error, "%s", backup_error_text(response));
+        member->stats.last_error_ms = service_wall_ms(l->service);
+    } else if (response->done) {
+        take_result(l->run, (uint32_t)(member - l->members), response);
     } else {
         member->has_order = true;
-        member->active = answer->error == 0 && !answer->done;
+        request_upload(t, member);
     }
-    if (answer != NULL && answer->error != 0) {
-        snprintf(member->error, sizeof member->error, "%s", answer->text);
-        member->stats.last_error_ms = service_wall_ms(l->service);
-    } else if (answer != NULL && answer->done) {
-        take_result(&l->run, tag, answer);
-    }
-    backup_continue(l, poll_members, answer == NULL ? ASK_AGAIN_MS : 0);
-    message_free(answer);
 }
 
 /* ---- orders ------------------------------------------------------------------------------------------------------ */
@@ -137,7 +144,7 @@ static void upload_answered(void *owner, uint32_t tag, BackupAnswer *answer)
 static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const struct point_row *row,
                                           Cairn__Backup__OrderRow *out)
 {
-    const struct point *point = l->run.draft;
+    const struct point *point = l->run->draft;
 
     cairn__backup__order_row__init(out);
     out->group = row->group;
@@ -154,8 +161,8 @@ static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const s
 static void fill_order(struct backup_leader *l, uint32_t member, Cairn__Backup__Order *order,
                        Cairn__Backup__OrderRow *rows)
 {
-    const BackupAnswer *reported = l->members[member].reported;
-    const struct backup_run *run = &l->run;
+    const BackupResponse *reported = l->members[member].reported;
+    const struct backup_run *run = l->run;
 
     order->location = &l->location;
     order->cluster = (ProtobufCBinaryData){sizeof(struct uuid), (uint8_t *)(uintptr_t)backup_cluster(l)->bytes};
@@ -176,44 +183,42 @@ static void fill_order(struct backup_leader *l, uint32_t member, Cairn__Backup__
     }
 }
 
-static void ask_to_upload(struct backup_leader *l, uint32_t i)
+static void request_upload(struct task *t, void *data)
 {
-    struct backup_member *member = &l->members[i];
+    struct backup_leader *l = job_state(t);
+    struct backup_member *member = data;
     size_t room = member->has_order ? 1 : member->reported->n_groups + 1;
     Cairn__Backup__OrderRow *rows = calloc(room, sizeof *rows);
     Cairn__Backup__Order order = CAIRN__BACKUP__ORDER__INIT;
-    BackupAsk ask = CAIRN__BACKUP__ASK__INIT;
+    BackupRequest request = CAIRN__BACKUP__ASK__INIT;
 
     order.rows = (Cairn__Backup__OrderRow **)calloc(room, sizeof(void *));
     order.excluded = calloc(room, sizeof *order.excluded);
     if (!member->has_order && rows != NULL && order.rows != NULL && order.excluded != NULL) {
-        fill_order(l, i, &order, rows);
-        ask.order = &order; /* without it, the shard answers with an error */
+        fill_order(l, (uint32_t)(member - l->members), &order, rows);
+        request.order = &order; /* without it, the shard responds with an error */
     }
-    ask.step = BACKUP_STEP(UPLOAD);
-    ask.shard = member->shard;
-    ask.attempt = l->run.attempt;
-    ask.stop = env_now_ms(l->service->env) >= l->run.upload_until_ms;
-    member->asked = true;
-    backup_ask(l->feature, member->node, &ask, upload_answered, l, i);
+    request.step = BACKUP_STEP(UPLOAD);
+    request.shard = member->shard;
+    request.attempt = l->run->attempt;
+    request.stop = env_now_ms(l->service->env) >= l->run->upload_until_ms;
+    backup_call(t, member->node, &request, upload_responded, member);
     free((void *)order.rows);
     free(order.excluded);
     free(rows);
 }
 
-static void poll_members(struct timer *timer)
+void backup_upload_packs(struct task *t)
 {
-    struct backup_leader *l = container_of(timer, struct backup_leader, timer);
-    bool waits = false;
+    struct backup_leader *l = job_state(t);
+    uint64_t interval_ms = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS);
 
+    l->run->upload_until_ms = env_now_ms(l->service->env) + MAX(interval_ms, UPLOAD_LEAST_MS);
     for (uint32_t i = 0; i < l->n_members; i++) {
-        waits = waits || l->members[i].active;
-        if (l->members[i].active && !l->members[i].asked) {
-            ask_to_upload(l, i);
+        if (l->members[i].active) {
+            assert(l->members[i].reported != NULL);
+            request_upload(t, &l->members[i]);
         }
-    }
-    if (!waits) {
-        write_point(l);
     }
 }
 
@@ -229,13 +234,13 @@ static int by_group(const void *a, const void *b)
 
 static void add_rows(struct backup_leader *l, struct point *point)
 {
-    const struct point *base = l->run.claimed == 0 ? l->base : NULL; /* another cluster's groups are not ours */
+    const struct point *base = l->run->claimed == 0 ? l->base : NULL; /* another cluster's groups are not ours */
 
     point->rows[point->n_rows++] = backup_row_inherit(point, base, METADATA_GROUP, false);
     metadata_for_each_partition (p, service_metadata(l->service)) {
         bool coordinator = metadata_is_coordinator(p->group);
         if (coordinator || !p->topic->rules.without_backup) {
-            bool empty = coordinator ? l->run.new_coordinators : p->group >= l->run.new_groups;
+            bool empty = coordinator ? l->run->new_coordinators : p->group >= l->run->new_groups;
             point->rows[point->n_rows++] = backup_row_inherit(point, base, p->group, empty);
         }
     }
@@ -249,31 +254,30 @@ static void assign_rows(struct backup_leader *l)
     for (uint32_t i = 0; i < l->n_members; i++) {
         const struct backup_member *member = &l->members[i];
         for (size_t k = 0; member->active && k < member->reported->n_groups; k++) {
-            size_t at = row_number(l->run.draft, member->reported->groups[k]);
+            size_t at = row_number(l->run->draft, member->reported->groups[k]);
             if (at != SIZE_MAX && !restore_job_imports(service_metadata(l->service), member->reported->groups[k])) {
-                l->run.owners[at] = i + 1;
+                l->run->owners[at] = i + 1;
             }
         }
         if (member->node == service_self(l->service) && member->shard == 0) {
-            l->run.owners[0] = i + 1;
+            l->run->owners[0] = i + 1;
         }
     }
 }
 
 /* The metadata's index is chosen last, so that it has every topic and schema that the other groups use. */
-static void draft_point(struct backup_leader *l, uint64_t number)
+static int draft_point(struct task *t, uint64_t number)
 {
-    const struct metadata_fsm *m = service_metadata(l->service);
+    const struct metadata_fsm *m = service_metadata(t->service);
     size_t room = 1 + METADATA_COORDINATORS_MAX + (size_t)metadata_fsm_partition_count(m);
-    uint64_t interval_ms = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS);
-    struct backup_run *run = &l->run;
+    struct backup_leader *l = job_state(t);
+    struct backup_run *run = t->state;
     struct point *point = run->draft;
 
     point->rows = calloc(room, sizeof *point->rows);
-    run->owners = calloc(room, sizeof *run->owners);
+    run->owners = task_alloc(t, room, sizeof *run->owners);
     if (point->rows == NULL || run->owners == NULL) {
-        out_of_memory(l);
-        return;
+        return ERR_NOMEM;
     }
     point->self.name.point = number;
     point->time_ms = service_wall_ms(l->service);
@@ -284,46 +288,34 @@ static void draft_point(struct backup_leader *l, uint64_t number)
     backup_point_follow(point, l->base);
     add_rows(l, point);
     assign_rows(l);
-    if (backup_tiers_draft(l) != 0) {
-        out_of_memory(l);
-        return;
-    }
+    assert(point->rows[0].group == METADATA_GROUP && point->n_rows <= room);
     run->metadata_index = metadata_fsm_index(m);
-    run->upload_until_ms =
-        env_now_ms(l->service->env) + (interval_ms > UPLOAD_LEAST_MS ? interval_ms : UPLOAD_LEAST_MS);
-    backup_continue(l, poll_members, 0);
+    return backup_tiers_draft(l);
 }
 
-static void taken(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+static void point_committed(struct task *t, int error, const struct metadata_reply *reply)
 {
-    struct backup_feature *f = container_of(proposal, struct backup_feature, proposal);
-    struct backup_leader *l = f->leader;
-
-    f->proposing = false;
-    if (l == NULL || !l->running) {
-        return; /* its leadership has ended */
-    }
     if (error != 0) {
-        backup_run_failed(l, FAILING, "the metadata group has not committed the restore point: %s",
-                          reply != NULL && reply->text[0] != '\0' ? reply->text : err_text(error));
-        return;
+        backup_run_failed(t, BACKUP_STATE(FAILING), "the metadata group has not committed the restore point: %s",
+                          reply->text[0] != '\0' ? reply->text : err_text(error));
+    } else if (draft_point(t, (uint64_t)reply->value) != 0) {
+        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", err_text(ERR_NOMEM));
     }
-    draft_point(l, (uint64_t)reply->value);
 }
 
-void backup_point_begin(struct backup_leader *l)
+void backup_commit_point(struct task *t)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__PointTaken body = CAIRN__COMMAND__POINT_TAKEN__INIT;
-    const struct point *base = l->base;
-    struct backup_run *run = &l->run;
+    const struct point *base = ((const struct backup_leader *)job_state(t))->base;
+    struct backup_run *run = t->state;
 
     run->draft = calloc(1, sizeof *run->draft);
     if (run->draft == NULL) {
-        out_of_memory(l);
+        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", err_text(ERR_NOMEM));
         return;
     }
-    run->draft->self.name = (struct object_name){.kind = OBJECT_POINT, .id = env_random(l->service->env)};
+    run->draft->self.name = (struct object_name){.kind = OBJECT_POINT, .id = env_random(t->service->env)};
     body.id = run->draft->self.name.id;
     body.after = metadata_backup_newest(&run->known).number;
     body.claimed = run->claimed;
@@ -335,7 +327,5 @@ void backup_point_begin(struct backup_leader *l)
     }
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN;
     command.point_taken = &body;
-    l->feature->proposal = (struct cluster_proposal){.done = taken, .timeout_ms = PROPOSE_TIMEOUT_MS};
-    l->feature->proposing = true;
-    cluster_propose(l->service->cluster, &command, &l->feature->proposal);
+    task_propose(t, &command, PROPOSE_TIMEOUT_MS, point_committed);
 }

@@ -9,58 +9,10 @@
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/segment_inventory.h"
 
-#define PROBE_TIMEOUT_MS 4500 /* just below that of a question between nodes */
-#define PROBE_ATTEMPTS 3
 #define SEGMENTS_TIMEOUT_MS 4000 /* for the search of all partitions' segments */
 
-static int open_bucket(struct service *s, const Cairn__Backup__Location *location, struct bucket **out, char *errmsg)
-{
-    struct bucket_params params = {.attempts = PROBE_ATTEMPTS, .timeout_ms = PROBE_TIMEOUT_MS};
-
-    return shard_bucket_open(shards_at(cluster_shards(s->cluster), 0), location, params, out, errmsg);
-}
-
-/* ---- on each node ------------------------------------------------------------------------------------------------ */
-
-struct probe {
-    struct list link;
-    struct backup_feature *feature;
-    uint32_t node; /* that has asked */
-    uint64_t id;
-    BackupAsk *ask;
-    struct bucket *bucket;
-    struct bucket_request request;
-    size_t next; /* in ask->nodes */
-};
-
-static void probe_free(struct probe *p)
-{
-    list_remove(&p->link);
-    bucket_close(p->bucket);
-    message_free(p->ask);
-    free(p);
-}
-
-static void probe_end(struct probe *p, int error, const char *text)
-{
-    BackupAnswer answer = CAIRN__BACKUP__ANSWER__INIT;
-
-    answer.error = (uint32_t)error;
-    answer.text = (char *)(uintptr_t)text;
-    list_remove(&p->link);
-    backup_reply(p->feature, p->node, p->id, &answer);
-    probe_free(p);
-}
-
-/* An object holds its own name. Returns the length. */
-static size_t probe_name(const struct probe *p, uint32_t node, char name[OBJECT_NAME_SIZE])
-{
-    char cluster[UUID_TEXT_SIZE];
-
-    uuid_format(cluster_uuid(p->feature->service->cluster), cluster);
-    return (size_t)snprintf(name, OBJECT_NAME_SIZE, "%s/probes/%016" PRIx64 "-%" PRIu32, cluster, p->ask->attempt,
-                            node);
-}
+/* The time limit is just below that of a call between nodes. */
+static const struct bucket_params probe_limits = {.attempts = 3, .timeout_ms = 4500};
 
 /* Without the name of the test object, which would leave no room for the cause. */
 static const char *cause_of(const struct bucket_request *request)
@@ -70,428 +22,414 @@ static const char *cause_of(const struct bucket_request *request)
     return name != NULL ? name + strlen(request->name) + strlen(": ") : request->errmsg;
 }
 
-static void last_request_ended(struct bucket_request *request, int status)
+/* ---- on each node ------------------------------------------------------------------------------------------------ */
+
+struct probe {
+    const BackupRequest *request;
+    struct bucket *bucket;
+    struct task_bucket_request io;
+    size_t next; /* in request->nodes */
+};
+
+static struct probe *probe_of(struct task *t)
 {
-    probe_end(container_of(request, struct probe, request), status, status != 0 ? cause_of(request) : "");
+    return ((struct peer_request *)t->state)->data;
 }
 
-static void write_own(struct bucket_request *request, int status)
+static void probe_respond(struct task *t, int error, const char *text)
 {
-    struct probe *p = container_of(request, struct probe, request);
+    BackupResponse response = CAIRN__BACKUP__ANSWER__INIT;
+
+    response.error = (uint32_t)error;
+    response.text = (char *)(uintptr_t)text;
+    peer_respond(t, &response);
+}
+
+/* An object holds its own name. Returns the length. */
+static size_t probe_name(struct task *t, uint32_t node, char name[OBJECT_NAME_SIZE])
+{
+    char cluster[UUID_TEXT_SIZE];
+
+    uuid_format(cluster_uuid(t->service->cluster), cluster);
+    return (size_t)snprintf(name, OBJECT_NAME_SIZE, "%s/probes/%016" PRIx64 "-%" PRIu32, cluster,
+                            probe_of(t)->request->attempt, node);
+}
+
+static void last_request_ended(struct task *t, struct bucket_request *request, int status)
+{
+    probe_respond(t, status, status != 0 ? cause_of(request) : "");
+}
+
+static void write_own(struct task *t, struct bucket_request *request, int status)
+{
     struct buf *buf = status == 0 ? buf_new(NULL, OBJECT_NAME_SIZE) : NULL;
-    size_t size;
+    struct probe *p = probe_of(t);
 
     if (buf == NULL) {
-        probe_end(p, status != 0 ? status : ERR_NOMEM, status != 0 ? cause_of(request) : err_text(ERR_NOMEM));
+        probe_respond(t, status != 0 ? status : ERR_NOMEM, status != 0 ? cause_of(request) : "");
         return;
     }
-    size = probe_name(p, service_self(p->feature->service), (char *)buf->data);
-    bucket_put(p->bucket, request, (char *)buf->data, buf, buf->data, size, last_request_ended);
+    size_t size = probe_name(t, service_self(t->service), (char *)buf->data);
+    bucket_put(p->bucket, request, (char *)buf->data, buf, buf->data, size,
+               task_bucket_cb(t, &p->io, last_request_ended));
     buf_release(buf);
 }
 
-static void read_next(struct probe *p);
+static task_hook read_next;
 
-static void object_read(struct bucket_request *request, int status)
+static void object_read(struct task *t, struct bucket_request *request, int status)
 {
-    struct probe *p = container_of(request, struct probe, request);
-    char text[ERRMSG_SIZE];
     bool equal = status == 0 && memcmp(request->result->data, request->name, strlen(request->name)) == 0;
+    struct probe *p = probe_of(t);
+    char text[ERRMSG_SIZE];
 
     if (status == 0) {
         buf_release(request->result);
     }
     if (equal) {
         p->next++;
-        read_next(p);
+        read_next(t);
     } else if (status == 0 || status == ERR_NOT_FOUND) {
         snprintf(text, sizeof text, "it does not see what node %" PRIu32 " has written: all nodes must share one store",
-                 p->ask->nodes[p->next]);
-        probe_end(p, ERR_NOT_FOUND, text);
+                 p->request->nodes[p->next]);
+        probe_respond(t, ERR_NOT_FOUND, text);
     } else {
-        probe_end(p, status, cause_of(request));
+        last_request_ended(t, request, status);
     }
 }
 
-static void read_next(struct probe *p)
+static void read_next(struct task *t)
 {
+    struct probe *p = probe_of(t);
     char name[OBJECT_NAME_SIZE];
-    size_t size = probe_name(p, p->next < p->ask->n_nodes ? p->ask->nodes[p->next] : 0, name);
+    size_t size = probe_name(t, p->next < p->request->n_nodes ? p->request->nodes[p->next] : 0, name);
 
-    if (p->next < p->ask->n_nodes) {
-        bucket_get(p->bucket, &p->request, name, 0, size, object_read);
+    if (p->next < p->request->n_nodes) {
+        bucket_get(p->bucket, &p->io.request, name, 0, size, task_bucket_cb(t, &p->io, object_read));
         return;
     }
     name[size - 1] = '\0'; /* any node may lead, and must then list */
-    bucket_list(p->bucket, &p->request, name, "", false, last_request_ended);
+    bucket_list(p->bucket, &p->io.request, name, "", false, task_bucket_cb(t, &p->io, last_request_ended));
 }
 
-static void delete_next(struct bucket_request *request, int status)
+static void delete_next(struct task *t, struct bucket_request *request, int status)
 {
-    struct probe *p = container_of(request, struct probe, request);
+    struct probe *p = probe_of(t);
     char name[OBJECT_NAME_SIZE];
 
-    if (status != 0 || p->next == p->ask->n_nodes) {
-        last_request_ended(request, status);
+    if (status != 0 || p->next == p->request->n_nodes) {
+        last_request_ended(t, request, status);
         return;
     }
-    (void)probe_name(p, p->ask->nodes[p->next++], name);
-    bucket_delete(p->bucket, request, name, delete_next);
+    (void)probe_name(t, p->request->nodes[p->next++], name);
+    bucket_delete(p->bucket, request, name, task_bucket_cb(t, &p->io, delete_next));
 }
 
-void backup_probe_serve(struct backup_feature *f, uint32_t node, uint64_t id, BackupAsk *ask)
+static void probe_free(void *probe)
 {
-    struct probe *p = ask->location != NULL ? calloc(1, sizeof *p) : NULL;
+    bucket_close(((struct probe *)probe)->bucket);
+}
+
+void backup_handle_probe(struct task *t, void *data)
+{
+    struct probe *p = task_own(t, task_alloc(t, 1, sizeof *p), probe_free);
     char errmsg[ERRMSG_SIZE];
-    int rv;
 
     if (p == NULL) {
-        message_free(ask);
         return;
     }
-    *p = (struct probe){.feature = f, .node = node, .id = id, .ask = ask};
-    list_push_back(&f->probes, &p->link);
-    rv = open_bucket(f->service, ask->location, &p->bucket, errmsg);
+    ((struct peer_request *)t->state)->data = p;
+    p->request = data;
+    int rv = backup_bucket_open(t->service, p->request->location, probe_limits, &p->bucket, errmsg);
     if (rv != 0) {
-        probe_end(p, rv, errmsg);
-    } else if (ask->step == BACKUP_STEP(PROBE_READ)) {
-        read_next(p);
-    } else if (ask->step == BACKUP_STEP(PROBE_DELETE)) {
-        delete_next(&p->request, 0);
-    } else if (ask->prepare) {
-        bucket_prepare(p->bucket, &p->request, write_own);
+        probe_respond(t, rv, errmsg);
+    } else if (p->request->step == BACKUP_STEP(PROBE_READ)) {
+        read_next(t);
+    } else if (p->request->step == BACKUP_STEP(PROBE_DELETE)) {
+        delete_next(t, &p->io.request, 0);
+    } else if (p->request->prepare) {
+        bucket_prepare(p->bucket, &p->io.request, task_bucket_cb(t, &p->io, write_own));
     } else {
-        write_own(&p->request, 0);
+        write_own(t, &p->io.request, 0);
     }
 }
 
 /* ---- on the node that changes the configs ------------------------------------------------------------------------ */
 
-enum check_step { CHECK_OWN_WRITE, CHECK_OTHERS_WRITE, CHECK_ALL_READ };
-
-struct check {
-    struct list link;
-    struct backup_feature *feature;
+struct validation {
     struct service_bucket_check *request;
-    Cairn__Backup__Location location; /* owns its strings */
+    Cairn__Backup__Location location; /* its strings belong to the task */
+    struct bucket *bucket;
+    int error;
     uint64_t id;
     uint32_t nodes[METADATA_NODES_MAX]; /* this one first */
     size_t n_nodes;
-    enum check_step step;
-    uint32_t awaited;
-    int error;
-    /* The search for segments, in one tiered partition after the other. */
-    struct bucket *bucket; /* NULL: it is not under way */
-    struct segment_inventory inventory;
-    struct timer deadline;
-    uint64_t *groups;
-    size_t n_groups; /* that are left */
-    bool found;      /* a partition has segments, and the new location has them all */
-    bool leaderless; /* a partition could not be asked */
+    enum { PROBE_NONE, PROBE_OWN_WRITE, PROBE_OTHERS_WRITE, PROBE_ALL_READ } stage;
 };
 
-static void search_close(struct check *c)
+static void validation_end(struct task *t, int error)
 {
-    segment_inventory_close(&c->inventory);
-    env_timer_stop(c->feature->service->env, &c->deadline);
-    bucket_close(c->bucket);
-    c->bucket = NULL;
-}
+    struct service_bucket_check *request = ((struct validation *)t->state)->request;
 
-static void check_free(struct check *c)
-{
-    search_close(c);
-    free(c->groups);
-    list_remove(&c->link);
-    free(c->location.url);
-    free(c->location.endpoint);
-    free(c->location.region);
-    free(c);
-}
-
-static void check_end(struct check *c, int error)
-{
-    struct service_bucket_check *request = c->request;
-
-    check_free(c);
+    task_finish(t);
     request->done(request, error);
 }
 
-static BackupAsk question(struct check *c, Cairn__Backup__Step step)
+static void probe_responded(struct task *t, struct peer_response *r)
 {
-    BackupAsk ask = CAIRN__BACKUP__ASK__INIT;
+    struct validation *v = t->state;
 
-    ask.step = step;
-    ask.attempt = c->id;
-    ask.location = &c->location;
-    ask.nodes = c->nodes;
-    ask.n_nodes = c->n_nodes;
-    ask.prepare = c->step == CHECK_OWN_WRITE;
-    return ask;
+    if (v->error == 0 && r->error != 0) {
+        v->error = ERR_INVALID_CONFIG;
+        snprintf(v->request->text, ERRMSG_SIZE, "node %" PRIu32 " cannot use the bucket: %s", r->node,
+                 r->message != NULL ? backup_error_text(r->message) : "its test has not ended within 5 s");
+    }
 }
 
-static void check_step(struct check *c);
-
-static void one_less(struct check *c)
+static void send_probe(struct task *t, uint32_t node, Cairn__Backup__Step step, peer_response_cb *cb)
 {
-    struct service *s = c->feature->service;
-    BackupAsk ask;
+    struct validation *v = t->state;
+    BackupRequest request = CAIRN__BACKUP__ASK__INIT;
 
-    if (--c->awaited > 0) {
+    request.step = step;
+    request.attempt = v->id;
+    request.location = &v->location;
+    request.nodes = v->nodes;
+    request.n_nodes = v->n_nodes;
+    request.prepare = v->stage == PROBE_OWN_WRITE;
+    backup_call(t, node, &request, cb, NULL);
+}
+
+static void next_stage(struct task *t)
+{
+    struct validation *v = t->state;
+
+    if (v->error != 0 || v->stage == PROBE_ALL_READ) {
+        if (v->stage > PROBE_OWN_WRITE) {
+            send_probe(t, service_self(t->service), BACKUP_STEP(PROBE_DELETE), NULL); /* nobody waits for it */
+        }
+        validation_end(t, v->error);
         return;
     }
-    if (c->error == 0 && c->step != CHECK_ALL_READ) {
-        c->step++;
-        check_step(c);
-        return;
-    }
-    if (!s->ending && c->step != CHECK_OWN_WRITE) {
-        ask = question(c, BACKUP_STEP(PROBE_DELETE));
-        backup_ask(c->feature, service_self(s), &ask, NULL, NULL, 0);
-    }
-    check_end(c, s->ending ? ERR_SHUTDOWN : c->error);
-}
-
-static void answered(void *owner, uint32_t node, BackupAnswer *answer)
-{
-    struct check *c = owner;
-
-    if (c->error == 0 && (answer == NULL || answer->error != 0)) {
-        c->error = ERR_INVALID_CONFIG;
-        snprintf(c->request->text, ERRMSG_SIZE, "node %" PRIu32 " cannot use the bucket: %s", node,
-                 answer != NULL ? answer->text : "its test has not ended within 5 s");
-    }
-    message_free(answer);
-    one_less(c);
-}
-
-static void check_step(struct check *c)
-{
-    BackupAsk ask = question(c, c->step == CHECK_ALL_READ ? BACKUP_STEP(PROBE_READ) : BACKUP_STEP(PROBE_WRITE));
-    size_t end = c->step == CHECK_OWN_WRITE ? 1 : c->n_nodes;
-
-    c->awaited = 1; /* for this function: answers may come inside the calls */
-    for (size_t i = c->step == CHECK_OTHERS_WRITE ? 1 : 0; i < end; i++) {
-        c->awaited++;
-        backup_ask(c->feature, c->nodes[i], &ask, answered, c, c->nodes[i]);
-    }
-    one_less(c);
-}
-
-/* A copy of the value that config @id has after the changes. Sets *@named if they name it. */
-static char *value_after(const struct check *c, enum cluster_config id, bool *named)
-{
-    const char *value = cluster_config_text(service_metadata(c->feature->service), id);
-
-    for (uint32_t i = 0; i < c->request->n_changes; i++) {
-        if (strcmp(c->request->changes[i].key, cluster_config_rows[id].rule.key) == 0) {
-            value = c->request->changes[i].value;
-            *named = true;
+    v->stage++;
+    for (size_t i = 0; i < v->n_nodes; i++) {
+        if (v->stage == PROBE_ALL_READ) {
+            send_probe(t, v->nodes[i], BACKUP_STEP(PROBE_READ), probe_responded);
+        } else if ((i == 0) == (v->stage == PROBE_OWN_WRITE)) {
+            send_probe(t, v->nodes[i], BACKUP_STEP(PROBE_WRITE), probe_responded);
         }
     }
-    return strdup(value);
+    task_when_idle(t, next_stage);
 }
 
-static int check_syntax(const struct check *c)
+static void probe_nodes(struct task *t)
 {
-    struct bucket *bucket = NULL;
-    int rv = open_bucket(c->feature->service, &c->location, &bucket, c->request->text);
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct validation *v = t->state;
 
-    bucket_close(bucket);
-    return rv == 0 || rv == ERR_NOMEM ? rv : ERR_INVALID_CONFIG;
-}
-
-static int choose_nodes(struct check *c)
-{
-    const struct service *s = c->feature->service;
-    const struct metadata_fsm *m = service_metadata(s);
-
-    c->nodes[c->n_nodes++] = service_self(s);
-    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && c->n_nodes < METADATA_NODES_MAX; i++) {
+    v->id = env_random(t->service->env);
+    v->nodes[v->n_nodes++] = service_self(t->service);
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && v->n_nodes < METADATA_NODES_MAX && v->error == 0; i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
-        if (node == service_self(s)) {
-            continue;
-        }
-        if (service_node_alive(s, node)) {
-            c->nodes[c->n_nodes++] = node;
-        } else if (!c->request->force) {
-            snprintf(c->request->text, ERRMSG_SIZE,
+        if (node != v->nodes[0] && service_node_alive(t->service, node)) {
+            v->nodes[v->n_nodes++] = node;
+        } else if (node != v->nodes[0] && !v->request->force) {
+            v->error = ERR_INVALID_CONFIG;
+            snprintf(v->request->text, ERRMSG_SIZE,
                      "node %" PRIu32
                      " is down, so it cannot test the bucket. Start it, or use --force to go on without it",
                      node);
-            return ERR_INVALID_CONFIG;
         }
     }
-    return 0;
-}
-
-static void probe_nodes(struct check *c)
-{
-    int rv = choose_nodes(c);
-
-    if (rv != 0) {
-        check_end(c, rv);
-        return;
-    }
-    c->id = env_random(c->feature->service->env);
-    check_step(c);
+    next_stage(t);
 }
 
 /* ---- the segments at the new location ---------------------------------------------------------------------------- */
 
-static void search_failed(struct check *c, const char *cause)
+/* A child of the validation, which visits one tiered partition after the other. The old location may be dead, so the
+ * partitions' lists are the reference. */
+struct search {
+    struct validation *validation;
+    struct segment_inventory inventory;
+    uint64_t *groups;
+    size_t n_groups;   /* that are left */
+    bool found;        /* a partition has segments, and the new location has them all */
+    const char *doubt; /* why partitions were left out, or NULL */
+};
+
+static void search_failed(struct validation *v, const char *cause)
 {
-    snprintf(c->request->text, ERRMSG_SIZE,
+    v->error = ERR_INVALID_CONFIG;
+    snprintf(v->request->text, ERRMSG_SIZE,
              "cannot check that the new bucket.endpoint and bucket.region lead to the segments of the tiered topics: "
              "%.135s",
              cause);
-    check_end(c, ERR_INVALID_CONFIG);
 }
 
-/* @doubt: why partitions were left out, or NULL. One partition's segments are enough to recognize the bucket. */
-static void search_end(struct check *c, const char *doubt)
+/* One partition's segments are enough to recognize the bucket. */
+static void search_ended(struct task *t, void *data)
 {
-    search_close(c);
-    if (c->feature->service->ending) {
-        check_end(c, ERR_SHUTDOWN);
-    } else if (doubt != NULL && !c->found) {
-        search_failed(c, doubt);
-    } else {
-        probe_nodes(c);
+    const struct search *search = data;
+
+    if (search->validation->error == 0 && search->doubt != NULL && !search->found) {
+        search_failed(t->state, search->doubt);
     }
+    probe_nodes(t);
 }
 
-static void search_timed_out(struct timer *timer)
+static void search_timed_out(struct task *t, void *data)
 {
-    search_end(container_of(timer, struct check, deadline), "no result within 4 s. --force skips this check");
+    ((struct search *)t->state)->doubt = "no result within 4 s. --force skips this check";
+    task_finish(t);
 }
 
-static void search_next(struct check *c);
+static task_hook search_next;
 
-static void inventory_taken(struct segment_inventory *v, int status)
+static void inventory_taken(struct task *t, struct segment_inventory *inventory, int status)
 {
-    struct check *c = container_of(v, struct check, inventory);
-    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(c->feature->service), v->group);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(t->service), inventory->group);
+    struct search *search = t->state;
     size_t missing = 0;
 
-    if (status != 0 && status != ERR_NOT_LEADER) {
-        search_failed(c, cause_of(&v->request));
-        return;
+    for (size_t i = 0; i < inventory->n_segments && status == 0; i++) {
+        missing += !segment_inventory_has_object(inventory, &inventory->segments[i].ref);
     }
-    for (size_t i = 0; i < v->n_segments && status == 0; i++) {
-        missing += !segment_inventory_has_object(v, &v->segments[i].ref);
-    }
-    if (missing > 0 && p != NULL) {
-        snprintf(c->request->text, ERRMSG_SIZE,
+    if (status == ERR_NOT_LEADER) {
+        search->doubt = "a tiered partition has no leader. --force skips this check";
+    } else if (status != 0) {
+        search_failed(search->validation, cause_of(&inventory->listing.request));
+    } else if (missing > 0 && p != NULL) {
+        search->validation->error = ERR_INVALID_CONFIG;
+        snprintf(search->validation->request->text, ERRMSG_SIZE,
                  "the new location lacks %zu of the %zu segments of tiered partition %.40s/%" PRIu32
                  ". Check bucket.endpoint and bucket.region, or copy the objects there first. If they are lost, use "
                  "--force",
-                 missing, v->n_segments, p->topic->name, p->partition);
-        check_end(c, ERR_INVALID_CONFIG);
-        return;
+                 missing, inventory->n_segments, p->topic->name, p->partition);
     }
-    c->found |= status == 0 && v->n_segments > 0 && missing == 0;
-    c->leaderless |= status != 0;
-    search_next(c);
+    search->found |= status == 0 && inventory->n_segments > 0 && missing == 0;
+    search_next(t);
 }
 
-static void search_next(struct check *c)
+static void search_next(struct task *t)
 {
-    if (c->n_groups == 0) {
-        search_end(c, c->leaderless ? "a tiered partition has no leader. --force skips this check" : NULL);
+    struct search *search = t->state;
+
+    if (search->n_groups == 0 || search->validation->error != 0) {
+        task_finish(t);
         return;
     }
-    segment_inventory_take(&c->inventory, c->feature->service, c->bucket, c->groups[--c->n_groups],
+    segment_inventory_take(t, &search->inventory, search->validation->bucket, search->groups[--search->n_groups],
                            INVENTORY_FINDS_MISSING, inventory_taken);
 }
 
-/* The old location may be dead, so the lists of the partitions are the reference. */
-static void search_segments(struct check *c)
+static void search_init(struct task *t)
 {
-    struct service *s = c->feature->service;
-    const struct metadata_fsm *m = service_metadata(s);
-    size_t room = 1;
-    int rv;
+    const struct metadata_fsm *m = service_metadata(t->service);
+    size_t room = (size_t)metadata_fsm_partition_count(m) + metadata_fsm_restorable_partitions(m);
+    struct search *search = t->state;
 
-    metadata_for_each_stored_partition (p, m) {
-        room += p->topic->rules.tier.enabled;
-    }
-    c->groups = calloc(room, sizeof *c->groups);
-    rv = c->groups == NULL ? ERR_NOMEM : open_bucket(s, &c->location, &c->bucket, c->request->text);
-    if (rv != 0) {
-        check_end(c, rv);
+    search->validation = t->parent->state;
+    search->groups = task_alloc(t, room + 1, sizeof *search->groups);
+    if (search->groups == NULL) {
         return;
     }
     metadata_for_each_stored_partition (p, m) {
         if (p->topic->rules.tier.enabled) {
-            c->groups[c->n_groups++] = p->group;
+            search->groups[search->n_groups++] = p->group;
         }
     }
-    env_timer_start(s->env, &c->deadline, SEGMENTS_TIMEOUT_MS);
-    search_next(c);
+    assert(search->n_groups <= room);
+    task_sleep(t, SEGMENTS_TIMEOUT_MS, search_timed_out, NULL);
+    search_next(t);
 }
 
-static bool changes_server(const struct check *c)
+static void search_stop(struct task *t)
 {
-    const struct metadata_fsm *m = service_metadata(c->feature->service);
+    segment_inventory_free(&((struct search *)t->state)->inventory);
+}
 
-    return strcmp(c->location.endpoint, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT)) != 0 ||
-           strcmp(c->location.region, cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION)) != 0;
+static void search_check(const struct task *t)
+{
+    const struct validation *v = ((const struct search *)t->state)->validation;
+
+    assert(v->stage == PROBE_NONE && v->error == 0); /* nothing is written to a location that may be wrong */
 }
 
 /* ---- the interface ----------------------------------------------------------------------------------------------- */
 
-void service_check_bucket(struct service *s, struct service_bucket_check *check)
+static void validation_stop(struct task *t)
 {
-    struct check *c = calloc(1, sizeof *c);
-    bool named = false;
-    int rv;
-
-    if (c == NULL) {
-        check->done(check, ERR_NOMEM);
-        return;
-    }
-    *c = (struct check){.feature = s->backup, .request = check, .location = CAIRN__BACKUP__LOCATION__INIT};
-    timer_init(&c->deadline, search_timed_out);
-    list_push_back(&s->backup->checks, &c->link);
-    c->location.url = value_after(c, CLUSTER_CONFIG_BUCKET_URL, &named);
-    c->location.endpoint = value_after(c, CLUSTER_CONFIG_BUCKET_ENDPOINT, &named);
-    c->location.region = value_after(c, CLUSTER_CONFIG_BUCKET_REGION, &named);
-    if (c->location.url == NULL || c->location.endpoint == NULL || c->location.region == NULL) {
-        check_end(c, ERR_NOMEM);
-        return;
-    }
-    if (!named || c->location.url[0] == '\0') {
-        check_end(c, 0);
-        return;
-    }
-    rv = s->ending ? ERR_SHUTDOWN : check_syntax(c);
-    if (rv != 0 || check->only_syntax) {
-        check_end(c, rv);
-    } else if (changes_server(c) && !check->force) {
-        search_segments(c);
-    } else {
-        probe_nodes(c);
-    }
+    bucket_close(((struct validation *)t->state)->bucket);
 }
 
-void backup_probes_stop(struct backup_feature *f)
+static void validation_cancelled(struct task *t)
 {
-    list_for_each_safe (pos, &f->probes) {
-        probe_free(list_entry(pos, struct probe, link));
-    }
-    list_for_each (pos, &f->checks) {
-        struct check *c = list_entry(pos, struct check, link);
-        if (c->bucket != NULL) {
-            search_close(c);
-            env_timer_start(f->service->env, &c->deadline, 0); /* which ends the check */
+    struct service_bucket_check *request = ((struct validation *)t->state)->request;
+
+    request->done(request, task_new_error(t->service));
+}
+
+static void validation_check(const struct task *t)
+{
+    const struct validation *v = t->state;
+
+    assert(v->stage == PROBE_NONE || v->nodes[0] == service_self(t->service));
+    assert(v->error == 0 || v->request->text[0] != '\0');
+}
+
+/* Sets @value to that of config @id after the changes. False: they do not name it. */
+static bool apply_change(const struct service_bucket_check *check, enum cluster_config id, char **value)
+{
+    bool named = false;
+
+    for (uint32_t i = 0; i < check->n_changes; i++) {
+        if (strcmp(check->changes[i].key, cluster_config_rows[id].rule.key) == 0) {
+            *value = check->changes[i].value;
+            named = true;
         }
     }
+    return named;
 }
 
-void backup_probes_free(struct backup_feature *f)
+static void validate(struct task *t)
 {
-    list_for_each_safe (pos, &f->checks) {
-        check_free(list_entry(pos, struct check, link));
+    static const struct task_kind search = {sizeof(struct search), search_init, search_stop, .check = search_check};
+    Cairn__Backup__Location old = backup_location(t->service);
+    struct validation *v = t->state;
+    int rv = backup_bucket_open(t->service, &v->location, probe_limits, &v->bucket, v->request->text);
+    bool same_server = strcmp(v->location.endpoint, old.endpoint) == 0 && strcmp(v->location.region, old.region) == 0;
+
+    if (rv != 0 || v->request->only_syntax) {
+        validation_end(t, rv == ERR_INVALID ? ERR_INVALID_CONFIG : rv);
+    } else if (same_server || v->request->force) {
+        probe_nodes(t);
+    } else {
+        (void)task_spawn(t, &search, search_ended);
+    }
+}
+
+void service_check_bucket(struct service *s, struct service_bucket_check *check)
+{
+    static const struct task_kind kind = {sizeof(struct validation), .stop = validation_stop,
+                                          .cancelled = validation_cancelled, .check = validation_check};
+    Cairn__Backup__Location location = backup_location(s);
+    bool named = apply_change(check, CLUSTER_CONFIG_BUCKET_URL, &location.url);
+
+    named |= apply_change(check, CLUSTER_CONFIG_BUCKET_ENDPOINT, &location.endpoint);
+    named |= apply_change(check, CLUSTER_CONFIG_BUCKET_REGION, &location.region);
+    if (!named || location.url[0] == '\0') {
+        check->done(check, 0);
+        return;
+    }
+    struct task *t = task_new(s, &kind);
+    if (t == NULL) {
+        check->done(check, task_new_error(s));
+        return;
+    }
+    struct validation *v = t->state;
+    v->request = check;
+    v->location = location;
+    if (backup_location_keep(t, &v->location)) {
+        validate(t);
     }
 }

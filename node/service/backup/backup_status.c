@@ -1,10 +1,11 @@
-/* The call Backup: any node passes it to the metadata leader, which answers from its memory. */
+/* The call Backup: any node passes it to the metadata leader, which responds from its memory. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/service/backup/backup_internal.h"
 
 #define STALE_NAMED 100
+#define SETTLE_MS 10
 #define NO_LEADER "the metadata group has no leader that answers: run \"cairn cluster check\""
 
 /* ---- on the metadata leader -------------------------------------------------------------------------------------- */
@@ -110,7 +111,7 @@ static void describe_nodes(struct backup_leader *l, struct status *st)
         cairn__native__backup_node__init(node);
         node->node = metadata_fsm_node_at(m, i)->node;
         if (node->node == r->leader) {
-            backup_count_requests(l->bucket, node);
+            backup_count_requests(l->source.bucket, node);
         }
         for (uint32_t k = 0; k < l->n_members; k++) {
             if (l->members[k].node == node->node) {
@@ -129,9 +130,9 @@ static void describe(struct backup_leader *l, struct status *st)
     r->url = l->location.url;
     r->now_ms = service_wall_ms(l->service);
     r->leader = service_self(l->service);
-    r->leader_term = l->term;
+    r->leader_term = l->job->term;
     r->runs_ended = l->runs_ended;
-    r->ticket = l->runs_ended + l->running + 1;
+    r->ticket = l->runs_ended + (l->run != NULL) + 1;
     r->last_error = l->error;
     r->last_error_ms = l->error_ms;
     r->pause_last_ms = l->pause_last_ms;
@@ -152,63 +153,83 @@ static void describe(struct backup_leader *l, struct status *st)
 
 Cairn__Native__BackupResponse *service_backup_status(struct service *s)
 {
-    struct status *st = s->backup->leader != NULL ? malloc(sizeof *st) : NULL;
+    struct backup_leader *l = backup_leader_find(s);
+    struct status *st = l != NULL ? malloc(sizeof *st) : NULL;
 
     if (st == NULL) {
         return NULL;
     }
-    describe(s->backup->leader, st);
+    describe(l, st);
     return &st->response;
 }
 
-void backup_status_serve(struct backup_feature *f, uint32_t node, uint64_t id, Cairn__Native__BackupAction action)
+/* A request may directly follow the change of bucket.url, so it waits for the leader of the new bucket. */
+void backup_handle_status(struct task *t, void *data)
 {
-    BackupAnswer answer = CAIRN__BACKUP__ANSWER__INIT;
-    struct status *st;
+    Cairn__Native__BackupAction action = ((const BackupRequest *)data)->action;
+    struct backup_leader *l = backup_leader_find(t->service);
+    BackupResponse response = CAIRN__BACKUP__ANSWER__INIT;
 
-    backup_leader_follow(f);
-    st = f->leader != NULL ? malloc(sizeof *st) : NULL;
-    if (st != NULL) {
-        if (action != CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
-            backup_leader_want(f->leader, action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM);
-        }
-        describe(f->leader, st);
-        answer.response = &st->response;
+    if (!backup_leader_is_settled(t->service)) {
+        jobs_update_soon(t->service);
+        task_sleep(t, SETTLE_MS, backup_handle_status, data);
+        return;
     }
-    backup_reply(f, node, id, &answer);
-    free(st);
+    if (l != NULL && action != CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
+        backup_leader_want(l, action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM);
+    }
+    response.response = service_backup_status(t->service);
+    peer_respond(t, &response);
+    free(response.response);
 }
 
 /* ---- on the client's node ---------------------------------------------------------------------------------------- */
 
-static void answered(void *owner, uint32_t tag, BackupAnswer *answer)
+static void forward_cancelled(struct task *t)
 {
-    struct service_backup *call = owner;
+    struct service_backup *call = *(struct service_backup **)t->state;
 
-    if (answer == NULL || answer->response == NULL) {
-        call->done(call, ERR_LEADER_NOT_READY, NO_LEADER, NULL);
-    } else {
-        call->done(call, 0, "", answer->response);
+    call->done(call, ERR_LEADER_NOT_READY, NO_LEADER, NULL);
+}
+
+static void leader_responded(struct task *t, struct peer_response *r)
+{
+    struct service_backup *call = *(struct service_backup **)t->state;
+    const BackupResponse *response = r->message;
+
+    if (response == NULL || response->response == NULL) {
+        task_cancel(t);
+        return;
     }
-    message_free(answer);
+    task_finish(t);
+    call->done(call, 0, "", response->response);
+}
+
+static void forward_to_leader(struct service *s, struct service_backup *call)
+{
+    static const struct task_kind kind = {.size = sizeof(struct service_backup *), .cancelled = forward_cancelled};
+    uint32_t leader = service_controller(s, NULL);
+    struct task *t = leader != 0 ? task_new(s, &kind) : NULL;
+    BackupRequest request = CAIRN__BACKUP__ASK__INIT;
+
+    if (t == NULL) {
+        call->done(call, ERR_LEADER_NOT_READY, NO_LEADER, NULL);
+        return;
+    }
+    *(struct service_backup **)t->state = call;
+    request.step = BACKUP_STEP(CALL);
+    request.action = call->action;
+    backup_call(t, leader, &request, leader_responded, NULL);
 }
 
 void service_backup(struct service *s, const struct service_context *ctx, struct service_backup *call)
 {
     Cairn__Native__BackupResponse off = CAIRN__NATIVE__BACKUP_RESPONSE__INIT;
-    uint32_t leader = service_controller(s, NULL);
-    BackupAsk ask = CAIRN__BACKUP__ASK__INIT;
 
     service_enter(ctx);
     off.now_ms = service_wall_ms(s);
-    ask.step = BACKUP_STEP(CALL);
-    ask.action = call->action;
-    if (cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_URL)[0] != '\0') {
-        if (leader == 0) {
-            answered(call, 0, NULL);
-        } else {
-            backup_ask(s->backup, leader, &ask, answered, call, 0);
-        }
+    if (backup_location(s).url[0] != '\0') {
+        forward_to_leader(s, call);
     } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
         call->done(call, 0, "", &off);
     } else {

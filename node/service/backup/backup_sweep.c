@@ -8,7 +8,6 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
-#include "node/service/backup/segment_inventory.h"
 #include "node/service/backup/segment_rules.h"
 #include "proto/base/mutant.h"
 
@@ -19,92 +18,64 @@ _Static_assert(SEGMENT_NAME_SIZE <= OBJECT_NAME_SIZE, "one array holds the names
 /* Points go last: they lead to the other objects. */
 static const enum object_kind kinds[] = {OBJECT_PACK, OBJECT_FULL, OBJECT_POINT};
 
-struct deletion {
-    struct bucket_request request;
-    struct backup_sweep *sweep;
-};
-
-struct backup_sweep {
+struct sweep {
     struct backup_leader *leader;
     struct object_ref floor;
-    uint32_t read_tries;
     uint64_t first_needed;
-    struct bucket_request request; /* reads the floor, and lists */
-    size_t kind;                   /* in kinds[] */
-    char after[BUCKET_NAME_MAX];   /* "": the kind's listing has ended, or not begun */
-    char doomed[BUCKET_PAGE_MAX][OBJECT_NAME_SIZE];
-    size_t n_doomed;
-    size_t next;
+    struct backup_read read;     /* reads the floor, and lists */
+    size_t kind;                 /* in kinds[] */
+    char after[BUCKET_NAME_MAX]; /* "": the kind's listing has ended, or not begun */
+    char unused[BUCKET_PAGE_MAX][OBJECT_NAME_SIZE];
+    size_t n_unused;
+    size_t next_unused;
     uint64_t *groups; /* that have segments, and were not purged before the floor */
     size_t n_groups;
     size_t next_group;
     struct segment_inventory inventory;
     size_t next_object; /* in it */
-    struct deletion deletions[DELETES_AT_ONCE];
+    struct task_bucket_request deletes[DELETES_AT_ONCE];
 };
 
-void backup_sweep_free(struct backup_leader *l)
-{
-    if (l->sweep != NULL) {
-        bucket_cancel(&l->sweep->request);
-        for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
-            bucket_cancel(&l->sweep->deletions[i].request);
-        }
-        segment_inventory_close(&l->sweep->inventory);
-        free(l->sweep->groups);
-        free(l->sweep);
-        l->sweep = NULL;
-    }
-}
-
 /* It begins again after the next point. */
-static void fail(struct backup_sweep *w, const char *text)
+static void sweep_failed(struct task *t, const char *text)
 {
-    struct backup_leader *l = w->leader;
-
-    backup_note(l, "backup_deletion_failed", text);
-    backup_sweep_free(l);
-    backup_check_begin(l);
+    backup_report_error(t, "backup_deletion_failed", text);
+    task_finish(t);
 }
 
-static void list_page(struct backup_sweep *w);
-static void sweep_segments(struct backup_sweep *w);
-static void deleted(struct bucket_request *request, int status);
+static task_bucket_done object_deleted;
 
-static void delete_more(struct backup_sweep *w)
+static void delete_next(struct task *t, struct task_bucket_request *r)
 {
-    struct backup_leader *l = w->leader;
-    bool waits = false;
+    struct sweep *w = t->state;
 
-    for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
-        struct bucket_request *request = &w->deletions[i].request;
-        if (!bucket_request_active(request) && w->next < w->n_doomed) {
-            w->deletions[i].sweep = w;
-            bucket_delete(l->bucket, request, w->doomed[w->next++], deleted);
-        }
-        waits = waits || bucket_request_active(request);
-    }
-    if (waits) {
-        return;
-    }
-    w->kind += w->after[0] == '\0';
-    if (w->kind < sizeof kinds / sizeof *kinds) {
-        list_page(w);
-    } else {
-        sweep_segments(w);
+    if (w->next_unused < w->n_unused) {
+        bucket_delete(w->leader->source.bucket, &r->request, w->unused[w->next_unused++],
+                      task_bucket_cb(t, r, object_deleted));
     }
 }
 
-static void deleted(struct bucket_request *request, int status)
+static void object_deleted(struct task *t, struct bucket_request *request, int status)
 {
-    struct backup_sweep *w = container_of(request, struct deletion, request)->sweep;
+    struct sweep *w = t->state;
 
     if (status != 0) {
-        fail(w, request->errmsg);
+        sweep_failed(t, request->errmsg);
         return;
     }
     w->leader->deleted++;
-    delete_more(w);
+    delete_next(t, container_of(request, struct task_bucket_request, request));
+}
+
+static void delete_unused(struct task *t, task_hook *then)
+{
+    struct sweep *w = t->state;
+
+    w->next_unused = 0;
+    for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
+        delete_next(t, &w->deletes[i]);
+    }
+    task_when_idle(t, then);
 }
 
 /* ---- segments ---------------------------------------------------------------------------------------------------- */
@@ -112,20 +83,20 @@ static void deleted(struct bucket_request *request, int status)
 /* NULL: the bucket is being claimed, or was after the floor. Its group ids may then mean other partitions. */
 static const struct point *newest_after_floor(const struct backup_leader *l)
 {
-    bool continues = l->base != NULL && l->run.claimed == 0 &&
+    bool continues = l->base != NULL && (l->run == NULL || l->run->claimed == 0) &&
                      (l->base->rows[0].since <= l->floor->self.name.point || MUTANT(DELETE_SEGMENTS_ACROSS_CLAIM));
 
     return continues ? l->base : NULL;
 }
 
 /* Errors: ERR_NOMEM. */
-static int note_segment(struct backup_sweep *w, const char *name, uint64_t group)
+static int note_segment(struct sweep *w, const char *name, uint64_t group)
 {
     if (newest_after_floor(w->leader) == NULL || (w->n_groups > 0 && w->groups[w->n_groups - 1] == group)) {
         return 0;
     }
     if (segments_are_purged(w->leader->floor, group)) {
-        snprintf(w->doomed[w->n_doomed++], sizeof w->doomed[0], "%s", name);
+        snprintf(w->unused[w->n_unused++], sizeof w->unused[0], "%s", name);
         return 0;
     }
     if ((w->n_groups & (w->n_groups - 1)) == 0) { /* the array grows in powers of two */
@@ -139,56 +110,61 @@ static int note_segment(struct backup_sweep *w, const char *name, uint64_t group
     return 0;
 }
 
+static task_hook sweep_segments;
+
 /* A partition without a leader keeps its segments until the next floor. */
-static void inventory_taken(struct segment_inventory *inventory, int status)
+static void inventory_taken(struct task *t, struct segment_inventory *inventory, int status)
 {
-    struct backup_sweep *w = container_of(inventory, struct backup_sweep, inventory);
+    struct sweep *w = t->state;
 
     if (status != 0 && status != ERR_NOT_LEADER) {
-        fail(w, inventory->request.errmsg);
+        sweep_failed(t, inventory->listing.request.errmsg);
         return;
     }
     w->next_object = status == 0 ? 0 : inventory->n_objects;
-    sweep_segments(w);
+    sweep_segments(t);
 }
 
-static void sweep_segments(struct backup_sweep *w)
+static void sweep_segments(struct task *t)
 {
+    struct sweep *w = t->state;
     const struct segment_inventory *inventory = &w->inventory;
     struct backup_leader *l = w->leader;
     const struct point *newest = newest_after_floor(l);
 
-    w->n_doomed = w->next = 0;
-    while (newest != NULL && w->next_object < inventory->n_objects && w->n_doomed < BUCKET_PAGE_MAX) {
+    w->n_unused = 0;
+    while (newest != NULL && w->next_object < inventory->n_objects && w->n_unused < BUCKET_PAGE_MAX) {
         const struct segment_name *name = &inventory->objects[w->next_object++].name;
         if (segment_may_be_deleted(l->floor, newest, inventory, name)) {
-            segment_name_format(backup_cluster(l), inventory->group, name, w->doomed[w->n_doomed++]);
+            segment_name_format(backup_cluster(l), inventory->group, name, w->unused[w->n_unused++]);
         }
     }
-    if (w->n_doomed > 0) {
-        delete_more(w);
+    if (w->n_unused > 0) {
+        delete_unused(t, sweep_segments);
     } else if (w->next_group < w->n_groups) {
-        segment_inventory_take(&w->inventory, l->service, l->bucket, w->groups[w->next_group++], INVENTORY_FINDS_UNUSED,
+        segment_inventory_take(t, &w->inventory, l->source.bucket, w->groups[w->next_group++], INVENTORY_FINDS_UNUSED,
                                inventory_taken);
     } else {
         l->swept = w->floor.name.point;
-        backup_sweep_free(l);
-        backup_check_begin(l);
+        task_finish(t);
     }
 }
 
 /* ---- the listing ------------------------------------------------------------------------------------------------- */
 
-static void listed(struct bucket_request *request, int status)
+static task_hook list_page;
+
+static void page_listed(struct task *t, struct source_read *read, int status)
 {
-    struct backup_sweep *w = container_of(request, struct backup_sweep, request);
+    const struct bucket_request *request = &read->req;
+    struct sweep *w = t->state;
     bool more = request->more && request->n_objects > 0;
 
     if (status != 0) {
-        fail(w, request->errmsg);
+        sweep_failed(t, request->errmsg);
         return;
     }
-    w->n_doomed = w->next = 0;
+    w->n_unused = 0;
     for (size_t i = 0; i < request->n_objects && i < BUCKET_PAGE_MAX; i++) {
         const char *text = request->objects[i].name;
         struct segment_name segment;
@@ -196,88 +172,96 @@ static void listed(struct bucket_request *request, int status)
         struct uuid cluster;
         uint64_t group;
         if (segment_name_parse(text, &cluster, &group, &segment) && note_segment(w, text, group) != 0) {
-            fail(w, err_text(ERR_NOMEM));
+            sweep_failed(t, err_text(ERR_NOMEM));
             return;
         }
         if (!object_name_parse(text, &cluster, &name)) {
             continue;
         }
         if (backup_may_delete(w->leader->floor, w->first_needed, &name)) {
-            object_name_format(backup_cluster(w->leader), &name, w->doomed[w->n_doomed++]);
+            object_name_format(backup_cluster(w->leader), &name, w->unused[w->n_unused++]);
         } else if (name.kind != OBJECT_FULL) {
             more = false; /* the rest is newer */
         }
     }
     snprintf(w->after, sizeof w->after, "%s", more ? request->objects[request->n_objects - 1].name : "");
-    delete_more(w);
+    w->kind += !more;
+    delete_unused(t, w->kind < sizeof kinds / sizeof *kinds ? list_page : sweep_segments);
 }
 
-static void list_page(struct backup_sweep *w)
+static void list_page(struct task *t)
 {
+    struct sweep *w = t->state;
     char folder[OBJECT_NAME_SIZE];
 
-    bucket_list(w->leader->bucket, &w->request, object_folder_format(backup_cluster(w->leader), kinds[w->kind], folder),
-                w->after, false, listed);
+    source_list(&w->leader->source, backup_read(t, &w->read, page_listed),
+                object_folder_format(backup_cluster(w->leader), kinds[w->kind], folder), w->after, false);
 }
 
-static void read_floor(struct backup_sweep *w);
-
-static void floor_read(struct bucket_request *request, int status)
+static void floor_read(struct task *t, struct source_read *read, int status)
 {
-    struct backup_sweep *w = container_of(request, struct backup_sweep, request);
-    struct backup_leader *l = w->leader;
-    char text[BUCKET_ERRMSG_SIZE];
-    struct point *floor;
+    struct sweep *w = t->state;
 
+    if (status == 0 && memcmp(read->point->self.footer_sha256, w->floor.footer_sha256, SHA256_SIZE) != 0) {
+        status = ERR_CORRUPT;
+        source_describe(&w->leader->source, &w->floor.name, "was replaced by another one", read->req.errmsg);
+    }
     if (status != 0) {
-        fail(w, request->errmsg);
+        sweep_failed(t, read->req.errmsg);
         return;
     }
-    status = point_decode(backup_cluster(l), &w->floor.name, request->result->data, object_size(&w->floor), &floor);
-    buf_release(request->result);
-    if (status == 0 && memcmp(floor->self.footer_sha256, w->floor.footer_sha256, SHA256_SIZE) == 0) {
-        point_free(l->floor);
-        l->floor = floor;
-        w->first_needed = backup_first_needed(floor);
-        list_page(w);
-        return;
-    }
-    point_free(floor);
-    if (++w->read_tries < BACKUP_READ_TRIES) {
-        read_floor(w);
-        return;
-    }
-    snprintf(text, sizeof text, "%s cannot be read: %s", request->name, err_text(status != 0 ? status : ERR_CORRUPT));
-    fail(w, text);
+    point_free(w->leader->floor);
+    w->leader->floor = read->point;
+    read->point = NULL;
+    w->first_needed = backup_first_needed(w->leader->floor);
+    list_page(t);
 }
 
-static void read_floor(struct backup_sweep *w)
+/* ---- the task ---------------------------------------------------------------------------------------------------- */
+
+static void sweep_init(struct task *t)
 {
-    char name[OBJECT_NAME_SIZE];
+    struct sweep *w = t->state;
 
-    bucket_get(w->leader->bucket, &w->request, object_name_format(backup_cluster(w->leader), &w->floor.name, name), 0,
-               object_size(&w->floor), floor_read);
+    w->leader = backup_leader_find(t->service);
+    w->floor = w->leader->base->expiry.floor;
+    source_read_point(&w->leader->source, backup_read(t, &w->read, floor_read), &w->floor.name, object_size(&w->floor));
 }
 
-/* Copying years of segments may take longer than backup.delete.delay.ms. */
-static bool restores_own_backup(const struct backup_leader *l)
+static void sweep_stop(struct task *t)
+{
+    struct sweep *w = t->state;
+
+    source_cancel(&w->read.read);
+    segment_inventory_free(&w->inventory);
+    free(w->groups);
+}
+
+static void sweep_check(const struct task *t)
+{
+    const struct sweep *w = t->state;
+    const struct point *floor = w->leader->floor;
+
+    assert(w->leader == backup_leader_find(t->service) && w->floor.name.point > w->leader->swept);
+    assert(w->n_unused == 0 || (floor != NULL && floor->self.name.point == w->floor.name.point));
+    assert(w->n_unused <= BUCKET_PAGE_MAX && w->next_group <= w->n_groups);
+}
+
+/* Copying years of segments may take longer than backup.delete.delay.ms, so a restore from this backup stops it. */
+bool backup_sweep_is_due(const struct backup_leader *l)
 {
     const struct restore_job *job = metadata_fsm_restore_job(service_metadata(l->service));
+    bool is_being_restored = job != NULL && job->phase < RESTORE_READY &&
+                             memcmp(job->spec->cluster.data, backup_cluster(l)->bytes, sizeof(struct uuid)) == 0;
 
-    return job != NULL && job->phase < RESTORE_READY &&
-           memcmp(job->spec->cluster.data, backup_cluster(l)->bytes, sizeof(struct uuid)) == 0;
+    return l->base != NULL && l->base->expiry.floor.name.point > l->swept && !is_being_restored;
 }
 
-bool backup_sweep_begin(struct backup_leader *l)
+void backup_sweep(struct task *t)
 {
-    const struct object_ref *floor = &l->base->expiry.floor;
+    static const struct task_kind kind = {sizeof(struct sweep), sweep_init, sweep_stop, .check = sweep_check};
 
-    l->sweep = floor->name.point > l->swept && !restores_own_backup(l) ? calloc(1, sizeof *l->sweep) : NULL;
-    if (l->sweep == NULL) {
-        return false;
+    if (backup_sweep_is_due(backup_leader_find(t->service))) {
+        (void)task_spawn(t, &kind, NULL);
     }
-    l->sweep->leader = l;
-    l->sweep->floor = *floor;
-    read_floor(l->sweep);
-    return true;
 }

@@ -17,8 +17,8 @@ static int by_group(const void *a, const void *b)
  * are not reported. */
 static void take_reports(struct backup_leader *l, uint32_t member)
 {
-    const BackupAnswer *reported = l->members[member].reported;
-    struct point *point = l->run.draft;
+    const BackupResponse *reported = l->members[member].reported;
+    struct point *point = l->run->draft;
 
     for (size_t i = 0; i < reported->n_groups + reported->n_tiers; i++) {
         struct point_tier tier = {.group = i < reported->n_groups ? reported->groups[i] : 0};
@@ -36,7 +36,7 @@ int backup_tiers_draft(struct backup_leader *l)
 {
     const struct metadata_fsm *m = service_metadata(l->service);
     size_t room = 1 + (size_t)metadata_fsm_partition_count(m) + metadata_fsm_restorable_partitions(m);
-    struct point *point = l->run.draft;
+    struct point *point = l->run->draft;
 
     point->next_group = metadata_fsm_group_next(m);
     point->tiers = calloc(room, sizeof *point->tiers);
@@ -61,8 +61,8 @@ int backup_tiers_draft(struct backup_leader *l)
 
 void backup_tiers_finish(struct backup_leader *l)
 {
-    const struct point *base = l->run.claimed == 0 ? l->base : NULL;
-    struct point *point = l->run.draft;
+    const struct point *base = l->run->claimed == 0 ? l->base : NULL;
+    struct point *point = l->run->draft;
     size_t n = 0;
 
     for (size_t i = 0; i < point->n_tiers; i++) {

@@ -5,28 +5,15 @@
 
 #include "node/service/backup/backup_internal.h"
 
-static void ask_leader(struct segment_inventory *v);
-static void list_after(struct segment_inventory *v, const char *after);
+static void request_list(struct task *t, struct segment_inventory *v);
+static void list_objects(struct task *t, struct segment_inventory *v, const char *after);
 
-static void report(struct timer *timer)
-{
-    struct segment_inventory *v = container_of(timer, struct segment_inventory, timer);
-
-    v->done(v, v->status);
-}
-
-static void end(struct segment_inventory *v, int status)
+static void complete(struct task *t, struct segment_inventory *v, int status)
 {
     if (status == ERR_NOMEM) {
-        snprintf(v->request.errmsg, sizeof v->request.errmsg, "%s", err_text(status));
+        snprintf(v->listing.request.errmsg, sizeof v->listing.request.errmsg, "%s", err_text(status));
     }
-    v->status = status;
-    env_timer_start(v->service->env, &v->timer, 0);
-}
-
-static const struct uuid *own_cluster(const struct segment_inventory *v)
-{
-    return metadata_fsm_cluster_id(service_metadata(v->service));
+    v->done(t, v, status);
 }
 
 /* ---- the bucket -------------------------------------------------------------------------------------------------- */
@@ -49,27 +36,28 @@ static int add_objects(struct segment_inventory *v, const struct bucket_request 
     return 0;
 }
 
-static void listed(struct bucket_request *request, int status)
+static void objects_listed(struct task *t, struct bucket_request *request, int status)
 {
-    struct segment_inventory *v = container_of(request, struct segment_inventory, request);
+    struct segment_inventory *v = container_of(request, struct segment_inventory, listing.request);
 
     if (status == 0) {
         status = add_objects(v, request);
     }
     if (status == 0 && request->more && request->n_objects > 0) {
-        list_after(v, request->objects[request->n_objects - 1].name);
+        list_objects(t, v, request->objects[request->n_objects - 1].name);
     } else if (status == 0 && v->purpose == INVENTORY_FINDS_UNUSED) {
-        ask_leader(v);
+        request_list(t, v);
     } else {
-        end(v, status);
+        complete(t, v, status);
     }
 }
 
-static void list_after(struct segment_inventory *v, const char *after)
+static void list_objects(struct task *t, struct segment_inventory *v, const char *after)
 {
     char prefix[SEGMENT_NAME_SIZE];
 
-    bucket_list(v->bucket, &v->request, segment_prefix_format(own_cluster(v), v->group, prefix), after, false, listed);
+    segment_prefix_format(metadata_fsm_cluster_id(service_metadata(t->service)), v->group, prefix);
+    bucket_list(v->bucket, &v->listing.request, prefix, after, false, task_bucket_cb(t, &v->listing, objects_listed));
 }
 
 /* ---- the partition's list ---------------------------------------------------------------------------------------- */
@@ -80,25 +68,25 @@ static int64_t list_end(const struct segment_inventory *v)
 }
 
 /* The pages of a list fit together unless tiering was switched off, or the partition was recovered, in between. */
-static int add_page(struct segment_inventory *v, const BackupAnswer *answer)
+static int add_page(struct segment_inventory *v, const BackupResponse *response)
 {
     struct point_tier before = v->state;
 
-    if (answer == NULL || answer->error != 0 || answer->n_tiers != 1 ||
-        !point_tier_decode(answer->tiers[0], &v->state) || (!answer->done && answer->n_segments == 0) ||
+    if (response == NULL || response->error != 0 || response->n_tiers != 1 ||
+        !point_tier_decode(response->tiers[0], &v->state) || (!response->done && response->n_segments == 0) ||
         (v->n_segments > 0 && (v->state.epoch != before.epoch || v->state.log_start < before.log_start ||
                                v->state.stored_end < before.stored_end))) {
         return ERR_NOT_LEADER;
     }
-    struct tier_segment *segments = realloc(v->segments, (v->n_segments + answer->n_segments + 1) * sizeof *segments);
+    struct tier_segment *segments = realloc(v->segments, (v->n_segments + response->n_segments + 1) * sizeof *segments);
     if (segments == NULL) {
         return ERR_NOMEM;
     }
     v->segments = segments;
-    v->may_store = answer->may_store;
-    for (size_t i = 0; i < answer->n_segments; i++) {
+    v->may_store = response->may_store;
+    for (size_t i = 0; i < response->n_segments; i++) {
         struct tier_segment *next = &segments[v->n_segments];
-        if (!tier_segment_read(answer->segments[i], next) || next->ref.name.begin < list_end(v)) {
+        if (!tier_segment_read(response->segments[i], next) || next->ref.name.begin < list_end(v)) {
             return ERR_NOT_LEADER;
         }
         v->n_segments++;
@@ -106,62 +94,60 @@ static int add_page(struct segment_inventory *v, const BackupAnswer *answer)
     return 0;
 }
 
-static void answered(void *owner, uint32_t tag, BackupAnswer *answer)
+static void page_received(struct task *t, struct peer_response *r)
 {
-    struct segment_inventory *v = owner;
-    int rv = add_page(v, answer);
-    bool more = rv == 0 && !answer->done;
+    struct segment_inventory *v = r->data;
+    const BackupResponse *response = r->message;
+    int rv = add_page(v, response);
 
-    message_free(answer);
-    if (more) {
-        ask_leader(v);
+    if (rv == 0 && !response->done) {
+        request_list(t, v);
     } else if (rv == 0 && v->purpose == INVENTORY_FINDS_MISSING && v->n_segments > 0) {
-        list_after(v, "");
+        list_objects(t, v, "");
     } else {
-        end(v, rv);
+        complete(t, v, rv);
     }
 }
 
-static void ask_leader(struct segment_inventory *v)
+static void no_leader(struct task *t, void *inventory)
 {
-    uint32_t node = cluster_leader_of(v->service->cluster, v->group, NULL);
-    BackupAsk ask = CAIRN__BACKUP__ASK__INIT;
+    complete(t, inventory, ERR_NOT_LEADER);
+}
 
+static void request_list(struct task *t, struct segment_inventory *v)
+{
+    uint32_t node = cluster_leader_of(t->service->cluster, v->group, NULL);
+    BackupRequest request = CAIRN__BACKUP__ASK__INIT;
+
+    request.step = BACKUP_STEP(SEGMENTS);
+    request.group = v->group;
+    request.offset = list_end(v);
     if (node == 0) {
-        end(v, ERR_NOT_LEADER);
-        return;
+        task_sleep(t, 0, no_leader, v);
+    } else {
+        backup_call(t, node, &request, page_received, v);
     }
-    ask.step = BACKUP_STEP(SEGMENTS);
-    ask.group = v->group;
-    ask.offset = list_end(v);
-    backup_ask(v->service->backup, node, &ask, answered, v, 0);
 }
 
 /* ---- the interface ----------------------------------------------------------------------------------------------- */
 
-void segment_inventory_take(struct segment_inventory *v, struct service *s, struct bucket *bucket, uint64_t group,
+void segment_inventory_take(struct task *t, struct segment_inventory *v, struct bucket *bucket, uint64_t group,
                             enum inventory_purpose purpose, segment_inventory_cb *done)
 {
-    segment_inventory_close(v);
-    *v = (struct segment_inventory){.group = group, .service = s, .bucket = bucket, .purpose = purpose, .done = done};
-    timer_init(&v->timer, report);
+    assert(!bucket_request_active(&v->listing.request));
+    segment_inventory_free(v);
+    *v = (struct segment_inventory){.group = group, .bucket = bucket, .purpose = purpose, .done = done};
     if (purpose == INVENTORY_FINDS_UNUSED) {
-        list_after(v, "");
+        list_objects(t, v, "");
     } else {
-        ask_leader(v);
+        request_list(t, v);
     }
 }
 
-void segment_inventory_close(struct segment_inventory *v)
+void segment_inventory_free(struct segment_inventory *v)
 {
-    if (v->service != NULL) {
-        backup_asks_disown(v->service->backup, v);
-        bucket_cancel(&v->request);
-        env_timer_stop(v->service->env, &v->timer);
-        free(v->objects);
-        free(v->segments);
-        *v = (struct segment_inventory){0};
-    }
+    free(v->objects);
+    free(v->segments);
 }
 
 static int compare_numbers(uint64_t a, uint64_t b)

@@ -4,10 +4,9 @@
 #define CAIRN_SERVICE_SEGMENT_INVENTORY_H
 
 #include "node/fsm/tier/tier_state.h"
-#include "node/service/service.h"
+#include "node/service/task/task.h"
 #include "proto/bucket/point.h"
 #include "proto/bucket/segment.h"
-#include "raft/bucket/bucket.h"
 
 /* Uploads go on meanwhile, so the order decides which differences are real. */
 enum inventory_purpose {
@@ -21,11 +20,10 @@ struct inventory_object {
 };
 
 struct segment_inventory;
-/* Never runs inside the call. Errors: ERR_NOT_LEADER the partition has no leader that answers; any other with
- * request.errmsg. */
-typedef void segment_inventory_cb(struct segment_inventory *inventory, int status);
+/* Errors: ERR_NOT_LEADER the partition has no leader that responds; any other with listing.request.errmsg. */
+typedef void segment_inventory_cb(struct task *t, struct segment_inventory *inventory, int status);
 
-/* The caller embeds it, zeroed, and may use it again. */
+/* It is in the memory of a task, zeroed, and may be used again. */
 struct segment_inventory {
     uint64_t group;
     struct inventory_object *objects; /* in the bucket, in the order of their names */
@@ -34,21 +32,18 @@ struct segment_inventory {
     size_t n_segments;
     struct point_tier state; /* when the list was complete */
     bool may_store;          /* one of @objects may still be added to the list */
-    struct bucket_request request;
+    struct task_bucket_request listing;
 
     /* private */
-    struct service *service;
     struct bucket *bucket;
     enum inventory_purpose purpose;
     segment_inventory_cb *done;
-    struct timer timer;
-    int status;
 };
 
-/* @bucket is borrowed until @done. */
-void segment_inventory_take(struct segment_inventory *inventory, struct service *s, struct bucket *bucket,
-                            uint64_t group, enum inventory_purpose purpose, segment_inventory_cb *done);
-void segment_inventory_close(struct segment_inventory *inventory); /* @done does not run any more */
+/* An operation of @t. @bucket is borrowed until @done. */
+void segment_inventory_take(struct task *t, struct segment_inventory *inventory, struct bucket *bucket, uint64_t group,
+                            enum inventory_purpose purpose, segment_inventory_cb *done);
+void segment_inventory_free(struct segment_inventory *inventory); /* when the task has stopped */
 
 /* Whether the bucket has the segment, with the right size. */
 bool segment_inventory_has_object(const struct segment_inventory *inventory, const struct segment_ref *ref);

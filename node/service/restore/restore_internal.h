@@ -1,62 +1,85 @@
-/* Internals of the restore, shared by its files. Hub thread. */
+/* A restore goes through phases, which the metadata records (struct restore_job). A phase's work is done by background
+ * jobs that run while the restore is in that phase. Each has one round, and leaves its result in a struct restore_work.
+ * The job "restore_progress" reads these results, and proposes the next phase. Hub thread. */
 #ifndef CAIRN_SERVICE_RESTORE_INTERNAL_H
 #define CAIRN_SERVICE_RESTORE_INTERNAL_H
 
+#include <assert.h>
+
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/service/backup/backup_bucket.h"
 #include "node/service/restore/service_restore.h"
 #include "node/service/service_internal.h"
+#include "node/service/task/job.h"
 #include "node/shard/restore/block_replay.h"
 #include "raft/bucket/read/point_reader.h"
 
 #define RESTORE_PROPOSAL_TIMEOUT_MS 10000u
 
-/* A proposal of the job. Only one is under way at a time. */
-struct restore_proposal {
-    struct cluster_proposal proposal;
-    bool busy;
+static inline const struct restore_job *restore_job_of(const struct service *s)
+{
+    return metadata_fsm_restore_job(service_metadata(s));
+}
+
+static inline Cairn__Command__MetadataCommand restore_command(Cairn__Native__ChangeRestore *change)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_RESTORE;
+    command.change_restore = change;
+    return command;
+}
+
+/* ---- restore_work.c: the instance of a phase's job ---- */
+
+struct restore_work {
+    uint64_t job; /* the restore's id */
+    enum restore_work_state { RESTORE_RUNNING, RESTORE_DONE, RESTORE_GAVE_UP } state;
+    uint64_t bytes;
+    char problem[RESTORE_TEXT_SIZE];
+    struct source source; /* its reads wait while the bucket is down */
+    struct object_ref point;
 };
+task_hook restore_work_init, restore_work_stop, restore_work_free;
+void restore_work_check(const struct task *t);
+void restore_work_tick(struct job *job);
+/* The fields of a struct job_kind that are the same for all phases. */
+#define RESTORE_WORK_FIELDS                                                                                            \
+    .tick = restore_work_tick, .pause_ms = JOB_NEVER,                                                                  \
+    .instance = {sizeof(struct restore_work), restore_work_init, restore_work_stop, .free = restore_work_free,         \
+                 .check = restore_work_check}
 
-struct restore_feature {
-    struct service *service;
-    struct list previews;              /* struct restore_preview */
-    struct restore_prepare *prepare;   /* on the metadata's leader, while the job prepares; else NULL */
-    struct restore_load *load;         /* while the job copies; else NULL */
-    struct restore_segments *segments; /* on the metadata's leader, while the job copies tiered topics; else NULL */
-    uint64_t progress_ms;              /* when it may report its progress again */
-    struct restore_proposal change;    /* of the job's phase, or this node's report */
-    uint64_t report_ms;                /* when this node may report its progress again */
-};
-
-/* ---- restore_job.c ---- */
-
-/* Takes the job's next steps on this node. */
-void restore_job_step(struct service *s);
-void restore_propose(struct service *s, Cairn__Native__ChangeRestore *change, struct cluster_proposal *proposal);
-/* Errors, with @errmsg: those of source_open(). */
-int restore_source_of_preview(struct service *s, const Cairn__Native__RestoreSpec *spec, struct source *source,
-                              char *errmsg) MUST_USE;
-/* The same for a job, whose reads wait while the bucket is down. Also decodes its @point. */
-int restore_source_of_job(struct service *s, const struct restore_job *job, struct source *source,
-                          struct object_ref *point, char *errmsg) MUST_USE;
+/* A generation: the restore's id while it is in @phase, otherwise 0. So a step always finds the restore. */
+uint64_t restore_in_phase(const struct service *s, enum restore_phase phase);
+task_hook restore_open_backup; /* a step */
+/* These two end the round, and the first call counts. A failure ends the whole restore. */
+task_hook restore_work_done;
+void restore_work_failed(struct task *t, const char *problem);
+void restore_work_note(struct task *t, const char *problem);    /* an error that will be retried; empty: it is over */
+const char *restore_work_problem(const struct restore_work *w); /* why it waits or gave up; empty: it does not */
+/* As backup_source_open(), for the bucket that @spec names. */
+int restore_source_open(struct task *t, const Cairn__Native__RestoreSpec *spec, struct bucket_params limits,
+                        struct source *source, char *errmsg) MUST_USE;
 
 /* ---- restore_saved.c: the metadata and the coordinators, as they were at a point ---- */
 
-/* The caller embeds it, zeroed. */
+typedef void restore_saved_cb(struct task *t, int status, const char *errmsg);
+/* It is in the memory of a task, zeroed. The task's `stop` hook closes it. */
 struct restore_saved {
     const struct metadata_fsm *metadata; /* these two are valid from @done on */
     const struct point *point;
 
     /* private */
-    void (*done)(struct restore_saved *saved, int status, const char *errmsg);
+    struct task_op op;
+    restore_saved_cb *done;
     bool with_coordinators;
     struct point_reader *reader;
     struct block_replay replays[1 + METADATA_COORDINATORS_MAX];
 };
 
-/* The offsets of the point's decided transactions count as committed. Errors: ERR_NOMEM, and @done does not run. */
-int restore_saved_read(struct restore_saved *saved, struct service *s, struct source *source,
-                       const struct object_ref *point, bool with_coordinators,
-                       void (*done)(struct restore_saved *saved, int status, const char *errmsg)) MUST_USE;
+/* An operation of @t. The offsets of the point's decided transactions count as committed. */
+void restore_saved_read(struct task *t, struct restore_saved *saved, struct source *source,
+                        const struct object_ref *point, bool with_coordinators, restore_saved_cb *done);
 void restore_saved_close(struct restore_saved *saved);
 const struct consumer_groups *restore_saved_coordinator(const struct restore_saved *saved, uint32_t i); /* NULL: none */
 bool restore_saved_has(const struct restore_saved *saved, const struct metadata_topic *t); /* it was backed up */
@@ -78,37 +101,12 @@ static inline const char *restore_name(const Cairn__Native__RestoreSpec *spec, c
 
 /* ---- restore_preview.c: reads the backup for PLAN and START ---- */
 
-struct restore_preview;
 /* Begins the preview for @request, unless it exists. Errors, with @text (ERRMSG_SIZE): ERR_INVALID, ERR_BUSY,
- * ERR_NOMEM. */
-int restore_preview_ask(struct service *s, const Cairn__Native__RestoreRequest *request, char *text) MUST_USE;
-struct restore_preview *restore_preview_find(struct service *s, uint64_t request_id); /* NULL: there is none */
-/* Valid until the preview is freed. NULL: @p is NULL, or is still reading. */
-Cairn__Native__RestoreResponse *restore_preview_result(struct restore_preview *p);
-void restore_preview_free(struct restore_preview *p);
-/* Frees those that nobody has asked for since @before_ms. */
-void restore_previews_expire(struct service *s, uint64_t before_ms, bool crashed);
-
-/* ---- restore_prepare.c and restore_load.c: this node's work in one phase ---- */
-
-/* What the work has to say to the job. */
-struct restore_outcome {
-    enum { RESTORE_WORKS, RESTORE_DONE, RESTORE_GAVE_UP } state;
-    const char *problem; /* why it waits or gave up; empty: it does not */
-    uint64_t bytes;
-};
-
-/* Each of the two runs until it is stopped, and is then freed as soon as nothing of it is under way. */
-struct restore_outcome restore_prepare_step(struct service *s, const struct restore_job *job);
-void restore_prepare_stop(struct service *s, uint64_t keep_job, bool crashed);
-void restore_prepare_free(struct service *s);
-struct restore_outcome restore_load_step(struct service *s, const struct restore_job *job);
-void restore_load_stop(struct service *s, uint64_t keep_job, bool crashed);
-void restore_load_free(struct service *s);
-
-/* restore_segments.c. Nothing of it outlives the stop. */
-struct restore_outcome restore_segments_step(struct service *s, const struct restore_job *job);
-void restore_segments_stop(struct service *s, uint64_t keep_job, bool crashed);
+ * ERR_NOMEM, ERR_SHUTDOWN. */
+int restore_preview_request(struct service *s, const Cairn__Native__RestoreRequest *request, char *text) MUST_USE;
+/* Valid until the preview ends. NULL: there is no such preview, or it is still reading. */
+Cairn__Native__RestoreResponse *restore_preview_result(struct service *s, uint64_t request_id);
+void restore_preview_end(struct service *s, uint64_t request_id); /* if it exists */
 
 /* ---- restore_settings.c: the commands that bring a cluster's settings and topics back ---- */
 
@@ -122,12 +120,12 @@ struct restore_cursor {
 };
 
 struct restore_step {
-    struct service *service;
+    struct task *task;
     const struct restore_job *job;
     const struct restore_saved *saved;
-    struct restore_cursor cursor;      /* moves on when the command is proposed */
-    struct cluster_proposal *proposal; /* its callback is set */
-    char *text;                        /* ERRMSG_SIZE */
+    struct restore_cursor cursor; /* moves on when the command is proposed */
+    task_reply_cb *committed;
+    char *text; /* ERRMSG_SIZE */
 };
 #define RESTORE_PROPOSED (-1)
 /* Each returns RESTORE_PROPOSED, 0 if it has only moved the cursor, or an error with a text. */

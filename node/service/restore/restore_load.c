@@ -1,213 +1,75 @@
 /* The second phase, on every node: reads the backup once for all replicas that the node lacks, and passes each block to
  * the shard of its partition. A block counts against the reader's window until it is durable, so the disk sets the
  * pace. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "node/control/control_import.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/shard/log_space.h"
 #include "node/shard/restore/partition_import.h"
 
-#define OP_BYTES 1024 /* what a block costs in memory beside its bytes */
+#define BLOCK_OVERHEAD_BYTES 1024 /* what a block costs in memory beside its bytes */
 
 struct load_replica {
     struct partition_import import;
-    bool started;
+    struct partition_import_op start; /* start.import NULL: it was not submitted */
+    bool handed_back;                 /* to node/control */
 };
 
-struct restore_load {
-    struct service *service;
-    uint64_t job;
-    struct source source;
-    struct point_reader *reader;
+struct load {
+    struct task_op reading;
+    struct point_reader *reader; /* NULL: @reading is not under way */
     struct import_job shared;
     struct load_replica *replicas;
     size_t n_replicas;
-    enum {
-        LOAD_READING,
-        LOAD_READ,      /* blocks are still being written */
-        LOAD_FINISHING, /* the replicas get their last entries, and start */
-        LOAD_DONE,
-        LOAD_FAILED,
-        LOAD_STOPPED /* it is freed when no op is under way */
-    } state;
-    struct list ops;
-    uint64_t bytes;
-    struct timer timer;
-    char problem[RESTORE_TEXT_SIZE];
 };
 
-struct load_op {
+/* A child of the round, for each block that a shard is writing. */
+struct block_write {
     struct partition_import_op op;
-    struct restore_load *load;
-    struct list link;
     struct object_name object;
 };
 
-static void stop_reading(struct restore_load *load)
+static void close_reader(struct task_op *reading)
 {
+    struct load *load = container_of(reading, struct load, reading);
+
     point_reader_close(load->reader);
     load->reader = NULL;
 }
 
-/* Callbacks leave the next step to the timer, because it may close the reader or free everything. */
-static void wake(struct restore_load *load)
+static void stop_reading(struct load *load)
 {
-    if (load->state != LOAD_STOPPED) {
-        env_timer_start(load->service->env, &load->timer, 0);
+    if (load->reader != NULL) {
+        close_reader(&load->reading);
+        (void)task_op_end(&load->reading);
     }
 }
 
-static void give_up(struct restore_load *load, const char *text)
-{
-    if (load->state != LOAD_FAILED && load->state != LOAD_STOPPED) {
-        load->state = LOAD_FAILED;
-        (void)snprintf(load->problem, sizeof load->problem, "node %u: %s", service_self(load->service), text);
-        wake(load);
-    }
-}
-
-/* ---- ops ---- */
-
-static void op_failed(struct restore_load *load, const struct load_op *op)
+/* @object: where the block is from; NULL: the replica could not be started. */
+static void import_failed(struct task *t, const struct partition_import_op *op, const struct object_name *object)
 {
     const struct metadata_partition *p =
-        metadata_fsm_partition_of_group(service_metadata(load->service), op->op.import->log.group);
+        metadata_fsm_partition_of_group(service_metadata(t->service), op->import->log.group);
     char what[METADATA_NAME_MAX + ERRMSG_SIZE];
     char text[BUCKET_ERRMSG_SIZE];
 
     (void)snprintf(what, sizeof what, "cannot be restored to %s/%u: %s", p != NULL ? p->topic->name : "a topic",
-                   p != NULL ? p->partition : 0, err_text(op->op.error));
-    if (op->op.error == ERR_NO_SPACE) {
+                   p != NULL ? p->partition : 0, err_text(op->error));
+    if (op->error == ERR_NO_SPACE) {
         (void)snprintf(text, sizeof text,
                        "its log is over %u %% full: add disk space or nodes, or restore fewer topics",
-                       load->shared.fill_percent);
-        give_up(load, text);
-    } else if (op->op.buf != NULL) {
-        source_describe(&load->source, &op->object, what, text);
-        give_up(load, text);
+                       op->import->job->fill_percent);
+    } else if (object != NULL) {
+        source_describe(&((struct restore_work *)job_state(t))->source, object, what, text);
     } else {
         (void)snprintf(text, sizeof text, "the backup %s", what);
-        give_up(load, text);
     }
+    restore_work_failed(t, text);
 }
 
-static void op_free(struct load_op *op)
-{
-    list_remove(&op->link);
-    buf_release(op->op.buf);
-    free(op);
-}
-
-static void on_op_done(struct shard_op *shard_op)
-{
-    struct load_op *op = container_of(shard_op, struct load_op, op.op);
-    struct restore_load *load = op->load;
-
-    if (op->op.error != 0 && load->state != LOAD_STOPPED) {
-        op_failed(load, op);
-    } else if (op->op.error == 0 && op->op.buf == NULL) {
-        container_of(op->op.import, struct load_replica, import)->started = true;
-        control_import_end(load->service->control, op->op.import->log.group, true);
-    }
-    load->bytes += op->op.written_bytes;
-    if (load->reader != NULL) {
-        point_reader_hold(load->reader, -((int64_t)op->op.block.size + OP_BYTES));
-    }
-    op_free(op);
-    if (list_empty(&load->ops) && load->state != LOAD_READING) {
-        wake(load);
-    }
-}
-
-/* @block NULL: finish the replica. */
-static int submit(struct restore_load *load, struct load_replica *replica, const struct point_reader_block *block)
-{
-    struct load_op *op = calloc(1, sizeof *op);
-
-    if (op == NULL) {
-        return ERR_NOMEM;
-    }
-    op->load = load;
-    op->op.op.run = partition_import_run;
-    op->op.op.done = on_op_done;
-    op->op.import = &replica->import;
-    if (block != NULL) {
-        op->object = *block->object;
-        op->op.buf = buf_acquire(block->buf);
-        op->op.bytes = block->bytes;
-        op->op.block = *block->info;
-        op->op.block.sha256 = (ProtobufCBinaryData){0};
-        point_reader_hold(load->reader, (int64_t)block->info->size + OP_BYTES);
-    }
-    list_push_back(&load->ops, &op->link);
-    shards_submit(cluster_shards(load->service->cluster), replica->import.log.group, &op->op.op);
-    return 0;
-}
-
-/* ---- reading ---- */
-
-static int on_begin(void *data, struct point_reader *reader, const struct point *point)
-{
-    struct restore_load *load = data;
-
-    load->shared.commits = calloc(point->n_commits + 1, sizeof *point->commits);
-    if (load->shared.commits == NULL) {
-        return ERR_NOMEM;
-    }
-    for (size_t i = 0; i < point->n_commits; i++) {
-        load->shared.commits[load->shared.n_commits++] = point->commits[i];
-    }
-    for (size_t i = 0; i < load->n_replicas; i++) {
-        const struct point_row *row = point_row(point, load->replicas[i].import.source_group);
-        const struct point_tier *tier = point_tier(point, load->replicas[i].import.source_group);
-        if (row != NULL) {
-            load->replicas[i].import.skip_before = tier != NULL ? tier->restore_from : 0;
-            point_reader_want(reader, row, &load->replicas[i]);
-        }
-    }
-    return 0;
-}
-
-static int on_block(void *data, const struct point_reader_block *block)
-{
-    return submit(data, block->group, block);
-}
-
-static void on_end(void *data, int status, const char *errmsg)
-{
-    struct restore_load *load = data;
-
-    if (status != 0) {
-        give_up(load, errmsg);
-    } else if (load->state == LOAD_READING) {
-        load->state = LOAD_READ;
-        wake(load);
-    }
-}
-
-static void on_timer(struct timer *timer)
-{
-    struct restore_load *load = container_of(timer, struct restore_load, timer);
-
-    stop_reading(load);
-    if (load->state == LOAD_READ && list_empty(&load->ops)) {
-        load->state = LOAD_FINISHING;
-        for (size_t i = 0; i < load->n_replicas; i++) {
-            if (submit(load, &load->replicas[i], NULL) != 0) {
-                give_up(load, err_text(ERR_NOMEM));
-            }
-        }
-    } else if (load->state == LOAD_FINISHING && list_empty(&load->ops)) {
-        load->state = LOAD_DONE;
-    }
-    restore_job_step(load->service);
-}
-
-/* ---- beginning and end ---- */
+/* ---- choosing the replicas ---- */
 
 static void share_job(struct import_job *shared, const struct restore_job *job)
 {
@@ -224,124 +86,211 @@ static void share_job(struct import_job *shared, const struct restore_job *job)
     qsort(shared->pairs, shared->n_pairs, sizeof *shared->pairs, import_pair_compare);
 }
 
-static void start_reading(struct restore_load *load, const struct restore_job *job)
+/* Waits until the node knows of all its replicas whether it has them. */
+static void choose_replicas(struct task *t)
 {
-    static const struct point_reader_ops ops = {on_begin, on_block, on_end};
-    struct service *s = load->service;
-    char errmsg[ERRMSG_SIZE];
-    struct object_ref point;
-
-    if (restore_source_of_job(s, job, &load->source, &point, errmsg) != 0) {
-        give_up(load, errmsg);
-        return;
-    }
-    load->reader = point_reader_open(&load->source, shards_pool(cluster_shards(s->cluster)), &point, &ops, load);
-    if (load->reader == NULL) {
-        give_up(load, err_text(ERR_NOMEM));
-    }
-}
-
-/* Does nothing until the node knows of all its replicas whether it has them, or if memory is short. */
-static void begin(struct service *s, const struct restore_job *job)
-{
+    const struct restore_job *job = restore_job_of(t->service);
+    struct load *load = t->state;
     size_t n = 0;
 
     for (size_t i = 0; i < job->n_groups; i++) {
-        enum control_import state = control_import_state(s->control, job->groups[i]);
+        enum control_import state = control_import_state(t->service->control, job->groups[i]);
         if (state == CONTROL_IMPORT_UNDECIDED) {
+            job_repeat(t, 0, SERVICE_TICK_MS);
             return;
         }
         n += state == CONTROL_IMPORT_NEEDED;
     }
-    struct restore_load *load = calloc(1, sizeof *load);
-    if (load == NULL) {
-        return;
-    }
-    s->restore->load = load;
-    load->service = s;
-    load->job = job->id;
-    list_init(&load->ops);
-    timer_init(&load->timer, on_timer);
-    load->replicas = calloc(n + 1, sizeof *load->replicas);
-    load->shared.pairs = calloc(job->n_groups + 1, sizeof *load->shared.pairs);
+    load->replicas = task_alloc(t, n + 1, sizeof *load->replicas);
+    load->shared.pairs = task_alloc(t, job->n_groups + 1, sizeof *load->shared.pairs);
     if (load->replicas == NULL || load->shared.pairs == NULL) {
-        restore_load_free(s);
         return;
     }
     share_job(&load->shared, job);
     for (size_t i = 0; i < job->n_groups; i++) {
         struct partition_import *import = &load->replicas[load->n_replicas].import;
-        if (control_import_begin(s->control, job->groups[i], &import->log)) {
+        if (control_import_begin(t->service->control, job->groups[i], &import->log)) {
             import->job = &load->shared;
             import->source_group = job->source_groups[i];
             load->n_replicas++;
         }
     }
-    if (load->n_replicas == 0) {
-        load->state = LOAD_DONE;
-    } else {
-        start_reading(load, job);
+    assert(load->n_replicas == n);
+    if (n == 0) {
+        restore_work_done(t);
     }
 }
 
-struct restore_outcome restore_load_step(struct service *s, const struct restore_job *job)
+/* ---- writing the blocks ---- */
+
+static int choose_groups(void *task, struct point_reader *reader, const struct point *point)
 {
-    struct restore_outcome outcome = {.state = RESTORE_WORKS, .problem = ""};
+    struct load *load = ((struct task *)task)->state;
 
-    if (s->restore->load == NULL) {
-        begin(s, job);
+    load->shared.commits = task_alloc(task, point->n_commits + 1, sizeof *point->commits);
+    if (load->shared.commits == NULL) {
+        return ERR_NOMEM;
     }
-    const struct restore_load *load = s->restore->load;
-    if (load == NULL || load->state == LOAD_STOPPED) {
-        return outcome;
+    for (size_t i = 0; i < point->n_commits; i++) {
+        load->shared.commits[load->shared.n_commits++] = point->commits[i];
     }
-    outcome.bytes = load->bytes;
-    outcome.problem = load->state == LOAD_FAILED ? load->problem : load->source.problem;
-    if (load->state == LOAD_DONE || load->state == LOAD_FAILED) {
-        outcome.state = load->state == LOAD_DONE ? RESTORE_DONE : RESTORE_GAVE_UP;
-    }
-    return outcome;
-}
-
-void restore_load_stop(struct service *s, uint64_t keep_job, bool crashed)
-{
-    struct restore_load *load = s->restore->load;
-
-    if (load == NULL || (load->job == keep_job && load->state != LOAD_STOPPED)) {
-        return;
-    }
-    load->state = LOAD_STOPPED;
-    load->source.crashed = crashed;
-    env_timer_stop(s->env, &load->timer);
-    stop_reading(load);
-    source_close(&load->source);
-    if (crashed || !list_empty(&load->ops)) {
-        return;
-    }
-    for (size_t i = 0; i < load->n_replicas && !s->ending; i++) {
-        if (!load->replicas[i].started) {
-            control_import_end(s->control, load->replicas[i].import.log.group, false);
+    for (size_t i = 0; i < load->n_replicas; i++) {
+        struct partition_import *import = &load->replicas[i].import;
+        const struct point_row *row = point_row(point, import->source_group);
+        const struct point_tier *tier = point_tier(point, import->source_group);
+        if (row != NULL) {
+            import->skip_before = tier != NULL ? tier->restore_from : 0;
+            point_reader_want(reader, row, import);
         }
     }
-    restore_load_free(s);
+    return 0;
 }
 
-void restore_load_free(struct service *s)
+static void block_written(struct task *t, void *data)
 {
-    struct restore_load *load = s->restore->load;
+    const struct block_write *write = t->state;
+    struct load *load = t->parent->state;
 
-    if (load == NULL) {
-        return;
+    ((struct restore_work *)job_state(t))->bytes += write->op.written_bytes;
+    if (write->op.error != 0) {
+        import_failed(t, &write->op, &write->object);
+        stop_reading(load);
+    } else if (load->reader != NULL) {
+        point_reader_hold(load->reader, -((int64_t)write->op.block.size + BLOCK_OVERHEAD_BYTES));
     }
-    list_for_each_safe (pos, &load->ops) {
-        op_free(list_entry(pos, struct load_op, link));
+    task_finish(t);
+}
+
+static void block_write_free(struct task *t)
+{
+    buf_release(((struct block_write *)t->state)->op.buf);
+}
+
+static int write_block(void *task, const struct point_reader_block *block)
+{
+    static const struct task_kind kind = {.size = sizeof(struct block_write), .free = block_write_free};
+    struct task *t = task_spawn(task, &kind, NULL);
+
+    if (t == NULL) {
+        return ERR_NOMEM;
     }
+    struct block_write *write = t->state;
+    write->object = *block->object;
+    write->op.op.run = partition_import_run;
+    write->op.import = block->group;
+    write->op.buf = buf_acquire(block->buf);
+    write->op.bytes = block->bytes;
+    write->op.block = *block->info;
+    write->op.block.sha256 = (ProtobufCBinaryData){0};
+    point_reader_hold(((struct load *)t->parent->state)->reader, (int64_t)block->info->size + BLOCK_OVERHEAD_BYTES);
+    task_on_shard(t, write->op.import->log.group, &write->op.op, block_written);
+    return 0;
+}
+
+static void reading_ended(void *task, int status, const char *errmsg)
+{
+    if (status != 0) {
+        restore_work_failed(task, errmsg);
+    }
+    stop_reading(((struct task *)task)->state);
+}
+
+static void write_blocks(struct task *t)
+{
+    static const struct point_reader_ops ops = {choose_groups, write_block, reading_ended};
+    struct restore_work *w = job_state(t);
+    struct load *load = t->state;
+
+    load->reader = point_reader_open(&w->source, shards_pool(cluster_shards(t->service->cluster)), &w->point, &ops, t);
+    if (load->reader == NULL) {
+        restore_work_failed(t, err_text(ERR_NOMEM));
+    } else {
+        task_op_begin(t, &load->reading, close_reader);
+    }
+}
+
+/* ---- starting the replicas ---- */
+
+static void hand_back(struct task *t, struct load_replica *replica)
+{
+    assert(!replica->handed_back);
+    replica->handed_back = true;
+    control_import_end(t->service->control, replica->import.log.group,
+                       replica->start.import != NULL && replica->start.error == 0);
+}
+
+static void replica_started(struct task *t, void *op)
+{
+    struct load_replica *replica = container_of(op, struct load_replica, start.op);
+
+    if (replica->start.error != 0) {
+        import_failed(t, &replica->start, NULL);
+    } else {
+        hand_back(t, replica);
+    }
+}
+
+static void start_replicas(struct task *t)
+{
+    struct load *load = t->state;
+
+    assert(load->reader == NULL);
+    for (size_t i = 0; i < load->n_replicas; i++) {
+        struct load_replica *replica = &load->replicas[i];
+        /* The shard overwrites the error. It stays if the operation cannot be submitted. */
+        replica->start =
+            (struct partition_import_op){{.run = partition_import_run}, &replica->import, .error = ERR_NOMEM};
+        task_on_shard(t, replica->import.log.group, &replica->start.op, replica_started);
+    }
+}
+
+/* A replica may have started after the round was cancelled. */
+static void load_drained(struct task *t)
+{
+    struct load *load = t->state;
+
+    for (size_t i = 0; i < load->n_replicas; i++) {
+        if (!load->replicas[i].handed_back) {
+            hand_back(t, &load->replicas[i]);
+        }
+    }
+}
+
+static void load_free(struct task *t)
+{
+    struct load *load = t->state;
+
     for (size_t i = 0; i < load->n_replicas; i++) {
         partition_import_close(&load->replicas[i].import);
     }
-    free(load->replicas);
-    free(load->shared.commits);
-    free(load->shared.pairs);
-    free(load);
-    s->restore->load = NULL;
 }
+
+static void load_check(const struct task *t)
+{
+    const struct restore_work *w = job_state(t);
+    const struct load *load = t->state;
+
+    assert(load->reader == NULL || w->state == RESTORE_RUNNING);
+    for (size_t i = 0; i < load->n_replicas; i++) {
+        assert(load->replicas[i].start.import == NULL || load->reader == NULL); /* all blocks come first */
+        assert(load->replicas[i].handed_back || w->state != RESTORE_DONE);
+    }
+}
+
+static uint64_t load_generation(struct service *s, uint64_t key)
+{
+    return restore_in_phase(s, RESTORE_COPYING);
+}
+
+const struct job_kind restore_load_job = {
+    .name = "restore_load",
+    .generation = load_generation,
+    .steps = (const struct job_step[]){{"choose the replicas", choose_replicas},
+                                       {"open the backup", restore_open_backup},
+                                       {"write the records", write_blocks},
+                                       {"start the replicas", start_replicas},
+                                       {"finish", restore_work_done},
+                                       {0}},
+    .round = {sizeof(struct load), .drained = load_drained, .free = load_free, .check = load_check},
+    RESTORE_WORK_FIELDS,
+};

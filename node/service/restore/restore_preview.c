@@ -10,25 +10,29 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/service/service_audit.h"
-#include "proto/base/arena.h"
+#include "proto/native/merge.h"
 #include "raft/bucket/read/point_search.h"
 
 #define PREVIEWS_MAX 4
 #define POINTS_MAX 1000u /* in a response, like the next one */
 #define GAPS_MAX 1000u
+#define KEPT_MS 30000u /* after the last request for it */
+
+struct restore_feature {
+    struct list previews;
+};
 
 struct restore_preview {
     struct list link;
-    struct service *service;
+    struct task *task;
     Cairn__Native__RestoreRequest *request;
-    uint64_t asked_ms;
+    uint64_t requested_ms;
     struct source source;
     struct point_search search;
     struct restore_saved saved;
     bool done;
     char refusal[RESTORE_TEXT_SIZE];
     /* The plan. */
-    struct arena arena;
     Cairn__Native__RestoreResponse response;
     Cairn__Native__RestoreJob job;
     Cairn__Native__RestoreSpec spec;
@@ -64,33 +68,27 @@ static void fail(struct restore_preview *p, int error, const char *text)
 /* An array of @n pointers to initialized messages. NULL: out of memory. */
 static void *messages(struct restore_preview *p, const ProtobufCMessageDescriptor *kind, size_t n)
 {
-    void *pointers;
-    void *items;
+    void **pointers = (void **)task_alloc(p->task, n + 1, sizeof(void *));
+    char *items = task_alloc(p->task, n + 1, kind->sizeof_message);
 
-    if (arena_alloc(&p->arena, n + 1, sizeof(void *), &pointers) != 0 ||
-        arena_alloc(&p->arena, n + 1, kind->sizeof_message, &items) != 0) {
-        return NULL;
+    for (size_t i = 0; pointers != NULL && items != NULL && i < n; i++) {
+        pointers[i] = items + i * kind->sizeof_message;
+        protobuf_c_message_init(kind, pointers[i]);
     }
-    for (size_t i = 0; i < n; i++) {
-        ((void **)pointers)[i] = (char *)items + i * kind->sizeof_message;
-        protobuf_c_message_init(kind, ((void **)pointers)[i]);
-    }
-    return pointers;
+    return items != NULL ? (void *)pointers : NULL;
 }
 
 static bool allocate_plan(struct restore_preview *p)
 {
     Cairn__Native__RestoreResponse *r = &p->response;
     size_t n_topics = metadata_fsm_topic_count(p->saved.metadata);
-    void *left_out = NULL;
 
     r->topics = (Cairn__Native__RestoreTopic **)messages(p, &cairn__native__restore_topic__descriptor, n_topics);
     r->gaps = (Cairn__Native__RestoreGap **)messages(p, &cairn__native__restore_gap__descriptor, GAPS_MAX);
     r->points =
         (Cairn__Native__RestorePoint **)messages(p, &cairn__native__restore_point__descriptor, p->search.n_summaries);
-    int rv = arena_alloc(&p->arena, n_topics + 1, sizeof(char *), &left_out);
-    r->left_out = (char **)left_out;
-    return rv == 0 && r->topics != NULL && r->gaps != NULL && r->points != NULL;
+    r->left_out = (char **)task_alloc(p->task, n_topics + 1, sizeof(char *));
+    return r->left_out != NULL && r->topics != NULL && r->gaps != NULL && r->points != NULL;
 }
 
 /* Returns the bytes of the group. */
@@ -116,7 +114,7 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
 
     topic->name = (char *)(uintptr_t)restore_name(&p->spec, t);
     topic->partitions = t->n_partitions;
-    topic->replicas = restore_replication(p->service, t);
+    topic->replicas = restore_replication(p->task->service, t);
     topic->expired_records = -1;
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct point_tier *tier = point_tier(p->saved.point, t->partitions[i].group);
@@ -173,7 +171,7 @@ static void note_points(struct restore_preview *p)
 
 static void check_cluster(struct restore_preview *p)
 {
-    const struct metadata_fsm *m = service_metadata(p->service);
+    const struct metadata_fsm *m = service_metadata(p->task->service);
     char text[ERRMSG_SIZE];
 
     if (metadata_fsm_restore_job(m) != NULL) {
@@ -251,16 +249,16 @@ static bool has_named_topics(struct restore_preview *p)
 
 /* ---- reading ---- */
 
-static void on_saved(struct restore_saved *saved, int status, const char *errmsg)
+static void metadata_replayed(struct task *t, int status, const char *errmsg)
 {
-    struct restore_preview *p = container_of(saved, struct restore_preview, saved);
+    struct restore_preview *p = t->state;
 
     if (status != 0) {
         fail(p, status, errmsg);
     } else if (!allocate_plan(p)) {
         fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
     } else if (has_named_topics(p)) {
-        p->spec.time_ms = saved->point->time_ms;
+        p->spec.time_ms = p->saved.point->time_ms;
         note_contents(p);
         note_points(p);
         check_cluster(p);
@@ -270,7 +268,7 @@ static void on_saved(struct restore_saved *saved, int status, const char *errmsg
     }
 }
 
-static void on_found(struct point_search *search, int status)
+static void point_found(struct point_search *search, int status)
 {
     struct restore_preview *p = container_of(search, struct restore_preview, search);
 
@@ -280,16 +278,13 @@ static void on_found(struct point_search *search, int status)
     }
     p->spec.cluster = (ProtobufCBinaryData){sizeof p->source.cluster.bytes, p->source.cluster.bytes};
     p->spec.point = object_ref_encode(&search->found, &p->point);
-    if (restore_saved_read(&p->saved, p->service, &p->source, &search->found, false, on_saved) != 0) {
-        fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
-    }
+    restore_saved_read(p->task, &p->saved, &p->source, &search->found, false, metadata_replayed);
 }
 
 static void init_plan(struct restore_preview *p)
 {
-    struct service *s = p->service;
+    struct service *s = p->task->service;
 
-    arena_init(&p->arena, SIZE_MAX);
     cairn__native__restore_response__init(&p->response);
     cairn__native__restore_job__init(&p->job);
     cairn__native__restore_spec__init(&p->spec);
@@ -330,52 +325,109 @@ static int check_request(const Cairn__Native__RestoreRequest *m, char *text)
 
 static Cairn__Native__RestoreRequest *copy_request(const Cairn__Native__RestoreRequest *request)
 {
-    uint8_t *bytes = malloc(cairn__native__restore_request__get_packed_size(request));
-    Cairn__Native__RestoreRequest *copy = NULL;
+    size_t size;
+    uint8_t *bytes = message_pack(request, &size);
+    Cairn__Native__RestoreRequest *copy =
+        bytes != NULL ? cairn__native__restore_request__unpack(NULL, size, bytes) : NULL;
 
-    if (bytes != NULL) {
-        copy =
-            cairn__native__restore_request__unpack(NULL, cairn__native__restore_request__pack(request, bytes), bytes);
-    }
     free(bytes);
     return copy;
 }
 
-static int begin(struct service *s, const Cairn__Native__RestoreRequest *request, char *text)
-{
-    struct restore_preview *p = calloc(1, sizeof *p);
+/* ---- the task ---- */
 
-    if (p != NULL) {
-        p->request = copy_request(request);
+static void preview_init(struct task *t)
+{
+    struct restore_preview *p = t->state;
+
+    p->task = t;
+    p->requested_ms = env_now_ms(t->service->env);
+    list_init(&p->link);
+}
+
+static void preview_stop(struct task *t)
+{
+    struct restore_preview *p = t->state;
+
+    list_remove(&p->link);
+    restore_saved_close(&p->saved);
+    point_search_close(&p->search);
+    source_close(&p->source);
+}
+
+static void preview_free(struct task *t)
+{
+    struct restore_preview *p = t->state;
+
+    source_release(&p->source);
+    message_free(p->request);
+}
+
+static void preview_check(const struct task *t)
+{
+    const struct restore_preview *p = t->state;
+
+    assert(!list_empty(&p->link));
+    assert(p->done == (p->response.job != NULL || p->response.error != 0)); /* a plan, a refusal, or both */
+}
+
+static void expire(struct task *t, void *data)
+{
+    uint64_t unused_ms = env_now_ms(t->service->env) - ((struct restore_preview *)t->state)->requested_ms;
+
+    if (unused_ms >= KEPT_MS) {
+        task_finish(t);
+    } else {
+        task_sleep(t, (uint32_t)(KEPT_MS - unused_ms), expire, NULL);
     }
-    if (p == NULL || p->request == NULL) {
-        free(p);
-        (void)snprintf(text, ERRMSG_SIZE, "%s", err_text(ERR_NOMEM));
-        return ERR_NOMEM;
-    }
-    p->service = s;
-    p->asked_ms = env_now_ms(s->env);
-    list_push_back(&s->restore->previews, &p->link);
-    init_plan(p);
-    int rv = restore_source_of_preview(s, &p->spec, &p->source, text);
+}
+
+static int search_point(struct restore_preview *p, char *text)
+{
+    static const struct bucket_params limits = {.attempts = 4, .timeout_ms = 15000}; /* a person is waiting */
+    int rv = restore_source_open(p->task, &p->spec, limits, &p->source, text);
+
     if (rv != 0) {
-        restore_preview_free(p);
         return rv;
     }
     p->search.cluster = p->request->cluster;
-    p->search.own = *cluster_uuid(s->cluster);
+    p->search.own = *cluster_uuid(p->task->service->cluster);
     p->search.skips_own = restore_is_whole(&p->spec);
-    p->search.number = request->point;
-    p->search.time_ms = request->time_ms != 0 ? request->time_ms : INT64_MAX;
-    p->search.summaries_max = MIN(request->list_points, POINTS_MAX);
-    p->search.done = on_found;
+    p->search.number = p->request->point;
+    p->search.time_ms = p->request->time_ms != 0 ? p->request->time_ms : INT64_MAX;
+    p->search.summaries_max = MIN(p->request->list_points, POINTS_MAX);
+    p->search.done = point_found;
     point_search_start(&p->search, &p->source);
     return 0;
 }
 
+static int begin_preview(struct service *s, const Cairn__Native__RestoreRequest *request, char *text)
+{
+    static const struct task_kind kind = {sizeof(struct restore_preview), preview_init, preview_stop,
+                                          .free = preview_free, .check = preview_check};
+    struct task *t = task_new(s, &kind);
+    struct restore_preview *p = t != NULL ? t->state : NULL;
+    int rv = task_new_error(s);
+
+    (void)snprintf(text, ERRMSG_SIZE, "%s", err_text(rv));
+    if (p != NULL) {
+        p->request = copy_request(request);
+    }
+    if (p != NULL && p->request != NULL) {
+        list_push_back(&s->restore->previews, &p->link);
+        task_sleep(t, KEPT_MS, expire, NULL);
+        init_plan(p);
+        rv = search_point(p, text);
+    }
+    if (rv != 0) {
+        task_cancel(t);
+    }
+    return rv;
+}
+
 /* ---- the list of previews ---- */
 
-struct restore_preview *restore_preview_find(struct service *s, uint64_t request_id)
+static struct restore_preview *find_preview(struct service *s, uint64_t request_id)
 {
     list_for_each (pos, &s->restore->previews) {
         struct restore_preview *p = list_entry(pos, struct restore_preview, link);
@@ -386,13 +438,13 @@ struct restore_preview *restore_preview_find(struct service *s, uint64_t request
     return NULL;
 }
 
-int restore_preview_ask(struct service *s, const Cairn__Native__RestoreRequest *request, char *text)
+int restore_preview_request(struct service *s, const Cairn__Native__RestoreRequest *request, char *text)
 {
-    struct restore_preview *p = restore_preview_find(s, request->request_id);
+    struct restore_preview *p = find_preview(s, request->request_id);
     size_t n = 0;
 
     if (p != NULL) {
-        p->asked_ms = env_now_ms(s->env);
+        p->requested_ms = env_now_ms(s->env);
         return 0;
     }
     list_for_each (pos, &s->restore->previews) {
@@ -403,32 +455,29 @@ int restore_preview_ask(struct service *s, const Cairn__Native__RestoreRequest *
         return ERR_BUSY;
     }
     int rv = check_request(request, text);
-    return rv != 0 ? rv : begin(s, request, text);
+    return rv != 0 ? rv : begin_preview(s, request, text);
 }
 
-Cairn__Native__RestoreResponse *restore_preview_result(struct restore_preview *p)
+Cairn__Native__RestoreResponse *restore_preview_result(struct service *s, uint64_t request_id)
 {
+    struct restore_preview *p = find_preview(s, request_id);
+
     return p != NULL && p->done ? &p->response : NULL;
 }
 
-void restore_preview_free(struct restore_preview *p)
+void restore_preview_end(struct service *s, uint64_t request_id)
 {
-    list_remove(&p->link);
-    restore_saved_close(&p->saved);
-    point_search_close(&p->search);
-    source_close(&p->source);
-    arena_close(&p->arena);
-    cairn__native__restore_request__free_unpacked(p->request, NULL);
-    free(p);
+    struct restore_preview *p = find_preview(s, request_id);
+
+    task_cancel(p != NULL ? p->task : NULL);
 }
 
-void restore_previews_expire(struct service *s, uint64_t before_ms, bool crashed)
+int service_init_restore(struct service *s)
 {
-    list_for_each_safe (pos, &s->restore->previews) {
-        struct restore_preview *p = list_entry(pos, struct restore_preview, link);
-        if (p->asked_ms < before_ms) {
-            p->source.crashed = crashed;
-            restore_preview_free(p);
-        }
+    s->restore = calloc(1, sizeof *s->restore);
+    if (s->restore == NULL) {
+        return ERR_NOMEM;
     }
+    list_init(&s->restore->previews);
+    return 0;
 }

@@ -17,7 +17,7 @@ static int want(struct point_reader *reader, const struct point_row *row, struct
     return rv;
 }
 
-static int on_begin(void *data, struct point_reader *reader, const struct point *point)
+static int choose_groups(void *data, struct point_reader *reader, const struct point *point)
 {
     struct restore_saved *saved = data;
     int rv = want(reader, point_row(point, METADATA_GROUP), &saved->replays[0], &metadata_fsm_kind);
@@ -32,7 +32,7 @@ static int on_begin(void *data, struct point_reader *reader, const struct point 
     return rv;
 }
 
-static int on_block(void *data, const struct point_reader_block *block)
+static int replay_block(void *data, const struct point_reader_block *block)
 {
     struct block_entries entries;
     int rv = block_entries_decode(block->info, block->buf, block->bytes, &entries);
@@ -59,30 +59,42 @@ static int commit_decided(struct restore_saved *saved)
     return rv;
 }
 
-static void on_end(void *data, int status, const char *errmsg)
+static void reading_ended(void *data, int status, const char *errmsg)
 {
     struct restore_saved *saved = data;
+    struct task *t = saved->op.task;
 
     saved->metadata = saved->replays[0].fsm;
+    if (!task_op_end(&saved->op)) {
+        return;
+    }
     if (status == 0 && uuid_is_nil(metadata_fsm_cluster_id(saved->metadata))) {
-        saved->done(saved, ERR_NOT_FOUND, "the restore point has no copy of the metadata yet: choose a later one");
+        saved->done(t, ERR_NOT_FOUND, "the restore point has no copy of the metadata yet: choose a later one");
     } else if (status == 0 && commit_decided(saved) != 0) {
-        saved->done(saved, ERR_NOMEM, err_text(ERR_NOMEM));
+        saved->done(t, ERR_NOMEM, err_text(ERR_NOMEM));
     } else {
-        saved->done(saved, status, errmsg);
+        saved->done(t, status, errmsg);
     }
 }
 
-int restore_saved_read(struct restore_saved *saved, struct service *s, struct source *source,
-                       const struct object_ref *point, bool with_coordinators,
-                       void (*done)(struct restore_saved *saved, int status, const char *errmsg))
+static void cancel_reading(struct task_op *op)
 {
-    static const struct point_reader_ops ops = {on_begin, on_block, on_end};
+    restore_saved_close(container_of(op, struct restore_saved, op));
+}
 
+void restore_saved_read(struct task *t, struct restore_saved *saved, struct source *source,
+                        const struct object_ref *point, bool with_coordinators, restore_saved_cb *done)
+{
+    static const struct point_reader_ops ops = {choose_groups, replay_block, reading_ended};
+
+    assert(saved->reader == NULL);
     saved->done = done;
     saved->with_coordinators = with_coordinators;
-    saved->reader = point_reader_open(source, shards_pool(cluster_shards(s->cluster)), point, &ops, saved);
-    return saved->reader == NULL ? ERR_NOMEM : 0;
+    task_op_begin(t, &saved->op, cancel_reading);
+    saved->reader = point_reader_open(source, shards_pool(cluster_shards(t->service->cluster)), point, &ops, saved);
+    if (saved->reader == NULL) {
+        reading_ended(saved, ERR_NOMEM, err_text(ERR_NOMEM));
+    }
 }
 
 void restore_saved_close(struct restore_saved *saved)

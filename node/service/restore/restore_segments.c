@@ -4,13 +4,8 @@
  * The source deletes old segments first. So each pass takes only the oldest missing ones of each partition, twice as
  * many as the pass before. Objects go through this node, because they are verified, and because the two buckets may be
  * on different servers. */
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/backup/segment_inventory.h"
 #include "node/service/restore/restore_internal.h"
-#include "node/shard/backup/backup.h"
 
 #define TRANSFERS 4 /* segments in memory at once; one while memory is short */
 #define FIRST_QUOTA 8u
@@ -18,315 +13,257 @@
 #define RETRY_MS 1000u
 #define LEADER_WAIT_MS 200u
 
-struct transfer {
-    struct restore_segments *owner;
-    bool busy;
-    size_t partition; /* in the job's groups */
-    struct tier_segment segment;
-    struct source_read read;
-    struct bucket_request put;
-    struct timer retry;
-};
-
-struct progress {
+struct partition_copy {
+    uint64_t group;
+    uint64_t source_group;
     bool done;
     uint64_t bytes; /* that this cluster's bucket has */
 };
 
-struct restore_segments {
-    struct service *service;
-    uint64_t job;
-    enum {
-        SEGMENTS_CHOOSING, /* the next partition */
-        SEGMENTS_LISTING,  /* its inventory is being taken */
-        SEGMENTS_COPYING,  /* transfers of its missing segments begin */
-        SEGMENTS_DONE,
-        SEGMENTS_FAILED
-    } state;
-    struct source source;
+struct segments {
     struct bucket *bucket;
-    struct progress *partitions; /* one for each of the job's groups */
+    struct partition_copy *partitions;
+    size_t n_partitions;
+    /* The present pass. */
     size_t next_partition;
-    uint32_t quota;                     /* of each partition in this pass */
-    bool has_copied;                    /* in this pass */
-    struct segment_inventory inventory; /* of the partition before @next_partition */
+    uint32_t quota; /* of each partition */
+    bool has_copied;
+    uint32_t n_transfers;
+    /* The partition before @next_partition. */
+    struct segment_inventory inventory;
+    bool listing; /* @inventory is being taken */
     size_t next_segment;
     uint32_t quota_left;
-    struct transfer transfers[TRANSFERS];
-    uint32_t n_busy;
-    uint64_t bytes;
-    struct timer timer;
-    char problem[RESTORE_TEXT_SIZE];
 };
 
-static void wake(struct restore_segments *r, uint64_t delay_ms)
-{
-    env_timer_start(r->service->env, &r->timer, delay_ms);
-}
+/* A child of the round, for each segment that is being copied. */
+struct transfer {
+    struct partition_copy *partition;
+    struct tier_segment segment;
+    struct backup_read get;
+    struct task_bucket_request put;
+};
 
-static void note_problem(struct restore_segments *r, const char *text)
-{
-    if (r->state != SEGMENTS_FAILED) {
-        (void)snprintf(r->problem, sizeof r->problem, "%s", text);
-    }
-}
+static task_hook continue_pass;
 
-static void give_up(struct restore_segments *r, const char *text)
+static void set_bytes(struct task *t, struct partition_copy *partition, uint64_t bytes)
 {
-    note_problem(r, text);
-    r->state = SEGMENTS_FAILED;
-}
-
-/* NULL: it has ended, and the next tick stops this work. */
-static const struct restore_job *job_of(const struct restore_segments *r)
-{
-    const struct restore_job *job = metadata_fsm_restore_job(service_metadata(r->service));
-
-    return job != NULL && job->id == r->job ? job : NULL;
-}
-
-static void set_bytes(struct restore_segments *r, size_t partition, uint64_t bytes)
-{
-    r->bytes += bytes - r->partitions[partition].bytes;
-    r->partitions[partition].bytes = bytes;
+    ((struct restore_work *)job_state(t))->bytes += bytes - partition->bytes;
+    partition->bytes = bytes;
 }
 
 /* ---- one segment ---- */
 
-static void on_stored(struct bucket_request *request, int status)
-{
-    struct transfer *t = container_of(request, struct transfer, put);
-    struct restore_segments *r = t->owner;
+static task_cb store_segment;
 
-    note_problem(r, status != 0 ? request->errmsg : "");
+static void segment_stored(struct task *t, struct bucket_request *request, int status)
+{
+    struct transfer *transfer = t->state;
+
+    restore_work_note(t, status != 0 ? request->errmsg : "");
     if (status != 0) {
-        env_timer_start(r->service->env, &t->retry, RETRY_MS);
+        task_sleep(t, RETRY_MS, store_segment, NULL);
         return;
     }
-    source_cancel(&t->read);
-    t->busy = false;
-    r->n_busy--;
-    set_bytes(r, t->partition, r->partitions[t->partition].bytes + (uint64_t)t->segment.summary.bytes);
-    wake(r, 0);
+    set_bytes(t, transfer->partition, transfer->partition->bytes + (uint64_t)transfer->segment.summary.bytes);
+    task_finish(t);
 }
 
-static void store(struct timer *timer)
+static void store_segment(struct task *t, void *data)
 {
-    struct transfer *t = container_of(timer, struct transfer, retry);
-    const struct restore_job *job = job_of(t->owner);
+    struct transfer *transfer = t->state;
+    const struct segment_ref *ref = &transfer->segment.ref;
+    struct buf *bytes = transfer->get.read.bytes;
     char name[SEGMENT_NAME_SIZE];
 
-    if (job != NULL) {
-        segment_name_format(cluster_uuid(t->owner->service->cluster), job->groups[t->partition], &t->segment.ref.name,
-                            name);
-        bucket_put(t->owner->bucket, &t->put, name, t->read.bytes, t->read.bytes->data, segment_size(&t->segment.ref),
-                   on_stored);
+    segment_name_format(cluster_uuid(t->service->cluster), transfer->partition->group, &ref->name, name);
+    bucket_put(((struct segments *)t->parent->state)->bucket, &transfer->put.request, name, bytes, bytes->data,
+               segment_size(ref), task_bucket_cb(t, &transfer->put, segment_stored));
+}
+
+static void segment_read(struct task *t, struct source_read *read, int status)
+{
+    if (status != 0) {
+        restore_work_failed(t, read->req.errmsg);
+        task_finish(t);
+    } else {
+        store_segment(t, NULL);
     }
 }
 
-static void on_read(struct source_read *read, int status)
+static void transfer_stop(struct task *t)
 {
-    struct transfer *t = container_of(read, struct transfer, read);
+    source_cancel(&((struct transfer *)t->state)->get.read);
+}
 
-    if (status != 0) {
-        give_up(t->owner, read->req.errmsg);
-    } else {
-        store(&t->retry);
-    }
+static void transfer_ended(struct task *t, void *transfer)
+{
+    ((struct segments *)t->state)->n_transfers--;
+    continue_pass(t);
 }
 
 /* False: as many as possible are under way. */
-static bool begin_transfer(struct restore_segments *r, const struct restore_job *job,
-                           const struct tier_segment *segment)
+static bool begin_transfer(struct task *t, const struct tier_segment *segment)
 {
-    struct transfer *t = r->transfers;
+    static const struct task_kind kind = {.size = sizeof(struct transfer), .stop = transfer_stop};
+    struct segments *r = t->state;
+    uint32_t limit = buf_pool_is_short(shards_pool(cluster_shards(t->service->cluster))) ? 1 : TRANSFERS;
+    struct task *child = r->n_transfers < limit ? task_spawn(t, &kind, transfer_ended) : NULL;
 
-    if (r->n_busy == TRANSFERS ||
-        (r->n_busy > 0 && buf_pool_is_short(shards_pool(cluster_shards(r->service->cluster))))) {
+    if (child == NULL) {
         return false;
     }
-    while (t->busy) {
-        t++;
-    }
-    r->n_busy++;
-    t->busy = true;
-    t->partition = r->next_partition - 1;
-    t->segment = *segment;
-    t->read.done = on_read;
-    source_read_segment(&r->source, &t->read, job->source_groups[t->partition], &segment->ref,
-                        segment_size(&segment->ref));
+    struct transfer *transfer = child->state;
+    r->n_transfers++;
+    transfer->partition = &r->partitions[r->next_partition - 1];
+    transfer->segment = *segment;
+    source_read_segment(&((struct restore_work *)job_state(t))->source,
+                        backup_read(child, &transfer->get, segment_read), transfer->partition->source_group,
+                        &segment->ref, segment_size(&segment->ref));
     return true;
 }
 
 /* ---- passes ---- */
 
-static void on_inventory(struct segment_inventory *inventory, int status)
+static void inventory_taken(struct task *t, struct segment_inventory *inventory, int status)
 {
-    struct restore_segments *r = container_of(inventory, struct restore_segments, inventory);
+    struct segments *r = t->state;
+    struct partition_copy *partition = &r->partitions[r->next_partition - 1];
     uint64_t bytes = 0;
     size_t n_there = 0;
 
-    if (r->state == SEGMENTS_FAILED) {
-        return;
-    }
+    r->listing = false;
     if (status != ERR_NOT_LEADER) {
-        note_problem(r, status != 0 ? inventory->request.errmsg : "");
+        restore_work_note(t, status != 0 ? inventory->listing.request.errmsg : "");
     }
-    r->state = status == 0 ? SEGMENTS_COPYING : SEGMENTS_CHOOSING;
-    wake(r, 0);
-    if (status != 0) {
-        return;
-    }
-    for (size_t i = 0; i < inventory->n_segments; i++) {
-        if (segment_inventory_has_object(inventory, &inventory->segments[i].ref)) {
-            bytes += (uint64_t)inventory->segments[i].summary.bytes;
-            n_there++;
+    if (status == 0) {
+        for (size_t i = 0; i < inventory->n_segments; i++) {
+            if (segment_inventory_has_object(inventory, &inventory->segments[i].ref)) {
+                bytes += (uint64_t)inventory->segments[i].summary.bytes;
+                n_there++;
+            }
         }
+        set_bytes(t, partition, bytes);
+        partition->done = n_there == inventory->n_segments;
+        r->next_segment = 0;
+        r->quota_left = r->quota;
     }
-    set_bytes(r, r->next_partition - 1, bytes);
-    r->partitions[r->next_partition - 1].done = n_there == inventory->n_segments;
-    r->next_segment = 0;
-    r->quota_left = r->quota;
+    continue_pass(t);
 }
 
 /* False: it waits for a transfer to end. */
-static bool copy_missing(struct restore_segments *r, const struct restore_job *job)
+static bool copy_missing(struct task *t)
 {
-    for (; r->next_segment < r->inventory.n_segments && r->quota_left > 0; r->next_segment++) {
+    struct segments *r = t->state;
+
+    for (; r->quota_left > 0 && r->next_segment < r->inventory.n_segments; r->next_segment++) {
         const struct tier_segment *segment = &r->inventory.segments[r->next_segment];
         if (segment_inventory_has_object(&r->inventory, &segment->ref)) {
             continue;
         }
-        if (!begin_transfer(r, job, segment)) {
+        if (!begin_transfer(t, segment)) {
             return false;
         }
         r->quota_left--;
         r->has_copied = true;
     }
+    r->quota_left = 0;
     return true;
 }
 
-static void end_pass(struct restore_segments *r, const struct restore_job *job)
+/* The next partition is listed while the last transfers of the previous one are under way. */
+static void continue_pass(struct task *t)
 {
-    size_t n_done = 0;
+    struct segments *r = t->state;
 
-    for (size_t i = 0; i < job->n_groups; i++) {
-        n_done += r->partitions[i].done;
-    }
-    if (n_done == job->n_groups) {
-        r->state = SEGMENTS_DONE;
+    if (job_of(t)->ended || r->listing || !copy_missing(t)) {
         return;
     }
-    wake(r, r->has_copied ? 0 : LEADER_WAIT_MS);
+    while (!r->listing && r->next_partition < r->n_partitions) {
+        struct partition_copy *p = &r->partitions[r->next_partition++];
+        p->done |= metadata_fsm_partition_of_group(service_metadata(t->service), p->group) == NULL;
+        if (!p->done) {
+            r->listing = true;
+            segment_inventory_take(t, &r->inventory, r->bucket, p->group, INVENTORY_FINDS_MISSING, inventory_taken);
+        }
+    }
+}
+
+static void review_pass(struct task *t)
+{
+    struct segments *r = t->state;
+    size_t n_done = 0;
+
+    assert(r->next_partition == r->n_partitions && r->n_transfers == 0 && !r->listing);
+    for (size_t i = 0; i < r->n_partitions; i++) {
+        n_done += r->partitions[i].done;
+    }
+    if (n_done == r->n_partitions) {
+        restore_work_done(t);
+        return;
+    }
+    job_repeat(t, 1, r->has_copied ? 0 : LEADER_WAIT_MS);
     r->quota *= r->has_copied && r->quota < QUOTA_MAX ? 2 : 1;
     r->has_copied = false;
     r->next_partition = 0;
 }
 
-static void on_timer(struct timer *timer)
+/* ---- the job ---- */
+
+static void open_own_bucket(struct task *t)
 {
-    struct restore_segments *r = container_of(timer, struct restore_segments, timer);
-    const struct restore_job *job = job_of(r);
-
-    if (job != NULL && r->state == SEGMENTS_COPYING && copy_missing(r, job)) {
-        r->state = SEGMENTS_CHOOSING;
-    }
-    if (job == NULL || r->state != SEGMENTS_CHOOSING) {
-        return;
-    }
-    while (r->next_partition < job->n_groups) {
-        size_t i = r->next_partition++;
-        r->partitions[i].done |= metadata_fsm_partition_of_group(service_metadata(r->service), job->groups[i]) == NULL;
-        if (!r->partitions[i].done) {
-            r->state = SEGMENTS_LISTING;
-            segment_inventory_take(&r->inventory, r->service, r->bucket, job->groups[i], INVENTORY_FINDS_MISSING,
-                                   on_inventory);
-            return;
-        }
-    }
-    if (r->n_busy == 0) {
-        end_pass(r, job);
-    }
-}
-
-/* ---- beginning and end ---- */
-
-static int open_own_bucket(struct restore_segments *r, char *errmsg)
-{
-    const struct metadata_fsm *m = service_metadata(r->service);
-    Cairn__Backup__Location location = CAIRN__BACKUP__LOCATION__INIT;
-
-    location.url = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL);
-    location.endpoint = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT);
-    location.region = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION);
-    return shard_bucket_open(shards_at(cluster_shards(r->service->cluster), 0), &location, (struct bucket_params){0},
-                             &r->bucket, errmsg);
-}
-
-static struct restore_segments *begin(struct service *s, const struct restore_job *job)
-{
-    struct restore_segments *r = calloc(1, sizeof *r);
-    struct progress *partitions = calloc(job->n_groups + 1, sizeof *partitions);
+    const struct restore_job *job = restore_job_of(t->service);
+    Cairn__Backup__Location location = backup_location(t->service);
+    struct segments *r = t->state;
     char errmsg[ERRMSG_SIZE];
-    struct object_ref point;
 
-    if (r == NULL || partitions == NULL) {
-        free(r);
-        free(partitions);
-        return NULL;
-    }
-    r->service = s;
-    r->job = job->id;
-    r->partitions = partitions;
     r->quota = FIRST_QUOTA;
-    timer_init(&r->timer, on_timer);
-    for (size_t i = 0; i < TRANSFERS; i++) {
-        r->transfers[i].owner = r;
-        timer_init(&r->transfers[i].retry, store);
+    r->partitions = task_alloc(t, job->n_groups + 1, sizeof *r->partitions);
+    for (size_t i = 0; r->partitions != NULL && i < job->n_groups; i++) {
+        r->partitions[r->n_partitions++] =
+            (struct partition_copy){job->groups[i], .source_group = job->source_groups[i]};
     }
-    if (restore_source_of_job(s, job, &r->source, &point, errmsg) != 0 || open_own_bucket(r, errmsg) != 0) {
-        give_up(r, errmsg);
+    if (backup_bucket_open(t->service, &location, (struct bucket_params){0}, &r->bucket, errmsg) != 0) {
+        restore_work_failed(t, errmsg);
     }
-    wake(r, 0);
-    return r;
 }
 
-struct restore_outcome restore_segments_step(struct service *s, const struct restore_job *job)
+static void segments_stop(struct task *t)
 {
-    struct restore_outcome outcome = {.state = job->spec->tiered ? RESTORE_WORKS : RESTORE_DONE, .problem = ""};
+    struct segments *r = t->state;
 
-    if (job->spec->tiered && s->restore->segments == NULL) {
-        s->restore->segments = begin(s, job);
-    }
-    const struct restore_segments *r = s->restore->segments;
-    if (r == NULL) {
-        return outcome;
-    }
-    outcome.bytes = r->bytes;
-    outcome.problem = r->problem[0] != '\0' ? r->problem : r->source.problem;
-    if (r->state == SEGMENTS_DONE || r->state == SEGMENTS_FAILED) {
-        outcome.state = r->state == SEGMENTS_DONE ? RESTORE_DONE : RESTORE_GAVE_UP;
-    }
-    return outcome;
-}
-
-void restore_segments_stop(struct service *s, uint64_t keep_job, bool crashed)
-{
-    struct restore_segments *r = s->restore->segments;
-
-    if (r == NULL || r->job == keep_job) {
-        return;
-    }
-    r->source.crashed = crashed;
-    for (size_t i = 0; i < TRANSFERS; i++) {
-        source_cancel(&r->transfers[i].read);
-        env_timer_stop(s->env, &r->transfers[i].retry);
-    }
-    segment_inventory_close(&r->inventory);
-    env_timer_stop(s->env, &r->timer);
-    source_close(&r->source);
+    segment_inventory_free(&r->inventory);
     bucket_close(r->bucket);
-    free(r->partitions);
-    free(r);
-    s->restore->segments = NULL;
 }
+
+static void segments_check(const struct task *t)
+{
+    const struct segments *r = t->state;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < r->n_partitions; i++) {
+        bytes += r->partitions[i].bytes;
+    }
+    assert(bytes == ((const struct restore_work *)job_state(t))->bytes);
+    assert(r->n_transfers <= TRANSFERS && (r->quota_left == 0 || !r->listing));
+}
+
+static uint64_t segments_generation(struct service *s, uint64_t key)
+{
+    uint64_t id = restore_in_phase(s, RESTORE_COPYING);
+
+    return id != 0 && restore_job_of(s)->spec->tiered ? id : 0;
+}
+
+const struct job_kind restore_segments_job = {
+    .name = "restore_segments",
+    .where = JOB_ON_METADATA_LEADER,
+    .generation = segments_generation,
+    .steps = (const struct job_step[]){{"open the backup", restore_open_backup},
+                                       {"open this cluster's bucket", open_own_bucket},
+                                       {"copy missing segments", continue_pass},
+                                       {"review the pass", review_pass},
+                                       {0}},
+    .round = {sizeof(struct segments), .stop = segments_stop, .check = segments_check},
+    RESTORE_WORK_FIELDS,
+};

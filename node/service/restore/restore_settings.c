@@ -19,7 +19,7 @@ static char *borrow(const char *text)
 
 static int propose(struct restore_step *step, Cairn__Command__MetadataCommand *command)
 {
-    cluster_propose(step->service->cluster, command, step->proposal);
+    task_propose(step->task, command, RESTORE_PROPOSAL_TIMEOUT_MS, step->committed);
     return RESTORE_PROPOSED;
 }
 
@@ -35,12 +35,12 @@ static void set_rules(Cairn__Native__RestoredSubject *subject, const struct regi
 static int propose_subject(struct restore_step *step, Cairn__Native__RestoredSubject *subject)
 {
     Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
+    Cairn__Command__MetadataCommand command = restore_command(&change);
 
     change.id = step->job->id;
     change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_SUBJECT;
     change.subject = subject;
-    restore_propose(step->service, &change, step->proposal);
-    return RESTORE_PROPOSED;
+    return propose(step, &command);
 }
 
 static int next_versions(struct restore_step *step, const struct registry_subject *from)
@@ -100,7 +100,7 @@ int restore_next_schemas(struct restore_step *step)
 /* A password of the backup must not open the account of a user who exists here. */
 static bool exists_here(const struct restore_step *step, enum access_table table, const ProtobufCMessage *item)
 {
-    const struct access *here = metadata_fsm_access(service_metadata(step->service));
+    const struct access *here = metadata_fsm_access(service_metadata(step->task->service));
     const Quota *quota = (const Quota *)item;
 
     if (table == ACCESS_CREDENTIALS) {
@@ -192,7 +192,7 @@ int restore_next_configs(struct restore_step *step)
     struct settings settings = {.n = 0};
 
     for (; at != NULL && settings.n < BATCH_ITEMS; at = cluster_config_next(at)) {
-        if (is_restored_config(service_metadata(step->service), at->key)) {
+        if (is_restored_config(service_metadata(step->task->service), at->key)) {
             add_setting(&settings, at->key, at->value);
         }
     }
@@ -236,7 +236,7 @@ static void collect_configs(const struct restore_step *step, const struct metada
         if (key == NULL || metadata_topic_config_set(t, key) != NULL) {
             continue;
         }
-        const char *here = cluster_config_topic_default(service_metadata(step->service), key);
+        const char *here = cluster_config_topic_default(service_metadata(step->task->service), key);
         const char *there = metadata_topic_config(t, key);
         here = here != NULL ? here : metadata_config_default(key);
         if (there != NULL && here != NULL && there[0] != '\0' && strcmp(here, there) != 0) {
@@ -277,7 +277,7 @@ int restore_next_topic(struct restore_step *step)
     const struct list *all = metadata_fsm_topics(step->saved->metadata);
     const struct list *before = step->cursor.begun ? step->cursor.at : all;
     const Cairn__Native__RestoreSpec *spec = step->job->spec;
-    struct service *s = step->service;
+    struct service *s = step->task->service;
     Cairn__Command__MetadataCommand *placed;
 
     step->cursor = (struct restore_cursor){.begun = true, .at = before->next, .ended = before->next == all};

@@ -1,4 +1,4 @@
-/* Answers the requests. Each begins with a barrier, so that it sees what earlier requests did on other nodes. */
+/* Handles the requests. Each begins with a barrier, so that it sees what earlier requests did on other nodes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,16 +7,23 @@
 #include "node/service/restore/restore_internal.h"
 
 #define TIMEOUT_MAX_MS 10000u
-#define PREVIEW_WAIT_MS 1000u /* then the client is told to ask again */
+#define PREVIEW_WAIT_MS 1000u /* then the client is told to repeat its request */
 
 static void fail(struct service_restore *r, int error, const char *text)
 {
     r->done(r, error, text, NULL);
 }
 
-static const struct restore_job *job_of(const struct service_restore *r)
+static const struct restore_job *current_job(const struct service_restore *r)
 {
-    return metadata_fsm_restore_job(service_metadata(r->service));
+    return restore_job_of(r->service);
+}
+
+static void propose(struct service_restore *r, Cairn__Native__ChangeRestore *change)
+{
+    Cairn__Command__MetadataCommand command = restore_command(change);
+
+    cluster_propose(r->service->cluster, &command, &r->proposal);
 }
 
 /* ---- status ---- */
@@ -32,9 +39,9 @@ static void describe_topic(const struct service_restore *r, const struct metadat
     out->replicas = t->replication;
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct cluster_log_end *end = *next_end < r->ends.n ? &ends[*next_end] : NULL;
-        bool asked = end != NULL && end->group == t->partitions[i].group;
-        *next_end += asked;
-        if (!asked || end->error != 0) {
+        bool requested = end != NULL && end->group == t->partitions[i].group;
+        *next_end += requested;
+        if (!requested || end->error != 0) {
             out->expired_records = -1;
             continue;
         }
@@ -45,7 +52,7 @@ static void describe_topic(const struct service_restore *r, const struct metadat
     }
 }
 
-static void answer_status(struct service_restore *r)
+static void respond_status(struct service_restore *r)
 {
     Cairn__Native__RestoreResponse response = CAIRN__NATIVE__RESTORE_RESPONSE__INIT;
     const struct metadata_fsm *m = service_metadata(r->service);
@@ -55,8 +62,8 @@ static void answer_status(struct service_restore *r)
     struct restore_job_message message;
     size_t next_end = 0;
 
-    if (job_of(r) != NULL) {
-        response.job = restore_job_encode(job_of(r), &message);
+    if (current_job(r) != NULL) {
+        response.job = restore_job_encode(current_job(r), &message);
         response.job->n_groups = response.job->n_source_groups = 0;
     }
     if (topics == NULL || pointers == NULL) {
@@ -76,13 +83,13 @@ static void answer_status(struct service_restore *r)
     free((void *)pointers);
 }
 
-static void on_ends(struct cluster_log_ends *ends)
+static void log_ends_received(struct cluster_log_ends *ends)
 {
-    answer_status(container_of(ends, struct service_restore, ends));
+    respond_status(container_of(ends, struct service_restore, ends));
 }
 
 /* Retention spares old records for a while after their append, but not for long. */
-static void ask_leaders(struct service_restore *r)
+static void request_log_ends(struct service_restore *r)
 {
     struct service *s = r->service;
     const struct metadata_fsm *m = service_metadata(s);
@@ -104,7 +111,7 @@ static void ask_leaders(struct service_restore *r)
             r->ends.ends[r->ends.n++] = end;
         }
     }
-    r->ends.done = on_ends;
+    r->ends.done = log_ends_received;
     cluster_log_ends(s->cluster, &r->ends);
 }
 
@@ -112,43 +119,42 @@ static void ask_leaders(struct service_restore *r)
 
 static bool has_started(const struct service_restore *r)
 {
-    return r->request->action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START && job_of(r) != NULL &&
-           job_of(r)->spec->request_id == r->request->request_id;
-}
-
-/* Answers with the preview, and frees it. @error: of the start. */
-static void answer_preview(struct service_restore *r, int error, const char *text)
-{
-    struct restore_preview *p = restore_preview_find(r->service, r->request->request_id);
-    Cairn__Native__RestoreResponse *plan = restore_preview_result(p);
-
-    if (error != 0 && !has_started(r)) {
-        fail(r, error, text);
-    } else if (plan == NULL || (plan->error != 0 && has_started(r))) {
-        answer_status(r); /* the request was repeated */
-    } else {
-        if (has_started(r)) {
-            plan->job->id = job_of(r)->id;
-            plan->job->phase = job_of(r)->phase;
-        }
-        r->done(r, 0, "", plan);
-    }
-    if (p != NULL) {
-        restore_preview_free(p);
-    }
-}
-
-static void on_started(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
-{
-    struct service_restore *r = container_of(proposal, struct service_restore, proposal);
-
-    restore_job_step(r->service);
-    answer_preview(r, error, reply->text);
+    return r->request->action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START && current_job(r) != NULL &&
+           current_job(r)->spec->request_id == r->request->request_id;
 }
 
 static Cairn__Native__RestoreResponse *plan_of(const struct service_restore *r)
 {
-    return restore_preview_result(restore_preview_find(r->service, r->request->request_id));
+    return restore_preview_result(r->service, r->request->request_id);
+}
+
+/* Responds with the preview, and ends it. @error: of the start. */
+static void respond_preview(struct service_restore *r, int error, const char *text)
+{
+    Cairn__Native__RestoreResponse *plan = plan_of(r);
+    uint64_t request_id = r->request->request_id;
+    struct service *s = r->service; /* @done may free @r */
+
+    if (error != 0 && !has_started(r)) {
+        fail(r, error, text);
+    } else if (plan == NULL || (plan->error != 0 && has_started(r))) {
+        respond_status(r); /* the request was repeated */
+    } else {
+        if (has_started(r)) {
+            plan->job->id = current_job(r)->id;
+            plan->job->phase = current_job(r)->phase;
+        }
+        r->done(r, 0, "", plan);
+    }
+    restore_preview_end(s, request_id);
+}
+
+static void start_committed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    struct service_restore *r = container_of(proposal, struct service_restore, proposal);
+
+    jobs_update_soon(r->service);
+    respond_preview(r, error, reply->text);
 }
 
 static bool has_plan(struct service *s, struct service_wait *wait)
@@ -156,7 +162,7 @@ static bool has_plan(struct service *s, struct service_wait *wait)
     return plan_of(container_of(wait, struct service_restore, wait)) != NULL;
 }
 
-static void on_previewed(struct service_wait *wait, int error)
+static void preview_waited(struct service_wait *wait, int error)
 {
     struct service_restore *r = container_of(wait, struct service_restore, wait);
     Cairn__Native__RestoreResponse pending = CAIRN__NATIVE__RESTORE_RESPONSE__INIT;
@@ -168,22 +174,22 @@ static void on_previewed(struct service_wait *wait, int error)
         pending.pending = true;
         r->done(r, 0, "", &pending);
     } else if (plan_of(r)->error != 0 || r->request->action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN) {
-        answer_preview(r, 0, "");
+        respond_preview(r, 0, "");
     } else {
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_START;
         change.start = plan_of(r)->job->spec;
-        r->proposal.done = on_started;
-        restore_propose(r->service, &change, &r->proposal);
+        r->proposal.done = start_committed;
+        propose(r, &change);
     }
 }
 
 static void preview(struct service_restore *r)
 {
     char text[ERRMSG_SIZE];
-    int rv = restore_preview_ask(r->service, r->request, text);
+    int rv = restore_preview_request(r->service, r->request, text);
 
     r->wait.holds = has_plan;
-    r->wait.done = on_previewed;
+    r->wait.done = preview_waited;
     if (rv != 0) {
         fail(r, rv, text);
     } else if (!service_await(r->service, &r->wait, MIN(r->timeout_ms / 2, PREVIEW_WAIT_MS))) {
@@ -193,14 +199,14 @@ static void preview(struct service_restore *r)
 
 /* ---- finish and cancel ---- */
 
-static void on_ended(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+static void end_committed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     struct service_restore *r = container_of(proposal, struct service_restore, proposal);
 
     if (error != 0) {
         fail(r, error, reply->text);
     } else {
-        answer_status(r);
+        respond_status(r);
     }
 }
 
@@ -208,11 +214,11 @@ static void end_job(struct service_restore *r, bool finish)
 {
     Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
 
-    if (job_of(r) == NULL) {
+    if (current_job(r) == NULL) {
         fail(r, ERR_NOT_FOUND, "no restore is in progress");
         return;
     }
-    change.id = job_of(r)->id;
+    change.id = current_job(r)->id;
     if (finish) {
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH;
         change.finish = true;
@@ -220,28 +226,28 @@ static void end_job(struct service_restore *r, bool finish)
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL;
         change.cancel = true;
     }
-    r->proposal.done = on_ended;
+    r->proposal.done = end_committed;
     r->proposal.everywhere = true;
-    restore_propose(r->service, &change, &r->proposal);
+    propose(r, &change);
 }
 
 /* ---- all requests ---- */
 
-static void on_current(struct cluster_barrier *barrier, int error)
+static void barrier_passed(struct cluster_barrier *barrier, int error)
 {
     struct service_restore *r = container_of(barrier, struct service_restore, barrier);
     Cairn__Native__RestoreAction action = r->request->action;
 
-    if (error != 0 || r->service->ending) {
-        fail(r, error != 0 ? error : ERR_SHUTDOWN, error == ERR_SHUTDOWN || error == 0 ? "" : SERVICE_NO_QUORUM);
+    if (error != 0) {
+        fail(r, error, error == ERR_SHUTDOWN ? "" : SERVICE_NO_QUORUM);
     } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_STATUS) {
-        if (r->request->retention && job_of(r) != NULL && job_of(r)->phase == RESTORE_READY) {
-            ask_leaders(r);
+        if (r->request->retention && current_job(r) != NULL && current_job(r)->phase == RESTORE_READY) {
+            request_log_ends(r);
         } else {
-            answer_status(r);
+            respond_status(r);
         }
     } else if (has_started(r)) {
-        answer_status(r);
+        respond_status(r);
     } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN ||
                action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START) {
         preview(r);
@@ -260,7 +266,7 @@ void service_restore(struct service *s, const struct service_context *ctx, struc
     r->timeout_ms = r->request->timeout_ms != 0 ? MIN(r->request->timeout_ms, TIMEOUT_MAX_MS) : TIMEOUT_MAX_MS;
     r->proposal.user = ctx->who->principal;
     r->proposal.timeout_ms = r->timeout_ms;
-    r->barrier.done = on_current;
+    r->barrier.done = barrier_passed;
     r->barrier.timeout_ms = r->timeout_ms;
     cluster_barrier(s->cluster, &r->barrier);
 }

@@ -57,6 +57,13 @@ static void replace_instance(struct job *job)
     task_when_idle(job->task, start_instance);
 }
 
+void job_restart(struct job *job)
+{
+    if (job != NULL) {
+        replace_instance(job);
+    }
+}
+
 /* ---- rounds ---- */
 
 static void round_freed(struct task *instance, void *state)
@@ -177,6 +184,16 @@ void job_fail(struct task *t, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(job->status.last_error, sizeof job->status.last_error, format, args);
     va_end(args);
+}
+
+void job_set_error(struct job *job, const char *error)
+{
+    job->failed = false;
+    if (error[0] != '\0') {
+        job_fail(job->task, "%s", error);
+    } else {
+        job->status.failing_since_ms = 0;
+    }
 }
 
 /* ---- instances ---- */

@@ -89,7 +89,10 @@ void job_fail(struct task *t, const char *format, ...) __attribute__((format(pri
 struct job *job_find(const struct service *s, const struct job_kind *kind, uint64_t key); /* NULL: no instance runs */
 /* Begin the next round after @delay_ms, counted from now or from the end of the present round. */
 void job_schedule(struct job *job, uint32_t delay_ms);
-void job_restart_round(struct job *job);  /* give up the present round, if any, and begin a new one */
+void job_restart_round(struct job *job); /* give up the present round, if any, and begin a new one */
+void job_restart(struct job *job);       /* cancel its instance now; a new one follows as usual. NULL is allowed */
+/* For a long round that retries by itself: sets its current error. An empty one means that it has recovered. */
+void job_set_error(struct job *job, const char *error);
 void jobs_update_soon(struct service *s); /* a generation may have changed: do not wait for the next tick */
 
 /* ---- for reports and tests ---- */

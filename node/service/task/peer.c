@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/service/task/task_internal.h"
+#include "proto/native/backup_peer.pb-c.h"
 #include "proto/native/census.pb-c.h"
 #include "proto/native/cluster.pb-c.h"
 #include "proto/native/merge.h"

@@ -7,13 +7,18 @@
 #define MISMATCHES_MAX 5 /* then the stored object is damaged, and not just its transfer */
 #define PAUSE_MS 1000
 
-/* It has copies of all that the worker needs, so that the read can be cancelled at any time. */
+/* Verifies what was read, on a worker. It has copies of all that it needs, so the read can be cancelled at any time. */
 struct source_hashing {
     struct env_work work;
+    struct list link;
     struct source_read *read; /* NULL: cancelled */
     struct buf *bytes;
-    bool intact;
-    struct segment_ref segment; /* without blocks: @bytes is this segment */
+    size_t size;
+    int status;
+    struct uuid cluster; /* READ_POINT: these three */
+    struct object_name name;
+    struct point *point;
+    struct segment_ref segment; /* READ_SEGMENT */
     size_t n;
     struct {
         size_t offset;
@@ -22,11 +27,17 @@ struct source_hashing {
     } blocks[];
 };
 
+void source_init(struct source *s, struct env *env)
+{
+    *s = (struct source){.env = env};
+    list_init(&s->hashings);
+}
+
 int source_open(struct source *s, struct env *env, const struct bucket_params *params, char *errmsg)
 {
     struct bucket_params own = *params;
 
-    *s = (struct source){.env = env};
+    source_init(s, env);
     own.concurrency = SOURCE_CONCURRENCY;
     return bucket_open(env, &own, &s->bucket, errmsg);
 }
@@ -55,8 +66,20 @@ static const char *name_of(const struct source_read *read, char out[BUCKET_NAME_
 
 static void hashing_free(struct source_hashing *h)
 {
+    list_remove(&h->link);
     buf_release(h->bytes);
+    point_free(h->point);
     free(h);
+}
+
+void source_release(struct source *s)
+{
+    if (s->env == NULL) {
+        return;
+    }
+    list_for_each_safe (pos, &s->hashings) {
+        hashing_free(list_entry(pos, struct source_hashing, link));
+    }
 }
 
 static void clear_problem(struct source_read *read)
@@ -84,9 +107,7 @@ void source_cancel(struct source_read *read)
     }
     bucket_cancel(&read->req);
     env_timer_stop(read->source->env, &read->pause);
-    if (read->hashing != NULL && read->source->crashed) {
-        hashing_free(read->hashing);
-    } else if (read->hashing != NULL) {
+    if (read->hashing != NULL) {
         read->hashing->read = NULL;
     }
     read->hashing = NULL;
@@ -157,46 +178,73 @@ static void hash_blocks(struct env_work *work)
     struct source_hashing *h = container_of(work, struct source_hashing, work);
     uint8_t sha256[SHA256_SIZE];
 
-    h->intact = h->n > 0 || segment_check(&h->segment, h->bytes->data) == 0;
-    for (size_t i = 0; i < h->n && h->intact; i++) {
+    for (size_t i = 0; i < h->n && h->status == 0; i++) {
         object_hash(h->bytes->data + h->blocks[i].offset, h->blocks[i].size, sha256);
-        h->intact = memcmp(sha256, h->blocks[i].sha256, sizeof sha256) == 0;
+        h->status = memcmp(sha256, h->blocks[i].sha256, sizeof sha256) == 0 ? 0 : ERR_CORRUPT;
     }
 }
 
-static void on_hashed(struct env_work *work)
+static void hash_segment(struct env_work *work)
+{
+    struct source_hashing *h = container_of(work, struct source_hashing, work);
+
+    h->status = segment_check(&h->segment, h->bytes->data) == 0 ? 0 : ERR_CORRUPT;
+}
+
+static void decode_point(struct env_work *work)
+{
+    struct source_hashing *h = container_of(work, struct source_hashing, work);
+
+    h->status = point_decode(&h->cluster, &h->name, h->bytes->data, h->size, &h->point);
+}
+
+void source_work_done(struct env_work *work)
 {
     struct source_hashing *h = container_of(work, struct source_hashing, work);
     struct source_read *read = h->read;
-    int status = h->intact ? 0 : ERR_CORRUPT;
+    int status = h->status;
 
-    hashing_free(h);
     if (read != NULL) {
         read->hashing = NULL;
+        read->point = h->point;
+        h->point = NULL;
+    }
+    hashing_free(h);
+    if (read != NULL) {
         checked(read, status);
     }
 }
 
-static void start_hashing(struct source_read *read)
+static void start_hashing(struct source_read *read, void (*run)(struct env_work *work))
 {
-    struct source_hashing *h = calloc(1, sizeof *h + read->n_blocks * sizeof h->blocks[0]);
+    struct source *s = read->source;
+    size_t n_blocks = read->kind == READ_BLOCKS ? read->n_blocks : 0;
+    struct source_hashing *h = calloc(1, sizeof *h + n_blocks * sizeof h->blocks[0]);
 
     if (h == NULL) {
         checked(read, ERR_NOMEM);
         return;
     }
-    h->work = (struct env_work){.run = hash_blocks, .done = on_hashed};
+    h->work = (struct env_work){.run = run, .done = source_work_done};
     h->read = read;
     h->bytes = buf_acquire(read->bytes);
+    h->size = read->size;
+    h->cluster = s->cluster;
+    h->name = read->ref.name;
     h->segment = read->segment;
-    h->n = read->n_blocks;
+    h->n = n_blocks;
     for (size_t i = 0; i < h->n; i++) {
         h->blocks[i].offset = read->blocks[i]->offset - read->offset;
         h->blocks[i].size = read->blocks[i]->size;
         memcpy(h->blocks[i].sha256, read->blocks[i]->sha256.data, SHA256_SIZE);
     }
+    list_push_back(&s->hashings, &h->link);
     read->hashing = h;
-    env_work(read->source->env, ENV_QUEUE_POOL, &h->work);
+    if (s->start_work != NULL) {
+        s->start_work(s->owner, &h->work);
+    } else {
+        env_work(s->env, ENV_QUEUE_POOL, &h->work);
+    }
 }
 
 static void check_segment(struct source_read *read)
@@ -216,7 +264,7 @@ static void check_segment(struct source_read *read)
         return;
     }
     read->segment = found;
-    start_hashing(read);
+    start_hashing(read, hash_segment);
 }
 
 static void on_error(struct source_read *read, int status)
@@ -247,9 +295,9 @@ static void on_response(struct bucket_request *req, int status)
     } else if (read->kind == READ_FOOTER) {
         checked(read, object_footer_read(cluster, &read->ref, read->bytes->data, &read->footer));
     } else if (read->kind == READ_POINT) {
-        checked(read, point_decode(cluster, &read->ref.name, read->bytes->data, read->size, &read->point));
+        start_hashing(read, decode_point);
     } else if (read->kind == READ_BLOCKS) {
-        start_hashing(read);
+        start_hashing(read, hash_blocks);
     } else if (read->kind == READ_SEGMENT) {
         check_segment(read);
     } else {
@@ -321,6 +369,5 @@ void source_read_segment(struct source *s, struct source_read *read, uint64_t gr
     read->group = group;
     read->segment = *ref;
     read->expects_footer = ref->footer_size != 0;
-    read->n_blocks = 0;
     get(s, read, &(struct object_name){0}, 0, size);
 }

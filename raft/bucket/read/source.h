@@ -13,8 +13,13 @@ struct source {
     struct bucket *bucket;
     struct uuid cluster; /* whose objects are read */
     bool patient;        /* only a missing or damaged object fails a read; other errors are retried for ever */
-    bool crashed;        /* the node is gone (simulation), so workers will not report back */
     char problem[BUCKET_ERRMSG_SIZE]; /* the error that is being retried; empty: none */
+    /* Objects are verified on workers, which cannot be interrupted. By default, the source must therefore outlive its
+     * loop. An owner that frees it earlier sets @start_work, which replaces env_work(), to know when workers are busy.
+     * Until it closes the source, it calls source_work_done() for each one that has ended. */
+    void (*start_work)(void *owner, struct env_work *work);
+    void *owner;
+    struct list hashings; /* private */
 };
 
 struct source_hashing;
@@ -48,9 +53,12 @@ struct source_read {
     struct timer pause;
 };
 
+void source_init(struct source *s, struct env *env); /* instead of source_open(), if the caller opens the bucket */
 /* Errors: those of bucket_open(). */
 int source_open(struct source *s, struct env *env, const struct bucket_params *params, char *errmsg) MUST_USE;
-void source_close(struct source *s); /* after all reads were cancelled */
+void source_close(struct source *s);   /* after all reads were cancelled */
+void source_release(struct source *s); /* with @start_work: after source_close(), when no worker is busy */
+void source_work_done(struct env_work *work);
 
 void source_list(struct source *s, struct source_read *read, const char *prefix, const char *after, bool folders);
 /* The last @size of the object's @object_size bytes, in @bytes. They are not verified, and errors are not retried. */

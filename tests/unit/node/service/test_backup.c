@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster.h"
+#include "node/service/backup/backup_internal.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/bucket/point.h"
 #include "proto/native/backup.pb-c.h"
@@ -509,6 +510,31 @@ static void a_missing_object_is_reported_and_replaced(void **state)
     assert_int_equal(status->missing_objects, 0);
 }
 
+static bool has_drafted_rows(void *leader)
+{
+    const struct backup_run *under_way = ((struct backup_leader *)leader)->run;
+
+    return under_way != NULL && under_way->draft != NULL && under_way->draft->n_rows > 0;
+}
+
+/* The periodic check runs beside the points, and marks only the newest finished one. */
+static void a_loss_that_is_found_during_a_point_is_repaired(void **state)
+{
+    struct backup_leader *l;
+
+    fill(&topic, 5);
+    switch_on();
+    assert_int_equal(point_row(newest, group_of("t"))->copy.index, 0);
+    l = backup_leader_find(node_service(d.nodes[status->leader - 1].node));
+    sim_bucket_knobs(d.world)->latency_max_ns = 300 * SIM_MS;
+    assert_true(door_until(&d, has_drafted_rows, l, LIMIT_MS));
+    l->base->rows[point_row(l->base, group_of("t")) - l->base->rows].changed_age_ms = POINT_ROW_LOST;
+    take_complete_point();
+    door_run(&d, 5000);
+    take_complete_point();
+    assert_true(point_row(newest, group_of("t"))->copy.index > 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_backup, teardown_backup)
 
 int main(void)
@@ -528,6 +554,7 @@ int main(void)
         TEST(a_damaged_newest_point_needs_a_claim),
         TEST(nothing_is_left_of_a_deleted_topic),
         TEST(a_missing_object_is_reported_and_replaced),
+        TEST(a_loss_that_is_found_during_a_point_is_repaired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include "node/cluster/cluster.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/partition/partition_tier.h"
+#include "node/service/task/job.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/bucket/point.h"
@@ -457,6 +458,97 @@ static void a_missing_segment_is_reported_and_fails_a_restore_by_name(void **sta
     assert_int_equal(count_objects(copy), 0);
 }
 
+/* ---- the background jobs ----------------------------------------------------------------------------------------- */
+
+static struct service *metadata_leader(void)
+{
+    for (unsigned i = 0; i < d.n; i++) {
+        if (cluster_leads_metadata(node_cluster(d.nodes[i].node))) {
+            return node_service(d.nodes[i].node);
+        }
+    }
+    fail_msg("the metadata group has no leader");
+    return NULL;
+}
+
+static bool was_cancelled(void *service)
+{
+    return !jobs_cancel_is_pending(service);
+}
+
+static void the_backup_goes_on_after_a_cancellation_at_any_step(void **state)
+{
+    const struct job_kind *const kinds[] = {&backup_shards_job, &backup_job, &backup_maintenance_job};
+    struct service *leader = metadata_leader();
+
+    set_config("backup.check.interval.ms", "500");
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        for (uint32_t step = 0; kinds[i]->steps[step].run != NULL; step++) {
+            assert_int_equal(fill(&topic, 1), 1);
+            jobs_cancel_at(leader, kinds[i], step);
+            assert_true(door_until(&d, was_cancelled, leader, LIMIT_MS));
+            int64_t before_ms = cluster_wall_ms(node_cluster(d.nodes[0].node));
+            door_run(&d, SWEEPS_MS);
+            assert_true(job_find(leader, kinds[i], 0)->status.last_success_ms > before_ms);
+        }
+    }
+    assert_bucket_has_just_the_list(&topic);
+    assert_false(has_finding("backup_objects_missing", "", ""));
+}
+
+static void a_restore_goes_on_after_a_cancellation_at_any_step(void **state)
+{
+    const struct job_kind *const kinds[] = {&restore_prepare_job, &restore_load_job, &restore_segments_job,
+                                            &restore_progress_job};
+    struct service *leader = metadata_leader();
+    char text[RESTORE_TEXT_SIZE];
+
+    set_config("backup.interval.ms", "3600000");
+    door_run(&d, 2000);
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        for (uint32_t step = 0; kinds[i]->steps[step].run != NULL; step++) {
+            jobs_cancel_at(leader, kinds[i], step);
+            assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START, text), 0);
+            assert_true(door_until(&d, has_ended, NULL, LIMIT_MS));
+            assert_true(was_cancelled(leader));
+            assert_int_equal(metadata_fsm_restore_job(metadata())->phase, RESTORE_READY);
+            struct uuid copy = metadata_fsm_topic_named(metadata(), "copy")->id;
+            assert_readable(&copy, 60);
+            assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL, text), 0);
+        }
+    }
+}
+
+static bool is_copying(void *data)
+{
+    return metadata_fsm_restore_job(metadata())->phase == RESTORE_COPYING;
+}
+
+static void jobs_report_a_full_bucket_until_it_has_room_again(void **state)
+{
+    struct service *leader = metadata_leader();
+    char text[RESTORE_TEXT_SIZE];
+
+    sim_bucket_knobs(d.world)->full = true;
+    assert_int_equal(ask_restore(CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START, text), 0);
+    assert_true(door_until(&d, is_copying, NULL, LIMIT_MS));
+    door_run(&d, 30000);
+    const struct job_status *backup = &job_find(leader, &backup_job, 0)->status;
+    const struct job_status *segments = &job_find(leader, &restore_segments_job, 0)->status;
+    assert_true(backup->failures > 1 && backup->last_success_ms < backup->failing_since_ms);
+    assert_non_null(strstr(backup->last_error, "PUT " URL));
+    assert_string_equal(segments->step, "copy missing segments");
+    assert_true(segments->failing_since_ms != 0 && segments->last_success_ms == 0);
+    assert_non_null(strstr(segments->last_error, "PUT " URL));
+
+    sim_bucket_knobs(d.world)->full = false;
+    assert_true(door_until(&d, has_ended, NULL, LIMIT_MS));
+    assert_int_equal(metadata_fsm_restore_job(metadata())->phase, RESTORE_READY);
+    door_run(&d, SWEEPS_MS);
+    assert_true(backup->failures == 0 && backup->last_success_ms > backup->last_error_ms);
+    assert_null(job_find(leader, &restore_segments_job, 0));
+}
+
 /* ---- what operators see ------------------------------------------------------------------------------------------ */
 
 /* From a node that has to ask the leader. */
@@ -510,6 +602,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_restore_needs_a_bucket_of_its_own, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_missing_segment_is_reported_and_fails_a_restore_by_name, setup_tiered,
                                         teardown),
+        cmocka_unit_test_setup_teardown(the_backup_goes_on_after_a_cancellation_at_any_step, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_restore_goes_on_after_a_cancellation_at_any_step, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(jobs_report_a_full_bucket_until_it_has_room_again, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(failing_uploads_show_as_lag_and_as_a_finding, setup_tiered, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

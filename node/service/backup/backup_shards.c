@@ -1,0 +1,94 @@
+/* What every node does for backups: it passes the leader's requests to its shards, and tells them the interval. */
+#include <stdlib.h>
+
+#include "node/service/backup/backup_internal.h"
+
+#define SHARD_TICK_MS 1000
+
+/* ---- requests ---- */
+
+static void release_response(void *op)
+{
+    free(((struct backup_op *)op)->answer);
+}
+
+static void shard_responded(struct task *t, void *shard_op)
+{
+    const struct backup_op *op = shard_op;
+
+    if (op->answer == NULL) {
+        peer_respond_error(t, ERR_SHUTDOWN);
+    } else {
+        peer_respond_bytes(t, op->answer, op->size);
+    }
+}
+
+static void pass_to_shard(struct task *t, const BackupRequest *request)
+{
+    struct backup_op *op = task_own(t, task_alloc(t, 1, sizeof *op), release_response);
+
+    if (op == NULL) {
+        return;
+    }
+    op->ask = request;
+    if (request->step == BACKUP_STEP(SEGMENTS)) {
+        op->op.run = backup_segments_run;
+        task_on_shard(t, request->group, &op->op, shard_responded);
+    } else {
+        op->op.run = backup_op_run;
+        task_on_shard_at(t, request->shard, &op->op, shard_responded);
+    }
+}
+
+void backup_handle_request(struct task *t, void *data)
+{
+    BackupRequest *request = data;
+    Cairn__Backup__Step step = request->step;
+    bool is_for_shard = (step >= BACKUP_STEP(PREPARE) && step <= BACKUP_STEP(UPLOAD)) || step == BACKUP_STEP(SEGMENTS);
+
+    if (is_for_shard && request->shard < service_shards(t->service)) {
+        pass_to_shard(t, request);
+    } else if (step >= BACKUP_STEP(PROBE_WRITE) && step <= BACKUP_STEP(PROBE_DELETE) && request->location != NULL) {
+        backup_handle_probe(t, request);
+    } else if (step == BACKUP_STEP(CALL)) {
+        backup_handle_status(t, request);
+    } else {
+        peer_respond_error(t, ERR_MALFORMED);
+    }
+}
+
+/* ---- the interval, for which replicas keep their entries ---- */
+
+static bool is_on(const struct service *s)
+{
+    return backup_location(s).url[0] != '\0';
+}
+
+static void tick_shards(struct task *t)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    uint64_t *interval_ms = job_state(t);
+    struct backup_tick *ticks = task_alloc(t, service_shards(t->service), sizeof *ticks);
+
+    *interval_ms = is_on(t->service) ? (uint64_t)cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) : 0;
+    for (uint32_t i = 0; ticks != NULL && i < service_shards(t->service); i++) {
+        ticks[i] = (struct backup_tick){{.run = backup_tick_run}, *interval_ms};
+        task_on_shard_at(t, i, &ticks[i].op, NULL);
+    }
+}
+
+/* When backups are switched off, the job runs until it has told the shards so. */
+static uint64_t tick_generation(struct service *s, uint64_t key)
+{
+    const struct job *job = job_find(s, &backup_shards_job, 0);
+
+    return is_on(s) || (job != NULL && *(const uint64_t *)job->instance->state != 0);
+}
+
+const struct job_kind backup_shards_job = {
+    .name = "backup_shards",
+    .generation = tick_generation,
+    .steps = (const struct job_step[]){{"send the interval to the shards", tick_shards}, {0}},
+    .pause_ms = SHARD_TICK_MS,
+    .instance = {.size = sizeof(uint64_t)},
+};
