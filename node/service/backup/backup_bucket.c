@@ -51,7 +51,7 @@ static void start_work(void *task, struct env_work *work)
 int backup_source_open(struct task *t, const Cairn__Backup__Location *location, struct bucket_params params,
                        struct source *source, char *errmsg)
 {
-    source_init(source, t->service->env);
+    source_setup(source, t->service->env);
     source->start_work = start_work;
     source->owner = t;
     return backup_bucket_open(t->service, location, params, &source->bucket, errmsg);

@@ -27,7 +27,7 @@ struct source_hashing {
     } blocks[];
 };
 
-void source_init(struct source *s, struct env *env)
+void source_setup(struct source *s, struct env *env)
 {
     *s = (struct source){.env = env};
     list_init(&s->hashings);
@@ -37,7 +37,7 @@ int source_open(struct source *s, struct env *env, const struct bucket_params *p
 {
     struct bucket_params own = *params;
 
-    source_init(s, env);
+    source_setup(s, env);
     own.concurrency = SOURCE_CONCURRENCY;
     return bucket_open(env, &own, &s->bucket, errmsg);
 }

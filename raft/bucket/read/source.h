@@ -53,7 +53,7 @@ struct source_read {
     struct timer pause;
 };
 
-void source_init(struct source *s, struct env *env); /* instead of source_open(), if the caller opens the bucket */
+void source_setup(struct source *s, struct env *env); /* instead of source_open(), if the caller opens the bucket */
 /* Errors: those of bucket_open(). */
 int source_open(struct source *s, struct env *env, const struct bucket_params *params, char *errmsg) MUST_USE;
 void source_close(struct source *s);   /* after all reads were cancelled */
