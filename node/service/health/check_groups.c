@@ -86,6 +86,19 @@ static void describe(const struct service *s, const struct group_status *g, enum
     }
 }
 
+/* Returns false if it does not fit. */
+static bool write_fix(const struct group_status *g, enum lag_alarm alarm, const char *name, char fix[ERRMSG_SIZE])
+{
+    bool unread = g->verdict.status == LAG_STOPPED && (alarm == LAG_ALARM_AT_RISK || alarm == LAG_ALARM_STOPPED);
+
+    if (unread) {
+        return snprintf(fix, ERRMSG_SIZE,
+                        "cairn group lag %s; start its consumers, or if nobody needs the group: cairn group delete %s",
+                        name, name) < ERRMSG_SIZE;
+    }
+    return snprintf(fix, ERRMSG_SIZE, "cairn group lag %s", name) < ERRMSG_SIZE;
+}
+
 static void report(struct check *c, const struct group_status *g, enum lag_alarm alarm, enum check_severity severity)
 {
     struct check_finding *f;
@@ -95,8 +108,8 @@ static void report(struct check *c, const struct group_status *g, enum lag_alarm
     /* Clients choose the name, and operators paste the command into a shell. */
     bool plain_name = metadata_check_topic_name(g->name, text) == 0 && g->name[0] != '-';
 
-    if (!plain_name || snprintf(fix, sizeof fix, "cairn group lag %s", g->name) >= (int)sizeof fix) {
-        (void)snprintf(fix, sizeof fix, "cairn group lag NAME");
+    if (!plain_name || !write_fix(g, alarm, g->name, fix)) {
+        (void)write_fix(g, alarm, "NAME", fix);
     }
     describe(c->service, g, alarm, text, sizeof text);
     f = check_add(c, severity, lag_alarm_codes[alarm], fix, "%s group %s %s",

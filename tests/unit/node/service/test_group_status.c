@@ -411,6 +411,7 @@ static void forecast_follows_retention_by_age_and_by_size(void **state)
     assert_false(warns("group_retention_risk", ""));
     set_topic_config("t", "retention.ms", "75000");
     assert_true(warns("group_retention_risk", "retention may delete unread records in"));
+    assert_true(has_finding("group_retention_risk", "", "if nobody needs the group: cairn group delete g"));
     set_topic_config("t", "retention.hold.groups", "g");
     assert_false(warns("group_retention_risk", ""));
     assert_true(lag_of("g")->status->loss_in_ms > 3600000);
