@@ -95,3 +95,12 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
     }
     cairn_group_list_free(list);
 }
+
+void undelete_warn_renamed(const char *old_name, const char *name)
+{
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "Warning: the topic keeps its id. Restart franz-go clients of \"%s\" that have been running since "
+                  "before the deletion: they may still have that id, and would now use \"%s\".\n",
+                  old_name, name);
+}

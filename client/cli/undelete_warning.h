@@ -8,4 +8,7 @@
  * Otherwise the cluster is too old for both, and nothing is printed unless a group may be affected. */
 void undelete_warn(struct cli *cli, const char *topic, bool replaced);
 
+/* Prints to standard error that a topic has kept its id under a new name. */
+void undelete_warn_renamed(const char *old_name, const char *name);
+
 #endif

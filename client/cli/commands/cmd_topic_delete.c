@@ -168,6 +168,9 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     }
     name = a.new_name != NULL ? a.new_name : name;
     rv = cli_done(cli, "topic", name, purge ? "purged" : "undeleted");
+    if (strcmp(name, request.name) != 0) {
+        undelete_warn_renamed(request.name, name);
+    }
     if (!purge && (answer->replaced || !answer->name_tracked)) {
         undelete_warn(cli, name, answer->name_tracked);
     }
