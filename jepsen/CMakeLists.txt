@@ -29,3 +29,19 @@ add_test(NAME jepsen_restore
          COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/restore --build-dir ${CMAKE_BINARY_DIR} --seconds 90
                  --out ${CMAKE_BINARY_DIR}/jepsen/runs/restore)
 set_tests_properties(jepsen_restore PROPERTIES LABELS "jepsen;slow;full" TIMEOUT 1800 SKIP_RETURN_CODE 77)
+
+# Kafka clients during an operator's work. Compiling franz-go takes two CPU minutes, so only the full test has it.
+if(NOT CAIRN_SANITIZE)
+    set(operations Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --workload operations
+                   --seed 2 --progress-seconds 120)
+    add_test(NAME jepsen_operations
+             COMMAND ${operations} --out ${CMAKE_BINARY_DIR}/jepsen/runs/operations --faults none --client java,kafkajs
+                     --operations recreate,undelete-over,undelete+delete-records+decommission+drain+restore-as)
+    set_tests_properties(jepsen_operations PROPERTIES LABELS "jepsen;slow" COST 200)
+    add_test(NAME jepsen_operations_faults
+             COMMAND ${operations} --out ${CMAKE_BINARY_DIR}/jepsen/runs/operations_faults --faults all --seconds 400)
+    set_tests_properties(jepsen_operations_faults PROPERTIES LABELS "jepsen;slow;full")
+    # The locks are those of the interop tests that install the same libraries.
+    set_tests_properties(jepsen_operations jepsen_operations_faults PROPERTIES TIMEOUT 1800 SKIP_RETURN_CODE 77
+                         RESOURCE_LOCK "confluent-kafka-2;kafkajs")
+endif()

@@ -22,7 +22,7 @@ import dataclasses
 import math
 
 SECOND = 10**9
-STARTUP_S = 120
+STARTUP_S = 240
 DELETION_SPREADS = 2 * SECOND  # a leader may acknowledge records until it learns that the topic is deleted
 LOOP_PER_SECOND = 100  # a client that backs off waits 100 ms or more before a retry
 LOOP_S = 3

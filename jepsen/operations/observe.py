@@ -51,7 +51,7 @@ def assignments(admin: Admin) -> dict:
 
 
 def snapshot(admin: Admin) -> dict:
-    """The offsets and LOST counts of the groups, and then the records that the topics have."""
+    """The offsets and LOST counts of the groups, and then the committed records of the topics."""
     topics = {**admin.topics, **admin.copies}
     offsets = [
         [client.name, topics[p["topic"]].id, p["partition"], p["committed"] or 0, p["lost_records"] or 0]
@@ -64,7 +64,7 @@ def snapshot(admin: Admin) -> dict:
         records = []
 
         def read(name: str = name, records: list = records) -> bool:
-            result = admin.attempt("consume", "--topic", name, "--uncommitted", "--format", "%p %o %v\\n")
+            result = admin.attempt("consume", "--topic", name, "--format", "%p %o %v\\n")
             rows = [line.split(" ") for line in result.stdout.split("\n")[:-1]]
             records[:] = [[int(p), int(o), int(value.removeprefix(AVRO_PREFIX))] for p, o, value in rows]
             return result.returncode == 0
