@@ -32,11 +32,6 @@ struct verify {
     uint64_t ticket;
     struct env_message message;
     struct shard_op op;
-    /* the asker's */
-    struct list link;
-    uint64_t again_ms;
-    uint64_t deadline_ms;
-    void *call;
     char id[]; /* the transactional id; part of the question */
 };
 

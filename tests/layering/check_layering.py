@@ -168,6 +168,11 @@ def check_source(path, source):
         for m in CALLS.finditer(bare):
             found.append((bare.count("\n", 0, m.start()) + 1,
                           f"{m[1]}(): clock and randomness come from raft/env, never from the system"))
+    if path.startswith("node/service/") and not path.startswith("node/service/task/"):
+        bare = without_strings(code)
+        for m in re.finditer(r"\b(cluster_ask|cluster_on_ask|cluster_answer)\s*\(", bare):
+            found.append((bare.count("\n", 0, m.start()) + 1,
+                          f"{m[1]}(): calls between nodes go through node/service/task/peer.h"))
     return found
 
 
@@ -188,6 +193,11 @@ def check_tree(root):
 
 # path, source, and a part of the expected violation (None: allowed)
 CASES = [
+    # calls between nodes
+    ("node/service/hold/a.c", "void f(void) { cluster_ask(c, &a, b, n); }", "go through node/service/task"),
+    ("node/service/a.c", "void f(void) { cluster_on_ask(c, s, f, d); }", "go through node/service/task"),
+    ("node/service/task/a.c", "void f(void) { cluster_ask(c, &a, b, n); }", None),
+    ("node/control/a.c", "void f(void) { cluster_ask(c, &a, b, n); }", None),
     # the arrows
     ("proto/base/a.c", '#include "proto/base/err.h"', None),
     ("proto/base/a.c", '#include "proto/record/batch.h"', "may not use proto/record"),

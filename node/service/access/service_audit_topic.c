@@ -1,12 +1,15 @@
-/* Brings the records of the audit log into its topic. They wait in memory, and go in batches to the partition's leader,
- * on whichever node that is. A batch is sent until it is acknowledged, so a record may appear twice.
+/* Writes the records of the audit log to its topic. They wait in memory, and a job sends them in batches to the
+ * partition's leader. A batch is sent until it is acknowledged, so a record may appear twice.
  *
  * Changes and refusals have a partition each, so that a flood of refusals cannot push changes out of the topic. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/access/access_internal.h"
 #include "node/service/admin/service_topic.h"
+#include "node/service/task/job.h"
+#include "node/service/task/peer.h"
 #include "proto/record/record_builder.h"
 
 #define PARTITIONS 2
@@ -24,192 +27,218 @@ struct queued {
 };
 
 struct queue {
-    struct audit_topic *topic;
     struct list records;
     size_t bytes;
-    uint32_t sent; /* the first so many are under way */
-    bool full;     /* this was logged */
-    struct cluster_ask ask;
-};
-
-/* A batch of some node that this node appends. */
-struct serving {
-    struct list link;
-    uint32_t node;
-    uint64_t id;
+    bool used; /* it has had a record, so its job runs */
+    bool full; /* this was logged */
 };
 
 struct audit_topic {
-    struct service *service;
     struct queue queues[PARTITIONS];
-    struct list serving;
-    struct timer timer;
-    bool creating;
-    struct service_topic creation;
-    struct metadata_setting configs[3];
-    char words[6][24]; /* of the configs; the verb wants to write to them */
 };
 
 static const struct service_context own_context = {
     .who = &service_identity_node, .listener = "", .client = "", .address = ""};
 
-static void wake(struct audit_topic *t, uint32_t ms)
-{
-    if (!timer_active(&t->timer) && !t->service->ending) {
-        env_timer_start(t->service->env, &t->timer, ms);
-    }
-}
+/* ---- on the leader's node. A request is the partition's number in one byte, and a batch ---- */
 
-/* ---- on the leader's node. A question is the partition's number in one byte, and a batch. ------------------------ */
-
-static void appended(struct service_produce *p)
+static void append_done(struct service_produce *p)
 {
-    struct serving *v = p->data;
+    struct task_op *op = p->data;
     const uint8_t ok = service_produce_error(&p->parts[0]) == 0;
 
-    cluster_answer(p->service->cluster, v->node, v->id, &ok, 1);
-    list_remove(&v->link);
-    free(v);
+    if (task_op_end(op)) {
+        peer_respond_bytes(op->task, &ok, 1);
+    }
 }
 
-static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
+void audit_handle_batch(struct task *t, void *request)
 {
-    struct audit_topic *t = data;
+    const ProtobufCBinaryData *m = request;
     const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(t->service), SERVICE_AUDIT_TOPIC);
-    struct service_produce *p = topic == NULL || size < 2 || t->service->ending ? NULL : service_produce_new(1);
-    struct serving *v = p == NULL ? NULL : malloc(sizeof *v);
-    struct buf *buf = v == NULL ? NULL : buf_new(NULL, size - 1);
 
-    if (buf == NULL) {
-        free(v);
-        free(p);
-        cluster_answer(t->service->cluster, node, id, &(uint8_t){false}, 1);
+    if (topic == NULL || m->len < 2) {
+        peer_respond_error(t, topic == NULL ? ERR_UNKNOWN_TOPIC : ERR_MALFORMED);
         return;
     }
-    *v = (struct serving){.node = node, .id = id};
-    list_init(&v->link);
-    list_push_back(&t->serving, &v->link);
+    struct task_op *op = task_alloc(t, 1, sizeof *op);
+    struct service_produce *p = op == NULL ? NULL : service_produce_new(1);
+    struct buf *buf = p == NULL ? NULL : buf_new(NULL, m->len - 1);
+    if (buf == NULL) {
+        free(p);
+        peer_respond_error(t, ERR_NOMEM);
+        return;
+    }
     p->parts[0].topic_id = topic->id;
-    p->parts[0].partition = bytes[0];
+    p->parts[0].partition = m->data[0];
     p->parts[0].op.buf = buf;
-    p->parts[0].op.data = memcpy(buf->data, bytes + 1, size - 1);
-    p->parts[0].op.size = (uint32_t)size - 1;
-    p->data = v;
-    p->done = appended;
+    p->parts[0].op.data = memcpy(buf->data, m->data + 1, m->len - 1);
+    p->parts[0].op.size = (uint32_t)m->len - 1;
+    p->data = op;
+    p->done = append_done;
+    task_op_begin(t, op, NULL);
     service_produce(t->service, &own_context, p);
 }
 
-/* ---- on the node of the event ------------------------------------------------------------------------------------ */
+/* ---- on the node of the event: a job for each partition ---- */
+
+struct audit_round {
+    uint32_t sent; /* the queue's first so many records are under way */
+    struct task_op creation_op;
+    struct service_topic creation;
+    struct metadata_setting configs[3];
+    char words[6][24]; /* of the configs, which service_create_topic() normalizes in place */
+};
+
+static struct queue *queue_of(const struct task *t)
+{
+    return &t->service->access->topic->queues[job_of(t)->key];
+}
 
 static void drop_first(struct queue *q)
 {
     struct queued *r = list_entry(list_pop_front(&q->records), struct queued, link);
 
+    assert(q->bytes >= r->size);
     q->bytes -= r->size;
     q->full = false;
     free(r);
 }
 
-static void answered(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
+static void fail_round(struct task *t, const char *what, const char *cause)
 {
-    struct queue *q = container_of(ask, struct queue, ask);
-    bool ok = error == 0 && size == 1 && bytes[0] != 0;
-
-    for (uint32_t i = 0; ok && i < q->sent; i++) {
-        drop_first(q);
-    }
-    q->sent = 0;
-    wake(q->topic, ok ? GATHER_MS : RETRY_MS);
+    job_fail(t, "cannot %s the topic " SERVICE_AUDIT_TOPIC ": %s", what, cause);
+    job_end_round(t);
 }
 
-static bool send_batch(struct queue *q, const struct metadata_partition *to)
+static void create_topic_done(struct service_topic *creation)
 {
-    struct service *s = q->topic->service;
-    uint32_t leader = service_leader_of(s, to->group, NULL);
-    uint8_t *question = leader == 0 ? NULL : malloc(1 + BATCH_MAX_BYTES);
+    struct task_op *op = &container_of(creation, struct audit_round, creation)->creation_op;
+
+    if (task_op_end(op) && creation->error != 0 && creation->error != ERR_TOPIC_EXISTS) {
+        fail_round(op->task, "create", creation->text[0] != '\0' ? creation->text : err_text(creation->error));
+    }
+}
+
+/* The time of a record is that of its append, so that a node with a wrong clock loses none. */
+static void create_topic(struct task *t)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct audit_round *r = t->state;
+
+    if (list_empty(&queue_of(t)->records)) {
+        job_schedule(job_of(t), JOB_NEVER);
+        job_end_round(t);
+        return;
+    }
+    if (metadata_fsm_topic_named(m, SERVICE_AUDIT_TOPIC) != NULL) {
+        return;
+    }
+    r->configs[0] = (struct metadata_setting){strcpy(r->words[0], "retention.ms"), strcpy(r->words[1], "-1")};
+    r->configs[1] = (struct metadata_setting){strcpy(r->words[2], "retention.bytes"), strcpy(r->words[3], "134217728")};
+    r->configs[2] =
+        (struct metadata_setting){strcpy(r->words[4], "message.timestamp.type"), strcpy(r->words[5], "LogAppendTime")};
+    r->creation = (struct service_topic){.name = SERVICE_AUDIT_TOPIC,
+                                         .partitions = PARTITIONS,
+                                         .replication = MIN(metadata_fsm_nodes(m), REPLICAS),
+                                         .configs = r->configs,
+                                         .n_configs = 3,
+                                         .done = create_topic_done};
+    task_op_begin(t, &r->creation_op, NULL);
+    service_create_topic(t->service, &own_context, &r->creation);
+}
+
+static void send_batch_done(struct task *t, struct peer_response *response)
+{
+    const ProtobufCBinaryData *ok = response->message;
+    struct audit_round *r = t->state;
+
+    if (response->error != 0 || ok->len != 1 || ok->data[0] == 0) {
+        fail_round(t, "write to", response->error != 0 ? err_text(response->error) : "the leader refuses the records");
+        return;
+    }
+    for (; r->sent > 0; r->sent--) {
+        drop_first(queue_of(t));
+    }
+    job_schedule(job_of(t), list_empty(&queue_of(t)->records) ? JOB_NEVER : GATHER_MS);
+}
+
+static void send_batch(struct task *t)
+{
+    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(t->service), SERVICE_AUDIT_TOPIC);
     struct record_builder builder;
     uint8_t *batch;
     size_t size;
-    bool ok;
 
-    if (question == NULL) {
-        return false;
+    if (topic == NULL) {
+        fail_round(t, "write to", err_text(ERR_UNKNOWN_TOPIC));
+        return;
     }
-    question[0] = (uint8_t)to->partition;
-    record_builder_init(&builder, question + 1, BATCH_MAX_BYTES);
-    list_for_each (pos, &q->records) {
+    const struct metadata_partition *to = &topic->partitions[job_of(t)->key % topic->n_partitions];
+    uint8_t *bytes = task_own(t, malloc(1 + BATCH_MAX_BYTES), free);
+    if (bytes == NULL) {
+        return;
+    }
+    bytes[0] = (uint8_t)to->partition;
+    record_builder_init(&builder, bytes + 1, BATCH_MAX_BYTES);
+    list_for_each (pos, &queue_of(t)->records) {
         const struct queued *r = list_entry(pos, struct queued, link);
         if (record_builder_append(&builder, NULL, -1, r->text, (int32_t)r->size, NULL, 0, r->time_ms) != 0) {
             break;
         }
     }
-    ok = record_builder_finish(&builder, &RECORD_BATCH_PLAIN, NULL, &batch, &size) == 0;
-    if (ok) {
-        q->sent = (uint32_t)builder.count;
-        q->ask = (struct cluster_ask){.node = leader, .subject = CLUSTER_ASK_AUDIT, .done = answered};
-        cluster_ask(s->cluster, &q->ask, question, 1 + size);
+    int rv = record_builder_finish(&builder, &RECORD_BATCH_PLAIN, NULL, &batch, &size);
+    if (rv != 0) {
+        fail_round(t, "write to", err_text(rv));
+        return;
     }
-    free(question);
-    return ok;
+    ((struct audit_round *)t->state)->sent = (uint32_t)builder.count;
+    const ProtobufCBinaryData request = {1 + size, bytes};
+    task_call(t, &(struct peer_call){.name = PEER_AUDIT, .request = &request, .group = to->group}, send_batch_done);
 }
 
-static void created(struct service_topic *creation)
+static void audit_round_check(const struct task *t)
 {
-    struct audit_topic *t = container_of(creation, struct audit_topic, creation);
+    const struct queue *q = queue_of(t);
 
-    t->creating = false;
-    wake(t, creation->error == 0 ? 0 : RETRY_MS);
+    assert(q->bytes <= QUEUE_MAX_BYTES && (((struct audit_round *)t->state)->sent == 0 || !list_empty(&q->records)));
 }
 
-/* The time of a record is that of its append, so that a node with a wrong clock loses none. */
-static void create(struct audit_topic *t)
+static const char *partition_at(const struct service *s, uint32_t i, uint64_t *key)
 {
-    uint32_t nodes = metadata_fsm_nodes(service_metadata(t->service));
+    static const char *const names[PARTITIONS] = {"changes", "refusals"};
 
-    t->configs[0] = (struct metadata_setting){strcpy(t->words[0], "retention.ms"), strcpy(t->words[1], "-1")};
-    t->configs[1] = (struct metadata_setting){strcpy(t->words[2], "retention.bytes"), strcpy(t->words[3], "134217728")};
-    t->configs[2] =
-        (struct metadata_setting){strcpy(t->words[4], "message.timestamp.type"), strcpy(t->words[5], "LogAppendTime")};
-    t->creating = true;
-    t->creation = (struct service_topic){.name = SERVICE_AUDIT_TOPIC,
-                                         .partitions = PARTITIONS,
-                                         .replication = nodes < REPLICAS ? nodes : REPLICAS,
-                                         .configs = t->configs,
-                                         .n_configs = 3,
-                                         .done = created};
-    service_create_topic(t->service, &own_context, &t->creation);
+    *key = i;
+    return i < PARTITIONS ? names[i] : NULL;
 }
 
-static void on_timer(struct timer *timer)
+static uint64_t is_used(struct service *s, uint64_t key)
 {
-    struct audit_topic *t = container_of(timer, struct audit_topic, timer);
-
-    for (uint32_t i = 0; i < PARTITIONS && !t->creating && !t->service->ending; i++) {
-        const struct metadata_topic *topic =
-            metadata_fsm_topic_named(service_metadata(t->service), SERVICE_AUDIT_TOPIC);
-        struct queue *q = &t->queues[i];
-        if (list_empty(&q->records) || q->sent > 0) {
-            continue;
-        }
-        if (topic == NULL) {
-            create(t);
-        } else if (!send_batch(q, &topic->partitions[i % topic->n_partitions])) {
-            wake(t, RETRY_MS);
-        }
-    }
+    return s->access->topic->queues[key].used;
 }
+
+const struct job_kind audit_log_job = {
+    .name = "audit_log",
+    .where = JOB_ON_EVERY_NODE,
+    .key_at = partition_at,
+    .generation = is_used,
+    .steps = (const struct job_step[]){{"create_topic", create_topic}, {"send_batch", send_batch}, {0}},
+    .pause_ms = RETRY_MS,
+    .round = {.size = sizeof(struct audit_round), .check = audit_round_check},
+};
 
 static void audit_topic_add(struct service *s, bool change, const char *text)
 {
-    struct audit_topic *t = s->access->topic;
-    struct queue *q = &t->queues[change ? 0 : 1];
+    uint64_t partition = change ? 0 : 1;
+    struct queue *q = &s->access->topic->queues[partition];
+    struct job *job = job_find(s, &audit_log_job, partition);
     size_t size = text == NULL ? 0 : strlen(text);
     struct queued *r = text == NULL || q->bytes + size > QUEUE_MAX_BYTES ? NULL : malloc(sizeof *r + size);
-    int64_t wall_ms = service_wall_ms(t->service);
+    int64_t wall_ms = service_wall_ms(s);
 
     if (r == NULL) {
         if (!q->full) {
-            log_event(t->service->env->logger, LOG_ERROR, "audit_records_dropped", "waiting_bytes=%zu", q->bytes);
+            log_event(s->env->logger, LOG_ERROR, "audit_records_dropped", "waiting_bytes=%zu", q->bytes);
         }
         q->full = true;
         return;
@@ -218,9 +247,14 @@ static void audit_topic_add(struct service *s, bool change, const char *text)
     r->time_ms = wall_ms > 0 ? wall_ms : 0;
     r->size = size;
     memcpy(r->text, text, size);
+    if (job == NULL) {
+        jobs_update_soon(s);
+    } else if (list_empty(&q->records)) {
+        job_schedule(job, GATHER_MS);
+    }
     list_push_back(&q->records, &r->link);
     q->bytes += size;
-    wake(t, GATHER_MS);
+    q->used = true;
 }
 
 struct audit_topic *audit_topic_new(struct service *s)
@@ -230,14 +264,9 @@ struct audit_topic *audit_topic_new(struct service *s)
     if (t == NULL) {
         return NULL;
     }
-    t->service = s;
-    list_init(&t->serving);
-    timer_init(&t->timer, on_timer);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
-        t->queues[i].topic = t;
         list_init(&t->queues[i].records);
     }
-    cluster_on_ask(s->cluster, CLUSTER_ASK_AUDIT, serve, t);
     s->hooks.audit_record = audit_topic_add;
     return t;
 }
@@ -247,14 +276,10 @@ void audit_topic_free(struct audit_topic *t)
     if (t == NULL) {
         return;
     }
-    env_timer_stop(t->service->env, &t->timer);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         while (!list_empty(&t->queues[i].records)) {
             drop_first(&t->queues[i]);
         }
-    }
-    while (!list_empty(&t->serving)) {
-        free(list_entry(list_pop_front(&t->serving), struct serving, link));
     }
     free(t);
 }

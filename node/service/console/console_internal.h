@@ -14,9 +14,8 @@
 #define PASSING_LINKS 61
 
 struct passing {
-    struct list held; /* answers for other nodes, which fetch them piece by piece */
-    uint64_t bytes;
-    struct timer expiry;
+    struct list held; /* responses that other nodes fetch piece by piece */
+    uint64_t bytes;   /* of these */
     size_t link_bytes[PASSING_LINKS]; /* that calls to a node may put on its link, by its id */
 };
 
@@ -79,8 +78,6 @@ void question_fail(struct service_question *q, int error, const char *format, ..
 uint32_t question_client(const struct service_question *q); /* a hash of its user and its host */
 struct latency console_produce_latency(const struct service *s, uint64_t *requests); /* of both protocols, ever */
 
-void passing_start(struct console *c);
-void passing_close(struct console *c);
 void scanner_start(struct console *c);
 void scanner_end(struct console *c);
 void sampler_start(struct console *c);

@@ -19,7 +19,7 @@ int service_console_start(struct service *s, struct service_door *door)
     c->door = door;
     list_init(&c->searches);
     history_init(&c->history);
-    passing_start(c);
+    list_init(&c->passing.held);
     scanner_start(c);
     sampler_start(c);
     return 0;
@@ -37,7 +37,6 @@ void service_free_console(struct service *s)
 {
     struct console *c = s->console;
 
-    passing_close(c);
     sampler_close(c);
     history_close(&c->history);
     contract_release(c->scanner.contracts[0]);

@@ -35,13 +35,6 @@ struct service_pass {
     int error;
     char text[ERRMSG_SIZE];
     void *answer; /* NULL with an error; the caller frees it with message_free() */
-    /* used by the service */
-    struct service *service;
-    struct cluster_ask ask;
-    uint8_t *bytes;
-    size_t size;
-    size_t filled;
-    size_t link_bytes;
 };
 void service_pass(struct service *s, const struct service_context *ctx, struct service_pass *p, const void *request);
 

@@ -1,11 +1,12 @@
-/* A browser reaches only one node. So that node passes calls on, with the client's identity, and the other node checks
- * the rights. Answers come in pieces, one after the other, because they share their link with heartbeats. */
+/* A browser reaches only one node. So that node forwards native calls with the client's identity, and the other node
+ * checks the permissions. The caller fetches a large response in pieces, because they share a link with heartbeats. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "node/service/console/console_internal.h"
+#include "node/service/task/peer.h"
 #include "proto/native/calls.h"
 #include "proto/native/frame.h"
 
@@ -16,14 +17,14 @@
 #define HELD_MAX_BYTES (128u << 20)
 #define HELD_MS 5000
 
-/* ---- the node that serves ---- */
+/* ---- the node that executes the call ---- */
 
-struct held {
-    struct console *console;
+/* A task that keeps a response until its last piece is fetched, or the caller has been silent for HELD_MS. */
+struct held_response {
+    struct task *task;
     struct list link;
     uint32_t node;
-    uint32_t call;
-    uint64_t ticket; /* the id of the first question */
+    uint64_t ticket; /* the id of the first request */
     uint64_t until_ms;
     int status;
     uint8_t *bytes;
@@ -31,202 +32,239 @@ struct held {
     size_t sent;
 };
 
-static void held_free(struct held *h)
+static void held_stop(struct task *t)
 {
-    h->console->passing.bytes -= h->size;
+    struct held_response *h = t->state;
+
+    assert(t->service->console->passing.bytes >= h->size);
+    t->service->console->passing.bytes -= h->size;
     list_remove(&h->link);
-    free(h->bytes);
-    free(h);
 }
 
-static void expire(struct timer *timer)
+static void held_check(const struct task *t)
 {
-    struct console *c = container_of(timer, struct console, passing.expiry);
+    const struct held_response *h = t->state;
 
-    list_for_each_safe (pos, &c->passing.held) {
-        struct held *h = list_entry(pos, struct held, link);
-        if (env_now_ms(c->service->env) >= h->until_ms) {
-            held_free(h);
-        }
-    }
-    if (!list_empty(&c->passing.held)) {
-        env_timer_start(c->service->env, timer, HELD_MS);
+    assert(h->sent < h->size && h->size <= t->service->console->passing.bytes);
+}
+
+static void expire_if_due(struct task *t, void *held)
+{
+    if (env_now_ms(t->service->env) >= ((struct held_response *)held)->until_ms) {
+        task_finish(t);
+    } else {
+        task_sleep(t, HELD_MS, expire_if_due, held);
     }
 }
 
-static void send_piece(struct held *h, uint64_t id)
+static void respond_with_piece(struct task *handler, struct held_response *h)
 {
     Cairn__Native__PassedAnswer m = CAIRN__NATIVE__PASSED_ANSWER__INIT;
-    struct service *s = h->console->service;
-    uint8_t *packed;
-    size_t size;
 
     m.status = (uint32_t)h->status;
     m.size = (uint32_t)h->size;
     m.ticket = h->ticket;
-    if (h->size > 0) {
-        m.piece = (ProtobufCBinaryData){MIN(PIECE_BYTES, h->size - h->sent), h->bytes + h->sent};
-    }
-    packed = message_pack(&m, &size);
-    if (packed != NULL) {
-        cluster_answer(s->cluster, h->node, id, packed, size);
-    }
-    free(packed);
+    m.piece = (ProtobufCBinaryData){MIN(PIECE_BYTES, h->size - h->sent), h->size > 0 ? h->bytes + h->sent : NULL};
     h->sent += m.piece.len;
-    h->until_ms = env_now_ms(s->env) + HELD_MS;
-    if (h->sent == h->size) {
-        held_free(h);
-    } else if (!timer_active(&h->console->passing.expiry)) {
-        env_timer_start(s->env, &h->console->passing.expiry, HELD_MS);
-    }
+    h->until_ms = env_now_ms(handler->service->env) + HELD_MS;
+    peer_respond(handler, &m);
 }
 
-static void served(void *data, int status, const uint8_t *bytes, size_t size)
+/* Copies @response for the later pieces. False: there is no room. */
+static bool hold(struct service *s, const struct held_response *response)
 {
-    struct held *h = data;
-    struct passing *all = &h->console->passing;
+    static const struct task_kind kind = {.size = sizeof *response, .stop = held_stop, .check = held_check};
+    struct passing *all = &s->console->passing;
+    struct task *t = all->bytes + response->size <= HELD_MAX_BYTES ? task_new(s, &kind) : NULL;
 
-    h->bytes = size <= PIECE_BYTES || all->bytes + size <= HELD_MAX_BYTES ? malloc(size + 1) : NULL;
-    h->status = status;
-    if (h->bytes == NULL && status == 0) {
-        /* The call has run, and only its answer is dropped. So it must not look refused (I4). A scan changes nothing. */
-        h->status = h->call == CALL_SCAN ? ERR_BUSY : ERR_UNKNOWN_OUTCOME;
+    if (t == NULL) {
+        return false;
     }
-    if (h->bytes != NULL && size > 0) {
-        memcpy(h->bytes, bytes, size);
-        h->size = size;
-    }
+    struct held_response *h = t->state;
+    *h = *response;
+    h->task = t;
+    h->bytes = task_alloc(t, 1, h->size);
     all->bytes += h->size;
     list_push_back(&all->held, &h->link);
-    send_piece(h, h->ticket);
+    if (h->bytes == NULL) {
+        task_finish(t);
+        return false;
+    }
+    memcpy(h->bytes, response->bytes, h->size);
+    h->sent = PIECE_BYTES;
+    h->until_ms = env_now_ms(s->env) + HELD_MS;
+    task_sleep(t, HELD_MS, expire_if_due, h);
+    return true;
 }
 
-static void serve_call(struct console *c, uint32_t node, uint64_t id, const Cairn__Native__PassedCall *m)
+static void execute_done(void *data, int status, const uint8_t *bytes, size_t size)
 {
+    struct task_op *op = data;
+    struct task *t = op->task;
+    const struct peer_request *request = t->state;
+    const Cairn__Native__PassedCall *m = request->message;
+    struct held_response response = {.node = request->node,
+                                     .ticket = request->id,
+                                     .status = status,
+                                     .bytes = (uint8_t *)(uintptr_t)bytes,
+                                     .size = size};
+
+    if (!task_op_end(op)) {
+        return;
+    }
+    if (size > PIECE_BYTES && !hold(t->service, &response)) {
+        /* The call has run, and only its response is dropped. So it must not look refused (I4). A scan has no effect. */
+        response.size = 0;
+        if (status == 0) {
+            response.status = m->call == CALL_SCAN ? ERR_BUSY : ERR_UNKNOWN_OUTCOME;
+        }
+    }
+    respond_with_piece(t, &response);
+}
+
+static void execute(struct task *t, const Cairn__Native__PassedCall *m)
+{
+    struct service_door *door = t->service->console->door;
     struct service_identity who = {.proof = m->proof, .first_admin = m->first_admin};
     const struct service_context ctx = {
         .who = &who, .listener = m->listener, .client = who.client_id, .address = m->address};
-    bool valid = m->proof <= SERVICE_PROOF_OAUTHBEARER && m->payload_size <= m->message.len;
-    struct held *h = valid ? calloc(1, sizeof *h) : NULL;
+    struct task_op *op = task_alloc(t, 1, sizeof *op);
 
-    if (h != NULL) {
-        *h = (struct held){.console = c, .node = node, .call = m->call, .ticket = id};
+    if (op != NULL) {
         snprintf(who.principal, sizeof who.principal, "%s", m->principal);
         snprintf(who.alias, sizeof who.alias, "%s", m->alias);
         snprintf(who.client_id, sizeof who.client_id, "%s", m->client_id);
-        c->door->serve(c->door, &ctx, (uint16_t)m->call, m->message.data, m->message.len, m->payload_size, served, h);
+        task_op_begin(t, op, NULL);
+        door->serve(door, &ctx, (uint16_t)m->call, m->message.data, m->message.len, m->payload_size, execute_done, op);
     }
 }
 
-static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
+static void continue_response(struct task *t, uint64_t ticket)
 {
-    Cairn__Native__PassedCall *m = cairn__native__passed_call__unpack(NULL, size, bytes);
-    struct console *c = data;
-
-    if (m != NULL && m->ticket == 0) {
-        serve_call(c, node, id, m);
-    } else if (m != NULL) {
-        list_for_each (pos, &c->passing.held) {
-            struct held *h = list_entry(pos, struct held, link);
-            if (h->node == node && h->ticket == m->ticket) {
-                send_piece(h, id);
-                break;
+    list_for_each (pos, &t->service->console->passing.held) {
+        struct held_response *h = list_entry(pos, struct held_response, link);
+        if (h->node == ((struct peer_request *)t->state)->node && h->ticket == ticket) {
+            respond_with_piece(t, h);
+            if (h->sent == h->size) {
+                task_finish(h->task);
             }
+            return;
         }
     }
-    message_free(m);
+    peer_respond_error(t, ERR_NOT_FOUND);
 }
 
-void passing_start(struct console *c)
+void console_handle_forwarded(struct task *t, void *request)
 {
-    list_init(&c->passing.held);
-    timer_init(&c->passing.expiry, expire);
-    cluster_on_ask(c->service->cluster, CLUSTER_ASK_CALL, serve, c);
-}
+    const Cairn__Native__PassedCall *m = request;
 
-void passing_close(struct console *c)
-{
-    env_timer_stop(c->service->env, &c->passing.expiry);
-    list_for_each_safe (pos, &c->passing.held) {
-        held_free(list_entry(pos, struct held, link));
+    if (t->service->console == NULL || m->proof > SERVICE_PROOF_OAUTHBEARER || m->payload_size > m->message.len) {
+        peer_respond_error(t, ERR_MALFORMED);
+    } else if (m->ticket == 0) {
+        execute(t, m);
+    } else {
+        continue_response(t, m->ticket);
     }
 }
 
-/* ---- the node that asks ---- */
+/* ---- the node that forwards it ---- */
 
-static void finish(struct service_pass *p, int error, const char *text)
+struct forwarding {
+    struct service_pass *pass;
+    uint32_t node;
+    size_t link_bytes; /* its part of struct passing's */
+    uint8_t *bytes;    /* of the response; NULL: no piece has arrived */
+    size_t size;
+    size_t received;
+};
+
+static void complete(struct service_pass *p, int error, const char *text)
 {
     p->error = error;
     snprintf(p->text, sizeof p->text, "%s", text != NULL && text[0] != '\0' ? text : err_text(error));
-    if (p->link_bytes > 0) {
-        p->service->console->passing.link_bytes[p->node % PASSING_LINKS] -= p->link_bytes;
-    }
-    free(p->bytes);
     p->done(p);
 }
 
-static void answered(void *data, int status, const uint8_t *bytes, size_t size)
+static void complete_with_response(void *data, int status, const uint8_t *bytes, size_t size)
 {
     struct service_pass *p = data;
     Cairn__Native__Failure *failure = status != 0 ? cairn__native__failure__unpack(NULL, size, bytes) : NULL;
 
     p->answer = status == 0 ? protobuf_c_message_unpack(p->kind, NULL, size, bytes) : NULL;
-    finish(p, status == 0 && p->answer == NULL ? ERR_UNKNOWN_OUTCOME : status, failure != NULL ? failure->text : NULL);
+    complete(p, status == 0 && p->answer == NULL ? ERR_UNKNOWN_OUTCOME : status,
+             failure != NULL ? failure->text : NULL);
     message_free(failure);
 }
 
-static void ask(struct service_pass *p, const Cairn__Native__PassedCall *m)
+static void forwarding_stop(struct task *t)
 {
-    size_t size;
-    uint8_t *packed = message_pack(m, &size);
+    const struct forwarding *f = t->state;
 
-    if (packed == NULL) {
-        finish(p, m->ticket == 0 ? ERR_NOMEM : ERR_UNKNOWN_OUTCOME, NULL); /* with a ticket, the call has run */
-        return;
-    }
-    cluster_ask(p->service->cluster, &p->ask, packed, size);
-    free(packed);
+    t->service->console->passing.link_bytes[f->node % PASSING_LINKS] -= f->link_bytes;
 }
 
-static void piece_came(struct cluster_ask *question, int error, const uint8_t *bytes, size_t size)
+static void forwarding_cancelled(struct task *t)
 {
-    struct service_pass *p = container_of(question, struct service_pass, ask);
-    Cairn__Native__PassedAnswer *m = error == 0 ? cairn__native__passed_answer__unpack(NULL, size, bytes) : NULL;
-    Cairn__Native__PassedCall next = CAIRN__NATIVE__PASSED_CALL__INIT;
+    complete(((struct forwarding *)t->state)->pass, ERR_UNKNOWN_OUTCOME,
+             "another node has not answered, so the outcome is not known: try again");
+}
 
-    if (m != NULL && p->bytes == NULL && m->size <= FRAME_PAYLOAD_MAX) {
-        p->size = m->size;
-        p->bytes = malloc(p->size + 1);
+static void forwarding_check(const struct task *t)
+{
+    const struct forwarding *f = t->state;
+
+    assert(f->received <= f->size && f->link_bytes <= t->service->console->passing.link_bytes[f->node % PASSING_LINKS]);
+}
+
+static void piece_received(struct task *t, struct peer_response *response)
+{
+    const Cairn__Native__PassedAnswer *m = response->message;
+    Cairn__Native__PassedCall next = CAIRN__NATIVE__PASSED_CALL__INIT;
+    struct forwarding *f = t->state;
+
+    if (m != NULL && f->bytes == NULL && m->size <= FRAME_PAYLOAD_MAX) {
+        f->size = m->size;
+        f->bytes = task_alloc(t, 1, f->size);
     }
-    if (m == NULL || p->bytes == NULL || m->piece.len > p->size - p->filled) {
-        finish(p, ERR_UNKNOWN_OUTCOME, "another node has not answered, so the outcome is not known: try again");
-        message_free(m);
+    if (m == NULL || f->bytes == NULL || m->piece.len > f->size - f->received) {
+        task_cancel(t);
         return;
     }
     if (m->piece.len > 0) {
-        memcpy(p->bytes + p->filled, m->piece.data, m->piece.len);
-        p->filled += m->piece.len;
+        memcpy(f->bytes + f->received, m->piece.data, m->piece.len);
+        f->received += m->piece.len;
     }
-    next.ticket = m->ticket;
-    if (p->filled < p->size) {
-        ask(p, &next);
+    if (f->received < f->size) {
+        next.ticket = m->ticket;
+        task_call(t, &(struct peer_call){.name = PEER_FORWARD, .request = &next, .node = f->node}, piece_received);
     } else {
-        answered(p, (int)m->status, p->bytes, p->size);
+        task_finish(t);
+        complete_with_response(f->pass, (int)m->status, f->bytes, f->size);
     }
-    message_free(m);
 }
 
-static void pass_on(const struct service_context *ctx, struct service_pass *p, ProtobufCBinaryData message)
+static void forward(struct service *s, const struct service_context *ctx, struct service_pass *p,
+                    ProtobufCBinaryData message)
 {
+    static const struct task_kind kind = {.size = sizeof(struct forwarding),
+                                          .stop = forwarding_stop,
+                                          .cancelled = forwarding_cancelled,
+                                          .check = forwarding_check};
     Cairn__Native__PassedCall m = CAIRN__NATIVE__PASSED_CALL__INIT;
-    size_t *link_bytes = &p->service->console->passing.link_bytes[p->node % PASSING_LINKS];
+    size_t *link_bytes = &s->console->passing.link_bytes[p->node % PASSING_LINKS];
 
     if (message.len > REQUEST_MAX_BYTES || *link_bytes > LINK_MAX_BYTES) {
-        finish(p, message.len > REQUEST_MAX_BYTES ? ERR_TOO_BIG : ERR_BUSY, NULL);
+        complete(p, message.len > REQUEST_MAX_BYTES ? ERR_TOO_BIG : ERR_BUSY, NULL);
         return;
     }
-    p->link_bytes = MAX(message.len, PIECE_BYTES);
-    *link_bytes += p->link_bytes;
+    struct task *t = task_new(s, &kind);
+    if (t == NULL) {
+        complete(p, task_new_error(s), NULL);
+        return;
+    }
+    struct forwarding *f = t->state;
+    *f = (struct forwarding){.pass = p, .node = p->node, .link_bytes = MAX(message.len, PIECE_BYTES)};
+    *link_bytes += f->link_bytes;
     m.call = p->call;
     m.message = message;
     m.payload_size = (uint32_t)p->payload.len;
@@ -237,8 +275,7 @@ static void pass_on(const struct service_context *ctx, struct service_pass *p, P
     m.client_id = (char *)(uintptr_t)ctx->who->client_id;
     m.listener = (char *)(uintptr_t)ctx->listener;
     m.address = (char *)(uintptr_t)ctx->address;
-    p->ask = (struct cluster_ask){.node = p->node, .subject = CLUSTER_ASK_CALL, .done = piece_came};
-    ask(p, &m);
+    task_call(t, &(struct peer_call){.name = PEER_FORWARD, .request = &m, .node = f->node}, piece_received);
 }
 
 /* The message, followed by the payload. The caller frees its data, which is NULL if memory is short. */
@@ -262,20 +299,20 @@ void service_pass(struct service *s, const struct service_context *ctx, struct s
     char text[ERRMSG_SIZE];
     int rv;
 
-    p->service = s;
     if (s->ending || message.data == NULL) {
-        finish(p, s->ending ? ERR_SHUTDOWN : ERR_NOMEM, NULL);
+        complete(p, s->ending ? ERR_SHUTDOWN : ERR_NOMEM, NULL);
     } else if (s->console == NULL) { /* in simulations */
-        finish(p, ERR_UNKNOWN_CALL, NULL);
+        complete(p, ERR_UNKNOWN_CALL, NULL);
     } else if (p->node == service_self(s)) {
-        s->console->door->serve(s->console->door, ctx, p->call, message.data, message.len, p->payload.len, answered, p);
+        s->console->door->serve(s->console->door, ctx, p->call, message.data, message.len, p->payload.len,
+                                complete_with_response, p);
     } else if ((rv = metadata_fsm_require(service_metadata(s), SERVICE_CONSOLE_VERSION, "searches and the console",
                                           text)) != 0) {
-        finish(p, rv, text);
+        complete(p, rv, text);
     } else if (p->node == 0 || !service_node_alive(s, p->node)) {
-        finish(p, ERR_LEADER_NOT_READY, "no node that can answer this is in reach: cairn cluster check");
+        complete(p, ERR_LEADER_NOT_READY, "no node that can answer this is in reach: cairn cluster check");
     } else {
-        pass_on(ctx, p, message);
+        forward(s, ctx, p, message);
     }
     free(message.data);
 }

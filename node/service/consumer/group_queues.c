@@ -4,10 +4,30 @@
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue_internal.h"
 
+/* Zeroed memory that begins with a struct task_op. Its task needs no hooks, because what the operations here wait for
+ * always calls back, also when the node closes. NULL: see task_new_error(). */
+static void *begin_operation(struct service *s, size_t size)
+{
+    static const struct task_kind kind = {0};
+    struct task *t = task_new(s, &kind);
+    struct task_op *op = t != NULL ? task_alloc(t, 1, size) : NULL;
+
+    if (op != NULL) {
+        task_op_begin(t, op, NULL);
+    }
+    return op;
+}
+
+static void end_operation(struct task_op *op)
+{
+    task_op_end(op);
+    task_finish(op->task);
+}
+
 /* ---- an ordinary group in GROUP.retry ---------------------------------------------------------------------------- */
 
 struct retry_offsets {
-    struct queue_task task;
+    struct task_op op;
     struct service_group_call *call;
     void (*done)(struct service_group_call *call);
     struct uuid topic;
@@ -52,7 +72,7 @@ static void raise_offsets(struct cluster_log_ends *ask)
         end++;
     }
     r->done(r->call);
-    queue_task_free(r);
+    end_operation(&r->op);
 }
 
 void service_fill_retry_offsets(struct service_group_call *call, void (*done)(struct service_group_call *call))
@@ -67,9 +87,9 @@ void service_fill_retry_offsets(struct service_group_call *call, void (*done)(st
     for (uint32_t i = 0; t != NULL && i < f->n_parts; i++) {
         n += is_in_topic(&f->parts[i], &t->id, t->n_partitions);
     }
-    r = n == 0 ? NULL : queue_task_new(s, sizeof *r + n * sizeof r->ends[0], NULL);
+    r = n == 0 ? NULL : begin_operation(s, sizeof *r + n * sizeof r->ends[0]);
     if (r == NULL) {
-        f->request.error = n == 0 ? f->request.error : ERR_NOMEM;
+        f->request.error = n == 0 ? f->request.error : task_new_error(s);
         done(call);
         return;
     }
@@ -89,7 +109,7 @@ void service_fill_retry_offsets(struct service_group_call *call, void (*done)(st
 /* ---- deleting a share group -------------------------------------------------------------------------------------- */
 
 struct clearing {
-    struct queue_task task;
+    struct task_op op;
     struct service_group_call *call;
     struct queue_place places[];
 };
@@ -99,18 +119,18 @@ static void cleared(void *data, int error)
     struct clearing *c = data;
 
     c->call->op.u.del.cleared = true;
-    service_group_resume(c->call, c->task.service->ending ? ERR_SHUTDOWN : error);
-    queue_task_free(c);
+    service_group_resume(c->call, error);
+    end_operation(&c->op);
 }
 
 static void clear_found(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
 {
     struct service_group_call *call = data;
     struct service *s = call->request->service;
-    struct clearing *c = error != 0 ? NULL : queue_task_new(s, sizeof *c + n * sizeof c->places[0], NULL);
+    struct clearing *c = error != 0 ? NULL : begin_operation(s, sizeof *c + n * sizeof c->places[0]);
 
     if (c == NULL) {
-        service_group_resume(call, error != 0 ? error : ERR_NOMEM);
+        service_group_resume(call, error != 0 ? error : task_new_error(s));
         return;
     }
     c->call = call;

@@ -1,304 +1,254 @@
-/* What the hub does for the queues on its shards: it gives them the rules, and carries questions and moves between
- * nodes. A question to this node takes the same way, without the network. */
+/* What the hub does for the queues on its shards: it gives them their groups' rules, executes the requests of other
+ * nodes, and sends failed records to the leaders of the retry and dead-letter topics. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/queue/service_queue_internal.h"
 
-#define RETRY_MS 50
-#define CARRYING_MAX_BYTES (4u << 20) /* pieces share a link with heartbeats, and must not fill it */
+#define MOVING_MAX_BYTES (4u << 20) /* the pieces share a link with heartbeats, and must not fill it */
 
-void *queue_task_new(struct service *s, size_t size, void (*close)(void *task))
+/* ---- calls between nodes ----------------------------------------------------------------------------------------- */
+
+bool queue_request_changes(const Cairn__Native__QueueAsk *request)
 {
-    struct queue_task *task = calloc(1, size);
+    const Cairn__Native__DeadLettersRequest *letters = request->letters;
 
-    if (task != NULL) {
-        task->service = s;
-        task->close = close;
-        list_push_back(&s->queues->tasks, &task->link);
-    }
-    return task;
+    return request->verb == QUEUE_RESET || request->verb == QUEUE_REMOVE ||
+           (letters != NULL && letters->action != LETTERS_LIST && !letters->dry_run);
 }
 
-void queue_task_free(void *memory)
+void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, uint64_t deadline_ms,
+                       peer_response_cb *cb, void *data)
 {
-    struct queue_task *task = memory;
+    const struct peer_call call = {.name = PEER_QUEUES,
+                                   .request = request,
+                                   .group = request->raft_group,
+                                   .deadline_ms = deadline_ms,
+                                   .changes = queue_request_changes(request),
+                                   .data = data};
 
-    list_remove(&task->link);
-    if (task->close != NULL) {
-        task->close(task);
-    }
-    free(task);
+    task_call(t, &call, cb);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
-
-struct asking {
-    struct queue_task task;
-    uint32_t node;
-    uint64_t raft_group;
-    uint64_t deadline_ms;
-    bool changes;     /* an operator asks for a change, ... */
-    bool may_be_done; /* ... and an attempt has ended without a definite answer */
-    queue_call_cb done;
-    void *data;
-    struct cluster_ask ask;
-    struct service_wait pause;
-    size_t size;
-    uint8_t bytes[];
-};
-
-void queue_answer_free(Cairn__Native__QueueAnswer *answer)
+static void release_op(void *op)
 {
-    cairn__native__queue_answer__free_unpacked(answer, NULL);
+    queue_op_release(op);
 }
 
-static void answered(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
+static void respond_if_failed(struct task *t, void *shard_op)
 {
-    struct asking *a = container_of(ask, struct asking, ask);
-    struct service *s = a->task.service;
-    Cairn__Native__QueueAnswer *m = error == 0 ? cairn__native__queue_answer__unpack(NULL, size, bytes) : NULL;
+    const struct queue_op *op = container_of(shard_op, struct queue_op, op);
 
-    if (a->changes && ask->node != 0 &&
-        (m == NULL || s->ending || m->error == ERR_UNKNOWN_OUTCOME || m->error == ERR_SHUTDOWN)) {
-        a->may_be_done = true;
+    if (op->error != 0) {
+        peer_respond_error(t, op->error);
     }
-    error = s->ending ? ERR_SHUTDOWN : error != 0 ? error : m == NULL ? ERR_NOMEM : (int)m->error;
-    if (error != 0) {
-        queue_answer_free(m);
-        m = NULL;
-        if (err_retriable(error) && env_now_ms(s->env) < a->deadline_ms && service_await(s, &a->pause, RETRY_MS)) {
-            return;
-        }
-    }
-    if (error != 0 && error != ERR_NOT_FOUND && a->may_be_done) {
-        error = ERR_UNKNOWN_OUTCOME; /* the refusal of a later attempt says nothing of the earlier one (I4) */
-    }
-    a->done(a->data, error, m);
-    queue_task_free(a);
 }
 
-static void attempt(struct service_wait *pause, int error)
+static void respond(struct task *t, void *shard_op)
 {
-    struct asking *a = container_of(pause, struct asking, pause);
-    struct service *s = a->task.service;
+    const struct queue_op *op = container_of(shard_op, struct queue_op, op);
 
-    a->ask.node = s->ending ? 0 : a->node != 0 ? a->node : cluster_leader_of(s->cluster, a->raft_group, NULL);
-    if (!s->ending && a->node == 0 && metadata_fsm_group_deleted(service_metadata(s), a->raft_group)) {
-        answered(&a->ask, ERR_NOT_FOUND, NULL, 0);
-    } else if (a->ask.node == 0) {
-        answered(&a->ask, ERR_LEADER_NOT_READY, NULL, 0);
+    if (op->error != 0) {
+        peer_respond_error(t, op->error);
     } else {
-        cluster_ask(s->cluster, &a->ask, a->bytes, a->size);
+        peer_respond_bytes(t, op->bytes, op->size);
     }
 }
 
-void queue_call(struct service *s, uint32_t node, const Cairn__Native__QueueAsk *ask, uint64_t deadline_ms,
-                queue_call_cb done, void *data)
+void queue_handle_request(struct task *t, void *request)
 {
-    struct asking *a = queue_task_new(s, sizeof *a + cairn__native__queue_ask__get_packed_size(ask), NULL);
+    const Cairn__Native__QueueAsk *m = request;
+    int rv = ERR_MALFORMED;
 
-    if (a == NULL) {
-        done(data, ERR_NOMEM, NULL);
+    if (m->verb <= QUEUE_IMPORT && strlen(m->group) < QUEUE_NAME_SIZE && strlen(m->topic) < QUEUE_NAME_SIZE) {
+        rv = m->verb == QUEUE_SURVEY ? 0 : service_queues_ready(t->service);
+    }
+    if (rv != 0) {
+        peer_respond_error(t, rv);
         return;
     }
-    a->size = cairn__native__queue_ask__pack(ask, a->bytes);
-    a->node = node;
-    a->raft_group = ask->raft_group;
-    a->deadline_ms = deadline_ms;
-    a->changes = ask->verb == QUEUE_RESET || ask->verb == QUEUE_REMOVE ||
-                 (ask->letters != NULL && ask->letters->action != LETTERS_LIST && !ask->letters->dry_run);
-    a->done = done;
-    a->data = data;
-    a->ask = (struct cluster_ask){.subject = CLUSTER_ASK_QUEUES, .done = answered};
-    a->pause = (struct service_wait){.holds = service_never, .done = attempt};
-    attempt(&a->pause, 0);
-}
-
-/* ---- answering --------------------------------------------------------------------------------------------------- */
-
-struct serving {
-    struct queue_task task;
-    uint32_t node;
-    uint64_t id;
-    uint32_t shard; /* of a survey: the next one */
-    Cairn__Native__QueueAsk *ask;
-    struct queue_op op;
-};
-
-static void serving_close(void *task)
-{
-    struct serving *v = task;
-
-    queue_op_release(&v->op);
-    cairn__native__queue_ask__free_unpacked(v->ask, NULL);
-}
-
-static void served(struct shard_op *op)
-{
-    struct serving *v = container_of(op, struct serving, op.op);
-    Cairn__Native__QueueAnswer failure = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
-    struct service *s = v->task.service;
-    uint8_t bytes[16];
-
-    failure.error = (uint32_t)(s->ending ? ERR_SHUTDOWN : v->op.error);
-    if (failure.error != 0) {
-        cluster_answer(s->cluster, v->node, v->id, bytes, cairn__native__queue_answer__pack(&failure, bytes));
-    } else if (v->op.verb == QUEUE_SURVEY && v->shard < service_shards(s)) {
-        service_ask_shard(s, v->shard++, op);
+    struct queue_op *op = task_own(t, task_alloc(t, 1, sizeof *op), release_op);
+    if (op == NULL) {
         return;
+    }
+    *op = (struct queue_op){.op.run = m->verb == QUEUE_SURVEY ? queue_survey_run : queue_op_run,
+                            .verb = (enum queue_verb)m->verb,
+                            .raft_group = m->raft_group,
+                            .group = m->group,
+                            .topic = m->topic,
+                            .partition = m->partition,
+                            .ask = m};
+    if (m->verb == QUEUE_SURVEY) {
+        task_on_each_shard(t, &op->op, respond_if_failed, respond);
     } else {
-        cluster_answer(s->cluster, v->node, v->id, v->op.bytes, v->op.size);
-    }
-    queue_task_free(v);
-}
-
-static void serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size)
-{
-    struct service *s = data;
-    struct serving *v = queue_task_new(s, sizeof *v, serving_close);
-    const Cairn__Native__QueueAsk *m;
-
-    if (v == NULL) {
-        return; /* the question times out */
-    }
-    v->node = node;
-    v->id = id;
-    m = v->ask = cairn__native__queue_ask__unpack(NULL, size, bytes);
-    v->op.error = ERR_MALFORMED;
-    if (m != NULL && m->verb <= QUEUE_IMPORT && strlen(m->group) < QUEUE_NAME_SIZE &&
-        strlen(m->topic) < QUEUE_NAME_SIZE) {
-        v->op = (struct queue_op){
-            .op = {.run = m->verb == QUEUE_SURVEY ? queue_survey_run : queue_op_run, .done = served},
-            .verb = (enum queue_verb)m->verb,
-            .raft_group = m->raft_group,
-            .group = m->group,
-            .topic = m->topic,
-            .partition = m->partition,
-            .ask = m,
-            .error = m->verb == QUEUE_SURVEY ? 0 : service_queues_ready(s),
-        };
-    }
-    if (v->op.error != 0 || v->op.verb == QUEUE_SURVEY) {
-        served(&v->op.op);
-    } else {
-        shards_submit(cluster_shards(s->cluster), v->op.raft_group, &v->op.op);
+        task_on_shard(t, m->raft_group, &op->op, respond);
     }
 }
 
-/* ---- moves ------------------------------------------------------------------------------------------------------- */
+/* ---- moves to retry and dead-letter topics ----------------------------------------------------------------------- */
 
-struct carrying {
-    struct queue_task task;
-    struct queue_parcel *parcel;
-    size_t at;
-    size_t piece_bytes;
+/* A task that sends one batch in pieces, and then returns it to its shard with the result. */
+struct move {
+    struct queue_parcel *batch; /* NULL: return_untracked() has it */
+    size_t sent_bytes;
+    size_t piece_bytes; /* of the piece that is under way; part of moving_bytes */
 };
 
-static void carrying_close(void *task)
+static void free_batch(struct shard_op *op)
 {
-    free(((struct carrying *)task)->parcel);
+    free(container_of(op, struct queue_parcel, op));
 }
 
-static void parcel_returned(struct shard_op *op)
+/* Without memory for a task or an operation. The shard must get its batch back all the same. */
+static void return_untracked(struct service *s, struct queue_parcel *batch)
 {
-    struct queue_parcel *parcel = container_of(op, struct queue_parcel, op);
+    batch->error = ERR_BUSY;
+    batch->op.done = free_batch;
+    shards_submit(cluster_shards(s->cluster), batch->from, &batch->op);
+}
 
-    if (parcel->owner != NULL) {
-        queue_task_free(parcel->owner);
+static void batch_returned(struct task *t, void *op)
+{
+    task_finish(t);
+}
+
+static void return_batch(struct task *t, int error)
+{
+    struct queue_parcel *batch = ((struct move *)t->state)->batch;
+
+    batch->error = error == ERR_EXISTS ? 0 : error;
+    task_on_shard(t, batch->from, &batch->op, batch_returned);
+}
+
+static void piece_ended(struct task *t)
+{
+    struct move *move = t->state;
+
+    assert(t->service->queues->moving_bytes >= move->piece_bytes);
+    t->service->queues->moving_bytes -= move->piece_bytes;
+    move->sent_bytes += move->piece_bytes;
+    move->piece_bytes = 0;
+}
+
+static void send_piece(struct task *t);
+
+static void send_piece_done(struct task *t, struct peer_response *response)
+{
+    struct move *move = t->state;
+
+    piece_ended(t);
+    if (response->error != 0 || move->sent_bytes == move->batch->size) {
+        return_batch(t, response->error);
     } else {
-        free(parcel);
+        send_piece(t);
     }
 }
 
-static void return_parcel(struct service *s, struct queue_parcel *parcel, int error)
+static void send_piece(struct task *t)
 {
-    parcel->error = error == ERR_EXISTS ? 0 : error;
-    parcel->op.done = parcel_returned;
-    if (s->ending) {
-        parcel_returned(&parcel->op);
-    } else {
-        shards_submit(cluster_shards(s->cluster), parcel->from, &parcel->op);
-    }
-}
-
-static void send_piece(void *data, int error, Cairn__Native__QueueAnswer *answer)
-{
-    Cairn__Native__QueueAsk ask = CAIRN__NATIVE__QUEUE_ASK__INIT;
+    Cairn__Native__QueueAsk request = CAIRN__NATIVE__QUEUE_ASK__INIT;
     Cairn__Native__QueuePiece piece = CAIRN__NATIVE__QUEUE_PIECE__INIT;
-    struct carrying *c = data;
-    struct service *s = c->task.service;
-    struct queue_parcel *parcel = c->parcel;
+    struct move *move = t->state;
+    struct queue_parcel *batch = move->batch;
 
-    queue_answer_free(answer);
-    s->queues->carrying_bytes -= c->piece_bytes;
-    c->at += c->piece_bytes;
-    if (error != 0 || c->at == parcel->size) {
-        return_parcel(s, parcel, error);
-        return;
-    }
-    c->piece_bytes = parcel->size - c->at < QUEUE_PIECE_BYTES ? parcel->size - c->at : QUEUE_PIECE_BYTES;
-    s->queues->carrying_bytes += c->piece_bytes;
-    piece.source = parcel->source;
-    piece.number = parcel->number;
-    piece.size = (uint32_t)parcel->size;
-    piece.at = (uint32_t)c->at;
-    piece.data = (ProtobufCBinaryData){c->piece_bytes, parcel->batch + c->at};
-    ask.verb = QUEUE_ARRIVE;
-    ask.raft_group = parcel->to;
-    ask.piece = &piece;
-    queue_call(s, 0, &ask, 0, send_piece, c);
+    move->piece_bytes = MIN(batch->size - move->sent_bytes, QUEUE_PIECE_BYTES);
+    t->service->queues->moving_bytes += move->piece_bytes;
+    piece.source = batch->source;
+    piece.number = batch->number;
+    piece.size = (uint32_t)batch->size;
+    piece.at = (uint32_t)move->sent_bytes;
+    piece.data = (ProtobufCBinaryData){move->piece_bytes, batch->batch + move->sent_bytes};
+    request.verb = QUEUE_ARRIVE;
+    request.raft_group = batch->to;
+    request.piece = &piece;
+    queue_call_leader(t, &request, 0, send_piece_done, NULL);
 }
 
-static void carry(void *data, struct queue_parcel *parcel)
+static void move_drained(struct task *t)
 {
-    struct service *s = data;
-    bool waits = s->queues->carrying_bytes >= CARRYING_MAX_BYTES ||
-                 metadata_fsm_group_restorable(service_metadata(s), parcel->from); /* nothing leaves a deleted topic */
-    struct carrying *c = waits ? NULL : queue_task_new(s, sizeof *c, carrying_close);
+    struct move *move = t->state;
 
-    parcel->owner = c;
-    if (c == NULL) {
-        return_parcel(s, parcel, ERR_BUSY);
+    if (t->status == TASK_CANCELLED) {
+        return_untracked(t->service, move->batch);
+        move->batch = NULL;
+    }
+}
+
+static void move_free(struct task *t)
+{
+    free(((struct move *)t->state)->batch);
+}
+
+static void move_check(const struct task *t)
+{
+    const struct move *move = t->state;
+
+    assert(move->sent_bytes + move->piece_bytes <= move->batch->size);
+    assert(move->piece_bytes <= t->service->queues->moving_bytes);
+}
+
+static void start_move(void *service, struct queue_parcel *batch)
+{
+    static const struct task_kind kind = {.size = sizeof(struct move),
+                                          .stop = piece_ended,
+                                          .drained = move_drained,
+                                          .free = move_free,
+                                          .check = move_check};
+    struct service *s = service;
+    struct task *t = task_new(s, &kind);
+
+    if (t == NULL && task_new_error(s) == ERR_SHUTDOWN) {
+        free(batch);
         return;
     }
-    c->parcel = parcel;
-    send_piece(c, 0, NULL);
+    if (t == NULL) {
+        return_untracked(s, batch);
+        return;
+    }
+    ((struct move *)t->state)->batch = batch;
+    if (s->queues->moving_bytes >= MOVING_MAX_BYTES ||
+        metadata_fsm_group_restorable(service_metadata(s), batch->from)) { /* nothing leaves a deleted topic */
+        return_batch(t, ERR_BUSY);
+    } else {
+        send_piece(t);
+    }
 }
 
 /* ---- the rules --------------------------------------------------------------------------------------------------- */
 
-struct telling {
-    struct queue_task task;
-    struct queue_configure configure;
-};
-
-static void telling_close(void *task)
+static void release_book(void *book)
 {
-    queue_book_release(((struct telling *)task)->configure.book);
+    queue_book_release(book);
 }
 
-static void told(struct shard_op *op)
+static void publish_cancelled(struct task *t)
 {
-    queue_task_free(container_of(op, struct telling, configure.op));
+    t->service->queues->publish_failed = true;
 }
 
-static int publish(struct service *s)
+/* The operations are submitted at once, so they reach each shard before any request that needs the new rules. */
+static int publish_rules(struct service *s)
 {
-    struct queue_book *book = queue_book_new(service_metadata(s), s->queues->book);
+    static const struct task_kind kind = {.cancelled = publish_cancelled};
+    struct task *t = task_new(s, &kind);
 
-    for (uint32_t i = 0; i < service_shards(s); i++) {
-        struct telling *t = book == NULL ? NULL : queue_task_new(s, sizeof *t, telling_close);
-        if (t == NULL) {
-            queue_book_release(book);
-            return ERR_NOMEM;
-        }
-        t->configure = (struct queue_configure){
-            {.run = queue_configure_run, .done = told}, queue_book_acquire(book), {carry, queue_look_up_start, s}};
-        service_ask_shard(s, i, &t->configure.op);
+    if (t == NULL) {
+        return task_new_error(s);
+    }
+    struct queue_book *book = task_own(t, queue_book_new(service_metadata(s), s->queues->book), release_book);
+    struct queue_configure *ops = task_alloc(t, service_shards(s), sizeof *ops);
+    if (book == NULL || ops == NULL) {
+        return ERR_NOMEM;
     }
     queue_book_release(s->queues->book);
-    s->queues->book = book;
+    s->queues->book = queue_book_acquire(book);
+    s->queues->publish_failed = false;
+    for (uint32_t i = 0; i < service_shards(s); i++) {
+        ops[i] = (struct queue_configure){{.run = queue_configure_run}, book, {start_move, queue_look_up_start, s}};
+        task_on_shard_at(t, i, &ops[i].op, NULL);
+    }
+    task_when_idle(t, task_finish);
     return 0;
 }
 
@@ -314,7 +264,8 @@ int service_queues_ready(struct service *s)
         return metadata_fsm_require(m, QUEUE_METADATA_VERSION, NULL, NULL) == ERR_NOT_FORMED ? ERR_LEADER_NOT_READY
                                                                                              : ERR_VERSION;
     }
-    return s->queues->book != NULL && s->queues->book->revision == metadata_fsm_revision(m) ? 0 : publish(s);
+    bool published = s->queues->book != NULL && !s->queues->publish_failed;
+    return published && s->queues->book->revision == metadata_fsm_revision(m) ? 0 : publish_rules(s);
 }
 
 const char *service_queue_error_text(int error)
@@ -363,16 +314,12 @@ int service_init_queues(struct service *s)
     if (s->queues == NULL) {
         return ERR_NOMEM;
     }
-    list_init(&s->queues->tasks);
-    cluster_on_ask(s->cluster, CLUSTER_ASK_QUEUES, serve, s);
+    list_init(&s->queues->runs);
     return 0;
 }
 
 void service_free_queues(struct service *s)
 {
-    while (!list_empty(&s->queues->tasks)) {
-        queue_task_free(list_entry(s->queues->tasks.next, struct queue_task, link));
-    }
     share_sessions_free(s);
     queue_book_release(s->queues->book);
 }

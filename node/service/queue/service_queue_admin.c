@@ -1,53 +1,54 @@
-/* Operators' verbs on queues. A queue lives in its partition, so this node asks the others. */
+/* What operators do with queues. A queue is part of its partition's state, so this node calls the partitions' nodes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/service/queue/service_queue_internal.h"
+#include "proto/native/merge.h"
 
 #define QUEUE_OFFSET_NONE (-1) /* in a reset, as in Kafka: share.auto.offset.reset applies again */
 #define CHANGE_TIMEOUT_MS 10000
 #define CHANGES_MAX 64 /* of a request that are under way at once */
 #define LETTERS_TIMEOUT_MS 3000
-#define QUESTIONS_MAX 16 /* with large answers, under way on a node; the answers share links with heartbeats */
+#define LISTINGS_MAX 16 /* under way on a node; their responses are large, and share links with heartbeats */
 
 static char *borrow(const char *text)
 {
     return (char *)(uintptr_t)text;
 }
 
-static void aim(Cairn__Native__QueueAsk *ask, enum queue_verb verb, const char *group,
-                const struct metadata_partition *p)
+static void request_init(Cairn__Native__QueueAsk *request, enum queue_verb verb, const char *group,
+                         const struct metadata_partition *p)
 {
-    cairn__native__queue_ask__init(ask);
-    ask->verb = verb;
-    ask->group = borrow(group);
-    ask->raft_group = p->group;
-    ask->topic = p->topic->name;
-    ask->partition = p->partition;
+    cairn__native__queue_ask__init(request);
+    request->verb = verb;
+    request->group = borrow(group);
+    request->raft_group = p->group;
+    request->topic = p->topic->name;
+    request->partition = p->partition;
+}
+
+static void listing_init(struct task *t)
+{
+    t->service->queues->listings++;
+}
+
+static void listing_stop(struct task *t)
+{
+    assert(t->service->queues->listings > 0);
+    t->service->queues->listings--;
 }
 
 /* ---- describe ---------------------------------------------------------------------------------------------------- */
 
 struct describing {
-    struct queue_task task;
     const struct service_context *ctx;
     service_queues_cb done;
     void *data;
-    uint32_t pending;
-    size_t total;
+    size_t total; /* of the queues in the responses */
     uint32_t n;
-    Cairn__Native__QueueAnswer *answers[METADATA_NODES_MAX];
+    Cairn__Native__QueueAnswer *responses[METADATA_NODES_MAX];
 };
-
-static void describing_close(void *task)
-{
-    struct describing *d = task;
-
-    for (uint32_t i = 0; i < d->n; i++) {
-        queue_answer_free(d->answers[i]);
-    }
-}
 
 /* Of the replicas of a queue, the newest leader comes first. */
 static int compare(const void *left, const void *right)
@@ -62,10 +63,8 @@ static int compare(const void *left, const void *right)
     return order != 0 ? order : (a->leader_epoch < b->leader_epoch) - (a->leader_epoch > b->leader_epoch);
 }
 
-static bool may_show(const struct describing *d, Cairn__Native__QueueStatus *q)
+static bool may_show(const struct service *s, const struct describing *d, Cairn__Native__QueueStatus *q)
 {
-    const struct service *s = d->task.service;
-
     while (q->n_keys > 0 && !service_may(s, d->ctx, ACL_READ, ACL_TOPIC, q->topic)) {
         cairn__native__queue_key__free_unpacked(q->keys[--q->n_keys], NULL);
     }
@@ -73,15 +72,15 @@ static bool may_show(const struct describing *d, Cairn__Native__QueueStatus *q)
            !metadata_fsm_group_restorable(service_metadata(s), q->raft_group) && service_sees_topic(s, d->ctx, q->topic);
 }
 
-static size_t merge(const struct describing *d, Cairn__Native__QueueStatus **all)
+static size_t merge(const struct service *s, const struct describing *d, Cairn__Native__QueueStatus **all)
 {
     size_t n = 0;
     size_t kept = 0;
 
     for (uint32_t i = 0; i < d->n; i++) {
-        for (size_t k = 0; k < d->answers[i]->n_queues; k++) {
-            all[n] = d->answers[i]->queues[k];
-            n += may_show(d, all[n]);
+        for (size_t k = 0; k < d->responses[i]->n_queues; k++) {
+            all[n] = d->responses[i]->queues[k];
+            n += may_show(s, d, all[n]);
         }
     }
     qsort(all, n, sizeof *all, compare);
@@ -95,175 +94,219 @@ static size_t merge(const struct describing *d, Cairn__Native__QueueStatus **all
     return kept;
 }
 
-/* A node that does not answer is no error: the other replicas tell of its queues. */
-static void surveyed(void *data, int error, Cairn__Native__QueueAnswer *answer)
+/* A node that does not respond is no error: the other replicas report its queues. */
+static void status_received(struct task *t, struct peer_response *response)
 {
-    struct describing *d = data;
-    struct service *s = d->task.service;
-    Cairn__Native__QueueStatus **all;
+    struct describing *d = t->state;
+    Cairn__Native__QueueAnswer *m = response->message;
 
-    if (answer != NULL) {
-        d->answers[d->n++] = answer;
-        d->total += answer->n_queues;
+    assert(d->n < METADATA_NODES_MAX);
+    if (response->error == 0) {
+        response->message = NULL;
+        d->total += m->n_queues;
+        d->responses[d->n++] = task_own(t, m, message_free);
     }
-    if (--d->pending > 0) {
-        return;
+}
+
+static void describe_done(struct task *t)
+{
+    struct describing *d = t->state;
+    Cairn__Native__QueueStatus **all = task_alloc(t, d->total + 1, sizeof *all);
+
+    if (all != NULL) {
+        task_finish(t);
+        d->done(d->data, 0, all, merge(t->service, d, all));
     }
-    s->queues->questions--;
-    all = calloc(d->total + 1, sizeof *all);
-    error = s->ending ? ERR_SHUTDOWN : all == NULL ? ERR_NOMEM : 0;
-    d->done(d->data, error, all, error == 0 ? merge(d, all) : 0);
-    free(all);
-    queue_task_free(d);
+}
+
+static void describe_cancelled(struct task *t)
+{
+    struct describing *d = t->state;
+
+    d->done(d->data, task_new_error(t->service), NULL, 0);
 }
 
 void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
                              service_queues_cb done, void *data)
 {
-    Cairn__Native__QueueAsk ask = CAIRN__NATIVE__QUEUE_ASK__INIT;
-    int rv = group != NULL ? queue_admit_group(s, ctx, group) : s->ending || !service_is_formed(s) ? ERR_NOT_FORMED : 0;
-    struct describing *d = NULL;
+    static const struct task_kind kind = {
+        .size = sizeof(struct describing), .init = listing_init, .stop = listing_stop, .cancelled = describe_cancelled};
+    Cairn__Native__QueueAsk request = CAIRN__NATIVE__QUEUE_ASK__INIT;
+    int rv = group != NULL ? queue_admit_group(s, ctx, group) : 0;
 
     if (rv == ERR_INVALID_GROUP && group[0] != '\0') { /* a consumer group whose id is too long for it to have queues */
         Cairn__Native__QueueStatus *none = NULL;
         done(data, 0, &none, 0);
         return;
     }
-    if (rv == 0 && (group == NULL || s->queues->questions < QUESTIONS_MAX)) {
-        d = queue_task_new(s, sizeof *d, describing_close);
+    if (rv == 0 && group != NULL && s->queues->listings >= LISTINGS_MAX) {
+        rv = ERR_BUSY;
     }
-    if (d == NULL) {
-        done(data, rv != 0 ? rv : ERR_BUSY, NULL, 0);
+    struct task *t = rv == 0 ? task_new(s, &kind) : NULL;
+    if (t == NULL) {
+        done(data, rv != 0 ? rv : task_new_error(s), NULL, 0);
         return;
     }
-    *d = (struct describing){.task = d->task, .ctx = ctx, .done = done, .data = data, .pending = 1};
-    s->queues->questions++;
-    ask.group = borrow(group != NULL ? group : "");
-    for (uint32_t i = 0; i < metadata_fsm_nodes(service_metadata(s)); i++) {
-        uint32_t node = metadata_fsm_node_at(service_metadata(s), i)->node;
-        if (node == service_self(s) || (group != NULL && service_node_alive(s, node))) {
-            d->pending++;
-            queue_call(s, node, &ask, 0, surveyed, d);
-        }
+    if (!service_is_formed(s)) {
+        task_finish(t);
+        done(data, ERR_NOT_FORMED, NULL, 0);
+        return;
     }
-    surveyed(d, 0, NULL);
+    struct describing *d = t->state;
+    d->ctx = ctx;
+    d->done = done;
+    d->data = data;
+    request.verb = QUEUE_SURVEY;
+    request.group = borrow(group != NULL ? group : "");
+    uint32_t node = group != NULL ? PEER_ALL_LIVE_NODES : service_self(s);
+    task_call(t, &(struct peer_call){.name = PEER_QUEUES, .request = &request, .node = node}, status_received);
+    task_when_idle(t, describe_done);
 }
 
 /* ---- reset and remove -------------------------------------------------------------------------------------------- */
 
 struct changing {
-    struct queue_task task;
     const char *group;
     enum queue_verb verb;
     uint64_t deadline_ms;
     void (*done)(void *data, int error);
     void *data;
     int error;
-    bool asking;
-    size_t n, begun, ended;
-    struct change {
-        struct changing *all;
-        struct queue_place *place;
-    } changes[];
+    struct queue_place *places; /* those that are under way have ERR_UNKNOWN_OUTCOME */
+    size_t n;
+    size_t next;
+    uint32_t under_way;
 };
 
-static void change_more(struct changing *c);
-
-static void changed(void *data, int error, Cairn__Native__QueueAnswer *answer)
+static void set_result(struct changing *c, struct queue_place *place, int error)
 {
-    struct change *one = data;
-
-    queue_answer_free(answer);
-    one->place->error = error == ERR_NOT_FOUND ? ERR_UNKNOWN_TOPIC : error;
-    one->all->error = one->all->error != 0 || error == ERR_NOT_FOUND ? one->all->error : error;
-    one->all->ended++;
-    change_more(one->all);
+    place->error = error == ERR_NOT_FOUND ? ERR_UNKNOWN_TOPIC : error;
+    if (c->error == 0 && error != ERR_NOT_FOUND) {
+        c->error = error;
+    }
 }
 
-static void change_more(struct changing *c)
-{
-    struct service *s = c->task.service;
+static void send_changes(struct task *t);
 
-    if (c->asking) {
-        return;
-    }
-    c->asking = true;
-    while (c->begun < c->n && c->begun - c->ended < CHANGES_MAX) {
-        struct change *one = &c->changes[c->begun++];
+static void change_done(struct task *t, struct peer_response *response)
+{
+    struct changing *c = t->state;
+
+    c->under_way--;
+    set_result(c, response->data, response->error);
+    send_changes(t);
+}
+
+static void send_changes(struct task *t)
+{
+    struct changing *c = t->state;
+
+    while (c->next < c->n && c->under_way < CHANGES_MAX) {
+        struct queue_place *place = &c->places[c->next++];
+        if (place->error != 0) {
+            continue;
+        }
         const struct metadata_partition *p =
-            s->ending ? NULL : metadata_fsm_partition_of_group(service_metadata(s), one->place->raft_group);
-        Cairn__Native__QueueAsk ask;
-        if (p == NULL) {
-            changed(one, ERR_LEADER_NOT_READY, NULL);
+            metadata_fsm_partition_of_group(service_metadata(t->service), place->raft_group);
+        if (p == NULL || place->offset < QUEUE_OFFSET_NONE) {
+            set_result(c, place, p == NULL ? ERR_LEADER_NOT_READY : ERR_INVALID);
             continue;
         }
-        if (one->place->offset < QUEUE_OFFSET_NONE) {
-            changed(one, ERR_INVALID, NULL);
-            continue;
-        }
-        aim(&ask, one->place->offset == QUEUE_OFFSET_NONE ? QUEUE_REMOVE : c->verb, c->group, p);
-        ask.offset = one->place->offset;
-        queue_call(s, 0, &ask, c->deadline_ms, changed, one);
+        Cairn__Native__QueueAsk request;
+        request_init(&request, place->offset == QUEUE_OFFSET_NONE ? QUEUE_REMOVE : c->verb, c->group, p);
+        request.offset = place->offset;
+        place->error = ERR_UNKNOWN_OUTCOME;
+        c->under_way++;
+        queue_call_leader(t, &request, c->deadline_ms, change_done, place);
     }
-    c->asking = false;
-    if (c->ended == c->n) {
+    if (c->under_way == 0) {
+        task_finish(t);
         c->done(c->data, c->error);
-        queue_task_free(c);
     }
+}
+
+static void fail_unsent(struct queue_place *places, size_t n, int error)
+{
+    for (size_t i = 0; i < n; i++) {
+        places[i].error = places[i].error != 0 ? places[i].error : error;
+    }
+}
+
+static void changes_cancelled(struct task *t)
+{
+    struct changing *c = t->state;
+
+    fail_unsent(c->places + c->next, c->n - c->next, task_new_error(t->service));
+    c->done(c->data, ERR_UNKNOWN_OUTCOME);
+}
+
+static void changes_check(const struct task *t)
+{
+    const struct changing *c = t->state;
+
+    assert(c->next <= c->n && c->under_way > 0 && c->under_way <= CHANGES_MAX);
 }
 
 void service_change_queues(struct service *s, const char *group, enum queue_verb verb, struct queue_place *places,
                            size_t n, void (*done)(void *data, int error), void *data)
 {
-    struct changing *c = queue_task_new(s, sizeof *c + n * sizeof c->changes[0], NULL);
+    static const struct task_kind kind = {
+        .size = sizeof(struct changing), .cancelled = changes_cancelled, .check = changes_check};
+    struct task *t = task_new(s, &kind);
 
-    for (size_t i = 0; i < n; i++) {
-        if (c == NULL) {
-            places[i].error = ERR_NOMEM;
-        } else if (places[i].error == 0) {
-            c->changes[c->n++] = (struct change){c, &places[i]};
-        }
-    }
-    if (c == NULL) {
-        done(data, ERR_NOMEM);
+    assert(verb == QUEUE_RESET || verb == QUEUE_REMOVE || verb == QUEUE_IMPORT);
+    if (t == NULL) {
+        fail_unsent(places, n, task_new_error(s));
+        done(data, task_new_error(s));
         return;
     }
-    c->group = group;
-    c->verb = verb;
-    c->deadline_ms = service_deadline_ms(s, CHANGE_TIMEOUT_MS);
-    c->done = done;
-    c->data = data;
-    change_more(c);
+    *(struct changing *)t->state = (struct changing){.group = group,
+                                                     .verb = verb,
+                                                     .deadline_ms = service_deadline_ms(s, CHANGE_TIMEOUT_MS),
+                                                     .done = done,
+                                                     .data = data,
+                                                     .places = places,
+                                                     .n = n};
+    send_changes(t);
 }
 
 /* ---- dead letters ------------------------------------------------------------------------------------------------ */
 
 struct searching {
-    struct queue_task task;
     uint32_t next_partition; /* 0: this is the last one */
+    bool changes;
     service_letters_cb done;
     void *data;
 };
 
-static void searched(void *data, int error, Cairn__Native__QueueAnswer *answer)
+static void letters_received(struct task *t, struct peer_response *response)
 {
-    Cairn__Native__DeadLettersResponse response = CAIRN__NATIVE__DEAD_LETTERS_RESPONSE__INIT;
+    Cairn__Native__DeadLettersResponse letters = CAIRN__NATIVE__DEAD_LETTERS_RESPONSE__INIT;
     Cairn__Native__DeadLetterCursor next = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT;
-    struct searching *search = data;
+    const Cairn__Native__QueueAnswer *m = response->message;
+    struct searching *search = t->state;
+    int error = response->error;
 
-    if (answer != NULL && answer->letters != NULL) {
-        response = *answer->letters;
+    if (error == 0 && m->letters != NULL) {
+        letters = *m->letters;
     }
     next.partition = search->next_partition;
-    response.next = response.next == NULL && next.partition != 0 ? &next : response.next;
-    search->task.service->queues->questions--;
+    if (letters.next == NULL && next.partition != 0) {
+        letters.next = &next;
+    }
     /* The client must not look for another node: this one finds the leader. */
     error = error == ERR_NOT_LEADER || error == ERR_UNKNOWN_TOPIC ? ERR_LEADER_NOT_READY : error;
+    task_finish(t);
     search->done(search->data, error,
                  error == ERR_TOO_BIG ? "a million older letters are open: redrive or discard those first" : "",
-                 &response);
-    queue_answer_free(answer);
-    queue_task_free(search);
+                 &letters);
+}
+
+static void letters_cancelled(struct task *t)
+{
+    struct searching *search = t->state;
+
+    search->done(search->data, search->changes ? ERR_UNKNOWN_OUTCOME : task_new_error(t->service), "", NULL);
 }
 
 static int check_topic(struct service *s, const struct service_context *ctx, const struct queue_topic *topic,
@@ -301,26 +344,27 @@ static int check_letters(struct service *s, const struct service_context *ctx,
 void service_dead_letters(struct service *s, const struct service_context *ctx,
                           const Cairn__Native__DeadLettersRequest *request, service_letters_cb done, void *data)
 {
+    static const struct task_kind kind = {
+        .size = sizeof(struct searching), .init = listing_init, .stop = listing_stop, .cancelled = letters_cancelled};
     Cairn__Native__DeadLetterCursor beginning = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT;
     Cairn__Native__DeadLettersRequest m = *request;
-    const struct metadata_topic *t;
-    struct searching *search;
-    Cairn__Native__QueueAsk ask;
+    Cairn__Native__QueueAsk to_leader;
     char text[ERRMSG_SIZE] = "";
     int rv = queue_admit_group(s, ctx, m.group);
 
     m.from = m.from != NULL ? m.from : &beginning;
     rv = rv != 0 ? rv : check_letters(s, ctx, &m, text);
-    search = rv == 0 && s->queues->questions < QUESTIONS_MAX ? queue_task_new(s, sizeof *search, NULL) : NULL;
-    if (search == NULL) {
+    struct task *t = rv == 0 && s->queues->listings < LISTINGS_MAX ? task_new(s, &kind) : NULL;
+    if (t == NULL) {
         rv = rv != 0 ? rv : ERR_BUSY;
         done(data, rv, text[0] != '\0' ? text : service_queue_error_text(rv), NULL);
         return;
     }
-    t = metadata_fsm_topic_named(service_metadata(s), service_queue_rules(s, m.group)->dead.name);
-    *search = (struct searching){search->task, (m.from->partition + 1) % t->n_partitions, done, data};
-    s->queues->questions++;
-    aim(&ask, QUEUE_LETTERS, m.group, &t->partitions[m.from->partition]);
-    ask.letters = &m;
-    queue_call(s, 0, &ask, service_deadline_ms(s, LETTERS_TIMEOUT_MS), searched, search);
+    const struct metadata_topic *topic =
+        metadata_fsm_topic_named(service_metadata(s), service_queue_rules(s, m.group)->dead.name);
+    request_init(&to_leader, QUEUE_LETTERS, m.group, &topic->partitions[m.from->partition]);
+    to_leader.letters = &m;
+    *(struct searching *)t->state = (struct searching){(m.from->partition + 1) % topic->n_partitions,
+                                                       queue_request_changes(&to_leader), done, data};
+    queue_call_leader(t, &to_leader, service_deadline_ms(s, LETTERS_TIMEOUT_MS), letters_received, NULL);
 }

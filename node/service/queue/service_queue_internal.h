@@ -4,32 +4,23 @@
 
 #include "node/service/service_internal.h"
 #include "node/service/queue/service_queue.h"
+#include "node/service/task/peer.h"
 
 struct queue_feature {
     struct queue_book *book; /* as the shards have it; NULL: nobody has used queues */
     uint64_t revision;       /* of the metadata at the last tick */
-    struct list tasks;       /* struct queue_task */
+    bool publish_failed;     /* some shard may lack @book */
+    struct list runs;        /* struct share_run */
     struct share_session *sessions;
     uint32_t holders;   /* sessions so far */
-    uint32_t questions; /* of operators, under way */
-    size_t carrying_bytes;
+    uint32_t listings;  /* requests of operators that are under way and may have large responses */
+    size_t moving_bytes; /* of retries and dead letters that are on their way to other partitions */
 };
 
-/* The first field of all that is under way, so that it can be freed after a crash (simulation). */
-struct queue_task {
-    struct list link;
-    struct service *service;
-    void (*close)(void *task); /* frees what it points at; may be NULL */
-};
-void *queue_task_new(struct service *s, size_t size, void (*close)(void *task)) MUST_USE; /* zeroed; NULL: no memory */
-void queue_task_free(void *task);
-
-/* Ask @node, or with 0 the leader of ask->raft_group. Until @deadline_ms, retriable errors are tried again. @ask is
- * packed at once. Without an error, @done gets the answer and frees it. */
-typedef void (*queue_call_cb)(void *data, int error, Cairn__Native__QueueAnswer *answer);
-void queue_call(struct service *s, uint32_t node, const Cairn__Native__QueueAsk *ask, uint64_t deadline_ms,
-                queue_call_cb done, void *data);
-void queue_answer_free(Cairn__Native__QueueAnswer *answer); /* NULL is allowed */
+/* Sends @request to the leader of its Raft group, and retries until @deadline_ms (0: one attempt). */
+void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, uint64_t deadline_ms,
+                       peer_response_cb *cb, void *data);
+bool queue_request_changes(const Cairn__Native__QueueAsk *request); /* it is an operator's, and has an effect */
 /* What all verbs begin with. */
 int queue_admit_group(struct service *s, const struct service_context *ctx, const char *group) MUST_USE;
 void share_sessions_free(struct service *s);

@@ -7,57 +7,55 @@
 #include "node/service/queue/service_queue_internal.h"
 
 struct opening {
-    struct queue_task task;
     struct queue_lookup lookup;
     char topic[QUEUE_NAME_SIZE];
-    Cairn__Native__QueueAsk ask;
+    Cairn__Native__QueueAsk request;
     struct queue_op op;
 };
 
-static void opened(struct shard_op *op)
+static void start_time_received(struct task *t, struct peer_response *response)
 {
-    queue_task_free(container_of(op, struct opening, op.op));
-}
+    struct opening *o = t->state;
+    const Cairn__Native__QueueAnswer *m = response->message;
+    int64_t began_ms = response->error == 0 ? m->began_ms : 0;
 
-static void open_queue(void *data, int error, Cairn__Native__QueueAnswer *answer)
-{
-    struct opening *o = data;
-    int64_t began_ms = answer != NULL ? answer->began_ms : 0;
-
-    queue_answer_free(answer);
-    /* ERR_MALFORMED: an older program does not know the question. After other errors the partition asks again. */
-    if (error != 0 && error != ERR_MALFORMED) {
-        queue_task_free(o);
-        return;
+    /* ERR_MALFORMED: an older program does not know the request. After other errors the partition tries again. */
+    if (response->error == 0 || response->error == ERR_MALFORMED) {
+        o->request.offset = began_ms != 0 && began_ms <= o->lookup.oldest_ms ? 0 : o->lookup.start;
+        task_on_shard(t, o->op.raft_group, &o->op.op, NULL);
     }
-    o->ask.offset = began_ms != 0 && began_ms <= o->lookup.oldest_ms ? 0 : o->lookup.start;
-    shards_submit(cluster_shards(o->task.service->cluster), o->op.raft_group, &o->op.op);
+    task_when_idle(t, task_finish);
 }
 
 void queue_look_up_start(void *service, struct queue_lookup *lookup)
 {
+    static const struct task_kind kind = {.size = sizeof(struct opening)};
     struct service *s = service;
-    const struct metadata_partition *p =
-        s->ending ? NULL : metadata_fsm_partition_of_group(service_metadata(s), lookup->raft_group);
-    struct opening *o = p == NULL ? NULL : queue_task_new(s, sizeof *o, NULL);
+    struct task *t = task_new(s, &kind);
 
-    if (o == NULL) {
+    if (t == NULL) {
         free(lookup);
         return;
     }
+    struct opening *o = t->state;
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(s), lookup->raft_group);
     o->lookup = *lookup;
     free(lookup);
+    if (p == NULL) {
+        task_finish(t);
+        return;
+    }
     memcpy(o->topic, p->topic->name, sizeof o->topic);
-    o->op = (struct queue_op){.op = {.run = queue_op_run, .done = opened},
+    o->op = (struct queue_op){.op.run = queue_op_run,
                               .verb = QUEUE_OPEN,
                               .raft_group = p->group,
                               .group = o->lookup.group,
                               .topic = o->topic,
                               .partition = p->partition,
-                              .ask = &o->ask};
-    cairn__native__queue_ask__init(&o->ask);
-    o->ask.verb = QUEUE_BEGAN;
-    o->ask.group = o->lookup.group;
-    o->ask.raft_group = p->topic->partitions[0].group;
-    queue_call(s, 0, &o->ask, env_now_ms(s->env) + QUEUE_LOOKUP_MS, open_queue, o);
+                              .ask = &o->request};
+    cairn__native__queue_ask__init(&o->request);
+    o->request.verb = QUEUE_BEGAN;
+    o->request.group = o->lookup.group;
+    o->request.raft_group = p->topic->partitions[0].group;
+    queue_call_leader(t, &o->request, env_now_ms(s->env) + QUEUE_LOOKUP_MS, start_time_received, NULL);
 }

@@ -39,7 +39,8 @@ struct share_session {
 enum stage { STAGE_NEW, STAGE_ACK, STAGE_FIRST, STAGE_REST, STAGE_LET_GO, STAGE_END };
 
 struct share_run {
-    struct queue_task task;
+    struct service *service;
+    struct list all;               /* in the node's runs */
     struct service_share *request; /* NULL: the node closes the session */
     const struct service_context *ctx;
     struct share_session *session; /* while this is its fetch */
@@ -62,6 +63,16 @@ struct share_run {
 
 static void release_one(struct share_run *run);
 
+static void run_free(struct share_run *run)
+{
+    list_remove(&run->all);
+    env_timer_stop(run->service->env, &run->timer);
+    for (uint32_t i = 0; i < run->n; i++) {
+        queue_op_release(&run->parts[i].op);
+    }
+    free(run);
+}
+
 static void hurried(struct shard_op *op)
 {
     release_one(container_of(op, struct share_part, op.hurry)->run);
@@ -70,7 +81,7 @@ static void hurried(struct shard_op *op)
 /* Never ends the request inside the call. */
 static void hurry(struct share_run *run)
 {
-    struct service *s = run->task.service;
+    struct service *s = run->service;
     bool taking = run->takes && run->stage >= STAGE_FIRST && !s->ending;
 
     run->takes = false;
@@ -102,7 +113,7 @@ static void part_done(struct shard_op *op)
         part->op.error = ERR_NOT_LEADER; /* the partition exists, but not on this node */
     }
     if (part->op.error != 0) {
-        service_complete_where(run->task.service, part->op.raft_group, &part->op.where);
+        service_complete_where(run->service, part->op.raft_group, &part->op.where);
     }
     run->enough = run->enough || part->op.error != 0 || part->op.n_taken > 0;
     if (run->stage == STAGE_ACK) {
@@ -133,7 +144,7 @@ static bool takes_part(const struct share_run *run, const struct share_part *par
 
 static void begin_stage(struct share_run *run)
 {
-    struct service *s = run->task.service;
+    struct service *s = run->service;
 
     for (uint32_t i = 0; i < run->n; i++) {
         struct share_part *part = &run->parts[(run->first + i) % run->n];
@@ -167,12 +178,12 @@ static void finish(struct share_run *run)
             bytes += run->parts[i].op.size;
         }
         note_delivery(run, records);
-        service_quota_use(run->task.service, run->ctx, QUOTA_FETCH, bytes);
+        service_quota_use(run->service, run->ctx, QUOTA_FETCH, bytes);
         request->parts = run->parts;
         request->n_parts = run->n;
         request->done(request);
     }
-    queue_task_free(run);
+    run_free(run);
 }
 
 static void release_one(struct share_run *run)
@@ -187,25 +198,17 @@ static void release_one(struct share_run *run)
     }
 }
 
-static void run_close(void *task)
-{
-    struct share_run *run = task;
-
-    env_timer_stop(run->task.service->env, &run->timer);
-    for (uint32_t i = 0; i < run->n; i++) {
-        queue_op_release(&run->parts[i].op);
-    }
-}
-
 /* With a part for each seat. release_one() begins it. */
 static struct share_run *run_new(struct share_session *session)
 {
     struct service *s = session->service;
-    struct share_run *run = queue_task_new(s, sizeof *run + session->n_seats * sizeof run->parts[0], run_close);
+    struct share_run *run = calloc(1, sizeof *run + session->n_seats * sizeof run->parts[0]);
 
     if (run == NULL) {
         return NULL;
     }
+    run->service = s;
+    list_push_back(&s->queues->runs, &run->all);
     memcpy(run->group, session->key, sizeof run->group);
     list_init(&run->link);
     timer_init(&run->timer, timed_out);
@@ -241,6 +244,9 @@ static void session_free(struct share_session *session)
 
 void share_sessions_free(struct service *s)
 {
+    while (!list_empty(&s->queues->runs)) { /* only after a simulated crash */
+        run_free(list_entry(s->queues->runs.next, struct share_run, all));
+    }
     while (s->queues->sessions != NULL) {
         session_free(s->queues->sessions);
     }
@@ -392,7 +398,7 @@ static int session_update(struct share_session *session, const struct service_sh
 /* The session may have ended while the request was under way. */
 static void note_delivery(struct share_run *run, uint32_t records)
 {
-    struct service *s = run->task.service;
+    struct service *s = run->service;
     struct share_session *session;
     char key[KEY_SIZE];
     size_t size;
@@ -445,7 +451,7 @@ static void prepare_parts(struct share_run *run, const struct share_session *ses
     for (struct share_part *part = run->parts; part < run->parts + run->n; part++) {
         bool fetched = r->fetches && part->wanted;
         if (part->refusal == 0 && (fetched || part->named)) {
-            part->refusal = service_authorize(run->task.service, run->ctx, ACL_TOPIC, part->topic);
+            part->refusal = service_authorize(run->service, run->ctx, ACL_TOPIC, part->topic);
         }
         part->ack_error = part->op.n_acks > 0 || !r->fetches ? part->refusal : 0;
         part->op.error = fetched ? part->refusal : 0;

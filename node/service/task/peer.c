@@ -5,8 +5,10 @@
 #include "proto/native/backup_peer.pb-c.h"
 #include "proto/native/census.pb-c.h"
 #include "proto/native/cluster.pb-c.h"
+#include "proto/native/console.pb-c.h"
 #include "proto/native/merge.h"
 #include "proto/native/mirror_peer.pb-c.h"
+#include "proto/native/queue.pb-c.h"
 
 #define RETRY_MS 50
 

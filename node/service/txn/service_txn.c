@@ -263,41 +263,55 @@ void service_list_txns_close(struct service_list_txns *l)
 
 /* ---- for partitions: is this transaction open? ------------------------------------------------------------------ */
 
-static void verify_done(struct txn_call *call)
+/* The task's state points to the struct verify until that has gone back to its shard. If the node is closing, the
+ * partition's replica ends the batch that waits. */
+static void return_verify(struct task *t, struct txn_result result)
 {
-    struct verify *v = call->data;
-    struct service *s = call->service;
+    struct verify **state = t->state;
+    struct verify *v = *state;
 
-    list_remove(&v->link);
-    v->error = call->error;
-    v->number = call->number;
-    v->call = NULL;
-    free(call);
-    if (s->ending) {
-        free(v); /* the partition's replica ends the batch that waits */
-        return;
+    *state = NULL;
+    v->error = result.error;
+    v->number = result.number;
+    shards_submit(cluster_shards(t->service->cluster), v->group, &v->op);
+}
+
+static void verify_done(struct task *t, void *result)
+{
+    return_verify(t, *(struct txn_result *)result);
+    task_finish(t);
+}
+
+static void verify_drained(struct task *t)
+{
+    if (t->status == TASK_CANCELLED) {
+        return_verify(t, (struct txn_result){.error = ERR_NOMEM});
     }
-    shards_submit(cluster_shards(s->cluster), v->group, &v->op);
+}
+
+static void verify_free(struct task *t)
+{
+    free(*(struct verify **)t->state);
 }
 
 static void verify(void *data, struct verify *v)
 {
+    static const struct task_kind kind = {
+        .size = sizeof(struct verify *), .drained = verify_drained, .free = verify_free};
     struct service *s = data;
-    struct txn_call *call = calloc(1, sizeof *call);
+    struct task *t = task_new(s, &kind);
+    const struct txn_question request = {
+        .id = v->id, .partition = v->group, .producer_id = v->producer_id, .epoch = v->epoch, .adds = v->adds};
 
-    if (call == NULL) {
+    if (t != NULL) {
+        *(struct verify **)t->state = v;
+        txn_call_leader(t, &request, SERVICE_TXN_VERIFY_MS, verify_done);
+    } else if (task_new_error(s) == ERR_SHUTDOWN) {
+        free(v);
+    } else {
         v->error = ERR_NOMEM;
         shards_submit(cluster_shards(s->cluster), v->group, &v->op);
-        return;
     }
-    list_push_back(&s->txns->verifies, &v->link);
-    v->call = call;
-    call->question =
-        (struct txn_question){.id = v->id, .partition = v->group, .producer_id = v->producer_id, .epoch = v->epoch};
-    call->question.adds = v->adds;
-    call->data = v;
-    call->done = verify_done;
-    service_txn_ask(s, call, SERVICE_TXN_VERIFY_MS);
 }
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
@@ -310,49 +324,14 @@ void service_txns_tick(struct service *s)
     }
 }
 
-static void on_timer(struct timer *timer)
-{
-    struct service *s = container_of(timer, struct service_txns, timer)->service;
-
-    service_txn_calls_tick(s);
-    if (!list_empty(&s->txns->waiting)) {
-        env_timer_start(s->env, timer, SERVICE_TXN_RETRY_MS);
-    }
-}
-
 int service_init_txns(struct service *s)
 {
     s->txns = calloc(1, sizeof *s->txns);
     if (s->txns == NULL) {
         return ERR_NOMEM;
     }
-    s->txns->service = s;
     s->hooks.verifier = (struct verifier){verify, s};
-    list_init(&s->txns->waiting);
     list_init(&s->txns->markings);
-    list_init(&s->txns->serving);
-    list_init(&s->txns->verifies);
     list_init(&s->txns->clients);
-    timer_init(&s->txns->timer, on_timer);
-    cluster_on_ask(s->cluster, CLUSTER_ASK_TRANSACTIONS, service_txn_serve, s);
     return 0;
-}
-
-void service_end_txns(struct service *s)
-{
-    env_timer_stop(s->env, &s->txns->timer);
-    service_txn_calls_tick(s); /* ends all that wait, because the service is ending */
-}
-
-void service_abandon_txns(struct service *s)
-{
-    struct list *pos;
-    env_timer_stop(s->env, &s->txns->timer);
-    while ((pos = list_pop_front(&s->txns->verifies)) != NULL) {
-        struct verify *v = list_entry(pos, struct verify, link);
-        free(v->call);
-        free(v);
-    }
-    service_txn_markings_abandon(s);
-    service_txn_calls_abandon(s);
 }

@@ -17,10 +17,10 @@
 #include "node/service/admin/service_topic.h"
 #include "node/service/service.h"
 #include "node/service/schema/service_schema.h"
+#include "node/service/task/task.h"
 #include "node/shard/coordinator/txn_coordinator.h"
 #include "node/shard/coordinator/txn_orphans.h"
 
-#define SERVICE_TXN_RETRY_MS 20    /* until a question between nodes is asked again */
 #define SERVICE_TXN_VERIFY_MS 5000 /* a batch waits so long for the coordinator's word */
 
 int service_require_transactions(const struct service *s, char *text); /* see metadata_fsm_require() */
@@ -72,7 +72,7 @@ void service_list_txns_close(struct service_list_txns *l);
 
 /* ---- between nodes ---------------------------------------------------------------------------------------------- */
 
-/* A question to the leader of a group, on whichever node. */
+/* A request to the leader of a group, on whichever node. */
 struct txn_question {
     bool is_marker; /* else: verify that transaction @id is open, and has the partition or the group */
     bool adds;      /* ... and add it if not */
@@ -89,20 +89,22 @@ struct txn_question {
     uint64_t coordinator; /* not 0: only ask this internal group for the fate of @producer_id and @number */
     bool aborts;          /* ... and have it abort the transaction; the answer then waits for the markers */
 };
-/* It is asked again until there is an answer, or until @timeout_ms (0: never give up). What @question points at is
- * borrowed until @done. */
+struct txn_result {
+    /* ERR_TRANSACTION_STATE, ERR_PRODUCER_FENCED, ERR_PRODUCER_MAPPING; ERR_TRANSACTION_UNVERIFIED: time ran out */
+    int error;
+    int64_t number; /* of the verified transaction, or an enum txn_fate */
+};
+/* Sends @request until there is a definite result, or for @timeout_ms (0: for ever). Its texts must be in the memory of
+ * @parent. @done (may be NULL) gets a struct txn_result. */
+void txn_call_leader(struct task *parent, const struct txn_question *request, uint32_t timeout_ms, task_cb *done);
+
+/* The same for a caller that is not a task. Further errors: ERR_SHUTDOWN, ERR_NOMEM. */
 struct txn_call {
     struct txn_question question;
     void (*done)(struct txn_call *call);
     void *data;
     int error;
-    int64_t number; /* of the verified transaction, or an enum txn_fate */
-    /* the service's */
-    struct service *service;
-    uint64_t deadline_ms;
-    uint64_t again_ms;
-    struct cluster_ask ask;
-    struct list link;
+    int64_t number;
 };
 void service_txn_ask(struct service *s, struct txn_call *call, uint32_t timeout_ms);
 
@@ -148,24 +150,15 @@ struct orphan_hunt {
 };
 
 struct service_txns {
-    struct service *service;
-    struct list waiting;  /* struct txn_call: asked again soon */
     struct list markings; /* struct marking: decided transactions */
-    struct list serving;  /* questions of other nodes, and of this one to itself */
-    struct list verifies; /* struct verify */
     struct list clients;  /* struct txn_client */
-    struct timer timer;
     struct orphan_hunt hunt;
 };
-void service_txn_calls_tick(struct service *s);
-void service_txn_serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 /* Write the markers of a decided transaction. Takes over @txn. */
 void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew);
 /* Abort an ongoing transaction, complete a marked one, or forget an unused id. Takes over @txn. */
 void service_txn_end_due(struct service *s, struct txn *txn);
 void service_txn_sweep(struct service *s);
 void service_txn_hunt(struct service *s); /* for orphans, if it is time to */
-void service_txn_markings_abandon(struct service *s);
-void service_txn_calls_abandon(struct service *s);
 
 #endif

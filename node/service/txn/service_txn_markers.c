@@ -6,55 +6,43 @@
 #include "node/service/txn/service_txn_client.h"
 #include "proto/base/mutant.h"
 
+/* A task for one decided transaction. If it is cancelled, a later sweep or the next coordinator begins anew. */
 struct marking {
-    struct service *service;
     struct list link;
     uint64_t internal; /* the coordinator's Raft group */
     struct txn *txn;
-    uint32_t left; /* markers that are not written, plus one while they are begun */
     struct txn_op marked;
-    uint32_t n;
-    struct txn_call calls[];
 };
 
-static void marking_free(struct marking *m)
+static void marking_stop(struct task *t)
 {
-    list_remove(&m->link);
-    txn_free(m->txn);
-    free(m);
+    list_remove(&((struct marking *)t->state)->link);
 }
 
-/* If the leader has changed, the next coordinator begins anew. */
-static void told(struct shard_op *op)
+static void marking_free(struct task *t)
 {
-    marking_free(container_of(op, struct marking, marked.op));
+    txn_free(((struct marking *)t->state)->txn);
 }
 
-static void tell(struct marking *m)
+static void marking_check(const struct task *t)
 {
+    const struct marking *m = t->state;
+
+    assert(txn_is_decided(m->txn) && !list_empty(&m->link));
+}
+
+static const struct task_kind marking_kind = {
+    .size = sizeof(struct marking), .stop = marking_stop, .free = marking_free, .check = marking_check};
+
+static void all_markers_done(struct task *t)
+{
+    struct marking *m = t->state;
+
+    m->marked.op.run = txn_op_run;
     m->marked.group = m->internal;
     m->marked.request = (struct txn_request){.verb = TXN_MARKED, .id = m->txn->id, .number = m->txn->number};
-    m->marked.op.run = txn_op_run;
-    m->marked.op.done = told;
-    shards_submit(cluster_shards(m->service->cluster), m->internal, &m->marked.op);
-}
-
-static void written(struct marking *m)
-{
-    m->left--;
-    if (m->left > 0) {
-        return;
-    }
-    if (m->service->ending) {
-        marking_free(m);
-    } else {
-        tell(m);
-    }
-}
-
-static void call_done(struct txn_call *call)
-{
-    written(call->data);
+    task_on_shard(t, m->internal, &m->marked.op, NULL);
+    task_when_idle(t, task_finish);
 }
 
 static bool is_under_way(const struct service *s, uint64_t internal, const struct txn *txn)
@@ -70,23 +58,18 @@ static bool is_under_way(const struct service *s, uint64_t internal, const struc
 
 void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew)
 {
-    uint32_t n = txn->n_partitions + txn->n_groups;
-    struct marking *m =
-        is_under_way(s, internal, txn) || s->ending ? NULL : calloc(1, sizeof *m + n * sizeof m->calls[0]);
+    struct task *t = is_under_way(s, internal, txn) ? NULL : task_new(s, &marking_kind);
 
-    if (m == NULL) {
-        txn_free(txn); /* without memory, a later sweep tries again */
+    if (t == NULL) {
+        txn_free(txn);
         return;
     }
-    m->service = s;
+    struct marking *m = t->state;
     m->internal = internal;
     m->txn = txn;
-    m->n = n;
-    m->left = n + 1;
     list_push_back(&s->txns->markings, &m->link);
-    for (uint32_t i = 0; i < n; i++) {
-        struct txn_call *call = &m->calls[i];
-        call->question = (struct txn_question){
+    for (uint32_t i = 0; i < txn->n_partitions + txn->n_groups; i++) {
+        const struct txn_question marker = {
             .is_marker = true,
             .partition = i < txn->n_partitions ? txn->partitions[i] : 0,
             .group = i < txn->n_partitions ? NULL : txn->groups[i - txn->n_partitions],
@@ -98,11 +81,9 @@ void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uin
             .renew = renew,
             .chained = txn->chained && txn->n_groups == 0, /* the next offsets would wait for a marker that lingers */
         };
-        call->data = m;
-        call->done = call_done;
-        service_txn_ask(s, call, 0);
+        txn_call_leader(t, &marker, 0, NULL);
     }
-    written(m);
+    task_when_idle(t, all_markers_done);
 }
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */
@@ -184,12 +165,5 @@ void service_txn_sweep(struct service *s)
         sweep->op.op.run = txn_sweep_run;
         sweep->op.op.done = swept;
         shards_submit(cluster_shards(s->cluster), sweep->op.group, &sweep->op.op);
-    }
-}
-
-void service_txn_markings_abandon(struct service *s)
-{
-    while (!list_empty(&s->txns->markings)) {
-        marking_free(list_entry(s->txns->markings.next, struct marking, link));
     }
 }

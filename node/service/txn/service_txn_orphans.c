@@ -47,7 +47,7 @@ static void answered(struct txn_call *call)
 {
     struct txn_resolution *r = container_of(call, struct txn_resolution, call);
 
-    if (call->error != 0 || call->service->ending) {
+    if (call->error != 0 || r->service->ending) {
         r->done(r, call->error != 0 ? call->error : ERR_SHUTDOWN);
     } else if (call->number == TXN_FATE_UNKNOWN) {
         ask_next(r);

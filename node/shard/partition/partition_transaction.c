@@ -64,7 +64,6 @@ static int ask(struct partition *p, struct partition_produce *produce)
     v->op.run = answered;
     v->op.done = asked;
     v->message.run = deliver;
-    list_init(&v->link);
     env_post(p->replica.shard->set->env, &v->message);
     return 0;
 }

@@ -127,8 +127,7 @@ struct queue_parcel {
     uint64_t to;
     uint64_t source;
     uint64_t number;
-    int error;   /* ERR_NOT_FOUND: the target was deleted */
-    void *owner; /* the carrier's */
+    int error; /* ERR_NOT_FOUND: the target was deleted */
     size_t size;
     uint8_t batch[];
 };
