@@ -156,6 +156,8 @@ def report_is_whole(operator):
                        ("node-2/cairnd.conf", "node.id = 2 # flag"), ("findings.json", "node_down"),
                        ("partitions.json", '"t"'), ("configs.json", "moves.paused"), ("cluster.json", "node-3")):
         check(text in files.get(name, ""), "%s of the report lacks %s" % (name, text))
+    jobs = {job["name"]: job for job in json.loads(files["node-1/jobs.json"])}
+    check(jobs["tier_location"]["last_success_ms"] > 0 and {"step", "last_error"} <= set(jobs["tier_location"]), jobs)
     check(not any(SECRET in text for text in files.values()), "the report has a secret")
 
 

@@ -7,6 +7,8 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/survey.h"
+#include "proto/api/message_json.h"
+#include "proto/native/operate.pb-c.h"
 
 #define BLOCK 512            /* of a tar file */
 #define DOWN_TIMEOUT_MS 1000 /* for a node that the others do not hear; it may still answer clients */
@@ -55,12 +57,12 @@ static void add_file(struct report *r, const char *folder, const char *name, con
 }
 
 /* Takes over @document. */
-static void add_json(struct report *r, const char *name, json_t *document)
+static void add_json(struct report *r, const char *folder, const char *name, json_t *document)
 {
     char *text = json_dumps(document, JSON_INDENT(2));
 
     r->failed |= text == NULL;
-    add_file(r, "", name, text, text != NULL ? strlen(text) : 0);
+    add_file(r, folder, name, text, text != NULL ? strlen(text) : 0);
     free(text);
     json_decref(document);
 }
@@ -71,6 +73,16 @@ static void miss(struct report *r, const char *what, const struct cairn_error *e
 {
     fprintf(stderr, "cairn: the report lacks %s: %s\n", what, error->text);
     json_array_append_new(r->missing, json_sprintf("%s: %s", what, error->text));
+}
+
+static void add_jobs(struct report *r, const char *folder, const Cairn__Native__ReportResponse *response)
+{
+    json_t *jobs = json_array();
+
+    for (size_t i = 0; i < response->n_jobs; i++) {
+        json_array_append_new(jobs, message_json(response->jobs[i]));
+    }
+    add_json(r, folder, "jobs.json", jobs);
 }
 
 static json_t *add_node(struct report *r, const struct cairn_survey_node *n)
@@ -93,6 +105,7 @@ static json_t *add_node(struct report *r, const struct cairn_survey_node *n)
     add_file(r, folder, "metrics.txt", report->metrics, report->metrics_size);
     add_file(r, folder, "cairnd.log", report->log, report->log_size);
     add_file(r, folder, "cairnd.conf", report->config, report->config_size);
+    add_jobs(r, folder, admin_answer_of(report));
     cairn_node_report_free(report);
     return state;
 }
@@ -112,7 +125,7 @@ static void add_configs(struct report *r)
         json_text_set(out, list->configs[i].name, list->configs[i].value);
     }
     cairn_config_list_free(list);
-    add_json(r, "configs.json", out);
+    add_json(r, "", "configs.json", out);
 }
 
 static void add_topics(struct report *r, const struct cairn_survey *s)
@@ -135,7 +148,7 @@ static void add_topics(struct report *r, const struct cairn_survey *s)
         }
         cairn_topic_info_free(info);
     }
-    add_json(r, "topic-configs.json", out);
+    add_json(r, "", "topic-configs.json", out);
 }
 
 static void collect(struct report *r, const struct cairn_survey *s)
@@ -143,15 +156,16 @@ static void collect(struct report *r, const struct cairn_survey *s)
     json_t *nodes = json_array();
     char id[37];
 
-    add_json(r, "findings.json", survey_findings_json(s));
-    add_json(r, "partitions.json", survey_partitions_json(s));
+    add_json(r, "", "findings.json", survey_findings_json(s));
+    add_json(r, "", "partitions.json", survey_partitions_json(s));
     for (size_t i = 0; i < s->node_count; i++) {
         json_array_append_new(nodes, add_node(r, &s->nodes[i]));
     }
     add_configs(r);
     add_topics(r, s);
     id_text(s->cluster_id, id);
-    add_json(r, "cluster.json", json_pack("{s:s, s:o, s:O}", "cluster_id", id, "nodes", nodes, "missing", r->missing));
+    add_json(r, "", "cluster.json",
+             json_pack("{s:s, s:o, s:O}", "cluster_id", id, "nodes", nodes, "missing", r->missing));
     put(r, zeros, sizeof zeros);
 }
 

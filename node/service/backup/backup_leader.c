@@ -274,6 +274,7 @@ static void leader_check(const struct task *t)
 
 const struct job_kind backup_job = {
     .name = "backup",
+    .has_own_finding = true,
     .where = JOB_ON_METADATA_LEADER,
     .generation = leader_generation,
     .tick = schedule_run,

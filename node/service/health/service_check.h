@@ -61,6 +61,8 @@ void check_skew(struct check *c);
 void check_groups(struct check *c);
 /* check_identity.c */
 void check_identity(struct check *c);
+/* check_jobs.c */
+void check_jobs(struct check *c);
 /* check_mirrors.c */
 struct Cairn__Native__DescribeMirrorsResponse;
 /* service_mirror_describe() with the partitions of @survey. */

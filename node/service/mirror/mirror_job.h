@@ -94,7 +94,7 @@ void mirror_round_check(const struct task *t);
 /* The fields of a struct job_kind whose instance state is a @type. */
 #define MIRROR_JOB(type)                                                                                               \
     .where = JOB_ON_METADATA_LEADER, .key_at = mirror_job_key_at, .instance.size = sizeof(type),                       \
-    .instance.stop = mirror_job_stop,                                                                                  \
+    .instance.stop = mirror_job_stop, .has_own_finding = true,                                                         \
     .round = {sizeof(struct mirror_round), mirror_round_init, mirror_round_stop, .free = mirror_round_free,            \
               .check = mirror_round_check}
 /* The instance state of @mirror's job. NULL: it does not run, or @mirror is NULL. */

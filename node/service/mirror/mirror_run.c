@@ -83,6 +83,7 @@ static uint64_t connection_version(struct service *s, uint64_t key)
 
 const struct job_kind mirror_records_job = {
     .name = "mirror_records",
+    .has_own_finding = true,
     .key_at = mirror_job_key_at,
     .generation = connection_version,
     .tick = mirror_run_tick,

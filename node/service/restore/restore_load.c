@@ -284,6 +284,7 @@ static uint64_t load_generation(struct service *s, uint64_t key)
 
 const struct job_kind restore_load_job = {
     .name = "restore_load",
+    .has_own_finding = true,
     .generation = load_generation,
     .steps = (const struct job_step[]){{"choose the replicas", choose_replicas},
                                        {"open the backup", restore_open_backup},

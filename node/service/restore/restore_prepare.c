@@ -201,6 +201,7 @@ static uint64_t prepare_generation(struct service *s, uint64_t key)
 
 const struct job_kind restore_prepare_job = {
     .name = "restore_prepare",
+    .has_own_finding = true,
     .where = JOB_ON_METADATA_LEADER,
     .generation = prepare_generation,
     .steps = (const struct job_step[]){{"open the backup", restore_open_backup},

@@ -257,6 +257,7 @@ static uint64_t segments_generation(struct service *s, uint64_t key)
 
 const struct job_kind restore_segments_job = {
     .name = "restore_segments",
+    .has_own_finding = true,
     .where = JOB_ON_METADATA_LEADER,
     .generation = segments_generation,
     .steps = (const struct job_step[]){{"open the backup", restore_open_backup},

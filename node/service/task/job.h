@@ -32,6 +32,7 @@ struct job_kind {
     void (*tick)(struct job *job); /* optional: every SERVICE_TICK_MS while the instance runs */
     const struct job_step *steps;  /* ends with {0} */
     uint32_t pause_ms;             /* between two rounds. The first begins at once, unless `init` schedules it */
+    bool has_own_finding;          /* otherwise a job that keeps failing is reported as job_failing */
     struct task_kind instance;
     struct task_kind round;
 };

@@ -158,6 +158,11 @@ static void without_a_coordinator_only_the_bound_deletes(void **state)
     assert_int_equal(partition_fsm_log_start(partition_state(p)), 0);
     write_large(150);
     assert_in_range(partition_fsm_log_start(partition_state(p)), 1, 340 - 198);
+
+    assert_false(has_finding("job_failing", "", ""));
+    door_run(&d, 90000);
+    assert_true(has_finding("job_failing", "retention_hold", ""));
+    assert_true(has_finding("job_failing", "group \"g\"", ""));
 }
 
 static void a_share_group_holds_what_it_has_not_acknowledged(void **state)
