@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/service/txn/service_txn.h"
+#include "node/cluster/cluster.h"
 #include "proto/native/cluster.pb-c.h"
 #include "tests/unit/node/fixture/door.h"
 
@@ -328,6 +328,18 @@ static void death_with_proposals_pending_frees_everything(void **state)
     door_kill(&d, leader);
 }
 
+static int peer_error = -1;
+
+static void transaction_response_received(struct cluster_ask *ask, int error, const uint8_t *bytes, size_t size)
+{
+    Cairn__Cluster__TransactionAnswer *response = cairn__cluster__transaction_answer__unpack(NULL, size, bytes);
+
+    assert_int_equal(error, 0);
+    assert_non_null(response);
+    peer_error = (int)response->error;
+    cairn__cluster__transaction_answer__free_unpacked(response, NULL);
+}
+
 /* In this cluster nobody has used a coordinator yet. */
 static void a_peer_may_ask_too_early_about_a_transaction(void **state)
 {
@@ -338,8 +350,10 @@ static void a_peer_may_ask_too_early_about_a_transaction(void **state)
     verify.partition = 1;
     m.kind_case = CAIRN__CLUSTER__TRANSACTION_ASK__KIND_VERIFY;
     m.verify = &verify;
-    service_txn_serve(node_service(d.nodes[0].node), 2, 1, bytes, cairn__cluster__transaction_ask__pack(&m, bytes));
+    struct cluster_ask ask = {.node = 1, .subject = CLUSTER_ASK_TRANSACTIONS, .done = transaction_response_received};
+    cluster_ask(node_cluster(d.nodes[0].node), &ask, bytes, cairn__cluster__transaction_ask__pack(&m, bytes));
     door_run(&d, 100);
+    assert_int_equal(peer_error, ERR_NOT_COORDINATOR);
     assert_int_equal(door_produce(door_connect(&d, 1), &topic, 0, 100), 0);
 }
 
