@@ -55,6 +55,8 @@ cairn_test(test_kafka_group SOURCES kafka/test_kafka_group.c fixture/kafka_group
 foreach(part group_status queues share_delivery retention_hold skew task undelete)
     cairn_test(test_${part} SOURCES service/test_${part}.c fixture/queue_calls.c LIBS cairn_test_door TIMEOUT 300)
 endforeach()
+cairn_test(test_job_cancel SOURCES service/test_job_cancel.c fixture/promotion_calls.c fixture/queue_calls.c
+           fixture/source_groups.c LIBS cairn_test_mirror TIMEOUT 600)
 cairn_test(test_backup SOURCES service/test_backup.c fixture/queue_calls.c LIBS cairn_test_door)
 cairn_test(test_tier_write SOURCES tier/test_tier_write.c fixture/queue_calls.c LIBS cairn_test_door TIMEOUT 300)
 cairn_test(test_tier_read SOURCES tier/test_tier_read.c fixture/queue_calls.c LIBS cairn_test_door TIMEOUT 300)

@@ -10,6 +10,7 @@
 
 #include "node/cluster/cluster.h"
 #include "node/service/balance/service_balance.h"
+#include "node/service/task/job.h"
 #include "proto/api/planner.h"
 #include "tests/unit/node/fixture/access_calls.h"
 
@@ -198,11 +199,28 @@ static void it_waits_for_failures_upgrades_and_the_cool_down(void **state)
     assert_true(busiest() <= 1.2);
 }
 
+static void it_goes_on_after_a_cancellation_at_any_step(void **state)
+{
+    struct service *leader = node_service(d.nodes[decider() - 1].node);
+
+    set_config("rebalance.auto.enable", "true");
+    for (uint32_t step = 0; auto_rebalance_job.steps[step].run != NULL; step++) {
+        jobs_cancel_at(leader, &auto_rebalance_job, step);
+        for (unsigned s = 0; jobs_cancel_is_pending(leader); s++) {
+            assert_true(s < 10 * COOLDOWN_S);
+            produce_for(1);
+        }
+    }
+    produce_for(6 * COOLDOWN_S);
+    assert_true(busiest() <= 1.2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(load_becomes_even_and_then_nothing_moves, open_cluster, close_cluster),
         cmocka_unit_test_setup_teardown(it_waits_for_failures_upgrades_and_the_cool_down, open_cluster, close_cluster),
+        cmocka_unit_test_setup_teardown(it_goes_on_after_a_cancellation_at_any_step, open_cluster, close_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

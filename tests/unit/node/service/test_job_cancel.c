@@ -1,0 +1,193 @@
+/* Cancels each background job at each of its steps, while the step's operations are under way, and checks that its work
+ * gets done all the same. AddressSanitizer finds what a cancelled job leaks or uses after it was freed. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <string.h>
+
+#include "node/fsm/access/access_state.h"
+#include "node/service/service_audit.h"
+#include "node/service/service_internal.h"
+#include "node/service/service_view.h"
+#include "node/service/task/job.h"
+#include "tests/unit/node/fixture/promotion_calls.h"
+
+static struct service *service_of(unsigned i)
+{
+    return node_service(d.nodes[i].node);
+}
+
+static bool was_cancelled(void)
+{
+    for (unsigned i = 0; i < d.n; i++) {
+        if (!jobs_cancel_is_pending(service_of(i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_succeeded(const struct job_kind *kind)
+{
+    for (unsigned i = 0; i < d.n; i++) {
+        for (const struct job *job = job_next(service_of(i), NULL); job != NULL; job = job_next(service_of(i), job)) {
+            if (job->kind == kind && job->status.last_success_ms != 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void append(struct source_topic *t, int32_t records)
+{
+    (void)source_append(t->partitions[0], &(struct source_write){.records = records});
+}
+
+/* ---- scenarios: each makes a job run through all of its steps ---- */
+
+static void move_from_kafka(const struct job_kind *kind)
+{
+    static struct kafka_describe_acls_response_acl acl;
+    static struct kafka_describe_acls_response_resource resource;
+    enum { TOPIC = 2, ALLOW = 3, LITERAL = 3, WRITE = 4 };
+
+    acl = (struct kafka_describe_acls_response_acl){kafka_string("User:alice"), kafka_string("*"), WRITE, ALLOW};
+    resource = (struct kafka_describe_acls_response_resource){TOPIC, kafka_string("in"), LITERAL, &acl, 1};
+    groups.acls = &resource;
+    groups.n_acls = 1;
+    append(input, 10);
+    source_offset(source_group(&groups, "g"), "in", 0)->offset = 4;
+    set_mirror(true);
+    AWAIT(is_caught_up(input) && stored_offset("g", "in", 0) == 4);
+    source_offset(source_group(&groups, "g"), "in", 0)->offset = 7;
+    change_topics(NULL, MIRROR_PROMOTING);
+    AWAIT(is_open("in") && is_open("out"));
+    assert_int_equal(stored_offset("g", "in", 0), 7);
+    assert_int_equal(partition_fsm_high_watermark(partition_here("in", 0)), 10);
+    assert_int_equal(metadata_fsm_access(newest_metadata())->tables[ACCESS_ACLS].n, 1);
+    append(input, 1);
+    AWAIT(has_note("source_still_written", "1 records in in-0"));
+}
+
+static bool reports_missing_credentials(void)
+{
+    const struct job *job = job_next(service_of(0), NULL);
+
+    while (job != NULL && job->kind != &mirror_secrets_job) {
+        job = job_next(service_of(0), job);
+    }
+    return job != NULL && job->status.failures > 0;
+}
+
+static void lose_credentials(const struct job_kind *kind)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__SetMirror set = CAIRN__NATIVE__SET_MIRROR__INIT;
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+    Cairn__Native__MirrorSource from = CAIRN__NATIVE__MIRROR_SOURCE__INIT;
+    char *address = TEXT("k1:9092");
+    char *pattern = TEXT(".*");
+
+    from.bootstrap = &address;
+    from.n_bootstrap = 1;
+    from.secrets_id = 77;
+    spec.name = TEXT("old");
+    spec.source = &from;
+    spec.source_cluster_id = TEXT(source.cluster_id);
+    spec.topics = &pattern;
+    spec.n_topics = 1;
+    set.spec = &spec;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_MIRROR;
+    command.set_mirror = &set;
+    commit_command(&command);
+    AWAIT(reports_missing_credentials());
+}
+
+static void hold_retention(const struct job_kind *kind)
+{
+    admin = door_connect(&d, 1);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+    (void)coordinator_of("g");
+    commit_here("g", "t", 0, 1, -1);
+    set_topic_config("t", "retention.hold.groups", "g");
+    set_topic_config("t", "retention.ms", "1");
+    write_records(&topic, 0, 1);
+    write_records(&topic, 0, 1);
+    AWAIT(partition_fsm_log_start(partition_here("t", 0)) == 1);
+}
+
+static void change_bucket(const struct job_kind *kind)
+{
+    admin = door_connect(&d, 1);
+    set_config("bucket.region", "eu-west-1");
+    AWAIT(was_cancelled() && job_find(service_of(0), kind, 0) != NULL &&
+          job_find(service_of(0), kind, 0)->status.rounds == 2);
+}
+
+static void write_audit_record(const struct job_kind *kind)
+{
+    service_of(0)->hooks.audit_record(service_of(0), true, "{}");
+    AWAIT(has_succeeded(kind));
+    assert_true(partition_fsm_high_watermark(partition_here(SERVICE_AUDIT_TOPIC, 0)) >= 1);
+}
+
+/* The first row whose prefix fits the job's name applies. */
+static const struct scenario {
+    const char *prefix;
+    void (*run)(const struct job_kind *kind);
+} scenarios[] = {
+    {"mirror_credentials", lose_credentials},
+    {"mirror_", move_from_kafka},
+    {"retention_hold", hold_retention},
+    {"tier_location", change_bucket},
+    {"audit_log", write_audit_record},
+    /* These need other clusters: test_tier_life.c and test_auto_rebalance.c cancel them. */
+    {"backup", NULL},
+    {"restore_", NULL},
+    {"auto_rebalance", NULL},
+};
+
+static const struct scenario *scenario_of(const struct job_kind *kind)
+{
+    for (size_t i = 0; i < sizeof scenarios / sizeof scenarios[0]; i++) {
+        if (strncmp(kind->name, scenarios[i].prefix, strlen(scenarios[i].prefix)) == 0) {
+            return &scenarios[i];
+        }
+    }
+    fail_msg("the job %s has no scenario", kind->name);
+    return NULL;
+}
+
+static void cancel_at(const struct job_kind *kind, uint32_t step)
+{
+    print_message("%s: %s\n", kind->name, kind->steps[step].name);
+    scene_open(7, 0);
+    door_run(&d, 2000);
+    for (unsigned i = 0; i < d.n; i++) {
+        jobs_cancel_at(service_of(i), kind, step);
+    }
+    scenario_of(kind)->run(kind);
+    AWAIT(was_cancelled());
+    scene_close();
+}
+
+static void every_job_goes_on_after_a_cancellation_at_any_step(void **state)
+{
+    for (const struct job_kind *const *kind = job_kinds; *kind != NULL; kind++) {
+        for (uint32_t step = 0; scenario_of(*kind)->run != NULL && (*kind)->steps[step].run != NULL; step++) {
+            cancel_at(*kind, step);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_job_goes_on_after_a_cancellation_at_any_step)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
