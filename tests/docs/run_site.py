@@ -43,7 +43,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "group.instance.id", "group.protocol", "group.remote.assignor", "isolation.level", "processing.guarantee",
           "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
-          "linger.ms", "max.poll.records", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
+          "linger.ms", "max.partition.fetch.bytes", "max.poll.records", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
           "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "json_name"}  # names of Kafka's brokers and of Protobuf
 # Small files: the test needs little of the disk.
