@@ -59,7 +59,9 @@ static void an_endless_file_is_refused(void **state)
     char *text;
 
     (void)state;
-    assert_int_equal(text_read_file("/dev/zero", 10000, &text, errmsg), ERR_TOO_BIG);
+    assert_int_equal(text_read_file("/dev/zero", 100, &text, errmsg), ERR_TOO_BIG);
+    assert_int_equal(text_read_file("/dev/zero", 1u << 30, &text, errmsg), ERR_MALFORMED); /* after its first block */
+    assert_non_null(strstr(errmsg, "zero byte"));
 }
 
 static void quotes_and_comments(void **state)
