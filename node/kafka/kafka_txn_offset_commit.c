@@ -26,7 +26,7 @@ static int16_t code_of(struct kafka_request *r, const struct coordinator_commit 
     bool by_id = r->version >= TOPIC_ID_VERSION_MIN;
     int16_t code = kafka_group_commit_error(r, part, by_id, kafka_group_error(error));
 
-    if (error == ERR_CLOSED) {
+    if (error == ERR_CLOSED && part->error != ERR_TOPIC_FORBIDDEN) {
         return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION; /* all clients retry this one, and kafkajs 2.2 no other */
     }
     if (code == KAFKA_ERROR_STALE_MEMBER_EPOCH && !by_id) {
