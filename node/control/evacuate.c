@@ -327,7 +327,8 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
         return false;
     }
     if (p->topic->deleted_ms != 0) {
-        snprintf(why, ERRMSG_SIZE, "the deleted topic %.150s is still restorable, and cannot be moved", p->topic->name);
+        snprintf(why, ERRMSG_SIZE, "the deleted topic %.120s is still restorable, and cannot be moved%s", p->topic->name,
+                 is_led(r->control, p) ? "" : "; to keep it, undelete it and see cairn partition recover");
         snprintf(help, ERRMSG_SIZE, "cairn topic purge %.200s", p->topic->name);
     }
     return true;

@@ -308,18 +308,31 @@ def lost_disks(env):
         cairn = Writer(env, cluster)
         one, *lost = cluster.nodes.values()
         cluster.create_topic("t", 1)
+        cluster.create_topic("deleted", 1)
+        cairn.write("deleted", "undeleted")
+        wait_until("node 1 has the record", lambda: list(places(one, "undeleted")), LIMIT_S)
+        cairn.run("topic delete deleted")
+        cluster.create_topic("later", 1)
+        cairn.write("later", "after the deletion")
         cairn.write("t", "kept")
-        wait_until("node 1 has the record", lambda: list(places(one, "kept")), LIMIT_S)
+        for value in ("after the deletion", "kept"):
+            wait_until("node 1 has the record", lambda: list(places(one, value)), LIMIT_S)
         for node in lost:
             node.kill()
             shutil.rmtree(node.data_dir)
-        cairn.run("--timeout 60s partition recover --all --accept-data-loss --yes", 0, "Recovered t/0")
+        recover = "--timeout 60s partition recover --all --accept-data-loss --yes"
+        cairn.run(recover, 0, "Recovered t/0")
+        cairn.run(recover, 0, "the deleted topic deleted was not examined")
+        cairn.run("--timeout 3s topic undelete deleted", None)
+        wait_until("it is undeleted", lambda: "deleted" in cairn.run("topic list", None), LIMIT_S)
+        cairn.run(recover, 0, "Recovered deleted/0")
         for node in lost:
             cairn.run("--timeout 60s node replace %d --yes" % node.id)
             node.start()
         wait_three(cairn, one)
         one.term()
         cairn.expect("t", "kept")
+        cairn.expect("deleted", "undeleted")
 
 
 TESTS = {f.__name__: f for f in (lost_majority, only_copy_damaged, rot_everywhere, lost_disks, leader_damaged,

@@ -5,6 +5,8 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
+#include "client/src/admin/admin_answer.h"
+#include "proto/native/merge.h"
 
 #define METADATA "__cluster_metadata"
 #define COORDINATORS "__consumer_offsets"
@@ -162,6 +164,28 @@ static int look_topic(struct run *run, const char *topic, struct cairn_error *er
     return rv == CAIRN_ERR_UNKNOWN_TOPIC ? 0 : rv;
 }
 
+/* Partitions are recovered by their topic's name, which a deleted topic no longer owns. */
+static void name_deleted_topics(struct cli *cli)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *response;
+    struct cairn_error ignored;
+
+    request.long_answer = true;
+    request.timeout_ms = cli_left_ms(cli);
+    if (admin_deleted_topics(cli->client, &request, &response, &ignored) != 0) {
+        return; /* an older cluster keeps none, and the finding deleted_topic_leaderless names them too */
+    }
+    for (size_t i = 0; i < response->n_topics; i++) {
+        const char *name = response->topics[i]->name;
+        fprintf(stderr,
+                "cairn: the deleted topic %s was not examined. To keep it, run \"cairn topic undelete %s\" and repeat "
+                "this command; otherwise \"cairn topic purge %s\"\n",
+                name, name, name);
+    }
+    message_free(response);
+}
+
 static int look_all(struct run *run, struct cairn_error *error)
 {
     struct cairn_topic_list *list = NULL;
@@ -174,6 +198,9 @@ static int look_all(struct run *run, struct cairn_error *error)
         rv = look_topic(run, list->topics[i].name, error);
     }
     cairn_topic_list_free(list);
+    if (rv == 0) {
+        name_deleted_topics(run->cli);
+    }
     return rv;
 }
 
