@@ -120,6 +120,8 @@ def configs(u):
     for wrong in ("retention.ms=2GB", "retention.bytes=7d", "retention.ms=1M", """'retention.ms="5"'"""):
         u.run("topic alter units --config " + wrong, "retention.", 1)
     u.run("topic delete units", "cairn topic undelete units")
+    u.run("topic create units")
+    u.run("topic undelete units --replace", 'see "cairn topic list --deleted"')
 
 
 def delete_records(u):

@@ -85,12 +85,11 @@ static const struct arg purge_table[] = {
 #define REPLACE_ATTEMPTS 10
 #define ID_TEXT_SIZE 37
 
-/* Sets @id if exactly one deleted topic has @name. */
-static int find_only_id(struct cli *cli, const char *name, char id[ID_TEXT_SIZE], struct cairn_error *error)
+/* Counts the deleted topics that have @name, and sets @id to that of the newest. */
+static int count_deleted(struct cli *cli, const char *name, size_t *n, char id[ID_TEXT_SIZE], struct cairn_error *error)
 {
     Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
     Cairn__Native__DeletedTopicsResponse *answer;
-    size_t n = 0;
 
     request.long_answer = true;
     request.timeout_ms = cli_left_ms(cli);
@@ -98,16 +97,34 @@ static int find_only_id(struct cli *cli, const char *name, char id[ID_TEXT_SIZE]
     if (rv != 0) {
         return rv;
     }
+    *n = 0;
+    id[0] = '\0';
     for (size_t i = 0; i < answer->n_topics; i++) {
         if (strcmp(answer->topics[i]->name, name) == 0 && answer->topics[i]->topic_id.len == CAIRN_ID_SIZE) {
             id_text(answer->topics[i]->topic_id.data, id);
-            n++;
+            ++*n;
         }
     }
-    if (n != 1) {
-        id[0] = '\0';
-    }
     message_free(answer);
+    return 0;
+}
+
+/* Deletes the topic that has @name, and says whether it can be undeleted: a mirrored one, for example, cannot. */
+static int delete_replaced(struct cli *cli, const char *name, struct cairn_error *error)
+{
+    char before[ID_TEXT_SIZE];
+    char after[ID_TEXT_SIZE];
+    size_t n;
+    int rv = count_deleted(cli, name, &n, before, error);
+
+    rv = rv != 0 ? rv : admin_delete_topic(cli->client, name, false, cli_left_ms(cli), error);
+    if (rv != 0) {
+        return rv;
+    }
+    bool known = count_deleted(cli, name, &n, after, error) == 0;
+    bool kept = !known || (n > 0 && strcmp(before, after) != 0);
+    (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; %s.\n", name,
+                  kept ? "see \"cairn topic list --deleted\"" : "it was purged, and cannot be undeleted");
     return 0;
 }
 
@@ -120,23 +137,22 @@ static int undelete_replacing(struct cli *cli, Cairn__Native__DeletedTopicsReque
     char id[ID_TEXT_SIZE] = "";
 
     if (request.id[0] == '\0') {
-        int rv = find_only_id(cli, request.name, id, error);
+        size_t n;
+        int rv = count_deleted(cli, request.name, &n, id, error);
         if (rv != 0) {
             return rv;
         }
-        request.id = id;
+        request.id = n == 1 ? id : request.id;
     }
     for (int attempt = 1;; attempt++) {
         int rv = admin_deleted_topics(cli->client, &request, answer, error);
         if (rv != CAIRN_ERR_TOPIC_EXISTS || attempt == REPLACE_ATTEMPTS) {
             return rv;
         }
-        rv = admin_delete_topic(cli->client, name, false, cli_left_ms(cli), error);
+        rv = delete_replaced(cli, name, error);
         if (rv != 0) {
             return rv;
         }
-        (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; see \"cairn topic list --deleted\".\n",
-                      name);
     }
 }
 
