@@ -200,7 +200,9 @@ static void check_cluster(struct restore_preview *p)
         const char *name = p->response.topics[i]->name;
         const struct metadata_topic *there = metadata_fsm_topic_like(m, name);
         if (there != NULL) {
-            refuse(p, ERR_TOPIC_EXISTS, "topic \"%s\" exists: delete it first, or restore under another name with --as",
+            refuse(p, ERR_TOPIC_EXISTS,
+                   "topic \"%s\" exists: stop its clients, which may create it again, and delete it first, or restore "
+                   "under another name with --as",
                    there->name);
         } else if (service_audit_owns(name) || strcmp(name, OFFSETS_TOPIC_NAME) == 0) {
             refuse(p, ERR_INVALID_TOPIC, "\"%s\" is an internal topic: restore under another name with --as", name);
