@@ -122,6 +122,7 @@ def configs(u):
     u.run("topic delete units", "cairn topic undelete units")
     u.run("topic create units")
     u.run("topic undelete units --replace", 'see "cairn topic list --deleted"')
+    u.run("topic delete units")
 
 
 def delete_records(u):
