@@ -366,8 +366,8 @@ static void a_topic_that_is_created_again_keeps_its_commits(void **state)
     assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
     commit("t", 1, 1);
     door_run(&d, 20000);
-    /* The old offsets are deleted before or after the new commit. Either way the commit comes last. */
-    expect_from(2, offset_at(-1) == 5 ? "2:g/t/0= 3:g/t/1= 4:g/t/1=1 " : "3:g/t/0= 4:g/t/1= 5:g/t/1=1 ");
+    /* The old offsets get tombstones when their topic loses its name, and when they are purged. The commit comes last. */
+    expect_from(2, "3:g/t/0= 4:g/t/1= 8:g/t/0= 9:g/t/1= 10:g/t/1=1 ");
 }
 
 static void a_reader_continues_after_a_failover_and_a_restart(void **state)
@@ -386,8 +386,8 @@ static void a_reader_continues_after_a_failover_and_a_restart(void **state)
     assert_int_equal(fetch_from(NEWEST, 2, 0).error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
     door_kill(&d, first);
     connect_to_coordinator();
-    assert_int_equal(end_of_epoch(epoch), 4);
-    expect_from(2, "2:g/gone/0= 3:g/t/0=10 ");
+    assert_int_equal(end_of_epoch(epoch), 7);
+    expect_from(2, "2:g/gone/0= 5:g/gone/0= 6:g/t/0=10 ");
     for (int64_t offset = 1; offset <= 50; offset++) { /* enough for snapshots */
         commit("t", 1, offset);
     }
@@ -401,7 +401,7 @@ static void a_reader_continues_after_a_failover_and_a_restart(void **state)
     door_run(&d, 60000);
     kafka_door_open(&k, &d, 1);
     connect_to_coordinator();
-    expect_from(2, "2:g/gone/0= 3:g/t/0=10 53:g/t/1=50 ");
+    expect_from(2, "2:g/gone/0= 5:g/gone/0= 6:g/t/0=10 56:g/t/1=50 ");
 }
 
 static void a_waiting_fetch_ends_with_the_leadership(void **state)
