@@ -172,7 +172,7 @@ static void a_share_group_holds_what_it_has_not_acknowledged(void **state)
     set_config("group.g.share.auto.offset.reset", "earliest");
     set_topic_config("t", "retention.hold.groups", "g");
     set_topic_config("t", "retention.ms", "1");
-    write_large(10);
+    write_large(120); /* a small backlog would come in one poll */
     assert_int_equal(log_start_later(), 0);
     assert_int_not_equal(coordinator_of("g"), 0); /* as a real member does first */
     member_open(&m, "g", 0);
