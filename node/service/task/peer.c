@@ -163,11 +163,9 @@ static void call_cancel(struct task_op *op)
 {
     struct call_op *o = (struct call_op *)op;
 
-    if (timer_active(&o->retry)) {
-        env_timer_stop(op->task->service->env, &o->retry);
-    } else {
-        cluster_ask_cancel(&o->ask);
-    }
+    /* Both, because the timers of an abandoned node have stopped already and so do not tell which one is pending. */
+    env_timer_stop(op->task->service->env, &o->retry);
+    cluster_ask_cancel(&o->ask);
 }
 
 static void call_release(struct task_op *op)
@@ -226,6 +224,7 @@ static void attempt(struct timer *timer)
     uint32_t node = o->call.node != 0 ? o->call.node : service_leader_of(s, o->call.group, NULL);
 
     o->ask = (struct cluster_ask){.node = node, .subject = row->subject, .done = response_received};
+    list_init(&o->ask.link);
     if (o->call.node == 0 && o->call.group != 0 && metadata_fsm_group_deleted(service_metadata(s), o->call.group)) {
         attempt_ended(o, ERR_NOT_FOUND, NULL);
     } else if (node == 0) {
