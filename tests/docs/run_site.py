@@ -28,7 +28,7 @@ import sys
 import tempfile
 import time
 
-LIMIT_S = 240  # a busy machine is slow, and time decides nothing
+LIMIT_S = 240  # for each block: a busy machine is slow, and time decides nothing
 LAST = "Clean up"
 BLOCK = re.compile(r"^```(sh|sh \w+|text|text example|c)\n(.*?)^```$|^## (.*?)$", re.S | re.M)
 PAGE = re.compile(r"^\| \[[^]]*\]\(([\w-]+\.md)\)", re.M)
@@ -45,7 +45,8 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
           "linger.ms", "max.partition.fetch.bytes", "max.poll.records", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
-          "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "json_name"}  # names of Kafka's brokers and of Protobuf
+          "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "remote.fetch.max.wait.ms",
+          "json_name"}  # names of Kafka's brokers and of Protobuf
 # Small files: the test needs little of the disk.
 SETTINGS = {"CAIRND_LOG_FILE_BYTES": "32M", "CAIRND_LOG_MAX_BYTES": "1G", "CAIRND_LOG_RESERVE_BYTES": "64M"}
 # The reader goes on when the command has printed the last line that the page shows.
@@ -118,6 +119,17 @@ def script_part(block, output):
     return "exec >%s 2>&1\n%s" % (output, text)
 
 
+def wait_while_advancing(shell, folder):
+    """The shell's exit status. Raises TimeoutExpired if no block has begun for LIMIT_S."""
+    while True:
+        began = len(list(folder.glob("out.*")))
+        try:
+            return shell.wait(LIMIT_S)
+        except subprocess.TimeoutExpired:
+            if len(list(folder.glob("out.*"))) == began:
+                raise
+
+
 def run_shell(blocks, root, env, places, folder):
     """Returns (status, [output of each block that began])."""
     script = folder / "script"
@@ -128,7 +140,7 @@ def run_shell(blocks, root, env, places, folder):
     shell = subprocess.Popen(["bash", "-e", str(script)], cwd=root, env=env, stdin=subprocess.DEVNULL,
                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
     try:
-        status = shell.wait(LIMIT_S)
+        status = wait_while_advancing(shell, folder)
     except subprocess.TimeoutExpired:
         status = "no end after %d s" % LIMIT_S
     finally:
