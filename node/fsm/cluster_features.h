@@ -1,4 +1,4 @@
-/* The cluster version from which each feature may be used, as constants. cluster_features.def explains and lists them. */
+/* The cluster version from which each feature may be used, as constants. cluster_features.def lists them. */
 #ifndef CAIRN_FSM_CLUSTER_FEATURES_H
 #define CAIRN_FSM_CLUSTER_FEATURES_H
 

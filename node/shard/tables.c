@@ -1,9 +1,9 @@
 /* The kinds of replicas, and the features of a partition. The rest of the shard reaches them only through these. */
 #include "node/shard/backup/backup.h"
 #include "node/shard/coordinator/coordinator_replica.h"
-#include "node/shard/mirror/promotion.h"
 #include "node/shard/hold/retention_hold.h"
 #include "node/shard/keys/key_sketch.h"
+#include "node/shard/mirror/promotion.h"
 #include "node/shard/once/once.h"
 #include "node/shard/queue/queue_op.h"
 #include "node/shard/tier/tier.h"

@@ -23,7 +23,7 @@ struct offsets_record {
     struct uuid topic;
     int32_t partition;
     struct blob *topic_name; /* of a tombstone for a name that the topic has lost; otherwise NULL */
-    uint8_t *value; /* Kafka's OffsetCommitValue or GroupMetadataValue; NULL: a tombstone */
+    uint8_t *value;          /* Kafka's OffsetCommitValue or GroupMetadataValue; NULL: a tombstone */
     uint32_t value_size;
 };
 

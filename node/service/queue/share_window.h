@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SHARE_WINDOW_FIRST 5 /* from all nodes together, but at least 1 from each */
+#define SHARE_WINDOW_FIRST 5            /* from all nodes together, but at least 1 from each */
 #define SHARE_BACKLOG_MS_PER_RECORD 300 /* a backlog is small if it takes one lock's duration at this speed, ... */
 #define SHARE_BACKLOG_MIN 10            /* ... or has at most this many records */
 

@@ -366,7 +366,7 @@ static void a_topic_that_is_created_again_keeps_its_commits(void **state)
     assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
     commit("t", 1, 1);
     door_run(&d, 20000);
-    /* The old offsets get tombstones when their topic loses its name, and when they are purged. The commit comes last. */
+    /* The old offsets get tombstones when their topic loses its name, and when they are purged. The commit is last. */
     expect_from(2, "3:g/t/0= 4:g/t/1= 8:g/t/0= 9:g/t/1= 10:g/t/1=1 ");
 }
 
