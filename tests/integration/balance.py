@@ -152,7 +152,7 @@ def stalled_moves(env):
         say("the throttle is below the incoming rate")
         operator.run(CRAWL)
         load = Checker(env.checker, cluster, "hot", rate=1000, partitions=1)
-        operator.run("bench produce --topic big --size 100k --records 1600")
+        operator.run("bench produce --topic big --size 100k --records 2400")  # well over the log of node 3
         load.wait_acknowledged(500)
         operator.run("partition move hot/0 --to 2")
         findings = wait_finding(operator, "move_stalled", "below the incoming rate")
