@@ -10,7 +10,7 @@
 #include "proto/base/entry.h"
 #include "proto/base/err.h"
 
-#define FOLLOW_ID_RANGES 2        /* a cluster issues producer ids from 1, and later from its own base */
+#define FOLLOW_ID_RANGES 2 /* a cluster issues producer ids from 1, and later from its own base */
 
 struct partition_fsm;
 
