@@ -147,10 +147,15 @@ class Direct:
         self.process.wait()
 
 
-def high_watermark(env, cluster, node, partition):
-    fetch = Direct(env, cluster, node, partition, 0, 0, produce=False).answers().get("fetch", {})
+def leader_fetch(env, cluster, partition, offset=0, not_node=None):
+    """The leader's answer to a fetch. Leadership can return to the preferred node between the lookup and the fetch."""
+    def ask():
+        leader, _ = cluster.leader("t", partition, not_node=not_node)
+        fetch = Direct(env, cluster, leader, partition, offset, 0, produce=False).answers().get("fetch", {})
+        return None if fetch.get("error") in ("NOT_LEADER", "LEADER_NOT_READY") else [fetch]
+    fetch, = wait_until("the leader of partition %d answers" % partition, ask, 30)
     check(fetch.get("error") == "OK", "fetch from the leader of partition %d: %s" % (partition, fetch))
-    return fetch["high_watermark"]
+    return fetch
 
 
 NOT_ANSWERED = {"error": "CLOSED"}
@@ -188,7 +193,7 @@ def pause_leader(env):
         for turn in range(2):
             asleep, _ = cluster.leader("t", 0)
             led = [p["partition"] for p in cluster.metadata("t")["topic"]["partitions"] if p["leader"] == asleep.id]
-            ends = {p: high_watermark(env, cluster, asleep, p) for p in led}
+            ends = {p: leader_fetch(env, cluster, p)["high_watermark"] for p in led}
             asleep.stop()
             say("node %d sleeps; it led partitions %s" % (asleep.id, led))
             for p in led:
@@ -196,12 +201,10 @@ def pause_leader(env):
             load.wait_more(CHUNK)
             truths, directs = {}, []
             for p in led:
-                leader, _ = cluster.leader("t", p, not_node=asleep)
+                end = leader_fetch(env, cluster, p, not_node=asleep)["high_watermark"]
                 # From an offset that the paused node has, and from one that it does not have.
-                for offset in (max(0, ends[p] - 500), high_watermark(env, cluster, leader, p)):
-                    truth = Direct(env, cluster, leader, p, offset, 0, produce=False).answers()["fetch"]
-                    check(truth["error"] == "OK", "the leader of partition %d: %s" % (p, truth["error"]))
-                    truths[p, offset] = truth
+                for offset in (max(0, ends[p] - 500), end):
+                    truths[p, offset] = leader_fetch(env, cluster, p, offset, not_node=asleep)
                     directs.append(Direct(env, cluster, asleep, p, offset, 1000 * turn + len(directs) + 1))
             asleep.cont()
             for direct in directs:
