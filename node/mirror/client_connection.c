@@ -353,8 +353,7 @@ static void on_connect(struct env *env, void *data, int status, struct env_conn 
         return;
     }
     (void)address_split(k->address, host, sizeof host, port, sizeof port);
-    stream_connect_to(&k->stream, &k->streams, socket, k->client->tls,
-                      k->client->settings.skip_host_check ? NULL : host, &ops, k);
+    stream_connect_to(&k->stream, &k->streams, socket, k->client->tls, host, &ops, k);
     client_login_begin(k);
 }
 

@@ -312,6 +312,7 @@ static int load_tls(struct mirror_client *c, const struct tls_library *library, 
 {
     struct tls_source source = {
         .role = TLS_CLIENT,
+        .any_host_name = settings->skip_host_check,
         .paths = {[TLS_CERTIFICATE] = "client certificate", [TLS_KEY] = "client key", [TLS_TRUSTED] = "source CA"},
         .texts = {[TLS_CERTIFICATE] = pem_or_null(settings->certificate_pem),
                   [TLS_KEY] = pem_or_null(settings->key_pem),

@@ -11,6 +11,7 @@
 struct openssl_context {
     struct tls_context base; /* first */
     SSL_CTX *ctx;
+    bool any_host_name;
 };
 
 int openssl_read_file(const struct tls_library *library, const char *path, bool secret, char **text, char *errmsg);

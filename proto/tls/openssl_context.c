@@ -382,6 +382,7 @@ int openssl_context_new(const struct tls_library *library, const struct tls_sour
 
     if (c != NULL && (c->ctx = SSL_CTX_new(TLS_method())) != NULL && configure(c->ctx, source)) {
         c->base = (struct tls_context){.library = library, .until_ms = INT64_MAX, .trusted_until_ms = INT64_MAX};
+        c->any_host_name = source->any_host_name;
         rv = fill(c, &p);
     } else {
         snprintf(errmsg, ERRMSG_SIZE, "OpenSSL cannot be set up: %s", openssl_reason());

@@ -91,7 +91,9 @@ static void session_free(struct tls_session *session)
     free(session);
 }
 
-static bool expect_host(SSL *ssl, const char *host)
+/* Proxies choose the server by the name that is sent (SNI), so it is sent also if it is not @checked. An IP address is
+ * never sent (RFC 6066). */
+static bool expect_host(SSL *ssl, const char *host, bool checked)
 {
     size_t length = strlen(host);
     char name[256];
@@ -99,12 +101,15 @@ static bool expect_host(SSL *ssl, const char *host)
     /* The final dot of an absolute name only turns the resolver's search list off. Certificates do not have it. */
     snprintf(name, sizeof name, "%.*s", (int)(length - (length > 1 && host[length - 1] == '.')), host);
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1 ||
-           (SSL_set1_host(ssl, name) == 1 && SSL_set_tlsext_host_name(ssl, (uintptr_t)name) == 1);
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1) {
+        return checked || X509_VERIFY_PARAM_set1_ip(SSL_get0_param(ssl), NULL, 0) == 1;
+    }
+    return (!checked || SSL_set1_host(ssl, name) == 1) && SSL_set_tlsext_host_name(ssl, (uintptr_t)name) == 1;
 }
 
 static struct tls_session *session_new(const struct tls_context *context, bool calls, const char *host, int64_t now_ms)
 {
+    const struct openssl_context *c = (const struct openssl_context *)context;
     struct openssl_session *s = calloc(1, sizeof *s);
     BIO *bio;
 
@@ -112,8 +117,8 @@ static struct tls_session *session_new(const struct tls_context *context, bool c
         return NULL;
     }
     s->base.library = context->library;
-    s->ssl = SSL_new(((const struct openssl_context *)context)->ctx);
-    if (s->ssl == NULL || (host != NULL && !expect_host(s->ssl, host)) ||
+    s->ssl = SSL_new(c->ctx);
+    if (s->ssl == NULL || (host != NULL && !expect_host(s->ssl, host, !c->any_host_name)) ||
         !CRYPTO_THREAD_run_once(&method_once, method_init) || method == NULL || (bio = BIO_new(method)) == NULL) {
         session_free(&s->base);
         return NULL;

@@ -40,6 +40,7 @@ struct tls_source {
     enum tls_role role;
     const char *paths[TLS_FILES]; /* NULL: there is none */
     char *texts[TLS_FILES];       /* used by tls_load() */
+    bool any_host_name;           /* a session sends its host as the server name, but accepts a certificate without it */
 };
 
 /* Certificate, key and authorities, checked and ready for sessions. Sessions may outlive it. */

@@ -15,7 +15,8 @@ struct tls_pair pki_issue(const char *name, const struct tls_pair *authority, co
 
 struct tls_context *pki_context(enum tls_role role, struct tls_pair own, char *trusted, char *foreign, char *errmsg)
 {
-    struct tls_source source = {role, {"own.crt", "own.key", "ca.crt", ""}, {own.certificate, own.key, trusted, foreign}};
+    struct tls_source source = {
+        .role = role, .paths = {"own.crt", "own.key", "ca.crt", ""}, .texts = {own.certificate, own.key, trusted, foreign}};
     struct tls_context *context = NULL;
 
     tls_openssl.context_new(&tls_openssl, &source, PKI_NOW_MS, &context, errmsg);

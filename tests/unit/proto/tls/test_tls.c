@@ -135,6 +135,33 @@ static void clients_and_nodes_check_each_other(void **state)
     says("expired");
 }
 
+static bool sends_name(const struct tls_session *client, const char *name)
+{
+    return memmem(client->out->data, client->out_size, name, strlen(name)) != NULL;
+}
+
+static void the_server_name_is_sent_also_if_it_is_not_checked(void **state)
+{
+    static const char *const hosts[] = {"n2.example", "10.0.0.2"};
+    struct tls_source source = {
+        .role = TLS_CLIENT, .paths[TLS_TRUSTED] = "ca.crt", .texts[TLS_TRUSTED] = both, .any_host_name = true};
+    struct tls_context *node = pki_context(TLS_SERVER, pairs[NODE], NULL, NULL, errmsg);
+    struct tls_context *caller = NULL;
+
+    assert_int_equal(tls_openssl.context_new(&tls_openssl, &source, PKI_NOW_MS, &caller, errmsg), 0);
+    for (size_t i = 0; i < 2; i++) {
+        struct tls_session *server = tls_openssl.session_new(node, false, NULL, PKI_NOW_MS);
+        struct tls_session *client = tls_openssl.session_new(caller, true, hosts[i], PKI_NOW_MS);
+        assert_int_equal(tls_openssl.handshake(client, errmsg), ERR_BUSY);
+        assert_int_equal(sends_name(client, hosts[i]), i == 0);
+        assert_int_equal(pki_shake(client, server, errmsg), 0);
+        tls_session_free(server);
+        tls_session_free(client);
+    }
+    tls_context_free(caller);
+    tls_context_free(node);
+}
+
 static void tickets_outlive_a_restart_but_name_nobody(void **state)
 {
     struct tls_ticket *anonymous = NULL;
@@ -215,6 +242,7 @@ int main(void)
         cmocka_unit_test(a_certificate_ends_with_its_authority),
         cmocka_unit_test(only_nodes_open_the_port_of_peers),
         cmocka_unit_test(clients_and_nodes_check_each_other),
+        cmocka_unit_test(the_server_name_is_sent_also_if_it_is_not_checked),
         cmocka_unit_test(tickets_outlive_a_restart_but_name_nobody),
         cmocka_unit_test(a_flood_of_tiny_records_ends_the_session),
         cmocka_unit_test(rules_compare_whole_parts),
