@@ -222,20 +222,46 @@ static void refuse_batch(struct copy_partition *p, const uint8_t *batch, int err
     }
 }
 
-/* The source has deleted [p->next, @offset). Retention often overtakes a first copy, which then begins again. */
+/* The source has deleted [p->next, @offset), and so everything that we have. The copy begins again there. Retention
+ * often overtakes a first copy; any later gap is recorded. */
 static void overtaken(struct copy_partition *p, int64_t offset)
 {
+    const struct mirror_copier *c = p->topic->copier;
     struct follow_command afresh = {.first_offset = offset, .log_start = p->source_start, .source_epoch = -1};
 
     if ((p->follow.caught_up_ms != 0 || p->progress.caught_up) && !MUTANT(MIRROR_SKIPS_DELETED)) {
-        copier_trouble(p, MIRROR_CAUSE_RECORDS_DELETED,
-                       "the source deleted the records from offset %" PRId64 " to %" PRId64 " before they were copied",
-                       p->next, offset - 1);
-        return;
+        if (metadata_fsm_version(cluster_metadata(c->cluster)) < MIRROR_GAP_VERSION) {
+            copier_trouble(p, MIRROR_CAUSE_RECORDS_DELETED,
+                           "the source deleted the records from offset %" PRId64 " to %" PRId64
+                           " before they were copied",
+                           p->next, offset - 1);
+            return;
+        }
+        afresh.gap_ms = MAX(cluster_wall_ms(c->cluster), 1);
+        afresh.gap_end = offset;
+        log_event(c->env->logger, LOG_WARN, "mirror_gap",
+                  "mirror=%s topic=%s partition=%u begin=%" PRId64 " end=%" PRId64, c->name, p->topic->name,
+                  (unsigned)p->index, p->next, offset);
     }
     p->progress = (struct progress){0};
     submit_command(p, &afresh);
     copier_restart(p, 0);
+}
+
+void copier_skip_to_source_end(struct copy_partition *p, bool stable)
+{
+    if (copier_fetch_offset(p) > p->next) {
+        overtaken(p, copier_fetch_offset(p));
+        return;
+    }
+    struct copy_op *op = op_new(p);
+    if (op != NULL) {
+        op->copy.empty_end = p->source_end;
+        op->copy.source_is_stable = stable;
+        op->copy.refuses_holes = may_miss_tombstones(p);
+        submit(op);
+        copier_restart(p, 0);
+    }
 }
 
 static bool append(struct copy_partition *p, const struct batches *b, struct buf *frame)
@@ -279,7 +305,17 @@ bool copier_take_records(struct copy_partition *p, const struct kafka_fetch_resp
     int64_t begin = b.size > 0 ? MIN(b.first.base_offset, asked) : asked;
 
     copier_update_progress(p);
+    if (p->source_end <= p->next) {
+        p->behind_ms = env_now_ms(p->topic->copier->env);
+    }
     p->source_end = MAX(in->high_watermark, 0);
+    /* ListOffsets may have been wrong. Records are skipped only if they are refused once more. */
+    if (asked > p->next && in->log_start_offset >= 0 && in->log_start_offset < asked && !p->start_doubted) {
+        p->start_doubted = true;
+        p->source_start = in->log_start_offset;
+        copier_restart(p, COPIER_RETRY_MS);
+        return false;
+    }
     if (b.size == 0 && rv != ERR_TORN) {
         refuse_batch(p, b.data, rv);
         return false;
@@ -297,6 +333,7 @@ bool copier_take_records(struct copy_partition *p, const struct kafka_fetch_resp
         return false;
     }
     copier_clear_trouble(p);
+    p->start_doubted = false;
     p->answered = true;
     p->answered_ms = p->fetcher->sent_ms;
     progress_source_end(&p->progress, p->source_end, p->answered_ms);
@@ -408,6 +445,10 @@ void copier_op_returned(struct copy_op *op)
     if (copy->where.high_watermark >= MAX(p->end, 0)) {
         p->copied.records += copy->size > 0 ? (uint64_t)(copy->where.high_watermark - p->end) : 0;
         p->copied.bytes += copy->error == 0 ? copy->size : 0;
+        if (p->end >= 0 && copy->where.high_watermark > p->end) {
+            p->moved_ms = env_now_ms(op->copier->env);
+        }
+        p->held_back = copy->should_pause;
         p->end = copy->where.high_watermark;
         p->log_start = copy->where.log_start;
         p->first_copy_done = copy->state.caught_up_ms != 0;

@@ -10,10 +10,10 @@
 
 #define FETCH_MAX_BYTES (4u << 20)
 #define FETCH_LEAST_BYTES (32u << 10)
-#define FETCH_VERSION_MIN 10   /* older ones cannot carry zstd */
-#define FETCH_VERSION_NAMES 12 /* the last one that names topics */
-#define FETCHES_PER_SECOND 5   /* under a rate limit */
-#define EMPTY_FETCH_GAP_MS 20  /* between fetches that the source answers at once, but without records */
+#define FETCH_VERSION_NAMES 12       /* the last one that names topics */
+#define LIST_OFFSETS_VERSION_LOCAL 8 /* the first one with POSITION_LOCAL_START */
+#define FETCHES_PER_SECOND 5         /* under a rate limit */
+#define EMPTY_FETCH_GAP_MS 20        /* between fetches that the source answers at once, but without records */
 #define MEMORY_WAIT_MS 20
 
 /* ---- failures ---------------------------------------------------------------------------------------------------- */
@@ -70,7 +70,8 @@ static struct copy_partition *asker(const struct fetcher *f, const struct copy_t
 static void checked(struct copy_partition *p)
 {
     p->checked_epoch = MAX(p->checked_epoch, p->leader_epoch);
-    copier_enter(p, p->out_of_range ? PHASE_FIND_START : PHASE_FETCH);
+    p->listed = p->out_of_range ? POSITION_START : POSITION_LOCAL_START;
+    copier_enter(p, p->out_of_range || p->solo.on ? PHASE_FIND_START : PHASE_FETCH);
 }
 
 /* KIP-320. An older epoch in the answer means that this leader never had the batches of ours. */
@@ -108,19 +109,37 @@ static void take_checks(struct fetcher *f, const struct kafka_offset_for_leader_
     retry_asked(&f->checking, "OffsetForLeaderEpoch");
 }
 
-/* A log start never falls. So if it is not beyond the offset that was out of range, that offset was beyond the end. */
+/* Tiered Kafka also answers OFFSET_OUT_OF_RANGE if it cannot look up a remote segment. So that error alone proves
+ * nothing. A truncation shows in the check of the epoch, which has just passed, or without an epoch in the log's end.
+ */
 static void take_start(struct copy_partition *p, const struct kafka_list_offsets_response_partition *in)
 {
+    int64_t refused = copier_fetch_offset(p);
+    bool failed = in->error_code != 0 || in->offset < 0;
+
     p->out_of_range = false;
-    if (in->error_code != 0 || in->offset < 0) {
+    if (p->listed == POSITION_LOCAL_START) {
+        p->solo.may_tier = p->fetcher->request.version >= LIST_OFFSETS_VERSION_LOCAL;
+        p->solo.local_start = failed ? INT64_MAX : in->offset;
+        copier_enter(p, PHASE_FETCH);
+    } else if (failed) {
         copier_source_error(p, "ListOffsets", in->error_code != 0 ? in->error_code : KAFKA_ERROR_OFFSET_NOT_AVAILABLE);
-    } else if (in->offset <= p->next && p->source_start <= p->next) {
+    } else if (p->listed == POSITION_START && MAX(in->offset, p->next) != refused) {
+        p->source_start = in->offset;
+        copier_enter(p, PHASE_FETCH);
+    } else if (p->listed == POSITION_START && p->follow.source_epoch < 0) {
+        p->listed = POSITION_END;
+        copier_enter(p, PHASE_FIND_START);
+    } else if (p->listed == POSITION_END && in->offset < p->next) {
         copier_trouble(p, MIRROR_CAUSE_TRUNCATED,
                        "the source has truncated its log: it ends before offset %" PRId64 ", up to which it was copied",
                        p->next);
     } else {
-        p->source_start = in->offset;
-        copier_enter(p, PHASE_FETCH);
+        p->leader = -1;
+        copier_trouble(p, MIRROR_CAUSE_SOURCE_ERROR,
+                       "the source answers OFFSET_OUT_OF_RANGE for offset %" PRId64
+                       ", which is inside its log; its tiered storage may be failing",
+                       refused);
     }
 }
 
@@ -154,13 +173,18 @@ static bool take_partition(struct copy_partition *p, const struct kafka_fetch_re
         copier_source_error(p, "Fetch", in->error_code);
         return false;
     }
-    if (!copier_take_records(p, in, frame)) {
-        return false;
+    bool got_records = copier_take_records(p, in, frame);
+    if (got_records) {
+        f->passed_ms = MAX(f->passed_ms, p->served_ms);
+        p->served_ms = f->records_ms = env_now_ms(f->copier->env);
+        list_remove(&p->link);
+        list_push_back(&f->fetching, &p->link);
+        copier_must_ask(p);
     }
-    list_remove(&p->link);
-    list_push_back(&f->fetching, &p->link);
-    copier_must_ask(p);
-    return true;
+    if (fetcher_is_solo(f) && p->phase == PHASE_FETCH) {
+        copier_solo_fetched(p, in, got_records);
+    }
+    return got_records;
 }
 
 static const struct copy_topic *topic_of(const struct fetcher *f, const struct kafka_fetch_response_topic *in)
@@ -206,7 +230,10 @@ static void take_fetch(struct fetcher *f, const struct kafka_fetch_response *m)
         fetch_refused(f, m->error_code);
         return;
     }
-    f->session_id = m->session_id;
+    if (m->throttle_time_ms > 0) {
+        f->throttled_ms = env_now_ms(f->copier->env);
+    }
+    f->session_id = fetcher_is_solo(f) ? 0 : m->session_id;
     f->session_epoch = f->session_epoch == INT32_MAX ? 1 : f->session_epoch + 1;
     for (int32_t i = 0; i < m->responses_count; i++) {
         const struct copy_topic *t = topic_of(f, &m->responses[i]);
@@ -224,7 +251,12 @@ static void take_fetch(struct fetcher *f, const struct kafka_fetch_response *m)
         f->resume_ms = env_now_ms(f->copier->env) + (uint64_t)MIN(m->throttle_time_ms, MIRROR_REQUEST_TIMEOUT_MS);
         return;
     }
+    if (fetcher_is_solo(f)) {
+        retry_asked(&f->fetching, "Fetch");
+        return;
+    }
     f->heard_ms = f->sent_ms;
+    f->passed_ms = progress ? f->passed_ms : f->sent_ms;
     f->resume_ms = progress ? 0 : f->sent_ms + EMPTY_FETCH_GAP_MS;
 }
 
@@ -282,7 +314,19 @@ static bool may_fetch(struct fetcher *f)
     if (resume_ms > now_ms) {
         copier_wake(c, resume_ms - now_ms);
     }
-    return resume_ms <= now_ms;
+    return resume_ms <= now_ms && (!fetcher_is_solo(f) || fetcher_next_solo(f) != NULL);
+}
+
+/* A broker that is too old for this question has no tiered storage of Kafka's kind. */
+static void prepare_starts(struct mirror_request *r)
+{
+    const struct kafka_list_offsets_request *m = r->body;
+
+    for (int32_t i = 0; r->version < LIST_OFFSETS_VERSION_LOCAL && i < m->topics_count; i++) {
+        for (int32_t k = 0; k < m->topics[i].partitions_count; k++) {
+            m->topics[i].partitions[k].timestamp = MAX(m->topics[i].partitions[k].timestamp, POSITION_START);
+        }
+    }
 }
 
 void fetcher_run(struct fetcher *f)
@@ -297,7 +341,7 @@ void fetcher_run(struct fetcher *f)
     arena_reset(&f->arena);
     *r = (struct mirror_request){.target = MIRROR_TO_BROKER,
                                  .broker = f->broker,
-                                 .lane = COPIER_FETCH_LANE,
+                                 .lane = f->lane,
                                  .body = &f->body,
                                  .done = answered,
                                  .data = f};
@@ -306,10 +350,11 @@ void fetcher_run(struct fetcher *f)
         rv = fetcher_build_check(f);
     } else if (!list_empty(&f->starting)) {
         r->api = KAFKA_API_LIST_OFFSETS;
+        r->prepare = prepare_starts;
         rv = fetcher_build_start(f);
     } else if (may_fetch(f)) {
         r->api = KAFKA_API_FETCH;
-        r->version_min = FETCH_VERSION_MIN;
+        r->version_min = MIRROR_FETCH_VERSION_MIN;
         r->version_max = c->fetches_by_name ? FETCH_VERSION_NAMES : 0;
         rv = fetcher_build_fetch(f, fetch_max_bytes(c));
     } else {
@@ -325,20 +370,46 @@ void fetcher_run(struct fetcher *f)
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
 
-static struct fetcher *fetcher_of(struct mirror_copier *c, int32_t broker)
+static struct fetcher *find_fetcher(const struct mirror_copier *c, int32_t broker, uint32_t lane)
 {
-    struct fetcher *f;
-
     list_for_each (pos, &c->fetchers) {
-        f = list_entry(pos, struct fetcher, link);
-        if (f->broker == broker) {
+        struct fetcher *f = list_entry(pos, struct fetcher, link);
+        if (f->broker == broker && f->lane == lane) {
             return f;
         }
+    }
+    return NULL;
+}
+
+static uint32_t emptiest_solo_lane(const struct mirror_copier *c, int32_t broker)
+{
+    uint32_t best = COPIER_SOLO_LANE;
+    uint32_t least = UINT32_MAX;
+
+    for (uint32_t lane = COPIER_SOLO_LANE; lane < COPIER_SOLO_LANE + COPIER_SOLO_LANES; lane++) {
+        const struct fetcher *f = find_fetcher(c, broker, lane);
+        uint32_t n = f != NULL ? f->n_partitions : 0;
+        if (n < least) {
+            best = lane;
+            least = n;
+        }
+    }
+    return best;
+}
+
+static struct fetcher *fetcher_of(struct mirror_copier *c, int32_t broker, bool solo)
+{
+    uint32_t lane = solo ? emptiest_solo_lane(c, broker) : COPIER_FETCH_LANE;
+    struct fetcher *f = find_fetcher(c, broker, lane);
+
+    if (f != NULL) {
+        return f;
     }
     f = calloc(1, sizeof *f);
     if (f != NULL) {
         f->copier = c;
         f->broker = broker;
+        f->lane = lane;
         list_init(&f->checking);
         list_init(&f->starting);
         list_init(&f->fetching);
@@ -352,12 +423,14 @@ static struct fetcher *fetcher_of(struct mirror_copier *c, int32_t broker)
 
 void fetcher_add(struct copy_partition *p)
 {
-    p->fetcher = fetcher_of(p->topic->copier, p->leader);
+    p->fetcher = fetcher_of(p->topic->copier, p->leader, p->solo.on);
     if (p->fetcher == NULL) {
         copier_restart(p, COPIER_SLOW_RETRY_MS);
         return;
     }
     p->fetcher->n_partitions++;
+    p->served_ms = env_now_ms(p->topic->copier->env);
+    p->solo = (struct copy_solo){.on = p->solo.on, .local_start = INT64_MAX};
     if (p->follow.source_epoch < 0 || MUTANT(MIRROR_SKIPS_EPOCH_CHECK)) {
         checked(p); /* it has no records to compare */
     } else {

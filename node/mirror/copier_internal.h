@@ -15,6 +15,11 @@
 #define COPIER_FETCHES_IN_FLIGHT 4 /* responses of one broker that may wait for their replication */
 #define COPIER_FETCH_LANE 1
 #define COPIER_METADATA_LANE 2
+#define COPIER_SOLO_LANE 3 /* the first of COPIER_SOLO_LANES */
+#define COPIER_SOLO_LANES 4
+
+/* The special timestamps of ListOffsets. */
+enum copy_position { POSITION_LOCAL_START = -4 /* KIP-405 */, POSITION_START = -2, POSITION_END = -1 };
 
 /* Whatever goes wrong, a partition returns to PHASE_IDLE and goes through all phases again. */
 enum copy_phase {
@@ -22,7 +27,7 @@ enum copy_phase {
     PHASE_LOCAL,       /* an op reads its replicated state, or prepares it */
     PHASE_FIND_LEADER, /* it waits for the source's metadata */
     PHASE_CHECK,       /* with a fetcher: OffsetForLeaderEpoch shows whether the source has truncated */
-    PHASE_FIND_START,  /* with a fetcher: its offset was out of range, and ListOffsets shows on which side */
+    PHASE_FIND_START,  /* with a fetcher: ListOffsets shows why a Fetch was out of range or empty */
     PHASE_FETCH,       /* with a fetcher: it is being copied */
     PHASE_RESTING      /* it is paused or stopped, or there is no client */
 };
@@ -65,12 +70,28 @@ struct copy_partition {
     int32_t checked_epoch; /* batches up to this epoch are known to continue ours */
     bool out_of_range;     /* the last Fetch said so */
     int64_t source_start;  /* -1: not known */
+    bool start_doubted;    /* a Fetch response has contradicted ListOffsets about it */
     int64_t source_end;
     struct fetcher *fetcher;
-    bool asked;               /* the source has got the request for this phase, or the present fetch offset */
-    bool answered;            /* a Fetch response has named it since it joined the fetcher */
-    uint64_t answered_ms;     /* then: when @source_end was last known to be right */
-    struct list changed_link; /* in fetcher.changed */
+    bool asked;                /* the source has got the request for this phase, or the present fetch offset */
+    bool answered;             /* a Fetch response has named it since it joined the fetcher */
+    uint64_t answered_ms;      /* then: when @source_end was last known to be right */
+    struct list changed_link;  /* in fetcher.changed */
+    enum copy_position listed; /* what PHASE_FIND_START asks for */
+
+    /* if it gets no records (copier_stall.c) */
+    uint64_t served_ms; /* when it last got some, or joined its fetcher */
+    uint64_t behind_ms; /* when the source's end last moved beyond @next */
+    uint64_t moved_ms;  /* when @end last moved, or the mirror was last seen paused */
+    bool held_back;     /* by compaction here */
+    struct copy_solo {
+        bool on;             /* it is fetched alone, on a connection that may wait long */
+        int64_t local_start; /* the source reads the offsets before it from tiered storage */
+        bool may_tier;       /* the broker knows about Kafka's tiered storage */
+        uint32_t probes;     /* in a row have shown that the source has no batch ... */
+        int64_t empty_end;   /* ... before this end */
+        uint64_t due_ms;     /* no Fetch before this time */
+    } solo;
 
     /* for people */
     enum mirror_cause cause;
@@ -95,11 +116,12 @@ struct copy_op {
     uint64_t submitted_ms;
 };
 
-/* Asks one broker of the source for all partitions that it leads, one request at a time. */
+/* Asks one broker of the source for the partitions that it leads, one request at a time. */
 struct fetcher {
     struct mirror_copier *copier;
     struct list link;
     int32_t broker;
+    uint32_t lane;        /* from COPIER_SOLO_LANE on, each Fetch names one partition and has no session */
     struct list checking; /* struct copy_partition, by phase */
     struct list starting;
     struct list fetching; /* the one that has waited longest for records is first */
@@ -111,8 +133,11 @@ struct fetcher {
     bool session_outdated; /* a partition has left, so the next Fetch is a full one */
     uint64_t bytes_in_flight;
     uint64_t sent_ms;
-    uint64_t heard_ms;  /* when the last Fetch that was answered in full was sent */
-    uint64_t resume_ms; /* no Fetch before this time */
+    uint64_t heard_ms;     /* when the last Fetch that was answered in full was sent */
+    uint64_t resume_ms;    /* no Fetch before this time */
+    uint64_t passed_ms;    /* a partition that has waited for records since before this time has missed its turn */
+    uint64_t records_ms;   /* when a response last had records */
+    uint64_t throttled_ms; /* when the source's quota last applied */
     struct mirror_request request;
     struct arena arena; /* of the request's body */
     union {
@@ -166,6 +191,11 @@ static inline void copier_wake(struct mirror_copier *c, uint64_t delay_ms)
     }
 }
 
+static inline bool fetcher_is_solo(const struct fetcher *f)
+{
+    return f->lane >= COPIER_SOLO_LANE;
+}
+
 /* copier_partition.c */
 struct copy_topic *copier_topic_named(const struct mirror_copier *c, struct kafka_string name);
 struct copy_partition *copier_partition(const struct copy_topic *t, int32_t index); /* NULL is allowed, and returned */
@@ -186,6 +216,8 @@ void copier_read_local(struct copy_partition *p);
 int64_t copier_fetch_offset(const struct copy_partition *p);
 /* False: the response had no new records for it. */
 bool copier_take_records(struct copy_partition *p, const struct kafka_fetch_response_partition *in, struct buf *frame);
+/* The source has no batch before its end. @stable: it has no open transaction either. */
+void copier_skip_to_source_end(struct copy_partition *p, bool stable);
 void copier_update_progress(struct copy_partition *p);
 uint64_t copier_note_interval_ms(const struct copy_topic *t);
 void copier_note_if_due(struct copy_partition *p);
@@ -196,6 +228,14 @@ void copier_op_returned(struct copy_op *op);
 /* copier_leaders.c */
 void copier_find_leader(struct copy_partition *p);
 void copier_refresh_metadata(struct mirror_copier *c);
+
+/* copier_stall.c */
+void copier_go_solo_if_passed_over(struct copy_partition *p);
+struct copy_partition *fetcher_next_solo(struct fetcher *f); /* NULL: none is due; the copier wakes when one is */
+void copier_adapt_solo_fetch(const struct copy_partition *p, struct kafka_fetch_request *m); /* it names only @p */
+void copier_solo_fetched(struct copy_partition *p, const struct kafka_fetch_response_partition *in, bool got_records);
+/* False: it makes progress, or has nothing to copy. */
+bool copier_explain_stall(const struct copy_partition *p, char *reason, size_t size);
 
 /* copier_fetcher.c */
 void fetcher_add(struct copy_partition *p);

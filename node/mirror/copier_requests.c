@@ -7,7 +7,7 @@
 #define FETCH_WAIT_MS 250             /* also how long a partition may wait to join the fetch under way */
 #define PARTITION_LEAST_BYTES 1048576 /* so that a response has few partitions with much data each */
 #define CONSUMER_REPLICA_ID (-1)
-#define EARLIEST_OFFSET (-2)
+#define NO_SESSION_EPOCH (-1)
 
 static void *take(struct fetcher *f, size_t count, size_t size)
 {
@@ -88,9 +88,8 @@ int fetcher_build_start(struct fetcher *f)
                 return ERR_NOMEM;
             }
         }
-        *out++ = (struct kafka_list_offsets_request_partition){.partition_index = (int32_t)p->index,
-                                                               .current_leader_epoch = p->leader_epoch,
-                                                               .timestamp = EARLIEST_OFFSET};
+        *out++ = (struct kafka_list_offsets_request_partition){
+            .partition_index = (int32_t)p->index, .current_leader_epoch = p->leader_epoch, .timestamp = p->listed};
         m->topics[m->topics_count - 1].partitions_count++;
         p->asked = true;
     }
@@ -102,11 +101,19 @@ int fetcher_build_start(struct fetcher *f)
 int fetcher_build_fetch(struct fetcher *f, uint32_t max_bytes)
 {
     struct kafka_fetch_request *m = &f->body.fetch;
+    struct copy_partition *solo = fetcher_is_solo(f) ? fetcher_next_solo(f) : NULL;
     struct kafka_fetch_request_partition *out;
     const struct copy_topic *last = NULL;
     size_t n;
 
-    if (f->session_id == 0 || f->session_outdated) {
+    if (solo != NULL) {
+        f->session_epoch = NO_SESSION_EPOCH;
+        list_for_each (pos, &f->fetching) {
+            list_entry(pos, struct copy_partition, link)->asked = false;
+            list_remove(&list_entry(pos, struct copy_partition, link)->changed_link);
+        }
+        copier_must_ask(solo);
+    } else if (f->session_id == 0 || f->session_outdated) {
         f->session_epoch = 0;
         f->session_outdated = false;
         list_for_each (pos, &f->fetching) {
@@ -143,6 +150,9 @@ int fetcher_build_fetch(struct fetcher *f, uint32_t max_bytes)
         out++;
         m->topics[m->topics_count - 1].partitions_count++;
         p->asked = true;
+    }
+    if (solo != NULL) {
+        copier_adapt_solo_fetch(solo, m);
     }
     return 0;
 }

@@ -189,6 +189,10 @@ static void tend(struct copy_partition *p, uint64_t term, bool pause_changed, ui
     for (struct list *pos = p->ops.next; slow && pos != &p->ops; pos = pos->next) {
         copier_op_uncharge(list_entry(pos, struct copy_op, partition_link));
     }
+    if (c->paused || pause_changed) {
+        p->moved_ms = now_ms;
+    }
+    copier_go_solo_if_passed_over(p);
     copier_note_if_due(p);
     if (now_ms - c->rates_ms >= RATES_EVERY_MS) {
         update_rates(p, now_ms - c->rates_ms);
@@ -300,12 +304,15 @@ static int64_t lag_ms_of(const struct copy_partition *p, uint64_t now_ms)
     return p->follow.caught_up_ms != 0 && lag_ms < LAG_UNKNOWN_MS ? -1 : lag_ms;
 }
 
-static void fill_state(const struct copy_partition *p, uint64_t now_ms, struct mirror_partition_status *out)
+static void fill_state(const struct copy_partition *p, uint64_t now_ms, char stall[ERRMSG_SIZE],
+                       struct mirror_partition_status *out)
 {
     const struct mirror_copier *c = p->topic->copier;
     bool stopped = p->cause >= MIRROR_CAUSE_CLUSTER_CHANGED;
+    bool lasts = now_ms - p->trouble_ms >= TROUBLE_SHOWN_AFTER_MS;
+    bool stalled = copier_explain_stall(p, stall, ERRMSG_SIZE);
 
-    if (stopped || (!c->paused && p->cause != MIRROR_CAUSE_NONE && now_ms - p->trouble_ms >= TROUBLE_SHOWN_AFTER_MS)) {
+    if (stopped || (!c->paused && p->cause != MIRROR_CAUSE_NONE && (lasts || stalled))) {
         out->state = stopped ? MIRROR_COPY_STOPPED : MIRROR_COPY_WAITING;
         out->cause = p->cause;
         out->reason = p->reason != NULL ? p->reason : mirror_cause_name(p->cause);
@@ -315,6 +322,10 @@ static void fill_state(const struct copy_partition *p, uint64_t now_ms, struct m
         out->state = MIRROR_COPY_WAITING;
         out->cause = MIRROR_CAUSE_SETTINGS;
         out->reason = c->problem;
+    } else if (stalled) {
+        out->state = MIRROR_COPY_WAITING;
+        out->cause = MIRROR_CAUSE_NO_PROGRESS;
+        out->reason = stall;
     } else if (p->source_end < 0) {
         out->state = MIRROR_COPY_STARTING;
     } else {
@@ -322,7 +333,7 @@ static void fill_state(const struct copy_partition *p, uint64_t now_ms, struct m
     }
 }
 
-static struct mirror_partition_status status_of(struct copy_partition *p, uint64_t now_ms)
+static struct mirror_partition_status status_of(struct copy_partition *p, uint64_t now_ms, char stall[ERRMSG_SIZE])
 {
     struct mirror_partition_status s = {.topic = p->topic->id,
                                         .partition = p->index,
@@ -337,10 +348,11 @@ static struct mirror_partition_status status_of(struct copy_partition *p, uint64
                                         .copied_bytes = p->copied.bytes,
                                         .copied_records = p->copied.records,
                                         .records_per_s = p->per_s.records,
-                                        .bytes_per_s = p->per_s.bytes};
+                                        .bytes_per_s = p->per_s.bytes,
+                                        .gap = p->follow.gap};
 
     copier_update_progress(p);
-    fill_state(p, now_ms, &s);
+    fill_state(p, now_ms, stall, &s);
     if (p->end >= 0) {
         s.lag_ms = lag_ms_of(p, now_ms);
     }
@@ -359,7 +371,8 @@ void mirror_copier_report(struct mirror_copier *c, void (*each)(void *data, cons
         for (uint32_t i = 0; i < t->n_partitions; i++) {
             if (t->partitions[i] != NULL &&
                 cluster_leader_of(c->cluster, t->partitions[i]->group, NULL) == cluster_self(c->cluster)) {
-                struct mirror_partition_status status = status_of(t->partitions[i], now_ms);
+                char stall[ERRMSG_SIZE];
+                struct mirror_partition_status status = status_of(t->partitions[i], now_ms, stall);
                 each(data, &status);
             }
         }

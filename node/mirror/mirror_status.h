@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/fsm/partition/follow.h"
 #include "proto/base/uuid.h"
 
 enum mirror_copy_state {
@@ -36,7 +37,9 @@ enum mirror_copy_state {
     X(OVERLAP, "batch_overlaps")                                                                                       \
     X(BATCH_TOO_BIG, "batch_too_large")                                                                                \
     X(OLD_FORMAT, "old_message_format")                                                                                \
-    X(CORRUPT, "batch_corrupt")
+    X(CORRUPT, "batch_corrupt")                                                                                        \
+    /* MIRROR_COPY_WAITING. Only in a status: it stands for the lack of any other cause (copier_stall.c) */            \
+    X(NO_PROGRESS, "no_progress")
 
 enum mirror_cause {
 #define X(name, text) MIRROR_CAUSE_##name,
@@ -61,6 +64,7 @@ struct mirror_partition_status {
     uint64_t copied_records; /* in offsets, like the lag */
     uint64_t records_per_s;  /* recently; with the lag it gives the time left */
     uint64_t bytes_per_s;
+    struct follow_gap gap;
 };
 
 const char *mirror_copy_state_name(enum mirror_copy_state state); /* "first_copy" */

@@ -231,7 +231,8 @@
     X(MIRROR_TRUSTS_NEW_EPOCH, "a mirror copies the first batch of a new epoch without asking")                        \
     X(MIRROR_IGNORES_OLDER_EPOCH, "a mirror goes on although the source never had the copied epoch")                   \
     X(MIRROR_FORGETS_STOP, "a new leader goes on copying a partition that has stopped")                                \
-    X(MIRROR_SKIPS_DELETED, "a mirror skips records that the source deleted after the first copy")                     \
+    X(MIRROR_SKIPS_DELETED, "a mirror does not report records that the source deleted before they were copied")        \
+    X(MIRROR_SKIPS_UNREAD, "a mirror takes records that the source fails to read for a gap")                           \
     X(MIRROR_IGNORES_TOMBSTONES, "a mirror goes on after it was behind for delete.retention.ms")                       \
     X(MIRROR_CAUGHT_UP_NOT_NOTED, "a new leader does not know when the partition was last caught up")                  \
     X(MIRROR_IDLE_NOTES_NOTHING, "an idle mirror does not follow the source's log start")                              \

@@ -177,8 +177,8 @@ const struct command command_mirror_pause = {
     .summary = "Stop copying for now",
     .operands = "NAME",
     .examples = "  cairn mirror pause old\n",
-    .notes = "A partition cannot continue if the source deletes records that it has not copied, so keep the pause "
-             "shorter than the source's retention.ms and delete.retention.ms.",
+    .notes = "Records that the source deletes meanwhile are skipped and reported. A compacted partition may stop if "
+             "the pause is longer than the source's delete.retention.ms.",
     .run = run_pause,
 };
 

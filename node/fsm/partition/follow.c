@@ -66,6 +66,8 @@ struct entry *follow_entry(const struct follow_command *command)
     follow.caught_up_ms = command->caught_up_ms;
     follow.first_records_ms = command->first_records_ms;
     follow.stop_cause = command->stop_cause;
+    follow.gap_ms = command->gap_ms;
+    follow.gap_end = command->gap_end;
     follow.frozen = command->frozen;
     return entry_of(&follow);
 }
@@ -154,6 +156,10 @@ int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow 
     f->first_records_ms = c->first_records_ms != 0 ? c->first_records_ms : f->first_records_ms;
     f->stop_cause = c->stop_cause != 0 ? c->stop_cause : f->stop_cause;
     f->log_start = MAX(f->log_start, c->log_start);
+    if (c->gap_end > MAX(p->high_watermark, f->gap.end)) {
+        int64_t added = c->gap_end - MAX(p->high_watermark, f->gap.end);
+        f->gap = (struct follow_gap){p->high_watermark, c->gap_end, c->gap_ms, f->gap.total + added};
+    }
     if (c->first_offset > p->high_watermark) {
         rv = start_afresh(p, c->first_offset);
     }
@@ -215,6 +221,9 @@ uint32_t follow_digest(const struct follow_state *f, uint32_t crc)
     int64_t words[] = {f->mode,       f->frozen,    f->source_epoch, f->caught_up_ms, f->first_records_ms,
                        f->stop_cause, f->log_start, f->copied_end,   f->opened_at};
 
+    if (f->gap.at_ms != 0) {
+        crc = crc32c(crc, &f->gap, sizeof f->gap);
+    }
     return f->mode == FOLLOW_NEVER ? crc : crc32c(crc, words, sizeof words);
 }
 
@@ -231,6 +240,10 @@ Cairn__Command__FollowState follow_message(const struct follow_state *f)
     m.log_start = f->log_start;
     m.copied_end = f->copied_end;
     m.opened_at = f->opened_at;
+    m.gap_begin = f->gap.begin;
+    m.gap_end = f->gap.end;
+    m.gap_ms = f->gap.at_ms;
+    m.gap_total = f->gap.total;
     return m;
 }
 
@@ -248,6 +261,7 @@ int follow_restore(struct partition_fsm *p, const Cairn__Command__FollowState *m
                                       .stop_cause = m->stop_cause,
                                       .log_start = m->log_start,
                                       .copied_end = m->copied_end,
-                                      .opened_at = m->opened_at};
+                                      .opened_at = m->opened_at,
+                                      .gap = {m->gap_begin, m->gap_end, m->gap_ms, m->gap_total}};
     return 0;
 }

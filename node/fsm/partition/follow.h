@@ -31,6 +31,14 @@ enum follow_goal {
     FOLLOW_GOAL_OPEN  /* it is promoted: each leader opens its partition */
 };
 
+/* The last offsets that the source deleted before they were copied. A first copy has no gaps: it just begins later. */
+struct follow_gap {
+    int64_t begin;
+    int64_t end;
+    int64_t at_ms; /* when it was skipped; 0: there was no gap */
+    int64_t total; /* offsets in all gaps so far */
+};
+
 struct follow_state {
     enum follow_mode mode;
     bool frozen;              /* retention, compaction and the moves of its queues are off */
@@ -41,6 +49,7 @@ struct follow_state {
     int64_t log_start;        /* the source's. Ours follows it as far as the records have arrived */
     int64_t copied_end;       /* from FOLLOW_ENDING on: one past the last copied offset */
     int64_t opened_at;        /* with FOLLOW_OPENED: the first offset of this cluster's writers */
+    struct follow_gap gap;
 };
 
 /* The fields of PartitionFollow. */
@@ -53,6 +62,8 @@ struct follow_command {
     int64_t caught_up_ms;     /* 0: no change */
     int64_t first_records_ms; /* likewise */
     uint32_t stop_cause;      /* likewise */
+    int64_t gap_ms;           /* records a gap from the partition's end ... */
+    int64_t gap_end;          /* ... up to here; 0: none */
     bool frozen;
 };
 

@@ -2,20 +2,16 @@
  *
  * It reads the offsets, and then the source's end offsets. Whatever an application wrote before it committed lies
  * before those ends. So the offsets are stored only when the partitions here are stable up to there. Otherwise a forced
- * promotion could skip input whose output never arrived. */
-#include <inttypes.h>
+ * promotion could skip input whose output never arrived. offsets_wait.h has the limits of that wait. */
 #include <stdlib.h>
 
 #include "node/service/mirror/job_groups.h"
 #include "node/service/mirror/mirror_progress.h"
+#include "node/service/mirror/offsets_wait.h"
 #include "node/service/service_internal.h"
-#include "proto/base/mutant.h"
 
 #define PAUSE_MS 5000
 #define REFRESH_MS 3600000 /* unchanged offsets are stored again, or they would expire */
-/* A first copy can take days, so it delays the offsets only this long. That is enough for a topic that is new. */
-#define FIRST_COPY_WAIT_MS 30000
-#define QUIET_WAIT_MS 60000 /* a longer wait gets a note */
 
 struct copying {
     struct mirror_job job;
@@ -23,6 +19,7 @@ struct copying {
     uint64_t refreshed_ms;
     uint64_t *stored; /* the digests of the groups that are stored as the source had them last; sorted */
     size_t n_stored;
+    struct offsets_wait wait;
 };
 
 static int by_digest(const void *left, const void *right)
@@ -76,27 +73,19 @@ static void choose_groups(struct task *task)
         g->to_store = g->n_offsets > 0 && !known;
         any = any || g->to_store;
     }
-    if (!any) {
+    if (!any && c->wait.n_left_behind == 0) {
         remember_stored(task);
         job_end_round(round->task);
     }
 }
 
-/* A topic that the source has deleted gets no more records, so nothing waits for it. */
-static void check_ends(struct task *task)
+static void begin_wait(struct task *task)
 {
     struct mirror_round *round = task->state;
 
-    for (uint32_t i = 0; i < round->n_partitions; i++) {
-        const struct job_partition *p = &round->partitions[i];
-        if (p->source_end < 0 && p->topic->source != JOB_SOURCE_GONE) {
-            if (!round->incomplete) {
-                round_fail(round, p->topic->name, p->number, "%s-%d has no leader at the source", p->topic->name,
-                           (int)p->number);
-            }
-            job_end_round(round->task);
-            return;
-        }
+    if (offsets_wait_begin(&((struct copying *)round->state)->wait, round) != 0) {
+        round_fail(round, NULL, -1, "%s", err_text(ERR_NOMEM));
+        job_end_round(round->task);
     }
 }
 
@@ -111,63 +100,22 @@ static bool topics_still_follow(const struct mirror_round *round)
     return true;
 }
 
-/* NULL: none. */
-static const struct job_partition *first_behind(const struct mirror_round *round, uint64_t waited_ms)
-{
-    for (uint32_t i = 0; i < round->n_partitions; i++) {
-        const struct job_partition *p = &round->partitions[i];
-        bool exempt = p->here.group != 0 && !p->here.first_copy_done && waited_ms >= FIRST_COPY_WAIT_MS;
-        if (p->here.last_stable < p->source_end && !exempt && !MUTANT(IMPORT_AHEAD_OF_OUTPUT)) {
-            return p;
-        }
-    }
-    return NULL;
-}
-
-/* A consumer that began beyond the end of a first copy would reset its offset. The group's digest is changed, so that
- * the next round stores it again. */
-static void drop_offsets_beyond_end(const struct mirror_round *round, struct job_group *g)
-{
-    uint32_t kept = 0;
-
-    for (uint32_t i = 0; i < g->n_offsets; i++) {
-        const struct imported_offset *o = &g->offsets[i];
-        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(round->service), &o->topic);
-        const struct job_partition *p = &round_find_topic(round, kafka_string(t->name))->partitions[o->partition];
-        assert((uint32_t)o->partition < p->topic->n_partitions);
-        if (o->offset <= p->here.end || p->here.end >= p->source_end) {
-            g->offsets[kept++] = *o;
-        }
-    }
-    g->digest += g->n_offsets - kept;
-    g->n_offsets = kept;
-}
-
-/* The ends stay those of this round, so a mirror that always lags reaches them all the same. */
 static void await_records(struct task *task)
 {
     struct mirror_round *round = task->state;
-    uint64_t waited_ms = env_now_ms(round->service->env) - round->began_ms;
-    const struct job_partition *p = first_behind(round, waited_ms);
+    struct copying *c = round->state;
 
     if (!topics_still_follow(round) || round_mirror(round)->spec->paused) {
         job_end_round(round->task);
         return;
     }
-    if (p == NULL) {
-        for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
-            drop_offsets_beyond_end(round, g);
-        }
-        return;
+    enum offsets_verdict verdict = offsets_wait_poll(&c->wait, round);
+    if (verdict == OFFSETS_POLL) {
+        job_repeat(task, 1, c->wait.waited_ms < PAUSE_MS ? JOB_POLL_MS : 4 * JOB_POLL_MS);
+    } else if (verdict == OFFSETS_READ_AGAIN) {
+        job_schedule(round->job, 0);
+        job_end_round(round->task);
     }
-    if (waited_ms >= QUIET_WAIT_MS) {
-        round_note(round, round->code, p->topic->name, p->number,
-                   "group offsets wait until %s-%d is copied up to offset %" PRId64 "%s", p->topic->name,
-                   (int)p->number, p->source_end,
-                   p->here.end >= p->source_end ? ", and until a transaction has ended that is open before it" : "");
-        round_show_notes(round);
-    }
-    job_repeat(task, 1, waited_ms < PAUSE_MS ? JOB_POLL_MS : 4 * JOB_POLL_MS);
 }
 
 static bool follows(const struct metadata_topic *t, int64_t wall_ms)
@@ -185,7 +133,10 @@ static void list_topics(struct task *task)
 
 static void copying_free(struct task *t)
 {
-    free(((struct copying *)t->state)->stored);
+    struct copying *c = t->state;
+
+    free(c->stored);
+    offsets_wait_free(&c->wait);
 }
 
 static void copying_check(const struct task *t)
@@ -204,7 +155,7 @@ static const struct job_step steps[] = {
     {"read_groups", job_read_groups},
     {"choose_groups", choose_groups},
     {"read_ends", job_read_ends},
-    {"check_ends", check_ends},
+    {"begin_wait", begin_wait},
     {"read_positions", job_read_positions},
     {"await_records", await_records},
     {"store_groups", job_store_groups},

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/service/mirror/mirror_job.h"
+#include "node/service/mirror/mirror_run.h"
 #include "node/service/task/peer.h"
 #include "proto/native/merge.h"
 #include "proto/native/mirror_peer.pb-c.h"
@@ -37,8 +38,22 @@ static void shard_positions_read(struct task *t, void *data)
     *op = (struct follow_positions){.op.run = follow_positions_run};
 }
 
+static void add_if_stopped(void *data, const struct mirror_partition_status *status)
+{
+    Cairn__Cluster__FollowPosition *to = status->state == MIRROR_COPY_STOPPED ? message_add(data, "stopped") : NULL;
+
+    if (to != NULL) {
+        to->group = status->group;
+    }
+}
+
 static void all_positions_read(struct task *t, void *data)
 {
+    const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(t->service), message_of(t)->mirror);
+
+    if (mirror != NULL) {
+        service_mirror_partitions(t->service, mirror->spec->name, add_if_stopped, message_of(t));
+    }
     peer_respond(t, message_of(t));
 }
 
@@ -59,14 +74,22 @@ void mirror_handle_positions(struct task *t, void *data)
 
 /* ---- in the job ---- */
 
-/* Two nodes may both think that they lead, and both tell the truth. */
-static void take_position(struct mirror_round *round, const Cairn__Cluster__FollowPosition *from)
+/* NULL: the round does not have it. */
+static struct job_partition *partition_of(const struct mirror_round *round, uint64_t group)
 {
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(round->service), from->group);
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(round->service), group);
     const struct job_topic *t = p == NULL ? NULL : round_find_topic(round, kafka_string(p->topic->name));
     struct job_partition *to = t != NULL && p->partition < t->n_partitions ? &t->partitions[p->partition] : NULL;
 
-    if (to != NULL && to->group == from->group && from->end >= to->here.end) {
+    return to != NULL && to->group == group ? to : NULL;
+}
+
+/* Two nodes may both think that they lead, and both tell the truth. */
+static void take_position(struct mirror_round *round, const Cairn__Cluster__FollowPosition *from)
+{
+    struct job_partition *to = partition_of(round, from->group);
+
+    if (to != NULL && from->end >= to->here.end) {
         to->here = (struct follow_position){from->group,         from->end,        from->last_stable,
                                             from->open_producer, from->copied_end, from->first_copy_done};
     }
@@ -78,6 +101,12 @@ static void positions_received(struct task *t, struct peer_response *response)
 
     for (size_t i = 0; m != NULL && i < m->n_positions; i++) {
         take_position(t->state, m->positions[i]);
+    }
+    for (size_t i = 0; m != NULL && i < m->n_stopped; i++) {
+        struct job_partition *p = partition_of(t->state, m->stopped[i]->group);
+        if (p != NULL) {
+            p->stopped = true;
+        }
     }
 }
 

@@ -166,7 +166,8 @@ static enum mirror_severity severity_of(const char *code)
         return MIRROR_ERROR;
     }
     if (strcmp(code, "promotion_waits") == 0 || strcmp(code, "config_not_copied") == 0 ||
-        strcmp(code, "topic_not_copied") == 0) {
+        strcmp(code, "topic_not_copied") == 0 || strcmp(code, MIRROR_OFFSETS_WAIT) == 0 || strcmp(code, "gap") == 0 ||
+        strcmp(code, "partition_stalled") == 0) {
         return MIRROR_NOTE;
     }
     return MIRROR_WARNING;

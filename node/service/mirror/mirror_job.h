@@ -23,6 +23,7 @@ struct job_partition {
     int32_t source_leader;       /* -1: not known */
     int64_t source_end;          /* -1: not known */
     struct follow_position here; /* here.group 0: no leader has responded */
+    bool stopped;                /* its copy gets no further without an operator */
 };
 
 enum job_source_topic {

@@ -1,7 +1,49 @@
 #include "node/service/mirror/mirror_progress.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "node/service/mirror/mirror_job.h"
+#include "node/service/mirror/mirror_run.h"
+#include "node/service/mirror/offsets_wait.h"
 #include "node/service/service_internal.h"
+
+#define GAP_WARNING_MS 3600000
+#define PARTITION_NOTES_MAX 50 /* of each kind */
+
+struct partition_notes {
+    const struct service *service;
+    mirror_note_cb each;
+    void *data;
+    uint32_t gaps[2]; /* notes, and warnings */
+    uint32_t stalls;
+};
+
+static void note_partition(void *data, const struct mirror_partition_status *status)
+{
+    struct partition_notes *n = data;
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(n->service), &status->topic);
+    const struct follow_gap *gap = &status->gap;
+    char text[ERRMSG_SIZE];
+
+    if (t == NULL || !topic_follows(&t->mirroring)) {
+        return;
+    }
+    /* Kafka Streams deletes the records of a repartition topic as soon as its only consumer has read them. */
+    bool warns = service_wall_ms(n->service) - gap->at_ms < GAP_WARNING_MS && !mirror_is_repartition_topic(t->name);
+    if (gap->at_ms != 0 && n->gaps[warns] < PARTITION_NOTES_MAX) {
+        n->gaps[warns]++;
+        snprintf(text, sizeof text,
+                 "the source deleted the records from offset %" PRId64 " to %" PRId64
+                 " before they were copied, and the copy continued after this gap (offsets in all gaps: %" PRId64 ")",
+                 gap->begin, gap->end - 1, gap->total);
+        n->each(n->data, warns ? "records_skipped" : "gap", t->name, (int32_t)status->partition, text);
+    }
+    if (status->cause == MIRROR_CAUSE_NO_PROGRESS && n->stalls < PARTITION_NOTES_MAX) {
+        n->stalls++;
+        n->each(n->data, "partition_stalled", t->name, (int32_t)status->partition, status->reason);
+    }
+}
 
 static bool is_promoting(const struct service *s, const struct metadata_mirror *mirror)
 {
@@ -31,6 +73,8 @@ void service_mirror_job_notes(const struct service *s, const struct metadata_mir
             explained = explained || strcmp(note->code, MIRROR_PROMOTION_WAITS) == 0;
         }
     }
+    service_mirror_partitions(s, mirror->spec->name, note_partition,
+                              &(struct partition_notes){.service = s, .each = each, .data = data});
     if (promoting && !explained) {
         each(data, MIRROR_PROMOTION_WAITS, "", -1, "the promotion is comparing the topics with the source");
     }

@@ -8,6 +8,8 @@
 #include "node/service/service.h"
 
 #define MIRROR_PROMOTION_WAITS "promotion_waits"
+#define MIRROR_OFFSETS_WAIT "offsets_wait"
+#define MIRROR_OFFSETS_AHEAD "offsets_ahead_of_records"
 
 /* How long ago the source's group offsets were read that are now all stored here. -1: not known. */
 int64_t service_mirror_offsets_age_ms(const struct service *s, const struct metadata_mirror *mirror);
@@ -16,8 +18,14 @@ int64_t service_mirror_offsets_age_ms(const struct service *s, const struct meta
  *   promotion_waits       what the promotion waits for; there is at least one while a topic is MIRROR_PROMOTING
  *   promotion_warning     what may surprise after it
  *   offsets_not_copied
+ *   offsets_wait          what the offsets wait for, so far for less than a minute
+ *   offsets_ahead_of_records  they no longer wait for a partition that lacks records
  *   acls_not_copied
- *   source_still_written  the source has records beyond those that were copied before the promotion */
+ *   source_still_written  the source has records beyond those that were copied before the promotion
+ * and on each node, for the partitions that it leads:
+ *   records_skipped       in the last hour, the source deleted records before they were copied
+ *   gap                   the same, longer ago or in a repartition topic of Kafka Streams
+ *   partition_stalled     it is behind and makes no progress */
 typedef void (*mirror_note_cb)(void *data, const char *code, const char *topic, int32_t partition, const char *text);
 void service_mirror_job_notes(const struct service *s, const struct metadata_mirror *mirror, mirror_note_cb each,
                               void *data);

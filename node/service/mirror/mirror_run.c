@@ -95,7 +95,7 @@ const struct job_kind mirror_records_job = {
                  .check = mirror_run_check},
 };
 
-void service_mirror_partitions(struct service *s, const char *mirror_name,
+void service_mirror_partitions(const struct service *s, const char *mirror_name,
                                void (*each)(void *data, const struct mirror_partition_status *), void *data)
 {
     const struct metadata_mirror *mirror = metadata_fsm_mirror_named(service_metadata(s), mirror_name);

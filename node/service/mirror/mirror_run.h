@@ -10,7 +10,7 @@
 #include "node/service/service.h"
 
 /* The mirror's partitions that this node leads. The status is borrowed for the call. */
-void service_mirror_partitions(struct service *s, const char *mirror_name,
+void service_mirror_partitions(const struct service *s, const char *mirror_name,
                                void (*each)(void *data, const struct mirror_partition_status *), void *data);
 
 /* What the last round of discovery could not do. Only the metadata leader has notes. Their codes:

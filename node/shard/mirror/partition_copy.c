@@ -269,6 +269,26 @@ static int copy_batch(struct partition *p, struct partition_copy *copy, uint8_t 
     return rv != 0 ? rv : propose_batch(p, copy, copy->buf, data, h);
 }
 
+/* The same rules as for a gap between two batches. */
+static int copy_empty_end(struct partition *p, struct partition_copy *copy)
+{
+    int64_t end = partition_fsm_offset_next(p->fsm);
+    bool lacks_marker = copy->source_is_stable && partition_fsm_last_stable(p->fsm) < end;
+
+    if (copy->empty_end - end > COPY_GAP_MAX) {
+        snprintf(copy->text, sizeof copy->text, "the source's end offset %" PRId64 " is invalid", copy->empty_end);
+        return ERR_CORRUPT;
+    }
+    if (copy->refuses_holes || lacks_marker) {
+        snprintf(copy->text, sizeof copy->text, "the source has removed the %s from offset %" PRId64 " on",
+                 lacks_marker ? "marker of an open transaction, and all other batches" : "batches", end);
+        return ERR_TORN;
+    }
+    /* The epoch of the last copied batch may end before these offsets, which would look like a truncation. */
+    int rv = record_epoch(p, copy, -1);
+    return rv != 0 ? rv : fill_to(p, copy, copy->empty_end);
+}
+
 /* ---- the op ------------------------------------------------------------------------------------------------------ */
 
 static int check_partition(const struct partition *p, const struct partition_copy *copy)
@@ -310,7 +330,7 @@ static int copy_all(struct partition *p, struct partition_copy *copy)
             rv = copy_batch(p, copy, copy->data + at, &h);
         }
     }
-    return rv;
+    return rv == 0 && copy->empty_end != 0 ? copy_empty_end(p, copy) : rv;
 }
 
 void partition_copy_run(struct shard *shard, struct shard_op *op)

@@ -28,6 +28,9 @@ struct partition_copy {
     uint8_t *data;   /* whole batches in format 2 */
     uint32_t size;
     bool refuses_holes; /* the source may have removed tombstones that the partition has not got */
+    /* Instead of batches: the source has none up to this offset, so empty ones stand for them. 0: nothing is filled. */
+    int64_t empty_end;
+    bool source_is_stable; /* with @empty_end: no transaction is open there */
 
     /* results */
     int error;

@@ -41,6 +41,10 @@ struct source_partition {
     int64_t end;
     int16_t error; /* set by the test: Fetch answers with it */
     bool withheld; /* set by the test: Fetch tells the end, but gives no records */
+    /* Set by the test: the offsets before it are in tiered storage. As in Kafka 3.7, a read from there takes
+     * @remote_read_ms, and is cancelled without an error if the Fetch does not wait that long. */
+    int64_t local_start;
+    uint32_t remote_read_ms;
     struct source_batch *batches;
     size_t n_batches;
     struct source_record *records; /* by offset */
@@ -96,6 +100,8 @@ struct source {
     /* The test may set these at any time. */
     const char *cluster_id;
     int16_t fetch_version_max;    /* 0: the newest. Kafka 2.8 has 12 */
+    int16_t older_api;            /* another one that is older here, ... */
+    int16_t older_version_max;    /* ... with this newest version */
     bool without_sessions;        /* like Cairn 0.1 */
     bool without_fencing;         /* Metadata names no leader epochs */
     uint32_t partition_max_bytes; /* of a Fetch response, whatever the request allows; 0: no limit of its own */

@@ -119,9 +119,14 @@ static void list_versions(const struct source *s, struct source_call *call)
     out->api_keys = source_alloc(call->arena, kafka_apis_count, sizeof *out->api_keys);
     for (size_t i = 0; i < kafka_apis_count; i++) {
         const struct kafka_api *api = &kafka_apis[i];
-        bool limited = api->key == KAFKA_API_FETCH && s->fetch_version_max != 0;
-        out->api_keys[out->api_keys_count++] = (struct kafka_api_versions_response_api){
-            api->key, api->version_min, (int16_t)(limited ? s->fetch_version_max : api->version_max)};
+        int16_t newest = api->version_max;
+        if (api->key == KAFKA_API_FETCH && s->fetch_version_max != 0) {
+            newest = s->fetch_version_max;
+        } else if (api->key == s->older_api && s->older_api != 0) {
+            newest = s->older_version_max;
+        }
+        out->api_keys[out->api_keys_count++] =
+            (struct kafka_api_versions_response_api){api->key, api->version_min, newest};
     }
 }
 

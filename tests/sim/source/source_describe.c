@@ -11,6 +11,7 @@
 #include "tests/sim/source/source_internal.h"
 
 #define PORT 9092
+#define EARLIEST_LOCAL (-4)
 #define EARLIEST (-2)
 enum { CONFIG_OF_TOPIC = 1, CONFIG_OF_BROKER = 4 };
 
@@ -102,6 +103,9 @@ static void list_offsets(const struct source *s, struct source_call *call)
                 const struct source_partition *p = t->partitions[q->partition_index];
                 int64_t end = in->isolation_level != 0 ? source_last_stable(p) : p->end;
                 a->offset = q->timestamp == EARLIEST ? p->log_start : end;
+                if (q->timestamp == EARLIEST_LOCAL) {
+                    a->offset = p->local_start > p->log_start ? p->local_start : p->log_start;
+                }
             }
         }
     }

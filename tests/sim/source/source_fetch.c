@@ -75,7 +75,7 @@ static struct kafka_bytes read_records(const struct source_partition *p, int64_t
     while (begin > 0 && p->batches[begin - 1].next > offset) {
         begin--;
     }
-    if (begin == p->n_batches || p->withheld || (p->batches[begin].size > limit && !is_first)) {
+    if (begin == p->n_batches || (p->batches[begin].size > limit && !is_first)) {
         return (struct kafka_bytes){(const uint8_t *)"", 0};
     }
     limit = MAX(limit, p->batches[begin].size);
@@ -89,10 +89,12 @@ static struct kafka_bytes read_records(const struct source_partition *p, int64_t
     return (struct kafka_bytes){bytes, (int32_t)size};
 }
 
-static void read_part(const struct source *s, struct session_part *part, const struct source_call *call, size_t used,
+/* True: its read takes longer than the Fetch may wait. */
+static bool read_part(const struct source *s, struct session_part *part, const struct source_call *call, size_t used,
                       struct kafka_fetch_response_partition *out)
 {
-    size_t max_bytes = (size_t)((const struct kafka_fetch_request *)call->request)->max_bytes;
+    const struct kafka_fetch_request *in = call->request;
+    size_t max_bytes = (size_t)in->max_bytes;
     size_t limit = MIN((size_t)part->asked.partition_max_bytes, max_bytes - MIN(used, max_bytes));
     const struct source_partition *p;
 
@@ -104,7 +106,7 @@ static void read_part(const struct source *s, struct session_part *part, const s
     out->error_code =
         source_check_leader(part->topic, part->asked.partition, call->broker, part->asked.current_leader_epoch);
     if (out->error_code != 0) {
-        return;
+        return false;
     }
     p = part->topic->partitions[part->asked.partition];
     out->error_code = p->error;
@@ -113,10 +115,17 @@ static void read_part(const struct source *s, struct session_part *part, const s
     }
     if (out->error_code == 0) {
         out->high_watermark = p->end;
+        out->last_stable_offset = source_last_stable(p);
         out->log_start_offset = p->log_start;
+        if (p->withheld ||
+            (part->asked.fetch_offset < p->local_start && p->remote_read_ms > (uint32_t)in->max_wait_ms)) {
+            out->records = (struct kafka_bytes){(const uint8_t *)"", 0};
+            return !p->withheld || part->asked.fetch_offset < p->end;
+        }
         limit = s->partition_max_bytes != 0 ? MIN(limit, s->partition_max_bytes) : limit;
         out->records = read_records(p, part->asked.fetch_offset, limit, used == 0, call->arena);
     }
+    return false;
 }
 
 /* Partitions that got records move to the end of the session, so that the others come first next time. */
@@ -143,15 +152,16 @@ bool source_fetch_answer(struct source *s, struct source_session *session, struc
 {
     struct kafka_fetch_response *out = call->response;
     struct kafka_fetch_response_partition *all = source_alloc(call->arena, session->n_parts, sizeof *all);
+    bool waits = ((const struct kafka_fetch_request *)call->request)->min_bytes > 0;
     bool failed = false;
     size_t used = 0;
 
     for (size_t i = 0; i < session->n_parts; i++) {
-        read_part(s, &session->parts[i], call, used, &all[i]);
+        waits |= read_part(s, &session->parts[i], call, used, &all[i]);
         used += (size_t)MAX(all[i].records.length, 0);
         failed = failed || all[i].error_code != 0;
     }
-    if (used == 0 && !failed && may_wait) {
+    if (used == 0 && !failed && waits && may_wait) {
         return false;
     }
     s->counts.fetched_bytes += used;

@@ -10,6 +10,7 @@
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/list_offsets.h"
 #include "proto/record/record_batch.h"
 #include "proto/record/record_wire.h"
 #include "tests/unit/node/fixture/mirror_world.h"
@@ -68,10 +69,11 @@ static const struct partition_fsm *copy(void)
 /* @p has @cause with @text in its reason, and ends at @end. Other partitions are still copied. */
 static void expect(enum mirror_cause cause, const char *text, int64_t end)
 {
+    bool stops = cause >= MIRROR_CAUSE_CLUSTER_CHANGED && cause != MIRROR_CAUSE_NO_PROGRESS;
+
     mirror_await_cause(&w, p, cause);
     assert_non_null(strstr(mirror_world_status(&w, p)->reason, text));
-    assert_int_equal(mirror_world_status(&w, p)->state,
-                     cause >= MIRROR_CAUSE_CLUSTER_CHANGED ? MIRROR_COPY_STOPPED : MIRROR_COPY_WAITING);
+    assert_int_equal(mirror_world_status(&w, p)->state, stops ? MIRROR_COPY_STOPPED : MIRROR_COPY_WAITING);
     WRITE(other, .records = 1);
     mirror_await_copied(&w, other);
     assert_int_equal(partition_fsm_high_watermark(copy()), end);
@@ -330,8 +332,11 @@ static void a_truncation_is_remembered_when_its_evidence_is_gone(void **state)
     expect(MIRROR_CAUSE_TRUNCATED, "truncated", 30);
 }
 
-static void records_that_were_deleted_before_they_were_copied_stop_it(void **state)
+static void deleted_records_stop_it_before_the_upgrade_is_finalized(void **state)
 {
+    door_defaults(&w.door);
+    w.door.version_max = MIRROR_GAP_VERSION - 1;
+    open_world(3);
     copy_three_batches();
     mirror_world_pause(&w, true);
     assert_int_equal(mirror_world_status(&w, p)->state, MIRROR_COPY_PAUSED);
@@ -450,6 +455,126 @@ static void a_batch_above_16_mib_stops_it(void **state)
     wire_put_be32(bytes + 8, b->size - RECORD_BATCH_LENGTH_END);
     mirror_world_save(&w);
     expect(MIRROR_CAUSE_BATCH_TOO_BIG, "16777217 bytes", 1);
+}
+
+/* ---- gaps, and responses without records --------------------------------------------------------------------------
+ */
+
+static void expect_gap(int64_t begin, int64_t end, int64_t total)
+{
+    const struct follow_gap *gap = &mirror_world_status(&w, p)->gap;
+
+    assert_int_equal(gap->begin, begin);
+    assert_int_equal(gap->end, end);
+    assert_int_equal(gap->total, total);
+}
+
+static void delete_during_a_pause(int64_t offset)
+{
+    mirror_world_pause(&w, true);
+    refill();
+    source_delete_records(p, offset);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+}
+
+static void it_continues_after_deleted_records_and_reports_the_gap(void **state)
+{
+    WRITE(p, .records = 30, .transactional = true, .producer = 1);
+    start();
+    mirror_world_pause(&w, true);
+    source_end_transaction(p, 1, true);
+    delete_during_a_pause(45);
+    assert_int_equal(partition_fsm_log_start(copy()), 45);
+    mirror_world_replace_leader(&w, p);
+    mirror_await_copied(&w, p);
+    expect_gap(30, 41, 11);
+    assert_true(mirror_world_has_note(&w, "records_skipped", "t", "from offset 30 to 40"));
+    delete_during_a_pause(111); /* all of it, as Kafka Streams does */
+    expect_gap(71, 111, 51);
+    refill();
+    mirror_await_copied(&w, p);
+}
+
+static void a_wrong_offset_out_of_range_only_makes_it_wait(void **state)
+{
+    refill();
+    source_delete_records(p, 10);
+    for (int64_t end = 0; end <= 40; end += 40) { /* before its first records, and after them */
+        p->error = KAFKA_ERROR_OFFSET_OUT_OF_RANGE;
+        mirror_world_save(&w);
+        expect(MIRROR_CAUSE_SOURCE_ERROR, "inside its log", end);
+        p->error = 0;
+        mirror_await_copied(&w, p);
+    }
+}
+
+static void an_end_without_batches_is_filled(void **state)
+{
+    copy_three_batches();
+    source_elect(p, 2); /* the epoch of the last batch ends before the gap */
+    source_skip(p, 3);
+    mirror_await_copied(&w, p);
+    mirror_world_pause(&w, true);
+    source_elect(p, 1);
+    refill();
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+    expect_gap(0, 0, 0);
+}
+
+static void a_compacted_partition_without_any_batch_catches_up(void **state)
+{
+    source_set_config(topic, "cleanup.policy", "compact");
+    w.source.older_api = KAFKA_API_LIST_OFFSETS; /* like Redpanda */
+    w.source.older_version_max = 6;
+    source_skip(p, 20);
+    source_delete_records(p, 5);
+    start();
+}
+
+static void an_empty_end_that_hides_a_marker_or_tombstone_stops_it(void **state)
+{
+    struct source_partition *with_marker = source_create(&w.source, "marker", 1)->partitions[0];
+
+    WRITE(with_marker, .transactional = true, .producer = 1);
+    copy_compacted();
+    mirror_await_copied(&w, with_marker);
+    mirror_world_pause(&w, true);
+    source_skip(p, 1);
+    free(source_end_transaction(with_marker, 1, true)->bytes);
+    with_marker->n_batches--;
+    door_run(&w.door, 21000);
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "delete.retention.ms", 10);
+    mirror_await_cause(&w, with_marker, MIRROR_CAUSE_TOMBSTONES_MISSED);
+}
+
+static void slow_reads_from_tiered_storage_are_awaited(void **state)
+{
+    w.source.partition_max_bytes = 700;
+    refill();
+    refill();
+    p->local_start = 70;
+    p->remote_read_ms = 8000;
+    start();
+    assert_int_equal(mirror_world_status(&w, p)->copied_records, 80);
+}
+
+static void records_that_the_source_does_not_send_are_reported_and_never_skipped(void **state)
+{
+    copy_three_batches();
+    refill();
+    p->withheld = true;
+    expect(MIRROR_CAUSE_NO_PROGRESS, "tiered storage", 30);
+    assert_true(mirror_world_has_note(&w, "partition_stalled", "t", "stays at offset 30"));
+    p->withheld = false;
+    p->local_start = 60;
+    p->remote_read_ms = UINT32_MAX;
+    door_run(&w.door, 120000);
+    expect(MIRROR_CAUSE_NO_PROGRESS, "tiered storage", 30);
+    p->remote_read_ms = 0;
+    mirror_await_copied(&w, p);
 }
 
 /* ---- waits ------------------------------------------------------------------------------------------------------- */
@@ -708,7 +833,14 @@ int main(int argc, char **argv)
         ON(one_node, a_new_epoch_is_checked_without_fencing),
         ON(one_node, a_leader_without_the_copied_epoch_stops_it),
         ON(three_nodes, a_truncation_is_remembered_when_its_evidence_is_gone),
-        ON(three_nodes, records_that_were_deleted_before_they_were_copied_stop_it),
+        ON(NULL, deleted_records_stop_it_before_the_upgrade_is_finalized),
+        ON(three_nodes, it_continues_after_deleted_records_and_reports_the_gap),
+        ON(one_node, a_wrong_offset_out_of_range_only_makes_it_wait),
+        ON(one_node, an_end_without_batches_is_filled),
+        ON(one_node, a_compacted_partition_without_any_batch_catches_up),
+        ON(one_node, an_empty_end_that_hides_a_marker_or_tombstone_stops_it),
+        ON(one_node, slow_reads_from_tiered_storage_are_awaited),
+        ON(one_node, records_that_the_source_does_not_send_are_reported_and_never_skipped),
         ON(three_nodes, being_behind_for_longer_than_tombstones_stay_stops_it),
         ON(three_nodes, it_goes_on_if_no_tombstone_can_be_missing),
         ON(one_node, an_emptied_marker_of_an_open_transaction_stops_it),

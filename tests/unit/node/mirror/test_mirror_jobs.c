@@ -17,6 +17,7 @@
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/offset_fetch.h"
 #include "proto/kafka/messages/offset_for_leader_epoch.h"
+#include "proto/record/record_batch.h"
 #include "tests/unit/node/fixture/promotion_calls.h"
 
 #define ROUNDS_MS 12000 /* two rounds of the job that copies offsets */
@@ -279,12 +280,84 @@ static void offsets_wait_for_the_output(void **state)
     door_run(&d, ROUNDS_MS);
     assert_int_equal(stored_offset("g", "in", 0), 3);
     output->partitions[0]->withheld = false;
-    AWAIT(has_note("offsets_not_copied", "until a transaction has ended"));
+    AWAIT(has_note("offsets_wait", "until a transaction has ended"));
     assert_int_equal(stored_offset("g", "in", 0), 3);
-    assert_true(offsets_age_ms() >= 60000);
+    assert_true(offsets_age_ms() >= ROUNDS_MS);
 
     (void)source_end_transaction(output->partitions[0], SOURCE_PRODUCER, true);
-    AWAIT(stored_offset("g", "in", 0) == 7 && !has_note("offsets_not_copied", "") && offsets_age_ms() < ROUNDS_MS);
+    AWAIT(stored_offset("g", "in", 0) == 7 && !has_note("offsets_wait", "") && offsets_age_ms() < ROUNDS_MS);
+}
+
+static void expect_stored_within(const char *group, int64_t offset, unsigned ms)
+{
+    commit_at_source(group, offset);
+    door_run(&d, ms);
+    assert_int_equal(stored_offset(group, "in", 0), offset);
+}
+
+static void offsets_wait_only_once_for_a_partition_that_gets_no_further(void **state)
+{
+    struct source_partition *p = output->partitions[0];
+
+    append(input, 10);
+    mirror_all();
+    append_as(output, SOURCE_PRODUCER, 0, true);
+    expect_stored_within("g", 1, 30000);
+    assert_true(has_note("offsets_wait", "transaction that is open at offset 0"));
+    (void)source_end_transaction(p, SOURCE_PRODUCER, true);
+    door_run(&d, ROUNDS_MS);
+
+    p->withheld = true;
+    append(output, 1);
+    expect_stored_within("g", 2, 30000);
+    append(output, 1);
+    expect_stored_within("g", 3, 6000);
+    door_run(&d, ROUNDS_MS);
+    assert_true(has_note("offsets_ahead_of_records", "does not catch up"));
+    p->withheld = false;
+    AWAIT(!has_note("offsets_ahead_of_records", ""));
+
+    source_elect(p, -1);
+    expect_stored_within("g", 4, 40000);
+    source_elect(p, 1);
+    AWAIT(!has_note("offsets_ahead_of_records", ""));
+
+    source_append(p, &(struct source_write){0})->bytes[RECORD_BATCH_HEADER_SIZE] ^= 1;
+    expect_stored_within("g", 5, 8000);
+    assert_true(has_note("offsets_ahead_of_records", "has stopped"));
+}
+
+static void offsets_do_not_pass_their_output_when_the_source_is_lost(void **state)
+{
+    append(input, 10);
+    mirror_all();
+    expect_stored_within("g", 3, ROUNDS_MS);
+    output->partitions[0]->withheld = true;
+    append(output, 1);
+    commit_at_source("g", 7);
+    door_run(&d, 8000);
+    source_kill(&source, 1);
+    source_kill(&source, 2);
+    door_run(&d, 400000);
+    assert_int_equal(stored_offset("g", "in", 0), 3);
+}
+
+static void an_internal_topic_of_streams_holds_back_only_its_application(void **state)
+{
+    struct source_topic *changelog = source_create(&source, "app-counts-changelog", 1);
+
+    append(input, 10);
+    mirror_all();
+    expect_stored_within("app", 2, ROUNDS_MS);
+    changelog->partitions[0]->withheld = true;
+    append(changelog, 1);
+    expect_stored_within("g", 1, 6000);
+    commit_at_source("app", 5);
+    expect_stored_within("g", 2, 30000);
+    assert_int_equal(stored_offset("app", "in", 0), 2);
+    assert_true(has_note("offsets_not_copied", "\"app\" are not copied until its internal topic"));
+    changelog->partitions[0]->withheld = false;
+    AWAIT(stored_offset("app", "in", 0) == 5);
 }
 
 static void a_long_first_copy_holds_back_only_its_own_offsets(void **state)
@@ -549,6 +622,9 @@ int main(int argc, char **argv)
         SCENE(own_producers_with_an_id_of_the_source_lose_nothing),
         SCENE(a_retry_across_the_move_is_written_once),
         SCENE(offsets_wait_for_the_output),
+        SCENE(offsets_wait_only_once_for_a_partition_that_gets_no_further),
+        SCENE(offsets_do_not_pass_their_output_when_the_source_is_lost),
+        SCENE(an_internal_topic_of_streams_holds_back_only_its_application),
         SCENE(a_long_first_copy_holds_back_only_its_own_offsets),
         SCENE(a_group_that_has_moved_is_never_set_back),
         SCENE(one_group_without_rights_does_not_stop_the_others),

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "proto/kafka/messages/list_offsets.h"
 #include "tests/unit/node/fixture/mirror_world.h"
 
 #define SEEDS 3
@@ -86,11 +87,11 @@ static void remove_something(struct workload *part)
     int64_t safe = copied_end(part);
 
     if (part->kind == COMPACTED) {
-        source_compact(p, safe == p->end); /* as if delete.retention.ms were long enough */
+        source_skip(p, source_last_stable(p) == p->end ? below(2) : 0); /* its end may have no batch */
+        source_compact(p, safe == p->end);                              /* as if delete.retention.ms were long enough */
     } else if (part->kind == TRIMMED) {
         int64_t offset = below((uint64_t)(below(8) == 0 ? p->end : safe) + 1);
         source_delete_records(p, offset);
-        part->may_stop = offset > safe ? MIRROR_CAUSE_RECORDS_DELETED : part->may_stop;
     } else if (below(3) == 0) {
         source_truncate(p, MAX(p->end - below(12), 0));
         source_elect(p, (int32_t)below(SOURCE_BROKERS) + 1);
@@ -165,6 +166,8 @@ static void open_world(uint64_t seed)
     w.door.shards = 1 + seed % 2;
     mirror_world_open(&w, NODES);
     w.source.fetch_version_max = below(3) == 0 ? 12 : 0;
+    w.source.older_api = KAFKA_API_LIST_OFFSETS; /* like Redpanda, whose compacted logs may end without a batch */
+    w.source.older_version_max = 6;
     w.source.without_sessions = below(4) == 0;
     w.source.without_fencing = below(4) == 0;
     w.source.partition_max_bytes = below(2) * 1500;
