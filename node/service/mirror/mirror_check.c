@@ -1,6 +1,6 @@
 /* "cairn mirror check": reads from a source what a mirror would copy, and notes what would not carry over. It sends one
- * request at a time: Metadata; DescribeConfigs for the selected topics; then to each broker DescribeLogDirs, ListGroups
- * and DescribeGroups. So every advertised address is tried too. */
+ * request at a time: Metadata; DescribeConfigs for the selected topics; then to each broker ApiVersions,
+ * DescribeLogDirs, ListGroups and DescribeGroups. So every advertised address is tried too. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +9,7 @@
 #include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_secrets.h"
 #include "node/service/mirror/mirror_source.h"
+#include "node/service/mirror/source_support.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_groups.h"
@@ -56,6 +57,7 @@ struct source_check {
     struct source_request groups; /* ListGroups, whose response is kept while its groups are described */
     struct kafka_list_groups_request groups_body;
     union {
+        struct kafka_api_versions_request versions;
         struct kafka_describe_configs_request configs;
         struct kafka_describe_log_dirs_request log_dirs;
         struct kafka_describe_groups_request described;
@@ -184,6 +186,7 @@ static void send_to(struct source_check *c, struct source_request *r, int16_t ap
     r->request.broker = any ? 0 : source_of(c)->brokers[c->broker].node_id;
     r->request.api = api;
     r->request.body = body;
+    r->request.version_max = api == KAFKA_API_API_VERSIONS ? 1 : 0; /* later ones must name the client's software */
     r->keeps_response = r != &c->request;
     mirror_source_send(c->task, c->client, r, cb);
 }
@@ -334,15 +337,39 @@ static void log_dirs_described(struct task *task, struct mirror_request *request
     send_to(c, &c->groups, KAFKA_API_LIST_GROUPS, &c->groups_body, groups_listed);
 }
 
+static void versions_listed(struct task *task, struct mirror_request *request)
+{
+    struct source_check *c = task->state;
+    char why[ERRMSG_SIZE];
+
+    if (broker_failed(c, request)) {
+        return;
+    }
+    if (mirror_check_versions(request->response, why) != 0) {
+        NOTE(c, MIRROR_ERROR, "source_not_supported", NULL, "Broker %d of the source cannot be copied from: %s",
+             request->broker, why);
+        next_broker(c);
+        return;
+    }
+    if (mirror_needs_cluster_action(request->response)) {
+        NOTE(c, MIRROR_WARNING, "permissions_unknown", NULL,
+             "Broker %d of the source is older than Kafka 2.3, so permissions cannot be checked. If it has ACLs, its "
+             "user needs Read on the topics and ClusterAction on the cluster",
+             request->broker);
+    }
+    kafka_describe_log_dirs_request_init(&c->body.log_dirs);
+    c->body.log_dirs.topics_count = -1; /* all */
+    send_to(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
+}
+
 static void check_broker(struct source_check *c)
 {
     if (c->broker >= source_of(c)->brokers_count) {
         conclude(c);
         return;
     }
-    kafka_describe_log_dirs_request_init(&c->body.log_dirs);
-    c->body.log_dirs.topics_count = -1; /* all */
-    send_to(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
+    kafka_api_versions_request_init(&c->body.versions);
+    send_to(c, &c->request, KAFKA_API_API_VERSIONS, &c->body.versions, versions_listed);
 }
 
 /* ---- configs ---- */
@@ -364,6 +391,8 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
         NOTE(c, MIRROR_WARNING, "topic_not_copied", t->name, "The topic is %s", config.why);
         t->added = false;
         return;
+    } else if (mirror_check_format(result, config.why) != 0) {
+        NOTE(c, MIRROR_ERROR, "source_not_supported", t->name, "The topic cannot be copied: %s", config.why);
     }
     for (int32_t i = 0; i < result->configs_count; i++) {
         if (mirror_judge_config(&result->configs[i], &config) == MIRROR_CONFIG_REFUSED) {
@@ -580,7 +609,7 @@ void service_mirror_check(struct service *s, const struct service_context *ctx,
     }
     kafka_metadata_request_init(&c->metadata_body);
     c->metadata_body.topics_count = -1; /* all */
-    c->metadata.request.version_min = 1;
+    c->metadata_body.allow_auto_topic_creation = false;
     c->metadata.request.prepare = request_permissions;
     send_to(c, &c->metadata, KAFKA_API_METADATA, &c->metadata_body, metadata_received);
 }
