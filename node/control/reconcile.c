@@ -350,7 +350,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
     return a->message_max_bytes == b->message_max_bytes && a->retention.ms == b->retention.ms &&
            a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
-           memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
+           a->reversal == b->reversal && memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -366,6 +366,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .once = rules.once,
         .topic_deleted = t->deleted_ms != 0,
         .follow_goal = rules.follow_goal,
+        .reversal = t->mirroring.reversal,
         .own_ids = producer_ids_issued(c->metadata),
     };
 }

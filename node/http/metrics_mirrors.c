@@ -57,8 +57,8 @@ static void paused(struct metrics *m, const char *name, const Mirror *mirror)
 
 static void partitions(struct metrics *m, const char *name, const Mirror *mirror)
 {
-    static const char *const states[] = {"starting", "first_copy", "following", "paused",
-                                         "waiting",  "stopped",    "opening",   "promoted"};
+    static const char *const states[] = {"starting", "first_copy", "following", "paused",   "waiting",
+                                         "stopped",  "opening",    "promoted",  "reversing"};
 
     for (size_t s = 0; s < sizeof states / sizeof states[0]; s++) {
         const struct metrics_label labels[] = {{"mirror", mirror->name}, {"state", states[s]}};

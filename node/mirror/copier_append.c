@@ -107,7 +107,7 @@ void copier_update_progress(struct copy_partition *p)
 static bool may_miss_tombstones(const struct copy_partition *p)
 {
     const struct mirror_copier *c = p->topic->copier;
-    int64_t safe_ms = MAX(p->follow.caught_up_ms, p->follow.first_records_ms);
+    int64_t safe_ms = MAX(MAX(p->follow.caught_up_ms, p->follow.first_records_ms), p->topic->complete_ms);
 
     if (p->progress.caught_up) {
         safe_ms = MAX(safe_ms, wall_ms_of(c, p->progress.caught_up_ms));

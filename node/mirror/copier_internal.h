@@ -38,6 +38,7 @@ struct copy_topic {
     struct uuid source_id;
     char name[METADATA_NAME_MAX + 1];
     int64_t tombstone_ms; /* delete.retention.ms; -1: it is not compacted */
+    int64_t complete_ms;  /* see struct topic_mirroring */
     bool wants_metadata;
     bool seen; /* in this tick */
     uint32_t n_partitions;

@@ -118,6 +118,7 @@ static struct copy_topic *topic_new(struct mirror_copier *c, const struct metada
     t->copier = c;
     t->id = from->id;
     t->source_id = from->mirroring.source_id;
+    t->complete_ms = from->mirroring.complete_ms;
     memcpy(t->name, from->name, sizeof t->name);
     HASH_ADD(by_name, c->by_name, name, strlen(t->name), t);
     if (t->by_name.tbl == NULL) {

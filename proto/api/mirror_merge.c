@@ -13,7 +13,7 @@ typedef Cairn__Native__MirrorTotals Totals;
 typedef Cairn__Native__MirrorNote Note;
 
 /* The most urgent one first. */
-static const char *const states[] = {"stopped",  "waiting",    "unknown", "paused",    "promoting",
+static const char *const states[] = {"stopped",  "waiting",    "unknown", "reversing", "paused",  "promoting",
                                      "starting", "first_copy", "opening", "following", "promoted"};
 #define STATES (sizeof states / sizeof states[0])
 

@@ -242,6 +242,8 @@
     X(PRODUCER_IDS_FROM_ONE, "producer ids do not move to the cluster's own range")                                    \
     X(OPEN_KEEPS_OWN_PRODUCERS, "a promotion keeps the source's producers whose ids this cluster has issued")          \
     X(OPEN_FORGETS_ALL_PRODUCERS, "a promotion forgets all producers of the source")                                   \
+    X(REVERSE_WITH_TRANSACTION, "a reversed partition begins to follow while a transaction is open in it")             \
+    X(REVERSE_STALE_OPEN, "a leader with old metadata opens a partition again after its reversal")                     \
     X(OPEN_WITHOUT_ABORTS, "a forced promotion leaves the source's transactions open")                                 \
     X(IMPORT_REPLACES_COMMIT, "a copied group offset replaces one that a client has committed here")                   \
     X(LATE_IMPORT_WINS, "a copied group offset replaces one that was copied later")                                    \

@@ -56,7 +56,7 @@ static void unlink_restorable(struct metadata_fsm *m, struct topic_item *item)
     m->n_restorable_partitions -= item->topic.n_partitions;
 }
 
-static void unlink_topic(struct metadata_fsm *m, struct topic_item *item)
+void metadata_unlink_topic(struct metadata_fsm *m, struct topic_item *item)
 {
     HASH_DELETE(by_id, m->topics_by_id, item);
     HASH_DELETE(by_name, m->topics_by_name, item);
@@ -107,7 +107,7 @@ int metadata_purge_restored_topics(struct metadata_fsm *m, uint64_t job)
     list_for_each_safe (pos, &m->topics) {
         struct topic_item *item = list_entry(pos, struct topic_item, topic.link);
         if (item->topic.restored_by == job && rv == 0) {
-            unlink_topic(m, item);
+            metadata_unlink_topic(m, item);
             rv = purge(m, item);
         }
     }
@@ -149,11 +149,11 @@ int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__Me
         name_history_note(m, &item->topic, NAME_DELETED, index) != 0) {
         return ERR_NOMEM;
     }
-    unlink_topic(m, item);
+    metadata_unlink_topic(m, item);
     if (c->deleted_ms == 0 || topic_follows(&item->topic.mirroring)) { /* its mirror copies it again */
         return purge(m, item);
     }
-    item->topic.mirroring.mirror = NULL; /* the mirror may be deleted before this topic is back */
+    topic_leave_mirror(&item->topic.mirroring); /* the mirror may be deleted before this topic is back */
     item->topic.deleted_ms = c->deleted_ms;
     return metadata_link_restorable(m, item);
 }

@@ -261,7 +261,7 @@ int metadata_apply_delete_mirror(struct metadata_fsm *m, const Cairn__Command__M
     list_for_each (pos, &m->topics) {
         struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         if (t->mirroring.mirror == mirror) {
-            t->mirroring.mirror = NULL;
+            topic_leave_mirror(&t->mirroring);
         }
     }
     for (uint32_t i = 0; i < m->n_mirrors; i++) {
@@ -304,12 +304,22 @@ static bool change_fits(const struct metadata_fsm *m, const struct metadata_mirr
             return false;
         }
     }
+    list_for_each (pos, &m->topics) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (t->mirroring.mirror == mirror && t->mirroring.state == MIRROR_REVERSING && c->state != MIRROR_FOLLOWING) {
+            metadata_refuse(reply, ERR_REFUSED,
+                            "topic \"%.100s\" is not reversed yet: run \"cairn mirror reverse\" again, or delete the "
+                            "mirror",
+                            t->name);
+            return false;
+        }
+    }
     return true;
 }
 
 static void change_topic(struct topic_mirroring *t, const Cairn__Native__ChangeMirrorTopics *c)
 {
-    if (t->state != MIRROR_PROMOTED && t->state != c->state) {
+    if (topic_follows(t) && t->state != c->state) {
         t->state = c->state;
         t->forced = c->forced && c->state == MIRROR_PROMOTED;
         t->since_ms = c->time_ms;
@@ -459,6 +469,8 @@ Cairn__Native__MirroredTopic *metadata_mirroring_encode(const struct topic_mirro
     out->state = t->state;
     out->forced = t->forced;
     out->since_ms = t->since_ms;
+    out->reversal = t->reversal;
+    out->complete_ms = t->complete_ms;
     return out;
 }
 
@@ -466,7 +478,7 @@ int metadata_mirroring_restore(const struct metadata_fsm *m, struct topic_mirror
                                const Cairn__Native__MirroredTopic *from)
 {
     t->mirror = find(m, from->mirror);
-    if (from->state < MIRROR_FOLLOWING || from->state > MIRROR_PROMOTED ||
+    if (from->state < MIRROR_FOLLOWING || from->state > MIRROR_REVERSING ||
         from->source_topic_id.len != sizeof t->source_id.bytes ||
         (t->mirror == NULL && (from->mirror != 0 || from->state != MIRROR_PROMOTED))) {
         return ERR_MALFORMED;
@@ -475,6 +487,8 @@ int metadata_mirroring_restore(const struct metadata_fsm *m, struct topic_mirror
     t->state = from->state;
     t->forced = from->forced;
     t->since_ms = from->since_ms;
+    t->reversal = from->reversal;
+    t->complete_ms = from->complete_ms;
     return 0;
 }
 
@@ -484,6 +498,9 @@ uint32_t metadata_mirroring_digest(const struct topic_mirroring *t, uint32_t crc
 
     if (t->state == MIRROR_NONE) {
         return crc;
+    }
+    if (t->reversal != 0) {
+        crc = crc32c(crc32c(crc, &t->reversal, sizeof t->reversal), &t->complete_ms, sizeof t->complete_ms);
     }
     return crc32c(crc32c(crc, words, sizeof words), &t->source_id, sizeof t->source_id);
 }

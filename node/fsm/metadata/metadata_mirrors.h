@@ -24,7 +24,8 @@ enum mirror_state {
     MIRROR_NONE,      /* the topic was never mirrored */
     MIRROR_FOLLOWING, /* records are copied, and producers are refused */
     MIRROR_PROMOTING, /* the same, and the promotion waits until nothing can be lost. It can be cancelled */
-    MIRROR_PROMOTED   /* final: each partition's leader stops copying and admits producers */
+    MIRROR_PROMOTED,  /* each partition's leader stops copying and admits producers */
+    MIRROR_REVERSING  /* only of topics: producers are refused, and nothing is copied yet (metadata_reverse.c) */
 };
 
 struct metadata_mirror {
@@ -45,11 +46,20 @@ struct topic_mirroring {
     struct uuid source_id;                /* nil: the source has no topic ids */
     bool forced;                          /* it was promoted without waiting for the source */
     int64_t since_ms;                     /* wall clock of the last change of @state; 0: there was none */
+    uint64_t reversal;                    /* index of the command that last began to reverse it; 0: none has */
+    int64_t complete_ms;                  /* after a reversal: when it last had all of the source's records */
 };
 
 static inline bool topic_follows(const struct topic_mirroring *t)
 {
     return t->state == MIRROR_FOLLOWING || t->state == MIRROR_PROMOTING;
+}
+
+/* An unfinished reversal is given up: the topic admits producers again. */
+static inline void topic_leave_mirror(struct topic_mirroring *t)
+{
+    t->mirror = NULL;
+    t->state = t->state == MIRROR_REVERSING ? MIRROR_PROMOTED : t->state;
 }
 
 uint32_t metadata_fsm_mirrors(const struct metadata_fsm *m);

@@ -153,6 +153,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(SET_MIRROR, set_mirror, MIRROR_VERSION)                                                                          \
     X(DELETE_MIRROR, delete_mirror, MIRROR_VERSION)                                                                    \
     X(CHANGE_MIRROR_TOPICS, change_mirror_topics, MIRROR_VERSION)                                                      \
+    X(REVERSE_TOPIC, reverse_topic, MIRROR_REVERSE_VERSION)                                                            \
     X(CHANGE_RESTORE, change_restore, RESTORE_VERSION)                                                                 \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)
 
@@ -174,6 +175,9 @@ bool metadata_topic_fits(const struct metadata_fsm *m, const char *name, uint32_
 /* Add @item, without its groups, to the tables of existing or of restorable topics. Errors: ERR_NOMEM. */
 int metadata_link_topic(struct metadata_fsm *m, struct topic_item *item) MUST_USE;
 int metadata_link_restorable(struct metadata_fsm *m, struct topic_item *item) MUST_USE;
+void metadata_unlink_topic(struct metadata_fsm *m, struct topic_item *item); /* undoes metadata_link_topic() */
+/* Give @p, whose topic is not linked, a new and empty group on the same nodes. Errors: ERR_NOMEM. */
+int metadata_renew_partition(struct metadata_fsm *m, struct metadata_partition *p) MUST_USE;
 void metadata_unlink_group(struct metadata_fsm *m, uint64_t group);
 
 /* For snapshots. Set the configs of a new topic, and the rules that follow from them. Errors: ERR_NOMEM. */

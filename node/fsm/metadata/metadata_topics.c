@@ -334,6 +334,24 @@ static void place_partition(struct metadata_fsm *m, struct metadata_topic *t, ui
     }
 }
 
+int metadata_renew_partition(struct metadata_fsm *m, struct metadata_partition *p)
+{
+    Cairn__Command__PartitionPlacement placement = CAIRN__COMMAND__PARTITION_PLACEMENT__INIT;
+    const struct metadata_partition old = *p;
+    uint32_t nodes[METADATA_LISTED_MAX] = {0};
+
+    placement.nodes = nodes;
+    for (uint32_t r = 0; r < old.n_replicas; r++) {
+        if (!old.replicas[r].removing) {
+            nodes[placement.n_nodes++] = old.replicas[r].node;
+        }
+    }
+    metadata_unlink_group(m, old.group);
+    memset(p, 0, sizeof *p);
+    place_partition(m, old.topic, old.partition, m->group_next++, &placement);
+    return link_group(m, p);
+}
+
 int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
                                 struct metadata_reply *reply)
 {

@@ -450,6 +450,9 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     if (t->mirroring.state != MIRROR_NONE) {
         rules.follow_goal = topic_follows(&t->mirroring) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
     }
+    if (t->mirroring.state == MIRROR_REVERSING) {
+        rules.follow_goal = FOLLOW_GOAL_FENCE;
+    }
     if (!rules.compacts || metadata_fsm_version(m) < COMPACTION_METADATA_VERSION) {
         rules.compaction = (struct compaction_rules){0};
     }

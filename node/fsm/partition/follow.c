@@ -7,6 +7,7 @@
 #include "proto/base/mutant.h"
 
 #define COMMAND_VERSION 5
+#define FENCE_COMMAND_VERSION 6
 
 const struct follow_state *follow_state_of(const struct partition_fsm *p)
 {
@@ -22,6 +23,9 @@ int follow_check_writer(const struct partition_fsm *p, enum follow_goal goal)
 {
     enum follow_mode mode = p->follow.mode;
 
+    if (goal == FOLLOW_GOAL_FENCE || p->fence_proposed) {
+        return ERR_READ_ONLY;
+    }
     if (mode == FOLLOW_OPENED ||
         (mode == FOLLOW_NEVER && (goal == FOLLOW_GOAL_NONE || MUTANT(FOLLOWER_ADMITS_WRITERS)))) {
         return 0;
@@ -39,9 +43,14 @@ void follow_proposed(struct partition_fsm *p, enum follow_mode mode)
     p->follow_proposed = mode;
 }
 
+void follow_fence_proposed(struct partition_fsm *p)
+{
+    p->fence_proposed = true;
+}
+
 bool follow_is_changing(const struct partition_fsm *p)
 {
-    return p->follow_proposed > p->follow.mode;
+    return p->follow_proposed > p->follow.mode || p->fence_proposed;
 }
 
 /* ---- commands ---------------------------------------------------------------------------------------------------- */
@@ -50,7 +59,7 @@ static struct entry *entry_of(Cairn__Command__PartitionFollow *follow)
 {
     Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
 
-    c.version = COMMAND_VERSION;
+    c.version = follow->reversal != 0 ? FENCE_COMMAND_VERSION : COMMAND_VERSION;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW;
     c.follow = follow;
     return partition_command_entry(&c);
@@ -77,6 +86,14 @@ struct entry *follow_last_entry(void)
     Cairn__Command__PartitionFollow follow = CAIRN__COMMAND__PARTITION_FOLLOW__INIT;
 
     follow.last = true;
+    return entry_of(&follow);
+}
+
+struct entry *follow_fence_entry(uint64_t reversal)
+{
+    Cairn__Command__PartitionFollow follow = CAIRN__COMMAND__PARTITION_FOLLOW__INIT;
+
+    follow.reversal = reversal;
     return entry_of(&follow);
 }
 
@@ -138,17 +155,36 @@ static void end_copying(struct partition_fsm *p)
     }
 }
 
+static void fence(struct partition_fsm *p, uint64_t reversal)
+{
+    bool in_transaction = transactions_next(p->transactions, NULL) != NULL && !MUTANT(REVERSE_WITH_TRANSACTION);
+
+    p->fence_proposed = false;
+    if (reversal > p->follow.reversal && !in_transaction) {
+        p->follow = (struct follow_state){
+            .mode = FOLLOW_COPYING, .source_epoch = -1, .reversal = reversal, .queue_serial = p->queues.serial};
+        p->follow_proposed = FOLLOW_NEVER;
+    }
+}
+
 int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow *c)
 {
     struct follow_state *f = &p->follow;
     int rv = 0;
 
+    if (c->reversal != 0) {
+        fence(p, c->reversal);
+        return 0;
+    }
     if (c->last) {
         end_copying(p);
         return 0;
     }
     if (f->mode != FOLLOW_COPYING) { /* a restored partition may have followed before */
         *f = (struct follow_state){.mode = FOLLOW_COPYING};
+    }
+    if (c->frozen) { /* a restore: the reversal was one of the cluster that took the backup */
+        f->reversal = f->queue_serial = 0;
     }
     f->frozen = c->frozen;
     f->source_epoch = c->source_epoch;
@@ -224,6 +260,9 @@ uint32_t follow_digest(const struct follow_state *f, uint32_t crc)
     if (f->gap.at_ms != 0) {
         crc = crc32c(crc, &f->gap, sizeof f->gap);
     }
+    if (f->reversal != 0) {
+        crc = crc32c(crc32c(crc, &f->reversal, sizeof f->reversal), &f->queue_serial, sizeof f->queue_serial);
+    }
     return f->mode == FOLLOW_NEVER ? crc : crc32c(crc, words, sizeof words);
 }
 
@@ -244,6 +283,8 @@ Cairn__Command__FollowState follow_message(const struct follow_state *f)
     m.gap_end = f->gap.end;
     m.gap_ms = f->gap.at_ms;
     m.gap_total = f->gap.total;
+    m.reversal = f->reversal;
+    m.queue_serial = f->queue_serial;
     return m;
 }
 
@@ -262,6 +303,8 @@ int follow_restore(struct partition_fsm *p, const Cairn__Command__FollowState *m
                                       .log_start = m->log_start,
                                       .copied_end = m->copied_end,
                                       .opened_at = m->opened_at,
-                                      .gap = {m->gap_begin, m->gap_end, m->gap_ms, m->gap_total}};
+                                      .gap = {m->gap_begin, m->gap_end, m->gap_ms, m->gap_total},
+                                      .reversal = m->reversal,
+                                      .queue_serial = m->queue_serial};
     return 0;
 }

@@ -28,7 +28,8 @@ enum follow_mode {
 enum follow_goal {
     FOLLOW_GOAL_NONE, /* an ordinary topic */
     FOLLOW_GOAL_COPY, /* writers are refused, also before the first PartitionFollow */
-    FOLLOW_GOAL_OPEN  /* it is promoted: each leader opens its partition */
+    FOLLOW_GOAL_OPEN, /* it is promoted: each leader opens its partition */
+    FOLLOW_GOAL_FENCE /* it is being reversed: writers are refused, and nothing is copied yet */
 };
 
 /* The last offsets that the source deleted before they were copied. A first copy has no gaps: it just begins later. */
@@ -50,6 +51,8 @@ struct follow_state {
     int64_t copied_end;       /* from FOLLOW_ENDING on: one past the last copied offset */
     int64_t opened_at;        /* with FOLLOW_OPENED: the first offset of this cluster's writers */
     struct follow_gap gap;
+    uint64_t reversal;        /* that last made it follow (see struct topic_mirroring); 0: none has */
+    uint64_t queue_serial;    /* at that time. The source's offsets replace the queues with epochs up to this one */
 };
 
 /* The fields of PartitionFollow. */
@@ -97,6 +100,13 @@ struct entry *follow_entry(const struct follow_command *command);
 struct entry *follow_last_entry(void);
 struct entry *follow_open_entry(const struct producer_id_ranges *own_ids);
 void follow_proposed(struct partition_fsm *p, enum follow_mode mode);
-bool follow_is_changing(const struct partition_fsm *p); /* one of these two is in flight */
+
+/* Make the command with which a partition that has had writers begins to follow. It has no effect while a transaction
+ * is open, because only this cluster's coordinator can end that. The caller calls follow_fence_proposed() after the
+ * proposal, and writers are refused from then on. NULL: out of memory. */
+struct entry *follow_fence_entry(uint64_t reversal);
+void follow_fence_proposed(struct partition_fsm *p);
+
+bool follow_is_changing(const struct partition_fsm *p); /* one of these three is in flight */
 
 #endif

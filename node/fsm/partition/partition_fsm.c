@@ -425,9 +425,11 @@ static enum partition_verdict judge_gap(const struct partition_fsm *p, const str
 {
     const struct refusal *refusal = refusals_find(p->refused, batch->producer_id, batch->producer_epoch);
     bool begins_again = refusal != NULL && refusal->sequence == batch->base_sequence;
+    /* A producer may have gone on elsewhere: in another topic of this name, or at the source of a forced promotion. */
+    int64_t arrived_at = p->follow.opened_at > p->undeleted_offset ? p->follow.opened_at : p->undeleted_offset;
     bool maybe_ours;
 
-    if (producer == NULL || producer->batches[producer->n - 1].base_offset < p->undeleted_offset) {
+    if (producer == NULL || producer->batches[producer->n - 1].base_offset < arrived_at) {
         return begins_again || MUTANT(ACCEPT_UNKNOWN_PRODUCER) ? PARTITION_APPEND : PARTITION_EARLIER_MISSING;
     }
     maybe_ours = (refusal != NULL && !is_outdated(refusal, producer)) ||
@@ -545,6 +547,7 @@ void partition_fsm_drop_inflight(struct partition_fsm *p)
     producers_clear(p->inflight);
     transactions_drop_inflight(p->transactions);
     p->follow_proposed = FOLLOW_NEVER;
+    p->fence_proposed = false;
     p->offset_next = p->high_watermark;
 }
 

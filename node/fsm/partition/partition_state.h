@@ -24,6 +24,7 @@ struct partition_fsm {
     struct epochs epochs;
     struct follow_state follow;
     enum follow_mode follow_proposed; /* in flight, if it is after follow.mode */
+    bool fence_proposed;              /* follow_fence_entry() is in flight */
     struct once_state *once; /* NULL: it never had a rule */
     struct queues queues;
     struct producers *applied;

@@ -8,6 +8,7 @@
 #include "node/service/mirror/mirror_secrets.h"
 #include "node/service/service_internal.h"
 #include "proto/native/merge.h"
+#include "raft/env/env_uuid.h"
 
 typedef Cairn__Native__ChangeMirrorRequest Request;
 
@@ -365,6 +366,29 @@ static int change_topics(struct service_mirror_change *c, enum mirror_state stat
     return rv;
 }
 
+static int reverse_topic(struct service_mirror_change *c)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__ReverseTopic reverse = *c->request->reverse;
+    const struct metadata_mirror *mirror;
+    struct uuid id;
+    int rv = metadata_fsm_require(service_metadata(c->service), MIRROR_REVERSE_VERSION, "reversed mirrors", c->text);
+
+    if (rv == 0) {
+        rv = find_mirror(c->service, c->request, &mirror, c->text);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    id = env_random_uuid(c->service->env);
+    reverse.mirror = mirror->id;
+    reverse.new_topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REVERSE_TOPIC;
+    command.reverse_topic = &reverse;
+    propose(c, &command);
+    return 0;
+}
+
 static int act(struct service_mirror_change *c)
 {
     const Request *request = c->request;
@@ -380,6 +404,9 @@ static int act(struct service_mirror_change *c)
     }
     if (asks(request, "cancel")) {
         return change_topics(c, MIRROR_FOLLOWING);
+    }
+    if (asks(request, "reverse") && request->reverse != NULL) {
+        return reverse_topic(c);
     }
     if (asks(request, "delete")) {
         return delete_mirror(c);

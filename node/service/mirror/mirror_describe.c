@@ -67,6 +67,9 @@ static const char *promotion_name(const struct topic_mirroring *t)
     if (t->state == MIRROR_PROMOTED) {
         return t->forced ? "forced" : "done";
     }
+    if (t->state == MIRROR_REVERSING) {
+        return "reversing";
+    }
     return t->state == MIRROR_PROMOTING ? "waiting" : "none";
 }
 
@@ -85,12 +88,33 @@ static void add_promoted(struct description *d, Topic *topic, uint32_t partition
     p->end = open ? size->follow.copied_end : -1;
     p->source_end = -1;
     p->promoted_at = open ? size->follow.opened_at : -1;
+    p->source_truncated = size->follow.stop_cause == MIRROR_CAUSE_TRUNCATED;
     for (uint32_t i = 0; i < size->n_aborted; i++) {
         Cairn__Native__MirrorAbortedTransaction *aborted = add(d, p, "aborted");
         if (aborted != NULL) {
             aborted->producer_id = size->aborted[i].producer_id;
             aborted->first_offset = size->aborted[i].first_offset;
         }
+    }
+}
+
+static void add_reversing(struct description *d, Topic *topic, const struct metadata_partition *from,
+                          const struct partition_size *size)
+{
+    Partition *p = add(d, topic, "partitions");
+
+    if (p == NULL) {
+        return;
+    }
+    p->partition = from->partition;
+    p->leader = service_self(d->service);
+    p->state = copy(d, "reversing");
+    p->end = size->follow.reversal == from->topic->mirroring.reversal ? size->high_watermark : -1;
+    p->source_end = p->lag_records = p->lag_ms = p->promoted_at = -1;
+    if (from->partition == 0) {
+        d->failed |= mirror_add_note(d->out, MIRROR_WARNING, "reversal_unfinished", from->topic->name,
+                                     "it takes no records until \"cairn mirror reverse\" has finished: if that command "
+                                     "has ended, run it again, or delete the mirror") == NULL;
     }
 }
 
@@ -112,9 +136,12 @@ static void add_topic(struct description *d, const struct metadata_topic *t)
         return;
     }
     topic->totals->partition_count = t->n_partitions;
-    for (uint32_t i = 0; t->mirroring.state == MIRROR_PROMOTED && i < t->n_partitions; i++) {
+    topic->promoted_ms = t->mirroring.state == MIRROR_PROMOTED ? t->mirroring.since_ms : 0;
+    for (uint32_t i = 0; !topic_follows(&t->mirroring) && i < t->n_partitions; i++) {
         const struct partition_size *size = d->led(d->data, t->partitions[i].group);
-        if (size != NULL) {
+        if (size != NULL && t->mirroring.state == MIRROR_REVERSING) {
+            add_reversing(d, topic, &t->partitions[i], size);
+        } else if (size != NULL) {
             add_promoted(d, topic, i, size);
         }
     }

@@ -298,8 +298,8 @@ static int check_partition(const struct partition *p, const struct partition_cop
     if (rv != 0) {
         return rv;
     }
-    if (p->settings.message_max_bytes == 0) {
-        return ERR_LEADER_NOT_READY; /* it does not know its topic's configs yet */
+    if (p->settings.message_max_bytes == 0 || p->settings.reversal != follow_state_of(p->fsm)->reversal) {
+        return ERR_LEADER_NOT_READY; /* it does not know its topic's configs yet, or is still to be fenced */
     }
     if (p->settings.follow_goal != FOLLOW_GOAL_COPY || !follow_takes_copies(p->fsm)) {
         return ERR_READ_ONLY;

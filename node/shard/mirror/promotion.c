@@ -6,10 +6,36 @@
 #include "node/shard/partition/partition_transaction.h"
 #include "proto/base/mutant.h"
 
+/* Whether the topic was reversed, and the partition has not begun to follow since. */
+static bool awaits_fence(const struct partition *p)
+{
+    return p->settings.reversal > follow_state_of(p->fsm)->reversal;
+}
+
+static bool must_fence(const struct partition *p)
+{
+    enum follow_mode mode = follow_state_of(p->fsm)->mode;
+
+    return awaits_fence(p) && ((mode == FOLLOW_NEVER && p->settings.follow_goal != FOLLOW_GOAL_OPEN) ||
+                               (mode == FOLLOW_OPENED && p->settings.follow_goal == FOLLOW_GOAL_FENCE));
+}
+
 static bool has_next_step(const struct partition *p)
 {
-    return p->settings.follow_goal == FOLLOW_GOAL_OPEN && p->replica.ready &&
-           follow_state_of(p->fsm)->mode != FOLLOW_OPENED && !follow_is_changing(p->fsm);
+    const struct follow_state *f = follow_state_of(p->fsm);
+
+    if (!p->replica.ready || follow_is_changing(p->fsm)) {
+        return false;
+    }
+    if (p->settings.reversal < f->reversal && !MUTANT(REVERSE_STALE_OPEN)) {
+        return false; /* this node's metadata is older than the partition's state */
+    }
+    if (!awaits_fence(p)) {
+        return p->settings.follow_goal == FOLLOW_GOAL_OPEN && f->mode != FOLLOW_OPENED;
+    }
+    /* An earlier promotion is finished first. The transactions of this cluster are left to their coordinators. */
+    return follow_is_following(p->fsm) || ((must_fence(p) || f->mode == FOLLOW_NEVER) &&
+                                           transactions_next(partition_fsm_transactions(p->fsm), NULL) == NULL);
 }
 
 /* No coordinator here knows them, so nobody else would end them. */
@@ -38,6 +64,12 @@ static int abort_transactions(struct partition *p)
 static void promotion_wake(struct partition *p)
 {
     if (!has_next_step(p)) {
+        return;
+    }
+    if (must_fence(p)) {
+        if (partition_propose(p, follow_fence_entry(p->settings.reversal)) == 0) {
+            follow_fence_proposed(p->fsm);
+        }
         return;
     }
     if (follow_state_of(p->fsm)->mode != FOLLOW_ENDING) {

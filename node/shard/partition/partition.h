@@ -265,6 +265,7 @@ struct partition_settings {
     struct once_rule once;
     bool topic_deleted; /* but still restorable */
     enum follow_goal follow_goal;
+    uint64_t reversal; /* see struct topic_mirroring */
     struct producer_id_ranges own_ids; /* issued when the settings were made, or later */
 };
 struct partition_configure {

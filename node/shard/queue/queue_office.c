@@ -265,8 +265,13 @@ static void open_failed(struct queue_office *o)
 /* ---- a turn ------------------------------------------------------------------------------------------------------ */
 
 /* An admission that is in flight has not cleared q->imported yet. No member has its records, so they may be dropped. */
-static bool needs_import(const struct queue *q, int64_t start)
+static bool needs_import(const struct queue_office *o, const struct queue *q, int64_t start)
 {
+    const struct follow_state *f = follow_state_of(o->partition->fsm);
+
+    if (q != NULL && f->mode == FOLLOW_COPYING && q->epoch <= f->queue_serial) {
+        return true; /* it is from before the topic was reversed, and the group has gone on at the source */
+    }
     return q == NULL || ((q->imported || MUTANT(IMPORT_REPLACES_COMMIT)) && q->next != start);
 }
 
@@ -283,7 +288,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_BEGAN:
         return queue_tell_began(q, op);
     case QUEUE_IMPORT:
-        return needs_import(q, op->ask->offset) ? reshape(o, op, QUEUE_SHARE, op->ask->offset) : 0;
+        return needs_import(o, q, op->ask->offset) ? reshape(o, op, QUEUE_SHARE, op->ask->offset) : 0;
     case QUEUE_OPEN:
         o->lookup_until_ms = 0;
         return q == NULL ? office_open_share(o, op, op->ask->offset) : 0;

@@ -176,6 +176,56 @@ static void promotion_forgets_only_own_producer_ids(void **state)
     assert_int_equal(judge(f, FOREIGN_PRODUCER, 80, &offset), PARTITION_APPEND);
 }
 
+static void a_producer_continues_after_records_that_were_not_copied(void **state)
+{
+    struct fixture *f = *state;
+    struct record_batch_header first = {.producer_id = FOREIGN_PRODUCER, .base_sequence = 50};
+    int64_t offset;
+
+    follow(f, (struct follow_command){0});
+    append(f, (struct record_batch_stamp){.producer_id = FOREIGN_PRODUCER});
+    apply(f, follow_open_entry(&own_ids));
+    assert_int_equal(judge(f, FOREIGN_PRODUCER, 50, &offset), PARTITION_EARLIER_MISSING);
+    partition_fsm_refused(f->partition, &first);
+    assert_int_equal(judge(f, FOREIGN_PRODUCER, 60, &offset), PARTITION_EARLIER_MISSING);
+    assert_int_equal(judge(f, FOREIGN_PRODUCER, 50, &offset), PARTITION_APPEND);
+    append(f, (struct record_batch_stamp){.producer_id = FOREIGN_PRODUCER, .base_sequence = 50});
+    assert_int_equal(judge(f, FOREIGN_PRODUCER, 50, &offset), PARTITION_DUPLICATE);
+    assert_int_equal(judge(f, FOREIGN_PRODUCER, 20, &offset), PARTITION_OUT_OF_ORDER); /* it was never written here */
+    assert_int_equal(judge(f, FOREIGN_PRODUCER, 70, &offset), PARTITION_OUT_OF_ORDER);
+}
+
+static void a_reversal_keeps_the_records_and_happens_once(void **state)
+{
+    struct fixture *f = *state;
+
+    append(f, RECORD_BATCH_PLAIN);
+    assert_int_equal(follow_check_writer(f->partition, FOLLOW_GOAL_FENCE), ERR_READ_ONLY);
+    follow_fence_proposed(f->partition);
+    assert_int_equal(follow_check_writer(f->partition, FOLLOW_GOAL_NONE), ERR_READ_ONLY);
+    apply(f, follow_fence_entry(7));
+    assert_int_equal(follow_check_writer(f->partition, FOLLOW_GOAL_NONE), ERR_READ_ONLY);
+    assert_true(follow_takes_copies(f->partition));
+    assert_int_equal(partition_fsm_log_start(f->partition), 0);
+    assert_int_equal(partition_fsm_high_watermark(f->partition), BATCH_RECORDS);
+    apply(f, follow_open_entry(&own_ids));
+    apply(f, follow_fence_entry(7));
+    assert_int_equal(follow_state_of(f->partition)->mode, FOLLOW_OPENED);
+    apply(f, follow_fence_entry(8));
+    assert_int_equal(follow_state_of(f->partition)->mode, FOLLOW_COPYING);
+    follow(f, (struct follow_command){.frozen = true});
+    assert_int_equal(follow_state_of(f->partition)->reversal, 0);
+}
+
+static void a_reversal_waits_for_open_transactions(void **state)
+{
+    struct fixture *f = *state;
+
+    apply(f, partition_fsm_begin_entry(&(struct transaction){.producer_id = OWN_PRODUCER}));
+    apply(f, follow_fence_entry(7));
+    assert_int_equal(follow_state_of(f->partition)->mode, FOLLOW_NEVER);
+}
+
 static void epochs_of_the_source_never_move_a_consumer(void **state)
 {
     struct fixture *f = *state;
@@ -292,6 +342,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(log_start_may_lie_inside_the_first_batch, set_up, tear_down),
         cmocka_unit_test_setup_teardown(starting_afresh_forgets_open_transactions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(promotion_forgets_only_own_producer_ids, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_producer_continues_after_records_that_were_not_copied, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reversal_keeps_the_records_and_happens_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reversal_waits_for_open_transactions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(epochs_of_the_source_never_move_a_consumer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_promoted_partition_can_be_restored, set_up, tear_down),
         cmocka_unit_test_setup_teardown(imports_never_replace_a_commit, set_up, tear_down),

@@ -251,6 +251,67 @@ static void only_a_mirror_without_following_topics_is_deleted(void **state)
     assert_int_equal(mirroring_of(f, "orders")->state, MIRROR_PROMOTED);
 }
 
+/* @diverged -1: no partition has. */
+static int reverse(struct fixture *f, const char *name, bool finish, int diverged)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__ReverseTopic c = CAIRN__NATIVE__REVERSE_TOPIC__INIT;
+    uint8_t new_id[16] = {2, (uint8_t)f->index};
+    uint8_t source_id[16] = {7};
+    uint32_t partition = (uint32_t)diverged;
+
+    c.mirror = f->mirror;
+    c.topic_id = id_of(f, name);
+    c.source_topic_id = (ProtobufCBinaryData){sizeof source_id, source_id};
+    c.new_topic_id = (ProtobufCBinaryData){sizeof new_id, new_id};
+    c.finish = finish;
+    c.diverged = &partition;
+    c.n_diverged = diverged >= 0;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REVERSE_TOPIC;
+    command.reverse_topic = &c;
+    return propose(f, &command);
+}
+
+static void a_reversed_topic_gets_a_new_id_and_new_groups_where_it_has_diverged(void **state)
+{
+    struct fixture *f = *state;
+
+    for (int diverged = -1; diverged <= 0; diverged++) {
+        const char *name = diverged < 0 ? "same" : "diverged";
+
+        assert_int_equal(create_topic(f, name, 0), 0);
+        const struct metadata_topic *t = metadata_fsm_topic_named(f->fsm, name);
+        struct uuid id = t->id;
+        uint64_t group = t->partitions[0].group;
+
+        assert_int_equal(reverse(f, name, true, diverged), ERR_REFUSED);
+        assert_int_equal(reverse(f, name, false, -1), 0);
+        assert_int_equal(reverse(f, name, false, -1), 0);
+        assert_int_equal(metadata_fsm_rules(f->fsm, t).follow_goal, FOLLOW_GOAL_FENCE);
+        assert_int_equal(reverse(f, name, true, 1), ERR_INVALID);
+        assert_int_equal(reverse(f, name, true, diverged), 0);
+        assert_int_equal(metadata_fsm_rules(f->fsm, t).follow_goal, FOLLOW_GOAL_COPY);
+        assert_true(metadata_fsm_topic_deleted(f->fsm, &id));
+        assert_int_equal(metadata_fsm_group_deleted(f->fsm, group), diverged == 0);
+        assert_ptr_equal(metadata_fsm_partition_of_group(f->fsm, t->partitions[0].group)->topic, t);
+        assert_int_equal(reverse(f, name, false, -1), ERR_REFUSED);
+    }
+}
+
+static void only_the_deletion_of_its_mirror_gives_up_a_reversal(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(create_topic(f, "orders", 0), 0);
+    assert_int_equal(reverse(f, "orders", false, -1), 0);
+    assert_int_equal(change(f, NULL, MIRROR_PROMOTED, 0), ERR_REFUSED);
+    assert_int_equal(change(f, NULL, MIRROR_FOLLOWING, 0), 0);
+    assert_int_equal(mirroring_of(f, "orders")->state, MIRROR_REVERSING);
+    assert_int_equal(delete_mirror(f), 0);
+    assert_int_equal(mirroring_of(f, "orders")->state, MIRROR_PROMOTED);
+    assert_null(mirroring_of(f, "orders")->mirror);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +320,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_promotion_covers_topics_that_appear_while_it_waits, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_topic_is_copied_again_unless_it_was_promoted, setup, teardown),
         cmocka_unit_test_setup_teardown(only_a_mirror_without_following_topics_is_deleted, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_reversed_topic_gets_a_new_id_and_new_groups_where_it_has_diverged, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(only_the_deletion_of_its_mirror_gives_up_a_reversal, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
