@@ -100,6 +100,7 @@ const struct command *const cli_commands[] = {
     &command_mirror_resume,
     &command_mirror_promote,
     &command_mirror_export,
+    &command_mirror_reverse,
     &command_mirror_delete,
     &command_user_create,
     &command_user_list,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/escape.h"
 #include "client/cli/json.h"
 
 static bool refuse(struct record_read *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -118,6 +119,13 @@ static bool fields_check(struct record_read *r, json_t *object)
     return true;
 }
 
+static int32_t partition_get(const json_t *value)
+{
+    json_int_t n = json_is_integer(value) ? json_integer_value(value) : -1;
+
+    return n >= 0 && n <= INT32_MAX ? (int32_t)n : -1;
+}
+
 bool record_is_json(const char *line, size_t size)
 {
     struct record_read r = {.object = json_loadb(line, size, JSON_ALLOW_NUL, NULL)};
@@ -140,6 +148,8 @@ bool record_read_json(struct record_read *r, const char *line, size_t size, stru
     if (!fields_check(r, object)) {
         return false;
     }
+    r->topic = json_string_value(json_object_get(object, "topic"));
+    r->partition = partition_get(json_object_get(object, "partition"));
     time = json_object_get(object, "timestamp_ms");
     if (time != NULL && !json_is_integer(time)) {
         return refuse(r, "\"timestamp_ms\" is not a whole number");
@@ -158,4 +168,26 @@ void record_read_close(struct record_read *r)
     free(r->decoded);
     free(r->headers);
     json_decref(r->object);
+}
+
+void record_origins_warn(struct record_origins *o, const struct record_read *r, const struct cairn_message *message)
+{
+    if (r->topic == NULL) {
+        return;
+    }
+    if (o->first_topic[0] == '\0') {
+        snprintf(o->first_topic, sizeof o->first_topic, "%s", r->topic);
+    }
+    if (!o->warned_of_topics && strcmp(o->first_topic, r->topic) != 0) {
+        o->warned_of_topics = true;
+        fprintf(stderr,
+                "cairn: warning: the input has records of several topics, such as %s, and all are written to one; "
+                "--replay writes each to its own topic\n",
+                escaped(strcmp(r->topic, message->topic) != 0 ? r->topic : o->first_topic));
+    }
+    if (!o->warned_of_partitions && r->partition >= 0 && message->partition == CAIRN_PARTITION_ANY &&
+        strcmp(r->topic, message->topic) == 0) {
+        o->warned_of_partitions = true;
+        fprintf(stderr, "cairn: warning: records may get another partition than they name; --replay keeps it\n");
+    }
 }

@@ -11,6 +11,8 @@ struct record_read {
     void **decoded; /* as do these */
     size_t decoded_count;
     struct cairn_header *headers;
+    const char *topic; /* that the line names; NULL: none */
+    int32_t partition; /* likewise; -1: none */
     char error[160]; /* the error in the line */
 };
 
@@ -21,5 +23,15 @@ bool record_is_json(const char *line, size_t size);
  * called. */
 bool record_read_json(struct record_read *r, const char *line, size_t size, struct cairn_message *message);
 void record_read_close(struct record_read *r);
+
+/* Where the records so far came from. Zero it first. */
+struct record_origins {
+    char first_topic[256];
+    bool warned_of_topics;
+    bool warned_of_partitions;
+};
+/* Warns once if the input looks like an export that belongs in its own topics and partitions, and @message goes
+ * elsewhere. A copy of one topic to another gets no warning. */
+void record_origins_warn(struct record_origins *o, const struct record_read *r, const struct cairn_message *message);
 
 #endif

@@ -41,6 +41,7 @@ OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "c
            "user verifier",)  # they ask no cluster
 # backup.py and restore.py run these against a cluster that has a bucket.
 NEED_BACKUP = ("backup now", "bucket claim", "restore", "restore finish", "restore cancel")
+NEED_PROMOTED = ("mirror reverse",)  # mirror_reverse.py runs it against a cluster that has promoted a copy of this one
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
 
@@ -342,7 +343,7 @@ def command(env):
                 list(pool.map(lambda example: case(program, example), [e for e in examples if e.name not in OFFLINE]))
                 say("%s: %d commands" % (case.__name__, len(examples)))
         prepare(program)
-        examples = [e for e in examples if e.name not in NEED_BACKUP]
+        examples = [e for e in examples if e.name not in NEED_BACKUP + NEED_PROMOTED]
         for case in (descriptors, json_answers, odd_names):
             for example in examples:
                 case(program, example)

@@ -25,6 +25,7 @@ import groups  # noqa: E402
 import io_threads  # noqa: E402
 import limits  # noqa: E402
 import members  # noqa: E402
+import mirror_reverse  # noqa: E402
 import mirrors  # noqa: E402
 import monitoring  # noqa: E402
 import moves  # noqa: E402
@@ -52,6 +53,7 @@ for module in (faults, formation, members, topics, groups, bad_input, configurat
                balance, load_balance, compaction, monitoring, operating, record_files, schemas, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(mirrors.TESTS, **restore.TESTS)
+TESTS.update(mirror_reverse.TESTS)
 TESTS.update(backup.TESTS)
 TESTS.update(trial.TESTS)
 TESTS.update(io_threads.TESTS)

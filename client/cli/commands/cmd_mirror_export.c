@@ -2,12 +2,8 @@
 #include <string.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/mirror/mirrors.h"
-#include "client/cli/output.h"
-#include "client/cli/record_print.h"
+#include "client/cli/mirror/exporter.h"
 #include "proto/native/merge.h"
-
-#define POLL_MS 50
 
 struct export_args {
     struct arg_list topics;
@@ -25,99 +21,8 @@ static const struct arg export_table[] = {
     {0},
 };
 
-struct export
-{
-    struct cli *reader; /* this cluster, or the source */
-    bool from_source;
-    struct cairn_consumer *consumer;
-    unsigned long long records;
-    bool incomplete;
-    bool ended; /* the output; output_end() tells whether that is an error */
-};
-
-static void print_records(struct export *e, struct cairn_records *records, int64_t end)
-{
-    struct cairn_record record;
-
-    while (cairn_records_next(records, &record)) {
-        if (record.offset < end) {
-            record_print_json(stdout, cairn_records_topic(records), cairn_records_partition(records), &record);
-            e->records++;
-        }
-    }
-    e->ended = ferror(stdout) || output_reader_left();
-}
-
-/* Reads the committed records before @end. An open transaction is waited for, so that none is left out silently. */
-static int read_until(struct export *e, const char *topic, int32_t partition, int64_t end)
-{
-    uint64_t quiet_ns = e->reader->timeout_ms * 1000000ull;
-    uint64_t deadline_ns = clock_ns() + quiet_ns;
-
-    for (;;) {
-        struct cairn_records *records;
-        struct cairn_error error;
-        int64_t position;
-
-        if (cairn_consumer_poll(e->consumer, POLL_MS, &records, &error) != 0) {
-            return cli_fail(&error);
-        }
-        if (records != NULL) {
-            print_records(e, records, end);
-            deadline_ns = clock_ns() + quiet_ns;
-        }
-        if (e->ended || (cairn_consumer_position(e->consumer, topic, partition, &position) == 0 && position >= end)) {
-            return EXIT_OK;
-        }
-        if (clock_ns() > deadline_ns) {
-            fprintf(stderr, "cairn: %s/%d returns no more records before its end: is a transaction open there?\n",
-                    topic, partition);
-            return EXIT_FAILED;
-        }
-    }
-}
-
-/* @p is NULL if the mirror has copied nothing of the partition. */
-static int export_partition(struct export *e, const char *topic, int32_t partition, const MirrorPartition *p)
-{
-    int64_t begin = 0;
-    struct cairn_offsets offsets;
-    struct cairn_error error;
-    int rv;
-
-    if (e->ended) {
-        return EXIT_OK;
-    }
-    if (p != NULL && p->promoted_at < 0) {
-        fprintf(stderr, "cairn: %s/%d has no leader, or is still being promoted: try again\n", topic, partition);
-        return EXIT_FAILED;
-    }
-    if (p != NULL) {
-        begin = e->from_source ? p->end : p->promoted_at;
-    }
-    if (cairn_admin_offsets(e->reader->client, topic, partition, e->reader->timeout_ms, &offsets, &error) != 0) {
-        return cli_fail(&error);
-    }
-    if (offsets.log_start > begin) {
-        fprintf(stderr,
-                "cairn: %s/%d: the records from offset %lld to %lld were deleted, and are missing in the export\n",
-                topic, partition, (long long)begin, (long long)offsets.log_start - 1);
-        e->incomplete = true;
-        begin = offsets.log_start;
-    }
-    if (begin >= offsets.high_watermark) {
-        return EXIT_OK;
-    }
-    if (cairn_consumer_assign(e->consumer, topic, partition, begin, &error) != 0) {
-        return cli_fail(&error);
-    }
-    rv = read_until(e, topic, partition, offsets.high_watermark);
-    (void)cairn_consumer_unassign(e->consumer, topic, partition);
-    return rv;
-}
-
 /* The source's topic may have got more partitions. If it was created again, the old offsets mean nothing in it. */
-static int export_topic(struct export *e, const MirrorTopic *t)
+static int export_topic(struct exporter *e, const MirrorTopic *t)
 {
     size_t partitions = t->n_partitions;
     size_t copied = t->n_partitions;
@@ -143,14 +48,9 @@ static int export_topic(struct export *e, const MirrorTopic *t)
         }
     }
     for (size_t i = 0; i < partitions && rv == EXIT_OK; i++) {
-        rv = export_partition(e, t->name, (int32_t)i, i < copied ? t->partitions[i] : NULL);
+        rv = exporter_partition(e, t->name, (int32_t)i, i < copied ? t->partitions[i] : NULL);
     }
     return rv;
-}
-
-static bool is_promoted(const MirrorTopic *topic)
-{
-    return strcmp(topic->promotion, "done") == 0 || strcmp(topic->promotion, "forced") == 0;
 }
 
 static bool is_named(const struct arg_list *names, const char *topic)
@@ -167,7 +67,7 @@ static bool is_named(const struct arg_list *names, const char *topic)
 static bool has_promoted(const MirrorStatus *m, const char *name)
 {
     for (size_t i = 0; i < m->n_topics; i++) {
-        if (is_promoted(m->topics[i]) && (name == NULL || strcmp(m->topics[i]->name, name) == 0)) {
+        if (mirrors_is_promoted(m->topics[i]) && (name == NULL || strcmp(m->topics[i]->name, name) == 0)) {
             return true;
         }
     }
@@ -176,29 +76,28 @@ static bool has_promoted(const MirrorStatus *m, const char *name)
     return false;
 }
 
-static int export_topics(struct export *e, const MirrorStatus *m, const struct arg_list *names)
+static int export_topics(struct cli *cli, struct exporter *e, const MirrorStatus *m, const struct arg_list *names)
 {
-    struct cairn_error error;
     int rv = has_promoted(m, NULL) ? EXIT_OK : EXIT_FAILED;
 
     for (size_t i = 0; i < names->count && rv == EXIT_OK; i++) {
         rv = has_promoted(m, names->items[i]) ? EXIT_OK : EXIT_FAILED;
     }
-    if (rv == EXIT_OK && cairn_consumer_open(e->reader->client, NULL, &e->consumer, &error) != 0) {
-        rv = cli_fail(&error);
-    }
     if (rv != EXIT_OK) {
         return rv;
     }
     for (size_t i = 0; i < m->n_topics && rv == EXIT_OK && !e->ended; i++) {
-        if (is_promoted(m->topics[i]) && is_named(names, m->topics[i]->name)) {
+        if (mirrors_is_promoted(m->topics[i]) && is_named(names, m->topics[i]->name)) {
             rv = export_topic(e, m->topics[i]);
         }
     }
     if (e->from_source && names->count == 0) {
         mirrors_warn_of_left_out(m, "They are not in the export either:");
     }
-    (void)cairn_consumer_close(e->consumer);
+    if (rv == EXIT_OK && !e->ended) {
+        rv = partial_transactions_report(&e->missing, cli, m);
+    }
+    exporter_close(e);
     if (rv == EXIT_OK && !e->ended && fflush(stdout) == 0) {
         fprintf(stderr, "Exported %llu record%s.\n", e->records, e->records == 1 ? "" : "s");
     }
@@ -208,19 +107,15 @@ static int export_topics(struct export *e, const MirrorStatus *m, const struct a
 /* Offsets mean nothing in any other cluster. */
 static int open_source(struct cli *source, const MirrorStatus *m)
 {
-    struct cairn_cluster_status *status;
-    struct cairn_error error;
     char id[37];
     int rv = cli_open(source);
 
+    if (rv == EXIT_OK) {
+        rv = mirrors_cluster_id(source, id);
+    }
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (cairn_admin_cluster_status(source->client, source->timeout_ms, &status, &error) != 0) {
-        return cli_fail(&error);
-    }
-    id_text(status->cluster_id, id);
-    cairn_cluster_status_free(status);
     if (strcmp(id, m->source_cluster) != 0) {
         fprintf(stderr, "cairn: %s is not the source of mirror \"%s\"\n", escaped(source->bootstrap), m->name);
         return EXIT_FAILED;
@@ -232,7 +127,7 @@ static int run_export(struct cli *cli, const struct command *command, int argc, 
 {
     Cairn__Native__DescribeMirrorsResponse *all;
     struct export_args a = {0};
-    struct export e = {.reader = cli};
+    struct exporter e = {.reader = cli, .out = stdout};
     struct cli source;
     const char *name;
     int rv = cli_begin(cli, command, argc, argv, &a, "mirror", &name);
@@ -252,7 +147,7 @@ static int run_export(struct cli *cli, const struct command *command, int argc, 
         rv = open_source(&source, all->mirrors[0]);
     }
     if (rv == EXIT_OK) {
-        rv = export_topics(&e, all->mirrors[0], &a.topics);
+        rv = export_topics(cli, &e, all->mirrors[0], &a.topics);
     }
     if (source.client != NULL) {
         cairn_client_close(source.client);
@@ -267,8 +162,11 @@ const struct command command_mirror_export = {
     .operands = "NAME",
     .examples = "  cairn mirror export old > records.jsonl\n"
                 "  cairn mirror export east --source east1:7400 > not-copied.jsonl\n",
-    .notes = "Each line is a committed record, as \"cairn consume --json\" writes it. Stop the producers first. The "
-             "command exits with 1 if retention has already deleted some of the records.",
+    .notes = "Each line is a committed record, as \"cairn consume --json\" writes it. Stop the producers first. With "
+             "--source, it includes what the source committed of the transactions that a forced promotion aborted, and "
+             "names transactions that may have been copied for only some partitions. The command exits with 1 if "
+             "retention has already deleted some of the records. \"cairn produce --replay\" writes the records to a "
+             "Cairn cluster.",
     .args = export_table,
     .run = run_export,
 };

@@ -204,6 +204,7 @@ static void print_losses(const json_t *missing, const json_t *aborted)
     if (json_array_size(aborted) > 0) {
         printf("These transactions may have been committed in other partitions.\n");
     }
+    printf("Restart transactional producers. Idempotent producers continue, but do not send lost records again.\n");
     printf("Any records and topics that the source received after the mirror's last contact were not copied.\n");
 }
 

@@ -27,6 +27,7 @@ struct produce_args {
     const char *topic;
     const char *delimiter;
     bool key_optional;
+    bool replay;
     const char *input;
     const char *partition;
     const char *compression;
@@ -41,6 +42,8 @@ struct produce_args {
 
 static const struct arg produce_table[] = {
     {"topic", 't', ARG_TEXT, offsetof(struct produce_args, topic), "NAME", "the topic to write to (required)"},
+    {"replay", 0, ARG_FLAG, offsetof(struct produce_args, replay), NULL,
+     "instead of --topic: each line is a JSON record, and goes to the topic and the partition that it names"},
     {"key-delimiter", 'K', ARG_TEXT, offsetof(struct produce_args, delimiter), "TEXT",
      "each line is KEY, then this text, then VALUE; \\t is a tab (records have no keys)"},
     {"key-optional", 0, ARG_FLAG, offsetof(struct produce_args, key_optional), NULL,
@@ -96,6 +99,7 @@ struct produce {
     struct cairn_producer *producer;
     struct coded *coded; /* NULL: values are written as they are */
     struct progress progress;
+    struct record_origins origins;
     FILE *ack_log;
     uint64_t bytes;   /* read */
     _Atomic uint64_t records; /* taken by the producer */
@@ -239,6 +243,19 @@ static bool line_is_filler(const struct produce *p, const char *line, size_t siz
     return (p->json && !p->json_assumed) || p->args->schema != NULL || (p->delimiter_size > 0 && !p->args->key_optional);
 }
 
+static bool json_send(struct produce *p, const struct record_read *record, struct cairn_message *m)
+{
+    if (!p->args->replay) {
+        record_origins_warn(&p->origins, record, m);
+    } else if (record->topic == NULL || record->partition < 0) {
+        return line_refuse(p, "--replay needs a \"topic\" and a \"partition\" in each record");
+    } else {
+        m->topic = record->topic;
+        m->partition = record->partition;
+    }
+    return message_send(p, m);
+}
+
 static bool record_send(struct produce *p, const char *line, size_t size)
 {
     struct cairn_message m = {.topic = p->args->topic, .partition = p->partition};
@@ -248,7 +265,7 @@ static bool record_send(struct produce *p, const char *line, size_t size)
     if (!p->json) {
         return line_split(p, line, size, &m) && message_send(p, &m);
     }
-    ok = record_read_json(&record, line, size, &m) ? message_send(p, &m) : line_refuse(p, record.error);
+    ok = record_read_json(&record, line, size, &m) ? json_send(p, &record, &m) : line_refuse(p, record.error);
     record_read_close(&record);
     return ok;
 }
@@ -595,7 +612,17 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         return rv;
     }
     p = (struct produce){.cli = cli, .args = &a};
-    if (a.topic == NULL) {
+    if (a.replay && a.topic == argv[operands - 1] && strcmp(argv[operands - 2], "--topic") != 0 &&
+        strcmp(argv[operands - 2], "-t") != 0) { /* the parser has taken the first file for the topic */
+        a.topic = NULL;
+        operands--;
+    }
+    if (a.replay && (a.topic != NULL || a.partition != NULL || (a.input != NULL && strcmp(a.input, "json") != 0))) {
+        return cli_usage(command, "--replay takes the topic and the partition from each JSON record, so it allows no "
+                                  "--topic, --partition or other --input");
+    }
+    a.input = a.replay ? "json" : a.input;
+    if (a.topic == NULL && !a.replay) {
         return cli_usage(command, "--topic is missing: which topic?");
     }
     if (a.partition != NULL && cli_number(command, "partition", a.partition, 0, INT32_MAX, &partition) != EXIT_OK) {
@@ -634,10 +661,12 @@ const struct command command_produce = {
                 "  cairn produce --topic orders --schema orders-value orders.jsonl\n"
                 "  cairn produce --topic orders --header source=import --input file order.bin\n"
                 "  cairn produce --topic orders --compression zstd --ack-log acks.txt *.log\n"
-                "  cairn consume --topic orders --json | cairn produce --topic copy --json\n",
+                "  cairn consume --topic orders --json | cairn produce --topic copy --json\n"
+                "  cairn produce --replay not-copied.jsonl\n",
     .notes =
         "Exits with 1 if a record was not acknowledged. A record with an unknown outcome may be in the topic or not. "
-        "Of a JSON record, topic, partition and offset are ignored; a timestamp_ms that is missing or 0 means now. "
+        "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
+        "is missing or 0 means now. "
         "Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. Blank "
         "lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key delimiter.",
     .args = produce_table,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/src/admin/admin_result.h"
+#include "client/src/consumer.h"
 
 #define WHAT_SIZE 128
 
@@ -72,4 +73,15 @@ int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorR
     rv = admin_ask(&a, &m.base, &cairn__native__check_mirror_response__descriptor, what, &message, error);
     *answer = (void *)message;
     return rv;
+}
+
+const uint8_t *admin_polled_batches(const struct cairn_records *records, size_t *size)
+{
+    *size = records->left;
+    return records->next;
+}
+
+int64_t admin_transactional_producer(const struct cairn_records *records)
+{
+    return record_batch_is_transactional(&records->iter.batch) ? records->iter.batch.producer_id : -1;
 }

@@ -1,0 +1,521 @@
+/* cairn mirror reverse: makes the old primary follow the cluster that was promoted. The nodes' part is described in
+ * node/fsm/metadata/metadata_reverse.c.
+ *
+ * The clusters store how far it has come, so an interrupted command can be run again. Nothing is replaced before the
+ * diverged records of all topics are on disk. */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/json.h"
+#include "client/cli/mirror/connection.h"
+#include "client/cli/mirror/exporter.h"
+#include "proto/native/merge.h"
+
+#define FIRST_POLL_US 5000
+#define SLOWEST_POLL_US 500000
+#define PATH_SIZE 4096
+
+struct reverse_args {
+    struct connection_args connection;
+    const char *source;
+    const char *source_profile;
+    const char *save;
+};
+
+static const struct arg reverse_table[] = {
+    {"source", 0, ARG_TEXT, offsetof(struct reverse_args, source), "HOST:PORT[,..]",
+     "the cluster that was promoted, as for --bootstrap"},
+    {"source-profile", 0, ARG_TEXT, offsetof(struct reverse_args, source_profile), "NAME|FILE",
+     "the same, with a profile"},
+    {"from", 0, ARG_TEXT, offsetof(struct reverse_args, connection.from), "HOST:PORT[,..]",
+     "its Kafka listeners, unless the mirror NAME exists"},
+    {"source-config", 0, ARG_TEXT, offsetof(struct reverse_args, connection.file), "FILE",
+     "a Kafka client's .properties file for them: addresses, TLS and SASL"},
+    {"save", 0, ARG_TEXT, offsetof(struct reverse_args, save), "FILE",
+     "a new file for the records that only this cluster has (NAME-diverged-TIME.jsonl)"},
+    {0},
+};
+
+struct reversed_topic {
+    const MirrorTopic *copy; /* in the promoted cluster */
+    uint8_t id[CAIRN_ID_SIZE];
+    uint8_t copy_id[CAIRN_ID_SIZE];
+    bool recreated; /* here, since it was copied */
+    uint32_t *diverged;
+    size_t n_diverged;
+};
+
+struct reversal {
+    struct cli *cli;
+    struct cli source; /* the promoted cluster */
+    struct reverse_args args;
+    const char *name;
+    Cairn__Native__DescribeMirrorsResponse *there; /* the source's mirrors */
+    MirrorStatus *old;                             /* the one that copied this cluster */
+    Cairn__Native__DescribeMirrorsResponse *here;
+    struct reversed_topic *topics; /* that are still to be reversed */
+    size_t n_topics;
+    size_t n_kept; /* partitions */
+    size_t n_diverged;
+    char path[PATH_SIZE];
+    unsigned long long n_saved;
+};
+
+static int out_of_memory(void)
+{
+    fprintf(stderr, "cairn: out of memory\n");
+    return EXIT_FAILED;
+}
+
+/* NULL: it does not exist. */
+static const MirrorStatus *new_mirror(const struct reversal *r)
+{
+    for (size_t i = 0; i < r->here->n_mirrors; i++) {
+        if (strcmp(r->here->mirrors[i]->name, r->name) == 0) {
+            return r->here->mirrors[i];
+        }
+    }
+    return NULL;
+}
+
+static int compare_name(const void *name, const void *topic)
+{
+    return strcmp(name, (*(MirrorTopic *const *)topic)->name);
+}
+
+/* NULL: the new mirror has no such topic. */
+static const MirrorTopic *new_topic(const struct reversal *r, const char *name)
+{
+    const MirrorStatus *m = new_mirror(r);
+    MirrorTopic **found = NULL;
+
+    if (m != NULL && m->n_topics > 0) {
+        found = (MirrorTopic **)bsearch(name, (void *)m->topics, m->n_topics, sizeof(MirrorTopic *), compare_name);
+    }
+    return found != NULL ? *found : NULL;
+}
+
+static int describe_here(struct reversal *r)
+{
+    message_free(r->here);
+    return mirrors_describe(r->cli, NULL, &r->here);
+}
+
+/* ---- checks, which change nothing ---- */
+
+static int find_old_mirror(struct reversal *r)
+{
+    size_t found = 0;
+    char id[37];
+    int rv = mirrors_cluster_id(r->cli, id);
+
+    if (rv == EXIT_OK) {
+        rv = cli_open(&r->source);
+    }
+    if (rv == EXIT_OK) {
+        rv = mirrors_describe(&r->source, NULL, &r->there);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < r->there->n_mirrors; i++) {
+        MirrorStatus *m = r->there->mirrors[i];
+        if (strcmp(m->source_cluster, id) == 0) {
+            found++;
+            r->old = r->old == NULL && strcmp(m->totals->state, "promoted") == 0 ? m : r->old;
+        }
+    }
+    if (r->old == NULL) {
+        fprintf(stderr, "cairn: %s has no %s\n", escaped(r->source.bootstrap),
+                found == 0 ? "mirror of this cluster: run the command on the old primary, and name the promoted "
+                             "cluster with --source"
+                           : "mirror of this cluster whose partitions are all promoted and have leaders");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+static int check_source_cluster(struct reversal *r, const char *found)
+{
+    char id[37];
+    int rv = mirrors_cluster_id(&r->source, id);
+
+    if (rv == EXIT_OK && strcmp(id, found) != 0) {
+        fprintf(stderr, "cairn: mirror \"%s\" would follow another cluster than %s\n", escaped(r->name),
+                r->source.bootstrap);
+        return EXIT_FAILED;
+    }
+    return rv;
+}
+
+static int list_topic(struct reversal *r, const MirrorTopic *copy)
+{
+    struct reversed_topic *t = &r->topics[r->n_topics];
+    struct cairn_topic_info *info;
+    struct cairn_error error;
+    uint32_t partitions;
+    char id[37];
+
+    if (cairn_admin_describe_topic(r->cli->client, copy->name, r->cli->timeout_ms, &info, &error) != 0) {
+        return error.code == CAIRN_ERR_UNKNOWN_TOPIC ? EXIT_OK : cli_fail(&error); /* the mirror creates it */
+    }
+    memcpy(t->id, info->id, sizeof t->id);
+    partitions = info->partition_count;
+    cairn_topic_info_free(info);
+    if (partitions > copy->n_partitions) {
+        fprintf(stderr,
+                "cairn: topic %s has %u partitions here, and only %zu in the promoted cluster: add the others there\n",
+                copy->name, partitions, copy->n_partitions);
+        return EXIT_FAILED;
+    }
+    if (cairn_admin_describe_topic(r->source.client, copy->name, r->cli->timeout_ms, &info, &error) != 0) {
+        return cli_fail(&error);
+    }
+    memcpy(t->copy_id, info->id, sizeof t->copy_id);
+    cairn_topic_info_free(info);
+    id_text(t->id, id);
+    t->copy = copy;
+    t->recreated = strcmp(id, copy->source_topic_id) != 0;
+    t->diverged = calloc(copy->n_partitions, sizeof *t->diverged);
+    r->n_topics++;
+    return t->diverged != NULL ? EXIT_OK : out_of_memory();
+}
+
+static int list_topics(struct reversal *r)
+{
+    int rv = describe_here(r);
+
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    r->topics = calloc(r->old->n_topics + 1, sizeof *r->topics);
+    if (r->topics == NULL) {
+        return out_of_memory();
+    }
+    for (size_t i = 0; i < r->old->n_topics && rv == EXIT_OK; i++) {
+        const MirrorTopic *known = new_topic(r, r->old->topics[i]->name);
+        if (known == NULL || strcmp(known->promotion, "reversing") == 0 || mirrors_is_promoted(known)) {
+            rv = list_topic(r, r->old->topics[i]);
+        }
+    }
+    return rv;
+}
+
+/* ---- stopping the writers ---- */
+
+/* It selects the same topics as the old one. */
+static int create_mirror(struct reversal *r, const struct connection *connection)
+{
+    MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
+    Cairn__Native__CheckMirrorResponse *seen;
+    struct cairn_error error;
+    int rv;
+
+    if (connection->source->n_bootstrap == 0) {
+        return cli_usage(r->cli->command, "give the Kafka listeners of the promoted cluster with --from HOST:PORT, or "
+                                          "--source-config with bootstrap.servers");
+    }
+    request.name = (char *)(uintptr_t)r->name;
+    request.action = (char *)(uintptr_t)"create";
+    request.source = connection->source;
+    request.secrets = connection->secrets;
+    if (admin_check_mirror(r->cli->client, &request, r->cli->timeout_ms, "mirror reverse", &seen, &error) != 0) {
+        return cli_fail(&error);
+    }
+    request.source_cluster = seen->source_cluster;
+    request.topics = r->old->patterns;
+    request.n_topics = r->old->n_patterns;
+    request.excluded = r->old->excluded;
+    request.n_excluded = r->old->n_excluded;
+    rv = check_source_cluster(r, seen->source_cluster);
+    if (rv == EXIT_OK) {
+        rv = mirrors_change(r->cli, &request, NULL);
+    }
+    message_free(seen);
+    return rv;
+}
+
+static int ensure_mirror(struct reversal *r)
+{
+    struct connection connection = {0};
+    int rv;
+
+    if (new_mirror(r) != NULL) {
+        return check_source_cluster(r, new_mirror(r)->source_cluster);
+    }
+    rv = connection_read(r->cli->command, &r->args.connection, &connection);
+    if (rv == EXIT_OK) {
+        rv = create_mirror(r, &connection);
+    }
+    connection_close(&connection);
+    return rv;
+}
+
+static int reverse_topics(struct reversal *r, bool finish)
+{
+    MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
+    Cairn__Native__ReverseTopic reverse = CAIRN__NATIVE__REVERSE_TOPIC__INIT;
+    int rv = EXIT_OK;
+
+    request.name = (char *)(uintptr_t)r->name;
+    request.action = (char *)(uintptr_t)"reverse";
+    request.reverse = &reverse;
+    reverse.finish = finish;
+    for (struct reversed_topic *t = r->topics; t < r->topics + r->n_topics && rv == EXIT_OK; t++) {
+        reverse.topic_id = (ProtobufCBinaryData){sizeof t->id, t->id};
+        reverse.source_topic_id = (ProtobufCBinaryData){sizeof t->copy_id, t->copy_id};
+        reverse.diverged = t->diverged;
+        reverse.n_diverged = t->n_diverged;
+        reverse.promoted_ms = t->copy->promoted_ms;
+        rv = mirrors_change(r->cli, &request, NULL);
+    }
+    return rv;
+}
+
+/* The name of a topic whose ends can still move. NULL: there is none. */
+static const char *find_unfenced(const struct reversal *r)
+{
+    for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        const MirrorTopic *here = new_topic(r, t->copy->name);
+
+        if (here == NULL || strcmp(here->promotion, "reversing") != 0 || here->n_partitions > t->copy->n_partitions) {
+            return t->copy->name;
+        }
+        for (size_t i = 0; i < here->n_partitions; i++) {
+            if (strcmp(here->partitions[i]->state, "reversing") != 0 || here->partitions[i]->end < 0) {
+                return t->copy->name;
+            }
+        }
+    }
+    return NULL;
+}
+
+static int await_fences(struct reversal *r)
+{
+    uint64_t deadline_ns = clock_ns() + r->cli->timeout_ms * 1000000ull;
+
+    for (unsigned pause_us = FIRST_POLL_US;; pause_us *= pause_us < SLOWEST_POLL_US ? 2 : 1) {
+        int rv = describe_here(r);
+
+        if (rv != EXIT_OK || find_unfenced(r) == NULL) {
+            return rv;
+        }
+        if (clock_ns() > deadline_ns) {
+            fprintf(stderr,
+                    "cairn: a partition of topic %s has no leader, or an open transaction: see \"cairn txn "
+                    "list\"\n",
+                    find_unfenced(r));
+            return EXIT_FAILED;
+        }
+        usleep(pause_us);
+    }
+}
+
+/* ---- diverged partitions ---- */
+
+static void find_diverged(struct reversal *r, struct reversed_topic *t)
+{
+    const MirrorTopic *here = new_topic(r, t->copy->name);
+
+    for (uint32_t i = 0; i < here->n_partitions; i++) {
+        const MirrorPartition *copy = t->copy->partitions[i];
+
+        if (t->recreated || here->partitions[i]->end != copy->end || copy->promoted_at != copy->end ||
+            copy->source_truncated) {
+            t->diverged[t->n_diverged++] = i;
+        }
+    }
+    r->n_diverged += t->n_diverged;
+    r->n_kept += here->n_partitions - t->n_diverged;
+}
+
+/* The file is about to be the only copy of its records, so its name must be durable too. */
+static bool sync_file(FILE *file, const char *path)
+{
+    char copy[PATH_SIZE];
+    bool synced;
+    int directory;
+
+    if (fflush(file) != 0 || ferror(file) || fsync(fileno(file)) != 0) {
+        return false;
+    }
+    snprintf(copy, sizeof copy, "%s", path);
+    directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) {
+        return false;
+    }
+    synced = fsync(directory) == 0;
+    close(directory);
+    return synced;
+}
+
+static int cannot_save(const struct reversal *r)
+{
+    fprintf(stderr, "cairn: cannot save the diverged records in %s: %s\n", escaped(r->path), strerror(errno));
+    return EXIT_FAILED;
+}
+
+static int save_diverged(struct reversal *r)
+{
+    struct exporter e = {.reader = r->cli, .from_source = true, .out = fopen(r->path, "wxe")};
+    int rv = EXIT_OK;
+
+    if (e.out == NULL) {
+        return cannot_save(r);
+    }
+    for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        for (size_t i = 0; i < t->n_diverged && rv == EXIT_OK; i++) {
+            rv = exporter_partition(&e, t->copy->name, (int32_t)t->diverged[i],
+                                    t->recreated ? NULL : t->copy->partitions[t->diverged[i]]);
+        }
+    }
+    if (rv == EXIT_OK && !sync_file(e.out, r->path)) {
+        rv = cannot_save(r);
+    }
+    if (rv == EXIT_OK) {
+        rv = partial_transactions_report(&e.missing, &r->source, r->old);
+    }
+    (void)fclose(e.out);
+    if (rv != EXIT_OK) {
+        (void)unlink(r->path); /* the partitions still have the records */
+    }
+    r->n_saved = e.records;
+    exporter_close(&e);
+    return rv;
+}
+
+/* ---- the command ---- */
+
+static void print_result(const struct reversal *r)
+{
+    json_t *diverged = json_array();
+
+    for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        for (size_t i = 0; i < t->n_diverged; i++) {
+            json_array_append_new(
+                diverged, json_pack("{s:s, s:I}", "topic", t->copy->name, "partition", (json_int_t)t->diverged[i]));
+            if (!r->cli->json) {
+                printf("%s/%u has diverged, and is copied again.\n", t->copy->name, t->diverged[i]);
+            }
+        }
+    }
+    if (r->cli->json) {
+        json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:s?}", "mirror", r->name, "reversed", true, "kept_partitions",
+                             (json_int_t)r->n_kept, "diverged", diverged, "saved_records", (json_int_t)r->n_saved,
+                             "saved_in", r->n_diverged > 0 ? r->path : NULL));
+        return;
+    }
+    json_decref(diverged);
+    printf("Reversed %zu topic%s: this cluster keeps %zu of %zu partitions, and follows with mirror %s.\n", r->n_topics,
+           r->n_topics == 1 ? "" : "s", r->n_kept, r->n_kept + r->n_diverged, r->name);
+}
+
+static int stop_writers_and_replace(struct reversal *r)
+{
+    int rv = reverse_topics(r, false);
+
+    if (rv == EXIT_OK) {
+        rv = await_fences(r);
+    }
+    for (size_t i = 0; i < r->n_topics && rv == EXIT_OK; i++) {
+        find_diverged(r, &r->topics[i]);
+    }
+    if (rv == EXIT_OK && r->n_diverged > 0) {
+        rv = save_diverged(r);
+        if (rv == EXIT_OK) { /* now, because a later step may fail */
+            fprintf(stderr, "Saved %llu record%s in %s.\n", r->n_saved, r->n_saved == 1 ? "" : "s", escaped(r->path));
+        }
+    }
+    if (rv == EXIT_OK) {
+        rv = reverse_topics(r, true);
+    }
+    if (rv == EXIT_OK) { /* it would report the copied records as writes of a forgotten producer */
+        rv = mirrors_act(&r->source, r->old->name, "delete");
+    }
+    if (rv != EXIT_OK) {
+        fprintf(stderr,
+                "cairn: the reversal is not finished: run the command again. \"cairn mirror delete %s\" gives it up, "
+                "and lets producers write here again\n",
+                r->name);
+    }
+    return rv;
+}
+
+static int reverse(struct reversal *r)
+{
+    int rv = find_old_mirror(r);
+
+    if (rv == EXIT_OK && access(r->path, F_OK) == 0) {
+        fprintf(stderr, "cairn: %s exists, and may have the records of an earlier attempt: give another --save FILE\n",
+                escaped(r->path));
+        rv = EXIT_FAILED;
+    }
+    if (rv == EXIT_OK) {
+        rv = list_topics(r);
+    }
+    if (rv == EXIT_OK) {
+        rv = ensure_mirror(r);
+    }
+    if (rv == EXIT_OK) {
+        rv = stop_writers_and_replace(r);
+    }
+    if (rv == EXIT_OK) {
+        print_result(r);
+        mirrors_warn_of_left_out(r->old, "They stay in this cluster as they are:");
+    }
+    return rv;
+}
+
+static int run_reverse(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct reversal r = {.cli = cli};
+    int rv = cli_begin(cli, command, argc, argv, &r.args, "mirror", &r.name);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (r.args.source == NULL && r.args.source_profile == NULL) {
+        return cli_usage(command, "which cluster was promoted? Give --source HOST:PORT or --source-profile");
+    }
+    r.source = (struct cli){.bootstrap = r.args.source,
+                            .profile = r.args.source_profile,
+                            .timeout_ms = cli->timeout_ms,
+                            .command = command};
+    if (r.args.save != NULL) {
+        snprintf(r.path, sizeof r.path, "%s", r.args.save);
+    } else {
+        snprintf(r.path, sizeof r.path, "%s-diverged-%lld.jsonl", r.name, (long long)wall_clock_ms());
+    }
+    rv = reverse(&r);
+    for (size_t i = 0; i < r.n_topics; i++) {
+        free(r.topics[i].diverged);
+    }
+    free(r.topics);
+    message_free(r.here);
+    message_free(r.there);
+    if (r.source.client != NULL) {
+        cairn_client_close(r.source.client);
+    }
+    return rv;
+}
+
+const struct command command_mirror_reverse = {
+    .name = "mirror reverse",
+    .summary = "Make the old primary follow the promoted cluster, without copying what it has",
+    .operands = "NAME",
+    .examples = "  cairn mirror reverse west --source west1:7400 --from west1:9092\n"
+                "  cairn mirror reverse west --source-profile west --source-config west.properties --save lost.jsonl\n",
+    .notes = "Run it on the old primary. It creates the mirror NAME there unless it exists, and deletes the promoted "
+             "mirror in the other cluster. A partition with records that were never copied has diverged: these records "
+             "are saved for \"cairn produce --replay\", and then the partition is copied again. An interrupted command "
+             "can be run again.",
+    .confirm = "Make this cluster's topics read-only copies, with mirror",
+    .confirm_always = true,
+    .args = reverse_table,
+    .run = run_reverse,
+};

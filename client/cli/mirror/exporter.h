@@ -1,0 +1,29 @@
+/* Writes the committed records that only one side of a promoted mirror has, as lines of JSON. Functions that return int
+ * return EXIT_OK, or the exit code after they have printed the error. */
+#ifndef CAIRN_CLI_MIRROR_EXPORTER_H
+#define CAIRN_CLI_MIRROR_EXPORTER_H
+
+#include "client/cli/mirror/mirrors.h"
+#include "client/cli/mirror/partial_transactions.h"
+
+/* Set the first three members, and zero the others. */
+struct exporter {
+    struct cli *reader; /* the cluster whose records are written */
+    bool from_source;   /* that is the mirror's source, and not the cluster that has the mirror */
+    FILE *out;
+    struct cairn_consumer *consumer;
+    struct missing_transactions missing;
+    unsigned long long records;
+    bool incomplete; /* retention has deleted some of the records */
+    bool ended;      /* @out has an error, or its reader has left */
+};
+
+/* @p describes the partition in the promoted cluster; NULL: the mirror has copied nothing of it. @topic is borrowed
+ * until exporter_close(). */
+int exporter_partition(struct exporter *e, const char *topic, int32_t partition, const MirrorPartition *p);
+void exporter_close(struct exporter *e);
+
+bool mirrors_is_promoted(const MirrorTopic *topic);
+int mirrors_cluster_id(struct cli *cli, char id[37]);
+
+#endif

@@ -1,0 +1,24 @@
+/* Reads the committed records in a range of offsets of one partition. */
+#ifndef CAIRN_CLI_MIRROR_RANGE_READER_H
+#define CAIRN_CLI_MIRROR_RANGE_READER_H
+
+#include "client/cli/cli.h"
+#include "proto/record/record_batch.h"
+
+struct read_range {
+    const char *topic;
+    int32_t partition;
+    int64_t begin;
+    int64_t end;
+    void *data;
+    /* Each batch, also a transaction marker, some time before its records. */
+    void (*batch)(void *data, const struct record_batch_header *h, const uint8_t *bytes);
+    /* May be NULL. @producer is -1 outside transactions. False: stop reading. */
+    bool (*record)(void *data, const struct cairn_record *record, int64_t producer);
+};
+
+/* Waits for open transactions, so that none is left out silently. Returns EXIT_OK, or the exit code after it has
+ * printed the error. */
+int range_read(const struct cli *cli, struct cairn_consumer *consumer, const struct read_range *range);
+
+#endif

@@ -1,0 +1,258 @@
+"""The way back between two Cairn clusters: export, replay and `cairn mirror reverse`."""
+
+import json
+import re
+import struct
+import time
+from pathlib import Path
+
+from cairntest import Cairn, Cluster, check, native, wait_until
+from monitoring import total
+
+LIMIT_S = 120
+CONFIG = {"http.listen": "127.0.0.1:0", "topic.default.replication": 1}
+COMMIT_TRANSACTION = 31
+TRANSACTIONAL = 0x10
+LEADER_NOT_READY, OUT_OF_ORDER_SEQUENCE = 17, 28
+FILLER_BYTES = 2_000_000
+
+
+def same(what, got, wanted):
+    check(got == wanted, f"{what}: {got}, not {wanted}")
+
+
+class Producer:
+    """Sends one record at a time, so that a test decides where a transaction is cut."""
+
+    def __init__(self, side, transactional_id=""):
+        self.side, self.name, self.sequences = side, transactional_id, {}
+        if transactional_id:
+            got = self.call(native.INIT_TRANSACTIONS, (1, self.name), (2, -1), (3, -1), (4, 600000))
+        else:
+            got = self.call(native.INIT_PRODUCER_ID, (1, -1), (2, -1))
+        self.id, self.epoch = got[1][0], got.get(2, [0])[0]
+
+    def call(self, call, *fields, payload=b""):
+        def attempt():
+            with self.side.cluster.nodes[1].client(LIMIT_S) as client:
+                return [client.call(call, native.encode(*fields), payload)]
+
+        return wait_until(f"call {call} succeeds", attempt, LIMIT_S)[0]
+
+    def batch(self, value, sequence):
+        record = b"\0\0\0\1" + bytes([2 * len(value)]) + value.encode() + b"\0"
+        now_ms = int(time.time() * 1000)
+        attributes = TRANSACTIONAL if self.name else 0
+        body = struct.pack(">hiqqqhii", attributes, 0, now_ms, now_ms, self.id, self.epoch, sequence, 1)
+        body += bytes([2 * len(record)]) + record
+        return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, native.crc32c(body)) + body
+
+    def attempt(self, topic, partition, value, sequence):
+        """Returns the error code."""
+        with self.side.cluster.nodes[1].client(LIMIT_S) as client:
+            place = (1, bytes.fromhex(client.metadata(topic)["topic"]["id"])), (2, partition)
+        if self.name:
+            self.call(native.ADD_TO_TRANSACTION, *self.identity(), (4, native.encode(*place)))
+        batch = self.batch(value, sequence)
+        part = native.encode(*place, (3, len(batch)))
+        got = self.call(native.PRODUCE, (1, part), (2, 60000), (3, self.name), payload=batch)
+        return native.decode(got[1][0]).get(3, [0])[0]
+
+    def send(self, topic, partition, value):
+        sequence = self.sequences.get((topic, partition), 0)
+        self.sequences[topic, partition] = sequence + 1
+        error = LEADER_NOT_READY
+        deadline = time.monotonic() + LIMIT_S
+        while error == LEADER_NOT_READY and time.monotonic() < deadline:
+            error = self.attempt(topic, partition, value, sequence)
+        same(f"the error for {value}", error, 0)
+
+    def identity(self):
+        return (1, self.name), (2, self.id), (3, self.epoch)
+
+    def commit(self):
+        self.call(COMMIT_TRANSACTION, *self.identity())
+
+
+def records(side, topic):
+    done = side.attempt(f"consume {topic} --json")
+    return sorted((r["partition"], r["offset"], r["value"]) for r in map(json.loads, done.stdout.splitlines()))
+
+
+def lines_of(text):
+    return [(r["topic"], r["partition"], r["value"]) for r in map(json.loads, text.splitlines())]
+
+
+def wait_equal(primary, standby, *topics):
+    for topic in topics:
+        wanted = records(primary, topic)
+        check(wanted, f"{topic} is empty")
+        wait_until(f"{topic} is equal", lambda t=topic, w=wanted: records(standby, t) == w, LIMIT_S, 0.2)
+
+
+def wait_state(standby, name, state):
+    def reached():
+        status = standby.json(f"mirror status {name}")
+        ends = [(p["state"], p["lag_records"]) for t in status["topics"] for p in t["partitions"]]
+        return ends and all(got == state and (state != "following" or lag == 0) for got, lag in ends)
+
+    wait_until(f"mirror {name} is {state}", reached, LIMIT_S, 0.1)
+
+
+def wait_copied(standby, name, topic, partition, end):
+    def reached():
+        (found,) = [t for t in standby.json(f"mirror status {name}")["topics"] if t["name"] == topic]
+        return found["partitions"][partition]["end"] == end
+
+    wait_until(f"{topic}/{partition} is copied up to {end}", reached, LIMIT_S, 0.1)
+
+
+def reverse_line(name, promoted):
+    return f"mirror reverse {name} --source {promoted.cluster.bootstrap()} --from {promoted.cluster.kafka_bootstrap()}"
+
+
+def fetched_bytes(side):
+    return total(side.cluster, "cairn_fetched_bytes_total")
+
+
+def position(side, group):
+    """The committed offsets, in the order of the partitions."""
+    return [
+        int(offset) for offset in re.findall(r'"committed": (\d+)', side.attempt(f"group lag {group} --json").stdout)
+    ]
+
+
+def planned_switchover(east, west):
+    east.run("topic create orders --partitions 2")
+    east.run("produce orders --partition 0", stdin=("x" * 999 + "\n") * (FILLER_BYTES // 1000))
+    east.run("produce orders --partition 1", stdin="one\n")
+    east.run("group reset-offsets billing --topic orders --to-latest --execute")
+    west.run(f"mirror create east --from {east.cluster.kafka_bootstrap()}")
+    wait_state(west, "east", "following")
+    check(fetched_bytes(east) >= FILLER_BYTES, "the metric does not count the first copy")
+    east.run(reverse_line("west", west), status=1, says="all promoted")
+    west.run(reverse_line("east2", east), status=1, says="run the command on the old primary")
+    west.run("mirror promote east")
+    west.run("produce orders --partition 1", stdin="two\n")
+    west.run("group reset-offsets billing --topic orders --to-latest --execute")
+
+    before = fetched_bytes(west)
+    done = east.json(reverse_line("west", west))
+    same("what is kept", (done["kept_partitions"], done["diverged"], done["saved_in"]), (2, [], None))
+    wait_state(east, "west", "following")
+    copied = fetched_bytes(west) - before
+    check(0 < copied < FILLER_BYTES / 1000, f"the reversal copied {copied} bytes")
+    wait_equal(west, east, "orders")
+    wanted = position(west, "billing")
+    same("the group's offsets", wanted, [FILLER_BYTES // 1000, 2])
+    wait_until("the group's own commit is replaced", lambda: position(east, "billing") == wanted, LIMIT_S, 0.2)
+    east.run("produce orders", stdin="refused\n", status=1, says="read-only")
+    same("the promoted cluster's mirrors", west.json("mirror list"), [])
+
+
+def cut_transactions(primary, standby):
+    """Leaves a committed transaction that the standby has half of, and one that it has completely."""
+    primary.run("topic create pay --partitions 3")
+    primary.run("topic create ledger --partitions 1")
+    standby.until("topic describe ledger")
+    standby.until("topic describe pay")
+    halved, whole, idempotent = Producer(primary, "halved"), Producer(primary, "whole"), Producer(primary)
+    halved.send("pay", 0, "debit")
+    idempotent.send("pay", 0, "copied")
+    whole.send("pay", 1, "entry")
+    whole.commit()
+    primary.run("produce pay --partition 2", stdin="untouched\n")
+    for partition, end in enumerate((2, 2, 1)):
+        wait_copied(standby, "west", "pay", partition, end)
+    standby.run("mirror pause west")
+    wait_state(standby, "west", "paused")
+    halved.send("pay", 0, "credit")
+    halved.commit()
+    idempotent.send("pay", 0, "lost")
+    return idempotent
+
+
+def forced_failover(primary, standby):
+    idempotent = cut_transactions(primary, standby)
+    standby.run("mirror promote west --force")
+    lost = [("pay", 0, "debit"), ("pay", 0, "credit"), ("pay", 0, "lost")]
+    done = standby.attempt(f"mirror export west --source {primary.cluster.bootstrap()}")
+    same("the export", (done.returncode, lines_of(done.stdout)), (0, lost))
+    check("only some partitions" not in done.stderr, done.stderr)
+
+    idempotent.side = standby
+    idempotent.send("pay", 0, "after")
+    same("a retry", idempotent.attempt("pay", 0, "after", 2), 0)
+    same("a retry of a lost record", idempotent.attempt("pay", 0, "lost", 1), OUT_OF_ORDER_SEQUENCE)
+
+    stuck = Producer(primary, "stuck")
+    stuck.send("ledger", 0, "late")
+    primary.run(reverse_line("east", standby) + " --timeout 3s", status=1, says="run the command again")
+    primary.run("produce pay", stdin="refused\n", status=1, says="read-only")
+    primary.run("mirror promote east --force", status=1, says="not reversed yet")
+    primary.run("cluster check", status=None, says="cairn mirror reverse")
+    primary.run("mirror delete east")
+    primary.until("produce orders --partition 1", stdin="given up\n")
+    stuck.commit()
+
+    Path(primary.cluster.dir, "taken").touch()
+    primary.run(reverse_line("east", standby) + " --save taken", status=1, says="exists")
+    primary.run(reverse_line("east", standby) + " --save missing/file", status=1, says="cannot save")
+    done = primary.json(reverse_line("east", standby))
+    diverged = [(p["topic"], p["partition"]) for p in done["diverged"]]
+    same("the partitions", (diverged, done["kept_partitions"]), ([("ledger", 0), ("orders", 1), ("pay", 0)], 3))
+    saved = Path(primary.cluster.dir, done["saved_in"])
+    lost = [("ledger", 0, "late"), ("orders", 1, "given up"), *lost]
+    same("the saved records", lines_of(saved.read_text()), lost)
+
+    standby.run(["produce", "--replay", saved])
+    values = [value for partition, _, value in records(standby, "pay") if partition == 0]
+    same("pay/0 after the replay", values, ["copied", "after", "debit", "credit", "lost"])
+    same("orders/1", records(standby, "orders")[-1], (1, 2, "given up"))
+    wait_equal(standby, primary, "pay", "ledger", "orders")
+    primary.cluster.nodes[1].kill()
+    primary.cluster.nodes[1].start()
+    standby.run("produce pay --partition 2", stdin="after the restart\n")
+    wait_equal(standby, primary, "pay")
+
+
+def partial_transaction(primary, standby):
+    """The standby gets the commit of one topic, because the other was promoted earlier."""
+    producer = Producer(primary, "partial")
+    standby.run("mirror promote east --topics ledger --force")
+    producer.send("ledger", 0, "half")
+    producer.send("pay", 2, "other half")
+    producer.commit()
+    wait_copied(standby, "east", "pay", 2, 4)
+    standby.run("mirror promote east --force")
+    done = standby.attempt(f"mirror export east --source {primary.cluster.bootstrap()}")
+    same("the export", (done.returncode, lines_of(done.stdout)), (0, [("ledger", 0, "half")]))
+    for words in "only some partitions", "ledger/0 from offset 1 on", "in pay/2":
+        check(words in done.stderr, done.stderr)
+
+
+def wrong_replays(side):
+    two_topics = '{"topic":"pay","partition":1,"value":"a"}\n{"topic":"ledger","partition":0,"value":"b"}\n'
+    side.run("produce pay --json", stdin=two_topics, says="such as ledger")
+    side.run("produce pay --json", stdin=two_topics, says="another partition")
+    check("warning" not in side.attempt("produce orders --json", two_topics.splitlines()[0]).stderr, "a copy warns")
+    side.run("produce --replay", stdin='{"topic":"pay","value":"a"}\n', status=1, says='"partition"')
+    side.run("produce --replay", stdin='{"topic":"pay","partition":9,"value":"a"}\n', status=1)
+    side.run("produce --replay --topic pay", status=2)
+
+
+def mirror_reverse(env):
+    with (
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as one,
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as other,
+    ):
+        east, west = Cairn(one), Cairn(other)
+        for side in east, west:
+            side.until("cluster upgrade", says="version 9")
+        planned_switchover(east, west)
+        forced_failover(west, east)
+        partial_transaction(east, west)
+        wrong_replays(west)
+
+
+TESTS = {"mirror_reverse": mirror_reverse}
