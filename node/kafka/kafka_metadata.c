@@ -204,6 +204,9 @@ static int16_t why_missing(const struct state *s, int32_t i)
         if (s->creations[k].refusal != 0) {
             return s->creations[k].refusal;
         }
+        if (t->error == ERR_READ_ONLY) { /* a mirror may create it, so the client should keep asking */
+            return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+        }
         if (t->error != 0) {
             /* For errors that may pass, return a code that makes clients ask again. */
             return err_retriable(t->error) ? KAFKA_ERROR_LEADER_NOT_AVAILABLE
@@ -401,6 +404,7 @@ static int create_missing(struct state *s, uint32_t missing)
                          ? KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED
                          : admit(s->r);
         c->topic.timeout_ms = CREATE_TIMEOUT_MS;
+        c->topic.automatic = true;
         c->topic.done = created;
         s->n_creations++;
     }

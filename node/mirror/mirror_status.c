@@ -1,5 +1,7 @@
 #include "node/mirror/mirror_status.h"
 
+#include <stddef.h>
+
 const char *mirror_copy_state_name(enum mirror_copy_state state)
 {
     static const char *const names[] = {
@@ -16,5 +18,5 @@ const char *mirror_cause_name(enum mirror_cause cause)
         MIRROR_CAUSES(X)
 #undef X
     };
-    return names[cause];
+    return (size_t)cause < sizeof names / sizeof names[0] ? names[cause] : "unknown"; /* it may come from a newer node */
 }

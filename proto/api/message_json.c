@@ -99,6 +99,7 @@ static const struct shape shapes[] = {
     {OF(mirror_totals), "lag_ms", "lag_seconds", SECONDS},
     {OF(mirror_totals), "time_left_ms", "time_left_seconds", SECONDS},
     {OF(mirror_partition), "lag_ms", "lag_seconds", SECONDS},
+    {OF(mirror_readiness), "age_ms", "age_seconds", SECONDS},
     {OF(mirror_note), "severity", "severity", SEVERITY},
     {OF(group_activity), "lag_ms", "lag_seconds", SECONDS},
 };

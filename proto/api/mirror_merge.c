@@ -68,8 +68,20 @@ static int by_severity(const void *left, const void *right)
     return order != 0 ? order : strcmp(a->text, b->text);
 }
 
+/* During a change of leaders, two nodes may have a report. The newer one counts. */
+static void take_readiness(Mirror *all, Mirror *part)
+{
+    Cairn__Native__MirrorReadiness *own = all->readiness;
+
+    if (own != NULL && part->readiness != NULL && (uint64_t)part->readiness->age_ms < (uint64_t)own->age_ms) {
+        all->readiness = part->readiness;
+        part->readiness = own;
+    }
+}
+
 static bool take_mirror(Mirror *all, Mirror *part)
 {
+    take_readiness(all, part);
     if (all->offsets_age_ms < 0 || (part->offsets_age_ms >= 0 && part->offsets_age_ms < all->offsets_age_ms)) {
         all->offsets_age_ms = part->offsets_age_ms;
     }
@@ -207,6 +219,26 @@ static bool set_totals(Totals **out, const struct sum *sum)
     return set_text(&(*out)->state, state);
 }
 
+/* Only the leader of a partition knows of its gaps. Nothing can fill them, so they do not stop a promotion. */
+static bool complete_readiness(Mirror *mirror)
+{
+    for (size_t i = 0; i < mirror->n_notes; i++) {
+        const Note *gap = mirror->notes[i];
+        if (strcmp(gap->code, "records_skipped") != 0 && strcmp(gap->code, "gap") != 0) {
+            continue;
+        }
+        Note *copy = message_add(mirror->readiness, "notes");
+        if (copy == NULL || !set_text(&copy->code, gap->code) || !set_text(&copy->topic, gap->topic) ||
+            !set_text(&copy->text, gap->text)) {
+            return false;
+        }
+        copy->severity = gap->severity;
+        copy->partition = gap->partition;
+    }
+    message_sort(mirror->readiness, "notes", by_severity, true);
+    return true;
+}
+
 static bool complete(Mirror *mirror)
 {
     const struct sum empty = {.totals = CAIRN__NATIVE__MIRROR_TOTALS__INIT, .rank = STATES};
@@ -235,6 +267,9 @@ static bool complete(Mirror *mirror)
     }
     mirror->topic_count = (uint32_t)mirror->n_topics;
     message_sort(mirror, "notes", by_severity, true);
+    if (mirror->readiness != NULL && !complete_readiness(mirror)) {
+        return false;
+    }
     return set_totals(&mirror->totals, &whole);
 }
 

@@ -42,7 +42,7 @@ if(CAIRN_SANITIZE)
 endif()
 foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance stalled_moves throttled_table
              locks certificates safe_defaults io_threads
-             cross_rack_bytes follower_fails failure_detection
+             cross_rack_bytes follower_fails failure_detection mirror_readiness
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
              backup_directory backup_clone queues mirror_commands mirror_credentials mirror_reverse restore tiered_readers
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate

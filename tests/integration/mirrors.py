@@ -182,6 +182,9 @@ def promote(source, target):
     for side in target, source:
         side.run("topic create orders.both")
     target.until("mirror status old", "orders.both")
+    target.run("mirror promote old", status=1, says="--exclude")
+    target.run("mirror promote old --cancel")
+    target.run("mirror update old --exclude orders.both")
     watch = target.start("mirror status old --watch --json", stdout=subprocess.PIPE)
     same("promoted", ask(target, "mirror promote old")["topics"], ["orders", "orders.eu", "payments"])
     same(
@@ -190,8 +193,10 @@ def promote(source, target):
         "promoted",
     )
     same("what the group reads", target.run("consume --topic orders --group billing"), "after the pause\n")
-    target.until("mirror promote old", "orders.both: not copied")
-    target.until("mirror status old", "orders.both")
+    source.run("topic create orders.late")
+    target.run("mirror update old --rate 20MB")  # after a promotion, only a change makes the mirror list topics
+    target.until("mirror promote old", "orders.late: not copied")
+    target.until("mirror status old", "orders.late")
     target.run("mirror promote old", says="3 topics of mirror old were promoted already")
     target.run("mirror promote old --cancel", status=1, says="cannot be undone")
     target.run("produce --topic payments", stdin="new\n")

@@ -163,7 +163,7 @@ const struct command command_mirror_list = {
 
 const struct command command_mirror_status = {
     .name = "mirror status",
-    .summary = "Show a mirror's progress, its lag in records and seconds, and the time left",
+    .summary = "Show a mirror's progress, its lag, and whether it is ready for a promotion",
     .operands = "NAME",
     .examples = "  cairn mirror status old\n  cairn mirror status old --watch\n",
     .notes = "The lag time is how long ago a partition last had all records of the source. With --watch, --json "

@@ -41,6 +41,7 @@ struct promotion {
     uint64_t revision; /* of the metadata, once the promotion was started */
     json_t *told;      /* texts of notes, as keys */
     uint64_t tell_ms;
+    MirrorReadiness *last_report; /* before the topics were promoted; NULL: none */
 };
 
 static bool is_chosen(const struct promotion *p, const MirrorTopic *topic)
@@ -99,14 +100,42 @@ static void tell_stop(void *arg)
     stop_text("; the promotion continues in the cluster, unless you run it again with --cancel");
 }
 
+/* Whether @note of the readiness report needs an operator, and stops the promotion of the chosen topics. */
+static bool is_obstacle(const struct promotion *p, const Cairn__Native__MirrorNote *note)
+{
+    return note->blocks_promotion && note->severity >= CAIRN_SEVERITY_ERROR &&
+           (p->chosen == NULL || note->topic[0] == '\0' || json_object_get(p->chosen, note->topic) != NULL);
+}
+
+/* Returns whether there are any. */
+static bool print_obstacles(const struct promotion *p)
+{
+    const MirrorReadiness *report = p->now->mirrors[0]->readiness;
+    bool any = false;
+
+    for (size_t i = 0; report != NULL && i < report->n_notes; i++) {
+        if (is_obstacle(p, report->notes[i])) {
+            mirrors_print_notes(p->cli, stderr, &report->notes[i], 1, CAIRN_SEVERITY_NOTE);
+            any = true;
+        }
+    }
+    return any;
+}
+
 static int await_promotion(struct promotion *p)
 {
-    uint64_t begin_ms = clock_ns() / 1000000;
+    uint64_t begin_ns = clock_ns();
+    uint64_t begin_ms = begin_ns / 1000000;
 
     cli_on_stop(0, tell_stop, NULL);
     for (;;) {
         int rv;
 
+        if (p->now != NULL && count_topics(p, "waiting") > 0) {
+            message_free(p->last_report);
+            p->last_report = p->now->mirrors[0]->readiness;
+            p->now->mirrors[0]->readiness = NULL;
+        }
         message_free(p->now);
         rv = mirrors_describe(p->cli, p->name, &p->now);
         if (rv != EXIT_OK) {
@@ -121,8 +150,17 @@ static int await_promotion(struct promotion *p)
             return EXIT_FAILED;
         }
         if (p->args->wait_ms != WAIT_FOR_EVER && clock_ns() / 1000000 - begin_ms >= p->args->wait_ms) {
+            (void)print_obstacles(p);
             fprintf(stderr,
                     "cairn: the promotion is not finished, and continues in the cluster: cairn mirror status %s\n",
+                    p->name);
+            return EXIT_FAILED;
+        }
+        if (p->args->wait_ms == WAIT_FOR_EVER && !p->args->force &&
+            readiness_is_newer(p->now->mirrors[0]->readiness, begin_ns) && print_obstacles(p)) {
+            fprintf(stderr,
+                    "cairn: the promotion is blocked. It waits in the cluster, and continues when that is fixed; "
+                    "to take it back: cairn mirror promote %s --cancel\n",
                     p->name);
             return EXIT_FAILED;
         }
@@ -264,6 +302,9 @@ static void print_result(const struct promotion *p)
             }
         }
     }
+    /* What a forced promotion has overridden, or what another one has accepted. */
+    json_object_set_new(document, "readiness",
+                        readiness_json(p->args->force ? p->before->mirrors[0]->readiness : p->last_report));
     if (p->cli->json || document == NULL) {
         json_print(document);
         return;
@@ -336,12 +377,17 @@ static int cancel(struct promotion *p)
 
 static int promote(struct promotion *p)
 {
-    int rv = EXIT_OK;
+    int rv = mirrors_describe(p->cli, p->name, &p->before);
 
-    if (p->args->force) {
+    if (rv == EXIT_OK && p->args->force) {
+        if (!p->cli->json) {
+            readiness_print(p->cli, stderr, p->before->mirrors[0]->readiness);
+        }
+        message_free(p->before);
+        p->before = NULL; /* the question may stay open for long */
         rv = cli_confirm_at_terminal(p->cli, p->args->yes, "Lose what was not copied, and promote mirror", p->name);
     }
-    if (rv == EXIT_OK) {
+    if (rv == EXIT_OK && p->before == NULL) {
         rv = mirrors_describe(p->cli, p->name, &p->before);
     }
     if (rv == EXIT_OK) {
@@ -375,6 +421,7 @@ static int run_promote(struct cli *cli, const struct command *command, int argc,
     json_decref(p.chosen);
     message_free(p.before);
     message_free(p.now);
+    message_free(p.last_report);
     return rv;
 }
 
@@ -385,7 +432,9 @@ const struct command command_mirror_promote = {
     .examples = "  cairn mirror promote old\n  cairn mirror promote old --topics 'orders.*'\n"
                 "  cairn mirror promote old --force\n",
     .notes = "First deny writes at the source and stop its consumers. The promotion waits until the source has had no "
-             "new record for 10 seconds, no transaction is open, and the groups have no members there. It cannot be "
+             "new record for 10 seconds, no transaction is open, the groups have no members there, and nothing "
+             "else in the readiness report (cairn mirror check NAME) can lose or repeat data. Without --wait, the "
+             "command exits with 1 if that needs an operator. A promotion cannot be "
              "undone. Promote topics together that share transactions or consumer groups.",
     .args = promote_table,
     .run = run_promote,

@@ -80,6 +80,7 @@ struct setup {
     Cairn__Native__CheckMirrorResponse *seen; /* NULL: the source was not asked */
     char *schemas;                            /* NULL: no registry is named */
     size_t n_schemas;
+    Cairn__Native__DescribeMirrorsResponse *status; /* of the mirror that is checked; NULL: it is only planned */
 };
 
 static void setup_close(struct setup *s)
@@ -90,6 +91,7 @@ static void setup_close(struct setup *s)
     }
     message_free(s->request);
     message_free(s->seen);
+    message_free(s->status);
     connection_close(&s->connection);
     free(s->schemas);
 }
@@ -292,11 +294,13 @@ static int print_check(const struct setup *s, int64_t free_bytes)
 {
     const Cairn__Native__CheckMirrorResponse *seen = s->seen;
     char sizes[3][HUMAN_SIZE];
-    int rv = has_errors(seen) ? EXIT_FAILED : EXIT_OK;
+    const MirrorReadiness *report = s->status != NULL ? s->status->mirrors[0]->readiness : NULL;
+    int rv = has_errors(seen) || (report != NULL && strcmp(report->state, "blocked") == 0) ? EXIT_FAILED : EXIT_OK;
 
     if (s->cli->json) {
         json_t *document = message_json(seen);
 
+        json_object_set_new(document, "readiness", readiness_json(report));
         json_object_set_new(document, "disk_bytes_needed", known_json(bytes_needed(s)));
         json_object_set_new(document, "disk_bytes_free", known_json(free_bytes));
         json_object_set_new(document, "schemas", known_json(s->schemas != NULL ? (int64_t)s->n_schemas : -1));
@@ -313,11 +317,13 @@ static int print_check(const struct setup *s, int64_t free_bytes)
     printf("Disk:     %s needed for %u replica%s; %s free\n\n", known_bytes(bytes_needed(s), sizes[1]),
            seen->replication, plural(seen->replication), known_bytes(free_bytes, sizes[2]));
     mirrors_print_notes(s->cli, stdout, seen->notes, seen->n_notes, CAIRN_SEVERITY_NOTE);
+    readiness_print(s->cli, stdout, report);
     return rv;
 }
 
 static int check(struct setup *s, const char *name)
 {
+    uint64_t begin_ns = clock_ns();
     int64_t free_bytes = -1;
     int rv = cli_open(s->cli);
 
@@ -332,6 +338,9 @@ static int check(struct setup *s, const char *name)
     }
     if (rv == EXIT_OK) {
         rv = ask_free_space(s->cli, &free_bytes);
+    }
+    if (rv == EXIT_OK && name != NULL) {
+        rv = readiness_await(s->cli, name, begin_ns, &s->status);
     }
     if (rv != EXIT_OK) {
         return rv;
@@ -502,7 +511,8 @@ const struct command command_mirror_check = {
                 "  cairn mirror check --source-config client.properties --topics 'orders.*'\n"
                 "  cairn mirror check old\n",
     .notes = "A node of this cluster connects to the source, and nothing is changed on either side. With NAME, the "
-             "settings of that mirror are checked. The command exits with 1 if it finds an error.",
+             "settings of that mirror are checked, and a new readiness report says what would stop its promotion. The "
+             "command exits with 1 if it finds an error.",
     .args = check_table,
     .run = run_check,
 };

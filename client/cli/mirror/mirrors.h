@@ -3,6 +3,8 @@
 #ifndef CAIRN_CLI_MIRROR_MIRRORS_H
 #define CAIRN_CLI_MIRROR_MIRRORS_H
 
+#include <jansson.h>
+
 #include "client/cli/cli.h"
 #include "client/src/admin/admin_mirror.h"
 
@@ -33,5 +35,18 @@ bool mirrors_is_left_out(const MirrorStatus *mirror, const Cairn__Native__Mirror
 void mirrors_warn_of_left_out(const MirrorStatus *mirror, const char *consequence);
 void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirrorsResponse *all);
 void mirrors_print_status(const struct cli *cli, const MirrorStatus *mirror, bool partitions);
+
+/* ---- readiness.c. A report is NULL if all topics are promoted, or the cluster is too old to have one ---- */
+
+typedef Cairn__Native__MirrorReadiness MirrorReadiness;
+
+/* Whether all of the report was computed after @since_ns, by clock_ns(). */
+bool readiness_is_newer(const MirrorReadiness *report, uint64_t since_ns);
+/* Like mirrors_describe(), but waits a while for a report that is newer than @since_ns. */
+int readiness_await(struct cli *cli, const char *name, uint64_t since_ns, Cairn__Native__DescribeMirrorsResponse **all);
+/* Whether the report repeats @note of the mirror's status. */
+bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__MirrorNote *note);
+void readiness_print(const struct cli *cli, FILE *out, const MirrorReadiness *report);
+json_t *readiness_json(const MirrorReadiness *report);
 
 #endif

@@ -32,6 +32,9 @@ static void print_equal_notes(const struct cli *cli, FILE *out, Note *const *not
 
     fprintf(out, "%s: %s.\n", out == stdout ? coloured(cli, colour, severity, word) : severity,
             escaped(notes[0]->text));
+    if (notes[0]->remedy[0] != '\0') {
+        fprintf(out, "  To fix it, %s.\n", escaped(notes[0]->remedy));
+    }
     if (notes[0]->topic[0] == '\0') {
         return;
     }
@@ -131,10 +134,11 @@ static void print_status_notes(const struct cli *cli, const MirrorStatus *m)
     size_t n = 0;
 
     for (size_t i = 0; shown != NULL && i < m->n_notes; i++) {
-        if (!is_redundant(m, m->notes[i])) {
+        if (!is_redundant(m, m->notes[i]) && !readiness_has_note(m->readiness, m->notes[i])) {
             shown[n++] = m->notes[i];
         }
     }
+    printf("%s", n > 0 ? "\n" : "");
     mirrors_print_notes(cli, stdout, shown, n, CAIRN_SEVERITY_NOTE);
     free((void *)shown);
 }
@@ -313,6 +317,6 @@ void mirrors_print_status(const struct cli *cli, const MirrorStatus *m, bool par
         print_topics(cli, m);
     }
     print_problems(m, partitions ? SIZE_MAX : PROBLEMS_MAX);
-    printf("%s", m->n_notes > 0 ? "\n" : "");
     print_status_notes(cli, m);
+    readiness_print(cli, stdout, m->readiness);
 }

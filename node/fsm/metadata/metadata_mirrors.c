@@ -53,12 +53,22 @@ const struct metadata_mirror *metadata_fsm_mirror_named(const struct metadata_fs
     return NULL;
 }
 
+static struct retired_topic *find_name(struct retired_topic *names, const char *topic)
+{
+    struct retired_topic *found;
+
+    HASH_FIND_STR(names, topic, found);
+    return found;
+}
+
 bool metadata_mirror_retired(const struct metadata_mirror *mirror, const char *topic)
 {
-    struct retired_topic *retired;
+    return find_name(mirror->retired, topic) != NULL;
+}
 
-    HASH_FIND_STR(mirror->retired, topic, retired);
-    return retired != NULL;
+bool metadata_mirror_reserves(const struct metadata_mirror *mirror, const char *topic)
+{
+    return find_name(mirror->reserved, topic) != NULL;
 }
 
 int metadata_check_mirror(const Cairn__Native__MirrorSpec *spec, char *text)
@@ -119,16 +129,22 @@ static struct metadata_mirror *add_mirror(struct metadata_fsm *m, uint64_t id, c
     return mirror;
 }
 
-static void free_mirror(struct metadata_mirror *mirror)
+static void free_names(struct retired_topic *names)
 {
-    struct retired_topic *retired = mirror->retired;
+    struct retired_topic *retired = names;
 
-    HASH_CLEAR(hh, mirror->retired);
+    HASH_CLEAR(hh, names);
     while (retired != NULL) {
         struct retired_topic *next = retired->hh.next;
         free(retired);
         retired = next;
     }
+}
+
+static void free_mirror(struct metadata_mirror *mirror)
+{
+    free_names(mirror->retired);
+    free_names(mirror->reserved);
     cairn__native__mirror_spec__free_unpacked(mirror->spec, NULL);
     free(mirror);
 }
@@ -140,12 +156,12 @@ void metadata_mirrors_free(struct metadata_fsm *m)
     }
 }
 
-static int retire(struct metadata_mirror *mirror, const char *name)
+static int add_name(struct retired_topic **names, const char *name)
 {
     size_t size = strlen(name) + 1;
     struct retired_topic *retired;
 
-    if (metadata_mirror_retired(mirror, name)) {
+    if (find_name(*names, name) != NULL) {
         return 0;
     }
     retired = calloc(1, sizeof *retired + size);
@@ -153,7 +169,7 @@ static int retire(struct metadata_mirror *mirror, const char *name)
         return ERR_NOMEM;
     }
     memcpy(retired->name, name, size);
-    HASH_ADD_STR(mirror->retired, name, retired);
+    HASH_ADD_STR(*names, name, retired);
     if (retired->hh.tbl == NULL) {
         free(retired);
         return ERR_NOMEM;
@@ -382,7 +398,12 @@ void metadata_mirror_topic_created(struct metadata_fsm *m, struct metadata_topic
                                    const Cairn__Native__MirroredTopic *from, uint64_t index)
 {
     struct metadata_mirror *mirror = find(m, from->mirror);
+    struct retired_topic *reserved = find_name(mirror->reserved, t->name);
 
+    if (reserved != NULL) {
+        HASH_DELETE(hh, mirror->reserved, reserved);
+        free(reserved);
+    }
     mirror->topics_revision = index;
     t->mirroring.mirror = mirror;
     t->mirroring.state = mirror->state;
@@ -398,11 +419,16 @@ void metadata_mirror_topic_changed(struct metadata_fsm *m, const struct metadata
 
 int metadata_mirror_topic_deleted(struct metadata_fsm *m, const struct metadata_topic *t, uint64_t index)
 {
+    struct metadata_mirror *mirror = t->mirroring.mirror != NULL ? find(m, t->mirroring.mirror->id) : NULL;
+
     metadata_mirror_topic_changed(m, t, index);
-    if (t->mirroring.mirror == NULL || t->mirroring.state != MIRROR_PROMOTED) {
+    if (mirror == NULL) {
         return 0;
     }
-    return retire(find(m, t->mirroring.mirror->id), t->name);
+    if (t->mirroring.state == MIRROR_PROMOTED) {
+        return add_name(&mirror->retired, t->name);
+    }
+    return metadata_fsm_version(m) >= MIRROR_READINESS_VERSION ? add_name(&mirror->reserved, t->name) : 0;
 }
 
 /* ---- snapshots and digest ---- */
@@ -413,12 +439,16 @@ int metadata_mirror_encode(const struct metadata_mirror *mirror, struct snapshot
     Cairn__Native__MirrorItem out = CAIRN__NATIVE__MIRROR_ITEM__INIT;
     int rv;
 
-    out.retired = (char **)calloc(HASH_COUNT(mirror->retired) + 1, sizeof *out.retired);
+    out.retired = (char **)calloc(HASH_COUNT(mirror->retired) + HASH_COUNT(mirror->reserved) + 1, sizeof *out.retired);
     if (out.retired == NULL) {
         return ERR_NOMEM;
     }
     for (struct retired_topic *retired = mirror->retired; retired != NULL; retired = retired->hh.next) {
         out.retired[out.n_retired++] = retired->name;
+    }
+    out.reserved_names = out.retired + out.n_retired;
+    for (struct retired_topic *reserved = mirror->reserved; reserved != NULL; reserved = reserved->hh.next) {
+        out.reserved_names[out.n_reserved_names++] = reserved->name;
     }
     out.id = mirror->id;
     out.spec = mirror->spec;
@@ -452,7 +482,10 @@ int metadata_mirror_restore(struct metadata_fsm *m, const Cairn__Native__MirrorI
     mirror->state = from->state;
     mirror->created_ms = from->created_ms;
     for (size_t i = 0; i < from->n_retired && rv == 0; i++) {
-        rv = retire(mirror, from->retired[i]);
+        rv = add_name(&mirror->retired, from->retired[i]);
+    }
+    for (size_t i = 0; i < from->n_reserved_names && rv == 0; i++) {
+        rv = add_name(&mirror->reserved, from->reserved_names[i]);
     }
     return rv;
 }
@@ -529,6 +562,9 @@ uint32_t metadata_mirrors_digest(const struct metadata_fsm *m, uint32_t crc)
         crc = digest.crc;
         for (const struct retired_topic *retired = mirror->retired; retired != NULL; retired = retired->hh.next) {
             crc = crc32c(crc, retired->name, strlen(retired->name) + 1);
+        }
+        for (const struct retired_topic *reserved = mirror->reserved; reserved != NULL; reserved = reserved->hh.next) {
+            crc = ~crc32c(crc, reserved->name, strlen(reserved->name) + 1);
         }
     }
     return crc;

@@ -36,7 +36,8 @@ struct metadata_mirror {
     /* Of the mirror as a whole. New topics start in this state, and a promoted mirror gets none. */
     enum mirror_state state;
     int64_t created_ms;
-    struct retired_topic *retired; /* see metadata_mirror_retired() */
+    struct retired_topic *retired;  /* see metadata_mirror_retired() */
+    struct retired_topic *reserved; /* see metadata_mirror_reserves() */
 };
 
 /* A part of every topic. Zeroed: it was never mirrored. */
@@ -70,6 +71,8 @@ const struct metadata_mirror *metadata_fsm_mirror_named(const struct metadata_fs
 
 /* Whether a topic of this name was promoted and then deleted here. The mirror does not create it again. */
 bool metadata_mirror_retired(const struct metadata_mirror *mirror, const char *topic);
+/* Whether a topic of this name was deleted here while it followed the source, and has not been created again. */
+bool metadata_mirror_reserves(const struct metadata_mirror *mirror, const char *topic);
 
 /* For proposers; it runs again on apply. Errors, with @text: ERR_INVALID. */
 int metadata_check_mirror(const Cairn__Native__MirrorSpec *spec, char *text) MUST_USE;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/queue_rules.h"
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
 #include "proto/tls/tls_name.h"
@@ -158,6 +159,10 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     case CLUSTER_CONFIG_OFFSETS_PARTITIONS:
         return veto_coordinators(c, change->value);
     default:
+        if (id < CLUSTER_CONFIGS && cluster_config_rows[id].topic_key != NULL) {
+            return mirror_check_new_default(service_metadata(c->service), cluster_config_rows[id].topic_key,
+                                            change->value, c->text);
+        }
         return 0;
     }
 }

@@ -8,6 +8,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/service/admin/admin_internal.h"
+#include "node/service/admin/mirror_ownership.h"
 
 #define LEADER_POLL_MS 10 /* how often to check, while a new topic's leaders are awaited */
 
@@ -336,6 +337,9 @@ static void create_known(struct cluster_barrier *barrier, int error)
     /* A topic that exists is reported as such, whatever its configs are: callers take that error for success. */
     if (rv == 0 && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL) {
         rv = service_topic_check_configs(t, false); /* only now: old metadata has an old cluster version */
+    }
+    if (rv == 0 && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL) {
+        rv = mirror_check_new_name(service_metadata(s), t->name, t->automatic, t->text);
     }
     if (rv == 0) {
         rv = control_place_topic(s->control, t->name, t->partitions, t->replication, &command, t->text);

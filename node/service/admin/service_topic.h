@@ -40,6 +40,7 @@ struct service_topic {
     const uint32_t *nodes;
     uint32_t nodes_partitions;
     bool validate_only;
+    bool automatic;          /* create: a client has only asked for the topic's metadata */
     bool purge;              /* delete: the topic does not stay restorable */
     bool over_quota_allowed; /* the client does not know ERR_THROTTLED; its door makes it wait afterwards */
     uint32_t timeout_ms;     /* of this verb alone; 0: until the context's deadline */

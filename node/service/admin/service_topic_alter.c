@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/service/admin/admin_internal.h"
+#include "node/service/admin/mirror_ownership.h"
 
 /* NULL: the topic does not exist, and @t was answered. */
 static const struct metadata_topic *topic_of(struct service_topic *t)
@@ -42,6 +43,9 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
 
     if (rv == 0 && topic_of(t) == NULL) {
         return;
+    }
+    if (rv == 0) {
+        rv = mirror_check_new_partitions(metadata_fsm_topic(service_metadata(s), &t->topic_id), t->partitions, t->text);
     }
     if (rv == 0) {
         rv = control_place_partitions(s->control, &t->topic_id, t->partitions, &command, t->text);
@@ -118,12 +122,17 @@ static void alter_known(struct cluster_barrier *barrier, int error)
 
     if (rv != 0) {
         service_topic_finish(t, rv, NULL);
-    } else if (topic_of(t) != NULL) {
-        if (t->validate_only || t->n_configs == 0) {
-            service_topic_finish(t, 0, NULL);
-        } else {
-            propose_configs(t);
-        }
+        return;
+    }
+    const struct metadata_topic *topic = topic_of(t);
+    if (topic == NULL) {
+        return;
+    }
+    rv = mirror_check_config_changes(topic, t->configs, t->n_configs, t->text);
+    if (rv != 0 || t->validate_only || t->n_configs == 0) {
+        service_topic_finish(t, rv, NULL);
+    } else {
+        propose_configs(t);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/admin_internal.h"
+#include "node/service/admin/mirror_ownership.h"
 
 int64_t service_purge_time_ms(const struct service *s, const struct metadata_topic *t)
 {
@@ -86,6 +87,9 @@ static int check_name(struct service_undelete *u, const char *name)
 
     if (rv == 0 && strcmp(name, t->name) != 0) { /* the new name may have other readers */
         rv = service_authorize_as(t->service, t->ctx, ACL_READ, ACL_TOPIC, t->name);
+    }
+    if (rv == 0) { /* first, because --replace deletes the topic after ERR_TOPIC_EXISTS */
+        rv = mirror_check_new_name(m, name, false, t->text);
     }
     if (rv == 0 && (metadata_fsm_topic_named(m, name) != NULL || offsets_topic_owns_name(m, name))) {
         snprintf(

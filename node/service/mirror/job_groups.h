@@ -19,10 +19,12 @@ struct job_group {
     uint64_t digest; /* of its name and offsets */
     bool to_store;   /* job_store_groups() takes it, and clears this on success */
     bool refused;    /* ... or sets this */
+    uint32_t n_here;   /* how many offsets it has in this cluster (job_compare_local_state()) */
 };
 
 struct job_groups {
     struct job_group *first; /* those that have offsets in the round's topics, or unstable ones */
+    bool here_known;         /* each group's @n_here is */
     /* of job_store_groups() */
     struct job_group *next;
     uint32_t attempts;

@@ -7,6 +7,7 @@
 
 #include "node/service/mirror/job_groups.h"
 #include "node/service/mirror/mirror_progress.h"
+#include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/offsets_wait.h"
 #include "node/service/service_internal.h"
 
@@ -70,7 +71,7 @@ static void choose_groups(struct task *task)
     for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         bool known =
             c->n_stored > 0 && bsearch(&g->digest, c->stored, c->n_stored, sizeof *c->stored, by_digest) != NULL;
-        g->to_store = g->n_offsets > 0 && !known;
+        g->to_store = g->n_offsets > 0 && (!known || mirror_readiness_misses_offsets(round, g->name));
         any = any || g->to_store;
     }
     if (!any && c->wait.n_left_behind == 0) {

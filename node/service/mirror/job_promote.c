@@ -1,14 +1,15 @@
-/* The job that promotes the topics in MIRROR_PROMOTING when nothing can be lost. Its decision is a command of the
- * metadata, after which the partitions' leaders go on (node/shard/mirror/promotion.h).
+/* The job that promotes the topics in MIRROR_PROMOTING when nothing in their readiness report blocks it
+ * (mirror_readiness.h). Its decision is a command of the metadata, after which the partitions' leaders go on
+ * (node/shard/mirror/promotion.h).
  *
  * Cairn cannot fence another cluster. So it takes the source as stopped when nothing has changed there for a while. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "node/fsm/access/access_state.h"
 #include "node/service/mirror/job_groups.h"
 #include "node/service/mirror/mirror_progress.h"
+#include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_internal.h"
 #include "proto/base/mutant.h"
 
@@ -60,66 +61,12 @@ static void list_topics(struct task *task)
 
     state->previous_since_ms = state->since_ms;
     state->since_ms = 0;
+    round->notes_max = READINESS_NOTES_MAX;
     round_list_topics(round, MIRROR_PROMOTION_WAITS, is_promoting);
     round_start(round, round->n_topics > 0 || round_mirror(round)->state == MIRROR_PROMOTING);
 }
 
 /* ---- what it waits for ---- */
-
-static void check_partition(struct mirror_round *round, const struct job_partition *p)
-{
-    const char *name = p->topic->name;
-    int number = p->number;
-
-    if (p->source_end < 0) {
-        round_wait(round, name, number, "the end of %s-%d at the source is not known", name, number);
-    } else if (p->here.group == 0) {
-        round_wait(round, name, number, "%s-%d has no leader in this cluster", name, number);
-    } else if (p->here.end < p->source_end && !MUTANT(PROMOTE_WITH_LAG)) {
-        round_wait(round, name, number, "%s-%d is %" PRId64 " records behind the source%s", name, number,
-                   p->source_end - p->here.end, round_mirror(round)->spec->paused ? ", and the mirror is paused" : "");
-    } else if (p->here.end > p->source_end) {
-        round_wait(
-            round, name, number,
-            "%s-%d is still being written at the source, or the source has lost records: it ended at offset %" PRId64
-            " there, and ends at %" PRId64 " here",
-            name, number, p->source_end, p->here.end);
-    } else if (p->here.open_producer >= 0) {
-        round_wait(round, name, number, "producer %" PRId64 " has a transaction open in %s-%d at the source",
-                   p->here.open_producer, name, number);
-    }
-}
-
-static void check_topic(struct mirror_round *round, const struct job_topic *t)
-{
-    if (t->source == JOB_SOURCE_GONE) {
-        round_wait(
-            round, t->name, -1,
-            "topic \"%s\" was deleted%s at the source, so its copy cannot be compared: promote it with --force%s",
-            t->name, t->recreated ? " and created again" : "",
-            t->recreated ? " to keep the old records, or delete it here to copy the new topic" : "");
-        return;
-    }
-    if (t->n_source_partitions > t->n_partitions) {
-        round_wait(round, t->name, -1,
-                   "topic \"%s\" has %" PRIu32 " partitions at the source, and only %" PRIu32 " here", t->name,
-                   t->n_source_partitions, t->n_partitions);
-    }
-    for (uint32_t i = 0; i < t->n_partitions; i++) {
-        check_partition(round, &t->partitions[i]);
-    }
-}
-
-static void check_group(struct mirror_round *round, const struct job_group *g)
-{
-    if (g->has_members) {
-        round_wait(round, NULL, -1, "group \"%.200s\" still has members at the source: stop its consumers",
-                   g->name.data);
-    } else if (g->unstable) {
-        round_wait(round, NULL, -1, "an open transaction at the source commits offsets of group \"%.200s\"",
-                   g->name.data);
-    }
-}
 
 static uint64_t digest_source(const struct mirror_round *round)
 {
@@ -177,39 +124,11 @@ static void name_written_topics(struct mirror_round *round)
 
 static void warn_of_groups(struct mirror_round *round)
 {
-    bool members_unknown = false;
-
     for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         if (g->other != NULL) {
             round_note(round, WARNING, NULL, -1,
                        "group \"%.200s\" also reads topic \"%.200s\", which this promotion leaves out", g->name.data,
                        g->other);
-        }
-        members_unknown = members_unknown || !g->members_known;
-    }
-    if (members_unknown) {
-        round_note(round, WARNING, NULL, -1,
-                   "the source is too old to tell whether groups have members: stop all consumers");
-    }
-}
-
-/* The rule with which an operator stops the producers at the source may have been copied. */
-static void warn_of_rules(struct mirror_round *round)
-{
-    const struct access_list *rules = &metadata_fsm_access(service_metadata(round->service))->tables[ACCESS_ACLS];
-
-    for (size_t i = 0; i < rules->n; i++) {
-        const Acl *rule = (const Acl *)rules->items[i];
-        if (!rule->deny || rule->resource != ACL_TOPIC || !acl_covers_operation(rule, ACL_WRITE)) {
-            continue;
-        }
-        for (uint32_t k = 0; k < round->n_topics; k++) {
-            const char *name = round->topics[k].name;
-            if (acl_covers_name(rule, name)) {
-                round_note(round, WARNING, name, -1,
-                           "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"", rule->user, name);
-                break;
-            }
         }
     }
 }
@@ -235,20 +154,17 @@ static void check_quiet(struct mirror_round *round)
 static void check(struct task *task)
 {
     struct mirror_round *round = task->state;
+    const struct promoting *state = round->state;
 
     name_written_topics(round);
     for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
-        check_group(round, g);
         g->to_store = !MUTANT(PROMOTE_WITHOUT_OFFSETS);
-    }
-    for (uint32_t i = 0; i < round->n_topics; i++) {
-        check_topic(round, &round->topics[i]);
     }
     if (!round->incomplete) {
         check_quiet(round);
     }
+    mirror_readiness_add_other_jobs(round, round->incomplete ? 0 : state->since_ms + QUIET_MS);
     warn_of_groups(round);
-    warn_of_rules(round);
     if (round->incomplete) {
         job_end_round(round->task);
     }
@@ -315,10 +231,7 @@ static void decide(struct task *task)
 
 static const struct job_step steps[] = {
     {"list_topics", list_topics},
-    {"read_topics", job_read_topics},
-    {"read_groups", job_read_groups},
-    {"read_ends", job_read_ends},
-    {"read_positions", job_read_positions},
+    MIRROR_COMPARISON_STEPS,
     {"check", check},
     {"skip_finished_records", skip_finished_records},
     {"store_groups", job_store_groups},

@@ -395,7 +395,7 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
         NOTE(c, MIRROR_ERROR, "source_not_supported", t->name, "The topic cannot be copied: %s", config.why);
     }
     for (int32_t i = 0; i < result->configs_count; i++) {
-        if (mirror_judge_config(&result->configs[i], &config) == MIRROR_CONFIG_REFUSED) {
+        if (mirror_judge_config(&result->configs[i], &config) != MIRROR_CONFIG_IGNORED && config.why[0] != '\0') {
             NOTE(c, MIRROR_WARNING, "config_not_copied", t->name, "The config %s is %s", config.key, config.why);
         }
     }

@@ -6,6 +6,7 @@
 
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_progress.h"
+#include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/mirror_run.h"
 #include "node/service/service_internal.h"
 #include "node/shard/partition/partition_lag.h"
@@ -27,7 +28,7 @@ Cairn__Native__MirrorNote *mirror_add_note(void *message, enum mirror_severity s
                                            const char *topic, const char *format, ...)
 {
     Cairn__Native__MirrorNote *note = message_add(message, "notes");
-    char text[2 * ERRMSG_SIZE];
+    char text[3 * ERRMSG_SIZE];
     va_list args;
 
     if (note == NULL) {
@@ -260,6 +261,7 @@ static void describe(struct description *d)
     service_mirror_partitions(s, d->mirror->spec->name, add_following, d);
     service_mirror_notes(s, d->mirror->spec->name, add_note, d);
     service_mirror_job_notes(s, d->mirror, add_note, d);
+    d->failed |= mirror_readiness_report(s, d->mirror, &d->out->readiness) != 0;
     d->out->offsets_age_ms = service_mirror_offsets_age_ms(s, d->mirror);
 }
 

@@ -84,7 +84,9 @@ static void __attribute__((format(printf, 4, 5))) note(struct mirror_discovery *
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (count <= NOTES_MAX) {
+    if (count <= NOTES_MAX && strcmp(code, "config_not_copied") != 0 && strcmp(code, "topic_not_copied") != 0) {
+        round_block(d->round, code, topic, -1, "%s", text);
+    } else if (count <= NOTES_MAX) {
         round_note(d->round, code, topic, -1, "%s", text);
     } else if (count == NOTES_MAX + 1) {
         round_note(d->round, code, "", -1, "there are more problems; only the first %d are listed", NOTES_MAX);
@@ -124,6 +126,8 @@ static void change_committed(struct task *task, int error, const struct metadata
     if (error != 0 && !err_retriable(error) && error != ERR_REFUSED) {
         note(d, "topic_refused", d->topic, "cannot be created or changed here: %s",
              reply->text[0] != '\0' ? reply->text : err_text(error));
+    } else if (error != 0) {
+        d->round->incomplete = true;
     }
 }
 
@@ -172,9 +176,12 @@ static void find_changes(struct mirror_discovery *d, const struct metadata_topic
     for (int32_t i = 0; i < from->configs_count && out->n < METADATA_CONFIGS_MAX; i++) {
         struct mirror_config *c = &out->items[out->n];
         enum mirror_config_verdict verdict = judge_for_topic(t, &from->configs[i], c);
-        if (verdict == MIRROR_CONFIG_REFUSED) {
+        if (verdict == MIRROR_CONFIG_REFUSED && mirror_config_keeps_records(c->key)) {
+            round_block(d->round, "config_not_copied", d->topic, -1, "%s", c->why);
+        } else if (verdict != MIRROR_CONFIG_IGNORED && c->why[0] != '\0') {
             note(d, "config_not_copied", d->topic, "%s", c->why);
-        } else if (verdict == MIRROR_CONFIG_COPIED && must_set(service_metadata(d->service), t, c)) {
+        }
+        if (verdict == MIRROR_CONFIG_COPIED && must_set(service_metadata(d->service), t, c)) {
             cairn__command__setting__init(&out->settings[out->n]);
             out->settings[out->n].key = c->key;
             out->settings[out->n].value = c->value;
@@ -356,6 +363,8 @@ static bool needs_configs(struct mirror_discovery *d, const struct metadata_mirr
     } else if (from->error_code != 0 && !kafka_error_retriable(from->error_code)) {
         note(d, "source_error", d->topic, "not copied: the source answers Metadata with %s",
              kafka_error_name(from->error_code));
+    } else if (from->error_code != 0) {
+        d->round->incomplete = true;
     }
     return t == NULL && from->error_code == 0 && from->partitions_count > 0;
 }
@@ -454,7 +463,7 @@ static void topics_received(struct task *task, struct mirror_request *r)
     for (uint32_t i = 0; i < d->job.notes.n; i++) { /* the topics that were left out are still missing */
         const struct mirror_note *n = &d->job.notes.items[i];
         if (n->topic[0] != '\0') {
-            round_note(d->round, n->code, n->topic, -1, "%s", n->text);
+            (n->blocks ? round_block : round_note)(d->round, n->code, n->topic, -1, "%s", n->text);
         }
     }
 }

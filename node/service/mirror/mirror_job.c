@@ -12,13 +12,13 @@
 
 /* ---- notes ---- */
 
-void round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
-                ...)
+static void __attribute__((format(printf, 6, 0))) add_note(struct mirror_round *round, bool blocks, const char *code,
+                                                           const char *topic, int32_t partition, const char *format,
+                                                           va_list args)
 {
     struct mirror_notes *notes = &round->notes;
     bool wanted = code != NULL && notes->n < round->notes_max;
     struct mirror_note *items = wanted ? realloc(notes->items, (notes->n + 1) * sizeof *items) : NULL;
-    va_list args;
 
     if (items == NULL) {
         return;
@@ -28,8 +28,28 @@ void round_note(struct mirror_round *round, const char *code, const char *topic,
     note->code = code;
     note->partition = partition;
     (void)snprintf(note->topic, sizeof note->topic, "%s", topic == NULL ? "" : topic);
-    va_start(args, format);
     (void)vsnprintf(note->text, sizeof note->text, format, args);
+    note->blocks = blocks;
+}
+
+void round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
+                ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    add_note(round, false, code, topic, partition, format, args);
+    va_end(args);
+}
+
+void round_block(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
+                 ...)
+{
+    va_list args;
+
+    round->incomplete = true;
+    va_start(args, format);
+    add_note(round, true, code, topic, partition, format, args);
     va_end(args);
 }
 
@@ -53,6 +73,7 @@ void round_show_notes(struct mirror_round *round)
 
     free(job->notes.items);
     job->notes = round->notes;
+    job->notes.incomplete = round->incomplete;
     round->notes = (struct mirror_notes){0};
 }
 
@@ -210,6 +231,7 @@ void mirror_round_init(struct task *t)
                                    .job = job_of(t),
                                    .state = job_state(t),
                                    .began_ms = env_now_ms(service_env(t->service)),
+                                   .rounds_before = job_of(t)->status.rounds,
                                    .notes_max = NOTES_MAX};
     arena_init(&round->arena, ROUND_MAX_BYTES);
 }
@@ -220,6 +242,10 @@ void mirror_round_stop(struct task *t)
 
     if (t->status == TASK_FINISHED && !round->keeps_notes) {
         round_show_notes(round);
+    }
+    if (t->status == TASK_FINISHED) { /* job_restart_round() also finishes it, but does not count it */
+        bool reached_end = round->job->status.rounds > round->rounds_before;
+        ((struct mirror_job *)round->state)->compared_ms = reached_end ? MAX(round->began_ms, 1) : 0;
     }
 }
 

@@ -49,8 +49,10 @@ struct mirror_notes {
         char topic[METADATA_NAME_MAX + 1];
         int32_t partition;
         char text[2 * ERRMSG_SIZE];
+        bool blocks; /* it stops a promotion without force (mirror_readiness.h) */
     } *items;
     uint32_t n;
+    bool incomplete; /* that of their round */
 };
 
 /* The first member of each job's instance state. */
@@ -60,6 +62,7 @@ struct mirror_job {
     uint64_t revision;         /* of the mirror, when the last round began */
     bool idle;                 /* there are no rounds until the mirror changes */
     struct mirror_notes notes; /* of the last round, or as round_show_notes() left them */
+    uint64_t compared_ms;      /* when the last round began that has reached its end; 0: there was none */
 };
 
 /* The state of a round. What it points at is in its memory. */
@@ -70,8 +73,9 @@ struct mirror_round {
     void *state;      /* the instance's */
     const char *code; /* of the notes that say why the round is incomplete; NULL: it has none */
     uint64_t began_ms;
+    uint64_t rounds_before; /* that the job had ended then */
     uint64_t topics_revision;
-    bool incomplete;          /* round_wait() or round_fail() was called */
+    bool incomplete;          /* round_block(), round_wait() or round_fail() was called */
     struct job_topic *topics; /* sorted by name */
     uint32_t n_topics;
     struct job_partition *partitions; /* topic by topic */
@@ -121,8 +125,11 @@ char *round_text(struct mirror_round *round, struct kafka_string text);
 /* @topic may be NULL, and @partition -1. */
 void round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
                 ...) __attribute__((format(printf, 5, 6)));
-/* Both mark the round as incomplete, with a note of its code. Only the second is a failure in the job's status. */
-#define round_wait(round, ...) ((round)->incomplete = true, round_note(round, (round)->code, __VA_ARGS__))
+/* The same for something that can lose or repeat data. It marks the round as incomplete, and stops a promotion. */
+void round_block(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
+                 ...) __attribute__((format(printf, 5, 6)));
+/* Both are round_block() with the round's code. Only the second is a failure in the job's status. */
+#define round_wait(round, ...) round_block(round, (round)->code, __VA_ARGS__)
 void round_fail(struct mirror_round *round, const char *topic, int32_t partition, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* The notes so far replace the older ones. The end of a round does the same. */

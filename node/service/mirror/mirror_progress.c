@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "node/service/mirror/mirror_job.h"
+#include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/mirror_run.h"
 #include "node/service/mirror/offsets_wait.h"
 #include "node/service/service_internal.h"
@@ -56,26 +56,45 @@ static bool is_promoting(const struct service *s, const struct metadata_mirror *
     return mirror->state == MIRROR_PROMOTING;
 }
 
+/* Returns whether one of them says what the promotion waits for. */
+static bool list_promotion_notes(const struct mirror_job *job, mirror_note_cb each, void *data)
+{
+    char text[3 * ERRMSG_SIZE];
+    bool explained = false;
+
+    for (uint32_t i = 0; job != NULL && i < job->notes.n; i++) {
+        const struct mirror_note *note = &job->notes.items[i];
+        const char *remedy = mirror_readiness_remedy(note);
+        (void)snprintf(text, sizeof text, "%s%s%s", note->text, remedy[0] != '\0' ? ". To fix it, " : "", remedy);
+        each(data, note->blocks ? MIRROR_PROMOTION_WAITS : "promotion_warning", note->topic, note->partition, text);
+        explained = explained || note->blocks;
+    }
+    return explained;
+}
+
+/* Of the comparison, only what needs an operator is a problem: a standby always lags, and its source has consumers. */
+static void list_notes(const struct job_kind *kind, const struct mirror_job *job, mirror_note_cb each, void *data)
+{
+    for (uint32_t i = 0; job != NULL && i < job->notes.n; i++) {
+        const struct mirror_note *note = &job->notes.items[i];
+        if (kind != &mirror_readiness_job || mirror_readiness_is_problem(note)) {
+            each(data, note->code, note->topic, note->partition, note->text);
+        }
+    }
+}
+
 void service_mirror_job_notes(const struct service *s, const struct metadata_mirror *mirror, mirror_note_cb each,
                               void *data)
 {
-    static const struct job_kind *const kinds[] = {&mirror_offsets_job, &mirror_promotion_job, &mirror_watch_job,
-                                                   &mirror_acls_job};
-    bool promoting = cluster_leads_metadata(s->cluster) && is_promoting(s, mirror);
-    bool explained = false;
-
-    for (size_t k = 0; k < sizeof kinds / sizeof kinds[0]; k++) {
-        const struct mirror_job *job = mirror_job_state(s, kinds[k], mirror);
-        bool counts = job != NULL && (promoting || kinds[k] != &mirror_promotion_job);
-        for (uint32_t i = 0; counts && i < job->notes.n; i++) {
-            const struct mirror_note *note = &job->notes.items[i];
-            each(data, note->code, note->topic, note->partition, note->text);
-            explained = explained || strcmp(note->code, MIRROR_PROMOTION_WAITS) == 0;
+    for (const struct job_kind *const *kind = job_kinds; *kind != NULL; kind++) {
+        if (is_mirror_job(*kind) && *kind != &mirror_discovery_job && *kind != &mirror_promotion_job) {
+            list_notes(*kind, mirror_job_state(s, *kind, mirror), each, data);
         }
     }
     service_mirror_partitions(s, mirror->spec->name, note_partition,
                               &(struct partition_notes){.service = s, .each = each, .data = data});
-    if (promoting && !explained) {
+    if (cluster_leads_metadata(s->cluster) && is_promoting(s, mirror) &&
+        !list_promotion_notes(mirror_job_state(s, &mirror_promotion_job, mirror), each, data)) {
         each(data, MIRROR_PROMOTION_WAITS, "", -1, "the promotion is comparing the topics with the source");
     }
 }

@@ -105,6 +105,30 @@ bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result 
 
 /* ---- configs ----------------------------------------------------------------------------------------------------- */
 
+bool mirror_config_keeps_records(const char *key)
+{
+    return strcmp(key, "cleanup.policy") == 0 || strstr(key, "retention.") != NULL ||
+           strncmp(key, "once.", strlen("once.")) == 0;
+}
+
+/* The nearest allowed number is closer to the source's behaviour than the default would be. */
+static void clamp_number(struct mirror_config *c)
+{
+    const struct topic_config_key *k = topic_config_find(c->key);
+    char *end;
+    long long number = strtoll(c->value, &end, 10);
+
+    if (k == NULL || (k->type != TOPIC_CONFIG_INT && k->type != TOPIC_CONFIG_LONG) || end == c->value || *end != '\0') {
+        return;
+    }
+    long long nearest = MIN(MAX(number, k->min), k->max);
+    if (nearest != number) {
+        snprintf(c->value, sizeof c->value, "%lld", nearest);
+        snprintf(c->why, sizeof c->why, "not copied exactly: %.64s=%lld. This cluster uses its %s, %lld", c->key,
+                 number, number > nearest ? "maximum" : "minimum", nearest);
+    }
+}
+
 enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_configs_response_config *config,
                                                struct mirror_config *out)
 {
@@ -133,6 +157,7 @@ enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_confi
     if (out->value[0] == '\0') {
         snprintf(out->value, sizeof out->value, "%s", topic_config_from_kafka(out->key, ""));
     }
+    clamp_number(out);
     if (metadata_check_config(out->key, out->value, why) != 0) {
         snprintf(out->why, sizeof out->why, "not copied: %.240s", why);
         return MIRROR_CONFIG_REFUSED;

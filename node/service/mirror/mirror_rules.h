@@ -36,10 +36,12 @@ struct mirror_config {
     char key[MIRROR_CONFIG_KEY_SIZE];
     char value[TOPIC_CONFIG_VALUE_MAX_BYTES + 2]; /* as Cairn's commands spell it */
     bool set_for_topic;                           /* it is no default of the source */
-    char why[ERRMSG_SIZE];                        /* with MIRROR_CONFIG_REFUSED */
+    char why[ERRMSG_SIZE];                        /* it is refused, or copied with another value */
 };
 
 enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_configs_response_config *config,
                                                struct mirror_config *out);
+/* Whether another value of this config can delete records, or let repeated ones in. */
+bool mirror_config_keeps_records(const char *key);
 
 #endif

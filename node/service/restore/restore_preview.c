@@ -8,6 +8,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/service/service_audit.h"
 #include "proto/native/merge.h"
@@ -199,7 +200,11 @@ static void check_cluster(struct restore_preview *p)
     for (size_t i = 0; i < p->response.n_topics; i++) {
         const char *name = p->response.topics[i]->name;
         const struct metadata_topic *there = metadata_fsm_topic_like(m, name);
-        if (there != NULL) {
+        char why[ERRMSG_SIZE];
+        if (mirror_check_new_name(m, name, false, why) != 0) {
+            refuse(p, there != NULL ? ERR_TOPIC_EXISTS : ERR_REFUSED, "%s; or restore under another name with --as",
+                   why);
+        } else if (there != NULL) {
             refuse(p, ERR_TOPIC_EXISTS,
                    "topic \"%s\" exists: stop its clients, which may create it again, and delete it first, or restore "
                    "under another name with --as",

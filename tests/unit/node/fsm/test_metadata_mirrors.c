@@ -238,6 +238,27 @@ static void a_deleted_topic_is_copied_again_unless_it_was_promoted(void **state)
     assert_int_equal(create_topic(f, "orders", 0), 0);
 }
 
+static void the_name_of_a_deleted_copy_is_reserved_from_version_9(void **state)
+{
+    struct fixture *f = *state;
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetClusterVersion finalize = CAIRN__COMMAND__SET_CLUSTER_VERSION__INIT;
+
+    assert_int_equal(create_topic(f, "orders", f->mirror), 0);
+    assert_int_equal(delete_topic(f, "orders"), 0);
+    assert_false(metadata_mirror_reserves(mirror_of(f), "orders"));
+
+    finalize.version = MIRROR_READINESS_VERSION;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CLUSTER_VERSION;
+    command.set_cluster_version = &finalize;
+    assert_int_equal(propose(f, &command), 0);
+    assert_int_equal(create_topic(f, "orders", f->mirror), 0);
+    assert_int_equal(delete_topic(f, "orders"), 0);
+    assert_true(metadata_mirror_reserves(mirror_of(f), "orders"));
+    assert_int_equal(create_topic(f, "orders", f->mirror), 0);
+    assert_false(metadata_mirror_reserves(mirror_of(f), "orders"));
+}
+
 static void only_a_mirror_without_following_topics_is_deleted(void **state)
 {
     struct fixture *f = *state;
@@ -319,6 +340,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_topic_that_exists_is_not_taken_over, setup, teardown),
         cmocka_unit_test_setup_teardown(a_promotion_covers_topics_that_appear_while_it_waits, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_topic_is_copied_again_unless_it_was_promoted, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_name_of_a_deleted_copy_is_reserved_from_version_9, setup, teardown),
         cmocka_unit_test_setup_teardown(only_a_mirror_without_following_topics_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_reversed_topic_gets_a_new_id_and_new_groups_where_it_has_diverged, setup,
                                         teardown),

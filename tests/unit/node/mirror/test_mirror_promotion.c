@@ -265,9 +265,16 @@ static void stop_source(bool forced)
     source_group(&groups, APP)->has_members = false;
 }
 
+/* While the source's offset is ahead of the committed one, the group would repeat records. */
+static void unpin_moved_group(void)
+{
+    position(MOVED, 0)->offset = MOVED_OFFSET - 1;
+}
+
 static void run_seed(uint64_t seed)
 {
     bool forced = seed % 2 == 1;
+    bool pinned = seed % 4 == 0;
 
     start(seed);
     for (unsigned i = 0, n = WORK_STEPS + draw(WORK_STEPS); i < n; i++) {
@@ -277,6 +284,9 @@ static void run_seed(uint64_t seed)
         step();
     }
     stop_source(forced);
+    if (!forced && !pinned) {
+        unpin_moved_group();
+    }
     heal_node();
     change_topics(NULL, forced ? MIRROR_PROMOTED : MIRROR_PROMOTING);
     for (unsigned i = 0; i < PROMOTION_STEPS; i++) {
@@ -285,6 +295,10 @@ static void run_seed(uint64_t seed)
     }
     heal_node();
     heal_source();
+    if (pinned) {
+        AWAIT(has_note("promotion_waits", "\"" MOVED "\" would repeat"));
+        unpin_moved_group();
+    }
     AWAIT(is_open("in") && is_open("out"));
     door_run(&d, 3000);
     check();

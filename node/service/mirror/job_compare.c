@@ -1,0 +1,139 @@
+/* The step of the readiness report that compares records, transactions and group members, after they have been read. */
+#include <inttypes.h>
+
+#include "node/fsm/access/access_state.h"
+#include "node/service/mirror/mirror_readiness.h"
+#include "node/service/service_view.h"
+#include "proto/base/mutant.h"
+
+/* On a standby, most partitions lag and most groups have members. Only so many of each are listed. */
+#define LISTED_MAX 10
+
+static bool list_another(uint32_t *count)
+{
+    (*count)++;
+    return *count <= LISTED_MAX;
+}
+
+/* False: it is the same on both sides. */
+static bool compare_partition(struct mirror_round *round, const struct job_partition *p)
+{
+    const char *name = p->topic->name;
+    int number = p->number;
+
+    if (p->source_end < 0) {
+        round_wait(round, name, number, "the end of %s-%d at the source is not known", name, number);
+    } else if (p->here.group == 0) {
+        round_wait(round, name, number, "%s-%d has no leader in this cluster", name, number);
+    } else if (p->here.end < p->source_end && !MUTANT(PROMOTE_WITH_LAG)) {
+        round_block(round, "records_behind", name, number, "%s-%d is %" PRId64 " records behind the source", name,
+                    number, p->source_end - p->here.end);
+    } else if (p->here.end > p->source_end) {
+        round_block(
+            round, "records_behind", name, number,
+            "%s-%d is still being written at the source, or the source has lost records: it ended at offset %" PRId64
+            " there, and ends at %" PRId64 " here",
+            name, number, p->source_end, p->here.end);
+    } else if (p->here.open_producer >= 0) {
+        round_block(round, "transaction_open", name, number,
+                    "producer %" PRId64 " has a transaction open in %s-%d at the source", p->here.open_producer, name,
+                    number);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void compare_topic(struct mirror_round *round, const struct job_topic *t)
+{
+    if (t->source == JOB_SOURCE_GONE) {
+        round_block(
+            round, "source_topic_gone", t->name, -1,
+            "topic \"%s\" was deleted%s at the source, so its copy cannot be compared: promote it with --force%s",
+            t->name, t->recreated ? " and created again" : "",
+            t->recreated ? " to keep the old records, or delete it here to copy the new topic" : ", or delete it here");
+    } else if (t->n_source_partitions > t->n_partitions) {
+        round_block(round, "records_behind", t->name, -1,
+                    "topic \"%s\" has %" PRIu32 " partitions at the source, and only %" PRIu32 " here", t->name,
+                    t->n_source_partitions, t->n_partitions);
+    }
+}
+
+static void compare_partitions(struct mirror_round *round)
+{
+    uint32_t different = 0;
+
+    for (uint32_t i = 0; i < round->n_partitions; i++) {
+        uint32_t n_notes = round->notes.n;
+        if (round->partitions[i].topic->source != JOB_SOURCE_GONE && compare_partition(round, &round->partitions[i]) &&
+            !list_another(&different)) {
+            round->notes.n = n_notes;
+        }
+    }
+    if (different > LISTED_MAX) {
+        round_block(round, "records_behind", NULL, -1, "%" PRIu32 " more partitions differ from the source",
+                    different - LISTED_MAX);
+    }
+    assert(different == 0 || round->incomplete);
+}
+
+static void compare_groups(struct mirror_round *round)
+{
+    bool members_unknown = false;
+    uint32_t active = 0;
+
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
+        members_unknown = members_unknown || !g->members_known;
+        if ((!g->has_members && !g->unstable) || !list_another(&active)) {
+            continue;
+        }
+        if (g->has_members) {
+            round_block(round, "group_active", NULL, -1,
+                        "group \"%.200s\" still has members at the source: stop its consumers", g->name.data);
+        } else {
+            round_block(round, "transaction_open", NULL, -1,
+                        "an open transaction at the source commits offsets of group \"%.200s\"", g->name.data);
+        }
+    }
+    if (active > LISTED_MAX) {
+        round_block(round, "group_active", NULL, -1, "%" PRIu32 " more groups are active at the source",
+                    active - LISTED_MAX);
+    }
+    if (members_unknown) {
+        round_note(round, "members_unknown", NULL, -1,
+                   "the source is too old to tell whether groups have members: stop all consumers");
+    }
+}
+
+/* The rule with which an operator stops the producers at the source may have been copied. */
+static void warn_of_rules(struct mirror_round *round)
+{
+    const struct access_list *rules = &metadata_fsm_access(service_metadata(round->service))->tables[ACCESS_ACLS];
+
+    for (size_t i = 0; i < rules->n; i++) {
+        const Acl *rule = (const Acl *)rules->items[i];
+        if (!rule->deny || rule->resource != ACL_TOPIC || !acl_covers_operation(rule, ACL_WRITE)) {
+            continue;
+        }
+        for (uint32_t k = 0; k < round->n_topics; k++) {
+            const char *name = round->topics[k].name;
+            if (acl_covers_name(rule, name)) {
+                round_note(round, "writes_denied", name, -1,
+                           "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"", rule->user, name);
+                break;
+            }
+        }
+    }
+}
+
+void job_compare(struct task *task)
+{
+    struct mirror_round *round = task->state;
+
+    compare_groups(round);
+    for (uint32_t i = 0; i < round->n_topics; i++) {
+        compare_topic(round, &round->topics[i]);
+    }
+    compare_partitions(round);
+    warn_of_rules(round);
+}

@@ -1,0 +1,118 @@
+#include "node/shard/mirror/local_state.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/queue/queue.h"
+#include "node/shard/coordinator/txn_coordinator.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/native/merge.h"
+
+typedef Cairn__Cluster__LocalGroup LocalGroup;
+
+int local_state_compare(const void *left, const void *right)
+{
+    return memcmp(left, right, sizeof(struct uuid));
+}
+
+/* @room: how many offsets of clients it may get. NULL: out of memory. */
+static LocalGroup *add_group(struct local_state *state, const char *name, size_t room)
+{
+    LocalGroup *g = message_add(state->out, "groups");
+
+    if (g != NULL) {
+        g->name = strdup(name);
+        g->partitions = calloc(room, sizeof *g->partitions);
+        g->offsets = calloc(room, sizeof *g->offsets);
+    }
+    if (g == NULL || g->name == NULL || g->partitions == NULL || g->offsets == NULL) {
+        state->out_of_memory = true;
+        return NULL;
+    }
+    return g;
+}
+
+static void add_offset(LocalGroup *g, uint64_t partition, int64_t offset, bool copied)
+{
+    if (copied) {
+        g->copied++;
+    } else {
+        g->partitions[g->n_partitions++] = partition;
+        g->offsets[g->n_offsets++] = offset;
+    }
+}
+
+static void add_consumer_group(struct local_state *state, const struct saved_group *saved)
+{
+    const struct consumer_offset *o = consumer_groups_offset_next(saved, NULL);
+    LocalGroup *g = NULL;
+
+    for (; o != NULL && !state->out_of_memory; o = consumer_groups_offset_next(saved, o)) {
+        const struct local_state_topic *t =
+            bsearch(&o->topic, state->topics, state->n_topics, sizeof *t, local_state_compare);
+        if (t == NULL || (uint32_t)o->partition >= t->n_partitions) {
+            continue;
+        }
+        g = g != NULL ? g : add_group(state, saved->id->data, saved->n_offsets);
+        if (g != NULL) {
+            assert(g->n_offsets < saved->n_offsets);
+            add_offset(g, t->groups[o->partition], o->offset, o->import_round != 0);
+        }
+    }
+}
+
+static void add_coordinator(struct local_state *state, uint64_t id, const struct coordinator_replica *r)
+{
+    Cairn__Cluster__MirrorLocalState *out = state->out;
+    uint64_t *ids = realloc(out->coordinators, (out->n_coordinators + 1) * sizeof *ids);
+
+    if (ids == NULL) {
+        state->out_of_memory = true;
+        return;
+    }
+    out->coordinators = ids;
+    ids[out->n_coordinators++] = id;
+    list_for_each (pos, consumer_groups_groups(coordinator_replica_state(r))) {
+        add_consumer_group(state, list_entry(pos, struct saved_group, link));
+    }
+}
+
+static void add_partition(struct local_state *state, const struct partition *p)
+{
+    uint32_t cause = follow_state_of(p->fsm)->stop_cause;
+    Cairn__Cluster__StoppedPartition *stopped = cause != 0 ? message_add(state->out, "stopped") : NULL;
+
+    if (stopped != NULL) {
+        stopped->group = p->replica.id;
+        stopped->cause = cause;
+    } else if (cause != 0) {
+        state->out_of_memory = true;
+    }
+    queues_for_each (q, partition_fsm_queues(p->fsm)) {
+        bool outdated = q->epoch <= follow_state_of(p->fsm)->queue_serial; /* from before a reversal */
+        LocalGroup *g = q->kind == QUEUE_SHARE && !outdated ? add_group(state, q->group, 1) : NULL;
+        if (g != NULL) {
+            g->share = true;
+            add_offset(g, p->replica.id, queue_start(q), q->imported);
+        }
+    }
+}
+
+void local_state_run(struct shard *shard, struct shard_op *op)
+{
+    struct local_state *state = container_of(op, struct local_state, op);
+
+    for (const struct replica *replica = shard->replicas; replica != NULL; replica = replica->hh.next) {
+        struct coordinator_replica *r =
+            replica->kind == &coordinator_kind ? coordinator_replica_find(shard, replica->id) : NULL;
+        if (coordinator_replica_check(r) == 0) {
+            add_coordinator(state, replica->id, r);
+        }
+    }
+    partitions_for_each (p, shard) {
+        if (p->settings.follow_goal == FOLLOW_GOAL_COPY && partition_check_leading(p) == 0) {
+            add_partition(state, p);
+        }
+    }
+    shard_op_complete(op);
+}

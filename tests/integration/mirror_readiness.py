@@ -1,0 +1,72 @@
+"""A mirror's readiness report, and the local changes that it refuses, from one Cairn cluster to another."""
+
+from cluster import check, wait_until
+from mirrors import LIMIT_S, Target, ask, same, wait_equal, wait_finding
+from wire import Kafka
+
+UNKNOWN_TOPIC_OR_PARTITION = 3
+
+
+def blockers(answer):
+    return [note["code"] for note in answer["readiness"]["notes"] if note["blocks_promotion"]]
+
+
+def auto_create(side, topic):
+    """Returns the errors that a Kafka client gets."""
+    with Kafka(side.cluster.nodes[1]) as client:
+        return client.ask("metadata", 4, topics={"name": topic}, allow_auto_topic_creation=True).errors()
+
+
+def refused_changes(target):
+    target.run("topic alter pay --partitions 2", status=1, says="add them at the source")
+    target.run("topic alter pay --config retention.ms=1", status=1, says="would undo the change")
+    target.run("topic alter pay --config deletion.protection=true", status=1, says="pause the mirror")
+    target.run("topic alter pay --config local.retention.ms=60000")
+    target.run("config set log.cleanup.policy=compact", status=1, says="would compact the mirrored topic")
+    target.run("topic undelete old --as pay --replace", status=1, says='belongs to mirror "east"')
+    same("the auto-creation of a selected name", auto_create(target, "payroll"), [UNKNOWN_TOPIC_OR_PARTITION])
+    same("the auto-creation of another name", auto_create(target, "local"), [])
+
+
+def reserved_name(source, target):
+    target.run("mirror pause east")
+    same("the report of a paused mirror", blockers(ask(target, "mirror status east")), ["mirror_paused"])
+    target.run("topic delete pay --yes")
+    for line in "topic create pay", "topic undelete old --as pay":
+        target.run(line, status=1, says='reserved for mirror "east"')
+    same("the auto-creation of a reserved name", auto_create(target, "pay"), [UNKNOWN_TOPIC_OR_PARTITION])
+    target.run("mirror resume east")
+    wait_equal(source, target, "pay")
+
+
+def pinned_offset(source, target):
+    target.run("group reset-offsets billing --topic pay --to-offset 1 --execute")
+    source.run("group reset-offsets billing --topic pay --to-latest --execute")
+    report = ask(target, "mirror check east", status=1)
+    same("what blocks", (report["readiness"]["state"], blockers(report)), ("blocked", ["offsets_pinned"]))
+    target.run("mirror status east", says='group "billing" would repeat 2 records')
+    wait_finding(target, "mirror_incomplete", "billing")
+    target.run("mirror promote east", status=1, says="cairn group delete")
+
+    target.run("group delete billing --yes")
+    check(ask(target, "mirror promote east --wait 100s")["promoted"], "it is not promoted")
+    same("what the group repeats", target.run("consume --topic pay --group billing"), "")
+    target.run("topic alter pay --partitions 2 --config retention.ms=-1")
+
+
+def mirror_readiness(env):
+    with Target.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
+        for side in source, target:
+            side.until("cluster upgrade", "version 9")
+        source.run("topic create pay --partitions 1")
+        source.run("produce --topic pay", stdin="1\n2\n3\n")
+        target.run("topic create old")
+        target.run("topic delete old --yes")
+        target.run("mirror create east --topics 'pay.*' --from " + source.cluster.kafka_bootstrap())
+        wait_until("it is ready", lambda: ask(target, "mirror status east")["readiness"]["state"] == "ready", LIMIT_S)
+        refused_changes(target)
+        reserved_name(source, target)
+        pinned_offset(source, target)
+
+
+TESTS = {"mirror_readiness": mirror_readiness}
