@@ -58,14 +58,14 @@ def note(text):
     print(text, file=sys.stderr, flush=True)
 
 
-def class_path(folder="kafka"):
+def class_path(folder="kafka", version=VERSION):
     """The jars that the pom.xml in @folder names."""
     for program in ("mvn", "javac"):
         if shutil.which(program) is None:
             sys.exit("Kafka and its client need %s: install maven and default-jdk-headless" % program)
-    home = os.path.join(CACHE, "bench-%s-%s" % (folder, VERSION))
+    home = os.path.join(CACHE, "bench-%s-%s" % (folder, version))
     if not os.path.isfile(os.path.join(home, "complete")):
-        subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(HERE, folder, "pom.xml"), "-Dkafka.version=" + VERSION,
+        subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(HERE, folder, "pom.xml"), "-Dkafka.version=" + version,
                         "dependency:copy-dependencies", "-DoutputDirectory=" + home], check=True, stdout=sys.stderr)
         open(os.path.join(home, "complete"), "w").close()
     return os.path.join(home, "*")

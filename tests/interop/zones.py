@@ -4,12 +4,9 @@
 Nodes 1 and 2 lead all partitions. The consumers are in the rack of nodes 3 and 4, and node 4 has the third replica."""
 
 import argparse
-import contextlib
 import os
 import shutil
-import socket
 import sys
-import threading
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
@@ -17,6 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from clients import CACHE, HERE, WAIT_LIMIT_S, Client, Confluent2, Java, Program, _run
 from cluster import Cluster, check, free_ports, say, wait_until
 from operating import Operator
+from relay import Relay
 
 PROGRAMS = os.path.join(HERE, "programs", "zones")
 FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.4"
@@ -55,38 +53,6 @@ class FranzGo(Client):
 
 
 CLIENTS = {client.name: client for client in (Librdkafka(), JavaConsumer("3.9.1"), JavaConsumer("4.1.0"), FranzGo())}
-
-
-class Relay:
-    """Carries the links from the other nodes to one node. While `open` is cleared, that node hears none of them."""
-
-    def __init__(self, port):
-        self.port = port
-        self.open = threading.Event()
-        self.open.set()
-        self.server = socket.create_server(("127.0.0.1", free_ports(1)[0]))
-        self.address = f"127.0.0.1:{self.server.getsockname()[1]}"
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            caller, _ = self.server.accept()
-            try:
-                node = socket.create_connection(("127.0.0.1", self.port))
-            except OSError:
-                caller.close()
-                continue
-            for ends in (caller, node), (node, caller):
-                ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                threading.Thread(target=self.copy, args=ends, daemon=True).start()
-
-    def copy(self, source, target):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                self.open.wait()
-                target.sendall(data)
-        with contextlib.suppress(OSError):
-            target.shutdown(socket.SHUT_RDWR)
 
 
 class Scene:

@@ -1,4 +1,5 @@
-"""A real Apache Kafka cluster on loopback, as the source of a mirror. Broker 1 is also the only controller."""
+"""A real Apache Kafka cluster on loopback, as the source of a mirror. Broker 1 is also the only controller,
+except before Kafka 3, which uses ZooKeeper."""
 
 import pathlib
 import shutil
@@ -19,9 +20,10 @@ SCRAM_MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512")
 START_LIMIT_S = 600
 
 
-def java(heap="384m"):
+def java(heap="384m", version=versus.VERSION):
     """The command that runs a class or a source file with Kafka's jars."""
-    return ["java", "-Xmx" + heap, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", versus.class_path()]
+    jars = versus.class_path(version=version)
+    return ["java", "-Xmx" + heap, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars]
 
 
 class KafkaSource:
@@ -31,7 +33,9 @@ class KafkaSource:
     user = "mirror"
     password = "correct-horse"
 
-    def __init__(self, brokers=1, secure=False, properties=None):
+    def __init__(self, brokers=1, secure=False, properties=None, version=versus.VERSION):
+        self.version = version
+        self.has_zookeeper = version.startswith("2.")
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="cairn-kafka-"))
         self.secure = secure
         self.properties = properties or {}
@@ -51,6 +55,8 @@ class KafkaSource:
         try:
             if self.secure:
                 self._make_certificates()
+            if self.has_zookeeper:
+                self._start_zookeeper()
             for broker in self.ports:
                 self._format(broker)
                 self.start(broker, wait=False)
@@ -67,13 +73,21 @@ class KafkaSource:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def start(self, broker, wait=True):
-        self.processes[broker] = subprocess.Popen([*java(), "kafka.Kafka", self._config_file(broker)])
+        self.processes[broker] = subprocess.Popen(
+            [*java(version=self.version), "kafka.Kafka", self._config_file(broker)]
+        )
         if wait:
             self._wait(broker)
 
     def kill(self, broker):
         process = self.processes.pop(broker)
         process.kill()
+        process.wait()
+
+    def stop(self, broker):
+        """After a kill, ZooKeeper would refuse the broker until its old session has expired."""
+        process = self.processes.pop(broker)
+        process.terminate()
         process.wait()
 
     def _wait(self, broker):
@@ -85,12 +99,23 @@ class KafkaSource:
 
         wait_until("Kafka broker %d listens" % broker, listens, START_LIMIT_S, 0.5)
 
+    def _start_zookeeper(self):
+        host, port = self.controller.split(":")
+        config = self.dir / "zookeeper.properties"
+        lines = f"dataDir={self.dir}/zookeeper", f"clientPortAddress={host}", f"clientPort={port}"
+        config.write_text("\n".join((*lines, "admin.enableServer=false")))
+        server = ["-Dzookeeper.jmx.log4j.disable=true", "org.apache.zookeeper.server.ZooKeeperServerMain", config]
+        self.processes["zookeeper"] = subprocess.Popen([*java("128m", self.version), *server])
+
     def _config_file(self, broker):
         return self.dir / ("%d.properties" % broker)
 
     def _format(self, broker):
         self._config_file(broker).write_text("".join("%s=%s\n" % item for item in self._config(broker).items()))
-        command = [*java(), "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", self._config_file(broker)]
+        if self.has_zookeeper:
+            return
+        command = [*java(version=self.version), "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID]
+        command += ["-c", self._config_file(broker)]
         for mechanism in SCRAM_MECHANISMS if self.secure else ():
             command += ["--add-scram", "%s=[name=%s,password=%s]" % (mechanism, self.user, self.password)]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
@@ -121,6 +146,13 @@ class KafkaSource:
                 topic + ".min.isr": 1,
                 topic + ".num.partitions": 2,
             }
+        if self.has_zookeeper:
+            for key in "process.roles", "controller.listener.names", "controller.quorum.voters":
+                del config[key]
+            config["listeners"] = ",".join(listeners)
+            config["broker.id"] = config.pop("node.id")
+            config["zookeeper.connect"] = self.controller
+            config["zookeeper.connection.timeout.ms"] = START_LIMIT_S * 1000
         return config | (self._security() if self.secure else {}) | self.properties
 
     def _security(self):
