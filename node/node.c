@@ -8,6 +8,7 @@
 #include "node/http/http.h"
 #include "node/native/native_inside.h"
 #include "node/node_metrics.h"
+#include "node/registry/rest.h"
 #include "node/service/access/service_login.h"
 #include "node/service/task/task.h"
 
@@ -154,6 +155,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
         env_fatal(n->env, "out of memory"); /* the shards already run, so there is no way back */
     }
     service_secure(n->service, &params->security);
+    service_set_schema_importer(n->service, rest_import);
     native_inside_init(&n->inside, n->service);
     if ((params->console || n->http != NULL) && service_console_start(n->service, &n->inside.door) != 0) {
         env_fatal(n->env, "out of memory");

@@ -39,14 +39,30 @@ struct describing {
     bool failed;              /* out of memory for the answer */
 };
 
+struct queue_key {
+    const struct metadata_partition *partition;
+    enum queue_kind kind;
+};
+
 static int compare(const void *key, const void *item)
 {
-    const struct metadata_partition *p = key;
+    const struct queue_key *wanted = key;
+    const struct metadata_partition *p = wanted->partition;
     const Cairn__Native__QueueStatus *q = *(Cairn__Native__QueueStatus *const *)item;
     int order = strcmp(p->topic->name, q->topic);
 
     order = order != 0 ? order : (p->partition > q->partition) - (p->partition < q->partition);
-    return order != 0 ? order : -(q->kind != QUEUE_SHARE);
+    return order != 0 ? order : (int)wanted->kind - (int)q->kind;
+}
+
+/* For a topic GROUP.failed that the request names, the start offset is that of the group's pending retries. Mirrors
+ * copy it. */
+static Cairn__Native__QueueStatus **find_queue(const struct metadata_partition *p, bool all,
+                                               Cairn__Native__QueueStatus **queues, size_t n)
+{
+    Cairn__Native__QueueStatus **q = bsearch(&(struct queue_key){p, QUEUE_SHARE}, queues, n, sizeof *queues, compare);
+
+    return q != NULL || all ? q : bsearch(&(struct queue_key){p, QUEUE_FAILED}, queues, n, sizeof *queues, compare);
 }
 
 /* With @all: the partitions in which the group has begun. */
@@ -64,7 +80,7 @@ static bool describe_topic(struct kafka_request *r, const struct kafka_describe_
     for (int32_t i = 0; out->partitions != NULL && i < count; i++) {
         int32_t number = all ? i : in->partitions[i];
         const struct metadata_partition *p = metadata_topic_partition(t, number);
-        Cairn__Native__QueueStatus **q = p == NULL ? NULL : bsearch(p, queues, n, sizeof *queues, compare);
+        Cairn__Native__QueueStatus **q = p == NULL ? NULL : find_queue(p, all, queues, n);
         out->partitions[out->partitions_count] = (struct kafka_describe_share_group_offsets_response_partition){
             .partition_index = number,
             .start_offset = q != NULL ? (*q)->start_offset : -1,

@@ -8,6 +8,7 @@
 #include "proto/base/mutant.h"
 
 #define LOG_START_EVERY_MS 5000
+#define PROBE_EVERY_MS 30000
 #define CAUGHT_UP_EVERY_MS 3600000
 #define CAUGHT_UP_LEAST_MS 1000
 /* The log's cache would keep a whole response in memory for a batch this small. */
@@ -129,7 +130,8 @@ static bool take_notes(struct copy_partition *p, int64_t end, struct follow_comm
 {
     const struct mirror_copier *c = p->topic->copier;
     uint64_t now_ms = env_now_ms(c->env);
-    int64_t log_start = MIN(p->source_start, end);
+    /* With a retention of its own, the partition keeps the records that the source has deleted. */
+    int64_t log_start = p->topic->follows_log_start || p->log_start >= p->next ? MIN(p->source_start, end) : 0;
     int64_t caught_up_ms = p->progress.caught_up ? MAX(wall_ms_of(c, p->progress.caught_up_ms), 1) : 0;
     bool first = p->follow.caught_up_ms == 0;
 
@@ -380,6 +382,15 @@ static void prepare(struct copy_partition *p, uint32_t stop_cause)
     copier_restart(p, 0);
 }
 
+/* A full log gets room when the source deletes records, and only a fetch tells of that. Its records are refused. */
+static bool probes_log_start(const struct copy_partition *p)
+{
+    uint64_t now_ms = env_now_ms(p->topic->copier->env);
+
+    return p->topic->follows_log_start && p->cause == MIRROR_CAUSE_LOG_FULL && p->log_start < p->next &&
+           now_ms >= MAX(p->probe_due_ms, p->trouble_ms + PROBE_EVERY_MS);
+}
+
 static void local_state_read(struct copy_partition *p, const struct partition_copy *copy)
 {
     const struct mirror_copier *c = p->topic->copier;
@@ -400,6 +411,9 @@ static void local_state_read(struct copy_partition *p, const struct partition_co
     } else if (copier_is_stopped(p) || c->paused || c->client == NULL) {
         p->phase = PHASE_RESTING;
         p->leader = -1; /* afterwards the topic's id must be checked again */
+    } else if (copy->nearly_full && probes_log_start(p)) {
+        p->probe_due_ms = env_now_ms(c->env) + PROBE_EVERY_MS;
+        copier_find_leader(p);
     } else if (copy->nearly_full) {
         copier_trouble(p, MIRROR_CAUSE_LOG_FULL, "%s", copy->text);
     } else if (copy->should_pause) {

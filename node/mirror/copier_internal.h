@@ -39,6 +39,7 @@ struct copy_topic {
     char name[METADATA_NAME_MAX + 1];
     int64_t tombstone_ms; /* delete.retention.ms; -1: it is not compacted */
     int64_t complete_ms;  /* see struct topic_mirroring */
+    bool follows_log_start;
     bool wants_metadata;
     bool seen; /* in this tick */
     uint32_t n_partitions;
@@ -63,6 +64,7 @@ struct copy_partition {
     int64_t next;               /* the end with the ops under way */
     struct follow_state follow; /* with the ops under way */
     bool first_copy_done;       /* committed */
+    uint64_t probe_due_ms;      /* while the log is full, no fetch is sent before this time */
     uint64_t log_start_due_ms;  /* no new log start is proposed before this time */
 
     /* at the source */

@@ -186,7 +186,7 @@ static void audit(struct rest *r, int error)
 static void on_changed(struct service_schema *c, int error)
 {
     struct rest *r = rest_of(c);
-    if (error == 0 || error == ERR_UNKNOWN_OUTCOME) {
+    if ((error == 0 || error == ERR_UNKNOWN_OUTCOME) && !r->call->from_mirror) {
         audit(r, error);
     }
     if (has_ended(r)) {

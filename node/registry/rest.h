@@ -5,7 +5,7 @@
 #ifndef CAIRN_REST_H
 #define CAIRN_REST_H
 
-#include "node/service/service.h"
+#include "node/service/schema/service_schema.h"
 
 #define REST_TARGET_MAX_BYTES 8192u
 /* A schema of 1 MiB, with the escapes that JSON needs. */
@@ -21,6 +21,7 @@ struct rest_call {
     const char *body;
     size_t body_size;
     bool force_rules; /* changes of levels and modes have force=true unless they say otherwise */
+    bool from_mirror; /* see rest_import() */
     /* Runs once, perhaps inside rest_serve(). */
     void (*done)(struct rest_call *call);
     /* out */
@@ -33,5 +34,7 @@ struct rest_call {
 void rest_serve(struct service *s, const struct service_context *ctx, struct rest_call *call);
 /* Free what the call holds. Only after @done, or when the node is gone (simulation). */
 void rest_close(struct rest_call *call);
+
+service_schema_importer rest_import;
 
 #endif

@@ -328,6 +328,14 @@ static bool check_guid(struct rest *r, const uint8_t *identity)
     return false;
 }
 
+static bool is_imported(const struct rest *r)
+{
+    const struct registry *all = service_registry(r->service);
+    const struct registry_version *v = registry_version_of(registry_subject_named(all, r->args[0]), r->post->version);
+
+    return v != NULL && v->schema == registry_schema_exactly(all, r->post->id, r->post->identity);
+}
+
 static void finish_register(struct rest *r)
 {
     const struct registry *all = service_registry(r->service);
@@ -345,7 +353,11 @@ static void finish_register(struct rest *r)
         answer_register(r, same->schema->id, same);
         return;
     }
-    if (!rest_check_writable(r) || (feature != NULL && !rest_require_version(r, feature))) {
+    if (r->call->from_mirror && is_imported(r)) {
+        answer_register(r, r->post->id, NULL);
+        return;
+    }
+    if ((!r->call->from_mirror && !rest_check_writable(r)) || (feature != NULL && !rest_require_version(r, feature))) {
         return;
     }
     if (r->post->big_numbers && !rest_require_since(r, REGISTRY_BIG_NUMBERS_VERSION, "schemas with big numbers")) {
@@ -356,10 +368,11 @@ static void finish_register(struct rest *r)
     }
     if (r->post->id == 0 && r->post->loose) {
         rest_fail(r, REST_INVALID_SCHEMA, "%s", r->post->errmsg);
-    } else if ((r->post->id != 0) != (registry_rules_of(all, r->args[0]).mode == REGISTRY_IMPORT)) {
+    } else if (!r->call->from_mirror &&
+               (r->post->id != 0) != (registry_rules_of(all, r->args[0]).mode == REGISTRY_IMPORT)) {
         rest_fail(r, REST_NOT_PERMITTED, "Subject %.512s is %sin import mode%s", r->args[0],
                   r->post->id != 0 ? "not " : "", r->post->id != 0 ? "" : ": a schema must come with its \"id\"");
-    } else if (r->post->id == 0 && all->id_next > INT32_MAX &&
+    } else if (r->post->id == 0 && all->id_next > INT32_MAX && all->own_id_next == 0 &&
                registry_schema_like(all, r->post->identity, r->args[0]) == NULL) {
         rest_fail(r, REST_NOT_PERMITTED, "the schema ids have reached their limit of %d: import it with an unused id",
                   INT32_MAX);

@@ -47,6 +47,14 @@ static size_t on_data(char *data, size_t size, size_t count, void *arg)
     return size * count;
 }
 
+static void set_pem(CURL *easy, CURLoption option, const char *pem)
+{
+    if (pem != NULL) {
+        struct curl_blob blob = {(char *)(uintptr_t)pem, strlen(pem), CURL_BLOB_COPY};
+        curl_easy_setopt(easy, option, &blob);
+    }
+}
+
 static void configure(CURL *easy, struct transfer *t)
 {
     const struct env_download *d = t->download;
@@ -63,8 +71,13 @@ static void configure(CURL *easy, struct transfer *t)
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, t);
     if (d->ca_file != NULL) {
         curl_easy_setopt(easy, CURLOPT_CAINFO, d->ca_file);
+    }
+    if (d->ca_file != NULL || d->ca_pem != NULL) {
         curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
     }
+    set_pem(easy, CURLOPT_CAINFO_BLOB, d->ca_pem);
+    set_pem(easy, CURLOPT_SSLCERT_BLOB, d->certificate_pem);
+    set_pem(easy, CURLOPT_SSLKEY_BLOB, d->key_pem);
 }
 
 static bool is_cancelled(const void *data)
@@ -77,7 +90,9 @@ static bool is_cancelled(const void *data)
 static void *transfer_main(void *arg)
 {
     struct transfer *t = arg;
-    CURLM *multi = curl_multi_init();
+    struct env_download *d = t->download;
+    CURLM *multi = d->connections != NULL ? d->connections : curl_multi_init();
+    struct curl_slist *headers = d->header != NULL ? curl_slist_append(NULL, d->header) : NULL;
     CURL *easy = curl_easy_init();
     CURLcode result = CURLE_FAILED_INIT;
     const char *location = NULL;
@@ -86,6 +101,7 @@ static void *transfer_main(void *arg)
     pthread_setname_np(pthread_self(), "cairn-download");
     if (multi != NULL && easy != NULL) {
         configure(easy, t);
+        curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
         result = env_curl_perform(multi, easy, is_cancelled, t, CANCEL_CHECK_MS);
         curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &location);
@@ -104,7 +120,13 @@ static void *transfer_main(void *arg)
         t->error[0] = '\0'; /* an address that failed before another one worked */
     }
     curl_easy_cleanup(easy);
-    curl_multi_cleanup(multi);
+    curl_slist_free_all(headers);
+    d->status = result == CURLE_OK ? status : 0;
+    if (d->keep_alive) {
+        d->connections = multi;
+    } else {
+        curl_multi_cleanup(multi);
+    }
     env_post(t->env, &t->finished);
     return NULL;
 }
@@ -150,4 +172,12 @@ static void cancel(struct env_download *download)
     download->impl = NULL;
 }
 
-const struct env_downloader env_curl = {.start = start, .cancel = cancel};
+static void close_connections(struct env_download *download)
+{
+    if (download->connections != NULL) {
+        curl_multi_cleanup(download->connections);
+        download->connections = NULL;
+    }
+}
+
+const struct env_downloader env_curl = {.start = start, .cancel = cancel, .close = close_connections};

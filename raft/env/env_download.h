@@ -10,18 +10,27 @@
 struct env_download {
     const char *url;     /* redirects are not followed */
     const char *ca_file; /* NULL: trust the system's CAs */
+    /* Each of these four may be NULL. */
+    const char *ca_pem; /* instead of @ca_file */
+    const char *certificate_pem;
+    const char *key_pem;
+    const char *header; /* "Name: value" */
+    bool keep_alive;    /* the next download reuses the connection; call `close` after the last one */
     size_t max_bytes;
     uint32_t timeout_ms;
     /* With status 200, @body is the document and @error is NULL. Both are valid only during the call. */
     void (*done)(struct env_download *download, const char *body, size_t size, const char *error);
-    void *impl; /* NULL while no download runs */
+    long status;       /* of HTTP, for @done; 0: there was no response */
+    void *impl;        /* NULL while no download runs */
+    void *connections; /* private */
 };
 
 struct env_downloader {
     /* Errors: ERR_NOMEM, and @done does not run. */
     int (*start)(struct env *env, struct env_download *download);
-    /* @done will not run. Blocks for a moment, so use it only when shutting down. */
+    /* @done will not run. Blocks for a moment, so use it rarely. */
     void (*cancel)(struct env_download *download);
+    void (*close)(struct env_download *download); /* with @keep_alive, while no download runs */
 };
 
 extern const struct env_downloader env_curl;

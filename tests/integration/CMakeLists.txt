@@ -57,7 +57,7 @@ foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink
              compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged
              listed_alone rotten_before_compaction metadata_damaged
              two_nodes_lost two_disks_lost replacement_has_joined several_at_once new_addresses restore_partial
-             mirror_stopped)
+             mirror_stopped mirror_sync)
     add_test(NAME integration_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
     set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)

@@ -27,6 +27,7 @@ import limits  # noqa: E402
 import members  # noqa: E402
 import mirror_readiness  # noqa: E402
 import mirror_reverse  # noqa: E402
+import mirror_sync  # noqa: E402
 import mirrors  # noqa: E402
 import monitoring  # noqa: E402
 import moves  # noqa: E402
@@ -55,6 +56,7 @@ for module in (faults, formation, members, topics, groups, bad_input, configurat
     TESTS.update(module.TESTS)
 TESTS.update(mirrors.TESTS, **restore.TESTS)
 TESTS.update(mirror_reverse.TESTS)
+TESTS.update(mirror_sync.TESTS)
 TESTS.update(backup.TESTS)
 TESTS.update(mirror_readiness.TESTS)
 TESTS.update(trial.TESTS)

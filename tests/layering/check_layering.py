@@ -53,7 +53,7 @@ ARROWS = {
     "node/http": VERBS | API | {"node/registry"},
     "node/conn": SERVICE | DOORS,
     "node/config": CONTROL,
-    "node": SERVICE | DOORS | {"node/conn", "node/config"},  # main.c, node.c
+    "node": SERVICE | DOORS | {"node/conn", "node/config", "node/registry"},  # main.c, node.c
     "client": PROTO | TLS | SCHEMA | API | {"proto/net"},
 }
 

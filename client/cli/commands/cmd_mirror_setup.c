@@ -22,6 +22,14 @@ struct setup_args {
     uint32_t replication;
     bool acls;
     bool no_acls;
+    bool sync_acls;
+    bool sync_quotas;
+    bool no_quotas;
+    bool no_registry;
+    struct arg_list groups;
+    struct arg_list excluded_groups;
+    struct arg_list local_configs;
+    struct arg_list copied_configs;
 };
 
 #define AT(field) offsetof(struct setup_args, field)
@@ -39,19 +47,29 @@ struct setup_args {
 #define REPLICATION_ARG                                                                                                \
     {"replication", 'r', ARG_U32, AT(replication), "N", "replicas of new topics (the cluster's default)"}
 #define ACLS_ARG {"acls", 0, ARG_FLAG, AT(acls), NULL, "copy the source's ACLs, once"}
+/* clang-format off */
+#define SYNC_ARGS                                                                                                      \
+    {"sync-acls", 0, ARG_FLAG, AT(sync_acls), NULL, "copy the source's ACLs continuously, including removals"},        \
+    {"sync-quotas", 0, ARG_FLAG, AT(sync_quotas), NULL, "copy the source's quotas continuously, including removals"},  \
+    {"groups", 0, ARG_LIST, AT(groups), "REGEX[,..]", "copy only the groups whose whole name matches (all)"},          \
+    {"exclude-groups", 0, ARG_LIST, AT(excluded_groups), "REGEX[,..]", "copy no group whose whole name matches"},      \
+    {"local-configs", 0, ARG_LIST, AT(local_configs), "KEY[,..]",                                                      \
+     "topic and group configs that you set here, and that the mirror does not overwrite"}
+/* clang-format on */
 #define RATE_ARG                                                                                                       \
     {"rate", 0, ARG_SIZE, AT(rate), "SIZE", "read at most this many bytes per second from the source; 0: no limit"}
 
 static const struct arg create_table[] = {
     FROM_ARG,    FILE_ARG,     TOPICS_ARG("the topics whose whole name matches, now or later (all)"),
     EXCLUDE_ARG, REGISTRY_ARG, REPLICATION_ARG,
-    ACLS_ARG,    RATE_ARG,     {0},
+    ACLS_ARG,    SYNC_ARGS,    RATE_ARG,
+    {0},
 };
 
 static const struct arg check_table[] = {
     FROM_ARG,    FILE_ARG,     TOPICS_ARG("the topics whose whole name matches (all)"),
     EXCLUDE_ARG, REGISTRY_ARG, REPLICATION_ARG,
-    ACLS_ARG,    {0},
+    ACLS_ARG,    SYNC_ARGS,    {0},
 };
 
 static const struct arg add_table[] = {
@@ -67,7 +85,11 @@ static const struct arg update_table[] = {
     REGISTRY_ARG,
     REPLICATION_ARG,
     ACLS_ARG,
-    {"no-acls", 0, ARG_FLAG, AT(no_acls), NULL, "give up a copy of the ACLs that keeps failing"},
+    {"no-acls", 0, ARG_FLAG, AT(no_acls), NULL, "stop copying and comparing ACLs; those that were copied stay"},
+    SYNC_ARGS,
+    {"no-quotas", 0, ARG_FLAG, AT(no_quotas), NULL, "stop copying quotas"},
+    {"no-registry", 0, ARG_FLAG, AT(no_registry), NULL, "stop copying schemas"},
+    {"copy-configs", 0, ARG_LIST, AT(copied_configs), "KEY[,..]", "copy these configs again, after --local-configs"},
     RATE_ARG,
     {0},
 };
@@ -81,6 +103,7 @@ struct setup {
     char *schemas;                            /* NULL: no registry is named */
     size_t n_schemas;
     Cairn__Native__DescribeMirrorsResponse *status; /* of the mirror that is checked; NULL: it is only planned */
+    bool schemas_follow; /* the nodes import them, and this command has not */
 };
 
 static void setup_close(struct setup *s)
@@ -130,6 +153,44 @@ static int set_source(struct setup *s, bool creates)
     return has_addresses ? EXIT_OK : keep_addresses(s);
 }
 
+static int prepare_sync(struct setup *s)
+{
+    const struct command *command = s->cli->command;
+    const struct setup_args *a = &s->args;
+    MirrorChange *r = s->request;
+    const struct {
+        const struct arg_list *values;
+        char ***items;
+        size_t *n;
+    } lists[] = {{&a->groups, &r->groups, &r->n_groups},
+                 {&a->excluded_groups, &r->excluded_groups, &r->n_excluded_groups},
+                 {&a->local_configs, &r->local_configs, &r->n_local_configs},
+                 {&a->copied_configs, &r->copied_configs, &r->n_copied_configs}};
+    int rv = EXIT_OK;
+
+    if ((a->sync_acls && a->no_acls) || (a->sync_quotas && a->no_quotas) ||
+        (a->no_registry && s->connection.registry.url != NULL)) {
+        return cli_usage(command, "one option asks to copy what another asks not to copy");
+    }
+    r->has_sync_acls = a->sync_acls || a->no_acls;
+    r->sync_acls = a->sync_acls;
+    r->has_sync_quotas = a->sync_quotas || a->no_quotas;
+    r->sync_quotas = a->sync_quotas;
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0] && rv == EXIT_OK; i++) {
+        rv = mirrors_patterns(command, lists[i].values, lists[i].items, lists[i].n);
+    }
+    if (rv == EXIT_OK && (a->no_registry || s->connection.registry.url != NULL)) {
+        rv = schemas_set_registry(&s->connection.registry, r);
+    }
+    return rv;
+}
+
+static bool changes_sync(const MirrorChange *r)
+{
+    return r->sync_acls || r->has_sync_quotas ||
+           r->n_groups + r->n_excluded_groups + r->n_local_configs + r->n_copied_configs > 0;
+}
+
 /* Makes the request from the options. */
 static int prepare(struct setup *s, const char *name, bool creates)
 {
@@ -159,6 +220,9 @@ static int prepare(struct setup *s, const char *name, bool creates)
     }
     if (rv == EXIT_OK) {
         rv = connection_read(command, &a->connection, &s->connection);
+    }
+    if (rv == EXIT_OK) {
+        rv = prepare_sync(s);
     }
     return rv == EXIT_OK ? set_source(s, creates) : rv;
 }
@@ -263,12 +327,15 @@ static bool add_own_notes(struct setup *s, int64_t free_bytes)
 {
     bool planned = strcmp(s->request->action, "create") == 0;
     bool ok = add_note(s, CAIRN_SEVERITY_NOTE, "users_not_copied",
-                       "Users, passwords and quotas are not copied: create them here before clients move") &&
+                       "Users and passwords are not copied: create them here before clients move") &&
               add_note(s, CAIRN_SEVERITY_NOTE, "transactions_not_copied",
                        "Transactional ids are not copied: restart transactional producers when they move");
 
-    if (ok && planned && !s->args.acls) {
-        ok = add_note(s, CAIRN_SEVERITY_NOTE, "acls_not_copied", "ACLs are copied only with --acls");
+    if (ok && planned && !s->args.acls && !s->args.sync_acls) {
+        ok = add_note(s, CAIRN_SEVERITY_NOTE, "acls_not_copied", "ACLs are copied only with --acls or --sync-acls");
+    }
+    if (ok && planned && !s->args.sync_quotas) {
+        ok = add_note(s, CAIRN_SEVERITY_NOTE, "quotas_not_copied", "Quotas are copied only with --sync-quotas");
     }
     if (ok && planned && s->schemas == NULL) {
         ok = add_note(s, CAIRN_SEVERITY_NOTE, "schemas_not_copied", "Schemas are copied only with --registry URL");
@@ -367,6 +434,20 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
 
 /* ---- create, add and update ---- */
 
+/* A mirror that is promoted as a whole copies no schemas. */
+static int leaves_schemas_to_nodes(struct setup *s, bool *leaves)
+{
+    Cairn__Native__DescribeMirrorsResponse *all = NULL;
+    int rv = schemas_find_shared_version(s->cli, s->schemas, leaves);
+
+    if (rv == EXIT_OK && *leaves && strcmp(s->request->action, "create") != 0) {
+        rv = mirrors_describe(s->cli, s->request->name, &all);
+        *leaves = rv == EXIT_OK && strcmp(all->mirrors[0]->promotion, "done") != 0;
+    }
+    message_free(all);
+    return rv;
+}
+
 /* Before the records, which a consumer could not decode without them. */
 static int import_schemas(struct setup *s)
 {
@@ -377,6 +458,10 @@ static int import_schemas(struct setup *s)
         return rv;
     }
     cli_answered(s->cli);
+    rv = leaves_schemas_to_nodes(s, &s->schemas_follow);
+    if (rv != EXIT_OK || s->schemas_follow) {
+        return rv;
+    }
     rv = registry_import(s->cli, s->schemas, &result);
     if (rv == EXIT_OK && result.n_refused > 0) {
         fprintf(stderr,
@@ -439,7 +524,7 @@ static void print_result(const struct setup *s, bool creates)
         mirrors_print_notes(s->cli, stderr, seen->notes, seen->n_notes, CAIRN_SEVERITY_WARNING);
     }
     if (s->schemas != NULL) {
-        printf("Imported %zu schema%s.\n", s->n_schemas, plural(s->n_schemas));
+        printf("%s %zu schema%s.\n", s->schemas_follow ? "Importing" : "Imported", s->n_schemas, plural(s->n_schemas));
     }
     printf("%s mirror %s.%s\n", creates ? "Created" : "Updated", name,
            incomplete ? " It cannot copy everything: see the warnings." : "");
@@ -447,6 +532,24 @@ static void print_result(const struct setup *s, bool creates)
         printf("It adds %zu topic%s with %llu partition%s. To follow its progress: cairn mirror status %s --watch\n",
                seen->n_topics, plural(seen->n_topics), partition_count(seen), plural(partition_count(seen)), name);
     }
+}
+
+/* Nodes of release 0.2.0 ignore the fields that they do not know. */
+static int send_change(struct setup *s)
+{
+    Cairn__Native__ChangeMirrorResponse *response = NULL;
+    int rv = mirrors_change(s->cli, s->request, &response);
+
+    if (rv == EXIT_OK && !response->syncs && changes_sync(s->request)) {
+        fprintf(stderr, "cairn: the mirror was stored without the options for groups, configs, ACLs and quotas: they "
+                        "need cluster version 9\n");
+        rv = EXIT_FAILED;
+    } else if (rv == EXIT_OK && !response->syncs && s->schemas != NULL) {
+        fprintf(stderr, "cairn: warning: later schemas are not copied; for that, repeat --registry when the cluster "
+                        "has version 9\n");
+    }
+    message_free(response);
+    return rv;
 }
 
 static int change(struct setup *s, bool creates)
@@ -465,7 +568,7 @@ static int change(struct setup *s, bool creates)
         rv = import_schemas(s);
     }
     if (rv == EXIT_OK) {
-        rv = mirrors_change(s->cli, r, NULL);
+        rv = send_change(s);
     }
     if (rv == EXIT_OK) {
         await_topics(s);
@@ -479,7 +582,7 @@ static bool changes_something(const struct setup *s)
     const MirrorChange *r = s->request;
 
     return r->source != NULL || r->n_topics + r->n_excluded > 0 || r->has_rate_limit || r->has_copy_acls ||
-           r->replication != 0 || s->connection.registry.url != NULL;
+           r->replication != 0 || r->registry != NULL || changes_sync(r);
 }
 
 static int run_change(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -541,13 +644,15 @@ const struct command command_mirror_add = {
 
 const struct command command_mirror_update = {
     .name = "mirror update",
-    .summary = "Change a mirror's connection, credentials or rate limit, or copy new schemas",
+    .summary = "Change a mirror's connection, credentials or rate limit, or what it copies",
     .operands = "NAME",
     .examples = "  cairn mirror update old --rate 50MB\n"
                 "  cairn mirror update old --source-config client.properties\n"
-                "  cairn mirror update old --registry http://registry:8081\n",
+                "  cairn mirror update old --registry http://registry:8081\n"
+                "  cairn mirror update old --local-configs retention.ms,deletion.protection\n",
     .notes = "--source-config replaces all settings for TLS and SASL; --from alone changes only the addresses. A new "
-             "connection is tried before it is stored, and must lead to the same cluster.",
+             "connection is tried before it is stored, and must lead to the same cluster. --groups replaces the "
+             "mirror's patterns for groups and its exclusions; --exclude-groups and --local-configs add to theirs.",
     .args = update_table,
     .run = run_change,
 };

@@ -107,7 +107,7 @@ int mirrors_patterns(const struct command *command, const struct arg_list *value
                 return out_of_memory();
             }
             if ((*patterns)[*count - 1][0] == '\0') {
-                return cli_usage(command, "\"%s\" has an empty topic pattern", values->items[i]);
+                return cli_usage(command, "\"%s\" has an empty topic pattern or list item", values->items[i]);
             }
             rest += length + (rest[length] == ',');
         } while (*rest != '\0');

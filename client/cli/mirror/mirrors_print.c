@@ -112,10 +112,11 @@ static bool has_note(const MirrorStatus *m, const char *code)
     return false;
 }
 
-/* Without a source, no group offsets are copied either. That needs no warning of its own. */
+/* Without a source, no group offsets or configs are copied either. That needs no warning of its own. */
 static bool is_redundant(const MirrorStatus *m, const Note *note)
 {
-    return strcmp(note->code, "offsets_not_copied") == 0 && has_note(m, "source_unreachable");
+    return (strcmp(note->code, "offsets_not_copied") == 0 || strcmp(note->code, "group_configs_not_copied") == 0) &&
+           has_note(m, "source_unreachable");
 }
 
 static size_t count_problems(const MirrorStatus *m)
@@ -141,6 +142,13 @@ static void print_status_notes(const struct cli *cli, const MirrorStatus *m)
     printf("%s", n > 0 ? "\n" : "");
     mirrors_print_notes(cli, stdout, shown, n, CAIRN_SEVERITY_NOTE);
     free((void *)shown);
+}
+
+static void print_list(const char *title, char *const *items, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        printf("%-*s%s%s", i == 0 ? 16 : 0, i == 0 ? title : ", ", escaped(items[i]), i + 1 == n ? "\n" : "");
+    }
 }
 
 /* ---- figures ---- */
@@ -250,6 +258,14 @@ static void print_head(const struct cli *cli, const MirrorStatus *m)
         printf("Group offsets:  copied %s ago\n", seconds_text(m->offsets_age_ms, text));
     } else if (strcmp(m->totals->state, "promoted") != 0) {
         printf("Group offsets:  not copied yet\n");
+    }
+    print_list("Groups:", m->groups, m->n_groups);
+    print_list("Except groups:", m->excluded_groups, m->n_excluded_groups);
+    print_list("Local configs:", m->local_configs, m->n_local_configs);
+    print_list("Schemas from:", &m->registry, m->registry[0] != '\0');
+    if (m->sync_acls || m->sync_quotas) {
+        printf("Also in sync:   %s%s%s\n", m->sync_acls ? "ACLs" : "", m->sync_acls && m->sync_quotas ? ", " : "",
+               m->sync_quotas ? "quotas" : "");
     }
 }
 

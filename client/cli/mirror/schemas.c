@@ -6,9 +6,12 @@
 #include <string.h>
 
 #include "client/cli/registry.h"
+#include "proto/base/base64.h"
+#include "proto/native/merge.h"
 #include "proto/schema/json_exact.h"
 
 #define ANSWER_MAX_BYTES (256u << 20)
+#define OWN_IDS_BEGIN 1000000000 /* see node/fsm/metadata/registry_ids.h */
 #define URL_SIZE (2 * REGISTRY_TARGET_MAX)
 
 struct download {
@@ -192,4 +195,122 @@ int schemas_download(struct cli *cli, const struct registry_source *registry, ch
     curl_easy_cleanup(d.curl);
     *n_schemas = d.n_schemas;
     return rv;
+}
+
+/* ---- for the nodes ---- */
+
+static const char *version_key(const json_t *version, char out[REGISTRY_TARGET_MAX])
+{
+    const char *subject = json_string_value(json_object_get(version, "subject"));
+
+    snprintf(out, REGISTRY_TARGET_MAX, "%" JSON_INTEGER_FORMAT " %s",
+             json_integer_value(json_object_get(version, "version")), subject != NULL ? subject : "");
+    return out;
+}
+
+int schemas_find_shared_version(struct cli *cli, const char *records, bool *found)
+{
+    char key[REGISTRY_TARGET_MAX];
+    json_t *ids = json_object();
+    json_t *all = NULL;
+    int rv = registry_list(cli, true, &all);
+
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_object_set(ids, version_key(json_array_get(all, i), key), json_object_get(json_array_get(all, i), "id"));
+    }
+    *found = false;
+    for (const char *line = records; *line != '\0' && !*found; line += strcspn(line, "\n") + 1) {
+        json_t *record = json_loadb(line, strcspn(line, "\n"), JSON_ALLOW_NUL, NULL);
+        const json_t *text = json_object_get(record, "value");
+        json_t *version = json_is_string(text)
+                              ? json_exact_load(json_string_value(text), json_string_length(text), JSON_ALLOW_NUL, NULL)
+                              : NULL;
+        json_int_t here = json_integer_value(json_object_get(ids, version_key(version, key)));
+        json_int_t there = json_integer_value(json_object_get(version, "id"));
+
+        *found = here != 0 && here != there && (here >= OWN_IDS_BEGIN || there >= OWN_IDS_BEGIN);
+        json_decref(version);
+        json_decref(record);
+    }
+    json_decref(all);
+    json_decref(ids);
+    return rv;
+}
+
+static bool set_bytes(ProtobufCBinaryData *out, const char *prefix, const char *text)
+{
+    char *joined = NULL;
+    int size = text != NULL ? asprintf(&joined, "%s%s", prefix, text) : 0;
+
+    *out = size > 0 ? (ProtobufCBinaryData){(size_t)size, (uint8_t *)joined} : (ProtobufCBinaryData){0};
+    return size >= 0;
+}
+
+/* @credentials: "user:password", or NULL. */
+static bool set_secrets(const struct registry_source *registry, const char *credentials,
+                        Cairn__Native__MirrorSecrets *out)
+{
+    bool ok = set_bytes(&out->certificate_pem, "", registry->certificate_pem) &&
+              set_bytes(&out->key_pem, "", registry->key_pem);
+
+    if (registry->token != NULL || credentials == NULL) {
+        return ok && set_bytes(&out->authorization, "Bearer ", registry->token);
+    }
+    char *encoded = malloc(2 * strlen(credentials) + 8);
+    ok = ok && encoded != NULL &&
+         set_bytes(&out->authorization, "Basic ",
+                   base64_encode(BASE64_PADDED, credentials, strlen(credentials), encoded));
+    free(encoded);
+    return ok;
+}
+
+/* The URL goes into the metadata, so its user and password are taken out. */
+static bool split_url(const char *urls, char **url, char **credentials)
+{
+    char *first = strndup(urls, strcspn(urls, ","));
+    CURLU *parsed = curl_url();
+    char *parts[3] = {NULL};
+    bool ok = first != NULL && parsed != NULL && curl_url_set(parsed, CURLUPART_URL, first, CURLU_GUESS_SCHEME) == 0;
+
+    if (ok && curl_url_get(parsed, CURLUPART_USER, &parts[0], CURLU_URLDECODE) == 0) {
+        (void)curl_url_get(parsed, CURLUPART_PASSWORD, &parts[1], CURLU_URLDECODE);
+        ok = asprintf(credentials, "%s:%s", parts[0], parts[1] != NULL ? parts[1] : "") >= 0;
+    }
+    ok = ok && curl_url_set(parsed, CURLUPART_USER, NULL, 0) == 0 &&
+         curl_url_set(parsed, CURLUPART_PASSWORD, NULL, 0) == 0 &&
+         curl_url_get(parsed, CURLUPART_URL, &parts[2], 0) == 0;
+    for (size_t n = ok ? strlen(parts[2]) : 0; n > 0 && parts[2][n - 1] == '/'; n--) {
+        parts[2][n - 1] = '\0';
+    }
+    *url = ok ? strdup(parts[2]) : NULL;
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        curl_free(parts[i]);
+    }
+    curl_url_cleanup(parsed);
+    free(first);
+    return *url != NULL;
+}
+
+int schemas_set_registry(const struct registry_source *registry, Cairn__Native__ChangeMirrorRequest *request)
+{
+    char *in_url = NULL;
+    bool ok;
+
+    request->registry = message_new(&cairn__native__mirror_registry__descriptor);
+    ok = request->registry != NULL &&
+         (registry->url == NULL || split_url(registry->url, &request->registry->url, &in_url));
+    if (ok && registry->ca_pem != NULL) {
+        request->registry->ca_pem = strdup(registry->ca_pem);
+        ok = request->registry->ca_pem != NULL;
+    }
+    const char *credentials = registry->credentials != NULL ? registry->credentials : in_url;
+    if (ok && (credentials != NULL || registry->token != NULL || registry->key_pem != NULL)) {
+        request->registry_secrets = message_new(&cairn__native__mirror_secrets__descriptor);
+        ok = request->registry_secrets != NULL && set_secrets(registry, credentials, request->registry_secrets);
+    }
+    free(in_url);
+    if (!ok) {
+        fprintf(stderr, "cairn: the URL of the source's schema registry is not valid\n");
+    }
+    return ok ? EXIT_OK : EXIT_FAILED;
 }

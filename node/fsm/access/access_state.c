@@ -62,6 +62,11 @@ static int (*const compare[ACCESS_TABLES])(const void *, const void *) = {compar
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
+bool access_same_key(enum access_table table, const void *a, const void *b)
+{
+    return compare[table](a, b) == 0;
+}
+
 size_t access_seek(const struct access *a, enum access_table table, const void *key)
 {
     size_t begin = 0;

@@ -34,6 +34,8 @@ int access_encode(const struct access *a, struct snapshot *s, bool *done) MUST_U
 
 /* The position of the first item of @table that is not before @key. */
 size_t access_seek(const struct access *a, enum access_table table, const void *key);
+/* Whether one of the items would replace the other. */
+bool access_same_key(enum access_table table, const void *a, const void *b);
 
 /* NULL: there is none. */
 const Credential *access_credential(const struct access *a, const char *user, enum scram_hash hash);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/registry_ids.h"
 #include "proto/base/crc32c.h"
 #include "proto/native/state.pb-c.h"
 
@@ -69,6 +70,26 @@ bool metadata_mirror_retired(const struct metadata_mirror *mirror, const char *t
 bool metadata_mirror_reserves(const struct metadata_mirror *mirror, const char *topic)
 {
     return find_name(mirror->reserved, topic) != NULL;
+}
+
+bool metadata_mirror_config_is_local(const Cairn__Native__MirrorSpec *spec, const char *key)
+{
+    for (size_t i = 0; i < spec->n_local_configs; i++) {
+        if (strcmp(spec->local_configs[i], key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool metadata_retention_follows_source(const struct metadata_topic *t)
+{
+    if (!topic_follows(&t->mirroring)) {
+        return false;
+    }
+    return !t->rules.deletes || t->mirroring.mirror == NULL ||
+           (!metadata_mirror_config_is_local(t->mirroring.mirror->spec, "retention.ms") &&
+            !metadata_mirror_config_is_local(t->mirroring.mirror->spec, "retention.bytes"));
 }
 
 int metadata_check_mirror(const Cairn__Native__MirrorSpec *spec, char *text)
@@ -210,6 +231,7 @@ static int create_mirror(struct metadata_fsm *m, const Cairn__Native__SetMirror 
     mirror->topics_revision = index;
     mirror->state = MIRROR_FOLLOWING;
     mirror->created_ms = c->time_ms;
+    registry_ids_reserve(m);
     reply->value = (int64_t)index;
     return 0;
 }
@@ -274,6 +296,7 @@ int metadata_apply_delete_mirror(struct metadata_fsm *m, const Cairn__Command__M
             return 0;
         }
     }
+    registry_ids_reserve(m); /* the mirror may be older than that rule */
     list_for_each (pos, &m->topics) {
         struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         if (t->mirroring.mirror == mirror) {

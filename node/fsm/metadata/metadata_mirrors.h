@@ -15,9 +15,11 @@
 #define MIRROR_NAME_MAX 64
 #define MIRROR_BOOTSTRAP_MAX 32
 #define MIRROR_PATTERNS_MAX 1000 /* topics and excluded topics together */
+#define MIRROR_LIST_MAX 100      /* patterns for groups, excluded ones, and local configs: of each */
 #define MIRROR_SPEC_MAX_BYTES (512u << 10)
 
 struct metadata_fsm;
+struct metadata_topic;
 struct retired_topic;
 
 enum mirror_state {
@@ -73,6 +75,11 @@ const struct metadata_mirror *metadata_fsm_mirror_named(const struct metadata_fs
 bool metadata_mirror_retired(const struct metadata_mirror *mirror, const char *topic);
 /* Whether a topic of this name was deleted here while it followed the source, and has not been created again. */
 bool metadata_mirror_reserves(const struct metadata_mirror *mirror, const char *topic);
+
+/* Whether the mirror leaves the topic or group config @key to this cluster's operator. */
+bool metadata_mirror_config_is_local(const Cairn__Native__MirrorSpec *spec, const char *key);
+/* Whether @t deletes records when its source does, instead of by its own retention. */
+bool metadata_retention_follows_source(const struct metadata_topic *t);
 
 /* For proposers; it runs again on apply. Errors, with @text: ERR_INVALID. */
 int metadata_check_mirror(const Cairn__Native__MirrorSpec *spec, char *text) MUST_USE;

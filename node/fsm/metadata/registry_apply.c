@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/registry_ids.h"
 #include "proto/base/mutant.h"
 
 static struct registry_subject *find_subject(const struct registry *r, const char *name)
@@ -131,8 +132,8 @@ int metadata_apply_register_schema(struct metadata_fsm *m, const Cairn__Command_
     const Cairn__Command__RegisterSchema *c = command->register_schema;
     struct registry *r = &m->registry;
     struct registry_schema *schema;
-    uint32_t id = c->id != 0 ? c->id : r->id_next == 0 ? 1 : r->id_next;
     const struct registry_version *v;
+    uint32_t id;
 
     if (!may_register(m, c, reply)) {
         return 0;
@@ -141,6 +142,8 @@ int metadata_apply_register_schema(struct metadata_fsm *m, const Cairn__Command_
     if (!import_fits(m, c, schema, reply)) {
         return 0;
     }
+    registry_ids_reserve(m);
+    id = c->id != 0 ? c->id : registry_ids_next(r);
     if (schema == NULL && id > INT32_MAX && metadata_fsm_version(m) >= ID_LIMIT_VERSION) {
         metadata_refuse(reply, ERR_BUSY, "another request has taken the last schema id");
         return 0;
@@ -156,8 +159,7 @@ int metadata_apply_register_schema(struct metadata_fsm *m, const Cairn__Command_
             return rv;
         }
     }
-    /* An id is never given to another schema, also after its own was deleted. */
-    r->id_next = schema->id >= r->id_next ? schema->id + 1 : r->id_next;
+    registry_ids_use(r, schema->id);
     reply->value = schema->id;
     return 0;
 }

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/registry_ids.h"
 
 static void merge_rules(struct registry_rules *rules, const Cairn__Native__RestoredSubject *c)
 {
@@ -49,7 +50,7 @@ static int add_version(struct registry *r, struct registry_subject *s, const Cai
     }
     if (rv == 0) {
         s->versions[registry_version_of(s, v->version) - s->versions].deleted = v->deleted;
-        r->id_next = MAX(r->id_next, v->id + 1);
+        registry_ids_use(r, v->id);
     }
     return rv;
 }

@@ -453,6 +453,10 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     if (t->mirroring.state == MIRROR_REVERSING) {
         rules.follow_goal = FOLLOW_GOAL_FENCE;
     }
+    if (metadata_retention_follows_source(t)) {
+        rules.retention_ms = -1;
+        rules.retention_bytes = -1;
+    }
     if (!rules.compacts || metadata_fsm_version(m) < COMPACTION_METADATA_VERSION) {
         rules.compaction = (struct compaction_rules){0};
     }

@@ -437,6 +437,9 @@ uint32_t registry_digest(const struct registry *r, uint32_t crc)
         return crc; /* as in programs that know no registry */
     }
     crc = crc32c(crc, head, sizeof head);
+    if (r->own_id_next != 0) {
+        crc = crc32c(crc, &r->own_id_next, sizeof r->own_id_next);
+    }
     for (const struct registry_schema *s = r->schemas; s != NULL; s = s->next) {
         uint64_t words[3] = {s->id, s->format, s->uses};
         crc = crc32c(crc, words, sizeof words);

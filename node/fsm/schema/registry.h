@@ -140,6 +140,7 @@ struct registry_subject {
 
 struct registry {
     uint32_t id_next; /* 0: the registry was never used */
+    uint32_t own_id_next; /* not 0: new schemas count on from here instead; see registry_ids.c */
     uint64_t revision;
     struct registry_rules rules;
     uint64_t bytes;

@@ -13,6 +13,7 @@ static int put_head(const struct registry *r, struct snapshot *s)
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
     Cairn__State__RegistryHead head = CAIRN__STATE__REGISTRY_HEAD__INIT;
     head.id_next = r->id_next;
+    head.own_id_next = r->own_id_next;
     head.revision = r->revision;
     head.level = r->rules.level;
     head.mode = r->rules.mode;
@@ -155,6 +156,7 @@ static int take_head(struct registry *r, const Cairn__State__RegistryHead *head)
         return ERR_MALFORMED;
     }
     r->id_next = head->id_next;
+    r->own_id_next = head->own_id_next;
     r->revision = head->revision;
     r->rules = rules;
     return 0;

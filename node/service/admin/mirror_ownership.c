@@ -94,7 +94,7 @@ static bool is_copied(const Cairn__Native__MirrorSpec *spec, const char *key)
     static const char *const not_in_kafka[] = {
         "backup.", "confluent.", "deletion.protection", "once.", "retention.hold.", "schema.", NULL};
 
-    return topic_config_find(key) != NULL && !has_prefix(key, never) &&
+    return topic_config_find(key) != NULL && !has_prefix(key, never) && !metadata_mirror_config_is_local(spec, key) &&
            (source_is_cairn(spec) || !has_prefix(key, not_in_kafka));
 }
 
@@ -116,7 +116,7 @@ int mirror_check_config_changes(const struct metadata_topic *t, const struct met
         if (is_copied(spec, changes[i].key) && changes_value(t, &changes[i]) && !(is_protection && spec->paused)) {
             (void)snprintf(text, ERRMSG_SIZE,
                            "mirror \"%.64s\" copies %.40s of this topic and would undo the change: make it at the "
-                           "source, or %s",
+                           "source, add it to --local-configs, or %s",
                            spec->name, changes[i].key, is_protection ? "pause the mirror" : "promote the topic first");
             return ERR_REFUSED;
         }

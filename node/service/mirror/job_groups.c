@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <xxhash.h>
 
+#include "node/service/mirror/mirror_sync.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_share_group_offsets.h"
 #include "proto/kafka/messages/list_groups.h"
@@ -87,7 +88,7 @@ static void take_offset(struct mirror_round *round, struct job_group *g, struct 
 }
 
 /* The digest does not depend on the order in which the source lists the offsets. */
-static void keep_group(struct mirror_round *round, struct job_group *g)
+void job_keep_group(struct mirror_round *round, struct job_group *g)
 {
     uint64_t seed = XXH3_64bits_withSeed(g->name.data, (size_t)g->name.length, g->share);
 
@@ -123,7 +124,7 @@ static void keep_group(struct mirror_round *round, struct job_group *g)
                 take_offset(round, g, offset, room);                                                                   \
             }                                                                                                          \
         }                                                                                                              \
-        keep_group(round, g);                                                                                          \
+        job_keep_group(round, g);                                                                                      \
     } while (0)
 #define COMMITTED                                                                                                      \
     ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code, false})
@@ -243,6 +244,23 @@ static bool is_word(struct kafka_string text, const char *word)
     return text.length == (int32_t)strlen(word) && strncasecmp(text.data, word, strlen(word)) == 0;
 }
 
+static void drop_unselected(struct reader *reader)
+{
+    const char **names = (const char **)round_alloc(reader->round, reader->n_groups, sizeof *names);
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; names != NULL && i < reader->n_groups; i++) {
+        names[i] = reader->groups[i].name.data;
+    }
+    const bool *selected = round_select_groups(reader->round, names, reader->n_groups);
+    for (uint32_t i = 0; selected != NULL && i < reader->n_groups; i++) {
+        if (selected[i]) {
+            reader->groups[kept++] = reader->groups[i];
+        }
+    }
+    reader->n_groups = kept;
+}
+
 static void groups_received(struct task *task, struct mirror_request *request)
 {
     struct mirror_round *round = task->state;
@@ -265,6 +283,7 @@ static void groups_received(struct task *task, struct mirror_request *request)
             .has_members = state.length > 0 && !is_word(state, "Empty") && !is_word(state, "Dead"),
         };
     }
+    drop_unselected(reader);
     request_offsets(reader);
 }
 

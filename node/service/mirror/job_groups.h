@@ -9,6 +9,7 @@ struct job_group {
     struct job_group *next;
     struct kafka_string name; /* also ends with a NUL */
     bool share;               /* @offsets are its start offsets */
+    bool retries;             /* with @share: they are those of its pending retries in GROUP.failed */
     bool has_members;
     bool members_known; /* brokers before Kafka 2.6 do not tell */
     bool unstable;      /* an offset is left out, because an open transaction changes it */
@@ -34,5 +35,9 @@ struct job_groups {
 
 /* After job_read_topics(). A group's members are read before its offsets. */
 task_hook job_read_groups, job_store_groups;
+void job_keep_group(struct mirror_round *round, struct job_group *g); /* adds it, unless it has no offsets */
+/* job_retries.c. After job_read_groups(): adds an entry for each group whose GROUP.failed is a topic of the round. */
+task_hook job_read_retries;
+task_hook job_compare_retries; /* after that and job_read_ends(): whether retries would be lost or repeated */
 
 #endif

@@ -255,7 +255,11 @@ static struct comparison *new_comparison(struct mirror_round *round)
         return NULL;
     }
     for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
-        all->groups[all->n_groups++].group = g;
+        if (g->retries) {
+            g->n_here = g->n_offsets; /* no client can change them here */
+        } else {
+            all->groups[all->n_groups++].group = g;
+        }
     }
     qsort(all->groups, all->n_groups, sizeof *all->groups, by_name);
     return all;

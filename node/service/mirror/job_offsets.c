@@ -154,6 +154,7 @@ static const struct job_step steps[] = {
     {"list_topics", list_topics},
     {"read_topics", job_read_topics},
     {"read_groups", job_read_groups},
+    {"read_retries", job_read_retries},
     {"choose_groups", choose_groups},
     {"read_ends", job_read_ends},
     {"begin_wait", begin_wait},

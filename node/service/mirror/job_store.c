@@ -78,6 +78,8 @@ static void store(struct mirror_round *round, struct job_group *g)
 
     if (strlen(g->name.data) != (size_t)g->name.length) {
         group_stored(round, g, ERR_INVALID_GROUP);
+    } else if (g->retries) {
+        start_share_group(round, g);
     } else {
         import_offsets(round->task, &import, offsets_imported);
     }

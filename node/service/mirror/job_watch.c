@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "node/service/mirror/mirror_job.h"
+#include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_view.h"
 
 #define WATCH_MS (24LL * 3600 * 1000)
@@ -33,9 +34,11 @@ static void compare(struct task *task)
     }
 }
 
+/* The source goes on with the pending retries that were copied. No producer writes those. */
 static bool is_watched(const struct metadata_topic *t, int64_t wall_ms)
 {
-    return t->mirroring.state == MIRROR_PROMOTED && wall_ms - t->mirroring.since_ms < WATCH_MS;
+    return t->mirroring.state == MIRROR_PROMOTED && wall_ms - t->mirroring.since_ms < WATCH_MS &&
+           (t->mirroring.forced || !mirror_topic_gets_retries(t));
 }
 
 /* The round has no code: after a promotion, a source that cannot be reached is no fault. */

@@ -17,6 +17,9 @@ struct mirror_edit {
     const struct metadata_mirror *mirror; /* NULL: a new one */
     Cairn__Native__MirrorSpec spec;
     Cairn__Native__MirrorSource source;
+    Cairn__Native__MirrorRegistry registry;
+    char *excluded_groups[MIRROR_LIST_MAX];
+    char *local_configs[MIRROR_LIST_MAX];
     char *patterns[2][MIRROR_PATTERNS_MAX];
 };
 /* Errors, with @text: ERR_NOT_FOUND, ERR_EXISTS, ERR_INVALID, and those of metadata_fsm_require(). */
@@ -36,6 +39,7 @@ struct service_mirror_change {
     struct service *service;
     struct cluster_barrier barrier;
     struct cluster_proposal proposal;
+    bool registry_secrets_stored;
     bool secrets_stored;
 };
 void service_mirror_change(struct service *s, const struct service_context *ctx, struct service_mirror_change *c);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/consumer/topic_regex.h"
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_secrets.h"
@@ -85,6 +86,87 @@ static int edit_patterns(const Request *request, struct mirror_edit *e, char *te
     return rv != 0 ? rv : check_patterns(excluded.items, excluded.n, text);
 }
 
+static int check_config_keys(char *const *keys, size_t n, char *text)
+{
+    for (size_t i = 0; i < n; i++) {
+        char key[CLUSTER_CONFIG_KEY_SIZE];
+
+        snprintf(key, sizeof key, "group.g.%s", keys[i]);
+        if (topic_config_find(keys[i]) == NULL && cluster_config_find(key, NULL) == CLUSTER_CONFIGS) {
+            snprintf(text, ERRMSG_SIZE, "\"%.100s\" is not a config of topics or groups", keys[i]);
+            return ERR_INVALID;
+        }
+    }
+    return 0;
+}
+
+static int edit_lists(const Request *request, struct mirror_edit *e, char *text)
+{
+    const struct patterns none = {0};
+    Cairn__Native__MirrorSpec *spec = &e->spec;
+
+    if (request->n_groups > 0) {
+        spec->groups = request->groups;
+        spec->n_groups = request->n_groups;
+        spec->n_excluded_groups = 0;
+    }
+    if (spec->n_groups > MIRROR_LIST_MAX || spec->n_excluded_groups + request->n_excluded_groups > MIRROR_LIST_MAX ||
+        spec->n_local_configs + request->n_local_configs > MIRROR_LIST_MAX) {
+        snprintf(text, ERRMSG_SIZE, "a mirror has at most %d patterns for groups, exclusions, and local configs each",
+                 MIRROR_LIST_MAX);
+        return ERR_INVALID;
+    }
+    spec->n_excluded_groups =
+        join((struct patterns){spec->excluded_groups, spec->n_excluded_groups},
+             (struct patterns){request->excluded_groups, request->n_excluded_groups}, none, e->excluded_groups);
+    spec->excluded_groups = e->excluded_groups;
+    spec->n_local_configs =
+        join((struct patterns){spec->local_configs, spec->n_local_configs},
+             (struct patterns){request->local_configs, request->n_local_configs},
+             (struct patterns){request->copied_configs, request->n_copied_configs}, e->local_configs);
+    spec->local_configs = e->local_configs;
+    int rv = check_config_keys(request->local_configs, request->n_local_configs, text);
+    return rv != 0 ? rv : check_config_keys(request->copied_configs, request->n_copied_configs, text);
+}
+
+static int edit_registry(const Request *request, struct mirror_edit *e, char *text)
+{
+    const char *url = request->registry->url;
+    bool is_http = strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0;
+
+    if (url[0] != '\0' && (!is_http || strchr(url, '@') != NULL)) {
+        snprintf(text, ERRMSG_SIZE, "a schema registry's URL begins with http:// or https://, and has no password");
+        return ERR_INVALID;
+    }
+    e->registry = *request->registry;
+    e->registry.secrets_id = 0;
+    e->spec.registry = url[0] != '\0' ? &e->registry : NULL;
+    return 0;
+}
+
+/* What a mirror keeps in sync beside its topics. */
+static int edit_sync(const struct service *s, const Request *request, struct mirror_edit *e, char *text)
+{
+    size_t listed =
+        request->n_groups + request->n_excluded_groups + request->n_local_configs + request->n_copied_configs;
+    Cairn__Native__MirrorSpec *spec = &e->spec;
+
+    if (metadata_fsm_version(service_metadata(s)) < MIRROR_SYNC_VERSION) {
+        return listed == 0 && !request->sync_acls && !request->sync_quotas
+                   ? 0
+                   : metadata_fsm_require(service_metadata(s), MIRROR_SYNC_VERSION, "these mirror options", text);
+    }
+    if (e->mirror != NULL && e->mirror->state == MIRROR_PROMOTED) {
+        spec->sync_acls = false; /* if it adds topics again, it must not undo the changes since its promotion */
+        spec->sync_quotas = false;
+    }
+    spec->sync_acls = request->has_sync_acls ? request->sync_acls : spec->sync_acls;
+    spec->sync_quotas = request->has_sync_quotas ? request->sync_quotas : spec->sync_quotas;
+    spec->acls_copied = spec->acls_copied && !request->has_copy_acls;
+    int rv = edit_lists(request, e, text);
+    return rv != 0 || request->registry == NULL ? rv : edit_registry(request, e, text);
+}
+
 static int find_mirror(const struct service *s, const Request *request, const struct metadata_mirror **out, char *text)
 {
     int rv = metadata_fsm_require(service_metadata(s), MIRROR_VERSION, "mirrors", text);
@@ -138,7 +220,14 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
                  nodes);
         return ERR_INVALID;
     }
-    return edit_patterns(request, e, text);
+    rv = edit_patterns(request, e, text);
+    if (rv == 0) {
+        rv = check_patterns(request->groups, request->n_groups, text);
+    }
+    if (rv == 0) {
+        rv = check_patterns(request->excluded_groups, request->n_excluded_groups, text);
+    }
+    return rv != 0 ? rv : edit_sync(s, request, e, text);
 }
 
 /* ---- commands ---- */
@@ -146,6 +235,7 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
 static void finish(struct service_mirror_change *c, int error)
 {
     mirror_secrets_wipe(c->request->secrets);
+    mirror_secrets_wipe(c->request->registry_secrets);
     c->error = error;
     c->done(c);
 }
@@ -157,6 +247,7 @@ static void committed(struct cluster_proposal *proposal, int error, const struct
     snprintf(c->text, sizeof c->text, "%s", reply != NULL ? reply->text : "");
     if (error == 0) {
         c->response->revision = metadata_fsm_revision(service_metadata(c->service));
+        c->response->syncs = metadata_fsm_version(service_metadata(c->service)) >= MIRROR_SYNC_VERSION;
     }
     finish(c, error);
 }
@@ -176,7 +267,6 @@ static void secrets_stored(void *data, int error)
 {
     struct service_mirror_change *c = data;
 
-    c->secrets_stored = true;
     if (error != 0) {
         snprintf(c->text, sizeof c->text, "node %u cannot store the credentials: %s", service_self(c->service),
                  err_text(error));
@@ -203,9 +293,17 @@ static int set_mirror(struct service_mirror_change *c)
     }
     if (rv == 0 && request->source != NULL && !request->only_addresses && request->secrets != NULL) {
         if (!c->secrets_stored) {
+            c->secrets_stored = true;
             return service_mirror_store_secrets(c->service, request->secrets, c->text, secrets_stored, c);
         }
         e.source.secrets_id = request->secrets->id;
+    }
+    if (rv == 0 && e.spec.registry == &e.registry && request->registry_secrets != NULL) {
+        if (!c->registry_secrets_stored) {
+            c->registry_secrets_stored = true;
+            return service_mirror_store_secrets(c->service, request->registry_secrets, c->text, secrets_stored, c);
+        }
+        e.registry.secrets_id = request->registry_secrets->id;
     }
     if (rv != 0) {
         return rv;

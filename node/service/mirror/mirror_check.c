@@ -164,11 +164,13 @@ static void find_replication(struct source_check *c)
 
 static void conclude(struct source_check *c)
 {
+    bool acls = c->spec->copy_acls || c->spec->sync_acls;
+
     if (c->cluster_forbidden) {
-        NOTE(c, c->spec->copy_acls ? MIRROR_ERROR : MIRROR_WARNING, "not_authorized", NULL,
+        NOTE(c, acls ? MIRROR_ERROR : MIRROR_WARNING, "not_authorized", NULL,
              "The source's user lacks Describe on the cluster, so sizes are not known, %sgroups on which it lacks "
              "Describe go unnoticed",
-             c->spec->copy_acls ? "ACLs cannot be copied, and " : "and ");
+             acls ? "ACLs cannot be copied, and " : "and ");
     }
     list_added_topics(c);
     find_replication(c);
@@ -387,7 +389,7 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
     } else if (result->error_code != 0) {
         NOTE(c, MIRROR_WARNING, "source_error", t->name, "The source does not describe the topic's configs: %s",
              kafka_error_name(result->error_code));
-    } else if (mirror_is_failed_queue(result, config.why)) {
+    } else if (mirror_is_failed_queue(result, metadata_fsm_version(service_metadata(c->service)), config.why)) {
         NOTE(c, MIRROR_WARNING, "topic_not_copied", t->name, "The topic is %s", config.why);
         t->added = false;
         return;
@@ -395,7 +397,8 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
         NOTE(c, MIRROR_ERROR, "source_not_supported", t->name, "The topic cannot be copied: %s", config.why);
     }
     for (int32_t i = 0; i < result->configs_count; i++) {
-        if (mirror_judge_config(&result->configs[i], &config) != MIRROR_CONFIG_IGNORED && config.why[0] != '\0') {
+        if (mirror_judge_config(&result->configs[i], &config) != MIRROR_CONFIG_IGNORED && config.why[0] != '\0' &&
+            !metadata_mirror_config_is_local(c->spec, config.key)) {
             NOTE(c, MIRROR_WARNING, "config_not_copied", t->name, "The config %s is %s", config.key, config.why);
         }
     }
@@ -596,6 +599,7 @@ void service_mirror_check(struct service *s, const struct service_context *ctx,
     service_enter(ctx);
     if (t == NULL) {
         mirror_secrets_wipe(request->secrets);
+        mirror_secrets_wipe(request->registry_secrets);
         done(data, busy ? ERR_BUSY : task_new_error(s), NULL, NULL);
         return;
     }
@@ -603,6 +607,7 @@ void service_mirror_check(struct service *s, const struct service_context *ctx,
     *c = (struct source_check){.service = s, .task = t, .done = done, .data = data};
     int rv = prepare(c, request, text);
     mirror_secrets_wipe(request->secrets);
+    mirror_secrets_wipe(request->registry_secrets);
     if (rv != 0) {
         respond(c, rv, text);
         return;

@@ -8,6 +8,7 @@
 #include "node/service/mirror/mirror_progress.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/mirror_run.h"
+#include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "node/shard/partition/partition_lag.h"
 #include "proto/native/merge.h"
@@ -195,7 +196,8 @@ static enum mirror_severity severity_of(const char *code)
     }
     if (strcmp(code, "promotion_waits") == 0 || strcmp(code, "config_not_copied") == 0 ||
         strcmp(code, "topic_not_copied") == 0 || strcmp(code, MIRROR_OFFSETS_WAIT) == 0 || strcmp(code, "gap") == 0 ||
-        strcmp(code, "partition_stalled") == 0) {
+        strcmp(code, "partition_stalled") == 0 || strcmp(code, MIRROR_SYNC_DIFFERS) == 0 ||
+        strcmp(code, MIRROR_RECORDS_WILL_EXPIRE) == 0) {
         return MIRROR_NOTE;
     }
     return MIRROR_WARNING;
@@ -241,6 +243,12 @@ static void describe_settings(struct description *d)
     out->excluded = copy_list(d, spec->excluded, spec->n_excluded, &out->n_excluded);
     out->rate_limit = spec->bytes_per_second;
     out->copy_acls = spec->copy_acls;
+    out->registry = copy(d, spec->registry != NULL ? spec->registry->url : "");
+    out->sync_acls = spec->sync_acls;
+    out->sync_quotas = spec->sync_quotas;
+    out->groups = copy_list(d, spec->groups, spec->n_groups, &out->n_groups);
+    out->excluded_groups = copy_list(d, spec->excluded_groups, spec->n_excluded_groups, &out->n_excluded_groups);
+    out->local_configs = copy_list(d, spec->local_configs, spec->n_local_configs, &out->n_local_configs);
 }
 
 static void describe(struct description *d)

@@ -169,6 +169,15 @@ static enum mirror_config_verdict judge_for_topic(const struct metadata_topic *t
     return t->rules.tier.enabled && strcmp(c->key, "remote.storage.enable") == 0 ? MIRROR_CONFIG_IGNORED : verdict;
 }
 
+/* A new topic begins with the source's value of a local config, unless this cluster has set a default for it. */
+static bool stays_local(struct mirror_discovery *d, const struct metadata_topic *t, const char *key,
+                        enum mirror_config_verdict verdict)
+{
+    return metadata_mirror_config_is_local(round_mirror(d->round)->spec, key) &&
+           (t != NULL || verdict != MIRROR_CONFIG_COPIED ||
+            cluster_config_topic_default(service_metadata(d->service), key) != NULL);
+}
+
 static void find_changes(struct mirror_discovery *d, const struct metadata_topic *t,
                          const struct kafka_describe_configs_response_result *from, struct changes *out)
 {
@@ -176,6 +185,9 @@ static void find_changes(struct mirror_discovery *d, const struct metadata_topic
     for (int32_t i = 0; i < from->configs_count && out->n < METADATA_CONFIGS_MAX; i++) {
         struct mirror_config *c = &out->items[out->n];
         enum mirror_config_verdict verdict = judge_for_topic(t, &from->configs[i], c);
+        if (stays_local(d, t, c->key, verdict)) {
+            continue;
+        }
         if (verdict == MIRROR_CONFIG_REFUSED && mirror_config_keeps_records(c->key)) {
             round_block(d->round, "config_not_copied", d->topic, -1, "%s", c->why);
         } else if (verdict != MIRROR_CONFIG_IGNORED && c->why[0] != '\0') {
@@ -283,7 +295,7 @@ static void copy_configs(struct mirror_discovery *d, const struct metadata_mirro
     if (from == NULL) {
         return;
     }
-    if (t == NULL && mirror_is_failed_queue(from, why)) {
+    if (t == NULL && mirror_is_failed_queue(from, metadata_fsm_version(service_metadata(d->service)), why)) {
         note(d, "topic_not_copied", d->topic, "%s", why);
         return;
     }

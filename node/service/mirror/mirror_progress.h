@@ -20,7 +20,7 @@ int64_t service_mirror_offsets_age_ms(const struct service *s, const struct meta
  *   offsets_not_copied
  *   offsets_wait          what the offsets wait for, so far for less than a minute
  *   offsets_ahead_of_records  they no longer wait for a partition that lacks records
- *   acls_not_copied
+ *   one of mirror_sync.h
  *   offsets_pinned, groups_hidden  see mirror_readiness.c
  *   source_still_written  the source has records beyond those that were copied before the promotion
  * and on each node, for the partitions that it leads:

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "node/service/mirror/mirror_admin.h"
+#include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "proto/native/merge.h"
 
@@ -34,6 +35,12 @@ static const struct meaning {
     {"promotion_waits", PASSES, ""},
     {"topic_not_copied", PASSES, ""},
     {UNKNOWN, PASSES, ""},
+    {MIRROR_SYNC_DIFFERS, PASSES, ""},
+    {MIRROR_RECORDS_WILL_EXPIRE, RETRIED,
+     "let the group read them; or raise the retention, at the source or here with \"cairn mirror update "
+     "--local-configs\"; or leave the group out with --exclude-groups"},
+    {"schemas_not_copied", RETRIED, "remove the cause, or stop copying schemas with \"cairn mirror update --no-registry\""},
+    {"quotas_not_copied", RETRIED, "remove the cause, or stop copying quotas with \"cairn mirror update --no-quotas\""},
     {"source_topic_gone", NEEDS_OPERATOR, ""},
     {"partition_stopped", NEEDS_OPERATOR,
      "delete the topic here, so that it is copied again; or keep what it has, and promote it with --topics and "

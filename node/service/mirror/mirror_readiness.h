@@ -24,9 +24,11 @@ task_hook job_compare_local_state; /* job_local_state.c: offsets that were commi
     {"read_topics", job_read_topics},                                                                                  \
     {"check_visibility", job_check_visibility},                                                                        \
     {"read_groups", job_read_groups},                                                                                  \
+    {"read_retries", job_read_retries},                                                                                \
     {"read_ends", job_read_ends},                                                                                      \
     {"read_positions", job_read_positions},                                                                            \
     {"compare_local_state", job_compare_local_state},                                                                  \
+    {"compare_retries", job_compare_retries},                                                                          \
     {"compare", job_compare}
 /* clang-format on */
 

@@ -90,13 +90,47 @@ int mirror_select_topics(const Cairn__Native__MirrorSpec *spec, const struct kaf
     return rv;
 }
 
-/* The name alone does not tell: "payments.failed" may be an application's topic. */
-bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, char *why)
+int mirror_select_groups(const Cairn__Native__MirrorSpec *spec, const char *const *names, uint32_t n, bool *selected)
 {
+    enum mirror_topic_verdict *verdicts = calloc((size_t)n + 1, sizeof *verdicts);
+    size_t size = 1;
+    bool any;
+
+    for (uint32_t i = 0; i < n; i++) {
+        size += strlen(names[i]) + 1;
+    }
+    char *joined = malloc(size);
+    char *end = joined;
+    int rv = joined == NULL || verdicts == NULL ? ERR_NOMEM : 0;
+    for (uint32_t i = 0; rv == 0 && i < n; i++) {
+        end = stpcpy(end, names[i]) + 1;
+        verdicts[i] = spec->n_groups == 0 ? MIRROR_TOPIC_SELECTED : MIRROR_TOPIC_NOT_SELECTED;
+    }
+    for (size_t k = 0; rv == 0 && k < spec->n_groups; k++) {
+        rv = apply_pattern(spec->groups[k], joined, n, MIRROR_TOPIC_SELECTED, verdicts, &any);
+    }
+    for (size_t k = 0; rv == 0 && k < spec->n_excluded_groups; k++) {
+        rv = apply_pattern(spec->excluded_groups[k], joined, n, MIRROR_TOPIC_NOT_SELECTED, verdicts, &any);
+    }
+    for (uint32_t i = 0; rv == 0 && i < n; i++) {
+        selected[i] = verdicts[i] == MIRROR_TOPIC_SELECTED;
+    }
+    free(joined);
+    free(verdicts);
+    return rv;
+}
+
+/* The name alone does not tell: "payments.failed" may be an application's topic. */
+bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, uint32_t version, char *why)
+{
+    if (version >= MIRROR_SYNC_VERSION) {
+        return false;
+    }
     for (int32_t i = 0; ends_with(topic->resource_name, QUEUE_FAILED_SUFFIX) && i < topic->configs_count; i++) {
         if (is(topic->configs[i].name, "errors.deadletterqueue.group.enable") && is(topic->configs[i].value, "true")) {
             snprintf(why, ERRMSG_SIZE,
-                     "not copied: it holds a group's pending retries, which must drain at the source");
+                     "not copied: it holds a group's pending retries, which must drain at the source, or run \"cairn "
+                     "cluster upgrade --finalize\" here");
             return true;
         }
     }

@@ -22,9 +22,13 @@ enum mirror_topic_verdict {
 int mirror_select_topics(const Cairn__Native__MirrorSpec *spec, const struct kafka_metadata_response *m,
                          enum mirror_topic_verdict *verdicts, bool *matched) MUST_USE;
 
-/* Whether a selected topic is a GROUP.failed topic. It is not copied: its queue would start at offset 0 here and retry
- * every old failure. @why (ERRMSG_SIZE) says so. */
-bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, char *why);
+/* The same for @n group names. */
+int mirror_select_groups(const Cairn__Native__MirrorSpec *spec, const char *const *names, uint32_t n,
+                         bool *selected) MUST_USE;
+
+/* Whether a selected topic is a GROUP.failed topic that cannot be copied at this cluster @version: its queue would
+ * start at offset 0 here and retry every old failure. @why (ERRMSG_SIZE) says so. */
+bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, uint32_t version, char *why);
 
 enum mirror_config_verdict {
     MIRROR_CONFIG_COPIED,

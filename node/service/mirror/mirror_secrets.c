@@ -13,7 +13,7 @@
 
 #define FILE_PREFIX "mirror-secrets-"
 #define FILE_MAGIC 0x434d5343u
-#define KEPT_MAX (4 * MIRRORS_MAX)
+#define KEPT_MAX (8 * MIRRORS_MAX)
 /* Secrets are stored before the command that names them is proposed. This is longer than any request may take. */
 #define UNUSED_MS (2 * SERVICE_TIMEOUT_MAX_MS)
 
@@ -35,6 +35,9 @@ void mirror_secrets_wipe(const Secrets *secrets)
     }
     if (secrets != NULL && secrets->key_pem.len > 0) {
         explicit_bzero(secrets->key_pem.data, secrets->key_pem.len);
+    }
+    if (secrets != NULL && secrets->authorization.len > 0) {
+        explicit_bzero(secrets->authorization.data, secrets->authorization.len);
     }
 }
 
@@ -72,7 +75,8 @@ const Secrets *mirror_secrets_find(const struct service *s, uint64_t id)
 static bool in_use(const struct service *s, uint64_t id)
 {
     for (uint32_t i = 0; i < metadata_fsm_mirrors(service_metadata(s)); i++) {
-        if (metadata_fsm_mirror_at(service_metadata(s), i)->spec->source->secrets_id == id) {
+        const Cairn__Native__MirrorSpec *spec = metadata_fsm_mirror_at(service_metadata(s), i)->spec;
+        if (spec->source->secrets_id == id || (spec->registry != NULL && spec->registry->secrets_id == id)) {
             return true;
         }
     }
@@ -221,8 +225,14 @@ static void received_secrets_stored(void *data, int error)
 static uint64_t missing_secrets(struct service *s, uint64_t key)
 {
     const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(s), key);
-    uint64_t id = mirror != NULL && service_is_current(s) ? mirror->spec->source->secrets_id : 0;
 
+    if (mirror == NULL || !service_is_current(s)) {
+        return 0;
+    }
+    uint64_t id = mirror->spec->source->secrets_id;
+    if ((id == 0 || find(s->mirror_secrets, id) != NULL) && mirror->spec->registry != NULL) {
+        id = mirror->spec->registry->secrets_id;
+    }
     return find(s->mirror_secrets, id) == NULL ? id : 0;
 }
 

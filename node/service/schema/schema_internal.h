@@ -2,11 +2,13 @@
 #ifndef CAIRN_SERVICE_SCHEMA_INTERNAL_H
 #define CAIRN_SERVICE_SCHEMA_INTERNAL_H
 
+#include "node/service/schema/service_schema.h"
 #include "node/service/service_internal.h"
 
 #define SERVICE_VALIDATION_TURNS 1021
 
 struct schema_feature {
+    service_schema_importer *importer;
     struct list schema_works; /* struct service_schema: wait for the worker */
     bool schema_working;
     uint32_t matchings; /* requests whose regular expressions wait for the same worker */

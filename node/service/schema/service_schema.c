@@ -149,3 +149,14 @@ int service_init_schemas(struct service *s)
     service_init_validation(s);
     return 0;
 }
+
+void service_set_schema_importer(struct service *s, service_schema_importer *importer)
+{
+    s->schema->importer = importer;
+}
+
+void service_import_schema(struct service *s, struct service_schema_import *import)
+{
+    assert(s->schema->importer != NULL);
+    s->schema->importer(s, import);
+}

@@ -23,6 +23,17 @@ struct service_schema {
     void (*run)(struct service_schema *c);
 };
 
+/* Registers a schema with its id and version for a mirror, whatever mode the subject has. The caller embeds it. */
+struct service_schema_import {
+    const char *target; /* "/subjects/SUBJECT/versions", escaped */
+    const char *body;   /* as in Confluent's API */
+    void (*done)(struct service_schema_import *import, const char *error); /* once, perhaps inside the call */
+};
+/* node/registry parses schemas, and stands above this layer. So the node passes its function in. */
+typedef void service_schema_importer(struct service *s, struct service_schema_import *import);
+void service_set_schema_importer(struct service *s, service_schema_importer *importer);
+void service_import_schema(struct service *s, struct service_schema_import *import);
+
 /* This node's copy. Another request may change it as soon as the loop goes on. */
 const struct registry *service_registry(const struct service *s);
 uint32_t service_registry_version(const struct service *s); /* the cluster's version */

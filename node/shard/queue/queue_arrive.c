@@ -119,7 +119,7 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
 }
 
 /* Until a new partition has its settings, it cannot know whether a mirror is about to fill it. */
-static int check_writer(const struct partition *p)
+int queue_check_writer(const struct partition *p)
 {
     if (p->settings.message_max_bytes == 0 && partition_fsm_offset_next(p->fsm) == 0) {
         return ERR_LEADER_NOT_READY;
@@ -141,7 +141,7 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
     if (queues_have_arrived(o->queues, piece->source, piece->number)) {
         return ERR_EXISTS;
     }
-    rv = check_writer(o->partition);
+    rv = queue_check_writer(o->partition);
     if (rv != 0) {
         return rv;
     }

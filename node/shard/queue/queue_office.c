@@ -237,13 +237,14 @@ int office_open_share(struct queue_office *o, struct queue_op *op, int64_t start
     return reshape(o, op, QUEUE_SHARE, start);
 }
 
-/* Not NULL: @p belongs to a GROUP.failed, and has no queue for that yet. */
+/* Not NULL: @p belongs to a GROUP.failed, and has no queue for that yet. While it is copied, its mirror opens one. */
 static const struct queue_failed_partition *unopened_failed(const struct partition *p)
 {
     const struct queue_book *book = shard_queues(p->replica.shard)->book;
     const struct queue_failed_partition *failed = queue_book_find_failed(book, p->replica.id);
 
-    if (failed == NULL || queues_find(partition_fsm_queues(p->fsm), failed->rules->group, QUEUE_FAILED) != NULL) {
+    if (failed == NULL || queue_check_writer(p) != 0 ||
+        queues_find(partition_fsm_queues(p->fsm), failed->rules->group, QUEUE_FAILED) != NULL) {
         return NULL;
     }
     return failed;
@@ -275,9 +276,21 @@ static bool needs_import(const struct queue_office *o, const struct queue *q, in
     return q == NULL || ((q->imported || MUTANT(IMPORT_REPLACES_COMMIT)) && q->next != start);
 }
 
+/* A mirror also imports where the pending retries of a group begin. */
+static enum queue_kind kind_of(const struct queue_op *op)
+{
+    size_t length = strlen(op->group);
+
+    if (op->verb == QUEUE_IMPORT && strncmp(op->topic, op->group, length) == 0 &&
+        strcmp(op->topic + length, QUEUE_FAILED_SUFFIX) == 0) {
+        return QUEUE_FAILED;
+    }
+    return op->verb == QUEUE_LETTERS ? QUEUE_DEAD : QUEUE_SHARE;
+}
+
 static int serve(struct queue_office *o, struct queue_op *op)
 {
-    struct queue *q = queues_find(o->queues, op->group, op->verb == QUEUE_LETTERS ? QUEUE_DEAD : QUEUE_SHARE);
+    struct queue *q = queues_find(o->queues, op->group, kind_of(op));
 
     if (q != NULL && q->desk == NULL) {
         return ERR_NOMEM;
@@ -288,7 +301,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_BEGAN:
         return queue_tell_began(q, op);
     case QUEUE_IMPORT:
-        return needs_import(o, q, op->ask->offset) ? reshape(o, op, QUEUE_SHARE, op->ask->offset) : 0;
+        return needs_import(o, q, op->ask->offset) ? reshape(o, op, kind_of(op), op->ask->offset) : 0;
     case QUEUE_OPEN:
         o->lookup_until_ms = 0;
         return q == NULL ? office_open_share(o, op, op->ask->offset) : 0;

@@ -139,6 +139,7 @@ int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;
 /* An attempt has ended without a word from the member. */
 void queue_lapse(struct queue_desk *d, uint32_t i, const char *reason, struct queue_change *change);
 void queue_move(struct queue_desk *d);
+int queue_check_writer(const struct partition *p) MUST_USE; /* 0: it is not being copied from elsewhere */
 int queue_arrive(struct queue_office *o, struct queue_op *op) MUST_USE;
 void queue_deliveries_expire(struct queue_office *o);
 void queue_deliveries_free(struct queue_office *o);

@@ -175,6 +175,9 @@ void queue_admit(struct queue_desk *d)
     int64_t end = end_of(d);
     uint32_t room;
 
+    if (q->kind == QUEUE_FAILED && queue_check_writer(d->office->partition) != 0) {
+        return; /* until the promotion, the source retries these records */
+    }
     if (!(q->kind == QUEUE_FAILED ? d->rules->failed.n > 0 : d->hungry) || d->busy[JOB_ADMIT] || !queue_can_admit(d)) {
         return;
     }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/registry_ids.h"
 #include "node/fsm/schema/registry.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
@@ -334,6 +335,37 @@ static void a_large_installation_fits(void **state)
     w->fsm = metadata_fsm_new();
 }
 
+static void a_cluster_with_a_mirror_has_its_own_ids(void **state)
+{
+    struct fixture *w = *state;
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__SetMirror set = CAIRN__NATIVE__SET_MIRROR__INIT;
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+    Cairn__Native__MirrorSource source = CAIRN__NATIVE__MIRROR_SOURCE__INIT;
+    char name[] = "east";
+
+    assert_int_equal(add(w, "s", "before"), 1);
+    source.bootstrap = (char *[]){name};
+    source.n_bootstrap = 1;
+    spec.name = name;
+    spec.source = &source;
+    set.spec = &spec;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_MIRROR;
+    command.set_mirror = &set;
+    assert_int_equal(propose(w, &command), 0);
+    uint32_t own = (uint32_t)add(w, "s", "first");
+    assert_true(own >= REGISTRY_OWN_IDS_BEGIN);
+
+    /* Only an import within the range moves the counter. */
+    const uint32_t imported[] = {2, own + REGISTRY_OWN_RANGE_IDS, INT32_MAX, own + 5};
+    const char *const texts[] = {"a", "b", "c", "d"};
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(register_as(w, (struct registration){"t", texts[i], UINT64_MAX, .id = imported[i]}), 0);
+    }
+    assert_int_equal(add(w, "s", "second"), own + 6);
+    metadata_fsm_free(check_snapshot(&metadata_fsm_kind, w->fsm));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +381,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rule_of_a_context_voids_the_verdicts_in_it, setup_newest, teardown),
         cmocka_unit_test_setup_teardown(deletion_follows_confluent, setup_newest, teardown),
         cmocka_unit_test_setup_teardown(deletion_in_older_clusters_stays_as_it_was, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_cluster_with_a_mirror_has_its_own_ids, setup_newest, teardown),
         cmocka_unit_test_setup_teardown(a_large_installation_fits, setup_newest, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -662,9 +662,9 @@ static void it_pauses_while_the_log_is_nearly_full(void **state)
     assert_null(strstr(w.door.log_space, "log_full"));
     c = door_connect(&w.door, 1);
     assert_int_equal(door_produce(c, &local, 0, 1000), 0);
-    source_set_config(topic, "retention.bytes", "1000000");
     while (mirror_world_status(&w, p)->end < p->end) {
         assert_true(sim_world_now(w.door.world) < 600 * UINT64_C(1000000000));
+        source_delete_records(p, mirror_world_status(&w, p)->end); /* that makes room here too */
         door_run(&w.door, 1000);
     }
 }
@@ -806,10 +806,10 @@ static void topics_that_are_not_copied_are_reported(void **state)
     assert_int_equal(door_create_topic(&w.door, "taken", 1, 1, &id), 0);
     start();
     door_run(&w.door, 6000);
-    assert_int_equal(metadata_fsm_topic_count(cluster_metadata(node_cluster(w.door.nodes[0].node))), 3);
+    assert_int_equal(metadata_fsm_topic_count(cluster_metadata(node_cluster(w.door.nodes[0].node))), 4);
     assert_non_null(mirror_world_topic(&w, "payments.failed"));
+    assert_non_null(mirror_world_topic(&w, "group.failed"));
     assert_true(mirror_world_has_note(&w, "not_authorized", "secret", "DescribeConfigs"));
-    assert_true(mirror_world_has_note(&w, "topic_not_copied", "group.failed", "drain"));
     assert_true(mirror_world_has_note(&w, "topic_exists", "taken", "already has"));
 }
 

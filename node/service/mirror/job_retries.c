@@ -1,0 +1,204 @@
+/* The pending retries of a Cairn source. They are the records of GROUP.failed from its queue's start offset on. That
+ * topic is mirrored like any other, and the start offset is copied like that of a share group. The queue here rests
+ * until the promotion, and then retries all records from there on, also those that the source had retried already. */
+#include <stdio.h>
+
+#include "node/fsm/metadata/queue_rules.h"
+#include "node/service/mirror/job_groups.h"
+#include "node/service/mirror/mirror_sync.h"
+#include "node/service/service_view.h"
+#include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/describe_share_group_offsets.h"
+
+#define NOT_COPIED "retries_not_copied"
+
+struct retries_reader {
+    struct source_request r;
+    const struct job_topic *failed;
+    struct job_group group;
+    struct kafka_describe_share_group_offsets_request body;
+    struct kafka_describe_share_group_offsets_request_group body_group;
+    struct kafka_describe_share_group_offsets_request_topic body_topic;
+};
+
+/* Of the name GROUP in GROUP.failed. 0: @topic has another name. */
+static size_t group_length(const char *topic)
+{
+    const char *dot = strrchr(topic, '.');
+
+    return dot != NULL && strcmp(dot, QUEUE_FAILED_SUFFIX) == 0 ? (size_t)(dot - topic) : 0;
+}
+
+bool mirror_topic_gets_retries(const struct metadata_topic *t)
+{
+    return strcmp(metadata_topic_config(t, "errors.deadletterqueue.group.enable"), "true") == 0 &&
+           group_length(t->name) == 0;
+}
+
+/* ---- reading ---- */
+
+/* Returns the source's error code. */
+static int16_t take_starts(struct retries_reader *reader, const struct kafka_describe_share_group_offsets_response *m)
+{
+    struct job_group *g = &reader->group;
+
+    if (m->groups_count != 1 || m->groups->error_code != 0 || m->groups->topics_count != 1) {
+        return m->groups_count == 1 ? m->groups->error_code : (int16_t)KAFKA_ERROR_UNKNOWN_SERVER_ERROR;
+    }
+    for (int32_t i = 0; i < m->groups->topics->partitions_count && g->n_offsets < reader->failed->n_partitions; i++) {
+        const struct kafka_describe_share_group_offsets_response_partition *p = &m->groups->topics->partitions[i];
+        if (p->error_code != 0) {
+            return p->error_code;
+        }
+        if (p->start_offset >= 0 && (uint32_t)p->partition_index < reader->failed->n_partitions) {
+            g->offsets[g->n_offsets++] = (struct imported_offset){
+                .topic = reader->failed->id, .partition = p->partition_index, .offset = p->start_offset};
+        }
+    }
+    return 0;
+}
+
+static void starts_received(struct task *task, struct mirror_request *request)
+{
+    struct mirror_round *round = task->state;
+    struct retries_reader *reader = container_of(request, struct retries_reader, r.request);
+    int16_t code = request->error == 0 ? take_starts(reader, request->response) : 0;
+
+    if (request->error != 0 || (code != 0 && code != KAFKA_ERROR_GROUP_ID_NOT_FOUND)) {
+        round_fail(round, reader->failed->name, -1, "cannot read the pending retries of group \"%.200s\": %s",
+                   reader->group.name.data, request->error != 0 ? request->text : kafka_error_name(code));
+    } else {
+        job_keep_group(round, &reader->group);
+    }
+}
+
+static void request_starts(struct mirror_round *round, const struct job_topic *failed, const char *group)
+{
+    struct retries_reader *reader = round_alloc(round, 1, sizeof *reader);
+    int32_t *partitions = round_alloc(round, failed->n_partitions, sizeof *partitions);
+    struct imported_offset *offsets = round_alloc(round, failed->n_partitions, sizeof *offsets);
+    bool *drained = round_alloc(round, failed->n_partitions, sizeof *drained);
+
+    if (round->job->ended) {
+        return;
+    }
+    for (uint32_t i = 0; i < failed->n_partitions; i++) {
+        partitions[i] = (int32_t)i;
+    }
+    reader->failed = failed;
+    reader->group = (struct job_group){.name = kafka_string(group),
+                                       .share = true,
+                                       .retries = true,
+                                       .members_known = true,
+                                       .offsets = offsets,
+                                       .drained = drained};
+    reader->body_topic.topic_name = kafka_string(failed->name);
+    reader->body_topic.partitions = partitions;
+    reader->body_topic.partitions_count = (int32_t)failed->n_partitions;
+    reader->body_group.group_id = reader->group.name;
+    reader->body_group.topics = &reader->body_topic;
+    reader->body_group.topics_count = 1;
+    reader->body.groups = &reader->body_group;
+    reader->body.groups_count = 1;
+    reader->r.request =
+        (struct mirror_request){.api = KAFKA_API_DESCRIBE_SHARE_GROUP_OFFSETS, .body = &reader->body}; /* any node */
+    round_send(round, &reader->r, starts_received);
+}
+
+static bool has_retries(const struct metadata_fsm *m, const char *group)
+{
+    const char *value = cluster_config_named(m, CLUSTER_CONFIG_QUEUE_RETRIES, group);
+
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
+/* The group whose failed records @t holds. NULL: none, or the mirror does not copy it. */
+static const char *group_of(struct mirror_round *round, const struct job_topic *t)
+{
+    const struct metadata_fsm *m = service_metadata(round->service);
+    size_t length = group_length(t->name);
+
+    if (length == 0 || t->source != JOB_SOURCE_SAME || queue_usable_topic(m, t->name) == NULL) {
+        return NULL;
+    }
+    const char *group = round_text(round, (struct kafka_string){t->name, (int32_t)length});
+    const bool *selected = group != NULL ? round_select_groups(round, &group, 1) : NULL;
+    return selected != NULL && *selected ? group : NULL;
+}
+
+void job_read_retries(struct task *task)
+{
+    struct mirror_round *round = task->state;
+
+    for (uint32_t i = 0; i < round->n_topics; i++) {
+        const char *group = group_of(round, &round->topics[i]);
+        if (group != NULL) {
+            request_starts(round, &round->topics[i], group);
+        }
+    }
+}
+
+/* ---- before a promotion ---- */
+
+static void await_start(struct mirror_round *round, const struct job_topic *failed, const char *group)
+{
+    uint32_t n_known = 0;
+    bool has_records = false;
+
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
+        n_known += g->retries && strcmp(g->name.data, group) == 0 ? g->n_offsets : 0;
+    }
+    for (uint32_t i = 0; i < failed->n_partitions; i++) {
+        has_records = has_records || failed->partitions[i].source_end > 0;
+    }
+    if (has_records && n_known < failed->n_partitions) {
+        round_block(round, NOT_COPIED, failed->name, -1,
+                   "the source does not tell which retries of group \"%.200s\" are pending, so all of its earlier "
+                   "failures would be retried again: upgrade the source to release 0.3.0, or let the retries "
+                   "drain there, and exclude and delete this topic here",
+                   group);
+    }
+}
+
+static void await_topic(struct mirror_round *round, const char *group, const char *prefix, const char *suffix)
+{
+    char name[2 * CLUSTER_CONFIG_KEY_SIZE];
+
+    (void)snprintf(name, sizeof name, "%s%s", prefix, suffix);
+    const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(round->service), name);
+    if (t == NULL) {
+        round_block(round, NOT_COPIED, NULL, -1,
+                   "the retries or dead letters of group \"%.100s\" need the topic \"%.130s\", which is not here: add "
+                   "it with cairn mirror add --topics, or create it",
+                   group, name);
+    } else if (topic_follows(&t->mirroring) && round_find_topic(round, kafka_string(name)) == NULL) {
+        round_note(round, MIRROR_SYNC_DIFFERS, NULL, -1,
+                   "the retries or dead letters of group \"%.100s\" wait until topic \"%.130s\" is promoted too", group,
+                   name);
+    }
+}
+
+void job_compare_retries(struct task *task)
+{
+    struct mirror_round *round = task->state;
+    const struct metadata_fsm *m = service_metadata(round->service);
+
+    for (uint32_t i = 0; i < round->n_topics; i++) {
+        const char *group = group_of(round, &round->topics[i]);
+        if (group != NULL && has_retries(m, group)) {
+            await_start(round, &round->topics[i], group);
+        }
+    }
+    for (const struct job_group *g = round->groups->first; g != NULL; g = g->next) {
+        char room[CLUSTER_CONFIG_KEY_SIZE];
+        const char *dead = g->retries ? "" : queue_config(m, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, g->name.data, room);
+
+        if (dead[0] != '\0') {
+            await_topic(round, g->name.data, dead, "");
+        }
+        if (!g->share && has_retries(m, g->name.data)) {
+            await_topic(round, g->name.data, g->name.data, QUEUE_FAILED_SUFFIX);
+            await_topic(round, g->name.data, g->name.data, QUEUE_RETRY_SUFFIX);
+        }
+    }
+}

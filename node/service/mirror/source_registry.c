@@ -1,0 +1,144 @@
+#include "node/service/mirror/source_registry.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/fsm/schema/registry.h"
+#include "node/service/mirror/mirror_secrets.h"
+#include "node/service/service_guard.h"
+#include "node/service/service_internal.h"
+#include "proto/schema/json_exact.h"
+#include "raft/env/env_download.h"
+
+#define RESPONSE_MAX_BYTES (64u << 20)
+#define HTTP_NOT_FOUND 404
+
+struct source_registry {
+    struct mirror_round *round;
+    const struct env_downloader *downloader;
+    struct env_download download;
+    struct task_op op;
+    char *url;
+    char *path; /* the end of @url; it has SOURCE_REGISTRY_PATH_SIZE bytes */
+    json_t **out;
+};
+
+void source_registry_path(const char *before, const char *subject, const char *after,
+                          char out[SOURCE_REGISTRY_PATH_SIZE])
+{
+    char escaped[3 * REGISTRY_SUBJECT_MAX + 1] = "";
+    size_t at = 0;
+
+    for (size_t i = 0; i < REGISTRY_SUBJECT_MAX && subject[i] != '\0'; i++) {
+        unsigned char c = (unsigned char)subject[i];
+        bool plain = isalnum(c) || c == '-' || c == '_' || (c == '.' && strspn(subject, ".") < strlen(subject));
+        at += (size_t)snprintf(escaped + at, sizeof escaped - at, plain ? "%c" : "%%%02X", c);
+    }
+    (void)snprintf(out, SOURCE_REGISTRY_PATH_SIZE, "%s%s%s", before, escaped, after);
+}
+
+static void downloaded(struct env_download *download, const char *body, size_t size, const char *error)
+{
+    struct source_registry *r = container_of(download, struct source_registry, download);
+
+    if (!task_op_end(&r->op)) {
+        return;
+    }
+    if (error == NULL) {
+        *r->out = json_exact_load(body, size, JSON_ALLOW_NUL, NULL);
+    } else if (download->status == HTTP_NOT_FOUND) {
+        *r->out = json_null();
+    }
+    if (*r->out != NULL) {
+        return;
+    }
+    round_fail(r->round, NULL, -1,
+               "cannot read the source's schema registry: GET %.150s: %.200s",
+               r->path, error != NULL ? error : "the response is not JSON");
+    if (download->status == 0) {
+        job_end_round(r->round->task);
+    }
+}
+
+static void cancel_download(struct task_op *op)
+{
+    struct source_registry *r = container_of(op, struct source_registry, op);
+
+    r->downloader->cancel(&r->download);
+}
+
+void source_registry_get(struct source_registry *r, const char *before, const char *subject, const char *after,
+                         json_t **out)
+{
+    assert(r->download.impl == NULL);
+    json_decref(*out);
+    *out = NULL;
+    r->out = out;
+    source_registry_path(before, subject, after, r->path);
+    int rv = r->downloader->start(r->round->service->env, &r->download);
+    if (rv != 0) {
+        round_fail(r->round, NULL, -1, "cannot read the source's schema registry: %s", err_text(rv));
+        job_end_round(r->round->task);
+    } else {
+        task_op_begin(r->round->task, &r->op, cancel_download);
+    }
+}
+
+static void close_registry(void *data)
+{
+    struct source_registry *r = data;
+
+    r->downloader->close(&r->download);
+}
+
+static void free_wiped(void *text)
+{
+    explicit_bzero(text, strlen(text));
+    free(text);
+}
+
+/* The download's thread needs copies, because the mirror may change meanwhile. NULL: @bytes is empty. */
+static const char *copy_setting(struct task *task, const char *prefix, const void *bytes, size_t size)
+{
+    if (size == 0) {
+        return NULL;
+    }
+    char *text = malloc(strlen(prefix) + size + 1);
+    if (text != NULL) {
+        (void)sprintf(text, "%s%.*s", prefix, (int)size, (const char *)bytes);
+    }
+    return task_own(task, text, free_wiped);
+}
+
+struct source_registry *source_registry_open(struct mirror_round *round)
+{
+    static const Cairn__Native__MirrorSecrets none = CAIRN__NATIVE__MIRROR_SECRETS__INIT;
+    const Cairn__Native__MirrorRegistry *spec = round_mirror(round)->spec->registry;
+    const Cairn__Native__MirrorSecrets *secrets =
+        spec->secrets_id == 0 ? &none : mirror_secrets_find(round->service, spec->secrets_id);
+    const struct env_downloader *downloader = round->service->guard->params.oauth.downloader;
+    struct task *task = round->task;
+    struct source_registry *r = task_alloc(task, 1, sizeof *r);
+    char *url = task_alloc(task, strlen(spec->url) + SOURCE_REGISTRY_PATH_SIZE, 1);
+
+    if (r == NULL || url == NULL || secrets == NULL || downloader == NULL) {
+        round_fail(round, NULL, -1, "node %u cannot connect to the source's schema registry%s",
+                   service_self(round->service), secrets == NULL ? ": no node has sent it the credentials" : "");
+        job_end_round(task);
+        return NULL;
+    }
+    *r = (struct source_registry){.round = round, .downloader = downloader, .url = url, .path = stpcpy(url, spec->url)};
+    r->download = (struct env_download){
+        .url = url,
+        .ca_pem = copy_setting(task, "", spec->ca_pem, strlen(spec->ca_pem)),
+        .certificate_pem = copy_setting(task, "", secrets->certificate_pem.data, secrets->certificate_pem.len),
+        .key_pem = copy_setting(task, "", secrets->key_pem.data, secrets->key_pem.len),
+        .header = copy_setting(task, "Authorization: ", secrets->authorization.data, secrets->authorization.len),
+        .keep_alive = true,
+        .max_bytes = RESPONSE_MAX_BYTES,
+        .timeout_ms = MIRROR_SOURCE_TIMEOUT_MS,
+        .done = downloaded,
+    };
+    return task_own(task, r, close_registry);
+}

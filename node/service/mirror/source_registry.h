@@ -1,0 +1,26 @@
+/* Requests to the schema registry of a mirror's source, in a round of a job. They go one after the other over one
+ * connection.
+ *
+ * Hub thread. */
+#ifndef CAIRN_SERVICE_MIRROR_SOURCE_REGISTRY_H
+#define CAIRN_SERVICE_MIRROR_SOURCE_REGISTRY_H
+
+#include <jansson.h>
+
+#include "node/service/mirror/mirror_job.h"
+
+#define SOURCE_REGISTRY_PATH_SIZE 2048
+
+struct source_registry;
+
+/* It is closed with the round. NULL: the round has ended, with a note. */
+struct source_registry *source_registry_open(struct mirror_round *round);
+/* An operation of the round: GET @before, the escaped @subject and @after. It replaces *@out, which the caller
+ * releases, with the response: JSON's null after a 404, and NULL, with a note, after an error. Without any response,
+ * the round ends. */
+void source_registry_get(struct source_registry *r, const char *before, const char *subject, const char *after,
+                         json_t **out);
+void source_registry_path(const char *before, const char *subject, const char *after,
+                          char out[SOURCE_REGISTRY_PATH_SIZE]);
+
+#endif

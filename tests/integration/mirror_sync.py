@@ -1,0 +1,165 @@
+"""A mirror carries schemas, group configs, pending retries, ACLs and quotas from one Cairn cluster to another."""
+
+import base64
+import http.server
+import json
+import subprocess
+import threading
+import urllib.error
+import urllib.request
+
+from cluster import check, wait_until
+from locksmith import Locksmith
+from mirrors import DIRECT, LIMIT_S, same
+
+PASSWORD = "registry-password"
+OWN_IDS = 1_000_000_000
+
+
+def registry_url(side):
+    return "http://127.0.0.1:%d" % side.http_port(side.cluster.nodes[1])
+
+
+def call(side, path, body=None, method=None):
+    """Returns the status and the body."""
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(
+        registry_url(side) + path, data, {"Content-Type": "application/json"}, method=method
+    )
+    try:
+        with DIRECT.open(request, timeout=LIMIT_S) as response:
+            return response.status, json.load(response)
+    except urllib.error.HTTPError as error:
+        return error.code, json.load(error)
+
+
+def guard_registry(side):
+    """A server in front of the registry that demands a password."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            known = self.headers["Authorization"] == "Basic " + base64.b64encode(b"me:" + PASSWORD.encode()).decode()
+            status, body = call(side, self.path) if known else (401, {})
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(json.dumps(body).encode())
+
+        def log_message(self, *args):
+            pass
+
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server
+
+
+def register(side, subject, name, *fields, references=()):
+    fields = [f if isinstance(f, dict) else {"name": f, "type": "long", "default": 0} for f in fields]
+    schema = json.dumps({"type": "record", "name": name, "fields": fields})
+    status, body = call(side, "/subjects/%s/versions" % subject, {"schema": schema, "references": list(references)})
+    check(status == 200, body)
+    return body["id"]
+
+
+def wait_same(source, target, path):
+    wait_until(path + " is the same", lambda: call(source, path) == call(target, path), LIMIT_S, 0.2)
+
+
+def wait_gone(target, line, text):
+    wait_until("%s is gone from %s" % (text, line), lambda: text not in target.attempt(line)[1], LIMIT_S, 0.2)
+
+
+def fail(side, key, attempts):
+    headers = {"failed_at": "jobs/0/%d" % len(key), "failure_reason": "x", "attempts": str(attempts)}
+    record = {"key": key, "value": key, "headers": [{"key": k, "value": v} for k, v in headers.items()]}
+    side.run("produce --topic charging.failed --json", stdin=json.dumps(record) + "\n")
+
+
+def retried(side):
+    return side.attempt("consume --topic charging.retry")[1].split()
+
+
+def set_up_source(source):
+    for topic in "pay", "jobs":
+        source.run("topic create %s --partitions 1" % topic)
+    source.run("group retries charging on --first-delay 1ms")
+    fail(source, "old", 0)
+    wait_until("the first failure is retried", lambda: retried(source) == ["old"], LIMIT_S, 0.2)
+    source.run("group retries charging on --first-delay 1h --longest-delay 1h")
+    source.run("config set group.payout.share.isolation.level=read_committed")
+    for user in "alice", "bob":
+        source.run("acl allow %s --read pay" % user)
+        source.run("quota set --user %s --produce 1MB" % user)
+    register(source, "pay-value", "Pay", "cents")
+    register(source, "gone", "Gone")
+
+
+def changes_follow(source, target):
+    target.until("config get group.payout.share.isolation.level", "read_committed")
+    for line in "acl list", "quota list":
+        target.until(line, "bob")
+    fail(source, "pending", 0)
+    source.run("config set group.payout.share.isolation.level=")
+    source.run("acl revoke bob --read pay")
+    source.run("quota set --user bob --produce none")
+    source.run("quota set --user alice --produce 2MB")
+    source.run("schema delete gone --yes")
+    call(source, "/config/pay-value", {"compatibility": "NONE"}, "PUT")
+    wait_same(source, target, "/schemas/ids/%d" % register(source, "pay-value", "Pay", "cents", "fee"))
+    for path in "/subjects", "/config/pay-value":
+        wait_same(source, target, path)
+    wait_gone(target, "config get group.payout.share.isolation.level", "read_committed")
+    wait_gone(target, "acl list", "bob")
+    wait_until("the quotas are the same", lambda: source.run("quota list") == target.run("quota list"), LIMIT_S, 0.2)
+    check("alice" in target.run("acl list") and "dashboard" in target.run("acl list"), "an ACL was removed")
+
+
+def both_sides_register(source, target):
+    """The application of one topic has moved. Both register version 3, and a schema of the source refers to it."""
+    target.run("mirror promote east --topics pay --force")
+    own = register(target, "pay-value", "Pay", "here")
+    theirs = register(source, "pay-value", "Pay", "there")
+    reference = {"name": "Pay", "subject": "pay-value", "version": 3}
+    outer = register(source, "outer", "Outer", {"name": "pay", "type": "Pay"}, references=[reference])
+    check(theirs < OWN_IDS <= own, (own, theirs))
+    wait_same(source, target, "/schemas/ids/%d" % theirs)
+    wait_same(source, target, "/schemas/ids/%d/schema?format=resolved" % outer)
+    same("version 4", call(target, "/subjects/pay-value/versions/4")[1]["id"], theirs)
+    return own
+
+
+def mirror_sync(env):
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
+        for side in source, target:
+            side.until("cluster upgrade", "version 9")
+        set_up_source(source)
+        target.run("acl allow dashboard --read pay")
+        guard = guard_registry(source)
+        create = "mirror create east --from %s " % source.cluster.kafka_bootstrap()
+        target.run(create + "--local-configs retention", status=2, says="is not a config")
+        target.run(create + "--groups '*'", status=2, says="regular expression")
+        registry = "http://me:%s@127.0.0.1:%d/" % (PASSWORD, guard.server_port)
+        target.run(create + "--sync-acls --sync-quotas --registry " + registry)
+        changes_follow(source, target)
+        own = both_sides_register(source, target)
+        found = subprocess.run(["grep", "-rlF", PASSWORD, target.cluster.dir], capture_output=True, check=False)
+        same("the files with the password", found.stdout, b"")
+
+        target.run("mirror promote east --wait 0")
+        late = register(source, "late", "Late")
+        target.run("mirror promote east --wait 120s", says="Promoted")
+        same("the last schema", call(target, "/schemas/ids/%d" % late)[0], 200)
+        guard.shutdown()
+        target.until("group describe charging", "charging.failed")
+        same("the retries before their time", retried(target), ["old"])
+        check('"delayed": 1' in json.dumps(json.loads(target.run("group retries charging --json"))), "none is pending")
+
+        # The way back: each cluster stays in its own range, although it imports ids of the other.
+        back = "--from %s --registry %s" % (target.cluster.kafka_bootstrap(), registry_url(target))
+        source.run("mirror create west --topics none " + back)
+        wait_same(source, target, "/schemas/ids/%d" % own)
+        theirs = register(source, "later", "Later")
+        check(theirs >= OWN_IDS and abs(theirs - own) > 900_000, (own, theirs))
+        same("the next own id", register(target, "next", "Next"), own + 1)
+
+
+TESTS = {"mirror_sync": mirror_sync}

@@ -1,0 +1,226 @@
+/* What a mirror keeps in sync beside records and offsets, from a scripted Kafka. tests/integration/mirror_sync.py has
+ * schemas and retries, which need a Cairn source. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/fsm/access/access_state.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/describe_configs.h"
+#include "proto/kafka/messages/list_config_resources.h"
+#include "tests/sim/source/source_internal.h"
+#include "tests/unit/node/fixture/promotion_calls.h"
+
+#define ROUNDS_MS 12000
+#define LONG_MS 40000 /* a promotion that nothing stops is over by then */
+#define SPEC ((Cairn__Native__MirrorSpec)CAIRN__NATIVE__MIRROR_SPEC__INIT)
+#define LIST(text) ((char *[]){(char *)(uintptr_t)(text)})
+
+enum { DENY = 2, ALLOW, LITERAL = 3, RESOURCE_GROUP = 32, SOURCE_DEFAULT = 5, SOURCE_GROUP = 8 };
+
+static struct scripted_configs {
+    bool (*serve_others)(void *data, struct source_call *call);
+    const char *isolation; /* of every group; NULL: not set */
+    int16_t error;
+} configs;
+
+/* As Kafka 4.0 for a user without rights on the cluster: the groups that have configs cannot be listed. */
+static bool serve_group_configs(void *data, struct source_call *call)
+{
+    const struct kafka_describe_configs_request *in = call->request;
+    struct kafka_describe_configs_response *out = call->response;
+
+    if (call->api == KAFKA_API_LIST_CONFIG_RESOURCES) {
+        ((struct kafka_list_config_resources_response *)call->response)->error_code =
+            KAFKA_ERROR_CLUSTER_AUTHORIZATION_FAILED;
+        return true;
+    }
+    if (call->api != KAFKA_API_DESCRIBE_CONFIGS || in->resources[0].resource_type != RESOURCE_GROUP) {
+        return configs.serve_others(data, call);
+    }
+    out->results = source_alloc(call->arena, (size_t)in->resources_count, sizeof *out->results);
+    for (; out->results_count < in->resources_count; out->results_count++) {
+        struct kafka_describe_configs_response_config *c = source_alloc(call->arena, 1, sizeof *c);
+        c->name = kafka_string("share.isolation.level");
+        c->value = kafka_string(configs.isolation != NULL ? configs.isolation : "read_uncommitted");
+        c->config_source = configs.isolation != NULL ? SOURCE_GROUP : SOURCE_DEFAULT;
+        out->results[out->results_count] = (struct kafka_describe_configs_response_result){
+            .error_code = configs.error,
+            .resource_name = in->resources[out->results_count].resource_name,
+            .configs = c,
+            .configs_count = 1};
+    }
+    return true;
+}
+
+static int set_up(void **state)
+{
+    scene_open(7, 0);
+    configs = (struct scripted_configs){.serve_others = source.serve};
+    source.serve = serve_group_configs;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    scene_close();
+    return 0;
+}
+
+static bool isolation_is_set(const char *group)
+{
+    return cluster_config_named(newest_metadata(), CLUSTER_CONFIG_QUEUE_ISOLATION, group) != NULL;
+}
+
+static void expect_no_promotion(const char *reason)
+{
+    change_topics(NULL, MIRROR_PROMOTING);
+    door_run(&d, LONG_MS);
+    assert_int_equal(topic_here("in")->mirroring.state, MIRROR_PROMOTING);
+    assert_true(has_note("promotion_waits", reason));
+}
+
+static void only_chosen_groups_are_copied(void **state)
+{
+    Cairn__Native__MirrorSpec spec = SPEC;
+    const char *names[] = {"pay", "pay-test", "other"};
+
+    for (size_t i = 0; i < 3; i++) {
+        source_offset(source_group(&groups, names[i]), "in", 0)->offset = 0;
+        source_group(&groups, names[i])->has_members = i > 0;
+    }
+    configs.isolation = "READ_COMMITTED";
+    spec.groups = LIST("pay.*");
+    spec.excluded_groups = LIST(".*-test");
+    spec.n_groups = spec.n_excluded_groups = 1;
+    set_mirror_to(spec);
+    change_topics(NULL, MIRROR_PROMOTING);
+    AWAIT(is_open("in"));
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(stored_offset(names[i], "in", 0), i == 0 ? 0 : -1);
+        assert_int_equal(isolation_is_set(names[i]), i == 0);
+    }
+}
+
+static void group_configs_follow_unless_they_are_local(void **state)
+{
+    Cairn__Native__MirrorSpec spec = SPEC;
+
+    (void)source_group(&groups, "g");
+    configs.isolation = "read_committed";
+    set_mirror_to(spec);
+    AWAIT(isolation_is_set("g"));
+    spec.local_configs = LIST("share.isolation.level");
+    spec.n_local_configs = 1;
+    set_mirror_to(spec);
+    configs.isolation = NULL;
+    door_run(&d, ROUNDS_MS);
+    assert_true(isolation_is_set("g"));
+    set_mirror_to(SPEC);
+    AWAIT(!isolation_is_set("g"));
+}
+
+static void unreadable_group_configs_stop_the_promotion(void **state)
+{
+    (void)source_group(&groups, "g");
+    configs.error = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
+    set_mirror_to(SPEC);
+    expect_no_promotion("DescribeConfigs");
+    configs.error = KAFKA_ERROR_INVALID_REQUEST; /* Kafka 3 has no group configs */
+    AWAIT(is_open("in"));
+}
+
+static size_t rules_here(void)
+{
+    return metadata_fsm_access(newest_metadata())->tables[ACCESS_ACLS].n;
+}
+
+static void acls_follow_except_the_rule_that_stops_producers(void **state)
+{
+    struct kafka_describe_acls_response_acl acls[] = {
+        {kafka_string("User:alice"), kafka_string("*"), ACL_WRITE, ALLOW},
+        {kafka_string("User:*"), kafka_string("*"), ACL_WRITE, DENY},
+        {kafka_string("User:bob"), kafka_string("*"), ACL_READ, DENY},
+        {kafka_string("Group:guests"), kafka_string("*"), ACL_READ, DENY},
+    };
+    struct kafka_describe_acls_response_resource resource = {ACL_TOPIC, kafka_string("in"), LITERAL, acls, 4};
+    Cairn__Native__MirrorSpec spec = SPEC;
+
+    groups.acls = &resource;
+    groups.n_acls = 1;
+    spec.sync_acls = true;
+    set_mirror_to(spec);
+    AWAIT(rules_here() == 2 && has_note("differs_from_source", "denies all users"));
+    expect_no_promotion("Group:guests");
+    resource.acls_count = 2;
+    AWAIT(is_open("in"));
+    assert_int_equal(rules_here(), 1);
+    resource.acls_count = 0; /* the source is dismantled */
+    door_run(&d, ROUNDS_MS);
+    assert_int_equal(rules_here(), 1);
+}
+
+static int64_t log_start_here(void)
+{
+    return partition_fsm_log_start(partition_here("in", 0));
+}
+
+static void retention_follows_the_source_until_the_promotion(void **state)
+{
+    source_set_config(input, "retention.ms", "5000");
+    for (int i = 0; i < 6; i++) {
+        (void)source_append(input->partitions[0], &(struct source_write){.records = 1});
+    }
+    source_offset(source_group(&groups, "slow"), "in", 0)->offset = 2;
+    set_mirror_to(SPEC);
+    AWAIT(has_note("records_will_expire", "\"slow\" has not read offsets 2 to 5 of in-0"));
+    expect_no_promotion("will expire");
+    door_run(&d, LONG_MS);
+    assert_int_equal(log_start_here(), 0);
+    source_delete_records(input->partitions[0], 1);
+    AWAIT(log_start_here() == 1);
+    source_offset(source_group(&groups, "slow"), "in", 0)->offset = 6;
+    AWAIT(is_open("in") && log_start_here() == 6);
+}
+
+static void a_local_retention_outlasts_that_of_the_source(void **state)
+{
+    Cairn__Native__MirrorSpec spec = SPEC;
+
+    source_set_config(input, "retention.ms", "-1");
+    (void)source_append(input->partitions[0], &(struct source_write){.records = 3});
+    spec.local_configs = LIST("retention.ms");
+    spec.n_local_configs = 1;
+    set_mirror_to(spec);
+    AWAIT(is_caught_up(input));
+    source_set_config(input, "retention.ms", "1000");
+    source_delete_records(input->partitions[0], 3);
+    (void)source_append(input->partitions[0], &(struct source_write){.records = 1});
+    door_run(&d, LONG_MS);
+    assert_string_equal(metadata_topic_config(topic_here("in"), "retention.ms"), "-1");
+    assert_true(is_caught_up(input) && log_start_here() == 0);
+    set_mirror_to(SPEC);
+    AWAIT(log_start_here() == 3);
+}
+
+int main(int argc, char **argv)
+{
+#define SCENE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        SCENE(only_chosen_groups_are_copied),
+        SCENE(group_configs_follow_unless_they_are_local),
+        SCENE(unreadable_group_configs_stop_the_promotion),
+        SCENE(acls_follow_except_the_rule_that_stops_producers),
+        SCENE(retention_follows_the_source_until_the_promotion),
+        SCENE(a_local_retention_outlasts_that_of_the_source),
+    };
+
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
