@@ -57,7 +57,7 @@ foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink
              compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged
              listed_alone rotten_before_compaction metadata_damaged
              two_nodes_lost two_disks_lost replacement_has_joined several_at_once new_addresses restore_partial
-             mirror_stopped mirror_sync)
+             mirror_stopped mirror_sync mirror_hidden_groups)
     add_test(NAME integration_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
     set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)
@@ -65,6 +65,7 @@ endforeach()
 set_tests_properties(integration_restore_partial integration_mirror_stopped PROPERTIES LABELS "integration;slow;full")
 set_tests_properties(integration_two_disks_lost integration_replacement_has_joined integration_new_addresses
                      PROPERTIES LABELS "integration;slow;full")
+set_tests_properties(integration_mirror_hidden_groups PROPERTIES LABELS "integration;slow;full")
 set_tests_properties(integration_zipf_load PROPERTIES LABELS "integration;slow;full" TIMEOUT 900)
 set_tests_properties(integration_every_right PROPERTIES TIMEOUT 900) # 14,000 calls, one after the other
 set_tests_properties(integration_command PROPERTIES TIMEOUT 900) # every command, in many ways

@@ -1,7 +1,10 @@
 """A mirror's readiness report, and the local changes that it refuses, from one Cairn cluster to another."""
 
+import pathlib
+
 from cluster import check, wait_until
-from mirrors import LIMIT_S, Target, ask, same, wait_equal, wait_finding
+from locksmith import Locksmith
+from mirrors import LIMIT_S, PASSWORD, Target, ask, properties, same, wait_equal, wait_finding
 from wire import Kafka
 
 UNKNOWN_TOPIC_OR_PARTITION = 3
@@ -55,7 +58,7 @@ def pinned_offset(source, target):
 
 
 def mirror_readiness(env):
-    with Target.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
         for side in source, target:
             side.until("cluster upgrade", "version 9")
         source.run("topic create pay --partitions 1")
@@ -69,4 +72,27 @@ def mirror_readiness(env):
         pinned_offset(source, target)
 
 
-TESTS = {"mirror_readiness": mirror_readiness}
+def mirror_hidden_groups(env):
+    """The source lists no group that the mirror's user may not describe, and returns no error for it."""
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
+        path = pathlib.Path(source.cluster.dir, "client.properties")
+        for side in source, target:
+            side.until("cluster upgrade", "version 9")
+        source.run("topic create pay --partitions 1")
+        source.run("group reset-offsets billing --topic pay --to-latest --execute")
+        source.run("user create mirror", stdin=PASSWORD + "\n")
+        source.run("user create root --admin", stdin="root\n")
+        source.run("acl allow mirror --all pay")
+        source.encrypt()
+        source.set("authentication=required authorization=enforce")
+        path.write_text(properties(source, PASSWORD))
+        target.run("mirror create east --source-config %s" % path)
+        wait_until("it blocks", lambda: "groups_hidden" in blockers(ask(target, "mirror status east")), LIMIT_S, 0.5)
+        target.run("mirror status east", says="may not describe all topics")
+
+        source.run("acl allow mirror --describe cluster")
+        target.until("mirror status east", 'offsets of group "billing"')
+        wait_until("it ends", lambda: "groups_hidden" not in blockers(ask(target, "mirror status east")), LIMIT_S, 0.5)
+
+
+TESTS = {test.__name__: test for test in (mirror_readiness, mirror_hidden_groups)}
