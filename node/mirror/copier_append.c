@@ -224,14 +224,35 @@ static void refuse_batch(struct copy_partition *p, const uint8_t *batch, int err
     }
 }
 
-/* The source has deleted [p->next, @offset), and so everything that we have. The copy begins again there. Retention
- * often overtakes a first copy; any later gap is recorded. */
+/* Empty batches stand for the offsets up to @end. @gap may be NULL. See struct partition_copy for the flags. */
+static void fill(struct copy_partition *p, int64_t end, const struct follow_command *gap, bool stable,
+                 bool refuses_holes)
+{
+    struct copy_op *op = op_new(p);
+
+    if (op == NULL) {
+        return;
+    }
+    if (gap != NULL) {
+        op->copy.command = *gap;
+        op->copy.has_command = true;
+    }
+    op->copy.empty_end = end;
+    op->copy.source_is_stable = stable;
+    op->copy.refuses_holes = refuses_holes;
+    submit(op);
+    copier_restart(p, 0);
+}
+
+/* The source has deleted [p->next, @offset), and so everything that we have. The copy begins again there, unless it has
+ * a retention of its own. Retention often overtakes a first copy; any other gap is recorded. */
 static void overtaken(struct copy_partition *p, int64_t offset)
 {
     const struct mirror_copier *c = p->topic->copier;
-    struct follow_command afresh = {.first_offset = offset, .log_start = p->source_start, .source_epoch = -1};
+    bool keeps_records = !p->topic->follows_log_start && p->log_start < p->next;
+    struct follow_command command = {.source_epoch = -1};
 
-    if ((p->follow.caught_up_ms != 0 || p->progress.caught_up) && !MUTANT(MIRROR_SKIPS_DELETED)) {
+    if ((p->follow.caught_up_ms != 0 || p->progress.caught_up || keeps_records) && !MUTANT(MIRROR_SKIPS_DELETED)) {
         if (metadata_fsm_version(cluster_metadata(c->cluster)) < MIRROR_GAP_VERSION) {
             copier_trouble(p, MIRROR_CAUSE_RECORDS_DELETED,
                            "the source deleted the records from offset %" PRId64 " to %" PRId64
@@ -239,14 +260,20 @@ static void overtaken(struct copy_partition *p, int64_t offset)
                            p->next, offset - 1);
             return;
         }
-        afresh.gap_ms = MAX(cluster_wall_ms(c->cluster), 1);
-        afresh.gap_end = offset;
+        command.gap_ms = MAX(cluster_wall_ms(c->cluster), 1);
+        command.gap_end = offset;
         log_event(c->env->logger, LOG_WARN, "mirror_gap",
                   "mirror=%s topic=%s partition=%u begin=%" PRId64 " end=%" PRId64, c->name, p->topic->name,
                   (unsigned)p->index, p->next, offset);
     }
     p->progress = (struct progress){0};
-    submit_command(p, &afresh);
+    if (keeps_records) { /* the gap may have had their tombstones or transaction markers */
+        fill(p, offset, &command, true, p->topic->tombstone_ms >= 0);
+        return;
+    }
+    command.first_offset = offset;
+    command.log_start = p->source_start;
+    submit_command(p, &command);
     copier_restart(p, 0);
 }
 
@@ -254,15 +281,8 @@ void copier_skip_to_source_end(struct copy_partition *p, bool stable)
 {
     if (copier_fetch_offset(p) > p->next) {
         overtaken(p, copier_fetch_offset(p));
-        return;
-    }
-    struct copy_op *op = op_new(p);
-    if (op != NULL) {
-        op->copy.empty_end = p->source_end;
-        op->copy.source_is_stable = stable;
-        op->copy.refuses_holes = may_miss_tombstones(p);
-        submit(op);
-        copier_restart(p, 0);
+    } else {
+        fill(p, p->source_end, NULL, stable, may_miss_tombstones(p));
     }
 }
 

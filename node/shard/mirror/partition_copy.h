@@ -30,7 +30,7 @@ struct partition_copy {
     bool refuses_holes; /* the source may have removed tombstones that the partition has not got */
     /* Instead of batches: the source has none up to this offset, so empty ones stand for them. 0: nothing is filled. */
     int64_t empty_end;
-    bool source_is_stable; /* with @empty_end: no transaction is open there */
+    bool source_is_stable; /* with @empty_end: the transactions that are open here may have ended there */
 
     /* results */
     int error;

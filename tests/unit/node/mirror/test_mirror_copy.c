@@ -496,6 +496,24 @@ static void it_continues_after_deleted_records_and_reports_the_gap(void **state)
     mirror_await_copied(&w, p);
 }
 
+static void a_gap_spares_the_records_of_a_topic_with_its_own_retention(void **state)
+{
+    char *local[] = {(char[]){"retention.ms"}};
+
+    w.spec.local_configs = local;
+    w.spec.n_local_configs = 1;
+    copy_three_batches();
+    mirror_world_pause(&w, true);
+    refill();
+    source_delete_records(p, 55);
+    mirror_world_pause(&w, false);
+    door_run(&w.door, 20000);
+    assert_int_equal(partition_fsm_high_watermark(copy()), 70);
+    assert_int_equal(partition_fsm_log_start(copy()), 0);
+    expect_gap(30, 50, 20);
+    assert_false(mirror_oracle_check(&w, p));
+}
+
 static void a_wrong_offset_out_of_range_only_makes_it_wait(void **state)
 {
     refill();
@@ -835,6 +853,7 @@ int main(int argc, char **argv)
         ON(three_nodes, a_truncation_is_remembered_when_its_evidence_is_gone),
         ON(NULL, deleted_records_stop_it_before_the_upgrade_is_finalized),
         ON(three_nodes, it_continues_after_deleted_records_and_reports_the_gap),
+        ON(one_node, a_gap_spares_the_records_of_a_topic_with_its_own_retention),
         ON(one_node, a_wrong_offset_out_of_range_only_makes_it_wait),
         ON(one_node, an_end_without_batches_is_filled),
         ON(one_node, a_compacted_partition_without_any_batch_catches_up),
