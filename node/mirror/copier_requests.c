@@ -146,6 +146,9 @@ int fetcher_build_fetch(struct fetcher *f, uint32_t max_bytes)
         out->partition = (int32_t)p->index;
         out->current_leader_epoch = p->leader_epoch;
         out->fetch_offset = copier_fetch_offset(p);
+        if (last->complete_ms != 0 && p->source_end < 0) {
+            m->max_wait_ms = 0; /* a reversed partition may have everything, and only needs to learn that */
+        }
         out->partition_max_bytes = (int32_t)MAX(max_bytes / f->n_partitions, PARTITION_LEAST_BYTES);
         out++;
         m->topics[m->topics_count - 1].partitions_count++;

@@ -51,8 +51,8 @@ struct follow_state {
     int64_t copied_end;       /* from FOLLOW_ENDING on: one past the last copied offset */
     int64_t opened_at;        /* with FOLLOW_OPENED: the first offset of this cluster's writers */
     struct follow_gap gap;
-    uint64_t reversal;        /* that last made it follow (see struct topic_mirroring); 0: none has */
-    uint64_t queue_serial;    /* at that time. The source's offsets replace the queues with epochs up to this one */
+    uint64_t reversal;     /* that last made it follow (see struct topic_mirroring); 0: none has */
+    uint64_t queue_serial; /* at that time. The source's offsets replace the queues with epochs up to this one */
 };
 
 /* The fields of PartitionFollow. */
