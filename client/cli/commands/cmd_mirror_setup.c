@@ -103,7 +103,7 @@ struct setup {
     char *schemas;                            /* NULL: no registry is named */
     size_t n_schemas;
     Cairn__Native__DescribeMirrorsResponse *status; /* of the mirror that is checked; NULL: it is only planned */
-    bool schemas_follow; /* the nodes import them, and this command has not */
+    bool schemas_follow;                            /* the nodes import them, and this command has not */
 };
 
 static void setup_close(struct setup *s)

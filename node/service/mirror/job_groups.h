@@ -20,7 +20,7 @@ struct job_group {
     uint64_t digest; /* of its name and offsets */
     bool to_store;   /* job_store_groups() takes it, and clears this on success */
     bool refused;    /* ... or sets this */
-    uint32_t n_here;   /* how many offsets it has in this cluster (job_compare_local_state()) */
+    uint32_t n_here; /* how many offsets it has in this cluster (job_compare_local_state()) */
 };
 
 struct job_groups {

@@ -153,10 +153,10 @@ static void await_start(struct mirror_round *round, const struct job_topic *fail
     }
     if (has_records && n_known < failed->n_partitions) {
         round_block(round, NOT_COPIED, failed->name, -1,
-                   "the source does not tell which retries of group \"%.200s\" are pending, so all of its earlier "
-                   "failures would be retried again: upgrade the source to release 0.3.0, or let the retries "
-                   "drain there, and exclude and delete this topic here",
-                   group);
+                    "the source does not tell which retries of group \"%.200s\" are pending, so all of its earlier "
+                    "failures would be retried again: upgrade the source to release 0.3.0, or let the retries "
+                    "drain there, and exclude and delete this topic here",
+                    group);
     }
 }
 
@@ -168,9 +168,9 @@ static void await_topic(struct mirror_round *round, const char *group, const cha
     const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(round->service), name);
     if (t == NULL) {
         round_block(round, NOT_COPIED, NULL, -1,
-                   "the retries or dead letters of group \"%.100s\" need the topic \"%.130s\", which is not here: add "
-                   "it with cairn mirror add --topics, or create it",
-                   group, name);
+                    "the retries or dead letters of group \"%.100s\" need the topic \"%.130s\", which is not here: add "
+                    "it with cairn mirror add --topics, or create it",
+                    group, name);
     } else if (topic_follows(&t->mirroring) && round_find_topic(round, kafka_string(name)) == NULL) {
         round_note(round, MIRROR_SYNC_DIFFERS, NULL, -1,
                    "the retries or dead letters of group \"%.100s\" wait until topic \"%.130s\" is promoted too", group,

@@ -368,8 +368,7 @@ static void finish_import(struct mirror_round *round, const char *error)
     char key[KEY_SIZE];
 
     if (error != NULL) {
-        round_fail(round, NULL, -1,
-                   "the source's schema %u, version %u of subject \"%.100s\", is not copied: %.200s",
+        round_fail(round, NULL, -1, "the source's schema %u, version %u of subject \"%.100s\", is not copied: %.200s",
                    v->id, v->version, v->subject, error);
         (void)json_object_del(c->verified, version_key(v->subject, v->version, key));
         return;

@@ -39,7 +39,8 @@ static const struct meaning {
     {MIRROR_RECORDS_WILL_EXPIRE, RETRIED,
      "let the group read them; or raise the retention, at the source or here with \"cairn mirror update "
      "--local-configs\"; or leave the group out with --exclude-groups"},
-    {"schemas_not_copied", RETRIED, "remove the cause, or stop copying schemas with \"cairn mirror update --no-registry\""},
+    {"schemas_not_copied", RETRIED,
+     "remove the cause, or stop copying schemas with \"cairn mirror update --no-registry\""},
     {"quotas_not_copied", RETRIED, "remove the cause, or stop copying quotas with \"cairn mirror update --no-quotas\""},
     {"source_topic_gone", NEEDS_OPERATOR, ""},
     {"partition_stopped", NEEDS_OPERATOR,

@@ -53,9 +53,8 @@ static void downloaded(struct env_download *download, const char *body, size_t s
     if (*r->out != NULL) {
         return;
     }
-    round_fail(r->round, NULL, -1,
-               "cannot read the source's schema registry: GET %.150s: %.200s",
-               r->path, error != NULL ? error : "the response is not JSON");
+    round_fail(r->round, NULL, -1, "cannot read the source's schema registry: GET %.150s: %.200s", r->path,
+               error != NULL ? error : "the response is not JSON");
     if (download->status == 0) {
         job_end_round(r->round->task);
     }
