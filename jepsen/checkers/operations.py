@@ -21,6 +21,8 @@ import collections
 import dataclasses
 import math
 
+from . import ledger
+
 SECOND = 10**9
 STARTUP_S = 240
 DELETION_SPREADS = 2 * SECOND  # a leader may acknowledge records until it learns that the topic is deleted
@@ -281,12 +283,23 @@ def offsets_topic(history: History):
                 yield anomaly(f"{text}, but OffsetFetch returns {fetched[-1].get(key)}", samples[-1])
 
 
+# ---- 6. a mirror carries everything ----
+
+
+def mirror_differs(history: History):
+    """See ledger.py."""
+    ops = [op for f in ("ledger", "trimmed", "copy", "saved") for op in history.events[f]]
+    for text, op in ledger.check(sorted(ops, key=lambda op: op.index)):
+        yield anomaly(text, op)
+
+
 CHECKERS = {
     "undelivered": undelivered,
     "no-progress": no_progress,
     "tight-loop": tight_loop,
     "unhealthy": unhealthy,
     "offsets-topic": offsets_topic,
+    "mirror-differs": mirror_differs,
 }
 
 
@@ -302,6 +315,7 @@ def numbers(history: History) -> dict:
         "faults": sum(op.process == "nemesis" and op.type == "invoke" for ops in history.events.values() for op in ops),
         "records acknowledged": len(history.acked),
         "records delivered": len(history.events["poll"]),
+        "copies compared": len(history.events["copy"]),
         "fixes run": ", ".join(sorted({op.more["code"] for op in history.events["fix"]})) or "none",
         "highest rate of refusals": f"{rates[worst]:.0f}/s ({worst[1]}, {worst[2]})" if worst else "none",
     }

@@ -20,6 +20,7 @@ from . import observe
 from .actions import OPERATIONS
 from .admin import Admin, CommandFailed
 from .clients import ClientFailed, Clients
+from .mirrors import Pair
 from .topics import random_topic
 
 TOPICS = ("orders", "payments", "events")
@@ -101,13 +102,15 @@ class Run:
                 self.until_satisfied(checkers.offsets_topic, lambda: observe.compare_offsets(admin), limit_s, 0),
                 self.until_satisfied(checkers.undelivered, look_at_logs, limit_s, 3),
                 self.until_satisfied(checkers.tight_loop, lambda: None, 0),
+                self.until_satisfied(checkers.mirror_differs, lambda: None, 0),
             ]
         )
 
     def finish(self) -> None:
         """Restarted consumers learn of all partitions and copies, and continue from their committed offsets."""
-        say("the producers stop, and the groups read everything")
         admin = self.admin
+        admin.pair.settle()
+        say("the producers stop, and the groups read everything")
         self.clients.stop_producers()
         with admin.stopped(self.clients.consumers):
             for client in self.clients.consumers:
@@ -133,12 +136,15 @@ class Run:
 def run(args: argparse.Namespace, folder, seed: int, programs: dict[str, list[str]]) -> bool:
     """Returns True if nothing is wrong."""
     recorder = Recorder(os.path.join(folder.path, "history.edn"))
-    cluster = Cluster(folder, args.build_dir, recorder, args.nodes, args.no_sync, args.mutant, args.io_threads)
+    cluster = Cluster(folder, args.build_dir, recorder, args.nodes, args.no_sync, args.mutant, args.io_threads, 2)
+    second = Cluster(folder, args.build_dir, recorder, mutant=args.mutant, beside=cluster)  # the first mirror starts it
     cluster.config.update(CONFIG)
+    second.config.update(CONFIG)
     cluster.network.bring_clients_near()
     clients = Clients(cluster, programs, seed)
     refusals = observe.Refusals(cluster)
     work = Run(args, cluster, clients, seed)
+    work.admin.pair = Pair(work.admin, second)
     try:
         cluster.start(checkers.STARTUP_S)
         refusals.start()
@@ -148,14 +154,16 @@ def run(args: argparse.Namespace, folder, seed: int, programs: dict[str, list[st
             work.problems.append(str(error))
         refusals.over.set()
         refusals.join()
-        for node in cluster.nodes:
+        for node in cluster.nodes + second.nodes:
             node.check_alive()
     finally:
         clients.close()
+        second.close()
         cluster.close()
     history = checkers.History(list(recorder.ops))
     verdict, numbers = checkers.check(history), checkers.numbers(history)
-    problems = work.problems + [f"{text} ({count} times)" for text, count in cluster.unexpected.items()]
+    unexpected = cluster.unexpected + second.unexpected
+    problems = work.problems + [f"{text} ({count} times)" for text, count in unexpected.items()]
     if args.faults and numbers["operations"] and not numbers["faults"]:
         problems.append("no fault has struck: give it more --seconds")
     for name, value in numbers.items():

@@ -11,6 +11,7 @@ import time
 from cluster import NODES_MAX, NODES_MIN, Node
 
 from .admin import Admin
+from .mirrors import mirror_force, mirror_pause, mirror_promote, mirror_reverse
 from .topics import FEATURES, RETAINED_BYTES, Topic, random_topic
 
 PARTITIONS_MAX = 6
@@ -293,5 +294,9 @@ OPERATIONS = {
         back_up,
         restore_as,
         restore,
+        mirror_pause,
+        mirror_promote,
+        mirror_force,
+        mirror_reverse,
     )
 }

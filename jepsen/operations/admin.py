@@ -29,6 +29,7 @@ class Admin:
         self.topics: dict[str, Topic] = {}  # those that the clients use
         self.copies: dict[str, Topic] = {}  # undeleted or restored under other names
         self.output = ""  # of the last command, except for queries
+        self.pair = None  # see mirrors.py
         self.numbers = itertools.count(1)
         self.bucket = "file://" + os.path.join(cluster.folder.disks, "bucket")
 

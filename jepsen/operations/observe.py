@@ -15,6 +15,7 @@ from .clients import AVRO_PREFIX
 from .offset_fetch import fetch_offsets
 
 HTTP = 9404
+LEDGER_GROUP = "ledger"  # see mirrors.py
 SAMPLE_S = 2
 REPEAT_FIX_S = 15
 ERRORS = re.compile(r'^cairn_request_errors_total\{protocol="kafka",api="(\w+)",code="(\w+)"\} (\d+)', re.MULTILINE)
@@ -79,7 +80,7 @@ def snapshot(admin: Admin) -> dict:
 
 
 def compare_offsets(admin: Admin) -> None:
-    groups = [IDLE_GROUP] + [client.name for client in admin.clients.consumers if client.role != "share"]
+    groups = [IDLE_GROUP, LEDGER_GROUP] + [client.name for client in admin.clients.consumers if client.role != "share"]
     for monitor in admin.clients.monitors:
         known = monitor.known_offsets()
         fetched = [fetch_offsets(admin.cluster, group) for group in groups]

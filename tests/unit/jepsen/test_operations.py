@@ -307,5 +307,48 @@ class OffsetsTopic(Case):
         self.expect("offsets-topic")
 
 
+class MirrorDiffers(Case):
+    ENTRIES = {"record_0_0": "a", "record_0_1": "b", "schema_1": "ledger-1", "offset_0": 2, "config": "7"}
+
+    def setUp(self):
+        super().setUp()
+        self.add("operator", "ledger", self.ENTRIES, at_risk=False)
+
+    def copy(self, changes):
+        seen = {key: value for key, value in (self.ENTRIES | changes).items() if value is not None}
+        self.add("operator", "copy", seen, when="then")
+
+    def found(self):
+        return len(list(operations.mirror_differs(operations.History(self.ops))))
+
+    def test_each_entry_counts(self):
+        self.copy({})
+        self.assertEqual(self.found(), 0)
+        for key in self.ENTRIES:
+            self.copy({key: None})
+            self.copy({key: "other"})
+        self.assertEqual(self.found(), 2 * len(self.ENTRIES))
+
+    def test_only_deleted_records_may_be_missing(self):
+        self.add("operator", "trimmed", 1, partition=0)
+        self.copy({"record_0_0": None})
+        self.assertEqual(self.found(), 0)
+        self.copy({"record_0_1": None})
+        self.assertEqual(self.found(), 1)
+
+    def test_diverged_records_are_saved_and_removed(self):
+        self.add("operator", "ledger", {"record_0_2": "c", "record_0_3": "d"}, at_risk=True)
+        self.copy({})
+        self.assertEqual(self.found(), 0)
+        self.add("operator", "saved", ["c"])
+        self.copy({"record_0_2": "c"})
+        self.assertEqual(self.found(), 2)
+
+    def test_schema_id_used_twice(self):
+        self.add("operator", "ledger", {"schema_2": "ledger-2"}, at_risk=True)
+        self.add("operator", "ledger", {"schema_2": "ledger-3"}, at_risk=False)
+        self.assertEqual(self.found(), 1)
+
+
 if __name__ == "__main__":
     unittest.main()
