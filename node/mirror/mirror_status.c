@@ -18,5 +18,6 @@ const char *mirror_cause_name(enum mirror_cause cause)
         MIRROR_CAUSES(X)
 #undef X
     };
-    return (size_t)cause < sizeof names / sizeof names[0] ? names[cause] : "unknown"; /* it may come from a newer node */
+    /* The cause may come from a newer node. */
+    return (size_t)cause < sizeof names / sizeof names[0] ? names[cause] : "unknown";
 }
