@@ -6,6 +6,7 @@
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/topic_regex.h"
+#include "node/service/mirror/mirror_rules.h"
 
 static bool is_owned(const struct metadata_topic *t)
 {
@@ -82,12 +83,6 @@ static bool has_prefix(const char *key, const char *const *prefixes)
     return *prefixes != NULL;
 }
 
-/* Kafka's cluster ids are 22 characters of base64. */
-static bool source_is_cairn(const Cairn__Native__MirrorSpec *spec)
-{
-    return strlen(spec->source_cluster_id) == UUID_TEXT_SIZE - 1 && spec->source_cluster_id[8] == '-';
-}
-
 static bool is_copied(const Cairn__Native__MirrorSpec *spec, const char *key)
 {
     static const char *const never[] = {"remote.", "local.", "leader.replication.", "follower.replication.", NULL};
@@ -95,7 +90,7 @@ static bool is_copied(const Cairn__Native__MirrorSpec *spec, const char *key)
         "backup.", "confluent.", "deletion.protection", "once.", "retention.hold.", "schema.", NULL};
 
     return topic_config_find(key) != NULL && !has_prefix(key, never) && !metadata_mirror_config_is_local(spec, key) &&
-           (source_is_cairn(spec) || !has_prefix(key, not_in_kafka));
+           (mirror_source_is_cairn(spec) || !has_prefix(key, not_in_kafka));
 }
 
 static bool changes_value(const struct metadata_topic *t, const struct metadata_setting *change)

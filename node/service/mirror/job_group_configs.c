@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "node/fsm/metadata/queue_rules.h"
+#include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"
@@ -27,7 +28,8 @@ struct group_configs {
     uint64_t unsupported_until_ms; /* the source has no group configs */
 
     bool listed;    /* the source has named the groups that have configs */
-    json_t *wanted; /* as keys: the groups to read */
+    json_t *wanted; /* the groups to read, each with true if its configs can decide which records it gets */
+    bool warned;    /* of a group that may not be read */
     const char **names;
     uint32_t n_names;
     uint32_t next;
@@ -51,11 +53,11 @@ static void group_configs_free(struct task *t)
 
 /* ---- which groups ---- */
 
-static void want_group(struct mirror_round *round, const char *name)
+static void want_group(struct mirror_round *round, const char *name, bool essential)
 {
     const struct group_configs *c = round->state;
 
-    if (name != NULL && name[0] != '\0' && json_object_set_new_nocheck(c->wanted, name, json_true()) != 0) {
+    if (name != NULL && name[0] != '\0' && json_object_set_new_nocheck(c->wanted, name, json_boolean(essential)) != 0) {
         round_fail(round, NULL, -1, "cannot list the group configs: %s", err_text(ERR_NOMEM));
     }
 }
@@ -74,7 +76,7 @@ static void owners_received(struct task *task, struct mirror_request *request)
     } else if (request->error == 0 && code == 0) {
         c->listed = true;
         for (int32_t i = 0; i < m->config_resources_count; i++) {
-            want_group(round, round_text(round, m->config_resources[i].resource_name));
+            want_group(round, round_text(round, m->config_resources[i].resource_name), true);
         }
     } else if (request->error != ERR_VERSION) {
         round_fail(round, NULL, -1, "cannot list the source's group configs: %s",
@@ -117,6 +119,7 @@ static bool has_configs_here(const struct metadata_fsm *m, const char *group)
     return false;
 }
 
+/* Kafka's configs for consumer groups are only timeouts. Cairn's include retry rules. */
 static void groups_received(struct task *task, struct mirror_request *request)
 {
     struct mirror_round *round = task->state;
@@ -128,10 +131,13 @@ static void groups_received(struct task *task, struct mirror_request *request)
                    request->error != 0 ? request->text : kafka_error_name(m->error_code));
         return;
     }
-    for (int32_t i = 0; i < m->groups_count; i++) {
+    for (int32_t i = 0; round_mirror(round) != NULL && i < m->groups_count; i++) {
         const char *name = round_text(round, m->groups[i].group_id);
-        if (name != NULL && (!c->listed || has_configs_here(service_metadata(round->service), name))) {
-            want_group(round, name);
+        if (name != NULL && (!c->listed || json_object_get(c->wanted, name) != NULL ||
+                             has_configs_here(service_metadata(round->service), name))) {
+            want_group(round, name,
+                       kafka_string_equal(m->groups[i].protocol_type, kafka_string("share")) ||
+                           mirror_source_is_cairn(round_mirror(round)->spec));
         }
     }
 }
@@ -158,7 +164,9 @@ static void select_groups(struct task *task)
     uint32_t n = 0;
 
     json_object_foreach (c->owners, name, value) {
-        want_group(round, name);
+        if (json_object_get(c->wanted, name) == NULL) {
+            want_group(round, name, true);
+        }
     }
     c->names = (const char **)round_alloc(round, json_object_size(c->wanted), sizeof *c->names);
     if (c->names == NULL) {
@@ -272,6 +280,19 @@ static void take_group(struct mirror_round *round, const char *group,
     }
 }
 
+static void warn_of_consumer_group(struct mirror_round *round, const char *group)
+{
+    struct group_configs *c = round->state;
+
+    if (!c->warned) {
+        round_note(round, MIRROR_SYNC_DIFFERS, NULL, -1,
+                   "the timeouts of consumer groups such as \"%.200s\" are not copied: the mirror's user needs "
+                   "DescribeConfigs on the groups",
+                   group);
+    }
+    c->warned = true;
+}
+
 static void configs_received(struct task *task, struct mirror_request *request)
 {
     struct mirror_round *round = task->state;
@@ -295,6 +316,9 @@ static void configs_received(struct task *task, struct mirror_request *request)
         if (code == KAFKA_ERROR_INVALID_REQUEST && !c->listed) {
             c->unsupported_until_ms = round->began_ms + UNSUPPORTED_MS;
             job_end_round(task);
+        } else if (group != NULL && code == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED &&
+                   json_is_false(json_object_get(c->wanted, group))) {
+            warn_of_consumer_group(round, group);
         } else if (group != NULL && code != 0) {
             round_fail(round, NULL, -1,
                        "cannot read the group configs of \"%.200s\": %s. The mirror's user needs DescribeConfigs on "

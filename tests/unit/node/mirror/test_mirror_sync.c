@@ -126,11 +126,23 @@ static void group_configs_follow_unless_they_are_local(void **state)
 
 static void unreadable_group_configs_stop_the_promotion(void **state)
 {
-    (void)source_group(&groups, "g");
+    source_group(&groups, "g")->share = true;
     configs.error = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
     set_mirror_to(SPEC);
     expect_no_promotion("DescribeConfigs");
     configs.error = KAFKA_ERROR_INVALID_REQUEST; /* Kafka 3 has no group configs */
+    AWAIT(is_open("in"));
+}
+
+/* Release 0.2.0 asked only for Describe on the groups. */
+static void unreadable_timeouts_of_consumer_groups_only_warn(void **state)
+{
+    (void)source_group(&groups, "g");
+    configs.error = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
+    set_mirror_to(SPEC);
+    door_run(&d, ROUNDS_MS);
+    assert_true(has_note("differs_from_source", "timeouts of consumer groups"));
+    change_topics(NULL, MIRROR_PROMOTING);
     AWAIT(is_open("in"));
 }
 
@@ -214,6 +226,7 @@ int main(int argc, char **argv)
         SCENE(only_chosen_groups_are_copied),
         SCENE(group_configs_follow_unless_they_are_local),
         SCENE(unreadable_group_configs_stop_the_promotion),
+        SCENE(unreadable_timeouts_of_consumer_groups_only_warn),
         SCENE(acls_follow_except_the_rule_that_stops_producers),
         SCENE(retention_follows_the_source_until_the_promotion),
         SCENE(a_local_retention_outlasts_that_of_the_source),
