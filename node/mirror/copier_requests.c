@@ -1,5 +1,6 @@
 /* Builds a fetcher's requests. They point only into the fetcher's arena, because a partition may go away before its
  * request is sent. Neighbours of the same topic share an entry; a topic may have several. */
+#include <assert.h>
 #include <sys/param.h>
 
 #include "node/mirror/copier_internal.h"
@@ -134,6 +135,7 @@ int fetcher_build_fetch(struct fetcher *f, uint32_t max_bytes)
     }
     while (!list_empty(&f->changed)) {
         struct copy_partition *p = list_entry(list_pop_front(&f->changed), struct copy_partition, changed_link);
+        assert(p->topic != NULL);
         if (p->topic != last) {
             last = p->topic;
             m->topics[m->topics_count] =
@@ -146,7 +148,7 @@ int fetcher_build_fetch(struct fetcher *f, uint32_t max_bytes)
         out->partition = (int32_t)p->index;
         out->current_leader_epoch = p->leader_epoch;
         out->fetch_offset = copier_fetch_offset(p);
-        if (last->complete_ms != 0 && p->source_end < 0) {
+        if (p->topic->complete_ms != 0 && p->source_end < 0) {
             m->max_wait_ms = 0; /* a reversed partition may have everything, and only needs to learn that */
         }
         out->partition_max_bytes = (int32_t)MAX(max_bytes / f->n_partitions, PARTITION_LEAST_BYTES);
