@@ -18,6 +18,7 @@ enum source_outcome { SOURCE_COMMITTED, SOURCE_OPEN, SOURCE_ABORTED, SOURCE_MARK
 struct source_record {
     int64_t offset;
     uint64_t serial; /* the first bytes of its value; unique in the source */
+    int64_t time_ms;
     uint32_t key;
     bool tombstone;
     int64_t producer;
