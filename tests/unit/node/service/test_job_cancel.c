@@ -10,10 +10,19 @@
 #include <string.h>
 
 #include "node/fsm/access/access_state.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/schema/registry.h"
 #include "node/service/service_audit.h"
+#include "node/service/service_guard.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
 #include "node/service/task/job.h"
+#include "proto/kafka/kafka_error.h"
+#include "proto/kafka/messages/describe_client_quotas.h"
+#include "proto/kafka/messages/describe_configs.h"
+#include "proto/kafka/messages/list_config_resources.h"
+#include "raft/env/env_download.h"
+#include "tests/sim/source/source_internal.h"
 #include "tests/unit/node/fixture/promotion_calls.h"
 
 static struct service *service_of(unsigned i)
@@ -72,6 +81,111 @@ static void move_from_kafka(const struct job_kind *kind)
     assert_int_equal(metadata_fsm_access(newest_metadata())->tables[ACCESS_ACLS].n, 1);
     append(input, 1);
     AWAIT(has_note("source_still_written", "1 records in in-0"));
+}
+
+static bool (*serve_others)(void *data, struct source_call *call);
+
+/* The source has one quota, and each group has one config. */
+static bool serve_settings(void *data, struct source_call *call)
+{
+    static struct kafka_describe_client_quotas_response_entity user;
+    static struct kafka_describe_client_quotas_response_value rate;
+    static struct kafka_describe_client_quotas_response_entry quota = {&user, 1, &rate, 1};
+    static struct kafka_describe_configs_response_config config;
+    static struct kafka_describe_configs_response_result result = {.configs = &config, .configs_count = 1};
+    const struct kafka_describe_configs_request *configs = call->request;
+    enum { RESOURCE_GROUP = 32, SET_FOR_GROUP = 8 };
+
+    if (call->api == KAFKA_API_DESCRIBE_CLIENT_QUOTAS) {
+        user.entity_type = kafka_string("user");
+        user.entity_name = kafka_string("alice");
+        rate = (struct kafka_describe_client_quotas_response_value){kafka_string("producer_byte_rate"), 1000};
+        ((struct kafka_describe_client_quotas_response *)call->response)->entries = &quota;
+        ((struct kafka_describe_client_quotas_response *)call->response)->entries_count = 1;
+    } else if (call->api == KAFKA_API_LIST_CONFIG_RESOURCES) {
+        ((struct kafka_list_config_resources_response *)call->response)->error_code =
+            KAFKA_ERROR_CLUSTER_AUTHORIZATION_FAILED;
+    } else if (call->api == KAFKA_API_DESCRIBE_CONFIGS && configs->resources[0].resource_type == RESOURCE_GROUP) {
+        config.name = kafka_string("share.isolation.level");
+        config.value = kafka_string("read_committed");
+        config.config_source = SET_FOR_GROUP;
+        result.resource_name = configs->resources[0].resource_name;
+        ((struct kafka_describe_configs_response *)call->response)->results = &result;
+        ((struct kafka_describe_configs_response *)call->response)->results_count = 1;
+    } else {
+        return serve_others(data, call);
+    }
+    return true;
+}
+
+/* The source's schema registry has one schema. Only the metadata leader reads it, one request at a time. */
+static struct {
+    struct timer timer;
+    struct env *env;
+    struct env_download *download;
+} registry;
+
+static void answer_download(struct timer *timer)
+{
+    struct env_download *download = registry.download;
+    const char *body = "{\"compatibilityLevel\": \"FULL\"}";
+
+    if (strstr(download->url, "/versions/1") != NULL) {
+        body = "{\"id\": 7, \"schema\": \"\\\"string\\\"\"}";
+    } else if (strstr(download->url, "/versions") != NULL) {
+        body = "[1]";
+    } else if (strstr(download->url, "/subjects") != NULL) {
+        body = "[\"in-value\"]";
+    }
+    download->status = 200;
+    download->done(download, body, strlen(body), NULL);
+}
+
+static int start_download(struct env *env, struct env_download *download)
+{
+    registry.env = env;
+    registry.download = download;
+    timer_init(&registry.timer, answer_download);
+    env_timer_start(env, &registry.timer, 1);
+    return 0;
+}
+
+static void stop_download(struct env_download *download)
+{
+    if (download == registry.download) {
+        env_timer_stop(registry.env, &registry.timer);
+        registry.download = NULL;
+    }
+}
+
+static void copy_settings(const struct job_kind *kind)
+{
+    static const struct env_downloader downloader = {start_download, stop_download, stop_download};
+    Cairn__Native__MirrorRegistry from = CAIRN__NATIVE__MIRROR_REGISTRY__INIT;
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+
+    for (unsigned i = 0; i < d.n; i++) {
+        service_of(i)->guard->params.oauth.downloader = &downloader;
+    }
+    serve_others = source.serve;
+    source.serve = serve_settings;
+    (void)source_group(&groups, "g");
+    from.url = TEXT("http://registry");
+    spec.registry = &from;
+    spec.sync_quotas = true;
+    set_mirror_to(spec);
+    AWAIT(metadata_fsm_access(newest_metadata())->tables[ACCESS_QUOTAS].n == 1);
+    AWAIT(cluster_config_named(newest_metadata(), CLUSTER_CONFIG_QUEUE_ISOLATION, "g") != NULL);
+    AWAIT(registry_with_id(metadata_fsm_registry(newest_metadata()), 7) != NULL);
+}
+
+static void find_expiring_records(const struct job_kind *kind)
+{
+    source_set_config(input, "retention.ms", "5000");
+    append(input, 3);
+    source_offset(source_group(&groups, "g"), "in", 0)->offset = 1;
+    set_mirror(false);
+    AWAIT(has_note("records_will_expire", "offsets 1 to 2 of in-0"));
 }
 
 static bool reports_missing_credentials(void)
@@ -142,6 +256,10 @@ static const struct scenario {
     void (*run)(const struct job_kind *kind);
 } scenarios[] = {
     {"mirror_credentials", lose_credentials},
+    {"mirror_quotas", copy_settings},
+    {"mirror_group_configs", copy_settings},
+    {"mirror_schemas", copy_settings},
+    {"mirror_expiry", find_expiring_records},
     {"mirror_", move_from_kafka},
     {"retention_hold", hold_retention},
     {"tier_location", change_bucket},
