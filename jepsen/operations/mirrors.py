@@ -122,27 +122,18 @@ class Pair:
 
     def reverse(self) -> None:
         old, new = self.standby, self.primary.cluster
-        words = (
-            "mirror",
-            "reverse",
-            MIRROR,
-            "--yes",
-            "--source",
-            new.bootstrap(CLIENT),
-            "--from",
-            new.bootstrap(KAFKA),
-        )
+        path = os.path.join(new.folder.path, f"diverged-{next(self.numbers)}.jsonl")
+        words = ("mirror", "reverse", MIRROR, "--yes", "--source", new.bootstrap(CLIENT), *self.connection())
         saved = []
 
         def is_reversed() -> bool:
-            path = os.path.join(new.folder.path, f"diverged-{next(self.numbers)}.jsonl")
             result = old.attempt(*words, "--save", path)
             old.record("command", "cairn " + " ".join(words), status=result.returncode, stderr=result.stderr.strip())
-            with contextlib.suppress(FileNotFoundError), open(path) as lines:
-                saved.extend(json.loads(line)["value"] for line in lines)
-            return result.returncode == 0 or not self.primary.query("mirror", "list")
+            return result.returncode == 0
 
         old.wait("the mirror is reversed", is_reversed)
+        with contextlib.suppress(FileNotFoundError), open(path) as lines:
+            saved.extend(json.loads(line)["value"] for line in lines)
         old.record("saved", saved)
         self.promoted = False
 

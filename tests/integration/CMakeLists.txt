@@ -44,7 +44,8 @@ foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance
              locks certificates safe_defaults io_threads
              cross_rack_bytes follower_fails failure_detection mirror_readiness
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
-             backup_directory backup_clone queues mirror_commands mirror_credentials mirror_reverse restore tiered_readers
+             backup_directory backup_clone queues mirror_commands mirror_credentials mirror_reverse mirror_reverse_keeps_history
+             restore tiered_readers
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
              start_orders start_deaths grow grow_from_one rolling_restart wiped_disk second_cluster recreate group_failover bad_input schema_limits schema_import schema_numbers config_errors examples exactly_once command
              record_files command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)

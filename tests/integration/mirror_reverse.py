@@ -111,6 +111,11 @@ def reverse_line(name, promoted):
     return f"mirror reverse {name} --source {promoted.cluster.bootstrap()} --from {promoted.cluster.kafka_bootstrap()}"
 
 
+def registry_url(side):
+    addresses = Path(side.cluster.nodes[1].data_dir, "addresses").read_text()
+    return f"http://127.0.0.1:{int(addresses.rsplit(':', 1)[1])}"
+
+
 def fetched_bytes(side):
     return total(side.cluster, "cairn_fetched_bytes_total")
 
@@ -148,6 +153,7 @@ def planned_switchover(east, west):
     wait_until("the group's own commit is replaced", lambda: position(east, "billing") == wanted, LIMIT_S, 0.2)
     east.run("produce orders", stdin="refused\n", status=1, says="read-only")
     same("the promoted cluster's mirrors", west.json("mirror list"), [])
+    east.run(reverse_line("west", west), says="already follows")
 
 
 def cut_transactions(primary, standby):
@@ -255,4 +261,61 @@ def mirror_reverse(env):
         wrong_replays(west)
 
 
-TESTS = {"mirror_reverse": mirror_reverse}
+def standby_with_less(primary, standby):
+    """The standby keeps a shorter history and no group "local", and misses the topic "late"."""
+    for topic in "calm", "gone", "pay":
+        primary.run(f"topic create {topic} --partitions 1")
+        for value in "old", "new":
+            primary.run(f"produce {topic}", stdin=value + "\n")
+    primary.run("topic alter pay --config deletion.protection=true")
+    primary.run("group reset-offsets local --topic calm --to-latest --execute")
+    options = "--local-configs retention.bytes --exclude-groups local --sync-quotas --registry "
+    standby.run(f"mirror create east --from {primary.cluster.kafka_bootstrap()} {options}{registry_url(primary)}")
+    wait_equal(primary, standby, "calm", "gone", "pay")
+    standby.run("mirror promote east --force")
+    standby.until("topic alter pay --config deletion.protection=false")
+    for topic in "calm", "pay":
+        standby.until(f"topic delete-records {topic} --partition 0 --before-offset 1 --yes")
+    primary.run("topic create late --partitions 1")
+    primary.run("topic delete gone --yes")
+    primary.run("produce pay", stdin="replayed\n")
+
+
+def mirror_reverse_keeps_history(env):
+    with (
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as one,
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as other,
+    ):
+        east, west = Cairn(one), Cairn(other)
+        for side in east, west:
+            side.until("cluster upgrade", says="version 9")
+        standby_with_less(east, west)
+        done = west.attempt(f"mirror export east --source {one.bootstrap()}")
+        same("the export", (done.returncode, lines_of(done.stdout)), (1, [("pay", 0, "replayed")]))
+        check("topic gone was deleted" in done.stderr and "  late" in done.stderr, done.stderr)
+        west.run("produce --replay", stdin=done.stdout)
+        east.run("produce pay", stdin="first\nsecond\n")
+        earlier = east.attempt("consume pay --json").stdout.splitlines()[-2:]
+
+        east.run(reverse_line("west", west), status=2, says="--registry")
+        line = f"{reverse_line('west', west)} --registry {registry_url(west)} --save lost"
+        east.run(line, status=1, says="deletion.protection=false")
+        east.run("topic alter pay --config deletion.protection=false")
+        saved = Path(one.dir, "lost")
+        saved.write_text(earlier[0] + "\n" + earlier[1][:20])  # as an attempt that was killed leaves it
+        done = east.attempt(line)
+        check(done.returncode == 0, done.stderr)
+        for words in "group local loses its offset 2 in calm/0", "  late", "has got 1 of the diverged records":
+            check(words in done.stderr, done.stderr)
+        same("the saved records", lines_of(saved.read_text()), [("pay", 0, "first"), ("pay", 0, "second")])
+        same("the history", lines_of(Path(one.dir, "lost.history").read_text()), [("pay", 0, "old")])
+
+        status = east.json("mirror status west")
+        settings = [status[key] for key in ("local_configs", "excluded_groups", "sync_quotas")]
+        same("the mirror's settings", settings, [["retention.bytes"], ["local"], True])
+        west.run("produce calm", stdin="newest\n")
+        wait_copied(east, "west", "calm", 0, 3)
+        same("calm", [value for _, _, value in records(east, "calm")], ["old", "new", "newest"])
+
+
+TESTS = {test.__name__: test for test in (mirror_reverse, mirror_reverse_keeps_history)}

@@ -34,7 +34,13 @@ static int export_topic(struct exporter *e, const MirrorTopic *t)
         char id[37];
 
         if (cairn_admin_describe_topic(e->reader->client, t->name, e->reader->timeout_ms, &info, &error) != 0) {
-            return cli_fail(&error);
+            if (error.code != CAIRN_ERR_UNKNOWN_TOPIC) {
+                return cli_fail(&error);
+            }
+            fprintf(stderr, "cairn: topic %s was deleted at the source, so its records are missing in the export\n",
+                    t->name);
+            e->incomplete = true;
+            return EXIT_OK;
         }
         id_text(info->id, id);
         partitions = info->partition_count;
@@ -91,8 +97,9 @@ static int export_topics(struct cli *cli, struct exporter *e, const MirrorStatus
             rv = export_topic(e, m->topics[i]);
         }
     }
-    if (e->from_source && names->count == 0) {
-        mirrors_warn_of_left_out(m, "They are not in the export either:");
+    if (rv == EXIT_OK && e->from_source && names->count == 0) {
+        rv = mirrors_warn_of_source_topics(
+            e->reader, m, "They are not in the export either; save them with \"cairn consume --json\":", NULL);
     }
     if (rv == EXIT_OK && !e->ended) {
         rv = partial_transactions_report(&e->missing, cli, m);
@@ -165,7 +172,7 @@ const struct command command_mirror_export = {
     .notes = "Each line is a committed record, as \"cairn consume --json\" writes it. Stop the producers first. With "
              "--source, it includes what the source committed of the transactions that a forced promotion aborted, and "
              "names transactions that may have been copied for only some partitions. The command exits with 1 if "
-             "retention has already deleted some of the records. \"cairn produce --replay\" writes the records to a "
+             "some of the records are already deleted. \"cairn produce --replay\" writes the records to a "
              "Cairn cluster.",
     .args = export_table,
     .run = run_export,

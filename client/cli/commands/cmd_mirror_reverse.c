@@ -3,22 +3,22 @@
  *
  * The clusters store how far it has come, so an interrupted command can be run again. Nothing is replaced before the
  * diverged records of all topics are on disk. */
-#include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
 #include "client/cli/mirror/connection.h"
-#include "client/cli/mirror/exporter.h"
+#include "client/cli/mirror/save_file.h"
+#include "client/cli/mirror/schemas.h"
 #include "proto/native/merge.h"
 
 #define FIRST_POLL_US 5000
 #define SLOWEST_POLL_US 500000
 #define PATH_SIZE 4096
+#define HISTORY_SUFFIX ".history"
 
 struct reverse_args {
     struct connection_args connection;
@@ -36,8 +36,10 @@ static const struct arg reverse_table[] = {
      "its Kafka listeners, unless the mirror NAME exists"},
     {"source-config", 0, ARG_TEXT, offsetof(struct reverse_args, connection.file), "FILE",
      "a Kafka client's .properties file for them: addresses, TLS and SASL"},
+    {"registry", 0, ARG_TEXT, offsetof(struct reverse_args, connection.registry), "URL",
+     "its schema registry, which is its HTTP port; needed if the promoted mirror copied schemas"},
     {"save", 0, ARG_TEXT, offsetof(struct reverse_args, save), "FILE",
-     "a new file for the records that only this cluster has (NAME-diverged-TIME.jsonl)"},
+     "a file for the records that only this cluster has (NAME-diverged-TIME.jsonl)"},
     {0},
 };
 
@@ -46,6 +48,7 @@ struct reversed_topic {
     uint8_t id[CAIRN_ID_SIZE];
     uint8_t copy_id[CAIRN_ID_SIZE];
     bool recreated; /* here, since it was copied */
+    bool is_protected;
     uint32_t *diverged;
     size_t n_diverged;
 };
@@ -63,7 +66,10 @@ struct reversal {
     size_t n_kept; /* partitions */
     size_t n_diverged;
     char path[PATH_SIZE];
+    char history_path[PATH_SIZE + sizeof HISTORY_SUFFIX];
     unsigned long long n_saved;
+    unsigned long long n_history;
+    bool copies; /* some topic is reversed, so the reversal cannot be given up any more */
 };
 
 static int out_of_memory(void)
@@ -100,6 +106,18 @@ static const MirrorTopic *new_topic(const struct reversal *r, const char *name)
     return found != NULL ? *found : NULL;
 }
 
+static bool has_topics_in(const struct reversal *r, const char *promotion)
+{
+    const MirrorStatus *m = new_mirror(r);
+
+    for (size_t i = 0; m != NULL && i < m->n_topics; i++) {
+        if (strcmp(m->topics[i]->promotion, promotion) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int describe_here(struct reversal *r)
 {
     message_free(r->here);
@@ -107,38 +125,6 @@ static int describe_here(struct reversal *r)
 }
 
 /* ---- checks, which change nothing ---- */
-
-static int find_old_mirror(struct reversal *r)
-{
-    size_t found = 0;
-    char id[37];
-    int rv = mirrors_cluster_id(r->cli, id);
-
-    if (rv == EXIT_OK) {
-        rv = cli_open(&r->source);
-    }
-    if (rv == EXIT_OK) {
-        rv = mirrors_describe(&r->source, NULL, &r->there);
-    }
-    if (rv != EXIT_OK) {
-        return rv;
-    }
-    for (size_t i = 0; i < r->there->n_mirrors; i++) {
-        MirrorStatus *m = r->there->mirrors[i];
-        if (strcmp(m->source_cluster, id) == 0) {
-            found++;
-            r->old = r->old == NULL && strcmp(m->totals->state, "promoted") == 0 ? m : r->old;
-        }
-    }
-    if (r->old == NULL) {
-        fprintf(stderr, "cairn: %s has no %s\n", escaped(r->source.bootstrap),
-                found == 0 ? "mirror of this cluster: run the command on the old primary, and name the promoted "
-                             "cluster with --source"
-                           : "mirror of this cluster whose partitions are all promoted and have leaders");
-        return EXIT_FAILED;
-    }
-    return EXIT_OK;
-}
 
 static int check_source_cluster(struct reversal *r, const char *found)
 {
@@ -151,6 +137,45 @@ static int check_source_cluster(struct reversal *r, const char *found)
         return EXIT_FAILED;
     }
     return rv;
+}
+
+/* Leaves r->old NULL, without an error, if an earlier attempt has finished. */
+static int find_old_mirror(struct reversal *r)
+{
+    size_t found = 0;
+    char id[37];
+    int rv = mirrors_cluster_id(r->cli, id);
+
+    if (rv == EXIT_OK) {
+        rv = cli_open(&r->source);
+    }
+    if (rv == EXIT_OK) {
+        rv = mirrors_describe(&r->source, NULL, &r->there);
+    }
+    if (rv == EXIT_OK) {
+        rv = describe_here(r);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < r->there->n_mirrors; i++) {
+        MirrorStatus *m = r->there->mirrors[i];
+        if (strcmp(m->source_cluster, id) == 0) {
+            found++;
+            r->old = r->old == NULL && strcmp(m->totals->state, "promoted") == 0 ? m : r->old;
+        }
+    }
+    if (found == 0 && has_topics_in(r, "none") && !has_topics_in(r, "reversing")) {
+        return check_source_cluster(r, new_mirror(r)->source_cluster);
+    }
+    if (r->old == NULL) {
+        fprintf(stderr, "cairn: %s has no %s\n", escaped(r->source.bootstrap),
+                found == 0 ? "mirror of this cluster: run the command on the old primary, and name the promoted "
+                             "cluster with --source"
+                           : "mirror of this cluster whose partitions are all promoted and have leaders");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
 }
 
 static int list_topic(struct reversal *r, const MirrorTopic *copy)
@@ -166,6 +191,10 @@ static int list_topic(struct reversal *r, const MirrorTopic *copy)
     }
     memcpy(t->id, info->id, sizeof t->id);
     partitions = info->partition_count;
+    for (size_t i = 0; i < info->config_count; i++) {
+        t->is_protected = t->is_protected || (strcmp(info->configs[i].name, "deletion.protection") == 0 &&
+                                              strcmp(info->configs[i].value, "true") == 0);
+    }
     cairn_topic_info_free(info);
     if (partitions > copy->n_partitions) {
         fprintf(stderr,
@@ -188,11 +217,8 @@ static int list_topic(struct reversal *r, const MirrorTopic *copy)
 
 static int list_topics(struct reversal *r)
 {
-    int rv = describe_here(r);
+    int rv = EXIT_OK;
 
-    if (rv != EXIT_OK) {
-        return rv;
-    }
     r->topics = calloc(r->old->n_topics + 1, sizeof *r->topics);
     if (r->topics == NULL) {
         return out_of_memory();
@@ -208,10 +234,8 @@ static int list_topics(struct reversal *r)
 
 /* ---- stopping the writers ---- */
 
-/* It selects the same topics as the old one. */
-static int create_mirror(struct reversal *r, const struct connection *connection)
+static int create_mirror(struct reversal *r, const struct connection *connection, MirrorChange *request)
 {
-    MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
     Cairn__Native__CheckMirrorResponse *seen;
     struct cairn_error error;
     int rv;
@@ -220,38 +244,59 @@ static int create_mirror(struct reversal *r, const struct connection *connection
         return cli_usage(r->cli->command, "give the Kafka listeners of the promoted cluster with --from HOST:PORT, or "
                                           "--source-config with bootstrap.servers");
     }
-    request.name = (char *)(uintptr_t)r->name;
-    request.action = (char *)(uintptr_t)"create";
-    request.source = connection->source;
-    request.secrets = connection->secrets;
-    if (admin_check_mirror(r->cli->client, &request, r->cli->timeout_ms, "mirror reverse", &seen, &error) != 0) {
+    if (r->old->registry[0] != '\0' && request->registry == NULL) {
+        return cli_usage(r->cli->command,
+                         "the promoted mirror copied schemas, so new records may need those of the promoted cluster: "
+                         "give its HTTP port with --registry URL, or run \"cairn mirror create\" first");
+    }
+    request->action = (char *)(uintptr_t)"create";
+    request->source = connection->source;
+    request->secrets = connection->secrets;
+    if (admin_check_mirror(r->cli->client, request, r->cli->timeout_ms, "mirror reverse", &seen, &error) != 0) {
         return cli_fail(&error);
     }
-    request.source_cluster = seen->source_cluster;
-    request.topics = r->old->patterns;
-    request.n_topics = r->old->n_patterns;
-    request.excluded = r->old->excluded;
-    request.n_excluded = r->old->n_excluded;
+    request->source_cluster = seen->source_cluster;
+    request->topics = r->old->patterns;
+    request->n_topics = r->old->n_patterns;
+    request->excluded = r->old->excluded;
+    request->n_excluded = r->old->n_excluded;
+    request->groups = r->old->groups;
+    request->n_groups = r->old->n_groups;
+    request->excluded_groups = r->old->excluded_groups;
+    request->n_excluded_groups = r->old->n_excluded_groups;
+    request->has_sync_acls = request->sync_acls = r->old->sync_acls;
+    request->has_sync_quotas = request->sync_quotas = r->old->sync_quotas;
     rv = check_source_cluster(r, seen->source_cluster);
     if (rv == EXIT_OK) {
-        rv = mirrors_change(r->cli, &request, NULL);
+        rv = mirrors_change(r->cli, request, NULL);
     }
     message_free(seen);
     return rv;
 }
 
+/* A mirror that exists already gets the local configs too. Otherwise a shorter retention in the promoted cluster would
+ * delete this cluster's history. */
 static int ensure_mirror(struct reversal *r)
 {
+    MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
     struct connection connection = {0};
-    int rv;
+    int rv = connection_read(r->cli->command, &r->args.connection, &connection);
 
-    if (new_mirror(r) != NULL) {
-        return check_source_cluster(r, new_mirror(r)->source_cluster);
+    request.name = (char *)(uintptr_t)r->name;
+    request.action = (char *)(uintptr_t)"update";
+    request.local_configs = r->old->local_configs;
+    request.n_local_configs = r->old->n_local_configs;
+    if (rv == EXIT_OK && connection.registry.url != NULL) {
+        rv = schemas_set_registry(&connection.registry, &request);
     }
-    rv = connection_read(r->cli->command, &r->args.connection, &connection);
-    if (rv == EXIT_OK) {
-        rv = create_mirror(r, &connection);
+    if (rv == EXIT_OK && new_mirror(r) == NULL) {
+        rv = create_mirror(r, &connection, &request);
+    } else if (rv == EXIT_OK) {
+        rv = check_source_cluster(r, new_mirror(r)->source_cluster);
+        rv = rv == EXIT_OK ? mirrors_change(r->cli, &request, NULL) : rv;
     }
+    message_free(request.registry);
+    message_free(request.registry_secrets);
     connection_close(&connection);
     return rv;
 }
@@ -273,6 +318,7 @@ static int reverse_topics(struct reversal *r, bool finish)
         reverse.n_diverged = t->n_diverged;
         reverse.promoted_ms = t->copy->promoted_ms;
         rv = mirrors_change(r->cli, &request, NULL);
+        r->copies = r->copies || (finish && rv == EXIT_OK);
     }
     return rv;
 }
@@ -334,64 +380,111 @@ static void find_diverged(struct reversal *r, struct reversed_topic *t)
     r->n_kept += here->n_partitions - t->n_diverged;
 }
 
-/* The file is about to be the only copy of its records, so its name must be durable too. */
-static bool sync_file(FILE *file, const char *path)
+/* Before the first topic is replaced, while the reversal can still be given up. */
+static int check_protection(const struct reversal *r)
 {
-    char copy[PATH_SIZE];
-    bool synced;
-    int directory;
+    int rv = EXIT_OK;
 
-    if (fflush(file) != 0 || ferror(file) || fsync(fileno(file)) != 0) {
-        return false;
+    for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        if (t->n_diverged > 0 && t->is_protected) {
+            fprintf(stderr,
+                    "cairn: topic %s has diverged and must be copied again, but it is protected: run \"cairn topic "
+                    "alter %s --config deletion.protection=false\" here\n",
+                    t->copy->name, t->copy->name);
+            rv = EXIT_FAILED;
+        }
     }
-    snprintf(copy, sizeof copy, "%s", path);
-    directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) {
-        return false;
-    }
-    synced = fsync(directory) == 0;
-    close(directory);
-    return synced;
-}
-
-static int cannot_save(const struct reversal *r)
-{
-    fprintf(stderr, "cairn: cannot save the diverged records in %s: %s\n", escaped(r->path), strerror(errno));
-    return EXIT_FAILED;
+    return rv;
 }
 
 static int save_diverged(struct reversal *r)
 {
-    struct exporter e = {.reader = r->cli, .from_source = true, .out = fopen(r->path, "wxe")};
-    int rv = EXIT_OK;
+    struct exporter e = {.reader = r->cli, .from_source = true};
+    struct save_file file;
+    int rv = save_file_open(&file, r->path);
 
-    if (e.out == NULL) {
-        return cannot_save(r);
-    }
     for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
         for (size_t i = 0; i < t->n_diverged && rv == EXIT_OK; i++) {
-            rv = exporter_partition(&e, t->copy->name, (int32_t)t->diverged[i],
-                                    t->recreated ? NULL : t->copy->partitions[t->diverged[i]]);
+            rv = save_file_add_diverged(&file, &e, &r->source, t->copy->name, (int32_t)t->diverged[i],
+                                        t->recreated ? NULL : t->copy->partitions[t->diverged[i]]);
         }
     }
-    if (rv == EXIT_OK && !sync_file(e.out, r->path)) {
-        rv = cannot_save(r);
-    }
+    rv = save_file_close(&file, rv);
     if (rv == EXIT_OK) {
         rv = partial_transactions_report(&e.missing, &r->source, r->old);
     }
-    (void)fclose(e.out);
-    if (rv != EXIT_OK) {
-        (void)unlink(r->path); /* the partitions still have the records */
+    if (rv == EXIT_OK) { /* now, because a later step may fail */
+        r->n_saved = file.records;
+        fprintf(stderr, "Saved %llu record%s in %s.\n", r->n_saved, r->n_saved == 1 ? "" : "s", escaped(r->path));
     }
-    r->n_saved = e.records;
+    if (rv == EXIT_OK && file.replayed > 0) {
+        fprintf(stderr, "The promoted cluster has got %llu of the diverged records since, so %s not saved again.\n",
+                file.replayed, file.replayed == 1 ? "it is" : "they are");
+    }
     exporter_close(&e);
+    return rv;
+}
+
+static bool has_own_retention(const MirrorStatus *m)
+{
+    for (size_t i = 0; i < m->n_local_configs; i++) {
+        if (strcmp(m->local_configs[i], "retention.ms") == 0 || strcmp(m->local_configs[i], "retention.bytes") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The records that were copied, and that only this cluster's longer retention has kept. They are not for a replay. */
+static int save_history(struct reversal *r)
+{
+    struct save_file file;
+    int rv = save_file_open(&file, r->history_path);
+
+    for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        for (size_t i = 0; i < t->n_diverged && !t->recreated && rv == EXIT_OK; i++) {
+            int32_t partition = (int32_t)t->diverged[i];
+            int64_t end =
+                MIN(t->copy->partitions[partition]->end, new_topic(r, t->copy->name)->partitions[partition]->end);
+            struct cairn_offsets there;
+            struct cairn_error error;
+
+            if (cairn_admin_offsets(r->source.client, t->copy->name, partition, r->cli->timeout_ms, &there, &error) !=
+                0) {
+                rv = cli_fail(&error);
+            } else {
+                rv = save_file_add_range(&file, r->cli, t->copy->name, partition, 0, MIN(there.log_start, end));
+            }
+        }
+    }
+    rv = save_file_close(&file, rv);
+    r->n_history = file.records;
+    if (rv == EXIT_OK && r->n_history == 0) {
+        (void)unlink(r->history_path);
+    } else if (rv == EXIT_OK) {
+        fprintf(stderr, "Saved %llu older record%s, which the promoted cluster has deleted, in %s.\n", r->n_history,
+                r->n_history == 1 ? "" : "s", escaped(r->history_path));
+    }
+    return rv;
+}
+
+static int warn_of_offsets(struct reversal *r)
+{
+    json_t *topics = json_object();
+    int rv;
+
+    for (size_t i = 0; i < r->n_topics; i++) {
+        (void)json_object_set_new(topics, r->topics[i].copy->name, json_true());
+    }
+    rv = mirrors_warn_of_source_offsets(r->cli, &r->source, topics);
+    json_decref(topics);
     return rv;
 }
 
 /* ---- the command ---- */
 
-static void print_result(const struct reversal *r)
+/* Takes over @left_out. */
+static void print_result(const struct reversal *r, json_t *left_out)
 {
     json_t *diverged = json_array();
 
@@ -405,12 +498,18 @@ static void print_result(const struct reversal *r)
         }
     }
     if (r->cli->json) {
-        json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:s?}", "mirror", r->name, "reversed", true, "kept_partitions",
-                             (json_int_t)r->n_kept, "diverged", diverged, "saved_records", (json_int_t)r->n_saved,
-                             "saved_in", r->n_diverged > 0 ? r->path : NULL));
+        json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:s?, s:s?, s:o}", "mirror", r->name, "reversed", true,
+                             "kept_partitions", (json_int_t)r->n_kept, "diverged", diverged, "saved_records",
+                             (json_int_t)r->n_saved, "saved_in", r->n_diverged > 0 ? r->path : NULL, "history_saved_in",
+                             r->n_history > 0 ? r->history_path : NULL, "left_out", left_out));
         return;
     }
     json_decref(diverged);
+    json_decref(left_out);
+    if (r->old == NULL) {
+        printf("Mirror %s already follows the promoted cluster.\n", r->name);
+        return;
+    }
     printf("Reversed %zu topic%s: this cluster keeps %zu of %zu partitions, and follows with mirror %s.\n", r->n_topics,
            r->n_topics == 1 ? "" : "s", r->n_kept, r->n_kept + r->n_diverged, r->name);
 }
@@ -425,11 +524,17 @@ static int stop_writers_and_replace(struct reversal *r)
     for (size_t i = 0; i < r->n_topics && rv == EXIT_OK; i++) {
         find_diverged(r, &r->topics[i]);
     }
+    if (rv == EXIT_OK) {
+        rv = check_protection(r);
+    }
     if (rv == EXIT_OK && r->n_diverged > 0) {
         rv = save_diverged(r);
-        if (rv == EXIT_OK) { /* now, because a later step may fail */
-            fprintf(stderr, "Saved %llu record%s in %s.\n", r->n_saved, r->n_saved == 1 ? "" : "s", escaped(r->path));
-        }
+    }
+    if (rv == EXIT_OK && r->n_diverged > 0 && has_own_retention(new_mirror(r))) {
+        rv = save_history(r);
+    }
+    if (rv == EXIT_OK) {
+        rv = warn_of_offsets(r);
     }
     if (rv == EXIT_OK) {
         rv = reverse_topics(r, true);
@@ -438,37 +543,60 @@ static int stop_writers_and_replace(struct reversal *r)
         rv = mirrors_act(&r->source, r->old->name, "delete");
     }
     if (rv != EXIT_OK) {
-        fprintf(stderr,
-                "cairn: the reversal is not finished: run the command again. \"cairn mirror delete %s\" gives it up, "
-                "and lets producers write here again\n",
+        fprintf(stderr, "cairn: the reversal is not finished: run the command again\n");
+    }
+    if (rv != EXIT_OK && !r->copies && r->here != NULL && !has_topics_in(r, "none")) {
+        fprintf(stderr, "cairn: \"cairn mirror delete %s\" gives it up, and lets producers write here again\n",
                 r->name);
     }
     return rv;
 }
 
+/* All attempts after one promotion have the same default. */
+static int choose_files(struct reversal *r)
+{
+    int64_t promoted_ms = 0;
+
+    for (size_t i = 0; i < r->old->n_topics; i++) {
+        promoted_ms = MAX(promoted_ms, r->old->topics[i]->promoted_ms);
+    }
+    if (r->args.save != NULL) {
+        snprintf(r->path, sizeof r->path, "%s", r->args.save);
+    } else {
+        snprintf(r->path, sizeof r->path, "%s-diverged-%lld.jsonl", r->name, (long long)promoted_ms);
+    }
+    snprintf(r->history_path, sizeof r->history_path, "%s" HISTORY_SUFFIX, r->path);
+    if (r->args.save != NULL && new_mirror(r) == NULL && access(r->path, F_OK) == 0) {
+        fprintf(stderr, "cairn: %s exists, and no reversal is under way: give another --save FILE\n", escaped(r->path));
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
 static int reverse(struct reversal *r)
 {
+    json_t *left_out = json_array();
     int rv = find_old_mirror(r);
 
-    if (rv == EXIT_OK && access(r->path, F_OK) == 0) {
-        fprintf(stderr, "cairn: %s exists, and may have the records of an earlier attempt: give another --save FILE\n",
-                escaped(r->path));
-        rv = EXIT_FAILED;
+    if (rv == EXIT_OK && r->old != NULL) {
+        rv = choose_files(r);
+        rv = rv == EXIT_OK ? list_topics(r) : rv;
+        rv = rv == EXIT_OK ? ensure_mirror(r) : rv;
     }
-    if (rv == EXIT_OK) {
-        rv = list_topics(r);
+    if (rv == EXIT_OK && r->old != NULL) {
+        rv = mirrors_warn_of_source_topics(
+            r->cli, r->old,
+            "They stay here as they are, and accept producers. Save their records with \"cairn consume --json\" before "
+            "you delete them:",
+            left_out);
+        rv = rv == EXIT_OK ? stop_writers_and_replace(r) : rv;
     }
-    if (rv == EXIT_OK) {
-        rv = ensure_mirror(r);
+    if (rv != EXIT_OK) {
+        json_decref(left_out);
+        return rv;
     }
-    if (rv == EXIT_OK) {
-        rv = stop_writers_and_replace(r);
-    }
-    if (rv == EXIT_OK) {
-        print_result(r);
-        mirrors_warn_of_left_out(r->old, "They stay in this cluster as they are:");
-    }
-    return rv;
+    print_result(r, left_out);
+    return EXIT_OK;
 }
 
 static int run_reverse(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -486,11 +614,6 @@ static int run_reverse(struct cli *cli, const struct command *command, int argc,
                             .profile = r.args.source_profile,
                             .timeout_ms = cli->timeout_ms,
                             .command = command};
-    if (r.args.save != NULL) {
-        snprintf(r.path, sizeof r.path, "%s", r.args.save);
-    } else {
-        snprintf(r.path, sizeof r.path, "%s-diverged-%lld.jsonl", r.name, (long long)wall_clock_ms());
-    }
     rv = reverse(&r);
     for (size_t i = 0; i < r.n_topics; i++) {
         free(r.topics[i].diverged);
@@ -513,7 +636,7 @@ const struct command command_mirror_reverse = {
     .notes = "Run it on the old primary. It creates the mirror NAME there unless it exists, and deletes the promoted "
              "mirror in the other cluster. A partition with records that were never copied has diverged: these records "
              "are saved for \"cairn produce --replay\", and then the partition is copied again. An interrupted command "
-             "can be run again.",
+             "can be run again, and continues its file.",
     .confirm = "Make this cluster's topics read-only copies, with mirror",
     .confirm_always = true,
     .args = reverse_table,

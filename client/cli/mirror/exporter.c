@@ -40,7 +40,8 @@ static bool take_record(void *data, const struct cairn_record *record, int64_t p
     struct partition_export *x = data;
     struct exporter *e = x->exporter;
 
-    if (x->copy == NULL || is_missing(x->copy, record->offset, producer_id)) {
+    if ((x->copy == NULL || is_missing(x->copy, record->offset, producer_id)) &&
+        (e->wanted == NULL || e->wanted(e->data, record))) {
         record_print_json(e->out, x->range.topic, x->range.partition, record);
         e->ended = ferror(e->out) || (e->out == stdout && e->records % CHECK_READER_EVERY == 0 && output_reader_left());
         e->records++;
@@ -64,8 +65,10 @@ static void begin_at_source(struct partition_export *x, const MirrorPartition *c
 {
     const char *why = why_not_comparable(copy, source);
 
-    if (why != NULL) {
+    if (why != NULL && !x->exporter->quiet) {
         fprintf(stderr, "cairn: %s/%d: %s, so all its records are exported\n", x->range.topic, x->range.partition, why);
+    }
+    if (why != NULL) {
         x->range.begin = source->log_start;
         return;
     }
@@ -100,13 +103,13 @@ int exporter_partition(struct exporter *e, const char *topic, int32_t partition,
     } else if (p != NULL) {
         x.range.begin = p->promoted_at;
     }
-    if (offsets.log_start > x.range.begin) {
+    if (offsets.log_start > x.range.begin && !e->quiet) {
         fprintf(stderr,
                 "cairn: %s/%d: the records from offset %lld to %lld were deleted, and are missing in the export\n",
                 topic, partition, (long long)x.range.begin, (long long)offsets.log_start - 1);
         e->incomplete = true;
-        x.range.begin = offsets.log_start;
     }
+    x.range.begin = MAX(x.range.begin, offsets.log_start);
     x.range.end = offsets.high_watermark;
     return range_read(e->reader, e->consumer, &x.range);
 }

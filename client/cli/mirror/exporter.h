@@ -6,11 +6,14 @@
 #include "client/cli/mirror/mirrors.h"
 #include "client/cli/mirror/partial_transactions.h"
 
-/* Set the first three members, and zero the others. */
+/* Set the members before @consumer, and zero the others. */
 struct exporter {
     struct cli *reader; /* the cluster whose records are written */
     bool from_source;   /* that is the mirror's source, and not the cluster that has the mirror */
     FILE *out;
+    bool quiet;                                                    /* it prints only errors */
+    bool (*wanted)(void *data, const struct cairn_record *record); /* NULL: all records are written */
+    void *data;
     struct cairn_consumer *consumer;
     struct missing_transactions missing;
     unsigned long long records;

@@ -36,6 +36,14 @@ void mirrors_warn_of_left_out(const MirrorStatus *mirror, const char *consequenc
 void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirrorsResponse *all);
 void mirrors_print_status(const struct cli *cli, const MirrorStatus *mirror, bool partitions);
 
+/* ---- left_out.c. @source is the Cairn cluster that a promoted mirror has copied ---- */
+
+/* Names its topics that match @m and are not in it on stderr, after @consequence, and in the array @names, which may be
+ * NULL. The mirror itself does not know those that were created after its last contact. */
+int mirrors_warn_of_source_topics(struct cli *source, const MirrorStatus *m, const char *consequence, json_t *names);
+/* Names its groups' offsets in the keys of @topics that @promoted has no counterpart of. */
+int mirrors_warn_of_source_offsets(struct cli *source, struct cli *promoted, const json_t *topics);
+
 /* ---- readiness.c. A report is NULL if all topics are promoted, or the cluster is too old to have one ---- */
 
 typedef Cairn__Native__MirrorReadiness MirrorReadiness;

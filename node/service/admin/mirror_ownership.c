@@ -108,7 +108,8 @@ int mirror_check_config_changes(const struct metadata_topic *t, const struct met
         const Cairn__Native__MirrorSpec *spec = t->mirroring.mirror->spec;
         /* Otherwise the copy of a protected topic could not be deleted, to repair it or to give up the mirror. */
         bool is_protection = strcmp(changes[i].key, "deletion.protection") == 0;
-        if (is_copied(spec, changes[i].key) && changes_value(t, &changes[i]) && !(is_protection && spec->paused)) {
+        if (is_copied(spec, changes[i].key) && changes_value(t, &changes[i]) &&
+            !(is_protection && (spec->paused || t->mirroring.state == MIRROR_REVERSING))) {
             (void)snprintf(text, ERRMSG_SIZE,
                            "mirror \"%.64s\" copies %.40s of this topic and would undo the change: make it at the "
                            "source, add it to --local-configs, or %s",

@@ -1,0 +1,118 @@
+/* Names what the source of a promoted mirror has, and the promoted cluster lacks. */
+#include <regex.h>
+#include <string.h>
+
+#include "client/cli/mirror/mirrors.h"
+
+/* The nodes use the syntax of RE2. @unsure is the result for a pattern that may mean something else in POSIX. */
+static bool matches(const char *pattern, const char *name, bool unsure)
+{
+    regex_t compiled;
+    regmatch_t match;
+    bool whole;
+
+    for (const char *at = strchr(pattern, '\\'); at != NULL; at = strchr(at + 2, '\\')) {
+        if (at[1] != '.') {
+            return unsure;
+        }
+    }
+    if (strstr(pattern, "(?") != NULL || regcomp(&compiled, pattern, REG_EXTENDED) != 0) {
+        return unsure;
+    }
+    whole = regexec(&compiled, name, 1, &match, 0) == 0 && match.rm_so == 0 && name[match.rm_eo] == '\0';
+    regfree(&compiled);
+    return whole;
+}
+
+static bool is_selected(const MirrorStatus *m, const char *topic)
+{
+    bool selected = false;
+
+    for (size_t i = 0; i < m->n_patterns && !selected; i++) {
+        selected = matches(m->patterns[i], topic, true);
+    }
+    for (size_t i = 0; i < m->n_excluded && selected; i++) {
+        selected = !matches(m->excluded[i], topic, false);
+    }
+    return selected && strncmp(topic, "__", 2) != 0;
+}
+
+int mirrors_warn_of_source_topics(struct cli *source, const MirrorStatus *m, const char *consequence, json_t *names)
+{
+    json_t *copied = json_object();
+    struct cairn_topic_list *list;
+    struct cairn_error error;
+    size_t n = 0;
+
+    if (cairn_admin_list_topics(source->client, source->timeout_ms, &list, &error) != 0) {
+        json_decref(copied);
+        return cli_fail(&error);
+    }
+    for (size_t i = 0; i < m->n_topics; i++) {
+        (void)json_object_set_new(copied, m->topics[i]->name, json_true());
+    }
+    fflush(stdout);
+    for (const struct cairn_topic_info *t = list->topics; t < list->topics + list->count; t++) {
+        if (json_object_get(copied, t->name) != NULL || !is_selected(m, t->name)) {
+            continue;
+        }
+        if (n++ == 0) {
+            fprintf(stderr, "warning: these topics match the mirror, but were NOT copied, or have left it. %s\n",
+                    consequence);
+        }
+        fprintf(stderr, "  %s\n", escaped(t->name));
+        (void)json_array_append_new(names, json_string(t->name));
+    }
+    cairn_topic_list_free(list);
+    json_decref(copied);
+    return EXIT_OK;
+}
+
+static int warn_of_group(struct cli *source, struct cli *promoted, const json_t *topics, const char *group)
+{
+    struct cairn_group_offsets *here = NULL;
+    struct cairn_group_offsets *there = NULL;
+    struct cairn_error error;
+
+    if (cairn_admin_group_offsets(source->client, group, source->timeout_ms, &here, &error) != 0 ||
+        cairn_admin_group_offsets(promoted->client, group, source->timeout_ms, &there, &error) != 0) {
+        cairn_group_offsets_free(here);
+        return cli_fail(&error);
+    }
+    for (size_t i = 0; i < here->count; i++) {
+        const struct cairn_topic_partition *p = &here->partitions[i];
+        bool known = json_object_get(topics, p->topic) == NULL;
+
+        for (size_t k = 0; k < there->count && !known; k++) {
+            known = there->partitions[k].partition == p->partition && strcmp(there->partitions[k].topic, p->topic) == 0;
+        }
+        if (!known) {
+            fprintf(stderr,
+                    "warning: group %s loses its offset %lld in %s/%d, which the promoted cluster does not have. Set "
+                    "it again with \"cairn group reset-offsets\".\n",
+                    escaped(group), (long long)p->offset, p->topic, p->partition);
+        }
+    }
+    cairn_group_offsets_free(here);
+    cairn_group_offsets_free(there);
+    return EXIT_OK;
+}
+
+int mirrors_warn_of_source_offsets(struct cli *source, struct cli *promoted, const json_t *topics)
+{
+    struct cairn_group_list *list;
+    struct cairn_error error;
+    int rv = EXIT_OK;
+
+    if (cairn_admin_list_groups(source->client, source->timeout_ms, &list, &error) != 0) {
+        return cli_fail(&error);
+    }
+    for (size_t i = 0; i < list->count && rv == EXIT_OK; i++) {
+        rv = warn_of_group(source, promoted, topics, list->groups[i].name);
+    }
+    if (list->nodes_silent > 0) {
+        fprintf(stderr, "warning: some nodes did not list their groups, so more groups may lose offsets\n");
+    }
+    cairn_group_list_free(list);
+    return rv;
+}

@@ -1,0 +1,262 @@
+#include "client/cli/mirror/save_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define XXH_INLINE_ALL /* the command does not link the library */
+#include <xxhash.h>
+
+#include "client/cli/mirror/range_reader.h"
+#include "client/cli/record_print.h"
+#include "client/cli/record_read.h"
+
+#define KEY_SIZE 24
+#define ANY_OFFSET (-1)
+
+static int cannot_save(const struct save_file *f, const char *why)
+{
+    fprintf(stderr, "cairn: cannot save records in %s: %s\n", escaped(f->path), why);
+    return EXIT_FAILED;
+}
+
+/* Headers are left out, because a replay may add some. */
+static const char *key_of(const char *topic, int32_t partition, int64_t offset, const struct cairn_record *r,
+                          char out[KEY_SIZE])
+{
+    int64_t numbers[] = {partition, offset, r->timestamp_ms, r->key != NULL, r->value != NULL};
+    uint64_t hash = XXH3_64bits_withSeed(numbers, sizeof numbers, XXH3_64bits(topic, strlen(topic)));
+
+    hash = XXH3_64bits_withSeed(r->value, r->value_size, XXH3_64bits_withSeed(r->key, r->key_size, hash));
+    snprintf(out, KEY_SIZE, "%" PRIx64, hash);
+    return out;
+}
+
+/* ---- the file ---- */
+
+static bool remember_line(struct save_file *f, const char *line, size_t size)
+{
+    struct cairn_message m = {0};
+    struct record_read read;
+    char key[KEY_SIZE];
+    bool ok = record_read_json(&read, line, size, &m) && read.topic != NULL;
+
+    if (ok) {
+        struct cairn_record r = {.timestamp_ms = m.timestamp_ms,
+                                 .key = m.key,
+                                 .key_size = m.key_size,
+                                 .value = m.value,
+                                 .value_size = m.value_size};
+        int64_t offset = json_integer_value(json_object_get(read.object, "offset"));
+        ok = json_object_set_new(f->present, key_of(read.topic, read.partition, offset, &r, key), json_true()) == 0;
+    }
+    record_read_close(&read);
+    return ok;
+}
+
+/* An interrupted attempt may have left half a line. */
+static int read_earlier_records(struct save_file *f)
+{
+    char *line = NULL;
+    size_t room = 0;
+    off_t whole = 0;
+    ssize_t size;
+    bool ok = true;
+
+    while (ok && (size = getline(&line, &room, f->out)) > 0) {
+        if (line[size - 1] == '\n') {
+            ok = remember_line(f, line, (size_t)size);
+            whole += size;
+            f->records++;
+        } else {
+            ok = line[0] == '{';
+        }
+    }
+    free(line);
+    if (!ok) {
+        return cannot_save(f, "it has lines that are not saved records; give another --save FILE");
+    }
+    if (ferror(f->out) || ftruncate(fileno(f->out), whole) != 0 || fseeko(f->out, whole, SEEK_SET) != 0) {
+        return cannot_save(f, strerror(errno));
+    }
+    return EXIT_OK;
+}
+
+int save_file_open(struct save_file *f, const char *path)
+{
+    *f = (struct save_file){.path = path, .present = json_object(), .unreplayed = json_object()};
+    f->out = fopen(path, "a+e");
+    if (f->out == NULL || f->present == NULL || f->unreplayed == NULL) {
+        return cannot_save(f, strerror(errno));
+    }
+    return read_earlier_records(f);
+}
+
+/* The file is about to be the only copy of its records, so its name must be durable too. */
+static bool sync_file(const struct save_file *f)
+{
+    char copy[PATH_MAX];
+    bool synced;
+    int directory;
+
+    if (fflush(f->out) != 0 || ferror(f->out) || fsync(fileno(f->out)) != 0) {
+        return false;
+    }
+    snprintf(copy, sizeof copy, "%s", f->path);
+    directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) {
+        return false;
+    }
+    synced = fsync(directory) == 0;
+    close(directory);
+    return synced;
+}
+
+int save_file_close(struct save_file *f, int rv)
+{
+    if (f->out != NULL) {
+        if (!sync_file(f) && rv == EXIT_OK) {
+            rv = cannot_save(f, strerror(errno));
+        }
+        (void)fclose(f->out);
+    }
+    json_decref(f->present);
+    json_decref(f->unreplayed);
+    return rv;
+}
+
+/* ---- adding records ---- */
+
+struct addition {
+    struct save_file *file;
+    struct read_range range;
+    bool out_of_memory;
+};
+
+static json_t *count_of(const struct addition *a, const struct cairn_record *record, char key[KEY_SIZE])
+{
+    return json_object_get(a->file->unreplayed, key_of(a->range.topic, a->range.partition, ANY_OFFSET, record, key));
+}
+
+static bool count_record(void *data, const struct cairn_record *record)
+{
+    struct addition *a = data;
+    char key[KEY_SIZE];
+    json_int_t n = json_integer_value(count_of(a, record, key));
+
+    a->out_of_memory = a->out_of_memory || json_object_set_new(a->file->unreplayed, key, json_integer(n + 1)) != 0;
+    return false;
+}
+
+/* Returns whether a record with this content was left. */
+static bool take_one(const struct addition *a, const struct cairn_record *record)
+{
+    char key[KEY_SIZE];
+    json_t *count = count_of(a, record, key);
+
+    return json_integer_value(count) > 0 && json_integer_set(count, json_integer_value(count) - 1) == 0;
+}
+
+static bool discount_record(void *data, const struct cairn_record *record, int64_t producer)
+{
+    struct addition *a = data;
+
+    a->file->replayed += take_one(a, record);
+    return true;
+}
+
+static bool is_new(const struct addition *a, const struct cairn_record *record)
+{
+    char key[KEY_SIZE];
+    bool present =
+        json_object_get(a->file->present, key_of(a->range.topic, a->range.partition, record->offset, record, key));
+
+    a->file->records += !present;
+    return !present;
+}
+
+static bool is_unreplayed_and_new(void *data, const struct cairn_record *record)
+{
+    return take_one(data, record) && is_new(data, record);
+}
+
+static void ignore_batch(void *data, const struct record_batch_header *h, const uint8_t *bytes)
+{
+}
+
+/* Up to @a's end, or with -1 to that of the partition. */
+static int read_records(struct addition *a, struct cli *reader)
+{
+    struct cairn_consumer *consumer = NULL;
+    struct cairn_offsets offsets;
+    struct cairn_error error;
+    int rv;
+
+    if (cairn_admin_offsets(reader->client, a->range.topic, a->range.partition, reader->timeout_ms, &offsets, &error) !=
+            0 ||
+        cairn_consumer_open(reader->client, NULL, &consumer, &error) != 0) {
+        return cli_fail(&error);
+    }
+    a->range.begin = a->range.begin > offsets.log_start ? a->range.begin : offsets.log_start;
+    a->range.end = a->range.end >= 0 ? a->range.end : offsets.high_watermark;
+    a->range.data = a;
+    a->range.batch = ignore_batch;
+    rv = range_read(reader, consumer, &a->range);
+    (void)cairn_consumer_close(consumer);
+    return rv;
+}
+
+int save_file_add_diverged(struct save_file *f, struct exporter *e, struct cli *promoted, const char *topic,
+                           int32_t partition, const MirrorPartition *copy)
+{
+    struct addition a = {.file = f,
+                         .range = {.topic = topic,
+                                   .partition = partition,
+                                   .begin = copy != NULL ? copy->promoted_at : 0,
+                                   .end = -1,
+                                   .record = discount_record}};
+    struct exporter counter = {
+        .reader = e->reader, .from_source = true, .out = f->out, .quiet = true, .wanted = count_record, .data = &a};
+    int rv;
+
+    json_object_clear(f->unreplayed);
+    rv = exporter_partition(&counter, topic, partition, copy);
+    exporter_close(&counter);
+    if (rv == EXIT_OK && a.out_of_memory) {
+        rv = cannot_save(f, "out of memory");
+    }
+    if (rv == EXIT_OK && json_object_size(f->unreplayed) > 0) {
+        rv = read_records(&a, promoted);
+    }
+    e->out = f->out;
+    e->wanted = is_unreplayed_and_new;
+    e->data = &a;
+    rv = rv == EXIT_OK ? exporter_partition(e, topic, partition, copy) : rv;
+    e->data = NULL;
+    return rv;
+}
+
+static bool write_record(void *data, const struct cairn_record *record, int64_t producer)
+{
+    const struct addition *a = data;
+
+    if (is_new(a, record)) {
+        record_print_json(a->file->out, a->range.topic, a->range.partition, record);
+    }
+    return !ferror(a->file->out);
+}
+
+int save_file_add_range(struct save_file *f, struct cli *reader, const char *topic, int32_t partition, int64_t begin,
+                        int64_t end)
+{
+    struct addition a = {
+        .file = f,
+        .range = {.topic = topic, .partition = partition, .begin = begin, .end = end, .record = write_record}};
+
+    return read_records(&a, reader);
+}
