@@ -17,13 +17,13 @@ static uint32_t preferred_range(const char *cluster_id)
     return crc32c(0, cluster_id, strlen(cluster_id)) % REGISTRY_OWN_RANGES;
 }
 
-void registry_ids_reserve(struct metadata_fsm *m)
+static void choose_range(struct metadata_fsm *m)
 {
     struct registry *r = &m->registry;
     bool taken[REGISTRY_OWN_RANGES + 1] = {false};
     char self[UUID_TEXT_SIZE];
 
-    if (r->own_id_next != 0 || m->n_mirrors == 0 || metadata_fsm_version(m) < MIRROR_SYNC_VERSION) {
+    if (r->own_id_next != 0 || metadata_fsm_version(m) < MIRROR_SYNC_VERSION) {
         return;
     }
     uint32_t range = preferred_range(uuid_format(&m->cluster_id, self));
@@ -32,6 +32,7 @@ void registry_ids_reserve(struct metadata_fsm *m)
         /* If both prefer the same range, the cluster with the lower id gets it. */
         taken[preferred_range(source)] |= preferred_range(source) != range || strcmp(source, self) < 0;
     }
+    taken[MIN(range_of(r->id_next - 1), REGISTRY_OWN_RANGES)] = true;
     for (const struct registry_schema *s = r->schemas; s != NULL; s = s->next) {
         taken[MIN(range_of(s->id), REGISTRY_OWN_RANGES)] = true;
     }
@@ -40,6 +41,21 @@ void registry_ids_reserve(struct metadata_fsm *m)
     }
     r->own_id_next = REGISTRY_OWN_IDS_BEGIN + range * REGISTRY_OWN_RANGE_IDS;
     r->id_next = MAX(r->id_next, 1);
+}
+
+void registry_ids_reserve(struct metadata_fsm *m)
+{
+    if (m->n_mirrors > 0) {
+        choose_range(m);
+    }
+}
+
+void registry_ids_restore(struct metadata_fsm *m, uint32_t last)
+{
+    m->registry.id_next = MAX(m->registry.id_next, last + 1);
+    if (range_of(last) < REGISTRY_OWN_RANGES) {
+        choose_range(m);
+    }
 }
 
 uint32_t registry_ids_next(const struct registry *r)

@@ -15,6 +15,9 @@
 struct metadata_fsm;
 
 void registry_ids_reserve(struct metadata_fsm *m); /* chooses the range, once, if the cluster has a mirror */
+/* The same for a restore whose highest id is @last. If that is in a range, the source of the saved cluster may still
+ * assign the ids below it, and the saved cluster those after it. */
+void registry_ids_restore(struct metadata_fsm *m, uint32_t last);
 uint32_t registry_ids_next(const struct registry *r);
 void registry_ids_use(struct registry *r, uint32_t id); /* it is never assigned again, even after a deletion */
 

@@ -94,7 +94,7 @@ int registry_merge(struct metadata_fsm *m, const Cairn__Native__RestoredSubject 
         (void)version_fits(r, c->name, c->versions[i], contents[i], reply);
     }
     if (reply->error == 0) {
-        r->id_next = MAX(r->id_next, c->name[0] == '\0' ? c->last + 1 : 1);
+        registry_ids_restore(m, c->name[0] == '\0' ? c->last : 0);
         r->revision = index;
         if (c->name[0] == '\0') {
             merge_rules(&r->rules, c);

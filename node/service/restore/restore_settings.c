@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -79,7 +80,8 @@ static int next_versions(struct restore_step *step, const struct registry_subjec
     return rv;
 }
 
-/* The highest id comes first, so that no schema that is registered meanwhile takes one of the others. */
+/* The highest id comes first, so that no schema that is registered meanwhile takes one of the others. A range of
+ * the saved cluster counts even if it is unused, so that this cluster takes one too (registry_ids_restore()). */
 int restore_next_schemas(struct restore_step *step)
 {
     const struct registry *registry = metadata_fsm_registry(step->saved->metadata);
@@ -87,7 +89,7 @@ int restore_next_schemas(struct restore_step *step)
 
     if (!step->cursor.begun && registry->id_next != 0) {
         step->cursor = (struct restore_cursor){.begun = true, .at = registry->subjects};
-        all.last = registry->id_next - 1;
+        all.last = MAX(registry->id_next - 1, registry->own_id_next);
         set_rules(&all, &registry->rules);
         return propose_subject(step, &all);
     }

@@ -10,6 +10,7 @@
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/fsm/metadata/registry_ids.h"
 #include "node/fsm/partition/partition_check.h"
 #include "node/fsm/partition/partition_state.h"
 #include "node/fsm/partition/restored.h"
@@ -366,6 +367,26 @@ static void schemas_keep_their_ids_and_can_be_restored_again(void **state)
     assert_int_equal(registry->id_next, 41);
 }
 
+static uint32_t next_id_after_restoring(uint32_t last)
+{
+    Cairn__Native__RestoredSubject all = CAIRN__NATIVE__RESTORED_SUBJECT__INIT;
+
+    all.last = last;
+    assert_int_equal(CHANGE(SUBJECT, subject, &all), 0);
+    return registry_ids_next(metadata_fsm_registry(t.metadata));
+}
+
+static void a_restored_standby_gets_its_own_schema_ids(void **state)
+{
+    const uint32_t saved = REGISTRY_OWN_IDS_BEGIN + 404 * REGISTRY_OWN_RANGE_IDS;
+
+    assert_int_equal(start(), 0);
+    assert_int_equal(next_id_after_restoring(7), 8);
+    uint32_t own = next_id_after_restoring(saved);
+    assert_true(own >= REGISTRY_OWN_IDS_BEGIN && own / REGISTRY_OWN_RANGE_IDS != saved / REGISTRY_OWN_RANGE_IDS);
+    assert_int_equal(next_id_after_restoring(saved), own);
+}
+
 static int set_up(void **state)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
@@ -415,6 +436,7 @@ int main(void)
         T(a_job_goes_through_its_phases),
         T(cancelling_deletes_only_the_jobs_topics),
         T(schemas_keep_their_ids_and_can_be_restored_again),
+        T(a_restored_standby_gets_its_own_schema_ids),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
