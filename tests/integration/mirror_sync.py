@@ -3,6 +3,7 @@
 import base64
 import http.server
 import json
+import re
 import subprocess
 import threading
 import urllib.error
@@ -91,6 +92,7 @@ def set_up_source(source):
         source.run("quota set --user %s --produce 1MB" % user)
     register(source, "pay-value", "Pay", "cents")
     register(source, "gone", "Gone")
+    register(source, "again", "First")
 
 
 def changes_follow(source, target):
@@ -103,6 +105,9 @@ def changes_follow(source, target):
     source.run("quota set --user bob --produce none")
     source.run("quota set --user alice --produce 2MB")
     source.run("schema delete gone --yes")
+    for query in "", "?permanent=true":
+        call(source, "/subjects/again" + query, method="DELETE")
+    register(source, "again", "Second")
     call(source, "/config/pay-value", {"compatibility": "NONE"}, "PUT")
     wait_same(source, target, "/schemas/ids/%d" % register(source, "pay-value", "Pay", "cents", "fee"))
     for path in "/subjects", "/config/pay-value":
@@ -125,6 +130,29 @@ def both_sides_register(source, target):
     wait_same(source, target, "/schemas/ids/%d/schema?format=resolved" % outer)
     same("version 4", call(target, "/subjects/pay-value/versions/4")[1]["id"], theirs)
     return own
+
+
+def the_way_back(source, target, own):
+    """The old primary gets its own schemas back under other version numbers, and has what the target has removed."""
+    target.run("acl revoke alice --read pay")
+    target.run("quota set --user alice --produce none")
+    source.run("config set group.unused.share.delivery.count.limit=2")
+    source.run("mirror create west --topics none --sync-acls --sync-quotas --from " + target.cluster.kafka_bootstrap())
+    source.until("mirror status west", "does not copy schemas")
+    source.run("mirror update west --registry " + registry_url(target))
+    wait_same(source, target, "/schemas/ids/%d" % own)
+
+    def latest(side):
+        return [call(side, "/subjects/%s/versions/latest" % s)[1].get("id") for s in ("pay-value", "again", "outer")]
+
+    wait_until("the latest versions are the same", lambda: latest(source) == latest(target), LIMIT_S, 0.2)
+    for command in "acl revoke alice", "quota set --user alice", "config set group.unused":
+        source.until("mirror status west", command)
+    for command in re.findall(r'run "cairn ((?:acl|quota|config) .*)"', source.run("mirror status west")):
+        source.run(command)
+    source.until("mirror status west", "ready; nothing")
+    for line in "acl list", "quota list":
+        wait_gone(source, line, "alice")
 
 
 def mirror_sync(env):
@@ -153,10 +181,8 @@ def mirror_sync(env):
         same("the retries before their time", retried(target), ["old"])
         check('"delayed": 1' in json.dumps(json.loads(target.run("group retries charging --json"))), "none is pending")
 
-        # The way back: each cluster stays in its own range, although it imports ids of the other.
-        back = "--from %s --registry %s" % (target.cluster.kafka_bootstrap(), registry_url(target))
-        source.run("mirror create west --topics none " + back)
-        wait_same(source, target, "/schemas/ids/%d" % own)
+        the_way_back(source, target, own)
+        # Each cluster stays in its own range, although it imports ids of the other.
         theirs = register(source, "later", "Later")
         check(theirs >= OWN_IDS and abs(theirs - own) > 900_000, (own, theirs))
         same("the next own id", register(target, "next", "Next"), own + 1)

@@ -199,41 +199,79 @@ int schemas_download(struct cli *cli, const struct registry_source *registry, ch
 
 /* ---- for the nodes ---- */
 
-static const char *version_key(const json_t *version, char out[REGISTRY_TARGET_MAX])
+/* @member: "version" or "id". */
+static const char *version_key(const json_t *version, const char *member, char out[REGISTRY_TARGET_MAX])
 {
     const char *subject = json_string_value(json_object_get(version, "subject"));
 
-    snprintf(out, REGISTRY_TARGET_MAX, "%" JSON_INTEGER_FORMAT " %s",
-             json_integer_value(json_object_get(version, "version")), subject != NULL ? subject : "");
+    snprintf(out, REGISTRY_TARGET_MAX, "%s %" JSON_INTEGER_FORMAT " %s", member,
+             json_integer_value(json_object_get(version, member)), subject != NULL ? subject : "");
     return out;
+}
+
+/* Makes @version known by its number and by its id. */
+static void index_version(json_t *index, json_t *version)
+{
+    char key[REGISTRY_TARGET_MAX];
+
+    json_object_set(index, version_key(version, "version", key), version);
+    json_object_set(index, version_key(version, "id", key), version);
+}
+
+/* The id of the version in @index that has the same subject and @member as @version. 0: there is none. */
+static json_int_t id_in(const json_t *index, const json_t *version, const char *member)
+{
+    char key[REGISTRY_TARGET_MAX];
+
+    return json_integer_value(json_object_get(json_object_get(index, version_key(version, member, key)), "id"));
+}
+
+static bool needs_other_number(const json_t *here, const json_t *source, const json_t *version)
+{
+    char key[REGISTRY_TARGET_MAX];
+    const json_t *copy = json_object_get(here, version_key(version, "id", key));
+    json_int_t id = json_integer_value(json_object_get(version, "id"));
+    json_int_t holder = id_in(here, version, "version");
+
+    if (holder == id) {
+        return false;
+    }
+    return (holder != 0 && (holder >= OWN_IDS_BEGIN || id >= OWN_IDS_BEGIN)) ||
+           (copy != NULL && id_in(source, copy, "version") != id);
 }
 
 int schemas_find_shared_version(struct cli *cli, const char *records, bool *found)
 {
-    char key[REGISTRY_TARGET_MAX];
-    json_t *ids = json_object();
+    json_t *here = json_object();
+    json_t *source = json_object();
     json_t *all = NULL;
+    const char *key;
+    json_t *version;
     int rv = registry_list(cli, true, &all);
 
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_object_set(ids, version_key(json_array_get(all, i), key), json_object_get(json_array_get(all, i), "id"));
+    for (size_t i = 0; rv == EXIT_OK && i < json_array_size(all); i++) {
+        index_version(here, json_array_get(all, i));
     }
-    *found = false;
-    for (const char *line = records; *line != '\0' && !*found; line += strcspn(line, "\n") + 1) {
+    for (const char *line = records; *line != '\0'; line += strcspn(line, "\n") + 1) {
         json_t *record = json_loadb(line, strcspn(line, "\n"), JSON_ALLOW_NUL, NULL);
         const json_t *text = json_object_get(record, "value");
-        json_t *version = json_is_string(text)
-                              ? json_exact_load(json_string_value(text), json_string_length(text), JSON_ALLOW_NUL, NULL)
-                              : NULL;
-        json_int_t here = json_integer_value(json_object_get(ids, version_key(version, key)));
-        json_int_t there = json_integer_value(json_object_get(version, "id"));
 
-        *found = here != 0 && here != there && (here >= OWN_IDS_BEGIN || there >= OWN_IDS_BEGIN);
+        version = json_is_string(text)
+                      ? json_exact_load(json_string_value(text), json_string_length(text), JSON_ALLOW_NUL, NULL)
+                      : NULL;
+        index_version(source, version);
         json_decref(version);
         json_decref(record);
     }
-    json_decref(all);
-    json_decref(ids);
+    *found = false;
+    json_object_foreach (source, key, version) {
+        *found = *found || needs_other_number(here, source, version);
+    }
+    if (rv == EXIT_OK) {
+        json_decref(all);
+    }
+    json_decref(here);
+    json_decref(source);
     return rv;
 }
 

@@ -8,8 +8,9 @@
 /* *@records gets the schemas and compatibility settings as "cairn schema export" writes them; free() it. Returns
  * EXIT_OK, or the exit code after it has printed the error. */
 int schemas_download(struct cli *cli, const struct registry_source *registry, char **records, size_t *n_schemas);
-/* Sets *@found if both clusters have registered a version of @records, one of them in its own range of ids. Only the
- * nodes can import such records, because they renumber versions and references. Returns as above. */
+/* Sets *@found if both clusters have registered a version of @records, one of them in its own range of ids, or if a
+ * schema has another version number here. Only the nodes can import such records, because they renumber versions and
+ * references. Returns as above. */
 int schemas_find_shared_version(struct cli *cli, const char *records, bool *found);
 /* Has the nodes go on copying from @registry, or stop if it has no URL. Returns as above. */
 int schemas_set_registry(const struct registry_source *registry, Cairn__Native__ChangeMirrorRequest *request);

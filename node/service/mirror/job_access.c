@@ -2,11 +2,13 @@
  *
  * With spec.sync_acls or spec.sync_quotas, each round adds and removes items. A copied item carries the mirror's id, so
  * the items that were made here stay. With spec.copy_acls, one round adds rules and clears the request; later rounds
- * only report the rules that cannot be copied. */
+ * only report the rules that cannot be copied. With neither, a round every minute warns if the source has rules. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "node/service/access/service_access.h"
+#include "node/service/mirror/local_changes.h"
+#include "node/service/mirror/local_items.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"
@@ -15,6 +17,7 @@
 #include "proto/native/merge.h"
 
 #define ITEMS_AT_ONCE 300 /* the longest ones still fit into a command */
+#define COUNT_PAUSE_MS 60000
 #define USER_PREFIX "User:"
 
 /* Kafka's numbers. */
@@ -30,14 +33,17 @@ struct item_list {
     size_t n;
 };
 
-/* Only @job outlasts a round. */
+/* Only the first two members outlast a round. */
 struct access_copy {
     struct mirror_job job;
+    struct local_changes local;
     enum access_table table;
     const char *what; /* "ACLs" or "quotas" */
     bool syncs;
     bool once;
+    bool counts;  /* it only counts the rules that are missing here */
     bool removes; /* @source is all that the source has */
+    uint32_t count_pause_ms;
     uint64_t spec_revision;
     struct item_list source;
     size_t n_skipped;
@@ -54,6 +60,11 @@ static void access_copy_check(const struct task *t)
 
     assert(c->phase == ACCESS_PHASES || c->n_stored <= c->changes[c->phase].n);
     assert(c->syncs || !c->removes);
+}
+
+static void access_copy_free(struct task *t)
+{
+    local_changes_close(&((struct access_copy *)t->state)->local);
 }
 
 static bool make_list(struct mirror_round *round, struct item_list *list, size_t room)
@@ -113,6 +124,8 @@ static void take_rule(struct mirror_round *round, const struct kafka_describe_ac
                    name);
     } else if (valid) {
         c->source.items[c->source.n++] = &rule->base;
+    } else if (c->counts) {
+        return;
     } else if (rule->deny) {
         round_wait(round, NULL, -1, "the ACL that denies \"%.100s\" access to \"%.100s\" was skipped: %s", principal,
                    name, why);
@@ -120,6 +133,29 @@ static void take_rule(struct mirror_round *round, const struct kafka_describe_ac
         round_note(round, round->code, NULL, -1, "the ACL that allows \"%.100s\" access to \"%.100s\" was skipped: %s",
                    principal, name, why);
     }
+}
+
+/* The job rests between two counts, so that no promotion waits for them. */
+static void finish_count(struct mirror_round *round)
+{
+    const struct access_copy *c = round->state;
+    const struct access *all = metadata_fsm_access(service_metadata(round->service));
+    const struct access_list *here = &all->tables[ACCESS_ACLS];
+    size_t n = c->n_skipped;
+
+    for (size_t i = 0; i < c->source.n; i++) {
+        size_t at = access_seek(all, ACCESS_ACLS, c->source.items[i]);
+        n += !stops_producers((const Acl *)c->source.items[i]) &&
+             (at == here->n || !access_same_key(ACCESS_ACLS, here->items[at], c->source.items[i]));
+    }
+    if (n > 0) {
+        round_note(round, MIRROR_SYNC_OFF, NULL, -1,
+                   "ACLs of the source that this cluster lacks: %zu. To copy them, run \"cairn mirror update %s "
+                   "--sync-acls\"",
+                   n, round_mirror(round)->spec->name);
+    }
+    round_start(round, false);
+    job_schedule(round->job, c->count_pause_ms);
 }
 
 static void rules_received(struct task *task, struct mirror_request *request)
@@ -130,6 +166,10 @@ static void rules_received(struct task *task, struct mirror_request *request)
     int16_t error_code = request->error == 0 ? m->error_code : 0;
     size_t n = 0;
 
+    if (c->counts && (request->error != 0 || error_code != 0)) {
+        c->count_pause_ms = error_code != 0 ? JOB_NEVER : COUNT_PAUSE_MS; /* a broker logs each refusal */
+        return;
+    }
     if (error_code == KAFKA_ERROR_SECURITY_DISABLED) {
         round_note(round, round->code, NULL, -1, "the source has no ACLs, because it runs without an authorizer");
         return;
@@ -166,13 +206,17 @@ static void read_rules(struct task *task)
     struct access_copy *c = round->state;
 
     *c = (struct access_copy){.job = c->job,
+                              .local = c->local,
                               .table = ACCESS_ACLS,
                               .what = "ACLs",
                               .syncs = mirror->spec->sync_acls && mirror_syncs(mirror),
                               .once = mirror->spec->copy_acls,
+                              .count_pause_ms = COUNT_PAUSE_MS,
                               .spec_revision = mirror->spec_revision};
+    c->counts = !c->syncs && !c->once && !mirror->spec->acls_copied && mirror_syncs(mirror) &&
+                metadata_fsm_version(service_metadata(round->service)) >= MIRROR_SYNC_VERSION;
     round_list_topics(round, "acls_not_copied", NULL);
-    round_start(round, c->syncs || c->once || (mirror->spec->acls_copied && mirror_syncs(mirror)));
+    round_start(round, c->syncs || c->once || c->counts || (mirror->spec->acls_copied && mirror_syncs(mirror)));
     /* Without spec.acls_copied, only the notes name the rules that were skipped. */
     round->keeps_notes = c->job.idle && metadata_fsm_version(service_metadata(round->service)) < MIRROR_SYNC_VERSION;
     if (!round->job->ended) {
@@ -263,6 +307,7 @@ static void read_quotas(struct task *task)
     struct access_copy *c = round->state;
 
     *c = (struct access_copy){.job = c->job,
+                              .local = c->local,
                               .table = ACCESS_QUOTAS,
                               .what = "quotas",
                               .syncs = mirror->spec->sync_quotas && mirror_syncs(mirror)};
@@ -289,6 +334,16 @@ static void add_change(struct access_copy *c, ProtobufCMessage *item, bool remov
     list->items[list->n++] = item;
 }
 
+/* Whether a mirror keeps @item in sync. */
+static bool has_owner(const struct mirror_round *round, ProtobufCMessage *item)
+{
+    const struct access_copy *c = round->state;
+    const struct metadata_mirror *owner = metadata_fsm_mirror(service_metadata(round->service), *owner_of(c, item));
+
+    return owner != NULL && owner->state != MIRROR_PROMOTED &&
+           (c->table == ACCESS_ACLS ? owner->spec->sync_acls : owner->spec->sync_quotas);
+}
+
 /* The same item that was made here becomes the mirror's. One that another mirror keeps in sync stays with that one. */
 static bool must_put(struct mirror_round *round, ProtobufCMessage *here, const ProtobufCMessage *wanted)
 {
@@ -300,9 +355,7 @@ static bool must_put(struct mirror_round *round, ProtobufCMessage *here, const P
     if (*owner_of(c, here) == round->job->key) {
         return c->table == ACCESS_QUOTAS && ((const Quota *)here)->value != ((const Quota *)wanted)->value;
     }
-    const struct metadata_mirror *owner = metadata_fsm_mirror(service_metadata(round->service), *owner_of(c, here));
-    return owner == NULL || owner->state == MIRROR_PROMOTED ||
-           !(c->table == ACCESS_ACLS ? owner->spec->sync_acls : owner->spec->sync_quotas);
+    return !has_owner(round, here);
 }
 
 /* The table changes while the round stores. NULL: out of memory. */
@@ -318,45 +371,86 @@ static ProtobufCMessage *copy_item(struct mirror_round *round, const ProtobufCMe
     return task_own(round->task, protobuf_c_message_unpack(item->descriptor, NULL, size, bytes), message_free);
 }
 
+/* For local_changes_keep(). @item may be NULL. */
+static uint64_t value_of(const struct access_copy *c, const ProtobufCMessage *item)
+{
+    uint64_t value = item != NULL;
+
+    if (item != NULL && c->table == ACCESS_QUOTAS) {
+        memcpy(&value, &((const Quota *)item)->value, sizeof value);
+    }
+    return value;
+}
+
+/* One of @here and @wanted may be NULL. */
+static void change_item(struct mirror_round *round, ProtobufCMessage *here, ProtobufCMessage *wanted)
+{
+    struct access_copy *c = round->state;
+    char name[LOCAL_ITEM_NAME_SIZE];
+
+    (void)local_item_name(c->table, here != NULL ? here : wanted, name);
+    if ((c->syncs && local_changes_keep(&c->local, round, name, value_of(c, here), value_of(c, wanted))) ||
+        here == wanted) {
+        return;
+    }
+    ProtobufCMessage *item = wanted != NULL ? wanted : copy_item(round, here);
+    if (item != NULL) {
+        add_change(c, item, wanted == NULL);
+    }
+}
+
+/* Kafka's protocol does not show the rules for schema subjects. */
+static void compare_local_item(struct mirror_round *round, ProtobufCMessage *item, struct local_items *report)
+{
+    const struct access_copy *c = round->state;
+    bool copied = *owner_of(c, item) == round->job->key;
+
+    change_item(round, item, copied ? NULL : item);
+    if (!copied && !has_owner(round, item) && (c->table != ACCESS_ACLS || ((Acl *)item)->resource != ACL_SUBJECT)) {
+        local_items_add_access(report, c->table, item);
+    }
+}
+
 static void compare(struct task *task)
 {
     struct mirror_round *round = task->state;
     struct access_copy *c = round->state;
     const struct access *all = metadata_fsm_access(service_metadata(round->service));
     const struct access_list *here = &all->tables[c->table];
-    bool *at_source = round_alloc(round, here->n, sizeof *at_source);
-    size_t n_own = 0;
 
+    if (c->counts) {
+        finish_count(round);
+        return;
+    }
+    bool *at_source = round_alloc(round, here->n, sizeof *at_source);
+    struct local_items report = local_items_begin(round, c->what);
+
+    local_changes_begin(&c->local);
     for (size_t i = 0; i < ACCESS_PHASES; i++) {
         (void)make_list(round, &c->changes[i], here->n + c->source.n);
     }
     for (size_t i = 0; !round->job->ended && i < c->source.n; i++) {
         ProtobufCMessage *item = c->source.items[i];
         size_t at = access_seek(all, c->table, item);
-        bool found = at < here->n && access_same_key(c->table, here->items[at], item);
+        ProtobufCMessage *found =
+            at < here->n && access_same_key(c->table, here->items[at], item) ? here->items[at] : NULL;
 
-        if (found) {
+        if (found != NULL) {
             at_source[at] = true;
         }
         *owner_of(c, item) = c->syncs ? round->job->key : 0;
-        if (must_put(round, found ? here->items[at] : NULL, item)) {
-            add_change(c, item, false);
+        if (must_put(round, found, item)) {
+            change_item(round, found, item);
+        } else if (found != NULL) {
+            change_item(round, found, found);
         }
     }
     for (size_t i = 0; !round->job->ended && c->removes && i < here->n; i++) {
-        bool copied = *owner_of(c, here->items[i]) == round->job->key;
-        ProtobufCMessage *gone = copied && !at_source[i] ? copy_item(round, here->items[i]) : NULL;
-
-        if (gone != NULL) {
-            add_change(c, gone, true);
+        if (!at_source[i]) {
+            compare_local_item(round, here->items[i], &report);
         }
-        n_own += !copied && !at_source[i];
     }
-    if (n_own > 0) {
-        round_note(round, MIRROR_SYNC_DIFFERS, NULL, -1,
-                   "%s that the source does not have, and that stay because this mirror has not copied them: %zu",
-                   c->what, n_own);
-    }
+    local_items_end(&report);
 }
 
 /* ---- storing ---- */
@@ -411,11 +505,14 @@ static void store_changes(struct task *task)
 static void log_changes(struct task *task)
 {
     struct mirror_round *round = task->state;
-    const struct access_copy *c = round->state;
+    struct access_copy *c = round->state;
     size_t n_put = c->changes[PUT_DENIALS].n + c->changes[PUT_GRANTS].n;
     size_t n_removed = c->changes[REMOVE_DENIALS].n + c->changes[REMOVE_GRANTS].n;
 
     assert(c->phase == ACCESS_PHASES);
+    if (c->syncs) {
+        local_changes_commit(&c->local, round);
+    }
     if (c->syncs && n_put + n_removed > 0) {
         log_event(round->service->env->logger, LOG_INFO, "mirror_access_changed",
                   "mirror=%s table=%s stored=%zu removed=%zu", round_mirror(round)->spec->name, c->what, n_put,
@@ -459,9 +556,7 @@ static const struct job_step quota_steps[] = {
 };
 
 const struct job_kind mirror_acls_job = {
-    MIRROR_SYNC_JOB(struct access_copy),
-    .name = "mirror_acls",
-    .steps = acl_steps,
+    MIRROR_SYNC_JOB(struct access_copy), .name = "mirror_acls", .steps = acl_steps, .instance.free = access_copy_free,
     .instance.check = access_copy_check,
 };
 
@@ -469,5 +564,6 @@ const struct job_kind mirror_quotas_job = {
     MIRROR_SYNC_JOB(struct access_copy),
     .name = "mirror_quotas",
     .steps = quota_steps,
+    .instance.free = access_copy_free,
     .instance.check = access_copy_check,
 };

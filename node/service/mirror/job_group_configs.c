@@ -1,12 +1,16 @@
 /* The job that copies the configs of the source's groups, which include Cairn's retry rules.
  *
  * A group belongs to the source if the source lists it, as a group or as an owner of configs, or has done so since this
- * job began. Its configs here then become those that are set there. Other groups keep theirs. */
+ * job began. Its configs here then become those that are set there. Other groups keep theirs, which are
+ * reported. */
 #include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <xxhash.h>
 
 #include "node/fsm/metadata/queue_rules.h"
+#include "node/service/mirror/local_changes.h"
+#include "node/service/mirror/local_items.h"
 #include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
@@ -21,11 +25,12 @@
 #define SOURCE_GROUP_CONFIG 8
 #define KEY_PREFIX "group.*."
 
-/* Only the first three members outlast a round. */
+/* Only the first four members outlast a round. */
 struct group_configs {
     struct mirror_job job;
     json_t *owners;                /* as keys: the groups that had configs at the source when they were last read */
     uint64_t unsupported_until_ms; /* the source has no group configs */
+    struct local_changes local;
 
     bool listed;    /* the source has named the groups that have configs */
     json_t *wanted; /* the groups to read, each with true if its configs can decide which records it gets */
@@ -48,7 +53,21 @@ static void group_configs_check(const struct task *t)
 
 static void group_configs_free(struct task *t)
 {
-    json_decref(((struct group_configs *)t->state)->owners);
+    struct group_configs *c = t->state;
+
+    json_decref(c->owners);
+    local_changes_close(&c->local);
+}
+
+/* See local_changes_keep(). A value is NULL if it is not set. */
+static bool keeps_config(struct mirror_round *round, const char *key, const char *here, const char *wanted)
+{
+    struct group_configs *c = round->state;
+    char name[LOCAL_ITEM_NAME_SIZE];
+
+    (void)snprintf(name, sizeof name, "the config %s", key);
+    return local_changes_keep(&c->local, round, name, here != NULL ? XXH3_64bits(here, strlen(here)) : 0,
+                              wanted != NULL ? XXH3_64bits(wanted, strlen(wanted)) : 0);
 }
 
 /* ---- which groups ---- */
@@ -95,6 +114,7 @@ static void list_owners(struct task *task)
     *c = (struct group_configs){.job = c->job,
                                 .owners = c->owners != NULL ? c->owners : json_object(),
                                 .unsupported_until_ms = c->unsupported_until_ms,
+                                .local = c->local,
                                 .wanted = task_own(task, json_object(), mirror_json_release),
                                 .request = round_alloc(round, 1, sizeof *c->request)};
     round_list_topics(round, "group_configs_not_copied", NULL);
@@ -108,11 +128,15 @@ static void list_owners(struct task *task)
     round_send(round, c->request, owners_received);
 }
 
+static bool is_group_config(enum cluster_config id)
+{
+    return strncmp(cluster_config_rows[id].rule.key, KEY_PREFIX, strlen(KEY_PREFIX)) == 0;
+}
+
 static bool has_configs_here(const struct metadata_fsm *m, const char *group)
 {
     for (enum cluster_config id = 0; id < CLUSTER_CONFIGS; id++) {
-        if (strncmp(cluster_config_rows[id].rule.key, KEY_PREFIX, strlen(KEY_PREFIX)) == 0 &&
-            cluster_config_named(m, id, group) != NULL) {
+        if (is_group_config(id) && cluster_config_named(m, id, group) != NULL) {
             return true;
         }
     }
@@ -155,6 +179,39 @@ static void list_groups(struct task *task)
     }
 }
 
+/* The configs of the groups that the source has not named. */
+static void report_other_groups(struct mirror_round *round)
+{
+    const struct metadata_fsm *m = service_metadata(round->service);
+    const struct group_configs *c = round->state;
+    struct local_items report = local_items_begin(round, "group configs");
+    const char **groups = (const char **)round_alloc(round, cluster_config_count(m), sizeof *groups);
+    const char **keys = (const char **)round_alloc(round, cluster_config_count(m), sizeof *keys);
+    char group[CLUSTER_CONFIG_KEY_SIZE];
+    uint32_t n = 0;
+
+    cluster_config_for_each (setting, m) {
+        enum cluster_config id = cluster_config_find(setting->key, group);
+        if (round->job->ended || id == CLUSTER_CONFIGS || !is_group_config(id) ||
+            json_object_get(c->wanted, group) != NULL) {
+            continue;
+        }
+        (void)keeps_config(round, setting->key, setting->value, setting->value);
+        if (c->listed && !metadata_mirror_config_is_local(round_mirror(round)->spec,
+                                                          cluster_config_rows[id].rule.key + strlen(KEY_PREFIX))) {
+            groups[n] = round_text(round, kafka_string(group));
+            keys[n++] = setting->key;
+        }
+    }
+    const bool *selected = round_select_groups(round, groups, n);
+    for (uint32_t i = 0; selected != NULL && i < n; i++) {
+        if (selected[i]) {
+            local_items_add_config(&report, keys[i]);
+        }
+    }
+    local_items_end(&report);
+}
+
 static void select_groups(struct task *task)
 {
     struct mirror_round *round = task->state;
@@ -181,6 +238,8 @@ static void select_groups(struct task *task)
             c->names[c->n_names++] = c->names[i];
         }
     }
+    local_changes_begin(&c->local);
+    report_other_groups(round);
 }
 
 /* ---- their configs ---- */
@@ -242,18 +301,17 @@ static void take_config(struct mirror_round *round, const char *group,
     for (char *p = value; p != NULL && *p != '\0' && *p != ':' && id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC; p++) {
         *p = (char)tolower((unsigned char)*p); /* Kafka takes its words in any case */
     }
-    if (!is_set && here != NULL && resets) {
-        add_change(round, key, "");
-    } else if (value == NULL || (here != NULL && strcmp(here, value) == 0)) {
-        return;
-    } else if (check_value(m, key, group, value, why) != 0) {
+    bool differs = value != NULL ? here == NULL || strcmp(here, value) != 0 : here != NULL && resets;
+    if (differs && value != NULL && check_value(m, key, group, value, why) != 0) {
         round_wait(
             round, NULL, -1,
             "the group config %.60s of \"%.100s\" is not copied: %.200s. Set it here, and add it to the mirror's "
             "--local-configs",
             name, group, why);
-    } else {
-        add_change(round, key, value);
+        differs = false;
+    }
+    if (!keeps_config(round, key, here, differs ? value : here) && differs) {
+        add_change(round, key, value != NULL ? value : "");
     }
 }
 
@@ -263,7 +321,7 @@ static void take_group(struct mirror_round *round, const char *group,
     const struct group_configs *c = round->state;
     /* Retries that were enabled here for a group of Kafka bring configs along, which must stay. */
     bool resets = cluster_config_named(service_metadata(round->service), CLUSTER_CONFIG_QUEUE_RETRIES, group) == NULL;
-    size_t n_changes = c->changes.n_set;
+    size_t n_pending = c->changes.n_set + c->local.n_kept;
     bool has_configs = false;
 
     for (int32_t i = 0; i < from->configs_count; i++) {
@@ -275,7 +333,7 @@ static void take_group(struct mirror_round *round, const char *group,
     }
     if (has_configs) {
         (void)json_object_set_new_nocheck(c->owners, group, json_true());
-    } else if (c->changes.n_set == n_changes) {
+    } else if (c->changes.n_set + c->local.n_kept == n_pending) {
         (void)json_object_del(c->owners, group);
     }
 }
@@ -344,6 +402,7 @@ static void read_configs(struct task *task)
                                                              .configuration_keys_count = -1};
     }
     if (c->body.resources_count == 0) {
+        local_changes_commit(&c->local, round);
         job_end_round(task);
         return;
     }

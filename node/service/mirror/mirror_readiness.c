@@ -144,6 +144,11 @@ static void collect_job(struct collector *c, const struct job_kind *kind)
 /* The promotion compares and stores group offsets itself, and the watch begins after it. */
 static void collect_other_jobs(struct collector *c)
 {
+    struct mirror_note schemas;
+
+    if (mirror_misses_schemas(c->service, c->mirror, &schemas)) {
+        c->take(c, &schemas);
+    }
     if (c->mirror->spec->paused) {
         c->take(c, &(struct mirror_note){.code = "mirror_paused",
                                          .partition = -1,

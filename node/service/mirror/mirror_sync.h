@@ -17,6 +17,9 @@
 
 #define MIRROR_SYNC_DIFFERS "differs_from_source" /* the code of a difference that is harmless or intended */
 #define MIRROR_RECORDS_WILL_EXPIRE "records_will_expire"
+/* Warnings of the readiness report. They neither stop a promotion nor become findings. */
+#define MIRROR_SYNC_LOCAL "local_difference" /* see local_changes.h and local_items.h */
+#define MIRROR_SYNC_OFF "not_synced"         /* the mirror lacks the option that copies something */
 
 /* Whether the jobs may change anything now. A forced promotion can end that in the middle of a round. */
 static inline bool mirror_syncs(const struct metadata_mirror *mirror)
@@ -28,6 +31,9 @@ void mirror_json_release(void *json); /* for task_own() */
 
 /* For each name, whether the mirror copies that group. NULL: the round has ended. */
 const bool *round_select_groups(struct mirror_round *round, const char *const *names, uint32_t n);
+
+/* False: there is no reason to warn that @mirror copies no schemas. */
+bool mirror_misses_schemas(const struct service *s, const struct metadata_mirror *mirror, struct mirror_note *note);
 
 /* ---- job_retries.c ---- */
 

@@ -176,6 +176,100 @@ static void acls_follow_except_the_rule_that_stops_producers(void **state)
     assert_int_equal(rules_here(), 1);
 }
 
+static void change_rule_here(Acl rule, bool removes)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__AccessChange change = CAIRN__NATIVE__ACCESS_CHANGE__INIT;
+    AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    ProtobufCMessage *item = &rule.base;
+    uint8_t secret[ACCESS_SECRET_SIZE] = {1};
+
+    access_items_set(&items, ACCESS_ACLS, &item, 1);
+    change.remove = removes ? &items : NULL;
+    change.put = removes ? NULL : &items;
+    change.secret = (ProtobufCBinaryData){sizeof secret, secret};
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
+    command.change_access = &change;
+    commit_command(&command);
+}
+
+/* Alice and Bob may read "in". */
+static struct kafka_describe_acls_response_resource *add_source_rules(void)
+{
+    static struct kafka_describe_acls_response_acl acls[2];
+    static struct kafka_describe_acls_response_resource resource;
+
+    acls[0] = (struct kafka_describe_acls_response_acl){kafka_string("User:alice"), kafka_string("*"), ACL_READ, ALLOW};
+    acls[1] = (struct kafka_describe_acls_response_acl){kafka_string("User:bob"), kafka_string("*"), ACL_READ, ALLOW};
+    resource = (struct kafka_describe_acls_response_resource){ACL_TOPIC, kafka_string("in"), LITERAL, acls, 2};
+    groups.acls = &resource;
+    groups.n_acls = 1;
+    return &resource;
+}
+
+static void removals_are_followed_after_a_pause_and_a_restart(void **state)
+{
+    struct kafka_describe_acls_response_resource *rules = add_source_rules();
+    Cairn__Native__MirrorSpec spec = SPEC;
+
+    (void)source_group(&groups, "g");
+    configs.isolation = "read_committed";
+    spec.sync_acls = true;
+    set_mirror_to(spec);
+    AWAIT(rules_here() == 2 && isolation_is_set("g"));
+    change_rule_here(acl_make("o'neil", ACL_WRITE, ACL_TOPIC, "*", "10.0.0.0/8"), false);
+    spec.paused = true;
+    set_mirror_to(spec);
+    rules->acls_count = 1;
+    configs.isolation = NULL;
+    for (unsigned i = 1; i <= d.n; i++) {
+        door_kill(&d, i);
+        door_start(&d, i);
+        door_run(&d, ROUNDS_MS);
+    }
+    spec.paused = false;
+    set_mirror_to(spec);
+    AWAIT(rules_here() == 2 && !isolation_is_set("g"));
+    AWAIT(has_note("differs_from_source", "cairn acl revoke 'o'\"'\"'neil' --write 'topic:*' --host 10.0.0.0/8\""));
+}
+
+/* An opposite mirror may carry it to the source. */
+static void a_local_change_stays_for_a_while_if_the_source_is_cairn(void **state)
+{
+    struct kafka_describe_acls_response_resource *rules = add_source_rules();
+    Cairn__Native__MirrorSpec spec = SPEC;
+
+    source.cluster_id = "ae9ed809-94b6-7b9a-e181-6c5bced4188f";
+    (void)source_group(&groups, "g");
+    spec.sync_acls = true;
+    set_mirror_to(spec);
+    AWAIT(rules_here() == 2);
+    door_run(&d, ROUNDS_MS);
+    change_rule_here(acl_make("bob", ACL_READ, ACL_TOPIC, "in", "*"), true);
+    admin = door_connect(&d, 1);
+    set_config("group.g.share.isolation.level", "read_committed");
+    door_run(&d, ROUNDS_MS);
+    assert_true(rules_here() == 1 && isolation_is_set("g"));
+    assert_true(has_note("differs_from_source", "\"bob\" read on topic \"in\" (host *) was changed in this cluster"));
+    rules->acls_count = 1;
+    AWAIT(!isolation_is_set("g") && has_note("local_difference", "group.g.share.isolation.level was changed"));
+    door_run(&d, ROUNDS_MS);
+    assert_int_equal(rules_here(), 1);
+}
+
+static void what_is_not_synced_only_warns(void **state)
+{
+    (void)add_source_rules();
+    change_rule_here(acl_make("bob", ACL_READ, ACL_TOPIC, "in", "*"), false);
+    source_set_config(input, "confluent.value.schema.validation", "true");
+    set_mirror_to(SPEC);
+    AWAIT(has_note("not_synced", "ACLs of the source that this cluster lacks: 1."));
+    change_topics(NULL, MIRROR_PROMOTING);
+    AWAIT(has_note("promotion_warning", "does not copy schemas"));
+    AWAIT(is_open("in"));
+    assert_int_equal(rules_here(), 1);
+}
+
 static int64_t log_start_here(void)
 {
     return partition_fsm_log_start(partition_here("in", 0));
@@ -228,6 +322,9 @@ int main(int argc, char **argv)
         SCENE(unreadable_group_configs_stop_the_promotion),
         SCENE(unreadable_timeouts_of_consumer_groups_only_warn),
         SCENE(acls_follow_except_the_rule_that_stops_producers),
+        SCENE(removals_are_followed_after_a_pause_and_a_restart),
+        SCENE(a_local_change_stays_for_a_while_if_the_source_is_cairn),
+        SCENE(what_is_not_synced_only_warns),
         SCENE(retention_follows_the_source_until_the_promotion),
         SCENE(a_local_retention_outlasts_that_of_the_source),
     };
