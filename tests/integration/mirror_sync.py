@@ -172,6 +172,7 @@ def mirror_sync(env):
         found = subprocess.run(["grep", "-rlF", PASSWORD, target.cluster.dir], capture_output=True, check=False)
         same("the files with the password", found.stdout, b"")
 
+        target.until("mirror status east", 'group "charging" has pending retries')
         target.run("mirror promote east --wait 0")
         late = register(source, "late", "Late")
         target.run("mirror promote east --wait 120s", says="Promoted")

@@ -242,7 +242,7 @@ def mirror_stopped(env):
         wait_finding(target, "mirror_stopped", '"old"', "orders/0", "source_topic_recreated")
         findings = ask(target, "cluster check", status=1)["findings"]
         (finding,) = [f for f in findings if f["code"] == "mirror_stopped"]
-        check(finding["severity"] == "error" and finding["fix"].startswith("delete the topic here"), finding)
+        check(finding["severity"] == "error" and finding["fix"].startswith("save the topic's records"), finding)
         same("the stopped copy", records(target, "orders"), copied)
 
         target.run("topic delete orders --yes")

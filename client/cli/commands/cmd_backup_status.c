@@ -109,6 +109,10 @@ static void print_status(const struct cli *cli, const Status *s)
     if (s->n_missing > 0) {
         printf("%-23s%" PRIu64 ", such as %s\n", "Missing objects:", s->missing_objects, escaped(s->missing[0]));
     }
+    if (s->mirrored_topics > 0) {
+        printf("%-23s%" PRIu32 "; a point may have only a part of a transaction of their source\n",
+               "Mirrored topics:", s->mirrored_topics);
+    }
     if (s->stale_groups > 0) {
         print_stale(s);
     }

@@ -1,4 +1,5 @@
 /* cairn mirror promote. The promotion is a job of the cluster: this command only starts it and reports on it. */
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -182,6 +183,15 @@ static const MirrorTopic *topic_before(const struct promotion *p, const char *na
     return NULL;
 }
 
+/* Why the offsets do not tell which of the source's records were copied. NULL: they do. */
+static const char *divergence(const MirrorPartition *before, const MirrorPartition *now)
+{
+    if (before != NULL && strcmp(before->cause, "source_topic_recreated") == 0) {
+        return before->cause;
+    }
+    return now->source_truncated ? "source_truncated" : NULL;
+}
+
 static void list_losses(const struct promotion *p, const MirrorTopic *topic, json_t *missing, json_t *aborted)
 {
     const MirrorTopic *before = topic_before(p, topic->name);
@@ -192,12 +202,18 @@ static void list_losses(const struct promotion *p, const MirrorTopic *topic, jso
     }
     for (size_t i = 0; i < topic->n_partitions; i++) {
         const MirrorPartition *now = topic->partitions[i];
-        int64_t source_end = before != NULL && i < before->n_partitions ? before->partitions[i]->source_end : -1;
+        const MirrorPartition *old = before != NULL && i < before->n_partitions ? before->partitions[i] : NULL;
+        int64_t source_end = old != NULL ? old->source_end : -1;
+        const char *cause = divergence(old, now);
 
-        if (source_end >= 0 && source_end <= now->end && before->partitions[i]->lag_ms != 0) {
+        if (source_end >= 0 && source_end <= now->end && old->lag_ms != 0) {
             source_end = -1; /* it is outdated: the source may have taken records since it last answered */
         }
-        if (source_end < 0 || source_end > now->end) {
+        if (cause != NULL) {
+            json_array_append_new(missing,
+                                  json_pack("{s:s, s:I, s:i, s:n, s:s}", "topic", topic->name, "partition",
+                                            (json_int_t)now->partition, "from_offset", 0, "records", "cause", cause));
+        } else if (source_end < 0 || source_end > now->end) {
             json_array_append_new(missing,
                                   json_pack("{s:s, s:I, s:I, s:o}", "topic", topic->name, "partition",
                                             (json_int_t)now->partition, "from_offset", (json_int_t)now->end, "records",
@@ -225,7 +241,11 @@ static void print_losses(const json_t *missing, const json_t *aborted)
     json_array_foreach(missing, i, item)
     {
         printf("%s/%lld: ", json_string_value(json_object_get(item, "topic")), number_of(item, "partition"));
-        if (json_is_null(json_object_get(item, "records"))) {
+        if (json_object_get(item, "cause") != NULL) {
+            printf("the source's offsets no longer match (%s); no record that it has received since then was copied, "
+                   "whatever its offset.\n",
+                   json_string_value(json_object_get(item, "cause")));
+        } else if (json_is_null(json_object_get(item, "records"))) {
             printf("the source's end is not known; any records from offset %lld on were not copied.\n",
                    number_of(item, "from_offset"));
         } else {
@@ -258,6 +278,28 @@ static size_t count_before(const struct promotion *p, const char *promotion)
     return n;
 }
 
+static bool denies_writes(const struct promotion *p, const Cairn__Native__MirrorNote *note)
+{
+    return strcmp(note->code, "writes_denied") == 0 &&
+           (p->chosen == NULL || json_object_get(p->chosen, note->topic) != NULL);
+}
+
+static void print_admission(const struct promotion *p)
+{
+    const MirrorStatus *m = p->now->mirrors[0];
+    Cairn__Native__MirrorNote **denied = (Cairn__Native__MirrorNote **)calloc(m->n_notes + 1, sizeof *denied);
+    size_t n = 0;
+
+    for (size_t i = 0; denied != NULL && i < m->n_notes; i++) {
+        if (denies_writes(p, m->notes[i])) {
+            denied[n++] = m->notes[i];
+        }
+    }
+    printf(" Producers can write now%s\n", n > 0 ? ", except where an ACL denies it:" : ".");
+    mirrors_print_notes(p->cli, stdout, denied, n, CAIRN_SEVERITY_NOTE);
+    free((void *)denied);
+}
+
 static void print_summary(const struct promotion *p, size_t n, bool done)
 {
     size_t earlier = count_before(p, "done") + count_before(p, "forced");
@@ -268,7 +310,11 @@ static void print_summary(const struct promotion *p, size_t n, bool done)
         printf("%s %zu topic%s of mirror %s.", done ? "Promoted" : "Started to promote", n - earlier,
                n - earlier == 1 ? "" : "s", p->name);
     }
-    printf("%s\n", done ? " Producers can write now." : "");
+    if (done) {
+        print_admission(p);
+    } else {
+        printf("\n");
+    }
 }
 
 static json_t *left_out_json(const MirrorStatus *m)

@@ -108,12 +108,19 @@ int mirror_check_config_changes(const struct metadata_topic *t, const struct met
         const Cairn__Native__MirrorSpec *spec = t->mirroring.mirror->spec;
         /* Otherwise the copy of a protected topic could not be deleted, to repair it or to give up the mirror. */
         bool is_protection = strcmp(changes[i].key, "deletion.protection") == 0;
-        if (is_copied(spec, changes[i].key) && changes_value(t, &changes[i]) &&
-            !(is_protection && (spec->paused || t->mirroring.state == MIRROR_REVERSING))) {
+        /* A local retention applies at once, so it must be raised before it becomes local. */
+        bool is_retention =
+            strcmp(changes[i].key, "retention.ms") == 0 || strcmp(changes[i].key, "retention.bytes") == 0;
+        bool allowed =
+            spec->paused ? is_protection || is_retention : is_protection && t->mirroring.state == MIRROR_REVERSING;
+        if (is_copied(spec, changes[i].key) && changes_value(t, &changes[i]) && !allowed) {
+            const char *other = is_protection ? "add it to --local-configs, or pause the mirror"
+                                              : "add it to --local-configs, or promote the topic first";
             (void)snprintf(text, ERRMSG_SIZE,
                            "mirror \"%.64s\" copies %.40s of this topic and would undo the change: make it at the "
-                           "source, add it to --local-configs, or %s",
-                           spec->name, changes[i].key, is_protection ? "pause the mirror" : "promote the topic first");
+                           "source, %s",
+                           spec->name, changes[i].key,
+                           is_retention ? "or pause the mirror, change it, and add it to --local-configs" : other);
             return ERR_REFUSED;
         }
     }

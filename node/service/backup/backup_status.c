@@ -138,6 +138,10 @@ static void describe(struct backup_leader *l, struct status *st)
     r->pause_last_ms = l->pause_last_ms;
     r->pause_max_ms = l->pause_max_ms;
     r->attempts_void = l->attempts_void;
+    list_for_each (pos, metadata_fsm_topics(service_metadata(l->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        r->mirrored_topics += topic_follows(&t->mirroring) && !t->rules.without_backup;
+    }
     r->objects_deleted = l->deleted;
     r->checked_ms = l->checked_ms;
     r->missing_objects = l->missing.n;

@@ -6,6 +6,7 @@
 #include "node/mirror/mirror_status.h"
 #include "node/service/health/service_check.h"
 #include "node/service/mirror/mirror_admin.h"
+#include "node/service/mirror/mirror_remedies.h"
 #include "node/service/service_internal.h"
 #include "proto/native/merge.h"
 
@@ -56,14 +57,10 @@ static void concerns(const struct check *c, struct check_finding *f, const char 
 static struct check_finding *add_partition_finding(struct check *c, const Mirror *m, const char *topic,
                                                    const Cairn__Native__MirrorPartition *p)
 {
-    char fix[ERRMSG_SIZE];
+    char fix[2 * ERRMSG_SIZE];
 
     if (strcmp(p->state, "stopped") == 0) {
-        snprintf(
-            fix, sizeof fix,
-            "delete the topic here, so that the mirror copies it again; or keep what it has: cairn mirror promote %s "
-            "--topics TOPIC --force",
-            m->name);
+        mirror_stop_remedy(m->name, p->cause, fix, sizeof fix);
         return check_add(c, CHECK_ERROR, "mirror_stopped", fix, "Mirror \"%s\" has stopped copying %s/%u (%s): %s",
                          m->name, topic, p->partition, p->cause, p->reason);
     }
@@ -97,7 +94,7 @@ static struct check_finding *add_note_finding(struct check *c, const Mirror *m, 
 {
     char where[METADATA_NAME_MAX + 32] = "";
     char rest[64] = "";
-    char fix[ERRMSG_SIZE];
+    char fix[2 * ERRMSG_SIZE];
 
     if (note->partition >= 0) {
         snprintf(where, sizeof where, ", %s/%lld", note->topic, (long long)note->partition);
@@ -108,9 +105,14 @@ static struct check_finding *add_note_finding(struct check *c, const Mirror *m, 
         snprintf(rest, sizeof rest, " and %zu more", more);
     }
     if (strcmp(note->code, "source_still_written") == 0) {
-        return check_add(c, CHECK_ERROR, "mirror_source_written",
-                         "move the producer to this cluster, then copy the records that it left at the source",
-                         "Mirror \"%s\"%s%s: %s", m->name, where, rest, note->text);
+        snprintf(
+            fix, sizeof fix,
+            "move the source's producers to this cluster, and produce those records here, unless you have done that: "
+            "the mirror cannot tell. Then end this finding with \"cairn mirror delete %s\". If the source is to become "
+            "the standby, run \"cairn mirror reverse\" there instead, which saves these records",
+            m->name);
+        return check_add(c, CHECK_ERROR, "mirror_source_written", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
+                         note->text);
     }
     snprintf(fix, sizeof fix, "cairn mirror status %s", m->name);
     return check_add(c, CHECK_WARNING, "mirror_incomplete", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,

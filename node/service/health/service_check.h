@@ -18,7 +18,7 @@ struct check_finding {
     enum check_severity severity;
     const char *code;
     char text[2 * ERRMSG_SIZE];
-    char fix[ERRMSG_SIZE];
+    char fix[2 * ERRMSG_SIZE];
     uint32_t partitions;                /* how many it concerns */
     uint32_t internal_partitions;       /* of these, the coordinators' */
     char names[METADATA_NAME_MAX + 16]; /* of the first ones, with blanks between them */

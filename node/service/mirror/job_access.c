@@ -127,8 +127,9 @@ static void take_rule(struct mirror_round *round, const struct kafka_describe_ac
     } else if (c->counts) {
         return;
     } else if (rule->deny) {
-        round_wait(round, NULL, -1, "the ACL that denies \"%.100s\" access to \"%.100s\" was skipped: %s", principal,
-                   name, why);
+        mirror_note_needs_operator(round_wait(round, NULL, -1,
+                                              "the ACL that denies \"%.100s\" access to \"%.100s\" was skipped: %s",
+                                              principal, name, why));
     } else {
         round_note(round, round->code, NULL, -1, "the ACL that allows \"%.100s\" access to \"%.100s\" was skipped: %s",
                    principal, name, why);

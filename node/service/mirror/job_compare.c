@@ -1,8 +1,8 @@
 /* The step of the readiness report that compares records, transactions and group members, after they have been read. */
 #include <inttypes.h>
 
-#include "node/fsm/access/access_state.h"
 #include "node/service/mirror/mirror_readiness.h"
+#include "node/service/mirror/mirror_remedies.h"
 #include "node/service/service_view.h"
 #include "proto/base/mutant.h"
 
@@ -47,11 +47,14 @@ static bool compare_partition(struct mirror_round *round, const struct job_parti
 static void compare_topic(struct mirror_round *round, const struct job_topic *t)
 {
     if (t->source == JOB_SOURCE_GONE) {
-        round_block(
+        struct mirror_note *note = round_block(
             round, "source_topic_gone", t->name, -1,
-            "topic \"%s\" was deleted%s at the source, so its copy cannot be compared: promote it with --force%s",
-            t->name, t->recreated ? " and created again" : "",
-            t->recreated ? " to keep the old records, or delete it here to copy the new topic" : ", or delete it here");
+            "topic \"%s\" was deleted%s at the source, so this cluster may have the only copy of its records", t->name,
+            t->recreated ? " and created again" : "");
+        mirror_note_set_remedy(note,
+                               "keep them, and promote the topic with --topics and --force; or " MIRROR_SAVE_RECORDS
+                               ", and then delete it here%s",
+                               t->recreated ? ", so that the new topic is copied" : "");
     } else if (t->n_source_partitions > t->n_partitions) {
         round_block(round, "records_behind", t->name, -1,
                     "topic \"%s\" has %" PRIu32 " partitions at the source, and only %" PRIu32 " here", t->name,
@@ -105,23 +108,21 @@ static void compare_groups(struct mirror_round *round)
     }
 }
 
-/* The rule with which an operator stops the producers at the source may have been copied. */
-static void warn_of_rules(struct mirror_round *round)
+/* The index of once.by is built from the copied records, and the source's has the ids of deleted records too. */
+static void warn_of_missing_ids(struct mirror_round *round, const struct job_topic *t)
 {
-    const struct access_list *rules = &metadata_fsm_access(service_metadata(round->service))->tables[ACCESS_ACLS];
+    const struct metadata_topic *known = metadata_fsm_topic(service_metadata(round->service), &t->id);
+    int64_t window_ms = known != NULL ? known->rules.once.window_ms : 0;
 
-    for (size_t i = 0; i < rules->n; i++) {
-        const Acl *rule = (const Acl *)rules->items[i];
-        if (!rule->deny || rule->resource != ACL_TOPIC || !acl_covers_operation(rule, ACL_WRITE)) {
-            continue;
-        }
-        for (uint32_t k = 0; k < round->n_topics; k++) {
-            const char *name = round->topics[k].name;
-            if (acl_covers_name(rule, name)) {
-                round_note(round, "writes_denied", name, -1,
-                           "an ACL in this cluster denies user \"%.100s\" to write to topic \"%s\"", rule->user, name);
-                break;
-            }
+    for (uint32_t i = 0; window_ms > 0 && i < t->n_partitions; i++) {
+        int64_t skipped_ms = t->partitions[i].here.skipped_ms;
+        if (skipped_ms != 0 && skipped_ms > service_wall_ms(round->service) - window_ms) {
+            struct mirror_note *note = round_note(
+                round, "once_ids_missing", t->name, -1,
+                "once.by may lack ids that are still in its window, because the source has deleted records "
+                "that may not have been copied. After the promotion, a duplicate of such a record is written");
+            mirror_note_set_remedy(note, "promote only when no producer can send those records again");
+            return;
         }
     }
 }
@@ -133,7 +134,7 @@ void job_compare(struct task *task)
     compare_groups(round);
     for (uint32_t i = 0; i < round->n_topics; i++) {
         compare_topic(round, &round->topics[i]);
+        warn_of_missing_ids(round, &round->topics[i]);
     }
     compare_partitions(round);
-    warn_of_rules(round);
 }

@@ -1,9 +1,12 @@
 /* The job that finds the unread records that a promotion would cost.
  *
  * Kafka deletes whole segments, so it serves records long after their retention. A mirrored topic keeps them as long as
- * its source does. After the promotion its own retention deletes them within minutes. */
+ * its source does. After the promotion its own retention deletes them within minutes. A retention that is a local
+ * config does so at once, and then only the source has them. */
 #include <inttypes.h>
+#include <sys/param.h>
 
+#include "node/fsm/metadata/topic_config.h"
 #include "node/fsm/partition/retention.h"
 #include "node/service/mirror/job_groups.h"
 #include "node/service/mirror/mirror_sync.h"
@@ -17,6 +20,7 @@
 struct expiry {
     struct mirror_job job;
     struct cluster_log_ends ends; /* one for each partition of the round */
+    struct cluster_log_ends held; /* likewise: what expires if just retention.hold.max.bytes do. None without holds */
     struct task_op previewing;
 };
 
@@ -25,11 +29,19 @@ static void expiry_check(const struct task *t)
     const struct expiry *e = t->state;
 
     assert(e->ends.n == 0 || e->ends.ends != NULL);
+    assert(e->held.n == 0 || e->held.n == e->ends.n);
 }
 
+/* Also topics without a retention: a change of their configs would not wake the job. */
 static bool may_expire(const struct metadata_topic *t, int64_t wall_ms)
 {
-    return metadata_retention_follows_source(t) && (t->rules.retention_ms >= 0 || t->rules.retention_bytes >= 0);
+    return topic_follows(&t->mirroring);
+}
+
+/* NULL: it was deleted. */
+static const struct metadata_topic *topic_of(const struct mirror_round *round, const struct job_partition *p)
+{
+    return metadata_fsm_topic(service_metadata(round->service), &p->topic->id);
 }
 
 static void previewed(struct cluster_log_ends *ends)
@@ -43,6 +55,7 @@ static void preview_retention(struct task *task)
     struct expiry *e = round->state;
 
     e->ends = (struct cluster_log_ends){.rough = true, .done = previewed};
+    e->held = (struct cluster_log_ends){0};
     round->notes_max = NOTES_MAX;
     job_schedule(round->job, PAUSE_MS);
     round_list_topics(round, MIRROR_RECORDS_WILL_EXPIRE, may_expire);
@@ -53,7 +66,7 @@ static void preview_retention(struct task *task)
     }
     for (; e->ends.n < round->n_partitions; e->ends.n++) {
         const struct job_partition *p = &round->partitions[e->ends.n];
-        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(round->service), &p->topic->id);
+        const struct metadata_topic *t = topic_of(round, p);
         e->ends.ends[e->ends.n] = (struct cluster_log_end){
             .group = p->group,
             .offset = INT64_MAX,
@@ -61,6 +74,43 @@ static void preview_retention(struct task *task)
     }
     task_op_begin(task, &e->previewing, NULL);
     cluster_log_ends(round->service->cluster, &e->ends);
+}
+
+static void holds_previewed(struct cluster_log_ends *ends)
+{
+    task_op_complete(&container_of(ends, struct expiry, held)->previewing, NULL, NULL);
+}
+
+static bool has_hold(const struct mirror_round *round, const struct job_partition *p)
+{
+    const struct metadata_topic *t = topic_of(round, p);
+
+    return t != NULL && t->rules.hold.list_id != 0;
+}
+
+static void preview_holds(struct task *task)
+{
+    struct mirror_round *round = task->state;
+    struct expiry *e = round->state;
+    bool any = false;
+
+    for (uint32_t i = 0; i < e->ends.n; i++) {
+        any = any || (e->ends.ends[i].expired_records > 0 && has_hold(round, &round->partitions[i]));
+    }
+    struct cluster_log_end *ends = any ? round_alloc(round, e->ends.n, sizeof *ends) : NULL;
+    if (ends == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < e->ends.n; i++) {
+        const struct metadata_topic *t = topic_of(round, &round->partitions[i]);
+        int64_t beyond = e->ends.ends[i].bytes - (t != NULL ? t->rules.hold.max_bytes : 0);
+        ends[i] = (struct cluster_log_end){.group = round->partitions[i].group,
+                                           .offset = INT64_MAX,
+                                           .preview = {{-1, MAX(beyond, 0)}, service_wall_ms(round->service)}};
+    }
+    e->held = (struct cluster_log_ends){.ends = ends, .n = e->ends.n, .rough = true, .done = holds_previewed};
+    task_op_begin(task, &e->previewing, NULL);
+    cluster_log_ends(round->service->cluster, &e->held);
 }
 
 /* If nothing expires, the source is spared the requests for its groups. */
@@ -76,11 +126,45 @@ static void check_previews(struct task *task)
             round_wait(round, p->topic->name, p->number, "it is not known which records of %s-%d will expire: %s",
                        p->topic->name, (int)p->number, err_text(e->ends.ends[i].error));
         }
-        any = any || (e->ends.ends[i].error == 0 && e->ends.ends[i].expired_records > 0);
+        const struct metadata_topic *t = topic_of(round, p);
+        bool has_deleted = t != NULL && !metadata_retention_follows_source(t) && e->ends.ends[i].log_start > 0;
+        any = any || (e->ends.ends[i].error == 0 && (e->ends.ends[i].expired_records > 0 || has_deleted));
     }
     if (!any) {
         job_end_round(task);
     }
+}
+
+static void report_deleted(struct mirror_round *round, const struct job_group *g, const struct job_partition *p,
+                           int64_t first, int64_t end)
+{
+    struct mirror_note *note =
+        round_wait(round, p->topic->name, p->number,
+                   "group \"%.100s\" has not read offsets %" PRId64 " to %" PRId64
+                   " of %.100s-%d, and this cluster's own retention has deleted them, so only the source has them",
+                   g->name.data, first, end - 1, p->topic->name, (int)p->number);
+
+    mirror_note_set_remedy(note, "let the group read them at the source, or leave it out with --exclude-groups");
+}
+
+/* @local: the retention applies already. @held: the group has a retention hold, which is too small. */
+static void report_expiring(struct mirror_round *round, const struct job_group *g, const struct job_partition *p,
+                            int64_t first, int64_t end, bool local, bool held)
+{
+    struct mirror_note *note =
+        round_wait(round, p->topic->name, p->number,
+                   "group \"%.100s\" has not read offsets %" PRId64 " to %" PRId64 " of %.100s-%d, and %s %" PRId64
+                   " records will expire %s%s",
+                   g->name.data, first, end - 1, p->topic->name, (int)p->number, held ? "up to" : "these", end - first,
+                   local ? "here within minutes" : "after the promotion",
+                   held ? ", because retention.hold.max.bytes is exceeded" : "");
+
+    mirror_note_set_remedy(
+        note, "let the group read them; or %s; or leave the group out with --exclude-groups",
+        local ? "raise the retention now with \"cairn topic alter\""
+              : "raise the retention at the source; or raise it here, in this order: \"cairn mirror pause\", \"cairn "
+                "topic alter\", \"cairn mirror update --local-configs\" with the changed configs, \"cairn mirror "
+                "resume\"");
 }
 
 static void report_offset(struct mirror_round *round, const struct job_group *g, const struct imported_offset *o)
@@ -93,14 +177,25 @@ static void report_offset(struct mirror_round *round, const struct job_group *g,
         return;
     }
     assert((uint32_t)o->partition < t->n_partitions);
-    const struct cluster_log_end *end = &e->ends.ends[&t->partitions[o->partition] - round->partitions];
-    int64_t first = o->offset > end->log_start ? o->offset : end->log_start;
+    const struct job_partition *p = &t->partitions[o->partition];
+    const struct cluster_log_end *end = &e->ends.ends[p - round->partitions];
+    const struct cluster_log_end *hold = e->held.n > 0 ? &e->held.ends[p - round->partitions] : NULL;
+    if (end->error != 0) {
+        return;
+    }
+    bool local = !metadata_retention_follows_source(known);
+    bool held =
+        !g->retries && topic_config_list_has(metadata_topic_config(known, "retention.hold.groups"), g->name.data);
+    int64_t first = MAX(o->offset, p->source_start);
     int64_t kept = end->log_start + end->expired_records;
-    if (end->error == 0 && first < kept) {
-        round_wait(round, t->name, o->partition,
-                   "group \"%.100s\" has not read offsets %" PRId64 " to %" PRId64 " of %.100s-%d, and these %" PRId64
-                   " records will expire after the promotion",
-                   g->name.data, first, kept - 1, t->name, (int)o->partition, kept - first);
+
+    if (local && p->source_start >= 0 && first < end->log_start) {
+        report_deleted(round, g, p, first, end->log_start);
+    }
+    first = MAX(first, end->log_start);
+    if (first < kept &&
+        !(held && hold != NULL && hold->error == 0 && hold->log_start + hold->expired_records >= kept)) {
+        report_expiring(round, g, p, first, kept, local, held);
     }
 }
 
@@ -118,13 +213,9 @@ static void report_unread(struct task *task)
 }
 
 static const struct job_step steps[] = {
-    {"preview_retention", preview_retention},
-    {"check_previews", check_previews},
-    {"read_topics", job_read_topics},
-    {"read_groups", job_read_groups},
-    {"read_retries", job_read_retries},
-    {"report_unread", report_unread},
-    {0},
+    {"preview_retention", preview_retention}, {"preview_holds", preview_holds}, {"check_previews", check_previews},
+    {"read_topics", job_read_topics},         {"read_starts", job_read_starts}, {"read_groups", job_read_groups},
+    {"read_retries", job_read_retries},       {"report_unread", report_unread}, {0},
 };
 
 const struct job_kind mirror_expiry_job = {

@@ -1,12 +1,11 @@
-/* The step of the readiness report that finds offsets which clients have committed in this cluster, and partitions that
- * have stopped; and its handler on every node.
+/* The step of the readiness report that finds offsets which clients have committed in this cluster, and its handler on
+ * every node.
  *
  * A mirror never replaces a committed offset, because its group may have moved here. So a single commit of a trial
  * consumer pins the offset, while the real group goes on at the source. */
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "node/mirror/mirror_status.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_view.h"
 #include "node/service/task/peer.h"
@@ -164,13 +163,6 @@ static void take_response(struct mirror_round *round, struct comparison *all, co
     for (size_t i = 0; i < m->n_coordinators; i++) {
         for (uint32_t k = 0; k < all->n_coordinators; k++) {
             all->coordinators[k] |= coordinators->partitions[k].group == m->coordinators[i];
-        }
-    }
-    for (size_t i = 0; i < m->n_stopped; i++) {
-        const struct job_partition *p = find_partition(round, m->stopped[i]->group);
-        if (p != NULL && p->topic->source != JOB_SOURCE_GONE) {
-            round_block(round, "partition_stopped", p->topic->name, p->number, "the copy of %s-%d has stopped (%s)",
-                        p->topic->name, (int)p->number, mirror_cause_name(m->stopped[i]->cause));
         }
     }
 }

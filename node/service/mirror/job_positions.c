@@ -1,7 +1,8 @@
 /* The step that reads from all nodes how far a mirror's partitions are, and its handler. */
 #include <stdlib.h>
 
-#include "node/service/mirror/mirror_job.h"
+#include "node/service/mirror/mirror_readiness.h"
+#include "node/service/mirror/mirror_remedies.h"
 #include "node/service/mirror/mirror_run.h"
 #include "node/service/task/peer.h"
 #include "proto/native/merge.h"
@@ -32,6 +33,8 @@ static void shard_positions_read(struct task *t, void *data)
             to->open_producer = from->open_producer;
             to->copied_end = from->copied_end;
             to->first_copy_done = from->first_copy_done;
+            to->stop_cause = from->stop_cause;
+            to->skipped_ms = from->skipped_ms;
         }
     }
     free(op->items);
@@ -44,6 +47,7 @@ static void add_if_stopped(void *data, const struct mirror_partition_status *sta
 
     if (to != NULL) {
         to->group = status->group;
+        to->stop_cause = status->cause;
     }
 }
 
@@ -84,6 +88,25 @@ static struct job_partition *partition_of(const struct mirror_round *round, uint
     return to != NULL && to->group == group ? to : NULL;
 }
 
+static void take_stop(struct mirror_round *round, const Cairn__Cluster__FollowPosition *from)
+{
+    struct job_partition *p = partition_of(round, from->group);
+    const struct metadata_mirror *mirror = round_mirror(round);
+    const char *cause = mirror_cause_name((enum mirror_cause)from->stop_cause);
+
+    if (p == NULL || p->stopped) {
+        return;
+    }
+    p->stopped = true;
+    if (round->reports_stops && mirror != NULL) {
+        struct mirror_note *note =
+            round_block(round, "partition_stopped", p->topic->name, p->number, "copying has stopped (%s)", cause);
+        if (note != NULL) {
+            mirror_stop_remedy(mirror->spec->name, cause, note->remedy, sizeof note->remedy);
+        }
+    }
+}
+
 /* Two nodes may both think that they lead, and both tell the truth. */
 static void take_position(struct mirror_round *round, const Cairn__Cluster__FollowPosition *from)
 {
@@ -91,7 +114,11 @@ static void take_position(struct mirror_round *round, const Cairn__Cluster__Foll
 
     if (to != NULL && from->end >= to->here.end) {
         to->here = (struct follow_position){from->group,         from->end,        from->last_stable,
-                                            from->open_producer, from->copied_end, from->first_copy_done};
+                                            from->open_producer, from->copied_end, from->first_copy_done,
+                                            from->stop_cause,    from->skipped_ms};
+    }
+    if (from->stop_cause != 0) {
+        take_stop(round, from);
     }
 }
 
@@ -103,10 +130,7 @@ static void positions_received(struct task *t, struct peer_response *response)
         take_position(t->state, m->positions[i]);
     }
     for (size_t i = 0; m != NULL && i < m->n_stopped; i++) {
-        struct job_partition *p = partition_of(t->state, m->stopped[i]->group);
-        if (p != NULL) {
-            p->stopped = true;
-        }
+        take_stop(t->state, m->stopped[i]);
     }
 }
 
@@ -117,4 +141,10 @@ void job_read_positions(struct task *t)
     request.mirror = job_of(t)->key;
     task_call(t, &(struct peer_call){.name = PEER_MIRROR_POSITIONS, .request = &request, .node = PEER_ALL_LIVE_NODES},
               positions_received);
+}
+
+void job_find_stopped(struct task *t)
+{
+    ((struct mirror_round *)t->state)->reports_stops = true;
+    job_read_positions(t);
 }

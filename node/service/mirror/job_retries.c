@@ -1,6 +1,7 @@
 /* The pending retries of a Cairn source. They are the records of GROUP.failed from its queue's start offset on. That
  * topic is mirrored like any other, and the start offset is copied like that of a share group. The queue here rests
  * until the promotion, and then retries all records from there on, also those that the source had retried already. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "node/fsm/metadata/queue_rules.h"
@@ -178,6 +179,30 @@ static void await_topic(struct mirror_round *round, const char *group, const cha
     }
 }
 
+/* Only a queue's start offset is copied, so whatever the source has finished after it is done again. */
+static void warn_of_repeats(struct mirror_round *round, const struct job_group *g)
+{
+    int64_t n = 0;
+
+    for (uint32_t i = 0; i < g->n_offsets; i++) {
+        const struct imported_offset *o = &g->offsets[i];
+        const struct metadata_topic *known = metadata_fsm_topic(service_metadata(round->service), &o->topic);
+        const struct job_topic *t = known != NULL ? round_find_topic(round, kafka_string(known->name)) : NULL;
+        if (t != NULL && !g->drained[i] && t->partitions[o->partition].source_end > o->offset) {
+            n += t->partitions[o->partition].source_end - o->offset;
+        }
+    }
+    if (n > 0) {
+        struct mirror_note *note = round_note(
+            round, "retries_pending", NULL, -1,
+            "group \"%.100s\" has %s at the source. It continues here at the oldest one, so up to %" PRId64
+            " records are delivered, and those that the source has finished are repeated, including their dead letters",
+            g->name.data, g->retries ? "pending retries" : "unfinished records or pending retries", n);
+        mirror_note_set_remedy(
+            note, "let the group finish them at the source before the promotion, unless repeats do no harm");
+    }
+}
+
 void job_compare_retries(struct task *task)
 {
     struct mirror_round *round = task->state;
@@ -195,6 +220,9 @@ void job_compare_retries(struct task *task)
 
         if (dead[0] != '\0') {
             await_topic(round, g->name.data, dead, "");
+        }
+        if (g->share && (dead[0] != '\0' || has_retries(m, g->name.data))) {
+            warn_of_repeats(round, g);
         }
         if (!g->share && has_retries(m, g->name.data)) {
             await_topic(round, g->name.data, g->name.data, QUEUE_FAILED_SUFFIX);

@@ -1,4 +1,4 @@
-/* Steps that read the source's topics and their end offsets. */
+/* Steps that read the source's topics and their start and end offsets. */
 #include "node/service/mirror/mirror_job.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/list_offsets.h"
@@ -7,6 +7,7 @@
 #define OFFSETS_TOPIC "__consumer_offsets"
 #define METADATA_VERSION_MIN 4 /* older requests create the topics that they ask for */
 #define LATEST_TIMESTAMP (-1)
+#define EARLIEST_TIMESTAMP (-2)
 #define LIST_OFFSETS_TIMEOUT_MS 10000
 
 /* ---- topics ---- */
@@ -94,38 +95,42 @@ void job_read_topics(struct task *task)
     round_send(round, r, topics_received);
 }
 
-/* ---- end offsets ---- */
+/* ---- start and end offsets ---- */
 
-static void take_ends(struct mirror_round *round, const struct kafka_list_offsets_response_topic *from)
+static void take_offsets(struct mirror_round *round, const struct kafka_list_offsets_response_topic *from, bool starts)
 {
     const struct job_topic *t = round_find_topic(round, from->name);
 
     for (int32_t i = 0; t != NULL && i < from->partitions_count; i++) {
         const struct kafka_list_offsets_response_partition *p = &from->partitions[i];
         if (p->error_code != 0) {
-            round_fail(round, t->name, p->partition_index, "the source does not tell where %s-%d ends: %s", t->name,
-                       (int)p->partition_index, kafka_error_name(p->error_code));
+            round_fail(round, t->name, p->partition_index, "the source does not tell where %s-%d %s: %s", t->name,
+                       (int)p->partition_index, starts ? "begins" : "ends", kafka_error_name(p->error_code));
+        } else if ((uint32_t)p->partition_index < t->n_partitions && starts) {
+            t->partitions[p->partition_index].source_start = p->offset;
         } else if ((uint32_t)p->partition_index < t->n_partitions) {
             t->partitions[p->partition_index].source_end = p->offset;
         }
     }
 }
 
-static void ends_received(struct task *task, struct mirror_request *request)
+static void offsets_received(struct task *task, struct mirror_request *request)
 {
     struct mirror_round *round = task->state;
     const struct kafka_list_offsets_response *m = request->response;
+    const struct kafka_list_offsets_request *sent = request->body;
+    bool starts = sent->topics->partitions->timestamp == EARLIEST_TIMESTAMP;
 
     if (request->error != 0) {
-        round_fail(round, NULL, -1, "cannot read the source's end offsets: %s", request->text);
+        round_fail(round, NULL, -1, "cannot read the source's %s offsets: %s", starts ? "start" : "end", request->text);
         return;
     }
     for (int32_t i = 0; i < m->topics_count; i++) {
-        take_ends(round, &m->topics[i]);
+        take_offsets(round, &m->topics[i], starts);
     }
 }
 
-static void request_ends(struct mirror_round *round, int32_t broker)
+static void request_offsets(struct mirror_round *round, int32_t broker, int64_t timestamp)
 {
     struct kafka_list_offsets_request_partition *partitions;
     struct kafka_list_offsets_request *m;
@@ -159,11 +164,11 @@ static void request_ends(struct mirror_round *round, int32_t broker)
         }
         m->topics[m->topics_count - 1].partitions_count++;
         *partitions++ = (struct kafka_list_offsets_request_partition){
-            .partition_index = p->number, .current_leader_epoch = -1, .timestamp = LATEST_TIMESTAMP};
+            .partition_index = p->number, .current_leader_epoch = -1, .timestamp = timestamp};
     }
     r->request =
         (struct mirror_request){.target = MIRROR_TO_BROKER, .broker = broker, .api = KAFKA_API_LIST_OFFSETS, .body = m};
-    round_send(round, r, ends_received);
+    round_send(round, r, offsets_received);
 }
 
 void job_read_ends(struct task *task)
@@ -171,6 +176,15 @@ void job_read_ends(struct task *task)
     struct mirror_round *round = task->state;
 
     for (uint32_t i = 0; i < round->n_brokers; i++) {
-        request_ends(round, round->brokers[i]);
+        request_offsets(round, round->brokers[i], LATEST_TIMESTAMP);
+    }
+}
+
+void job_read_starts(struct task *task)
+{
+    struct mirror_round *round = task->state;
+
+    for (uint32_t i = 0; i < round->n_brokers; i++) {
+        request_offsets(round, round->brokers[i], EARLIEST_TIMESTAMP);
     }
 }

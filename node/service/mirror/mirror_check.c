@@ -456,10 +456,10 @@ static bool is_copied(struct source_check *c, struct source_topic *t)
         return topic_follows(&here->mirroring);
     }
     if (here != NULL) {
-        NOTE(
-            c, MIRROR_ERROR, "topic_exists", t->name,
-            "The topic is not copied, because this cluster has a topic with that name%s: delete it here, or exclude it",
-            strcmp(here->name, t->name) == 0 ? "" : ", apart from '.' and '_'");
+        NOTE(c, MIRROR_ERROR, "topic_exists", t->name,
+             "The topic is not copied, because this cluster has a topic with that name%s: exclude it, or save the "
+             "records of the local topic, which may be the only copy, and then delete that topic",
+             strcmp(here->name, t->name) == 0 ? "" : ", apart from '.' and '_'");
     } else if (mirror != NULL && metadata_mirror_retired(mirror, t->name)) {
         NOTE(c, MIRROR_NOTE, "topic_not_copied", t->name,
              "The topic is not copied again, because it was promoted and then deleted here");

@@ -7,6 +7,7 @@
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_progress.h"
 #include "node/service/mirror/mirror_readiness.h"
+#include "node/service/mirror/mirror_remedies.h"
 #include "node/service/mirror/mirror_run.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
@@ -29,7 +30,7 @@ Cairn__Native__MirrorNote *mirror_add_note(void *message, enum mirror_severity s
                                            const char *topic, const char *format, ...)
 {
     Cairn__Native__MirrorNote *note = message_add(message, "notes");
-    char text[3 * ERRMSG_SIZE];
+    char text[5 * ERRMSG_SIZE];
     va_list args;
 
     if (note == NULL) {
@@ -198,7 +199,7 @@ static enum mirror_severity severity_of(const char *code)
         strcmp(code, "topic_not_copied") == 0 || strcmp(code, MIRROR_OFFSETS_WAIT) == 0 || strcmp(code, "gap") == 0 ||
         strcmp(code, "partition_stalled") == 0 || strcmp(code, MIRROR_SYNC_DIFFERS) == 0 ||
         strcmp(code, MIRROR_SYNC_LOCAL) == 0 || strcmp(code, MIRROR_SYNC_OFF) == 0 ||
-        strcmp(code, MIRROR_RECORDS_WILL_EXPIRE) == 0) {
+        strcmp(code, MIRROR_RECORDS_WILL_EXPIRE) == 0 || strcmp(code, "source_not_watched") == 0) {
         return MIRROR_NOTE;
     }
     return MIRROR_WARNING;
@@ -213,6 +214,18 @@ static void add_note(void *data, const char *code, const char *topic, int32_t pa
         d->failed = true;
     } else {
         note->partition = partition;
+    }
+}
+
+static void add_denied_write(void *data, const struct mirror_note *from)
+{
+    struct description *d = data;
+    Cairn__Native__MirrorNote *note = mirror_add_note(d->out, MIRROR_NOTE, from->code, from->topic, "%s", from->text);
+
+    if (note == NULL) {
+        d->failed = true;
+    } else {
+        note->remedy = copy(d, from->remedy);
     }
 }
 
@@ -270,6 +283,9 @@ static void describe(struct description *d)
     service_mirror_partitions(s, d->mirror->spec->name, add_following, d);
     service_mirror_notes(s, d->mirror->spec->name, add_note, d);
     service_mirror_job_notes(s, d->mirror, add_note, d);
+    if (cluster_leads_metadata(s->cluster)) {
+        mirror_list_denied_writes(s, d->mirror, true, add_denied_write, d);
+    }
     d->failed |= mirror_readiness_report(s, d->mirror, &d->out->readiness) != 0;
     d->out->offsets_age_ms = service_mirror_offsets_age_ms(s, d->mirror);
 }

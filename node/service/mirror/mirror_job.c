@@ -12,45 +12,83 @@
 
 /* ---- notes ---- */
 
-static void __attribute__((format(printf, 6, 0))) add_note(struct mirror_round *round, bool blocks, const char *code,
-                                                           const char *topic, int32_t partition, const char *format,
-                                                           va_list args)
+static struct mirror_note *new_note(struct mirror_round *round)
 {
     struct mirror_notes *notes = &round->notes;
-    bool wanted = code != NULL && notes->n < round->notes_max;
-    struct mirror_note *items = wanted ? realloc(notes->items, (notes->n + 1) * sizeof *items) : NULL;
+    struct mirror_note *items =
+        notes->n < round->notes_max ? realloc(notes->items, (notes->n + 1) * sizeof *items) : NULL;
 
     if (items == NULL) {
-        return;
+        return NULL;
     }
     notes->items = items;
-    struct mirror_note *note = &items[notes->n++];
-    note->code = code;
-    note->partition = partition;
-    (void)snprintf(note->topic, sizeof note->topic, "%s", topic == NULL ? "" : topic);
-    (void)vsnprintf(note->text, sizeof note->text, format, args);
-    note->blocks = blocks;
+    return &items[notes->n++];
 }
 
-void round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
-                ...)
+static __attribute__((format(printf, 6, 0))) struct mirror_note *add_note(struct mirror_round *round, bool blocks,
+                                                                          const char *code, const char *topic,
+                                                                          int32_t partition, const char *format,
+                                                                          va_list args)
+{
+    struct mirror_note *note = code != NULL ? new_note(round) : NULL;
+
+    if (note != NULL) {
+        *note = (struct mirror_note){.code = code, .partition = partition, .blocks = blocks};
+        (void)snprintf(note->topic, sizeof note->topic, "%s", topic == NULL ? "" : topic);
+        (void)vsnprintf(note->text, sizeof note->text, format, args);
+    }
+    return note;
+}
+
+struct mirror_note *round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition,
+                               const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    add_note(round, false, code, topic, partition, format, args);
+    struct mirror_note *note = add_note(round, false, code, topic, partition, format, args);
     va_end(args);
+    return note;
 }
 
-void round_block(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
-                 ...)
+struct mirror_note *round_block(struct mirror_round *round, const char *code, const char *topic, int32_t partition,
+                                const char *format, ...)
 {
     va_list args;
 
     round->incomplete = true;
     va_start(args, format);
-    add_note(round, true, code, topic, partition, format, args);
+    struct mirror_note *note = add_note(round, true, code, topic, partition, format, args);
     va_end(args);
+    return note;
+}
+
+void round_copy_note(struct mirror_round *round, const struct mirror_note *note)
+{
+    struct mirror_note *copy = new_note(round);
+
+    round->incomplete = round->incomplete || note->blocks;
+    if (copy != NULL) {
+        *copy = *note;
+    }
+}
+
+void mirror_note_set_remedy(struct mirror_note *note, const char *format, ...)
+{
+    va_list args;
+
+    if (note != NULL) {
+        va_start(args, format);
+        (void)vsnprintf(note->remedy, sizeof note->remedy, format, args);
+        va_end(args);
+    }
+}
+
+void mirror_note_needs_operator(struct mirror_note *note)
+{
+    if (note != NULL) {
+        note->needs_operator = true;
+    }
 }
 
 void round_fail(struct mirror_round *round, const char *topic, int32_t partition, const char *format, ...)
@@ -139,6 +177,7 @@ static void list_partitions(struct mirror_round *round, struct job_topic *topic)
                                                                           .number = (int32_t)i,
                                                                           .group = t->partitions[i].group,
                                                                           .source_leader = -1,
+                                                                          .source_start = -1,
                                                                           .source_end = -1};
     }
 }

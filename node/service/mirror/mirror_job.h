@@ -21,6 +21,7 @@ struct job_partition {
     int32_t number;
     uint64_t group;
     int32_t source_leader;       /* -1: not known */
+    int64_t source_start;        /* -1: not known */
     int64_t source_end;          /* -1: not known */
     struct follow_position here; /* here.group 0: no leader has responded */
     bool stopped;                /* its copy gets no further without an operator */
@@ -49,7 +50,9 @@ struct mirror_notes {
         char topic[METADATA_NAME_MAX + 1];
         int32_t partition;
         char text[2 * ERRMSG_SIZE];
-        bool blocks; /* it stops a promotion without force (mirror_readiness.h) */
+        bool blocks;                  /* it stops a promotion without force (mirror_readiness.h) */
+        bool needs_operator;          /* waiting does not help, although it may for other notes with this code */
+        char remedy[2 * ERRMSG_SIZE]; /* empty: that of its code */
     } *items;
     uint32_t n;
     bool incomplete; /* that of their round */
@@ -85,6 +88,7 @@ struct mirror_round {
     struct job_groups *groups; /* see job_groups.h */
     struct mirror_notes notes;
     uint32_t notes_max; /* further ones are dropped */
+    bool reports_stops; /* each stopped partition gets a note that blocks */
     bool keeps_notes;   /* its own do not replace the older ones */
     struct arena arena;
 };
@@ -122,22 +126,27 @@ void round_send(struct mirror_round *round, struct source_request *r, source_res
 void *round_alloc(struct mirror_round *round, size_t count, size_t size);
 char *round_text(struct mirror_round *round, struct kafka_string text);
 
-/* @topic may be NULL, and @partition -1. */
-void round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
-                ...) __attribute__((format(printf, 5, 6)));
+/* @topic may be NULL, and @partition -1. Returns the note, until the next one is added; NULL: it was dropped. */
+struct mirror_note *round_note(struct mirror_round *round, const char *code, const char *topic, int32_t partition,
+                               const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* The same for something that can lose or repeat data. It marks the round as incomplete, and stops a promotion. */
-void round_block(struct mirror_round *round, const char *code, const char *topic, int32_t partition, const char *format,
-                 ...) __attribute__((format(printf, 5, 6)));
+struct mirror_note *round_block(struct mirror_round *round, const char *code, const char *topic, int32_t partition,
+                                const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* Both are round_block() with the round's code. Only the second is a failure in the job's status. */
 #define round_wait(round, ...) round_block(round, (round)->code, __VA_ARGS__)
 void round_fail(struct mirror_round *round, const char *topic, int32_t partition, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+void round_copy_note(struct mirror_round *round, const struct mirror_note *note); /* of another round */
+/* Both do nothing if @note is NULL. */
+void mirror_note_set_remedy(struct mirror_note *note, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void mirror_note_needs_operator(struct mirror_note *note);
 /* The notes so far replace the older ones. The end of a round does the same. */
 void round_show_notes(struct mirror_round *round);
 
 /* ---- steps that several jobs use ---- */
 
 task_hook job_read_topics, job_read_ends; /* job_source.c: the source's brokers, topics and leaders; its end offsets */
+task_hook job_read_starts;                /* the same file: its log start offsets */
 task_hook job_read_positions;             /* job_positions.c: how far the partitions are here */
 
 #endif

@@ -59,7 +59,7 @@ static bool is_promoting(const struct service *s, const struct metadata_mirror *
 /* Returns whether one of them says what the promotion waits for. */
 static bool list_promotion_notes(const struct mirror_job *job, mirror_note_cb each, void *data)
 {
-    char text[3 * ERRMSG_SIZE];
+    char text[5 * ERRMSG_SIZE];
     bool explained = false;
 
     for (uint32_t i = 0; job != NULL && i < job->notes.n; i++) {

@@ -23,6 +23,7 @@ int64_t service_mirror_offsets_age_ms(const struct service *s, const struct meta
  *   one of mirror_sync.h
  *   offsets_pinned, groups_hidden  see mirror_readiness.c
  *   source_still_written  the source has records beyond those that were copied before the promotion
+ *   source_not_watched    the source cannot be read after a promotion, so those notes may be outdated
  * and on each node, for the partitions that it leads:
  *   records_skipped       in the last hour, the source deleted records before they were copied
  *   gap                   the same, longer ago or in a repartition topic of Kafka Streams

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "node/service/mirror/mirror_admin.h"
+#include "node/service/mirror/mirror_remedies.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "proto/native/merge.h"
@@ -21,7 +22,7 @@ enum handling {
     NEEDS_OPERATOR /* if it blocks, waiting does not help */
 };
 
-/* The remedy is for notes that block. A code without a row is RETRIED. */
+/* The remedy is for notes that block, and have none of their own. A code without a row is RETRIED. */
 static const struct meaning {
     const char *code;
     enum handling handling;
@@ -36,22 +37,18 @@ static const struct meaning {
     {"topic_not_copied", PASSES, ""},
     {UNKNOWN, PASSES, ""},
     {MIRROR_SYNC_DIFFERS, PASSES, ""},
-    {MIRROR_RECORDS_WILL_EXPIRE, RETRIED,
-     "let the group read them; or raise the retention, at the source or here with \"cairn mirror update "
-     "--local-configs\"; or leave the group out with --exclude-groups"},
     {"schemas_not_copied", RETRIED,
      "remove the cause, or stop copying schemas with \"cairn mirror update --no-registry\""},
     {"quotas_not_copied", RETRIED, "remove the cause, or stop copying quotas with \"cairn mirror update --no-quotas\""},
     {"source_topic_gone", NEEDS_OPERATOR, ""},
-    {"partition_stopped", NEEDS_OPERATOR,
-     "delete the topic here, so that it is copied again; or keep what it has, and promote it with --topics and "
-     "--force"},
+    {"partition_stopped", NEEDS_OPERATOR, ""},
     {"offsets_pinned", NEEDS_OPERATOR,
      "stop its consumers here and run \"cairn group delete\" here, so that the source's offsets are copied again. If "
      "the group has moved here, let it read past the source's offsets"},
     {"groups_hidden", NEEDS_OPERATOR, "allow the mirror's user Describe on the cluster or on all groups at the source"},
     {"topic_exists", NEEDS_OPERATOR,
-     "delete the local topic, or leave the source's topic out with \"cairn mirror update --exclude\""},
+     "leave the source's topic out with \"cairn mirror update --exclude\"; or " MIRROR_SAVE_RECORDS
+     ", because the local topic may have the only copy, and then delete it"},
     {"config_not_copied", NEEDS_OPERATOR,
      "change the config at the source; or accept that other records are kept, and promote the topic with --force"},
     {"topic_refused", RETRIED, "remove the cause, or leave the topic out with \"cairn mirror update --exclude\""},
@@ -74,7 +71,7 @@ static struct meaning meaning_of(const struct mirror_note *note)
 
 const char *mirror_readiness_remedy(const struct mirror_note *note)
 {
-    return note->blocks ? meaning_of(note).remedy : "";
+    return note->blocks && note->remedy[0] == '\0' ? meaning_of(note).remedy : note->remedy;
 }
 
 /* Partitions and the other jobs report the rest themselves. */
@@ -85,7 +82,7 @@ bool mirror_readiness_is_problem(const struct mirror_note *note)
 
 static enum mirror_severity severity_of(const struct mirror_note *note)
 {
-    enum handling handling = meaning_of(note).handling;
+    enum handling handling = note->needs_operator ? NEEDS_OPERATOR : meaning_of(note).handling;
 
     if (handling == PASSES) {
         return MIRROR_NOTE;
@@ -164,27 +161,35 @@ static void collect_other_jobs(struct collector *c)
     }
 }
 
+static void take_denied_write(void *collector, const struct mirror_note *note)
+{
+    struct collector *c = collector;
+
+    c->take(c, note);
+}
+
 static void add_to_round(struct collector *c, const struct mirror_note *note)
 {
     struct mirror_round *round = c->data;
     bool concerned = note->topic[0] == '\0' || c->mirror->state == MIRROR_PROMOTING ||
                      round_find_topic(round, kafka_string(note->topic)) != NULL;
 
-    if (concerned && note->blocks) {
-        round_block(round, note->code, note->topic, note->partition, "%s", note->text);
-    } else if (concerned) {
-        round_note(round, note->code, note->topic, note->partition, "%s", note->text);
+    if (concerned) {
+        round_copy_note(round, note);
     }
 }
 
 void mirror_readiness_add_other_jobs(struct mirror_round *round, uint64_t since_ms)
 {
+    struct collector c = {.service = round->service,
+                          .mirror = round_mirror(round),
+                          .take = add_to_round,
+                          .data = round,
+                          .since_ms = since_ms};
+
     assert(round->job->kind == &mirror_promotion_job);
-    collect_other_jobs(&(struct collector){.service = round->service,
-                                           .mirror = round_mirror(round),
-                                           .take = add_to_round,
-                                           .data = round,
-                                           .since_ms = since_ms});
+    collect_other_jobs(&c);
+    mirror_list_denied_writes(c.service, c.mirror, false, take_denied_write, &c);
 }
 
 /* ---- the report ---- */
@@ -257,6 +262,7 @@ int mirror_readiness_report(struct service *s, const struct metadata_mirror *mir
             collect_job(&c, &mirror_readiness_job);
             collect_offset_faults(&c);
         }
+        mirror_list_denied_writes(s, mirror, false, take_denied_write, &c);
     }
     assert(c.oldest_ms <= now_ms);
     (*out)->age_ms = c.oldest_ms != 0 ? (int64_t)(now_ms - c.oldest_ms) : -1;

@@ -14,13 +14,15 @@
 
 #define READINESS_NOTES_MAX 2000
 
+task_hook job_find_stopped;        /* job_positions.c: first, because it needs no source */
 task_hook job_check_visibility;    /* job_visibility.c: whether the source hides groups or topics */
 task_hook job_compare;             /* job_compare.c: records, transactions and group members */
-task_hook job_compare_local_state; /* job_local_state.c: offsets that were committed here, and stopped partitions */
+task_hook job_compare_local_state; /* job_local_state.c: offsets that were committed here */
 
 /* The job mirror_readiness runs them for all topics that follow, and the promotion for its own. */
 /* clang-format off */
 #define MIRROR_COMPARISON_STEPS                                                                                        \
+    {"find_stopped", job_find_stopped},                                                                                \
     {"read_topics", job_read_topics},                                                                                  \
     {"check_visibility", job_check_visibility},                                                                        \
     {"read_groups", job_read_groups},                                                                                  \

@@ -1,8 +1,18 @@
 #include "node/shard/mirror/follow_positions.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+
+/* Where a first copy began is not stored, so it may have skipped whatever the source has deleted. */
+static int64_t skipped_ms(const struct follow_state *f)
+{
+    if (f->log_start == 0) {
+        return f->gap.at_ms;
+    }
+    return f->first_records_ms == 0 ? INT64_MAX : MAX(f->first_records_ms, f->gap.at_ms);
+}
 
 static struct follow_position position_of(const struct partition *p)
 {
@@ -16,6 +26,8 @@ static struct follow_position position_of(const struct partition *p)
         .open_producer = oldest == NULL ? -1 : oldest->producer_id,
         .copied_end = f->mode >= FOLLOW_ENDING ? f->copied_end : -1,
         .first_copy_done = f->caught_up_ms != 0,
+        .stop_cause = f->stop_cause,
+        .skipped_ms = skipped_ms(f),
     };
 }
 

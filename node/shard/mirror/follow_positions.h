@@ -12,6 +12,8 @@ struct follow_position {
     int64_t open_producer; /* of the oldest open transaction; -1: there is none */
     int64_t copied_end;    /* after the promotion: one past the last copied offset; otherwise -1 */
     bool first_copy_done;
+    uint32_t stop_cause; /* the stored one: see struct follow_state */
+    int64_t skipped_ms;  /* records that were never copied may be as new as this; 0: there are none */
 };
 
 /* Of the partitions that the shard leads. The caller frees @items, which is NULL if memory was short. */

@@ -79,15 +79,6 @@ static void add_coordinator(struct local_state *state, uint64_t id, const struct
 
 static void add_partition(struct local_state *state, const struct partition *p)
 {
-    uint32_t cause = follow_state_of(p->fsm)->stop_cause;
-    Cairn__Cluster__StoppedPartition *stopped = cause != 0 ? message_add(state->out, "stopped") : NULL;
-
-    if (stopped != NULL) {
-        stopped->group = p->replica.id;
-        stopped->cause = cause;
-    } else if (cause != 0) {
-        state->out_of_memory = true;
-    }
     queues_for_each (q, partition_fsm_queues(p->fsm)) {
         bool outdated = q->epoch <= follow_state_of(p->fsm)->queue_serial; /* from before a reversal */
         LocalGroup *g = q->kind == QUEUE_SHARE && !outdated ? add_group(state, q->group, 1) : NULL;

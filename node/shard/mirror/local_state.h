@@ -1,5 +1,5 @@
 /* What a shard's leaders have that the source of a mirror has not: offsets that clients have committed here, which a
- * mirror never replaces, and partitions that have stopped following. It only reads. */
+ * mirror never replaces. It only reads. */
 #ifndef CAIRN_SHARD_MIRROR_LOCAL_STATE_H
 #define CAIRN_SHARD_MIRROR_LOCAL_STATE_H
 

@@ -573,6 +573,14 @@ static void a_forgotten_producer_is_reported(void **state)
     assert_false(has_note("source_still_written", ""));
     append(input, 1);
     AWAIT(has_note("source_still_written", "1 records in in-0, from offset 10 on"));
+    source_kill(&source, 1);
+    source_kill(&source, 2);
+    AWAIT(has_note("source_not_watched", ""));
+    door_run(&d, ROUNDS_MS);
+    assert_true(has_note("source_still_written", "1 records in in-0"));
+    source_start(&source, 1);
+    source_start(&source, 2);
+    AWAIT(!has_note("source_not_watched", ""));
 }
 
 /* ---- ACLs ---- */
@@ -608,7 +616,8 @@ static void acls_are_copied_once_for_each_request(void **state)
     set_mirror(true);
     AWAIT(rules_here() == 2);
     change_topics(NULL, MIRROR_PROMOTING);
-    AWAIT(has_note("promotion_warning", "denies user \"*\" to write to topic \"in\""));
+    AWAIT(has_note("promotion_warning", "denies user \"*\" to write to topic \"i*\""));
+    assert_true(has_note("promotion_warning", "cairn acl revoke '*' --deny --write 'topic:i*'"));
 }
 
 int main(int argc, char **argv)

@@ -12,6 +12,7 @@
 #include "node/service/consumer/service_group.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_view.h"
+#include "proto/auth/access.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/delete_groups.h"
 #include "proto/kafka/messages/describe_groups.h"
@@ -39,7 +40,7 @@ static void commit_at_source(const char *group, int64_t offset)
     source_offset(source_group(&groups, group), "in", 0)->offset = offset;
 }
 
-/* Whether a node's report has @state, and unless @code is NULL, such a note that contains @text. */
+/* Whether a node's report has @state, and unless @code is NULL, such a note with @text in its text or remedy. */
 static bool reports(const char *state, const char *code, const char *text)
 {
     bool found = false;
@@ -52,7 +53,8 @@ static bool reports(const char *state, const char *code, const char *text)
         if (report != NULL && strcmp(report->state, state) == 0) {
             found = code == NULL;
             for (size_t k = 0; k < report->n_notes && !found; k++) {
-                found = strcmp(report->notes[k]->code, code) == 0 && strstr(report->notes[k]->text, text) != NULL;
+                found = strcmp(report->notes[k]->code, code) == 0 && (strstr(report->notes[k]->text, text) != NULL ||
+                                                                      strstr(report->notes[k]->remedy, text) != NULL);
             }
         }
         message_free(report);
@@ -229,6 +231,121 @@ static void numbers_out_of_range_become_the_nearest_allowed(void **state)
     assert_true(reports("ready", "config_not_copied", "max.message.bytes=20000000"));
 }
 
+static void another_cluster_at_the_address_blocks(void **state)
+{
+    const char *id = source.cluster_id;
+
+    mirror_until_ready();
+    source.cluster_id = "another";
+    for (int32_t broker = 1; broker <= SOURCE_BROKERS; broker++) {
+        source_kill(&source, broker);
+        source_start(&source, broker);
+    }
+    expect_blocked("partition_stopped", "Do not delete the topic");
+    source.cluster_id = id;
+    AWAIT(is_open("in"));
+}
+
+static void an_unreachable_source_only_waits(void **state)
+{
+    mirror_until_ready();
+    source_kill(&source, 1);
+    source_kill(&source, 2);
+    door_run(&d, LONG_ENOUGH_MS);
+    AWAIT(reports("waiting", "source_unreachable", ""));
+}
+
+static void a_batch_that_cannot_be_copied_blocks_until_the_source_deletes_it(void **state)
+{
+    enum { MAGIC_AT = 16 };
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+
+    source_set_config(input, "once.by", "key");
+    mirror_until_ready();
+    assert_false(reports("ready", "once_ids_missing", ""));
+    source_append(input->partitions[0], &(struct source_write){.records = 1})->bytes[MAGIC_AT] = 1;
+    (void)source_append(input->partitions[0], &(struct source_write){.records = 2});
+    AWAIT(reports("blocked", "partition_stopped", "A new copy would stop at the same batch"));
+    source_delete_records(input->partitions[0], 11);
+    spec.paused = true;
+    set_mirror_to(spec);
+    door_run(&d, 5000);
+    mirror_until_ready();
+    AWAIT(reports("ready", "once_ids_missing", ""));
+}
+
+static void a_truncation_is_still_reported_after_a_forced_promotion(void **state)
+{
+    mirror_until_ready();
+    source_truncate(input->partitions[0], 0);
+    source_elect(input->partitions[0], 2);
+    (void)source_append(input->partitions[0], &(struct source_write){.records = 10});
+    expect_blocked("partition_stopped", "save the topic's records");
+    change_topics(NULL, MIRROR_PROMOTED);
+    AWAIT(has_note("source_still_written", "whatever their offsets"));
+}
+
+static void a_deny_rule_that_cannot_be_copied_blocks(void **state)
+{
+    enum { DENY = 2, LITERAL = 3 };
+    static struct kafka_describe_acls_response_acl acl;
+    static struct kafka_describe_acls_response_resource resource;
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+
+    acl = (struct kafka_describe_acls_response_acl){kafka_string("Group:x"), kafka_string("*"), ACL_READ, DENY};
+    resource = (struct kafka_describe_acls_response_resource){ACL_TOPIC, kafka_string("in"), LITERAL, &acl, 1};
+    groups.acls = &resource;
+    groups.n_acls = 1;
+    spec.sync_acls = true;
+    set_mirror_to(spec);
+    expect_blocked("acls_not_copied", "Group:x");
+}
+
+/* ---- retention ---- */
+
+static void a_local_retention_does_not_hide_unread_records(void **state)
+{
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+    char *key = TEXT("retention.ms");
+
+    source_set_config(input, key, "60000");
+    commit_at_source("slow", 2);
+    set_mirror(false);
+    AWAIT(reports("waiting", "records_will_expire", "will expire after the promotion"));
+    change_topics(NULL, MIRROR_PROMOTING);
+    spec.local_configs = &key;
+    spec.n_local_configs = 1;
+    set_mirror_to(spec);
+    AWAIT(reports("waiting", "records_will_expire", "will expire here within minutes"));
+    door_run(&d, 60000);
+    set_mirror(false); /* a change makes the partition check its retention at once */
+    door_run(&d, 2000);
+    set_mirror_to(spec);
+    AWAIT(reports("waiting", "records_will_expire", "2 to 9 of in-0, and this cluster's own retention has deleted"));
+    door_run(&d, LONG_ENOUGH_MS);
+    assert_int_equal(topic_here("in")->mirroring.state, MIRROR_PROMOTING);
+    source_delete_records(input->partitions[0], 10); /* now the promotion loses nothing */
+    AWAIT(is_open("in"));
+}
+
+static void a_retention_hold_protects_its_group_up_to_its_limit(void **state)
+{
+    source_set_config(input, "retention.ms", "5000");
+    source_set_config(input, "retention.hold.groups", "slow");
+    source_set_config(input, "retention.hold.max.bytes", "10");
+    commit_at_source("slow", 2);
+    commit_at_source("other", 2);
+    set_mirror(false);
+    AWAIT(reports("waiting", "records_will_expire", "retention.hold.max.bytes is exceeded"));
+    source_set_config(input, "retention.hold.max.bytes", "100000");
+    AWAIT(has_note("records_will_expire", "\"other\"") && !has_note("records_will_expire", "\"slow\""));
+    commit_at_source("other", 10);
+    change_topics(NULL, MIRROR_PROMOTING);
+    AWAIT(is_open("in"));
+    door_run(&d, LONG_ENOUGH_MS);
+    assert_true(partition_fsm_log_start(partition_here("in", 0)) <= 2);
+}
+
 /* ---- ownership ---- */
 
 static int check_name(const char *name, bool automatic)
@@ -289,6 +406,12 @@ static void only_changes_that_the_mirror_would_undo_are_refused(void **state)
     assert_int_equal(check_change("cleanup.policy", ""), 0);
     assert_int_equal(check_change("local.retention.ms", "5"), 0);
     assert_int_equal(check_change("deletion.protection", "true"), 0); /* Kafka has no such config */
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+    spec.paused = true;
+    set_mirror_to(spec);
+    assert_int_equal(check_change("retention.ms", "5"), 0);
+    assert_int_equal(check_change("cleanup.policy", "compact"), ERR_REFUSED);
+    set_mirror(false);
     change_topics(NULL, MIRROR_PROMOTED);
     assert_int_equal(check_change("retention.ms", "5"), 0);
 }
@@ -305,6 +428,13 @@ int main(int argc, char **argv)
         SCENE(a_topic_that_is_not_copied_blocks_only_the_whole_mirror),
         SCENE(unreadable_configs_stop_the_promotion),
         SCENE(numbers_out_of_range_become_the_nearest_allowed),
+        SCENE(another_cluster_at_the_address_blocks),
+        SCENE(an_unreachable_source_only_waits),
+        SCENE(a_batch_that_cannot_be_copied_blocks_until_the_source_deletes_it),
+        SCENE(a_truncation_is_still_reported_after_a_forced_promotion),
+        SCENE(a_deny_rule_that_cannot_be_copied_blocks),
+        SCENE(a_local_retention_does_not_hide_unread_records),
+        SCENE(a_retention_hold_protects_its_group_up_to_its_limit),
         SCENE(the_name_of_a_deleted_copy_stays_reserved),
         SCENE(only_changes_that_the_mirror_would_undo_are_refused),
     };

@@ -1,0 +1,19 @@
+/* What an operator should do about a stopped partition, and about an ACL that denies writes. The readiness report, the
+ * status and the findings all give this advice. */
+#ifndef CAIRN_SERVICE_MIRROR_REMEDIES_H
+#define CAIRN_SERVICE_MIRROR_REMEDIES_H
+
+#include "node/service/mirror/mirror_job.h"
+
+/* Deleting a mirrored topic purges it. So every remedy that deletes a topic begins with this. */
+#define MIRROR_SAVE_RECORDS "save the topic's records with \"cairn consume TOPIC --json\""
+
+/* @cause is a mirror_cause_name(). */
+void mirror_stop_remedy(const char *mirror, const char *cause, char *out, size_t size);
+
+/* A note "writes_denied" for each ACL of this cluster and each topic of @mirror that it closes to a user. It takes the
+ * topics that are @promoted, or else those that follow the source. */
+void mirror_list_denied_writes(const struct service *s, const struct metadata_mirror *mirror, bool promoted,
+                               void (*each)(void *data, const struct mirror_note *note), void *data);
+
+#endif
