@@ -6,7 +6,6 @@
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/topic_regex.h"
-#include "node/service/mirror/mirror_rules.h"
 
 static bool is_owned(const struct metadata_topic *t)
 {
@@ -81,6 +80,12 @@ static bool has_prefix(const char *key, const char *const *prefixes)
         prefixes++;
     }
     return *prefixes != NULL;
+}
+
+/* Kafka's cluster ids are 22 characters of base64. */
+bool mirror_source_is_cairn(const Cairn__Native__MirrorSpec *spec)
+{
+    return strlen(spec->source_cluster_id) == UUID_TEXT_SIZE - 1 && spec->source_cluster_id[8] == '-';
 }
 
 static bool is_copied(const Cairn__Native__MirrorSpec *spec, const char *key)

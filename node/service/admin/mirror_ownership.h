@@ -18,4 +18,6 @@ int mirror_check_config_changes(const struct metadata_topic *t, const struct met
 /* A default of the topic config @key for the whole cluster. */
 int mirror_check_new_default(const struct metadata_fsm *m, const char *key, const char *value, char *text) MUST_USE;
 
+bool mirror_source_is_cairn(const Cairn__Native__MirrorSpec *spec);
+
 #endif

@@ -9,9 +9,9 @@
 #include <xxhash.h>
 
 #include "node/fsm/metadata/queue_rules.h"
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/local_changes.h"
 #include "node/service/mirror/local_items.h"
-#include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "proto/kafka/kafka_error.h"

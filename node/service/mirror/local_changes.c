@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "node/service/mirror/mirror_rules.h"
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/mirror_sync.h"
 
 #define KEEP_MS 30000

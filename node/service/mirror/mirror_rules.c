@@ -139,12 +139,6 @@ bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result 
 
 /* ---- configs ----------------------------------------------------------------------------------------------------- */
 
-/* Kafka's cluster ids are 22 characters of base64. */
-bool mirror_source_is_cairn(const Cairn__Native__MirrorSpec *spec)
-{
-    return strlen(spec->source_cluster_id) == UUID_TEXT_SIZE - 1 && spec->source_cluster_id[8] == '-';
-}
-
 bool mirror_config_keeps_records(const char *key)
 {
     return strcmp(key, "cleanup.policy") == 0 || strstr(key, "retention.") != NULL ||

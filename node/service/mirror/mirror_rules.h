@@ -30,8 +30,6 @@ int mirror_select_groups(const Cairn__Native__MirrorSpec *spec, const char *cons
  * start at offset 0 here and retry every old failure. @why (ERRMSG_SIZE) says so. */
 bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, uint32_t version, char *why);
 
-bool mirror_source_is_cairn(const Cairn__Native__MirrorSpec *spec);
-
 enum mirror_config_verdict {
     MIRROR_CONFIG_COPIED,
     MIRROR_CONFIG_IGNORED, /* it means nothing here, and nobody has set it for this topic */

@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/mirror_rules.h"
 #include "node/service/service_view.h"
 
