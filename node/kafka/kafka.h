@@ -79,6 +79,9 @@ struct kafka_session {
     struct share_client shares;
     bool names_software;   /* in ApiVersions 3 or later */
     struct txn_client txn; /* see kafka_txn_note() */
+    /* See has_abandoned_member() in kafka_group_join.c. */
+    bool member_was_unknown;                        /* a Heartbeat has got UNKNOWN_MEMBER_ID */
+    char joined_member[CONSUMER_MEMBER_ID_MAX + 1]; /* the dynamic member of the last JoinGroup; "": none */
 };
 
 void kafka_session_init(struct kafka_session *session, struct service *service, const struct kafka_settings *settings,

@@ -11,6 +11,9 @@ static void beaten(struct service_groups *g)
     if (response.error_code == KAFKA_ERROR_UNKNOWN_MEMBER_ID && g->calls[0].op.u.heartbeat.group[0] == '\0') {
         response.error_code = KAFKA_ERROR_INVALID_GROUP_ID;
     }
+    if (response.error_code == KAFKA_ERROR_UNKNOWN_MEMBER_ID) {
+        kafka_group_request(g)->session->member_was_unknown = true;
+    }
     kafka_answer(kafka_group_request(g), &response);
 }
 

@@ -1,4 +1,6 @@
 /* JoinGroup. */
+#include <stdio.h>
+
 #include "node/kafka/kafka_group.h"
 #include "proto/kafka/messages/join_group.h"
 
@@ -16,6 +18,10 @@ static void joined(struct service_groups *g)
         response.leader = kafka_string("");
         kafka_answer(r, &response);
         return;
+    }
+    if (join->instance == NULL) {
+        snprintf(r->session->joined_member, sizeof r->session->joined_member, "%.*s", (int)response.member_id.length,
+                 response.member_id.data);
     }
     response.generation_id = join->generation;
     response.protocol_type = kafka_group_string(join->protocol_type_out);
@@ -36,11 +42,66 @@ static void joined(struct service_groups *g)
     kafka_answer(r, &response);
 }
 
+static int ask_join(struct kafka_request *r, const struct coordinator_join *join)
+{
+    struct service_groups *g = kafka_group_calls(r, 1, COORDINATOR_JOIN);
+
+    if (g == NULL) {
+        return ERR_NOMEM;
+    }
+    g->calls[0].op.u.join = *join;
+    kafka_group_ask(r, g, joined);
+    return 0;
+}
+
+/* kafkajs can act twice on one UNKNOWN_MEMBER_ID: it joins, forgets the member id that it has just got, and joins again.
+ * The group would wait for the forgotten member until its session expires. kafkajs does not name its software. */
+static bool has_abandoned_member(const struct kafka_session *session, const struct coordinator_join *join)
+{
+    return session->member_was_unknown && !session->names_software && session->joined_member[0] != '\0' &&
+           join->member[0] == '\0' && join->instance == NULL;
+}
+
+struct join_after_leave {
+    struct coordinator_leaver leaver;
+    struct coordinator_join join;
+};
+
+/* Whatever has kept the member from leaving, the join reports it or waits for the member as usual. */
+static void abandoned_member_left(struct service_groups *g)
+{
+    struct kafka_request *r = kafka_group_request(g);
+    const struct join_after_leave *next = container_of(g->calls[0].op.u.leave.members, struct join_after_leave, leaver);
+
+    r->cleanup(r);
+    r->cleanup = NULL;
+    if (r->session->closed || ask_join(r, &next->join) != 0) {
+        kafka_drop(r);
+    }
+}
+
+static int leave_and_join(struct kafka_request *r, const struct coordinator_join *join)
+{
+    struct join_after_leave *next = kafka_alloc(r, 1, sizeof *next);
+    const char *member = kafka_text(r, kafka_string(r->session->joined_member));
+    struct service_groups *g = kafka_group_calls(r, 1, COORDINATOR_LEAVE);
+
+    if (next == NULL || member == NULL || g == NULL) {
+        return ERR_NOMEM;
+    }
+    *next = (struct join_after_leave){{.member = member, .reason = "its connection joins as a new member"}, *join};
+    r->session->joined_member[0] = '\0';
+    g->calls[0].op.u.leave.group = join->group;
+    g->calls[0].op.u.leave.members = &next->leaver;
+    g->calls[0].op.u.leave.n_members = 1;
+    kafka_group_ask(r, g, abandoned_member_left);
+    return 0;
+}
+
 int kafka_join_group(struct kafka_request *r)
 {
     struct kafka_join_group_request m;
     struct coordinator_protocol *protocols;
-    struct service_groups *g;
     struct coordinator_join *join;
     bool ok = true;
     int rv = kafka_join_group_request_decode(&r->message, r->version, &r->arena, &m);
@@ -48,9 +109,9 @@ int kafka_join_group(struct kafka_request *r)
     if (rv != 0) {
         return rv;
     }
-    g = kafka_group_calls(r, 1, COORDINATOR_JOIN);
+    join = kafka_alloc(r, 1, sizeof *join);
     protocols = kafka_alloc(r, (size_t)m.protocols_count, sizeof *protocols);
-    if (g == NULL || protocols == NULL) {
+    if (join == NULL || protocols == NULL) {
         return ERR_NOMEM;
     }
     for (int32_t i = 0; i < m.protocols_count; i++) {
@@ -58,7 +119,7 @@ int kafka_join_group(struct kafka_request *r)
         protocols[i].metadata = m.protocols[i].metadata.data;
         protocols[i].size = (uint32_t)m.protocols[i].metadata.length;
     }
-    join = &g->calls[0].op.u.join;
+    *join = (struct coordinator_join){0};
     join->group = kafka_group_text(r, m.group_id, &ok);
     join->member = kafka_group_text(r, m.member_id, &ok);
     join->instance = kafka_group_optional(r, m.group_instance_id, &ok);
@@ -75,6 +136,5 @@ int kafka_join_group(struct kafka_request *r)
     if (!ok) {
         return ERR_NOMEM;
     }
-    kafka_group_ask(r, g, joined);
-    return 0;
+    return has_abandoned_member(r->session, join) ? leave_and_join(r, join) : ask_join(r, join);
 }

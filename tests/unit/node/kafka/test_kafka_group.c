@@ -317,6 +317,24 @@ static void a_client_may_hang_up_while_it_waits(void **state)
     assert_int_equal(r.error_code, 0);
 }
 
+/* As kafkajs does after it was removed from its group. */
+static void a_member_that_its_connection_has_abandoned_is_removed(void **state)
+{
+    char abandoned[CONSUMER_MEMBER_ID_MAX + 1];
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+    int32_t generation;
+    uint64_t begin_ms;
+
+    assert_int_equal(ask_heartbeat(&k, 3, "g", "removed", 1), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
+    generation = ask_join(5, "g", abandoned);
+    assert_int_equal(ask_sync(3, "g", abandoned, generation), 0);
+    begin_ms = sim_world_wall_ms(d.world);
+    generation = ask_join(5, "g", member);
+    assert_true(sim_world_wall_ms(d.world) - begin_ms < 5000); /* of simulated time; less than a session */
+    assert_int_equal(ask_sync(3, "g", member, generation), 0);
+    assert_int_equal(ask_heartbeat(&k, 3, "g", abandoned, generation), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
+}
+
 int main(void)
 {
 #define ONE(test) cmocka_unit_test_setup_teardown(test, open_one_node, close_nodes)
@@ -332,6 +350,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(another_node_is_not_the_coordinator, open_three_nodes, close_nodes),
         ONE(a_leave_gets_through_behind_a_parked_join),
         ONE(a_static_member_comes_back_under_its_instance),
+        ONE(a_member_that_its_connection_has_abandoned_is_removed),
         ONE(a_client_may_hang_up_while_it_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
