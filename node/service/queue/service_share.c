@@ -9,6 +9,7 @@
 #include "node/service/queue/share_window.h"
 
 #define KEY_SIZE (QUEUE_NAME_SIZE + CONSUMER_MEMBER_ID_MAX + 1)
+#define UNKNOWN_TOPIC_PAUSE_MS 100u
 #define SEATS_MAX (2 * SERVICE_PARTS_MAX)
 #define PATIENCE_MS 1000 /* of a fetch that does not wait for new records: for the disk, and for a commit */
 
@@ -55,6 +56,7 @@ struct share_run {
     bool enough; /* there is something to tell */
     struct queue_allowance allowance;
     struct timer timer;
+    struct timer pause; /* see must_pause() */
     uint32_t n;
     struct share_part parts[];
 };
@@ -67,6 +69,7 @@ static void run_free(struct share_run *run)
 {
     list_remove(&run->all);
     env_timer_stop(run->service->env, &run->timer);
+    env_timer_stop(run->service->env, &run->pause);
     for (uint32_t i = 0; i < run->n; i++) {
         queue_op_release(&run->parts[i].op);
     }
@@ -186,10 +189,36 @@ static void finish(struct share_run *run)
     run_free(run);
 }
 
+/* librdkafka repeats a fetch from a deleted topic without a pause, until its next heartbeat. So a response is delayed if
+ * it has nothing to tell but that. */
+static bool must_pause(const struct share_run *run)
+{
+    bool unknown = false;
+
+    for (const struct share_part *part = run->parts; part < run->parts + run->n; part++) {
+        if (part->op.n_taken > 0 || part->op.n_acks > 0 ||
+            (part->op.error != 0 && part->op.error != ERR_UNKNOWN_TOPIC)) {
+            return false;
+        }
+        unknown = unknown || part->op.error == ERR_UNKNOWN_TOPIC;
+    }
+    return unknown && run->request != NULL && run->request->max_wait_ms > 0 && !run->closes && !run->service->ending;
+}
+
+static void paused(struct timer *timer)
+{
+    finish(container_of(timer, struct share_run, pause));
+}
+
 static void release_one(struct share_run *run)
 {
     while (--run->pending == 0) {
-        if (++run->stage == STAGE_END) {
+        if (++run->stage == STAGE_END && must_pause(run)) {
+            hurry(run);
+            env_timer_start(run->service->env, &run->pause, MIN(run->request->max_wait_ms, UNKNOWN_TOPIC_PAUSE_MS));
+            return;
+        }
+        if (run->stage == STAGE_END) {
             finish(run);
             return;
         }
@@ -212,6 +241,7 @@ static struct share_run *run_new(struct share_session *session)
     memcpy(run->group, session->key, sizeof run->group);
     list_init(&run->link);
     timer_init(&run->timer, timed_out);
+    timer_init(&run->pause, paused);
     run->pending = 1;
     for (; run->n < session->n_seats; run->n++) {
         const struct seat *seat = &session->seats[run->n];

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "node/service/queue/share_window.h"
+#include "proto/kafka/kafka_error.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define LOCK_MS 30000 /* the default */
@@ -238,6 +239,18 @@ static void a_fetch_waits_for_its_minimum_of_bytes(void **state)
     assert_true(sim_world_now(d.world) - began_ns >= 9999 * SIM_MS);
 }
 
+static void a_fetch_from_a_deleted_topic_cannot_loop(void **state)
+{
+    assert_int_equal(member_poll(&m), 0);
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    door_run(&d, 1000);
+    member_send(&m);
+    assert_false(kafka_door_wait(&m.k, KAFKA_API_SHARE_FETCH, 2, &m.response, 50));
+    assert_true(kafka_door_wait(&m.k, KAFKA_API_SHARE_FETCH, 2, &m.response, 200));
+    assert_int_equal(m.response.responses[0].partitions[0].error_code, KAFKA_ERROR_UNKNOWN_TOPIC_ID);
+    member_send(&m); /* the connection closes during the pause */
+}
+
 static void only_the_first_batch_exceeds_max_bytes(void **state)
 {
     const struct kafka_share_fetch_response_partition *p;
@@ -299,6 +312,7 @@ int main(void)
         TEST(healthy_records_leave_a_poison_record_in_bulk),
         TEST(they_also_do_so_if_each_fetch_is_large),
         TEST(a_fetch_waits_for_its_minimum_of_bytes),
+        TEST(a_fetch_from_a_deleted_topic_cannot_loop),
         TEST(only_the_first_batch_exceeds_max_bytes),
         TEST(acquired_ranges_have_the_batch_size),
         TEST(contradictory_or_unknown_fields_are_refused),
