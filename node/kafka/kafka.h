@@ -80,7 +80,7 @@ struct kafka_session {
     bool names_software;   /* in ApiVersions 3 or later */
     struct txn_client txn; /* see kafka_txn_note() */
     /* See has_abandoned_member() in kafka_group_join.c. */
-    bool member_was_unknown;                        /* a Heartbeat has got UNKNOWN_MEMBER_ID */
+    bool member_was_unknown;                        /* a Heartbeat or JoinGroup has got UNKNOWN_MEMBER_ID */
     char joined_member[CONSUMER_MEMBER_ID_MAX + 1]; /* the dynamic member of the last JoinGroup; "": none */
 };
 

@@ -13,6 +13,9 @@ static void joined(struct service_groups *g)
     kafka_join_group_response_init(&response);
     response.error_code = kafka_group_error(join->request.error);
     response.member_id = join->member_out != NULL ? kafka_group_string(join->member_out) : kafka_string(join->member);
+    if (response.error_code == KAFKA_ERROR_UNKNOWN_MEMBER_ID) {
+        r->session->member_was_unknown = true;
+    }
     if (join->request.error != 0) {
         response.protocol_name = kafka_string(r->version >= 7 ? NULL : "");
         response.leader = kafka_string("");

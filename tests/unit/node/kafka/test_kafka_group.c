@@ -323,9 +323,12 @@ static void a_member_that_its_connection_has_abandoned_is_removed(void **state)
     char abandoned[CONSUMER_MEMBER_ID_MAX + 1];
     char member[CONSUMER_MEMBER_ID_MAX + 1];
     int32_t generation;
+    struct kafka_join_group_response refused;
     uint64_t begin_ms;
 
-    assert_int_equal(ask_heartbeat(&k, 3, "g", "removed", 1), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
+    ask_join_send(&k, 5, "g", "removed", NULL);
+    ask_join_wait(&k, 5, &refused);
+    assert_int_equal(refused.error_code, KAFKA_ERROR_UNKNOWN_MEMBER_ID);
     generation = ask_join(5, "g", abandoned);
     assert_int_equal(ask_sync(3, "g", abandoned, generation), 0);
     begin_ms = sim_world_wall_ms(d.world);
