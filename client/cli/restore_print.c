@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "client/cli/restore_notes.h"
 #include "proto/api/json_bytes.h"
 
 #define ROWS_MAX 20 /* of a table for people */
@@ -179,7 +180,7 @@ static void print_next_steps(const Cairn__Native__RestoreResponse *status)
     }
     printf("\nThe topics can be read. Writes, retention, compaction and retries stay off until you decide:\n"
            "  cairn restore finish    opens them for writing\n"
-           "  cairn restore cancel    deletes them\n");
+           "  cairn restore cancel    deletes them, and undoes the rest of the restore\n");
     if (expired > 0) {
         printf("After the finish, retention deletes %" PRIu64
                " record%s. To keep them, first raise retention.ms or retention.bytes with cairn topic alter.\n",
@@ -196,9 +197,14 @@ void restore_print_status(const struct cli *cli, const Cairn__Native__RestoreRes
     if (restore_problem(job)[0] != '\0') {
         printf("%s %s\n", job->phase == PHASE_FAILED ? "Cause:   " : "Waiting: ", escaped(restore_problem(job)));
     }
+    if (status->leaderless > 0) {
+        printf("Waiting:  %u restored partition%s no leader now: see \"cairn cluster check\"\n", status->leaderless,
+               status->leaderless == 1 ? " has" : "s have");
+    }
     if (status->n_topics > 0) {
         print_topics(cli, status, true);
     }
+    restore_print_missing_configs(status);
     if (job->phase == PHASE_READY) {
         print_next_steps(status);
     } else if (job->phase == PHASE_FAILED) {
@@ -283,6 +289,8 @@ json_t *restore_document(const Cairn__Native__RestoreResponse *r)
     }
     json_object_update_new(document, json_pack("{s:o, s:o, s:o, s:o}", "topics", topics, "points", points, "incomplete",
                                                gaps, "left_out", left_out));
+    json_object_set_new(document, "leaderless_partitions", number(r->leaderless));
+    restore_add_notes(document, r);
     if (r->error != 0) {
         json_text_set(document, "refusal", r->refusal);
     }

@@ -12,11 +12,10 @@ static_assert(CONTROL_PARTITIONS_MAX + CONTROL_RESTORABLE_PARTITIONS_MAX + METAD
               "each partition's leader is remembered");
 
 /* Replicas are spread evenly, so this node judges by its own memory. */
-int capacity_check(const struct control *c, uint32_t partitions, uint32_t replication, char *text)
+int control_check_capacity(const struct control *c, uint64_t partitions, uint64_t replicas, char *text)
 {
     const struct metadata_fsm *m = c->metadata;
     uint64_t total = (uint64_t)metadata_fsm_partition_count(m) + partitions;
-    uint64_t replicas = (uint64_t)partitions * replication;
     uint32_t nodes = metadata_fsm_nodes_staying(m);
     uint64_t bytes;
 

@@ -218,9 +218,6 @@ struct purge {
 
 void purge_tick(struct control *c, uint64_t now_ms);
 
-/* capacity.c: whether the cluster can hold so many more partitions. Errors, with @text: ERR_REFUSED. */
-int capacity_check(const struct control *c, uint32_t partitions, uint32_t replication, char *text) MUST_USE;
-
 /* ---- placement.c: nodes for new partitions ------------------------------------------------------------------- */
 
 /* What the nodes had when it was last counted, with the partitions that were placed since. */

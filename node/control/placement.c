@@ -288,7 +288,7 @@ static int check(const struct control *c, const char *name, uint32_t partitions,
                  replication, alive, n);
         return ERR_INVALID_REPLICAS;
     }
-    return capacity_check(c, partitions, replication, text);
+    return control_check_capacity(c, partitions, (uint64_t)partitions * replication, text);
 }
 
 int control_place_topic(struct control *c, const char *name, uint32_t partitions, uint32_t replication,
@@ -360,7 +360,8 @@ static int check_more(const struct control *c, const struct metadata_topic *t, u
                  t->replication, alive, n);
         return ERR_INVALID_REPLICAS;
     }
-    return capacity_check(c, total - t->n_partitions, t->replication, text);
+    return control_check_capacity(c, total - t->n_partitions, (uint64_t)(total - t->n_partitions) * t->replication,
+                                  text);
 }
 
 static Cairn__Command__MetadataCommand *more_new(const struct metadata_topic *t, uint32_t more)

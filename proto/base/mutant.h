@@ -258,6 +258,10 @@
     X(RESTORE_DROPS_DECIDED_OFFSETS, "a restore drops the offsets of a decided transaction")                           \
     X(RESTORE_TRUSTS_CLEANED, "a restore forgets aborted transactions whose records it has")                           \
     X(RESTORED_NOT_FROZEN, "retention runs before a restore is finished")                                              \
+    X(RESTORE_SKIPS_LIVE_RECORDS, "a restore skips a batch that reaches beyond the log start")                         \
+    X(RESTORE_WRITES_DELETED_RECORDS, "a restore writes the records that retention had deleted")                       \
+    X(IMPORT_SNAPSHOT_WITHOUT_INDEX, "the snapshots of a restored log do not say where its batches are")               \
+    X(RESTORE_CANCEL_KEEPS_SETTINGS, "a cancelled restore leaves its users and schemas behind")                        \
     X(RESTORED_MOVE_REPEATS, "a queue's move that had arrived is repeated after a restore")                            \
     X(RESTORED_ONCE_KEEPS_INDEX, "a restored once.by rule keeps the source's metadata index")                          \
     X(POINT_COMMITS_NOT_PAUSED, "transactions commit while a restore point is chosen")                                 \

@@ -15,6 +15,9 @@ struct full_copy {
 
 #define POINT_ROW_LOST (-1)
 
+/* A restore keeps the values of once.by in memory for as long as it skips batches. Beyond this many, it writes them. */
+#define POINT_SKIPPED_VALUES_MAX (1u << 20)
+
 struct point_row {
     uint64_t group;
     uint64_t index; /* the group is restored up to this entry; 0: the bucket has nothing of it */
@@ -26,6 +29,8 @@ struct point_row {
     struct full_copy copy; /* none: the packs begin with entry 1 */
     uint64_t first_pack;   /* the first point whose packs it needs; 0: it needs none */
     uint64_t pack_bytes;   /* of its blocks in these packs */
+    int64_t log_start;     /* a restore need not write the batches before this offset; 0 if it was ever compacted */
+    uint64_t live_bytes;   /* about what a replica keeps of it; 0: not known */
     /* For the source cluster. */
     uint64_t since;         /* all points from this one on have had the row. It never uses older objects */
     int64_t changed_age_ms; /* the age of the point @first_pack; POINT_ROW_LOST: an object that it needs is missing */
@@ -105,6 +110,8 @@ void point_free(struct point *point); /* with its arrays; NULL is allowed */
 
 const struct point_row *point_row(const struct point *point, uint64_t group);   /* NULL: it has none */
 const struct point_tier *point_tier(const struct point *point, uint64_t group); /* likewise */
+/* About what a restore writes for one replica of @group. @deduplicates: its topic has once.by. */
+uint64_t point_restore_bytes(const struct point *point, uint64_t group, bool deduplicates);
 
 Cairn__Bucket__TierRow *point_tier_encode(const struct point_tier *tier,
                                           Cairn__Bucket__TierRow *out);                /* returns @out */

@@ -1,6 +1,7 @@
 /* Decodes a restore point. */
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "proto/bucket/point.h"
 
@@ -36,6 +37,22 @@ const struct point_tier *point_tier(const struct point *point, uint64_t group)
         return NULL;
     }
     return bsearch(&group, point->tiers, point->n_tiers, sizeof *point->tiers, compare_group);
+}
+
+uint64_t point_restore_bytes(const struct point *point, uint64_t group, bool deduplicates)
+{
+    const struct point_row *row = point_row(point, group);
+    const struct point_tier *tier = point_tier(point, group);
+    int64_t skippable = deduplicates ? POINT_SKIPPED_VALUES_MAX : INT64_MAX;
+    uint64_t bytes = row == NULL ? 0 : row->copy.bytes + row->pack_bytes;
+
+    if (row != NULL && row->log_start > 0 && row->log_start <= skippable) {
+        bytes = MIN(bytes, row->live_bytes);
+    }
+    if (tier != NULL && tier->restore_from > 0 && tier->restore_from <= skippable) {
+        bytes = MIN(bytes, tier->restore_bytes);
+    }
+    return bytes;
 }
 
 int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer *footer, struct point **out)
@@ -90,12 +107,14 @@ static bool decode_row(const Cairn__Bucket__Row *message, uint64_t number, struc
         .fresh_ms = message->fresh_ms,
         .first_pack = message->first_pack,
         .pack_bytes = message->pack_bytes,
+        .log_start = message->log_start,
+        .live_bytes = message->live_bytes,
         .since = message->since,
         .changed_age_ms = message->changed_age_ms,
     };
     return full_copy_decode(message->copy, row->group, &row->copy) && row->copy.index <= row->index &&
            (row->first_pack == 0) == (row->copy.index == row->index) && row->first_pack <= number &&
-           row->since <= number && row->copy.last_part.name.point <= number;
+           row->since <= number && row->copy.last_part.name.point <= number && row->log_start >= 0;
 }
 
 bool point_tier_decode(const Cairn__Bucket__TierRow *message, struct point_tier *out)

@@ -53,6 +53,8 @@ static Cairn__Bucket__Row *encode_row(const struct point_row *row, struct body_m
     out->copy = full_copy_encode(&row->copy, &m->copies[i]);
     out->first_pack = row->first_pack;
     out->pack_bytes = row->pack_bytes;
+    out->log_start = row->log_start;
+    out->live_bytes = row->live_bytes;
     out->since = row->since;
     out->changed_age_ms = row->changed_age_ms;
     return out;

@@ -56,8 +56,9 @@ enum env_phase {
 /* ---- work on other threads ------------------------------------------------------------------------------------ */
 
 enum env_queue {
-    ENV_QUEUE_WRITER, /* one thread per loop: the shard log's flushes, in order */
-    ENV_QUEUE_POOL    /* a few shared threads: reads, file creation, compression */
+    ENV_QUEUE_WRITER,    /* one thread per loop: the shard log's flushes, in order */
+    ENV_QUEUE_POOL,      /* a few shared threads: reads, file creation, compression */
+    ENV_QUEUE_BACKGROUND /* shared threads with a low CPU priority, for long work that no client waits for */
 };
 
 /* The caller embeds it and keeps it until @done has run. @run runs on a worker thread: it may only make "worker" calls

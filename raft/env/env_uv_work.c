@@ -1,9 +1,13 @@
-/* Worker threads: one writer per loop, and a small pool for all loops. Finished work returns to its loop as a
+/* Worker threads: one writer per loop, and two small pools for all loops. Finished work returns to its loop as a
  * message. */
 #include <assert.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "raft/env/env_uv_impl.h"
+
+/* Such a thread gets about a tenth of a core that another one wants too. So it is slow under load, but never stops. */
+#define BACKGROUND_NICE 10
 
 /* Stored in env_work.impl. */
 struct work_impl {
@@ -20,6 +24,8 @@ struct env_uv_pool {
     struct work_impl *first;
     struct work_impl *last;
     bool stop;
+    bool is_background;
+    struct env_uv_pool *background; /* for ENV_QUEUE_BACKGROUND; NULL until it is needed */
     unsigned n_threads;
     pthread_t threads[ENV_UV_POOL_THREADS_MAX];
 };
@@ -90,7 +96,11 @@ void env_uv_writer_stop(struct env_uv_writer *writer)
 static void *pool_main(void *arg)
 {
     struct env_uv_pool *pool = arg;
-    pthread_setname_np(pthread_self(), "cairn-pool");
+    pthread_setname_np(pthread_self(), pool->is_background ? "cairn-low" : "cairn-pool");
+    if (pool->is_background) {
+        int niceness = nice(BACKGROUND_NICE); /* on Linux, it changes only this thread */
+        (void)niceness;
+    }
     pthread_mutex_lock(&pool->mutex);
     for (;;) {
         struct work_impl *impl = pool->first;
@@ -109,7 +119,9 @@ static void *pool_main(void *arg)
     return NULL;
 }
 
-int env_uv_pool_new(unsigned n_threads, struct env_uv_pool **out)
+static void pool_free(struct env_uv_pool *pool);
+
+static int pool_new(unsigned n_threads, bool is_background, struct env_uv_pool **out)
 {
     if (n_threads == 0) {
         n_threads = ENV_UV_POOL_THREADS_DEFAULT;
@@ -121,12 +133,13 @@ int env_uv_pool_new(unsigned n_threads, struct env_uv_pool **out)
     if (pool == NULL) {
         return ERR_NOMEM;
     }
+    pool->is_background = is_background;
     pthread_mutex_init(&pool->mutex, NULL);
     pthread_cond_init(&pool->cond, NULL);
     while (pool->n_threads < n_threads) {
         int rv = pthread_create(&pool->threads[pool->n_threads], NULL, pool_main, pool);
         if (rv != 0) {
-            env_uv_pool_free(pool);
+            pool_free(pool);
             return err_from_errno(rv);
         }
         pool->n_threads++;
@@ -135,7 +148,12 @@ int env_uv_pool_new(unsigned n_threads, struct env_uv_pool **out)
     return 0;
 }
 
-void env_uv_pool_free(struct env_uv_pool *pool)
+int env_uv_pool_new(unsigned n_threads, struct env_uv_pool **out)
+{
+    return pool_new(n_threads, false, out);
+}
+
+static void pool_free(struct env_uv_pool *pool)
 {
     pthread_mutex_lock(&pool->mutex);
     assert(pool->first == NULL);
@@ -148,6 +166,23 @@ void env_uv_pool_free(struct env_uv_pool *pool)
     pthread_cond_destroy(&pool->cond);
     pthread_mutex_destroy(&pool->mutex);
     free(pool);
+}
+
+void env_uv_pool_free(struct env_uv_pool *pool)
+{
+    if (pool->background != NULL) {
+        pool_free(pool->background);
+    }
+    pool_free(pool);
+}
+
+/* Returns @pool itself if no more threads can be started. */
+static struct env_uv_pool *background_of(struct env_uv_pool *pool)
+{
+    pthread_mutex_lock(&pool->mutex);
+    bool exists = pool->background != NULL || pool_new(pool->n_threads, true, &pool->background) == 0;
+    pthread_mutex_unlock(&pool->mutex);
+    return exists ? pool->background : pool;
 }
 
 static void pool_submit(struct env_uv_pool *pool, struct work_impl *impl)
@@ -172,8 +207,8 @@ void env_uv_work(struct env *env, enum env_queue queue, struct env_work *work)
     impl->e = e;
     impl->message.run = NULL;
     e->work_outstanding++;
-    if (queue == ENV_QUEUE_POOL) {
-        pool_submit(e->pool, impl);
+    if (queue != ENV_QUEUE_WRITER) {
+        pool_submit(queue == ENV_QUEUE_POOL ? e->pool : background_of(e->pool), impl);
         return;
     }
     assert(e->has_writer);

@@ -349,7 +349,8 @@ static void on_read(struct group_io *io, int status)
 int group_export_read(struct group_export *x, struct object_writer *writer, uint64_t max_bytes)
 {
     int rv = advance(x);
-    uint64_t n = x->end - x->at;
+    uint64_t left = x->end - x->at;
+    uint64_t n = x->read_entries_max != 0 && x->read_entries_max < left ? x->read_entries_max : left;
 
     assert(x->io == NULL && x->stage != EXPORT_CLOSED);
     if (rv != 0 || x->stage == EXPORT_FINISHED) {

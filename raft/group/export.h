@@ -24,7 +24,8 @@ struct group_export {
     enum export_stage stage;
     uint64_t index; /* of the last Raft entry that was read, or that the export begins after */
     uint64_t term;
-    uint64_t bytes; /* given to writers */
+    uint64_t bytes;            /* given to writers */
+    uint32_t read_entries_max; /* may be set before each read; 0: as many as possible */
 
     /* private */
     struct group *group; /* NULL: it was closed */

@@ -5,10 +5,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
 
 #define UNFINISHED_VOTE UINT64_MAX /* no replica has this id */
+#define SNAPSHOT_SHARE 16          /* snapshots are this part of the log apart, and take at most this part of it */
 
 bool import_is_unfinished(const struct wal_group_info *info)
 {
@@ -166,6 +168,9 @@ static int take_head(struct group_import *import, struct entry **entry, uint64_t
     }
     head.at.first = 1;
     head.meta.config = import->founders;
+    import->config_index = head.meta.config_index;
+    import->snapshot_index = import->index;
+    import->snapshot_bytes = head.at.bytes;
     rv = replace(entry, state_head_entry(&head));
     return rv != 0 ? rv : continue_at(import, import->log, import->index + 1);
 }
@@ -258,6 +263,8 @@ static int add_entries(struct group_import *import, const struct import_piece *p
         if (rv != 0) {
             return rv;
         }
+        import->log_bytes += entry_log_bytes((*entry)->length);
+        import->new_bytes += entry_log_bytes((*entry)->length);
     }
     return append(import, import->log, piece->entries, piece->n);
 }
@@ -312,30 +319,89 @@ static int append_state(struct group_import *import, struct entry *entry)
     return rv;
 }
 
-int import_snapshot(struct group_import *import, const uint8_t *state, size_t size)
+/* @bytes are cut into entries of at most @piece_size bytes. An outline's entries begin with the index that it follows.
+ */
+static int append_pieces(struct group_import *import, uint8_t kind, const uint8_t *bytes, size_t size,
+                         size_t piece_size)
 {
-    struct state_head head = {
-        .at = {.index = import->index, .term = import->term, .first = 1, .bytes = size},
-        .meta = {.index = import->index, .term = import->term, .config = import->founders, .config_index = 1},
-        .time_ms = import->time_ms,
-    };
-    int rv = create_side(import, import->group | GROUP_STATE_LOG, 0, 0);
+    size_t prefix_size = kind == STATE_OUTLINE ? sizeof(uint64_t) : 0;
+    int rv = 0;
 
-    for (size_t at = 0; at < size && rv == 0; at += SNAPSHOT_PART_BYTES) {
-        size_t n = MIN(size - at, SNAPSHOT_PART_BYTES);
-        struct buf *buf = buf_new(NULL, n);
+    for (size_t at = 0; (at == 0 || at < size) && rv == 0; at += piece_size) {
+        size_t n = MIN(size - at, piece_size);
+        struct buf *buf = buf_new(NULL, prefix_size + n);
+        struct writer w;
         if (buf == NULL) {
             return ERR_NOMEM;
         }
-        memcpy(buf->data, state + at, n);
-        rv = append_state(import, entry_new(STATE_PART, buf, buf->data, (uint32_t)n));
+        writer_init(&w, buf->data, prefix_size + n);
+        if (kind == STATE_OUTLINE) {
+            writer_u64(&w, import->snapshot_index);
+        }
+        writer_bytes(&w, bytes + at, n);
+        rv = append_state(import, entry_new(kind, buf, buf->data, (uint32_t)w.position));
         buf_release(buf);
-        head.at.parts++;
     }
+    return rv;
+}
+
+/* The state after the last entry. @head gets what its head must say. */
+static int append_parts(struct group_import *import, const uint8_t *state, size_t size, struct state_head *head)
+{
+    uint64_t id = import->group | GROUP_STATE_LOG;
+    int rv = info_of(import->side).group == id ? 0 : create_side(import, id, 0, 0);
+
+    *head = (struct state_head){
+        .at = {.index = import->index, .term = import->term, .bytes = size},
+        .meta = {.index = import->index, .term = import->term, .config = import->founders},
+        .time_ms = import->time_ms,
+    };
+    head->at.first = info_of(import->side).last_index + 1;
+    head->at.parts = (uint32_t)((size + SNAPSHOT_PART_BYTES - 1) / SNAPSHOT_PART_BYTES);
+    head->meta.config_index = MAX(import->config_index, 1);
+    return rv != 0 ? rv : append_pieces(import, STATE_PART, state, size, SNAPSHOT_PART_BYTES);
+}
+
+static int append_head(struct group_import *import, const struct state_head *head)
+{
+    import->snapshot_index = head->at.index;
+    import->snapshot_bytes = head->at.bytes;
+    import->new_bytes = 0;
+    return append_state(import, state_head_entry(head));
+}
+
+int import_snapshot(struct group_import *import, const uint8_t *state, size_t size)
+{
+    struct state_head head;
+    int rv = append_parts(import, state, size, &head);
+
     if (rv == 0) {
-        rv = append_state(import, state_head_entry(&head));
+        rv = append_head(import, &head);
     }
     return rv != 0 ? rv : continue_at(import, import->log, import->index + 1);
+}
+
+/* ---- snapshots within the log. Retention can cut it only at one of them ---- */
+
+bool import_wants_snapshot(const struct group_import *import, bool is_last)
+{
+    uint64_t least_bytes = import->host->params.snapshots.min_bytes;
+
+    least_bytes = least_bytes != 0 ? least_bytes : GROUP_SNAPSHOT_MIN_BYTES;
+    least_bytes = is_last ? least_bytes / SNAPSHOT_SHARE : MAX(least_bytes, import->log_bytes / SNAPSHOT_SHARE);
+    return import->new_bytes > MAX(least_bytes, import->snapshot_bytes * SNAPSHOT_SHARE);
+}
+
+int import_later_snapshot(struct group_import *import, const uint8_t *state, size_t size, const uint8_t *outline,
+                          size_t outline_size, size_t item_size)
+{
+    struct state_head head;
+    int rv = append_parts(import, state, size, &head);
+
+    if (rv == 0) {
+        rv = append_pieces(import, STATE_OUTLINE, outline, outline_size, GROUP_OUTLINE_BYTES / item_size * item_size);
+    }
+    return rv != 0 ? rv : append_head(import, &head);
 }
 
 int import_sync(struct group_import *import, bool finish, void (*done)(void *data), void *data)

@@ -18,12 +18,17 @@ struct group_import {
     uint64_t index;
     uint64_t term;
     int64_t time_ms;
+    uint64_t snapshot_index; /* of the newest snapshot; 0: there is none */
 
     /* private */
     struct group_host *host;
     struct wal_group *log;
     struct wal_group *side; /* the state log, extract log or sealed file that is being written */
     uint32_t n_sealed;
+    uint64_t config_index;   /* of the source's snapshot; 0: none was added */
+    uint64_t snapshot_bytes; /* of the state in the newest snapshot */
+    uint64_t log_bytes;      /* of all entries that were added, ... */
+    uint64_t new_bytes;      /* ... and of those after that snapshot */
 };
 
 enum import_log { IMPORT_STATE, IMPORT_EXTRACT, IMPORT_SEALED, IMPORT_ENTRIES };
@@ -48,6 +53,12 @@ int import_add(struct group_import *import, const struct import_piece *piece) MU
 int import_skip(struct group_import *import, const struct import_piece *piece) MUST_USE;
 /* Adds the encoded @state after all that was skipped, as the snapshot with which the log begins. Errors: ERR_NOMEM. */
 int import_snapshot(struct group_import *import, const uint8_t *state, size_t size) MUST_USE;
+/* Whether enough was added for another snapshot, by the rules of a running group. @is_last: no more will be added. */
+bool import_wants_snapshot(const struct group_import *import, bool is_last);
+/* Adds the @state after the last entry, and the outline of the entries after import->snapshot_index, which has items of
+ * @item_size bytes. The replica then need not read these entries when it starts. Errors: ERR_NOMEM. */
+int import_later_snapshot(struct group_import *import, const uint8_t *state, size_t size, const uint8_t *outline,
+                          size_t outline_size, size_t item_size) MUST_USE;
 /* @done runs when all that was added is durable. With @finish, the replica can then be resumed. Errors: ERR_NOMEM. */
 int import_sync(struct group_import *import, bool finish, void (*done)(void *data), void *data) MUST_USE;
 

@@ -46,6 +46,7 @@ foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
              backup_directory backup_clone queues mirror_commands mirror_credentials mirror_reverse mirror_reverse_keeps_history
              restore tiered_readers
+             restore_settings
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate
              start_orders start_deaths grow grow_from_one rolling_restart wiped_disk second_cluster recreate group_failover bad_input schema_limits schema_import schema_numbers config_errors examples exactly_once command
              record_files command_no_majority small_log keep_less many_commits full_log deaf_readers flood bombs)
@@ -58,7 +59,7 @@ foreach(name trial every_right logins quotas report_then_enforce grow_and_shrink
              compaction rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged
              listed_alone rotten_before_compaction metadata_damaged
              two_nodes_lost two_disks_lost replacement_has_joined several_at_once new_addresses restore_partial
-             mirror_stopped mirror_sync mirror_hidden_groups)
+             mirror_stopped mirror_sync mirror_hidden_groups restore_space)
     add_test(NAME integration_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py --build-dir ${CMAKE_BINARY_DIR} --test ${name})
     set_tests_properties(integration_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 300)

@@ -37,6 +37,7 @@ import operating  # noqa: E402
 import queues  # noqa: E402
 import record_files  # noqa: E402
 import restore  # noqa: E402
+import restore_limits  # noqa: E402
 import retention  # noqa: E402
 import schemas  # noqa: E402
 import racks  # noqa: E402
@@ -55,6 +56,7 @@ for module in (faults, formation, members, topics, groups, bad_input, configurat
                balance, load_balance, compaction, monitoring, operating, record_files, schemas, transactions):
     TESTS.update(module.TESTS)
 TESTS.update(mirrors.TESTS, **restore.TESTS)
+TESTS.update(restore_limits.TESTS)
 TESTS.update(mirror_reverse.TESTS)
 TESTS.update(mirror_sync.TESTS)
 TESTS.update(backup.TESTS)

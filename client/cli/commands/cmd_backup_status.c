@@ -106,6 +106,9 @@ static void print_status(const struct cli *cli, const Status *s)
         print_time(s, s->last_error_ms);
         printf(": %s\n", escaped(s->last_error));
     }
+    if (s->too_large[0] != '\0') {
+        printf("%-23sin an empty cluster like this one, %s\n", "Too large to restore:", escaped(s->too_large));
+    }
     if (s->n_missing > 0) {
         printf("%-23s%" PRIu64 ", such as %s\n", "Missing objects:", s->missing_objects, escaped(s->missing[0]));
     }

@@ -4,6 +4,7 @@
 #include <sys/random.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/restore_notes.h"
 #include "client/cli/restore_print.h"
 #include "client/cli/times.h"
 #include "proto/native/merge.h"
@@ -74,6 +75,12 @@ static void tell_how_to_follow(void *arg)
     stop_text(". The restore goes on: see cairn restore status");
 }
 
+/* A node may have died since the job became ready. */
+static bool is_running(const Response *status, uint64_t id)
+{
+    return status->job != NULL && status->job->id == id && (status->job->phase < PHASE_READY || status->leaderless > 0);
+}
+
 /* Replaces *@status by newer ones, until the job with @id no longer runs. */
 static int follow(struct cli *cli, uint64_t id, Response **status)
 {
@@ -83,7 +90,7 @@ static int follow(struct cli *cli, uint64_t id, Response **status)
 
     cli_on_stop(0, tell_how_to_follow, NULL);
     (void)fflush(stdout);
-    while (rv == EXIT_OK && (*status)->job != NULL && (*status)->job->id == id && (*status)->job->phase < PHASE_READY) {
+    while (rv == EXIT_OK && is_running(*status, id)) {
         Response *newer;
         draw(cli, &f, (*status)->job);
         (void)poll(NULL, 0, pause_ms);
@@ -115,6 +122,7 @@ static int show(struct cli *cli, Response *status, bool wait)
     } else if (rv == EXIT_OK) {
         printf("No restore is in progress.\n");
     }
+    restore_print_warnings(status);
     if (rv == EXIT_OK && status->job != NULL && status->job->phase == PHASE_FAILED) {
         (void)fflush(stdout);
         (void)fprintf(stderr, "cairn: the restore has failed: %s\n", escaped(status->job->problem));
@@ -152,7 +160,7 @@ static const struct arg start_table[] = {
     {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
      "accept an incomplete point, in which some partitions are older or empty"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
-     "only list restore points and sizes, and check that the restore can start"},
+     "only list restore points and sizes, and check that the restore would succeed"},
     {"list", 0, ARG_U32, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
     {"no-wait", 0, ARG_FLAG, offsetof(struct start_args, no_wait), NULL, "return as soon as the restore has started"},
     {"cluster", 0, ARG_TEXT, offsetof(struct start_args, cluster), "ID",
@@ -227,6 +235,7 @@ static int end_without_job(const struct cli *cli, Response *plan, bool dry_run)
     if (cli->json && plan->job != NULL) {
         json_print(restore_document(plan));
     } else if (!cli->json && rv == EXIT_OK) {
+        restore_print_missing_configs(plan);
         printf("\nNothing was changed. To restore, repeat the command without --dry-run.\n");
     }
     if (rv != EXIT_OK) {
@@ -264,6 +273,7 @@ static int run_start(struct cli *cli, const struct command *command, int argc, c
     if (!cli->json && plan->job != NULL) {
         restore_print_plan(cli, plan);
     }
+    restore_print_warnings(plan);
     if (plan->error != 0 || args.dry_run) {
         return end_without_job(cli, plan, args.dry_run);
     }
@@ -322,20 +332,54 @@ const struct command command_restore_status = {
 
 struct end_args {
     bool yes;
+    bool keep_settings;
 };
 
 static const struct arg finish_table[] = {{0}};
 static const struct arg cancel_table[] = {
     {"yes", 'y', ARG_FLAG, offsetof(struct end_args, yes), NULL, "do not ask for confirmation"},
+    {"keep-settings", 0, ARG_FLAG, offsetof(struct end_args, keep_settings), NULL,
+     "keep the restored schemas, users, ACLs, quotas and group configs"},
     {0},
 };
+
+/* @before: the status of the job that has ended. */
+static void print_finished(const struct cli *cli, const Response *before)
+{
+    if (cli->json) {
+        json_t *document = json_pack("{s:s}", "state", "finished");
+        restore_add_notes(document, before);
+        json_print(document);
+    } else {
+        printf("Finished the restore: its topics accept writes. Restart their producers and consumers.\n");
+        restore_print_missing_configs(before);
+    }
+    restore_print_warnings(before);
+}
+
+static void print_cancelled(const struct cli *cli, const Response *before, bool settings_removed)
+{
+    bool had_settings = before->job != NULL && before->job->spec->n_topics == 0;
+
+    if (cli->json) {
+        json_print(json_pack("{s:s, s:b}", "state", "cancelled", "settings_kept", had_settings && !settings_removed));
+        return;
+    }
+    printf("Cancelled the restore, and deleted its topics.\n");
+    if (had_settings) {
+        printf("The schemas, users, ACLs, quotas and group configs that it has brought %s.\n",
+               settings_removed ? "were removed, except for those that were changed since" : "are still there");
+    }
+}
 
 static int run_end(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     Request request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
     bool finish = command == &command_restore_finish;
     struct end_args args = {0};
+    Response *before = NULL;
     Response *response;
+    Request status = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
     int rv = cli_begin(cli, command, argc, argv, &args, NULL, NULL);
 
     if (rv >= 0) {
@@ -343,6 +387,7 @@ static int run_end(struct cli *cli, const struct command *command, int argc, cha
     }
     request.action =
         finish ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL;
+    request.keep_settings = args.keep_settings;
     rv = EXIT_OK;
     if (!finish) {
         cli_limit(0);
@@ -350,19 +395,22 @@ static int run_end(struct cli *cli, const struct command *command, int argc, cha
         cli_answered(cli);
     }
     if (rv == EXIT_OK) {
-        rv = ask(cli, &request, &response);
+        rv = ask(cli, &status, &before);
     }
     if (rv != EXIT_OK) {
         return rv;
     }
-    message_free(response);
-    if (cli->json) {
-        json_print(json_pack("{s:s}", "state", finish ? "finished" : "cancelled"));
-    } else {
-        printf("%s\n", finish ? "Finished the restore: its topics accept writes. Restart their producers and consumers."
-                              : "Cancelled the restore, and deleted its topics.");
+    rv = ask(cli, &request, &response);
+    if (rv == EXIT_OK) {
+        if (finish) {
+            print_finished(cli, before);
+        } else {
+            print_cancelled(cli, before, response->settings_removed);
+        }
+        message_free(response);
     }
-    return EXIT_OK;
+    message_free(before);
+    return rv;
 }
 
 const struct command command_restore_finish = {
@@ -376,9 +424,10 @@ const struct command command_restore_finish = {
 
 const struct command command_restore_cancel = {
     .name = "restore cancel",
-    .summary = "Stop a restore, and delete the topics that it has created",
+    .summary = "Stop a restore, and remove the topics and settings that it has brought",
     .examples = "  cairn restore cancel\n",
-    .notes = "Restored schemas, users, ACLs, quotas and group configs stay. The backup is not changed.",
+    .notes = "It removes the restored schemas, users, ACLs, quotas and group configs, unless they were changed since. "
+             "The backup is not changed.",
     .args = cancel_table,
     .run = run_end,
 };

@@ -9,8 +9,6 @@
 #include "proto/base/mutant.h"
 #include "proto/native/state.pb-c.h"
 
-#define PACKED_MAX 4096 /* bytes of an item that access_check() accepts */
-
 /* ---- the order of each table. Items that compare as equal replace each other. ------------------------------------ */
 
 static int order(uint32_t a, uint32_t b)
@@ -115,9 +113,9 @@ const Quota *access_quota(const struct access *a, const char *user, const char *
 
 /* ---- changing ---------------------------------------------------------------------------------------------------- */
 
-static size_t pack(const ProtobufCMessage *item, uint8_t out[PACKED_MAX])
+static size_t pack(const ProtobufCMessage *item, uint8_t out[ACCESS_ITEM_PACKED_MAX])
 {
-    assert(protobuf_c_message_get_packed_size(item) <= PACKED_MAX);
+    assert(protobuf_c_message_get_packed_size(item) <= ACCESS_ITEM_PACKED_MAX);
     return protobuf_c_message_pack(item, out);
 }
 
@@ -138,7 +136,7 @@ static bool drop(struct access *a, enum access_table table, const ProtobufCMessa
 static int put(struct access *a, enum access_table table, const ProtobufCMessage *item)
 {
     struct access_list *list = &a->tables[table];
-    uint8_t bytes[PACKED_MAX];
+    uint8_t bytes[ACCESS_ITEM_PACKED_MAX];
     ProtobufCMessage *copy;
     size_t at;
 
@@ -223,7 +221,7 @@ void access_close(struct access *a)
 
 uint32_t access_digest(const struct access *a, uint32_t crc)
 {
-    uint8_t bytes[PACKED_MAX];
+    uint8_t bytes[ACCESS_ITEM_PACKED_MAX];
 
     for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
         for (size_t i = 0; i < a->tables[table].n; i++) {

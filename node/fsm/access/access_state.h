@@ -11,6 +11,7 @@
 
 #define ACCESS_ITEMS_MAX 100000u /* in each table */
 #define ACCESS_SECRET_SIZE 32
+#define ACCESS_ITEM_PACKED_MAX 4096 /* bytes of an item that access_check() accepts */
 
 struct access_list {
     ProtobufCMessage **items;

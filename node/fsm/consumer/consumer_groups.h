@@ -20,6 +20,10 @@ struct consumer_groups;
 struct txns;
 extern const struct fsm_kind consumer_groups_kind;
 
+/* The import round of an offset in a restored copy of a topic that the group also has the original of. A consumer that
+ * asks for the partition gets it. But it is not listed, and so is no lag, until the group commits there. */
+#define CONSUMER_ROUND_UNLISTED UINT64_MAX
+
 struct consumer_offset {
     struct uuid topic;
     int32_t partition;
@@ -79,6 +83,9 @@ const struct consumer_offset *consumer_groups_offset(const struct saved_group *g
                                                      int32_t partition);
 /* Iterate over the offsets of @g: pass NULL first, then the previous result. Returns NULL at the end. */
 const struct consumer_offset *consumer_groups_offset_next(const struct saved_group *g,
+                                                          const struct consumer_offset *previous);
+/* The same, without the offsets of CONSUMER_ROUND_UNLISTED. */
+const struct consumer_offset *consumer_groups_listed_next(const struct saved_group *g,
                                                           const struct consumer_offset *previous);
 
 /* Whether an open transaction commits an offset of this partition, or, with @topic NULL, any offset of the group. */

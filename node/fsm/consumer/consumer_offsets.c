@@ -430,6 +430,17 @@ const struct consumer_offset *consumer_groups_offset_next(const struct saved_gro
     return o == NULL ? NULL : &o->offset;
 }
 
+const struct consumer_offset *consumer_groups_listed_next(const struct saved_group *g,
+                                                          const struct consumer_offset *previous)
+{
+    const struct consumer_offset *o = consumer_groups_offset_next(g, previous);
+
+    while (o != NULL && o->import_round == CONSUMER_ROUND_UNLISTED) {
+        o = consumer_groups_offset_next(g, o);
+    }
+    return o;
+}
+
 uint32_t groups_digest_offsets(const struct saved_item *item)
 {
     uint32_t sum = 0;

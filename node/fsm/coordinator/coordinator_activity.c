@@ -10,12 +10,12 @@ static void fill_saved(const struct consumer_groups *fsm, const struct saved_gro
     const struct consumer_offset *o = NULL;
     int64_t to_wall_ms = consumer_groups_entry_time(fsm) - consumer_groups_time(fsm);
 
-    for (uint32_t i = 0; i < f->n_parts && (o = consumer_groups_offset_next(saved, o)) != NULL; i++) {
+    for (uint32_t i = 0; i < f->n_parts && (o = consumer_groups_listed_next(saved, o)) != NULL; i++) {
         f->parts[i].jump = o->jump;
         f->parts[i].jump.at_ms += to_wall_ms;
         a->commit_stamp = MAX(a->commit_stamp, o->commit_ms);
     }
-    a->commits_alone = saved->n_offsets > 0 && (!f->by_members || a->commit_stamp > saved->empty_since_ms);
+    a->commits_alone = f->n_parts > 0 && (!f->by_members || a->commit_stamp > saved->empty_since_ms);
     a->active_ms = MAX(a->commit_stamp, saved->empty_since_ms) + to_wall_ms;
     a->losses = blob_acquire(saved->losses);
 }

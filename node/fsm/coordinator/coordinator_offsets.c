@@ -328,7 +328,7 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
             coordinator_answer(c, NULL, &f->request, ERR_NOMEM);
             return;
         }
-        while ((o = consumer_groups_offset_next(saved, o)) != NULL) {
+        while ((o = consumer_groups_listed_next(saved, o)) != NULL) {
             f->parts[f->n_parts] = (struct coordinator_part){.topic = o->topic, .partition = o->partition};
             fill_part(&f->parts[f->n_parts++], o);
         }

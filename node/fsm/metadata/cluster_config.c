@@ -297,6 +297,13 @@ static void note_change(struct cluster_configs *c, const char *key, uint64_t rev
     c->recent_next = (at + 1) % CLUSTER_CONFIG_RECENT;
 }
 
+const char *cluster_config_of_key(const struct metadata_fsm *m, const char *key)
+{
+    const struct config_item *item = find_item(&m->configs, key);
+
+    return item != NULL ? item->setting.value : NULL;
+}
+
 int cluster_configs_change(struct metadata_fsm *m, Cairn__Command__Setting *const *settings, size_t n,
                            uint64_t revision)
 {

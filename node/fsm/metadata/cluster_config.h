@@ -38,6 +38,7 @@ extern const struct cluster_config_row cluster_config_rows[CLUSTER_CONFIGS];
 int64_t cluster_config_number(const struct metadata_fsm *m, enum cluster_config id); /* booleans: 0 or 1 */
 const char *cluster_config_text(const struct metadata_fsm *m, enum cluster_config id);
 const char *cluster_config_if_set(const struct metadata_fsm *m, enum cluster_config id); /* NULL: it is not set */
+const char *cluster_config_of_key(const struct metadata_fsm *m, const char *key);        /* likewise */
 /* The default that was set for the topic config @key. NULL: none was. */
 const char *cluster_config_topic_default(const struct metadata_fsm *m, const char *key);
 /* For a key with a '*': the value that was set for @name. NULL: none was. */

@@ -332,6 +332,9 @@ int metadata_apply_issue_metadata_replica(struct metadata_fsm *m, const Cairn__C
 static int apply_command(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *c, uint64_t index,
                          struct metadata_reply *reply)
 {
+    if (c->restore_job != 0) {
+        return restore_undo_apply(m, c, index, reply);
+    }
     switch (c->kind_case) {
 #define X(NAME, name, since)                                                                                           \
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_##NAME:                                                                \

@@ -56,6 +56,10 @@ void restore_job_free(struct metadata_fsm *m)
 
     if (job != NULL) {
         cairn__native__restore_spec__free_unpacked(job->spec, NULL);
+        for (size_t i = 0; i < job->n_undo; i++) {
+            cairn__native__restore_undo__free_unpacked(job->undo[i], NULL);
+        }
+        free((void *)job->undo);
         free(job->groups);
         free(job->source_groups);
         free(job);
@@ -211,6 +215,18 @@ static int start(struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec,
     return add_job(m, index, spec);
 }
 
+/* reply->value is 1 if no settings of the job stay. */
+static int cancel(struct metadata_fsm *m, const Cairn__Native__ChangeRestore *c, uint64_t index,
+                  struct metadata_reply *reply)
+{
+    bool removes_settings = m->restore_job->spec->undoable && !c->keep_settings;
+    int rv = removes_settings && !MUTANT(RESTORE_CANCEL_KEEPS_SETTINGS) ? restore_undo_all(m, index) : 0;
+
+    reply->value = removes_settings;
+    restore_job_free(m);
+    return rv != 0 ? rv : metadata_purge_restored_topics(m, c->id);
+}
+
 int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
                                   uint64_t index, struct metadata_reply *reply)
 {
@@ -233,7 +249,10 @@ int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__
         }
         return 0;
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_SUBJECT:
-        return is_in_phase(m, c->id, RESTORE_PREPARING, reply) ? registry_merge(m, c->subject, index, reply) : 0;
+        if (!is_in_phase(m, c->id, RESTORE_PREPARING, reply)) {
+            return 0;
+        }
+        return restore_undo_merge_subject(m, c->subject, index, reply);
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH:
         if (m->restore_job->phase == RESTORE_READY) {
             restore_job_free(m);
@@ -243,8 +262,7 @@ int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__
         }
         return 0;
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL:
-        restore_job_free(m);
-        return metadata_purge_restored_topics(m, c->id);
+        return cancel(m, c, index, reply);
     default:
         metadata_refuse(reply, ERR_INVALID, "not a known change of a restore");
         return 0;
@@ -277,17 +295,26 @@ Cairn__Native__RestoreJob *restore_job_encode(const struct restore_job *job, str
     return &out->job;
 }
 
-int restore_job_put(const struct metadata_fsm *m, struct snapshot *s)
+/* Item 0 is the job, and its undo records follow. */
+int restore_job_put(const struct metadata_fsm *m, struct snapshot *s, bool *done)
 {
     Cairn__State__MetadataItem item = CAIRN__STATE__METADATA_ITEM__INIT;
     struct restore_job_message message;
 
-    if (m->restore_job == NULL) {
+    *done = m->restore_job == NULL || s->i > m->restore_job->n_undo;
+    if (*done) {
         return 0;
     }
-    item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_JOB;
-    item.restore_job = restore_job_encode(m->restore_job, &message);
-    return snapshot_put(s, &item.base);
+    if (s->i == 0) {
+        item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_JOB;
+        item.restore_job = restore_job_encode(m->restore_job, &message);
+    } else {
+        item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_UNDO;
+        item.restore_undo = m->restore_job->undo[s->i - 1];
+    }
+    int rv = snapshot_put(s, &item.base);
+    s->i += rv == 0;
+    return rv;
 }
 
 int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *from)
@@ -332,6 +359,9 @@ uint32_t restore_job_digest(const struct metadata_fsm *m, uint32_t crc)
 
     if (m->restore_job != NULL) {
         cairn__native__restore_job__pack_to_buffer(restore_job_encode(m->restore_job, &message), &digest.base);
+        for (size_t i = 0; i < m->restore_job->n_undo; i++) {
+            cairn__native__restore_undo__pack_to_buffer(m->restore_job->undo[i], &digest.base);
+        }
     }
     return digest.crc;
 }

@@ -44,6 +44,8 @@ struct restore_job {
     uint64_t *groups; /* ascending */
     uint64_t *source_groups;
     size_t n_groups;
+    Cairn__Native__RestoreUndo **undo; /* the settings that it has added, oldest first */
+    size_t n_undo;
 };
 
 const struct restore_job *metadata_fsm_restore_job(const struct metadata_fsm *m);          /* NULL: there is none */
@@ -52,6 +54,12 @@ const struct restore_node *restore_job_node(const struct restore_job *job, uint3
 bool restore_job_has_topic(const struct metadata_fsm *m, const struct metadata_topic *t);
 /* Whether the founders of @group get their logs from the backup, and so must not found it. */
 bool restore_job_imports(const struct metadata_fsm *m, uint64_t group);
+
+/* Whether cancelling the job would remove the password of @user, or its rights as an administrator. */
+bool restore_job_added_user(const struct metadata_fsm *m, const char *user);
+/* Whether the registry has another schema with the id or the version of this one, with @text (ERRMSG_SIZE). */
+bool restore_schema_conflicts(const struct metadata_fsm *m, const char *subject, uint32_t version, uint32_t id,
+                              const uint8_t *identity, char *text);
 
 /* For the state machine: removes the topics of a cancelled @job, even protected ones. Errors: ERR_NOMEM. */
 int metadata_purge_restored_topics(struct metadata_fsm *m, uint64_t job);

@@ -267,8 +267,8 @@ static int encode(const void *fsm, struct snapshot *s)
         s->i += rv == 0;
         return rv;
     case STEP_RESTORE_JOB:
-        rv = restore_job_put(m, s);
-        if (rv == 0) {
+        rv = restore_job_put(m, s, &last);
+        if (last) {
             go_to(s, STEP_MIRRORS, NULL);
         }
         return rv;
@@ -548,6 +548,8 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
         rv = take_node(m, item->node);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_JOB) {
         rv = restore_job_take(m, item->restore_job);
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_UNDO) {
+        rv = m->restore_job != NULL ? restore_undo_add(m, item->restore_undo) : ERR_MALFORMED;
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_MIRROR) {
         rv = metadata_mirror_restore(m, item->mirror);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_TOPIC) {

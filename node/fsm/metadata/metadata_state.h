@@ -215,12 +215,20 @@ bool restore_job_accepts(const struct metadata_fsm *m, const Cairn__Command__Cre
 /* Errors of these four: ERR_NOMEM; ERR_MALFORMED for a snapshot. */
 int restore_job_add_topic(struct metadata_fsm *m, struct metadata_topic *t,
                           const Cairn__Native__RestoredTopic *from) MUST_USE;
-int restore_job_put(const struct metadata_fsm *m, struct snapshot *s) MUST_USE; /* nothing, if there is no job */
+int restore_job_put(const struct metadata_fsm *m, struct snapshot *s, bool *done) MUST_USE; /* the next item */
 int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *from) MUST_USE;
 int registry_merge(struct metadata_fsm *m, const Cairn__Native__RestoredSubject *c, uint64_t index,
                    struct metadata_reply *reply) MUST_USE;
 uint32_t restore_job_digest(const struct metadata_fsm *m, uint32_t crc);
 void restore_job_free(struct metadata_fsm *m);
+
+/* restore_undo.c. The first two apply a command of the job, and record what it adds. Errors of all: ERR_NOMEM. */
+int restore_undo_apply(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                       struct metadata_reply *reply) MUST_USE;
+int restore_undo_merge_subject(struct metadata_fsm *m, const Cairn__Native__RestoredSubject *c, uint64_t index,
+                               struct metadata_reply *reply) MUST_USE;
+int restore_undo_add(struct metadata_fsm *m, const Cairn__Native__RestoreUndo *undo) MUST_USE; /* copies it */
+int restore_undo_all(struct metadata_fsm *m, uint64_t index) MUST_USE;
 
 void metadata_refuse(struct metadata_reply *reply, int error, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 bool metadata_uuid(const ProtobufCBinaryData *bytes, struct uuid *out);

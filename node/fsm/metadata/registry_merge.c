@@ -1,5 +1,5 @@
-/* Adds a subject from a backup to the schema registry. What is there already stays, so the command can be repeated, and
- * a cancelled restore does not get in the way of the next one. */
+/* Adds a subject from a backup to the schema registry. What is there already stays, so the command can be repeated. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -14,7 +14,27 @@ static void merge_rules(struct registry_rules *rules, const Cairn__Native__Resto
     rules->normalize = rules->normalize != 0 ? rules->normalize : c->normalize;
 }
 
-static bool version_fits(const struct registry *r, const char *subject, const Cairn__Native__RestoredVersion *v,
+bool restore_schema_conflicts(const struct metadata_fsm *m, const char *subject, uint32_t version, uint32_t id,
+                              const uint8_t *identity, char *text)
+{
+    const struct registry *r = &m->registry;
+    const struct registry_schema *same = registry_schema_exactly(r, id, identity);
+    const struct registry_schema *holder = registry_schema_of(r, id, subject);
+    const struct registry_version *there = registry_version_of(registry_subject_named(r, subject), version);
+
+    if (holder != NULL && holder != same) {
+        (void)snprintf(text, ERRMSG_SIZE, "the schema id %u of subject \"%.128s\" belongs to another schema here", id,
+                       subject);
+        return true;
+    }
+    if (there != NULL && there->schema != same) {
+        (void)snprintf(text, ERRMSG_SIZE, "subject \"%.128s\" has another schema as version %u here", subject, version);
+        return true;
+    }
+    return false;
+}
+
+static bool version_fits(const struct metadata_fsm *m, const char *subject, const Cairn__Native__RestoredVersion *v,
                          const Cairn__Command__SchemaContent *content, struct metadata_reply *reply)
 {
     if (content == NULL || !registry_content_fits(content) || content->n_references > REGISTRY_REFERENCES_MAX ||
@@ -22,15 +42,8 @@ static bool version_fits(const struct registry *r, const char *subject, const Ca
         metadata_refuse(reply, ERR_INVALID, "a schema of subject \"%.128s\" is not valid", subject);
         return false;
     }
-    const struct registry_schema *same = registry_schema_exactly(r, v->id, content->identity.data);
-    const struct registry_schema *holder = registry_schema_of(r, v->id, subject);
-    const struct registry_version *there = registry_version_of(registry_subject_named(r, subject), v->version);
-    if (holder != NULL && holder != same) {
-        metadata_refuse(reply, ERR_EXISTS, "the schema id %u of subject \"%.128s\" belongs to another schema here",
-                        v->id, subject);
-    } else if (there != NULL && there->schema != same) {
-        metadata_refuse(reply, ERR_EXISTS, "subject \"%.128s\" has another schema as version %u here", subject,
-                        v->version);
+    if (restore_schema_conflicts(m, subject, v->version, v->id, content->identity.data, reply->text)) {
+        reply->error = ERR_EXISTS;
     }
     return reply->error == 0;
 }
@@ -91,7 +104,7 @@ int registry_merge(struct metadata_fsm *m, const Cairn__Native__RestoredSubject 
     for (size_t i = 0; i < c->n_versions && reply->error == 0; i++) {
         const ProtobufCBinaryData *bytes = &c->versions[i]->content;
         contents[i] = bytes->len == 0 ? NULL : cairn__command__schema_content__unpack(NULL, bytes->len, bytes->data);
-        (void)version_fits(r, c->name, c->versions[i], contents[i], reply);
+        (void)version_fits(m, c->name, c->versions[i], contents[i], reply);
     }
     if (reply->error == 0) {
         registry_ids_restore(m, c->name[0] == '\0' ? c->last : 0);

@@ -72,15 +72,25 @@ static Cairn__Command__PartitionCommand *command_of(const struct entry *entry)
     return cairn__command__partition_command__unpack(NULL, entry->length, entry->data);
 }
 
-int restored_apply_without_once(struct partition_fsm *p, const struct entry *entry)
+static bool is_once_command(const struct entry *entry)
 {
     Cairn__Command__PartitionCommand *c = command_of(entry);
     bool once = c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE;
 
     cairn__command__partition_command__free_unpacked(c, NULL);
+    return once;
+}
+
+bool restored_needs_once(const struct partition_fsm *p, const struct entry *entry)
+{
+    return p->once != NULL || is_once_command(entry);
+}
+
+int restored_apply_without_once(struct partition_fsm *p, const struct entry *entry)
+{
     once_state_free(p->once);
     p->once = NULL;
-    return once ? 0 : partition_fsm_apply(p, entry);
+    return is_once_command(entry) ? 0 : partition_fsm_apply(p, entry);
 }
 
 int restored_hold_marks(const struct partition_fsm *p, struct entry **entry)

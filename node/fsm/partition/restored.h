@@ -13,6 +13,7 @@ int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestor
 /* Like partition_fsm_apply(), but it forgets the values of once.by. For a scratch state, which has no sealed files to
  * move them to. */
 int restored_apply_without_once(struct partition_fsm *p, const struct entry *entry) MUST_USE;
+bool restored_needs_once(const struct partition_fsm *p, const struct entry *entry); /* that would forget something */
 
 /* The source's replicas went on compacting after the full copy was made, and then forgot their aborted transactions.
  * But the backup still has those records. So if *@entry says that the replicas have cleaned further than in @p, it is

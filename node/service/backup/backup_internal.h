@@ -40,6 +40,7 @@ struct backup_member {
 
 struct backup_run {
     bool claims;
+    bool is_awaited; /* an operator has asked for it */
     /* backup_chain.c */
     struct backup_read read;
     struct metadata_backup known; /* as of its beginning */
@@ -91,6 +92,7 @@ struct backup_leader {
     int64_t checked_age_ms; /* when the last check began; 0: there was none */
 
     /* For the status. */
+    char too_large[ERRMSG_SIZE]; /* backup_fit.c; empty: the newest point fits */
     Cairn__Native__BackupState state;
     uint64_t runs_ended;
     char error[BUCKET_ERRMSG_SIZE + ERRMSG_SIZE];

@@ -118,6 +118,7 @@ static void run_init(struct task *t)
     assert(l->run == NULL);
     l->run = t->state;
     l->run->claims = l->claim_wanted;
+    l->run->is_awaited = l->wanted;
     l->wanted = l->claim_wanted = false;
     l->due_from_ms = env_now_ms(l->service->env);
 }

@@ -10,6 +10,7 @@
 #define PROPOSE_TIMEOUT_MS 10000
 #define UPLOAD_LEAST_MS 5000 /* packs get an interval, or this time */
 #define RETRY_MS 200         /* after a request that got no response */
+#define SPREAD_PART 3        /* a busy shard reads its packs in this part of an interval */
 
 /* ---- the object -------------------------------------------------------------------------------------------------- */
 
@@ -153,6 +154,7 @@ static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const s
     out->copy_min = backup_row_copy_min(row);
     out->wants_copy = backup_row_wants_copy(point, row, backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_INTERVAL_MS),
                                             (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_AFTER_BYTES));
+    out->wants_copy = out->wants_copy || (l->too_large[0] != '\0' && backup_row_shrinks_by_copy(row));
     out->is_new = row->since > point->rows[0].since;
     return out;
 }
@@ -171,6 +173,8 @@ static void fill_order(struct backup_leader *l, uint32_t member, Cairn__Backup__
     order->object_bytes = (uint32_t)backup_config(l, CLUSTER_CONFIG_BACKUP_OBJECT_BYTES);
     order->full_after_bytes = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_AFTER_BYTES);
     order->full_bytes_per_s = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_RATE);
+    order->spread_ms =
+        run->is_awaited ? 0 : (uint32_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) / SPREAD_PART;
     for (size_t i = 0; i <= reported->n_groups; i++) {
         uint64_t group = i < reported->n_groups ? reported->groups[i] : METADATA_GROUP;
         size_t at = row_number(run->draft, group);

@@ -6,6 +6,7 @@
 
 #define MARKS_PER_RETENTION 128 /* so a point may expire this part of the retention late */
 #define SPREAD_STEPS 1024u
+#define WORTH_A_COPY_BYTES (64u << 10)
 
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
@@ -37,6 +38,13 @@ bool backup_row_wants_copy(const struct point *point, const struct point_row *ro
                                     (row->pack_bytes > row->copy.bytes && row->pack_bytes > full_after_bytes));
 }
 
+bool backup_row_shrinks_by_copy(const struct point_row *row)
+{
+    return row->log_start == 0 && row->live_bytes != 0 && row->first_pack != 0 &&
+           row->copy.bytes + row->pack_bytes > 2 * row->live_bytes + WORTH_A_COPY_BYTES &&
+           row->pack_bytes > row->copy.bytes / 2;
+}
+
 uint64_t backup_row_copy_min(const struct point_row *row)
 {
     uint64_t used = row->copy.last_part.name.point;
@@ -57,7 +65,7 @@ bool backup_row_advance(const struct point *point, struct point_row *row, const 
         }
         next.index = next.copy.index;
     }
-    if (result->index < next.index || (result->index > next.index) != (result->bytes > 0)) {
+    if (result->index < next.index || (result->index > next.index) != (result->bytes > 0) || result->log_start < 0) {
         return false;
     }
     if (result->bytes > 0 && next.first_pack == 0) {
@@ -65,6 +73,12 @@ bool backup_row_advance(const struct point *point, struct point_row *row, const 
         next.changed_age_ms = next.changed_age_ms == POINT_ROW_LOST ? POINT_ROW_LOST : point->age_ms;
     }
     next.pack_bytes += result->bytes;
+    if (result->fresh) {
+        next.log_start = result->log_start;
+        next.live_bytes = result->live_bytes;
+    } else if (next.live_bytes != 0) { /* the reported log start may come from an entry that is not uploaded */
+        next.live_bytes += result->bytes;
+    }
     next.index = result->index;
     next.term = result->term;
     next.stale = !result->fresh && (row->stale || next.index > 0);

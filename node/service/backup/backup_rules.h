@@ -13,6 +13,8 @@ struct point_row backup_row_inherit(const struct point *point, const struct poin
 /* Whether a new full copy is due, so that old packs can be deleted or a restore stays short. */
 bool backup_row_wants_copy(const struct point *point, const struct point_row *row, int64_t full_interval_ms,
                            uint64_t full_after_bytes);
+/* Whether a restore would write much less if the group had a new full copy. */
+bool backup_row_shrinks_by_copy(const struct point_row *row);
 uint64_t backup_row_copy_min(const struct point_row *row); /* it never uses a new copy with a lower number */
 /* Add what a shard has uploaded for @row. False: that does not continue the row, which is then unchanged. */
 bool backup_row_advance(const struct point *point, struct point_row *row, const Cairn__Backup__ResultRow *result);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/service/backup/backup_internal.h"
+#include "node/service/backup/space_plan.h"
 
 #define SHARD_TICK_MS 1000
 
@@ -50,6 +51,8 @@ void backup_handle_request(struct task *t, void *data)
         pass_to_shard(t, request);
     } else if (step >= BACKUP_STEP(PROBE_WRITE) && step <= BACKUP_STEP(PROBE_DELETE) && request->location != NULL) {
         backup_handle_probe(t, request);
+    } else if (step == BACKUP_STEP(SPACE)) {
+        space_handle_request(t, request);
     } else if (step == BACKUP_STEP(CALL)) {
         backup_handle_status(t, request);
     } else {

@@ -66,6 +66,10 @@ void check_backup(struct check *c)
     } else {
         check_points(c, status);
     }
+    if (status->too_large[0] != '\0') {
+        check_add(c, CHECK_WARNING, "backup_too_large", "cairn backup status",
+                  "The backup could not be restored into a cluster of this size: %s", status->too_large);
+    }
     if (status->n_missing > 0) {
         check_add(c, CHECK_WARNING, "backup_objects_missing",
                   "cairnd bucket verify URL [--endpoint URL], as in the bucket.* configs",

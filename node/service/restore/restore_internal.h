@@ -8,9 +8,11 @@
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_bucket.h"
+#include "node/service/backup/space_plan.h"
 #include "node/service/restore/service_restore.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
+#include "node/shard/log_space.h"
 #include "node/shard/restore/block_replay.h"
 #include "raft/bucket/read/point_reader.h"
 
@@ -94,10 +96,65 @@ static inline bool restore_is_whole(const Cairn__Native__RestoreSpec *spec)
     return spec->n_topics == 0;
 }
 
+/* Of a log that a restore may fill. Beside other topics, it leaves room for their producers. */
+static inline unsigned restore_fill_percent(const Cairn__Native__RestoreSpec *spec)
+{
+    return restore_is_whole(spec) ? LOG_SPACE_AGAIN_PERCENT : LOG_SPACE_WARN_PERCENT;
+}
+
 static inline const char *restore_name(const Cairn__Native__RestoreSpec *spec, const struct metadata_topic *t)
 {
     return spec->new_name[0] != '\0' ? spec->new_name : t->name;
 }
+
+/* ---- restore_forecast.c: finds out why a restore would fail after it has started ---- */
+
+/* It is in the memory of a task, whose `stop` hook closes it. The caller sets the first part, and zeroes the rest. */
+struct restore_forecast {
+    const struct restore_saved *saved;
+    Cairn__Native__RestoreSpec *spec; /* gets the nodes' space */
+    struct source *source;            /* NULL: do not look for missing objects */
+    void (*done)(struct task *t, struct restore_forecast *forecast);
+    int error; /* 0: no failure is foreseen */
+    char text[RESTORE_TEXT_SIZE];
+
+    /* private */
+    struct space_reports reports;
+    struct task_op op;
+    struct point_reader *reader;
+};
+void restore_forecast_run(struct task *t, struct restore_forecast *forecast);
+void restore_forecast_close(struct restore_forecast *forecast);
+
+/* ---- restore_omitted.c: what a restore does not bring ---- */
+
+#define RESTORE_CONFIGS_MAX 1000
+#define RESTORE_WARNINGS_MAX 4
+
+/* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
+bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
+
+/* The memory that a response points to. */
+struct restore_notes {
+    Cairn__Native__RestoreConfig *configs[RESTORE_CONFIGS_MAX];
+    char *warnings[RESTORE_WARNINGS_MAX];
+    char texts[RESTORE_WARNINGS_MAX][RESTORE_TEXT_SIZE];
+};
+/* Adds to @response the configs of @spec that this cluster lacks, and warnings. */
+void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
+                          Cairn__Native__RestoreResponse *response);
+__attribute__((format(printf, 3, 4))) void
+restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *response, const char *format, ...);
+
+/* ---- restore_leaders.c ---- */
+
+/* The state of a round of "restore_progress". */
+struct restore_leaders {
+    bool all_serve; /* each restored partition has a leader that has applied its log and has responded */
+    struct cluster_log_ends ends;
+    struct task_op op;
+};
+task_hook restore_ask_leaders; /* a step */
 
 /* ---- restore_preview.c: reads the backup for PLAN and START ---- */
 
@@ -119,6 +176,12 @@ struct restore_cursor {
     bool ended;
 };
 
+/* What the topics that were created so far will take on each node. */
+struct restore_placement {
+    struct space_plan plan;
+    size_t n_counted; /* of the job's groups */
+};
+
 struct restore_step {
     struct task *task;
     const struct restore_job *job;
@@ -126,6 +189,7 @@ struct restore_step {
     struct restore_cursor cursor; /* moves on when the command is proposed */
     task_reply_cb *committed;
     char *text; /* ERRMSG_SIZE */
+    struct restore_placement *placement;
 };
 #define RESTORE_PROPOSED (-1)
 /* Each returns RESTORE_PROPOSED, 0 if it has only moved the cursor, or an error with a text. */
@@ -133,6 +197,7 @@ int restore_next_schemas(struct restore_step *step) MUST_USE;
 int restore_next_access(struct restore_step *step) MUST_USE;
 int restore_next_configs(struct restore_step *step) MUST_USE;
 int restore_next_topic(struct restore_step *step) MUST_USE;
+bool restore_brings_config(const char *key); /* of a whole cluster */
 /* The id that the topic with @source_id gets. Every leader derives the same. */
 struct uuid restore_topic_id(const Cairn__Native__RestoreSpec *spec, const struct uuid *source_id);
 

@@ -3,11 +3,12 @@
  * pace. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/control/control_import.h"
 #include "node/service/restore/restore_internal.h"
-#include "node/shard/log_space.h"
 #include "node/shard/restore/partition_import.h"
+#include "proto/base/mutant.h"
 
 #define BLOCK_OVERHEAD_BYTES 1024 /* what a block costs in memory beside its bytes */
 
@@ -74,8 +75,7 @@ static void import_failed(struct task *t, const struct partition_import_op *op, 
 static void share_job(struct import_job *shared, const struct restore_job *job)
 {
     shared->time_ms = job->spec->time_ms;
-    /* Beside other topics, it leaves room for their producers. */
-    shared->fill_percent = restore_is_whole(job->spec) ? LOG_SPACE_AGAIN_PERCENT : LOG_SPACE_WARN_PERCENT;
+    shared->fill_percent = restore_fill_percent(job->spec);
     shared->drops_queues = job->spec->new_name[0] != '\0';
     for (size_t i = 0; i < sizeof shared->salt; i++) {
         shared->salt = shared->salt << 8 | job->spec->salt.data[i];
@@ -139,7 +139,8 @@ static int choose_groups(void *task, struct point_reader *reader, const struct p
         const struct point_row *row = point_row(point, import->source_group);
         const struct point_tier *tier = point_tier(point, import->source_group);
         if (row != NULL) {
-            import->skip_before = tier != NULL ? tier->restore_from : 0;
+            int64_t log_start = MUTANT(RESTORE_WRITES_DELETED_RECORDS) ? 0 : row->log_start;
+            import->skip_before = MAX(log_start, tier != NULL ? tier->restore_from : 0);
             point_reader_want(reader, row, import);
         }
     }

@@ -5,6 +5,7 @@
  * offset, and reset its position. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/fsm/consumer/consumer_groups.h"
 #include "node/service/consumer/offset_import.h"
@@ -17,6 +18,7 @@ struct prepare {
     struct restore_cursor cursor; /* before the command that is under way, ... */
     struct restore_cursor next;   /* ... and after it */
     struct imported_offset *offsets;
+    struct restore_placement placement;
 };
 
 /* Repeats the step until its cursor has ended. Too few live nodes for a topic's replicas is no reason to give up. */
@@ -90,6 +92,15 @@ static size_t collect_offsets(const struct restore_step *step, const struct save
     return n;
 }
 
+/* Whether the restore makes a copy of a topic whose groups go on reading the original. */
+static bool is_beside_original(const struct restore_step *step)
+{
+    const Cairn__Native__RestoreSpec *spec = step->job->spec;
+
+    return spec->new_name[0] != '\0' && strcmp(spec->new_name, spec->topics[0]) != 0 &&
+           metadata_fsm_topic_named(service_metadata(step->task->service), spec->topics[0]) != NULL;
+}
+
 static int next_offsets(struct restore_step *step)
 {
     struct prepare *p = step->task->state;
@@ -106,7 +117,7 @@ static int next_offsets(struct restore_step *step)
     }
     struct offset_import import = {
         .group = g->id->data,
-        .round = 1,
+        .round = is_beside_original(step) ? CONSUMER_ROUND_UNLISTED : 1,
         .offsets = p->offsets,
         .n = collect_offsets(step, g, p->offsets),
         .share = restore_is_whole(step->job->spec) && consumer_is_share(g->managed, g->protocol_type),
@@ -124,7 +135,8 @@ static void propose_next(struct task *t, int (*next)(struct restore_step *step),
 {
     struct prepare *p = t->state;
     char text[ERRMSG_SIZE] = "";
-    struct restore_step step = {t, restore_job_of(t->service), &p->saved, p->cursor, command_committed, text};
+    struct restore_step step = {
+        t, restore_job_of(t->service), &p->saved, p->cursor, command_committed, text, &p->placement};
     int rv = 0;
 
     assert(p->saved.metadata != NULL);

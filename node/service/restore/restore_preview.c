@@ -31,6 +31,7 @@ struct restore_preview {
     struct source source;
     struct point_search search;
     struct restore_saved saved;
+    struct restore_forecast forecast;
     bool done;
     char refusal[RESTORE_TEXT_SIZE];
     /* The plan. */
@@ -38,6 +39,7 @@ struct restore_preview {
     Cairn__Native__RestoreJob job;
     Cairn__Native__RestoreSpec spec;
     struct object_ref_message point;
+    struct restore_notes notes;
     uint64_t salt[2];
     const char *tiered; /* the first topic that needs a bucket; NULL: none does */
     size_t n_gaps;      /* also those that the response has no room for */
@@ -120,9 +122,7 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct point_tier *tier = point_tier(p->saved.point, t->partitions[i].group);
         uint64_t bytes = note_group(p, t->name, i, t->partitions[i].group);
-        /* With once.by, an import may have to write more than what follows the segments. */
-        bool skips = tier != NULL && tier->restore_from > 0 && t->rules.once.window_ms == 0;
-        topic->bytes += skips ? MIN(bytes, tier->restore_bytes) : bytes;
+        topic->bytes += space_of_partition(p->saved.point, &t->partitions[i]);
         topic->remote_bytes += tier != NULL && bytes > 0 ? tier->remote_bytes : 0;
     }
     if (p->tiered == NULL && (t->rules.tier.enabled || topic->remote_bytes > 0)) {
@@ -256,22 +256,46 @@ static bool has_named_topics(struct restore_preview *p)
 
 /* ---- reading ---- */
 
+static bool is_dry_run(const struct restore_preview *p)
+{
+    return p->request->action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN;
+}
+
+/* The forecast is an estimate, and space can be added in time. So it stops only a dry run. */
+static void complete_plan(struct task *t, struct restore_forecast *forecast)
+{
+    struct restore_preview *p = t->state;
+
+    p->spec.time_ms = p->saved.point->time_ms;
+    p->spec.undoable = metadata_fsm_version(service_metadata(t->service)) >= RESTORE_UNDO_VERSION;
+    note_contents(p);
+    note_points(p);
+    restore_note_omitted(t->service, &p->spec, &p->notes, &p->response);
+    check_cluster(p);
+    check_gaps(p);
+    if (forecast->error != 0 && is_dry_run(p)) {
+        refuse(p, forecast->error == ERR_FORBIDDEN ? ERR_REFUSED : forecast->error, "%s", forecast->text);
+    } else if (forecast->error != 0 && p->response.error == 0) {
+        restore_warn(&p->notes, &p->response, "the restore will probably fail: %s", forecast->text);
+    }
+    p->response.job = &p->job;
+    p->done = true;
+}
+
 static void metadata_replayed(struct task *t, int status, const char *errmsg)
 {
     struct restore_preview *p = t->state;
 
     if (status != 0) {
         fail(p, status, errmsg);
-    } else if (!allocate_plan(p)) {
+    } else if (!allocate_plan(p) || !restore_list_omitted(t, p->saved.metadata, &p->spec)) {
         fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
     } else if (has_named_topics(p)) {
-        p->spec.time_ms = p->saved.point->time_ms;
-        note_contents(p);
-        note_points(p);
-        check_cluster(p);
-        check_gaps(p);
-        p->response.job = &p->job;
-        p->done = true;
+        p->forecast.saved = &p->saved;
+        p->forecast.spec = &p->spec;
+        p->forecast.source = is_dry_run(p) ? &p->source : NULL;
+        p->forecast.done = complete_plan;
+        restore_forecast_run(t, &p->forecast);
     }
 }
 
@@ -357,6 +381,7 @@ static void preview_stop(struct task *t)
     struct restore_preview *p = t->state;
 
     list_remove(&p->link);
+    restore_forecast_close(&p->forecast);
     restore_saved_close(&p->saved);
     point_search_close(&p->search);
     source_close(&p->source);

@@ -141,6 +141,7 @@ static void await_copies(struct task *t, const struct restore_job *job)
                            p->topic->name, p->partition, dead_node_of(s, p));
         }
     }
+    ready = ready && ((const struct restore_leaders *)t->state)->all_serve;
     ready = ready && (!job->spec->tiered || segments->state == RESTORE_DONE);
     set_phase(t, ready ? RESTORE_READY : RESTORE_COPYING, problem, segments->bytes);
 }
@@ -170,7 +171,11 @@ static uint64_t progress_generation(struct service *s, uint64_t key)
 const struct job_kind restore_progress_job = {
     .name = "restore_progress",
     .generation = progress_generation,
-    .steps = (const struct job_step[]){{"report the import", report_load}, {"advance the phase", advance_phase}, {0}},
+    .steps = (const struct job_step[]){{"report the import", report_load},
+                                       {"ask the partitions' leaders", restore_ask_leaders},
+                                       {"advance the phase", advance_phase},
+                                       {0}},
     .pause_ms = SERVICE_TICK_MS,
     .instance = {.size = sizeof(struct progress)},
+    .round = {.size = sizeof(struct restore_leaders)},
 };

@@ -6,6 +6,7 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/schema/registry.h"
 #include "node/service/restore/restore_internal.h"
 #include "proto/base/sha256.h"
@@ -22,6 +23,12 @@ static int propose(struct restore_step *step, Cairn__Command__MetadataCommand *c
 {
     task_propose(step->task, command, RESTORE_PROPOSAL_TIMEOUT_MS, step->committed);
     return RESTORE_PROPOSED;
+}
+
+static int propose_undoable(struct restore_step *step, Cairn__Command__MetadataCommand *command)
+{
+    command->restore_job = step->job->spec->undoable ? step->job->id : 0;
+    return propose(step, command);
 }
 
 /* ---- schemas ---- */
@@ -150,7 +157,7 @@ int restore_next_access(struct restore_step *step)
     change.secret = (ProtobufCBinaryData){sizeof saved->secret, (uint8_t *)(uintptr_t)saved->secret};
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
     command.change_access = &change;
-    return propose(step, &command);
+    return propose_undoable(step, &command);
 }
 
 /* ---- configs ---- */
@@ -173,16 +180,11 @@ static void add_setting(struct settings *settings, const char *key, const char *
 }
 
 /* Those of consumer groups. The others describe the source's nodes, listeners and buckets. */
-static bool is_restored_config(const struct metadata_fsm *here, const char *key)
+bool restore_brings_config(const char *key)
 {
-    char name[CLUSTER_CONFIG_KEY_SIZE];
-    enum cluster_config id = cluster_config_find(key, name);
-
-    if (id == CLUSTER_CONFIGS || (strncmp(key, "group.", strlen("group.")) != 0 &&
-                                  strcmp(key, "errors.deadletterqueue.topic.name.prefix") != 0)) {
-        return false;
-    }
-    return (name[0] != '\0' ? cluster_config_named(here, id, name) : cluster_config_if_set(here, id)) == NULL;
+    return (strncmp(key, "group.", strlen("group.")) == 0 ||
+            strcmp(key, "errors.deadletterqueue.topic.name.prefix") == 0) &&
+           cluster_config_find(key, NULL) != CLUSTER_CONFIGS;
 }
 
 int restore_next_configs(struct restore_step *step)
@@ -194,7 +196,8 @@ int restore_next_configs(struct restore_step *step)
     struct settings settings = {.n = 0};
 
     for (; at != NULL && settings.n < BATCH_ITEMS; at = cluster_config_next(at)) {
-        if (is_restored_config(service_metadata(step->task->service), at->key)) {
+        if (restore_brings_config(at->key) &&
+            cluster_config_of_key(service_metadata(step->task->service), at->key) == NULL) {
             add_setting(&settings, at->key, at->value);
         }
     }
@@ -206,7 +209,7 @@ int restore_next_configs(struct restore_step *step)
     set.n_set = settings.n;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &set;
-    return propose(step, &command);
+    return propose_undoable(step, &command);
 }
 
 /* ---- topics ---- */
@@ -243,6 +246,52 @@ static void collect_configs(const struct restore_step *step, const struct metada
         here = here != NULL ? here : metadata_config_default(key);
         if (there != NULL && here != NULL && there[0] != '\0' && strcmp(here, there) != 0) {
             add_setting(out, key, there);
+        }
+    }
+}
+
+/* Brings the plan up to date with the topics that this leader or an earlier one has created. */
+static struct space_plan *current_plan(const struct restore_step *step)
+{
+    const struct service *s = step->task->service;
+    const struct restore_job *job = step->job;
+    struct restore_placement *placement = step->placement;
+    struct placement_node nodes[METADATA_NODES_MAX];
+
+    if (placement_gather(s->control, nodes) != placement->plan.n) {
+        space_plan_init(&placement->plan, s, job->spec->space, job->spec->n_space, restore_fill_percent(job->spec),
+                        false);
+        placement->n_counted = 0;
+    }
+    memcpy(placement->plan.nodes, nodes, placement->plan.n * sizeof *nodes);
+    for (; placement->n_counted < job->n_groups; placement->n_counted++) {
+        size_t i = placement->n_counted;
+        const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(s), job->groups[i]);
+        const struct metadata_partition *source =
+            metadata_fsm_partition_of_group(step->saved->metadata, job->source_groups[i]);
+        for (uint32_t r = 0; p != NULL && source != NULL && r < p->n_replicas; r++) {
+            space_plan_add(&placement->plan, p->replicas[r].node, p->group,
+                           (int64_t)space_of_partition(step->saved->point, source));
+        }
+    }
+    return &placement->plan;
+}
+
+/* New partitions are spread by their number. But these have sizes, so some may need other nodes. */
+static void avoid_full_logs(const struct restore_step *step, const struct metadata_topic *t,
+                            Cairn__Command__CreateTopic *create)
+{
+    uint64_t first_group = metadata_fsm_group_next(service_metadata(step->task->service));
+    struct space_plan *plan = current_plan(step);
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        space_plan_place(plan, first_group + i, space_of_partition(step->saved->point, &t->partitions[i]),
+                         create->partitions[i]->nodes, (uint32_t)create->partitions[i]->n_nodes);
+    }
+    for (uint32_t i = 0; i < t->n_partitions; i++) { /* they count once the topic exists */
+        for (size_t r = 0; r < create->partitions[i]->n_nodes; r++) {
+            space_plan_add(plan, create->partitions[i]->nodes[r], first_group + i,
+                           -(int64_t)space_of_partition(step->saved->point, &t->partitions[i]));
         }
     }
 }
@@ -294,6 +343,7 @@ int restore_next_topic(struct restore_step *step)
     int rv = control_place_topic(s->control, restore_name(spec, t), t->n_partitions, restore_replication(s, t), &placed,
                                  step->text);
     if (rv == 0) {
+        avoid_full_logs(step, t, placed->create_topic);
         rv = propose_topic(step, t, &id, placed);
         cairn__command__metadata_command__free_unpacked(placed, NULL);
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/restore/restore_internal.h"
 
 #define TIMEOUT_MAX_MS 10000u
@@ -60,12 +61,18 @@ static void respond_status(struct service_restore *r)
     Cairn__Native__RestoreTopic *topics = calloc(n + 1, sizeof *topics);
     Cairn__Native__RestoreTopic **pointers = (Cairn__Native__RestoreTopic **)calloc(n + 1, sizeof *pointers);
     struct restore_job_message message;
+    struct restore_notes notes;
     size_t next_end = 0;
 
     if (current_job(r) != NULL) {
         response.job = restore_job_encode(current_job(r), &message);
         response.job->n_groups = response.job->n_source_groups = 0;
+        restore_note_omitted(r->service, current_job(r)->spec, &notes, &response);
     }
+    for (uint32_t i = 0; i < r->ends.n; i++) {
+        response.leaderless += r->ends.ends[i].error != 0;
+    }
+    response.settings_removed = r->settings_removed;
     if (topics == NULL || pointers == NULL) {
         fail(r, ERR_NOMEM, "");
     } else {
@@ -206,8 +213,22 @@ static void end_committed(struct cluster_proposal *proposal, int error, const st
     if (error != 0) {
         fail(r, error, reply->text);
     } else {
+        r->settings_removed = reply->value != 0;
         respond_status(r);
     }
+}
+
+/* Whether the client needs a user that cancelling would remove. It might then be unable to log in again. */
+static bool would_lock_out(const struct service_restore *r)
+{
+    const struct metadata_fsm *m = service_metadata(r->service);
+    const char *authentication =
+        cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, r->ctx->listener, CLUSTER_CONFIG_AUTHENTICATION);
+    const char *authorization =
+        cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, r->ctx->listener, CLUSTER_CONFIG_AUTHORIZATION);
+
+    return (strcmp(authentication, "required") == 0 || strcmp(authorization, "enforce") == 0) &&
+           !r->ctx->who->first_admin && restore_job_added_user(m, r->ctx->who->principal);
 }
 
 static void end_job(struct service_restore *r, bool finish)
@@ -218,6 +239,12 @@ static void end_job(struct service_restore *r, bool finish)
         fail(r, ERR_NOT_FOUND, "no restore is in progress");
         return;
     }
+    if (!finish && !r->request->keep_settings && would_lock_out(r)) {
+        fail(r, ERR_REFUSED,
+             "cancelling would remove the user that you are logged in as, because the restore has brought it: create "
+             "another administrator and log in as that one, or add --keep-settings");
+        return;
+    }
     change.id = current_job(r)->id;
     if (finish) {
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH;
@@ -225,6 +252,7 @@ static void end_job(struct service_restore *r, bool finish)
     } else {
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL;
         change.cancel = true;
+        change.keep_settings = r->request->keep_settings;
     }
     r->proposal.done = end_committed;
     r->proposal.everywhere = true;
@@ -263,6 +291,7 @@ void service_restore(struct service *s, const struct service_context *ctx, struc
 {
     service_enter(ctx);
     r->service = s;
+    r->ctx = ctx;
     r->timeout_ms = r->request->timeout_ms != 0 ? MIN(r->request->timeout_ms, TIMEOUT_MAX_MS) : TIMEOUT_MAX_MS;
     r->proposal.user = ctx->who->principal;
     r->proposal.timeout_ms = r->timeout_ms;

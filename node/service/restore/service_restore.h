@@ -5,7 +5,7 @@
 #include "node/service/service.h"
 #include "proto/native/restore.pb-c.h"
 
-/* The caller fills in the first part, zeroes the rest, and keeps it and the request until @done. */
+/* The caller fills in the first part, zeroes the rest, and keeps it, the request and the context until @done. */
 struct service_restore {
     const Cairn__Native__RestoreRequest *request;
     /* Runs once, perhaps inside the call. Either @text says what failed, or there is a @response; both are borrowed. */
@@ -14,6 +14,8 @@ struct service_restore {
 
     /* used by the service */
     struct service *service;
+    const struct service_context *ctx;
+    bool settings_removed;
     uint32_t timeout_ms;
     struct cluster_barrier barrier;
     struct cluster_proposal proposal;

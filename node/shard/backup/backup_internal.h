@@ -15,6 +15,9 @@ struct backup_shard;
 
 /* The applied state of a partition, as a point records it. Its epoch is 0 if the partition was never tiered. */
 struct point_tier backup_tier_of(const struct replica *replica);
+/* Sets the log start and the live bytes in the @report of a partition. */
+struct report;
+void backup_note_live_range(const struct replica *replica, struct report *report);
 
 /* ---- backup_rounds.c ---- */
 
@@ -23,6 +26,8 @@ struct report {
     uint64_t group;
     uint64_t lead_term;
     uint64_t index;
+    int64_t log_start; /* these two as in struct point_row */
+    uint64_t live_bytes;
 };
 
 struct reports {
@@ -131,6 +136,7 @@ struct backup_shard {
     struct backup_op *op;  /* the question that waits; NULL: none */
     struct timer op_timer; /* its time limit */
     struct timer wake;
+    struct timer pace; /* ends a pause between the reads of packs */
     struct backup_rounds rounds;
 
     /* From the last order. */

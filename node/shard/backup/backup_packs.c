@@ -5,14 +5,19 @@
  * progress, and no referenced pack has a block that is of no use. */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/backup/backup_internal.h"
+#include "node/shard/partition/replay.h"
 
 /* A log that begins with entry 1 needs no full copy if it has at most backup.full.after.bytes divided by this. That of
  * a new group may be as many times larger: it holds recent traffic, which packs would have carried anyway. */
 #define FROM_START_FACTOR 16
 #define FAILURES_MAX 3 /* of one pack. Then the point ends, so that its error shows without waiting for an interval */
+/* While producers keep the shard busy, packs are read in small pieces, with pauses. */
+#define PACED_READ_BYTES (512u << 10)
+#define PACED_BYTES_PER_MS_MIN (16u << 10)
 
 struct progress {
     uint64_t index;
@@ -24,6 +29,8 @@ struct pack_item {
     uint64_t group;
     uint64_t last;
     uint64_t estimate_bytes;
+    int64_t log_start; /* these two were reported with @last */
+    uint64_t live_bytes;
     struct full_copy copy; /* a new one, which ends at @start */
     struct progress start;
     struct progress end; /* once it has been read */
@@ -53,6 +60,10 @@ struct packs {
     struct object_ref *stored;
     size_t n_stored;
     struct position stored_end;
+    uint64_t began_ms;
+    uint64_t until_ms;           /* no pause lasts beyond it */
+    uint64_t paced_bytes_per_ms; /* 0: no limit */
+    uint64_t sent_bytes;
     bool done;
 };
 
@@ -99,6 +110,8 @@ static void plan(struct packs *p, const Cairn__Backup__Order *order, const Cairn
         }
         item.start = (struct progress){row->index, row->term, 0};
     }
+    item.log_start = report != NULL ? report->log_start : 0;
+    item.live_bytes = report != NULL ? report->live_bytes : 0;
     item.end = item.start;
     item.estimate_bytes = group_export_entries_bytes(g, item.last - item.start.index);
     p->items[p->n_items++] = item;
@@ -127,6 +140,18 @@ static void read_ended(struct group_export *x, int status)
     }
 }
 
+static void set_pace(struct packs *p, uint32_t spread_ms)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < p->n_items; i++) {
+        bytes += p->items[i].estimate_bytes;
+    }
+    p->began_ms = env_now_ms(p->backup->shard->env);
+    p->paced_bytes_per_ms = spread_ms == 0 ? 0 : MAX(bytes / spread_ms, PACED_BYTES_PER_MS_MIN);
+    p->until_ms = p->began_ms + spread_ms;
+}
+
 int packs_begin(struct backup_shard *b, uint64_t attempt, const Cairn__Backup__Order *order)
 {
     struct packs *p = calloc(1, sizeof *p);
@@ -148,6 +173,7 @@ int packs_begin(struct backup_shard *b, uint64_t attempt, const Cairn__Backup__O
     }
     qsort(items, p->n_items, sizeof *items, by_size);
     p->stored_end.progress = items[0].start;
+    set_pace(p, order->spread_ms);
     b->packs = p;
     return 0;
 }
@@ -221,6 +247,7 @@ static void send_pack(struct packs *p)
 {
     struct object_name name = {.kind = OBJECT_PACK, .point = p->point, .id = env_random(p->backup->shard->env)};
 
+    p->sent_bytes += p->filling->writer.size_bytes;
     p->sent[p->n_sent].upload = p->filling;
     p->sent[p->n_sent++].end = (struct position){p->reading, p->items[p->reading].end};
     upload_send(p->filling, &name, NULL, 0);
@@ -247,6 +274,21 @@ static void note_progress(struct packs *p)
     p->reading++;
 }
 
+static bool is_paced(const struct packs *p)
+{
+    return p->paced_bytes_per_ms != 0 && replay_has_producers(p->backup->shard);
+}
+
+/* Reading, hashing and uploading a whole interval's records at full speed would delay the producers' writes. */
+static uint64_t pause_ms(const struct packs *p)
+{
+    uint64_t bytes = p->sent_bytes + (p->filling != NULL ? p->filling->writer.size_bytes : 0);
+    uint64_t due_ms = is_paced(p) ? MIN(p->began_ms + bytes / p->paced_bytes_per_ms, p->until_ms) : 0;
+    uint64_t now_ms = env_now_ms(p->backup->shard->env);
+
+    return due_ms > now_ms ? due_ms - now_ms : 0;
+}
+
 static int start_read(struct packs *p)
 {
     const struct pack_item *item = &p->items[p->reading];
@@ -265,6 +307,8 @@ static int start_read(struct packs *p)
     if (rv != 0 || p->filling == NULL) {
         return rv != 0 ? rv : ERR_NOMEM;
     }
+    uint64_t entry_bytes = item->estimate_bytes / (item->last - item->start.index) + 1;
+    p->export.read_entries_max = is_paced(p) ? (uint32_t)(PACED_READ_BYTES / entry_bytes + 1) : 0;
     return group_export_read(&p->export, &p->filling->writer, p->backup->object_bytes);
 }
 
@@ -277,6 +321,11 @@ static void fill(struct packs *p)
             send_pack(p);
         }
         if (p->n_sent == PACKS_AT_ONCE) {
+            return;
+        }
+        uint64_t wait_ms = p->reading < p->n_items ? pause_ms(p) : 0;
+        if (wait_ms > 0) {
+            env_timer_start(p->backup->shard->env, &p->backup->pace, wait_ms);
             return;
         }
         if (p->reading < p->n_items) {
@@ -347,6 +396,8 @@ static Cairn__Backup__ResultRow *encode_row(const struct packs *p, size_t i, str
     out->row.term = stored.term;
     out->row.bytes = stored.bytes;
     out->row.fresh = stored.index == p->items[i].last;
+    out->row.log_start = p->items[i].log_start;
+    out->row.live_bytes = p->items[i].live_bytes;
     out->row.copy = full_copy_encode(&p->items[i].copy, &out->copy);
     return &out->row;
 }

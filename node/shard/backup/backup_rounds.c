@@ -49,7 +49,7 @@ static void add_report(struct backup_rounds *r, struct reports *to, const struct
         to->items = items;
         to->capacity = capacity;
     }
-    to->items[to->n++] = (struct report){replica->id, replica->term, index};
+    to->items[to->n++] = (struct report){.group = replica->id, .lead_term = replica->term, .index = index};
 }
 
 static int by_group(const void *a, const void *b)
@@ -141,6 +141,9 @@ static void report_partition(struct backup_rounds *r, const struct replica *repl
     group_info(replica->group, &info);
     /* Not the applied index: a follower may have served a consumer with all that is committed. */
     add_report(r, &r->reported, replica, info.commit);
+    if (r->error == 0) {
+        backup_note_live_range(replica, &r->reported.items[r->reported.n - 1]);
+    }
     report_tier(r, replica);
 }
 

@@ -1,4 +1,4 @@
-/* What a partition's leader tells the metadata leader about its segments. */
+/* What a partition's leader tells the metadata leader about its segments and its live records. */
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -45,6 +45,20 @@ struct point_tier backup_tier_of(const struct replica *replica)
     tier.restore_from = info.applied == info.commit ? tier.stored_end : partition_fsm_local_start(p->fsm);
     tier.restore_bytes = (uint64_t)(info.applied == info.commit ? usage.lag_bytes : usage.local_bytes);
     return tier;
+}
+
+void backup_note_live_range(const struct replica *replica, struct report *report)
+{
+    const struct partition *p = partition_of(replica);
+    size_t first = batch_index_log_begin(&p->index);
+    struct group_info info;
+
+    group_info(replica->group, &info);
+    uint64_t entries = first < p->index.n ? info.applied + 1 - p->index.parts[first].index : 0;
+    /* The extract of a compacted partition is part of its full copy, and needs the entries after that. */
+    report->log_start = partition_fsm_marks(p->fsm)->end == 0 ? partition_fsm_log_start(p->fsm) : 0;
+    report->live_bytes = (uint64_t)batch_index_bytes(&p->index) + (entries + 1) * ENTRY_HEADER_SIZE +
+                         group_export_entries_bytes(replica->group, report->index - info.applied);
 }
 
 static void fill(const struct replica *replica, int64_t offset, struct page *page, Cairn__Backup__Answer *answer)

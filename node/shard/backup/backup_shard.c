@@ -109,6 +109,11 @@ static void step(struct timer *timer)
     full_copies_step(b);
 }
 
+static void pause_ended(struct timer *timer)
+{
+    packs_step(container_of(timer, struct backup_shard, pace));
+}
+
 static void throttle_ended(struct timer *timer)
 {
     full_copies_step(container_of(timer, struct backup_shard, copy_timer));
@@ -249,6 +254,7 @@ static int backup_new(struct shard *shard)
     b->shard = shard;
     timer_init(&b->op_timer, answer_is_due);
     timer_init(&b->wake, step);
+    timer_init(&b->pace, pause_ended);
     timer_init(&b->copy_timer, throttle_ended);
     list_init(&b->uploads);
     rounds_init(b);
@@ -279,6 +285,7 @@ static void backup_stop(struct shard *shard, bool crashed)
     close_bucket(b);
     env_timer_stop(shard->env, &b->op_timer);
     env_timer_stop(shard->env, &b->wake);
+    env_timer_stop(shard->env, &b->pace);
     env_timer_stop(shard->env, &b->copy_timer);
     env_timer_stop(shard->env, &b->rounds.pause_timer);
 }

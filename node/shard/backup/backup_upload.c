@@ -139,5 +139,5 @@ void upload_send(struct upload *u, const struct object_name *name, const struct 
     u->state = UPLOAD_HASHING;
     u->work = (struct env_work){.run = encode, .done = encoded};
     b->hashing++;
-    env_work(b->shard->env, ENV_QUEUE_POOL, &u->work);
+    env_work(b->shard->env, ENV_QUEUE_BACKGROUND, &u->work);
 }

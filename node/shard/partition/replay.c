@@ -60,15 +60,21 @@ static uint64_t per_second(struct replay_rate *rate, uint64_t count, uint64_t no
     return rate->per_s;
 }
 
+bool replay_has_producers(struct shard *shard)
+{
+    struct replay *r = &shard_partitions(shard)->replay;
+
+    return per_second(&r->entry_rate, r->entries, env_now_ms(shard->env)) >= BUSY_ENTRIES_PER_S;
+}
+
 /* For all readers of the shard together. 0: no limit. */
 static uint64_t allowed_bytes_per_s(struct shard *shard)
 {
     struct replay *r = &shard_partitions(shard)->replay;
     uint64_t now_ms = env_now_ms(shard->env);
     uint64_t written = per_second(&r->byte_rate, r->bytes, now_ms);
-    bool busy = per_second(&r->entry_rate, r->entries, now_ms) >= BUSY_ENTRIES_PER_S;
 
-    return busy && base_bytes_per_s(shard) != 0 ? base_bytes_per_s(shard) + written : 0;
+    return replay_has_producers(shard) && base_bytes_per_s(shard) != 0 ? base_bytes_per_s(shard) + written : 0;
 }
 
 bool replay_is_limited(struct partition *p)

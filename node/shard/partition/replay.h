@@ -39,9 +39,11 @@ struct replay {
 };
 
 struct partition;
+struct shard;
 
 /* A producer's batch was committed @took_us after it was proposed. */
 void replay_committed(struct partition *p, uint64_t took_us);
+bool replay_has_producers(struct shard *shard); /* they keep it busy */
 /* Whether producers keep the shard so busy that the rate is limited now. */
 bool replay_is_limited(struct partition *p);
 /* How much of @bytes a fetch may read from disk at once. */

@@ -48,7 +48,7 @@ int block_replay_add(struct block_replay *r, enum block_kind kind, const struct 
     for (uint32_t i = 0; i < entries->n && rv == 0; i++) {
         const struct entry *entry = entries->items[i];
         if (kind == BLOCK_ENTRIES) {
-            rv = (r->apply != NULL ? r->apply : r->kind->apply)(r->fsm, entry);
+            rv = r->kind->apply(r->fsm, entry);
         } else if (kind == BLOCK_STATE && entry->kind == ENTRY_BATCH) {
             rv = restore_feed(&r->restore, r->kind, r->fsm, entry->data, entry->length);
         } else if (kind == BLOCK_STATE && !r->restore.done) {

@@ -5,11 +5,10 @@
 #include "node/fsm/snapshot.h"
 #include "proto/bucket/object.h"
 
-/* The caller sets the first two fields, and zeroes the rest. */
+/* The caller sets the first field, and zeroes the rest. */
 struct block_replay {
     const struct fsm_kind *kind;
-    int (*apply)(void *fsm, const struct entry *entry); /* NULL: that of the kind */
-    void *fsm;                                          /* after block_replay_open() */
+    void *fsm; /* after block_replay_open() */
     struct restore restore;
 };
 

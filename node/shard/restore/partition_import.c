@@ -13,10 +13,6 @@
 #include "proto/base/mutant.h"
 #include "proto/record/record_marker.h"
 
-/* The scratch state has no sealed files, so it keeps the values of once.by in memory for as long as batches are
- * skipped. Beyond this many, the batches are written. */
-#define SKIPPED_VALUES_MAX (1u << 20)
-
 int import_pair_compare(const void *a, const void *b)
 {
     uint64_t x = ((const struct import_pair *)a)->source_group;
@@ -28,16 +24,12 @@ int import_pair_compare(const void *a, const void *b)
 void partition_import_close(struct partition_import *import)
 {
     block_replay_close(&import->replay);
-}
-
-static int apply_scratch(void *fsm, const struct entry *entry)
-{
-    return restored_apply_without_once(fsm, entry);
+    batch_index_close(&import->index);
 }
 
 static int begin(struct shard *shard, struct partition_import *import)
 {
-    import->replay = (struct block_replay){.kind = &partition_fsm_kind, .apply = apply_scratch};
+    import->replay = (struct block_replay){.kind = &partition_fsm_kind};
     int rv = block_replay_open(&import->replay);
     return rv != 0 ? rv : import_begin(shard_host(shard), &import->log);
 }
@@ -76,9 +68,15 @@ static bool may_skip(const struct partition_import *import, const struct entry *
     const struct once_state *once = once_state_of(import->replay.fsm);
     struct record_batch_header batch;
 
-    return entry->kind != ENTRY_BATCH || (record_batch_peek(entry->data, entry->length, &batch) == 0 &&
-                                          record_batch_offset_next(&batch) <= import->skip_before &&
-                                          (once == NULL || once->recent.end - once->recent.first < SKIPPED_VALUES_MAX));
+    if (entry->kind != ENTRY_BATCH) {
+        return true;
+    }
+    if (record_batch_peek(entry->data, entry->length, &batch) != 0 ||
+        (once != NULL && once->recent.end - once->recent.first >= POINT_SKIPPED_VALUES_MAX)) {
+        return false;
+    }
+    int64_t end = MUTANT(RESTORE_SKIPS_LIVE_RECORDS) ? batch.base_offset : record_batch_offset_next(&batch);
+    return end <= import->skip_before;
 }
 
 /* Removes the entries that it skips from the beginning of @rest. */
@@ -100,6 +98,48 @@ static int skip_entries(struct partition_import *import, struct block_entries *r
     return 0;
 }
 
+/* Applies @entries, which will be written, to the scratch state and to the index. */
+static int apply_entries(struct partition_import *import, const struct block_entries *entries)
+{
+    struct partition_fsm *fsm = import->replay.fsm;
+    int rv = 0;
+
+    for (uint32_t i = 0; i < entries->n && rv == 0; i++) {
+        rv = restored_hold_marks(fsm, &entries->items[i]);
+    }
+    import->index.bytes = partition_fsm_bytes(fsm);
+    for (uint32_t i = 0; i < entries->n && rv == 0; i++) {
+        import->is_state_partial = import->is_state_partial || restored_needs_once(fsm, entries->items[i]);
+        rv = restored_apply_without_once(fsm, entries->items[i]);
+        if (rv == 0 && !import->is_state_partial) {
+            rv = batch_index_apply(&import->index, fsm, entries->items[i]);
+        }
+    }
+    return rv;
+}
+
+static int add_snapshot_if_due(struct partition_import *import, bool is_last)
+{
+    size_t capacity = (import->index.n + 1) * BATCH_PART_SAVED_SIZE;
+    struct snapshot state;
+    size_t next = 0;
+
+    if (import->is_state_partial || !import_wants_snapshot(&import->log, is_last)) {
+        return 0;
+    }
+    uint8_t *outline = malloc(capacity);
+    snapshot_init(&state);
+    int rv = outline == NULL ? ERR_NOMEM : snapshot_encode(&state, &partition_fsm_kind, import->replay.fsm, SIZE_MAX);
+    if (rv == 0) {
+        size_t size = batch_index_save(&import->index, import->log.snapshot_index, &next, outline, capacity);
+        rv = import_later_snapshot(&import->log, state.data, state.size, outline,
+                                   MUTANT(IMPORT_SNAPSHOT_WITHOUT_INDEX) ? 0 : size, BATCH_PART_SAVED_SIZE);
+    }
+    snapshot_close(&state);
+    free(outline);
+    return rv;
+}
+
 static int add_entries(struct partition_import *import, struct partition_import_op *op, struct block_entries rest)
 {
     static const enum import_log logs[] = {[BLOCK_ENTRIES] = IMPORT_ENTRIES,
@@ -107,12 +147,18 @@ static int add_entries(struct partition_import *import, struct partition_import_
                                            [BLOCK_EXTRACT] = IMPORT_EXTRACT,
                                            [BLOCK_SEALED] = IMPORT_SEALED};
     const Cairn__Bucket__Block *block = &op->block;
-    int rv = block->kind == BLOCK_ENTRIES && import->skip_before > 0 ? skip_entries(import, &rest) : 0;
+    int rv = 0;
 
-    for (uint32_t i = 0; i < rest.n && block->kind == BLOCK_ENTRIES && rv == 0; i++) {
-        rv = restored_hold_marks(import->replay.fsm, &rest.items[i]);
+    if (import->skip_before > 0 && block->kind == BLOCK_ENTRIES) {
+        rv = skip_entries(import, &rest);
+    } else if (import->skip_before > 0 && block->kind == BLOCK_EXTRACT) { /* compaction began just after the report */
+        rv = end_skipping(import);
+        import->local_start = 0;
     }
-    if (rv == 0) {
+    import->is_state_partial = import->is_state_partial || block->kind == BLOCK_EXTRACT || block->kind == BLOCK_SEALED;
+    if (rv == 0 && block->kind == BLOCK_ENTRIES) {
+        rv = apply_entries(import, &rest);
+    } else if (rv == 0) {
         rv = block_replay_add(&import->replay, (enum block_kind)block->kind, &rest);
     }
     if (rv != 0 || rest.n == 0) {
@@ -123,7 +169,8 @@ static int add_entries(struct partition_import *import, struct partition_import_
         return import_skip(&import->log, &piece);
     }
     op->written_bytes = (uint64_t)block->size * rest.n / block->entries;
-    return import_add(&import->log, &piece);
+    rv = import_add(&import->log, &piece);
+    return rv != 0 ? rv : add_snapshot_if_due(import, false);
 }
 
 static int add_block(struct partition_import *import, struct partition_import_op *op)
@@ -153,7 +200,7 @@ static int add_own(struct partition_import *import, uint64_t term, struct entry 
     entry->term = term;
     entry->time_ms = MAX(import->log.time_ms, import->job->time_ms);
     entry->base_offset = entry->kind == ENTRY_BATCH ? partition_fsm_high_watermark(import->replay.fsm) : -1;
-    int rv = apply_scratch(import->replay.fsm, entry);
+    int rv = restored_apply_without_once(import->replay.fsm, entry);
     if (rv == 0) {
         rv = import_add(&import->log, &(struct import_piece){.log = IMPORT_ENTRIES, .entries = &entry, .n = 1});
     }
@@ -241,7 +288,7 @@ static int add_ending(struct partition_import *import)
     const struct transactions *transactions = partition_fsm_transactions(import->replay.fsm);
     const struct follow_command frozen = {.source_epoch = -1, .frozen = !MUTANT(RESTORED_NOT_FROZEN)};
     const struct transaction *open;
-    int rv = import->skip_before > 0 ? end_skipping(import) : 0;
+    int rv = import->skip_before > 0 ? end_skipping(import) : add_snapshot_if_due(import, true);
 
     if (import->log.index == 0) { /* the backup has nothing of it; import_add() makes entry 1 name the founders */
         rv = add_own(import, 1, entry_new(ENTRY_CHANGE, NULL, NULL, 0));

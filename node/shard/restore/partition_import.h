@@ -1,7 +1,8 @@
 /* Fills a replica of a partition from the blocks of a backup (raft/group/import.h), and starts it.
  *
- * Batches that are in the segments of a tiered partition are not written. They only pass through a scratch state, which
- * then becomes the snapshot with which the log begins.
+ * Batches that retention had deleted, or that are in the segments of a tiered partition, are not written. They only
+ * pass through a scratch state, which then becomes the snapshot with which the log begins. Later snapshots of that
+ * state spare the replica from reading its log again when it starts.
  *
  * After the source's entries come those that make the partition this cluster's: a marker for each open transaction, the
  * translation of its ids, and the command that freezes it. They depend only on the backup and on the job, so every
@@ -9,6 +10,7 @@
 #ifndef CAIRN_SHARD_PARTITION_IMPORT_H
 #define CAIRN_SHARD_PARTITION_IMPORT_H
 
+#include "node/fsm/partition/batch_index.h"
 #include "node/shard/restore/block_replay.h"
 #include "node/shard/shard.h"
 #include "proto/bucket/point.h"
@@ -36,10 +38,12 @@ int import_pair_compare(const void *a, const void *b);
 struct partition_import {
     const struct import_job *job;
     uint64_t source_group;
-    int64_t skip_before; /* the segments have the batches before this offset. 0: nothing is skipped any more */
+    int64_t skip_before; /* the batches before this offset need not be written. 0: nothing is skipped any more */
     int64_t local_start; /* the offset before which batches were skipped */
     struct group_import log;
     struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */
+    struct batch_index index;   /* of the batches that were written */
+    bool is_state_partial;      /* the scratch state lacks the values of once.by or an extract, so it is no snapshot */
     int error;                  /* later ops fail with it too */
 };
 void partition_import_close(struct partition_import *import);

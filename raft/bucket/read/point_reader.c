@@ -59,6 +59,7 @@ struct point_reader {
     struct list ranges;
     size_t n_ranges;
     int64_t bytes; /* in the window */
+    bool footers_only;
     enum { READER_PREPARING, READER_STREAMING, READER_ENDED } state;
     int status;
     char errmsg[BUCKET_ERRMSG_SIZE];
@@ -102,7 +103,7 @@ static struct wanted_group *group_of(const struct object *o, const Cairn__Bucket
     const struct point_row *row = point_row(r->point, block->group);
     struct wanted_group *group = row == NULL ? NULL : &r->groups[row - r->point->rows];
 
-    if (group == NULL || group->owner == NULL) {
+    if (group == NULL || group->owner == NULL || r->footers_only) {
         return NULL;
     }
     /* Older packs may have the group too, from before its full copy. */
@@ -334,7 +335,7 @@ static void pump(struct timer *timer)
         read_footers(r);
         complete = r->n_ranges == 0 && r->n_objects == 0 && r->n_stack == 0;
     }
-    if (complete) {
+    if (complete && !r->footers_only) {
         check_ends(r);
     }
     if (complete || r->status != 0) {
@@ -419,6 +420,11 @@ void point_reader_want(struct point_reader *r, const struct point_row *row, void
     if (row->first_pack != 0 && row->first_pack < r->first_pack) {
         r->first_pack = row->first_pack;
     }
+}
+
+void point_reader_skip_blocks(struct point_reader *r)
+{
+    r->footers_only = true;
 }
 
 static void on_point(struct source_read *read, int status)

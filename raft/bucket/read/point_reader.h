@@ -35,6 +35,8 @@ void point_reader_close(struct point_reader *r); /* NULL is allowed */
 
 /* Only inside begin(). @row belongs to the point; @group is not NULL. */
 void point_reader_want(struct point_reader *r, const struct point_row *row, void *group);
+/* Likewise. Read only the footers, which shows that the objects exist and have their full size. */
+void point_reader_skip_blocks(struct point_reader *r);
 /* The owner keeps @bytes more in memory, or fewer if it is negative. They count against the window. */
 void point_reader_hold(struct point_reader *r, int64_t bytes);
 

@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/access/access_state.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/schema/registry.h"
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/fleet/drill_cluster.h"
 #include "tests/sim/workload/teller.h"
@@ -287,6 +290,23 @@ static void check(struct trial *t)
     free(all);
 }
 
+/* The second cluster has no users, schemas or group configs of its own. */
+static void check_undone(struct trial *t)
+{
+    const struct metadata_fsm *m = drill_metadata(&t->drill);
+    size_t left = metadata_fsm_registry(m)->subjects != NULL;
+
+    for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
+        left += metadata_fsm_access(m)->tables[table].n;
+    }
+    cluster_config_for_each (setting, m) {
+        left += strncmp(setting->key, "group.", strlen("group.")) == 0;
+    }
+    if (left > 0 && metadata_fsm_version(m) >= RESTORE_UNDO_VERSION) {
+        oracle_violation(t->drill.source->oracle, "restore: %zu settings outlive the cancelled restore", left);
+    }
+}
+
 /* Returns how many objects there were, apart from the second cluster's own. */
 static size_t remove_backup(struct sim_world *world)
 {
@@ -343,6 +363,9 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     check(t);
     end(t, finishes ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL);
     drill_await(&t->drill, replicas_agree, t, "the restored partitions are open or gone");
+    if (!finishes) {
+        check_undone(t);
+    }
     if (!t->has_bucket && writes_of(t->drill.world) != writes) {
         oracle_violation(o, "restore: point %" PRIu64 ": the bucket was written to", number);
     }

@@ -398,6 +398,9 @@ void drill_read(struct drill *d, uint64_t group, struct restored_partition *p)
     }
     p->is_cut = p->is_cut || next != applied_of(&r) + 1;
     p->fsm = drill_replica(r.leader, group)->fsm;
+    struct wal_group_info log;
+    wal_group_info(wal_group_find(shard_wal(shard_of(r.leader, group)), group), &log);
+    p->first_index = log.first_index;
 }
 
 int64_t drill_group_offset(struct drill *d, const char *group)

@@ -260,6 +260,25 @@ static bool has_seen_all(const struct seen_group *g, uint64_t index)
     return index == 0;
 }
 
+/* @fsm is the source's state at the point. */
+static void check_deleted_records(struct oracle *o, const struct restored_partition *p, const struct point_row *row,
+                                  const struct partition_fsm *fsm)
+{
+    const struct seen_group *g = oracle_group(o, p->source_group);
+
+    if (row->log_start > partition_fsm_log_start(fsm)) {
+        violation(o, p, "the row says that the offsets before %" PRId64 " were deleted", row->log_start);
+    }
+    for (uint64_t index = p->first_index; index <= row->index && partition_fsm_marks(fsm)->end == 0; index++) {
+        const struct seen_entry *e = g->committed[index].entry;
+        struct record_batch_header batch;
+        if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&
+            record_batch_offset_next(&batch) <= row->log_start) {
+            violation(o, p, "the deleted offset %" PRId64 " was written", batch.base_offset);
+        }
+    }
+}
+
 void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
 {
     const struct point_row *row = point_row(p->point, p->source_group);
@@ -292,6 +311,7 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
                   partition_fsm_log_start(fsm));
     }
     compare_records(o, p, &source);
+    check_deleted_records(o, p, row, fsm);
     if (row->index > 0 && !p->is_cut) {
         o->counts.restored_digests++;
         compare_digests(o, p, fsm);

@@ -21,6 +21,7 @@ struct restored_partition {
     const struct point *point;
     uint64_t source_group;
     const struct partition_fsm *fsm; /* of its leader */
+    uint64_t first_index;            /* of its log */
     struct entry_list ending;        /* the applied entries after the source's */
     bool is_cut;                     /* ... but a snapshot has replaced them, so its state cannot be compared */
     struct entry_list batches;       /* what a consumer with read_committed gets */

@@ -219,7 +219,7 @@ static void finish_job(struct sim_loop *loop, struct sim_event *event)
         world->worker_waited = false;
         work->run(work);
     }
-    if (has_thread && event->value == ENV_QUEUE_POOL) {
+    if (has_thread && event->value != ENV_QUEUE_WRITER) {
         world->context = SIM_OUTSIDE;
         work_next(loop->node, loop, ENV_QUEUE_POOL);
     }

@@ -4,10 +4,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "node/fsm/access/access_state.h"
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/metadata/registry_ids.h"
@@ -241,6 +244,7 @@ static int start(void)
     point.name = &name;
     spec.point = &point;
     spec.cluster = spec.salt = (ProtobufCBinaryData){sizeof bytes, bytes};
+    spec.undoable = true;
     return CHANGE(START, start, &spec);
 }
 
@@ -387,6 +391,104 @@ static void a_restored_standby_gets_its_own_schema_ids(void **state)
     assert_int_equal(next_id_after_restoring(saved), own);
 }
 
+/* ---- cancelling undoes the settings ---- */
+
+/* @restore 0: an operator does it. */
+static int put_access(uint64_t restore, const char *admin_name, double rate)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__AccessChange change = CAIRN__NATIVE__ACCESS_CHANGE__INIT;
+    AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    Admin admin = CAIRN__NATIVE__ADMIN__INIT;
+    Quota quota = CAIRN__NATIVE__QUOTA__INIT;
+    uint8_t secret[ACCESS_SECRET_SIZE] = {0};
+
+    admin.user = quota.user = TEXT(admin_name);
+    quota.kind = 1;
+    quota.value = rate;
+    items.admins = (Admin *[]){&admin};
+    items.quotas = (Quota *[]){&quota};
+    items.n_admins = items.n_quotas = 1;
+    change.put = &items;
+    change.secret = (ProtobufCBinaryData){sizeof secret, secret};
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
+    command.change_access = &change;
+    command.restore_job = restore;
+    return propose(&command);
+}
+
+static double rate_of(const char *user)
+{
+    const Quota *quota = access_quota(metadata_fsm_access(t.metadata), user, "", "", 1);
+
+    return quota != NULL ? quota->value : 0;
+}
+
+static int set_config(uint64_t restore, const char *key, const char *value)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetConfigs set = CAIRN__COMMAND__SET_CONFIGS__INIT;
+    Cairn__Command__Setting setting = CAIRN__COMMAND__SETTING__INIT;
+
+    setting.key = TEXT(key);
+    setting.value = TEXT(value);
+    set.set = (Cairn__Command__Setting *[]){&setting};
+    set.n_set = 1;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &set;
+    command.restore_job = restore;
+    return propose(&command);
+}
+
+static void cancelling_removes_only_what_the_job_has_added(void **state)
+{
+    assert_int_equal(put_access(0, "own", 1000), 0);
+    assert_int_equal(set_config(0, "group.own.retry.backoff.ms", "1"), 0);
+    assert_int_equal(start(), 0);
+    uint64_t id = job()->id;
+    for (const char *const *name = (const char *[]){"own", "intruder", "changed", NULL}; *name != NULL; name++) {
+        char key[64];
+        (void)snprintf(key, sizeof key, "group.%s.retry.backoff.ms", *name);
+        assert_int_equal(put_access(id, *name, 2000), 0);
+        assert_int_equal(set_config(id, key, "2"), 0);
+    }
+    assert_int_equal(put_access(0, "changed", 3000), 0);
+    assert_int_equal(set_config(0, "group.changed.retry.backoff.ms", "3"), 0);
+    assert_true(restore_job_added_user(t.metadata, "intruder") && !restore_job_added_user(t.metadata, "own"));
+
+    assert_int_equal(CHANGE(CANCEL, cancel, true), 0);
+    assert_int_equal(put_access(id, "intruder", 2000), ERR_BUSY); /* from a leader that was deposed */
+    assert_null(access_admin(metadata_fsm_access(t.metadata), "intruder"));
+    assert_non_null(access_admin(metadata_fsm_access(t.metadata), "own"));
+    assert_true(rate_of("own") == 1000 && rate_of("intruder") == 0 && rate_of("changed") == 3000);
+    assert_string_equal(cluster_config_of_key(t.metadata, "group.own.retry.backoff.ms"), "1");
+    assert_null(cluster_config_of_key(t.metadata, "group.intruder.retry.backoff.ms"));
+    assert_string_equal(cluster_config_of_key(t.metadata, "group.changed.retry.backoff.ms"), "3");
+}
+
+static void cancelling_frees_schema_ids_and_versions_for_another_backup(void **state)
+{
+    assert_int_equal(start(), 0);
+    assert_int_equal(merge_version("own", 2, 7, 'a'), 0);
+    assert_int_equal(change_job((Cairn__Native__ChangeRestore){
+                         .change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL, .keep_settings = true}),
+                     0);
+    assert_int_equal(start(), 0);
+    assert_int_equal(merge_version("own", 2, 7, 'a'), 0);
+    assert_int_equal(merge_version("own", 3, 8, 'b'), 0);
+    assert_int_equal(merge_version("new", 1, 7, 'a'), 0);
+    assert_int_equal(merge_version("new", 2, 9, 'c'), 0);
+    assert_int_equal(CHANGE(CANCEL, cancel, true), 0);
+
+    const struct registry *registry = metadata_fsm_registry(t.metadata);
+    assert_null(registry_subject_named(registry, "new"));
+    assert_int_equal(registry_subject_named(registry, "own")->n, 1);
+    assert_int_equal(registry_subject_named(registry, "own")->version_last, 5);
+    assert_int_equal(registry->id_next, 10);
+    assert_int_equal(start(), 0);
+    assert_int_equal(merge_version("new", 2, 9, 'd'), 0);
+}
+
 static int set_up(void **state)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
@@ -437,6 +539,8 @@ int main(void)
         T(cancelling_deletes_only_the_jobs_topics),
         T(schemas_keep_their_ids_and_can_be_restored_again),
         T(a_restored_standby_gets_its_own_schema_ids),
+        T(cancelling_removes_only_what_the_job_has_added),
+        T(cancelling_frees_schema_ids_and_versions_for_another_backup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

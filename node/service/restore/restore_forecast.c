@@ -1,0 +1,153 @@
+/* Looks for the reasons for which a restore would fail after it has started: too little space or memory, a schema that
+ * conflicts with one of this cluster, or a missing object. Corrupt blocks are only found by reading them all. */
+#include <stdio.h>
+
+#include "node/fsm/metadata/metadata_backup.h"
+#include "node/fsm/schema/registry.h"
+#include "node/service/restore/restore_internal.h"
+
+/* NULL: there are no more. Begin with @previous NULL. */
+static const struct metadata_topic *next_topic(const struct restore_forecast *f, const struct metadata_topic *previous)
+{
+    const struct list *all = metadata_fsm_topics(f->saved->metadata);
+
+    for (struct list *pos = previous != NULL ? previous->link.next : all->next; pos != all; pos = pos->next) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (restore_selects(f->saved, f->spec, t)) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+static int check_space(struct task *t, struct restore_forecast *f, struct space_plan *plan)
+{
+    uint64_t first_group = metadata_fsm_group_next(service_metadata(t->service));
+    uint64_t group = first_group;
+    uint64_t replicas = 0;
+    char why[ERRMSG_SIZE];
+
+    space_plan_init(plan, t->service, f->reports.nodes, f->reports.n, restore_fill_percent(f->spec), false);
+    for (const struct metadata_topic *topic = next_topic(f, NULL); topic != NULL; topic = next_topic(f, topic)) {
+        uint32_t replication = restore_replication(t->service, topic);
+        for (uint32_t i = 0; i < topic->n_partitions; i++) {
+            uint32_t nodes[METADATA_REPLICAS_MAX] = {0};
+            space_plan_place(plan, group++, space_of_partition(f->saved->point, &topic->partitions[i]), nodes,
+                             replication);
+            replicas += replication;
+        }
+    }
+    if (!space_plan_fits(plan, why)) {
+        (void)snprintf(f->text, sizeof f->text,
+                       "%s, because a restore stops at %u %% of the limit: add disk space or nodes, or restore fewer "
+                       "topics",
+                       why, restore_fill_percent(f->spec));
+        return ERR_NO_SPACE;
+    }
+    return control_check_capacity(t->service->control, group - first_group, replicas, f->text);
+}
+
+static int check_schemas(const struct service *s, struct restore_forecast *f)
+{
+    const struct registry *saved = metadata_fsm_registry(f->saved->metadata);
+
+    for (const struct registry_subject *subject = saved->subjects; subject != NULL; subject = subject->hh.next) {
+        for (const struct registry_version *v = subject->versions; v < subject->versions + subject->n; v++) {
+            if (restore_schema_conflicts(service_metadata(s), subject->name, v->version, v->schema->id,
+                                         v->schema->identity, f->text)) {
+                return ERR_EXISTS;
+            }
+        }
+    }
+    return 0;
+}
+
+/* ---- missing objects ---- */
+
+static void want_topic(struct point_reader *reader, const struct point *point, const struct metadata_topic *t)
+{
+    for (uint32_t i = 0; t != NULL && i < t->n_partitions; i++) {
+        const struct point_row *row = point_row(point, t->partitions[i].group);
+        if (row != NULL) {
+            point_reader_want(reader, row, reader);
+        }
+    }
+}
+
+static int choose_groups(void *data, struct point_reader *reader, const struct point *point)
+{
+    const struct restore_forecast *f = data;
+
+    point_reader_skip_blocks(reader);
+    want_topic(reader, point, metadata_fsm_coordinators(f->saved->metadata));
+    for (const struct metadata_topic *t = next_topic(f, NULL); t != NULL; t = next_topic(f, t)) {
+        want_topic(reader, point, t);
+    }
+    return 0;
+}
+
+static void footers_read(void *data, int status, const char *errmsg)
+{
+    struct restore_forecast *f = data;
+    struct task *t = f->op.task;
+
+    f->error = status;
+    (void)snprintf(f->text, sizeof f->text, "%s", status != 0 ? errmsg : "");
+    if (task_op_end(&f->op)) {
+        f->done(t, f);
+    }
+}
+
+static void cancel_reading(struct task_op *op)
+{
+    restore_forecast_close(container_of(op, struct restore_forecast, op));
+}
+
+static void read_footers(struct task *t, struct restore_forecast *f)
+{
+    static const struct point_reader_ops ops = {.begin = choose_groups, .end = footers_read};
+
+    assert(f->reader == NULL);
+    task_op_begin(t, &f->op, cancel_reading);
+    f->reader =
+        point_reader_open(f->source, shards_pool(cluster_shards(t->service->cluster)), &f->saved->point->self, &ops, f);
+    if (f->reader == NULL) {
+        footers_read(f, ERR_NOMEM, err_text(ERR_NOMEM));
+    }
+}
+
+/* ---- all checks ---- */
+
+static void space_collected(struct task *t, struct space_reports *reports)
+{
+    struct restore_forecast *f = container_of(reports, struct restore_forecast, reports);
+    struct space_plan *plan = task_alloc(t, 1, sizeof *plan);
+
+    if (plan == NULL) {
+        return;
+    }
+    f->spec->space = f->reports.nodes;
+    f->spec->n_space = f->reports.n;
+    f->error = check_space(t, f, plan);
+    if (f->error == 0 && restore_is_whole(f->spec)) {
+        f->error = check_schemas(t->service, f);
+    }
+    if (f->error == 0 && f->source != NULL) {
+        read_footers(t, f);
+    } else {
+        f->done(t, f);
+    }
+}
+
+void restore_forecast_run(struct task *t, struct restore_forecast *f)
+{
+    assert(f->saved->metadata != NULL && f->error == 0);
+    f->reports.done = space_collected;
+    space_reports_collect(t, &f->reports);
+}
+
+void restore_forecast_close(struct restore_forecast *f)
+{
+    point_reader_close(f->reader);
+    f->reader = NULL;
+}

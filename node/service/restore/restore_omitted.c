@@ -1,0 +1,141 @@
+/* A restore brings neither the source's cluster configs nor its mirrors. The job lists them, so that each response can
+ * say what this cluster still lacks. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_mirrors.h"
+#include "node/service/restore/restore_internal.h"
+
+/* The configs that protect the restored records. */
+static const struct protection {
+    enum cluster_config all;
+    enum cluster_config listener;
+    const char *strict;
+    const char *source_did;
+    const char *risk;
+} protections[] = {
+    {CLUSTER_CONFIG_AUTHENTICATION, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, "required", "required authentication",
+     "this cluster is open: clients can connect without logging in"},
+    {CLUSTER_CONFIG_AUTHORIZATION, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, "enforce", "enforced its ACLs",
+     "this cluster does not: every client can read the restored topics"},
+};
+#define PROTECTIONS (sizeof protections / sizeof protections[0])
+
+static bool is_protection(const char *key)
+{
+    enum cluster_config id = cluster_config_find(key, NULL);
+    bool found = false;
+
+    for (size_t i = 0; i < PROTECTIONS; i++) {
+        found = found || id == protections[i].all || id == protections[i].listener;
+    }
+    return found;
+}
+
+static void list_configs(const struct metadata_fsm *saved, bool protecting, Cairn__Native__RestoreConfig *items,
+                         Cairn__Native__RestoreSpec *spec)
+{
+    cluster_config_for_each (setting, saved) {
+        if (spec->n_source_configs < RESTORE_CONFIGS_MAX && !restore_brings_config(setting->key) &&
+            is_protection(setting->key) == protecting) {
+            Cairn__Native__RestoreConfig *item = &items[spec->n_source_configs];
+            cairn__native__restore_config__init(item);
+            item->key = (char *)(uintptr_t)setting->key;
+            item->value = (char *)(uintptr_t)setting->value;
+            spec->source_configs[spec->n_source_configs++] = item;
+        }
+    }
+}
+
+bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec)
+{
+    Cairn__Native__RestoreConfig *items = task_alloc(t, RESTORE_CONFIGS_MAX, sizeof *items);
+
+    assert(spec->n_source_configs == 0 && spec->n_source_mirrors == 0);
+    spec->source_configs = (Cairn__Native__RestoreConfig **)task_alloc(t, RESTORE_CONFIGS_MAX, sizeof(void *));
+    spec->source_mirrors = (char **)task_alloc(t, MIRRORS_MAX, sizeof(char *));
+    if (items == NULL || spec->source_configs == NULL || spec->source_mirrors == NULL) {
+        return false;
+    }
+    list_configs(saved, true, items, spec);
+    if (restore_is_whole(spec)) {
+        list_configs(saved, false, items, spec);
+        for (uint32_t i = 0; i < metadata_fsm_mirrors(saved); i++) {
+            spec->source_mirrors[spec->n_source_mirrors++] = metadata_fsm_mirror_at(saved, i)->spec->name;
+        }
+    }
+    return true;
+}
+
+void restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *response, const char *format, ...)
+{
+    char *text = notes->texts[response->n_warnings];
+    va_list args;
+
+    assert(response->n_warnings < RESTORE_WARNINGS_MAX);
+    va_start(args, format);
+    (void)vsnprintf(text, RESTORE_TEXT_SIZE, format, args);
+    va_end(args);
+    response->warnings = notes->warnings;
+    notes->warnings[response->n_warnings++] = text;
+}
+
+/* The source's config that is stricter than this cluster. NULL: there is none. */
+static const Cairn__Native__RestoreConfig *
+lacking_protection(const struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec, const struct protection *p)
+{
+    for (size_t i = 0; i < spec->n_source_configs; i++) {
+        const Cairn__Native__RestoreConfig *config = spec->source_configs[i];
+        char listener[CLUSTER_CONFIG_KEY_SIZE];
+        enum cluster_config id = cluster_config_find(config->key, listener);
+        if ((id != p->all && id != p->listener) || strcmp(config->value, p->strict) != 0) {
+            continue;
+        }
+        const char *here = id == p->all ? cluster_config_text(m, id) : cluster_config_of(m, id, listener, p->all);
+        if (strcmp(here, p->strict) != 0) {
+            return config;
+        }
+    }
+    return NULL;
+}
+
+static void warn_about_mirrors(const struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec,
+                               struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
+{
+    char names[RESTORE_TEXT_SIZE] = "";
+
+    for (size_t i = 0; i < spec->n_source_mirrors; i++) {
+        size_t at = strlen(names);
+        if (metadata_fsm_mirror_named(m, spec->source_mirrors[i]) == NULL) {
+            (void)snprintf(names + at, sizeof names - at, "%s%s", at > 0 ? ", " : "", spec->source_mirrors[i]);
+        }
+    }
+    if (names[0] != '\0') {
+        restore_warn(notes, response,
+                     "the source's mirrors are not restored, and their topics become ordinary ones: %s", names);
+    }
+}
+
+void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
+                          Cairn__Native__RestoreResponse *response)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+
+    response->missing_configs = notes->configs;
+    for (size_t i = 0; i < spec->n_source_configs && i < RESTORE_CONFIGS_MAX && restore_is_whole(spec); i++) {
+        const char *here = cluster_config_of_key(m, spec->source_configs[i]->key);
+        if (here == NULL || strcmp(here, spec->source_configs[i]->value) != 0) {
+            notes->configs[response->n_missing_configs++] = spec->source_configs[i];
+        }
+    }
+    for (const struct protection *p = protections; p < protections + PROTECTIONS; p++) {
+        const Cairn__Native__RestoreConfig *config = lacking_protection(m, spec, p);
+        if (config != NULL) {
+            restore_warn(notes, response, "the source %s, but %s. To change that: cairn config set %s=%s",
+                         p->source_did, p->risk, config->key, config->value);
+        }
+    }
+    warn_about_mirrors(m, spec, notes, response);
+}
