@@ -261,6 +261,19 @@ def restore_as(admin: Admin) -> None:
     restore_from(admin, back_up(admin), topic, admin.copy_of(topic))
 
 
+def restore_cancel(admin: Admin) -> None:
+    """starts to restore a topic beside the original, and cancels that at once or when it is ready"""
+    finish_restore(admin)
+    topic = admin.any_topic()
+    name = admin.copy_of(topic).name
+    options = ("--point", back_up(admin), "--topic", topic.name, "--as", name, "--no-wait")
+    admin.run("restore", "--from", admin.bucket, *options, done=lambda error: "another restore" in error)
+    if admin.rng.random() < 0.5:
+        admin.run("restore", "status", "--wait")
+    admin.run("restore", "cancel", "--yes", done=lambda error: "no restore" in error.lower())
+    admin.wait(f"topic {name} is gone", lambda: admin.id_of(name) is None)
+
+
 def restore(admin: Admin) -> None:
     """deletes a topic, and restores it from a point of a few seconds earlier"""
     finish_restore(admin)
@@ -293,6 +306,7 @@ OPERATIONS = {
         switch_tiering,
         back_up,
         restore_as,
+        restore_cancel,
         restore,
         mirror_pause,
         mirror_promote,
