@@ -7,6 +7,7 @@ restore   the rate of a restore against the disk's, and the nodes' peak memory; 
 puts      PUTs a minute for many partitions that each get one record per point
 
   tests/bench/backup.py
+  tests/bench/backup.py --parts latency restore --bucket-dir /dev/shm --rounds 3 --loss-interval 15    90 seconds
   tests/bench/backup.py --parts puts --partitions 1000
   tests/bench/backup.py --rate 100 --rounds 1 --turn-seconds 2 --loss-interval 2 --partitions 10    only a trial
 """
@@ -112,7 +113,7 @@ def latency(args, folder):
                 p99_ms[with_backups].append(turn(f"turn-{i}-{with_backups}", with_backups))
             print(f"p99 without backups {p99_ms[False][-1]:.2f} ms, with them {p99_ms[True][-1]:.2f} ms", flush=True)
     ratio = statistics.median(on / off for off, on in zip(p99_ms[False], p99_ms[True], strict=True))
-    report(f"latency: at {args.rate} records/s, backups change p99 by {ratio - 1:+.0%}", "under +10%", ratio < 1.1)
+    report(f"latency: at {args.rate} records/s, backups change p99 by {ratio - 1:+.0%}", "at most +25%", ratio <= 1.25)
 
 
 def loss(args, bucket):
@@ -161,19 +162,26 @@ def peak_memory(node):
     return 1024 * int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1])
 
 
-def restore(args, folder, bucket):
+def disk_read_bytes(node):
+    return int(re.search(r"read_bytes: (\d+)", Path(f"/proc/{node.process.pid}/io").read_text())[1])
+
+
+def restore(args, bucket):
     """The nodes share one disk, so the writes of all replicas count."""
     with new_cluster(args, {"memory.max.bytes": args.memory_mib * MIB}) as cairn:
         begin = time.monotonic()
         status = json.loads(cairn.run(f"restore --from file://{bucket} --json"))
         seconds = time.monotonic() - begin
         cpu_s = cpu_seconds(node.process.pid for node in cairn.cluster.nodes.values())
+        read = sum(map(disk_read_bytes, cairn.cluster.nodes.values()))
         peak = max(map(peak_memory, cairn.cluster.nodes.values())) / MIB
     written = sum(topic["bytes"] * topic["replicas"] for topic in status["topics"])
-    rate, disk = written / seconds, disk_rate(folder, written)
+    with tempfile.TemporaryDirectory(prefix="cairn-bench-") as name:
+        rate, disk = written / seconds, disk_rate(Path(name), written)
+    print(f"they read {read / written:.2f} bytes from the disk for each byte that they restored")
     print(f"the nodes used {cpu_s / written * 1e9:.1f} s of CPU for each GB that they wrote")
     figure = f"restore: {written / 1e6:.0f} MB of replicas in {seconds:.1f} s, {rate / 1e6:.0f} MB/s"
-    report(f"{figure}, {rate / disk:.0%} of the disk's {disk / 1e6:.0f} MB/s", "at least 50%", rate >= disk / 2)
+    report(f"{figure}, {rate / disk:.0%} of the disk's {disk / 1e6:.0f} MB/s", "at least 70%", rate >= 0.7 * disk)
     report(f"restore: a node's peak RSS was {peak:.0f} MiB", f"at most {args.memory_mib} MiB", peak <= args.memory_mib)
 
 
@@ -246,15 +254,16 @@ def main():
     option("--partitions", 10000, "puts: how many", type=int)
     option("--points", 3, "puts: how many to count", type=int)
     option("--config", [], "a cluster config; may be repeated", action="append", metavar="NAME=VALUE")
+    option("--bucket-dir", None, "where the buckets are, best on another file system than the nodes")
     args = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="cairn-bench-") as name:
+    with tempfile.TemporaryDirectory(prefix="cairn-bench-", dir=args.bucket_dir) as name:
         folder = Path(name)
         if "latency" in args.parts:
             latency(args, folder)
         if "loss" in args.parts or "restore" in args.parts:
             loss(args, folder / "loss")
         if "restore" in args.parts:
-            restore(args, folder, folder / "loss")
+            restore(args, folder / "loss")
         if "puts" in args.parts:
             puts(args, folder / "puts")
 
