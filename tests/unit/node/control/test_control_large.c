@@ -162,12 +162,13 @@ static void check_capacity(struct fleet *cl)
     uint32_t room = CONTROL_PARTITIONS_MAX - metadata_fsm_partition_count(c->metadata);
     char text[ERRMSG_SIZE];
 
-    assert_int_equal(capacity_check(c, room, 1, text), 0);
-    assert_int_equal(capacity_check(c, room + 1, 1, text), ERR_REFUSED);
+    assert_int_equal(control_check_capacity(c, room, room, text), 0);
+    assert_int_equal(control_check_capacity(c, room + 1, room + 1, text), ERR_REFUSED);
     assert_string_equal(text, "the cluster would have 1000001 partitions, and its limit is 1000000");
     c->memory_bytes = 128U << 20;
     assert_int_equal(fleet_create_topic(cl, 1, "huge", METADATA_PARTITIONS_MAX, NODES), ERR_REFUSED);
-    assert_int_equal(capacity_check(c, METADATA_PARTITIONS_MAX, NODES, text), ERR_REFUSED);
+    uint64_t replicas = (uint64_t)METADATA_PARTITIONS_MAX * NODES;
+    assert_int_equal(control_check_capacity(c, METADATA_PARTITIONS_MAX, replicas, text), ERR_REFUSED);
     assert_non_null(strstr(text, "128 MiB of node 1: add nodes or memory"));
     assert_int_equal(fleet_create_topic(cl, 1, "small", 1, NODES), 0);
 }
