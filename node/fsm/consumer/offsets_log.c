@@ -165,7 +165,9 @@ void offsets_log_group_changed(struct consumer_groups *f, struct saved_item *gro
 static void append_commit(struct offsets_log *log, const struct saved_item *group, struct offset_item *commit,
                           int64_t time_ms)
 {
-    append(log, &commit->record, (struct offsets_slot){.time_ms = time_ms, .group = group, .commit = commit});
+    if (commit->offset.import_round != CONSUMER_ROUND_UNLISTED) {
+        append(log, &commit->record, (struct offsets_slot){.time_ms = time_ms, .group = group, .commit = commit});
+    }
 }
 
 void offsets_log_committed(struct consumer_groups *f, const struct saved_item *group, struct offset_item *commit)

@@ -95,10 +95,11 @@ static size_t collect_offsets(const struct restore_step *step, const struct save
 /* Whether the restore makes a copy of a topic whose groups go on reading the original. */
 static bool is_beside_original(const struct restore_step *step)
 {
+    const struct metadata_fsm *m = service_metadata(step->task->service);
     const Cairn__Native__RestoreSpec *spec = step->job->spec;
 
-    return spec->new_name[0] != '\0' && strcmp(spec->new_name, spec->topics[0]) != 0 &&
-           metadata_fsm_topic_named(service_metadata(step->task->service), spec->topics[0]) != NULL;
+    return metadata_fsm_version(m) >= RESTORE_UNLISTED_VERSION && spec->new_name[0] != '\0' &&
+           strcmp(spec->new_name, spec->topics[0]) != 0 && metadata_fsm_topic_named(m, spec->topics[0]) != NULL;
 }
 
 static int next_offsets(struct restore_step *step)
