@@ -183,6 +183,10 @@ static void on_attempt_finished(struct env_message *message)
         list_remove(&attempt->link);
         b->n_attempts--;
         b->progress_ms = env_now_ms(b->env);
+        if (call->warning[0] != '\0') {
+            memcpy(b->stats.warning, call->warning, sizeof b->stats.warning);
+            b->stats.warning_ms = call->wall_ms;
+        }
         adjust_window(b, attempt);
         start_queued(b);
     }

@@ -73,6 +73,8 @@ struct bucket_stats {
     uint64_t bytes_read;
     uint64_t bytes_waiting; /* of PUTs that have not ended */
     char last_error[BUCKET_ERRMSG_SIZE];
+    char warning[ERRMSG_SIZE]; /* the last one of the driver, such as keys that cannot be renewed, ... */
+    int64_t warning_ms;        /* ... and its time; 0: there was none */
 };
 
 /* Does no I/O. Errors, with @errmsg (ERRMSG_SIZE): ERR_INVALID the URL or a setting; ERR_NOMEM. */

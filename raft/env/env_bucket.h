@@ -47,6 +47,7 @@ struct env_bucket_call {
     bool retry;                    /* the same call may succeed in a moment */
     bool throttled;                /* the store asks for fewer requests */
     char errmsg[ERRMSG_SIZE];      /* the cause, without the operation and the object's name */
+    char warning[ERRMSG_SIZE];     /* a problem that will make later calls fail; empty: none */
     struct bucket_object *objects; /* LIST, in the order of strcmp(). Names that do not fit are left out */
     size_t n_objects;
     bool more; /* LIST: the next page may have more; implies n_objects > 0 */

@@ -14,6 +14,7 @@
 #include "raft/env/s3/s3.h"
 
 static struct env *env;
+static const struct bucket *bucket;
 static int64_t skew_ms;
 
 static int64_t clock_ms(void *data)
@@ -35,7 +36,7 @@ static void done(struct bucket_request *req, int status)
     for (size_t i = 0; i < req->n_objects; i++) {
         printf("%s:%" PRIu64 ":%" PRId64 " ", req->objects[i].name, req->objects[i].size, req->objects[i].modified_ms);
     }
-    printf("%s\n", req->more ? "more" : "");
+    printf("%s%s\n", req->more ? "more" : "", req->op == BUCKET_PUT ? bucket_stats(bucket)->warning : "");
     env_loop_stop(env);
 }
 
@@ -101,6 +102,7 @@ int main(int argc, char **argv)
     if (bucket_open(env, &params, &b, errmsg) != 0) {
         printf("INVALID %s\n", errmsg);
     }
+    bucket = b;
     while (b != NULL && fgets(line, sizeof line, stdin) != NULL) {
         run_line(b, line);
         (void)fflush(stdout);

@@ -123,6 +123,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.requests.append(self)
         status, body, *headers = self.server.script.pop(0) if self.server.script else (200, "")
+        if status is None:  # no response until the client gives up
+            self.rfile.read(1)
+            return
         self.send_response(status)
         for name, value in ({"Content-Length": len(body)} | dict(*headers)).items():
             self.send_header(name, value)
@@ -255,6 +258,12 @@ def roles(mock, file):
         form = urllib.parse.parse_qs(cloud.requests[-1].body.decode())
         check(form["WebIdentityToken"] == ["a.b+c"] and form["RoleArn"] == ["arn:r/x"], form)
         check(key_of(mock.requests[-1]) == "web", "the keys of the web identity")
+
+        ask("clock 6960000")
+        before, cloud.script = len(cloud.requests), [(None, "")]
+        for _ in range(3):
+            ask("put a 1", text="cannot be renewed")
+        check(len(cloud.requests) == before + 1, "a renewal that hangs is repeated for each request")
 
 
 def addresses(mock, file):

@@ -50,6 +50,10 @@ void backup_count_requests(const struct bucket *bucket, Cairn__Native__BackupNod
         stats->errors += counted->errors[op];
     }
     stats->bytes_written += counted->bytes_written;
+    if (counted->warning_ms > stats->last_error_ms) {
+        stats->last_error = (char *)(uintptr_t)counted->warning;
+        stats->last_error_ms = counted->warning_ms;
+    }
 }
 
 void backup_answer(struct backup_shard *b, Cairn__Backup__Answer *answer)
@@ -64,11 +68,11 @@ void backup_answer(struct backup_shard *b, Cairn__Backup__Answer *answer)
     env_timer_stop(b->shard->env, &b->op_timer);
     if (answer != NULL &&
         (op->ask->step == CAIRN__BACKUP__STEP__STEP_PREPARE || op->ask->step == CAIRN__BACKUP__STEP__STEP_UPLOAD)) {
+        stats.last_error = b->error;
+        stats.last_error_ms = b->error_ms;
         backup_count_requests(b->bucket, &stats);
         full_copies_count(b, &stats);
         stats.bytes_waiting += packs_waiting_bytes(b);
-        stats.last_error = b->error;
-        stats.last_error_ms = b->error_ms;
         answer->stats = &stats;
     }
     if (answer != NULL) {

@@ -85,6 +85,7 @@ static void free_store(void *store)
     struct s3_store *s = store;
 
     pthread_mutex_destroy(&s->credentials.mutex);
+    pthread_cond_destroy(&s->credentials.renewed);
     OPENSSL_clear_free(s, sizeof *s);
 }
 
@@ -153,6 +154,7 @@ static int s3_open(struct env *env, const struct env_bucket_config *config, void
 
     if (s != NULL) {
         pthread_mutex_init(&s->credentials.mutex, NULL);
+        pthread_cond_init(&s->credentials.renewed, NULL);
         (void)snprintf(s->credentials.file, sizeof s->credentials.file, "%s",
                        env->bucket_credentials_file != NULL ? env->bucket_credentials_file : "");
         const char *fault = take_config(s, config);

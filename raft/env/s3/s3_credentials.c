@@ -10,7 +10,10 @@
 #include "proto/base/text.h"
 
 #define FILE_MAX_BYTES (256u << 10)
-#define RENEW_BEFORE_MS 300000 /* AWS has new keys at least five minutes before the old ones expire */
+#define RENEW_BEFORE_MS 300000      /* AWS has new keys at least five minutes before the old ones expire */
+#define RENEW_PAUSE_MS 30000        /* between renewals, while the keys are valid */
+#define RENEW_EARLY_TIMEOUT_MS 2000 /* such a renewal delays a request that does not need it */
+#define RENEW_TIMEOUT_MS 10000
 
 enum setting {
     KEY_ID,
@@ -109,26 +112,60 @@ bool s3_keys_set(struct s3_keys *keys, const char *id, const char *secret, const
            copy_key(keys->token, sizeof keys->token, token != NULL ? token : "");
 }
 
-/* Keys that are still valid stay in use if they cannot be renewed. */
+/* Called with the mutex, which it releases meanwhile. The result goes to @from, not to c->call. */
+static void renew(struct s3_credentials *from, struct s3_connection *c, const char *region, const struct profile *p)
+{
+    struct env_bucket_call *call = c->call;
+    uint32_t source = from->role_source;
+    struct s3_keys keys = {0};
+
+    c->timeout_ms = call->wall_ms < from->expires_ms ? RENEW_EARLY_TIMEOUT_MS : RENEW_TIMEOUT_MS;
+    from->renewing = true;
+    pthread_mutex_unlock(&from->mutex);
+    int64_t expires_ms = p->values[TOKEN_FILE] != NULL
+                             ? s3_role_of_web_identity(c, p->values[STS_ENDPOINT], region, p->values[ROLE_ARN],
+                                                       p->values[TOKEN_FILE], &keys)
+                             : s3_role_of_instance(c, p->values[METADATA_ENDPOINT], &keys);
+    pthread_mutex_lock(&from->mutex);
+    c->timeout_ms = 0;
+    from->renewing = false;
+    from->renewal = (struct s3_renewal){call->wall_ms, call->status, call->retry, ""};
+    memcpy(from->renewal.errmsg, call->errmsg, sizeof from->renewal.errmsg);
+    if (expires_ms != 0) {
+        from->role_keys = keys;
+        from->role_source = source;
+        from->expires_ms = expires_ms;
+    }
+    pthread_cond_broadcast(&from->renewed);
+    env_bucket_call_fail(call, 0, false, "%s", "");
+    OPENSSL_cleanse(&keys, sizeof keys);
+}
+
+/* One thread renews the keys. The others go on with keys that are still valid, or else wait and share its result. */
 static bool role_keys(struct s3_credentials *from, struct s3_connection *c, const char *region, const struct profile *p,
                       uint32_t source, struct s3_keys *keys)
 {
+    const struct s3_renewal *last = &from->renewal;
+    int64_t now_ms = c->call->wall_ms;
+
     pthread_mutex_lock(&from->mutex);
     if (source != from->role_source) {
         from->role_source = source;
         from->expires_ms = 0;
     }
-    if (c->call->wall_ms >= from->expires_ms - RENEW_BEFORE_MS) {
-        int64_t expires_ms = p->values[TOKEN_FILE] != NULL
-                                 ? s3_role_of_web_identity(c, p->values[STS_ENDPOINT], region, p->values[ROLE_ARN],
-                                                           p->values[TOKEN_FILE], keys)
-                                 : s3_role_of_instance(c, p->values[METADATA_ENDPOINT], keys);
-        if (expires_ms != 0) {
-            from->role_keys = *keys;
-            from->expires_ms = expires_ms;
-        } else if (c->call->wall_ms < from->expires_ms) {
-            env_bucket_call_fail(c->call, 0, false, "%s", "");
-        }
+    bool is_due = now_ms >= from->expires_ms - RENEW_BEFORE_MS && llabs(now_ms - last->began_ms) >= RENEW_PAUSE_MS;
+    if (!from->renewing && (is_due || now_ms >= from->expires_ms)) {
+        renew(from, c, region, p);
+    }
+    while (from->renewing && now_ms >= from->expires_ms) {
+        pthread_cond_wait(&from->renewed, &from->mutex);
+    }
+    if (last->status != 0 && now_ms >= from->expires_ms) {
+        env_bucket_call_fail(c->call, last->status, last->retry, "%s", last->errmsg);
+    } else if (last->status != 0) {
+        (void)snprintf(c->call->warning, sizeof c->call->warning,
+                       "the S3 credentials expire in %d s, and cannot be renewed: %.180s",
+                       (int)((from->expires_ms - now_ms) / 1000), last->errmsg);
     }
     *keys = from->role_keys;
     pthread_mutex_unlock(&from->mutex);

@@ -19,11 +19,19 @@ struct s3_keys {
 
 /* What the threads of one store share. */
 struct s3_credentials {
-    char file[PATH_MAX]; /* "": the environment */
-    pthread_mutex_t mutex;
+    char file[PATH_MAX];   /* "": the environment */
+    pthread_mutex_t mutex; /* for all that follows. It is not held during a renewal */
+    pthread_cond_t renewed;
     struct s3_keys role_keys;
     uint32_t role_source; /* a checksum of the file that named the role */
     int64_t expires_ms;   /* of @role_keys; 0: there are none */
+    bool renewing;
+    struct s3_renewal { /* the last one */
+        int64_t began_ms;
+        int status;
+        bool retry;
+        char errmsg[ERRMSG_SIZE];
+    } renewal;
 };
 
 /* Reads the file anew, so that keys can be rotated. @ca_file (PATH_MAX) becomes c->ca_file, if a CA is named. False:

@@ -15,6 +15,7 @@ struct s3_connection {
     struct env_bucket_call *call; /* the attempt under way; it gets the errors */
     const atomic_bool *closed;
     const char *ca_file; /* NULL: the system's */
+    long timeout_ms;     /* for each whole exchange; 0: only silence ends it */
 };
 
 struct s3_exchange {
