@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/bucket_delete.h"
 #include "raft/bucket/read/backup_verify.h"
 #include "raft/env/env_uv.h"
 #include "raft/env/s3/s3.h"
@@ -16,17 +17,22 @@ enum { INTACT = 0, DAMAGED = 1, NOT_CHECKED = 2 };
 static const char help[] =
     "Usage: cairnd bucket verify URL [OPTION]...    check that every unexpired restore point can be restored\n"
     "       cairnd bucket ls URL [OPTION]...        list the unexpired restore points, newest first\n"
+    "       cairnd bucket delete URL --cluster ID   delete all objects of a cluster that no longer exists\n"
     "\n"
-    "URL is s3://BUCKET/PREFIX or file:///PATH. Neither command needs a cluster or changes the bucket.\n"
+    "URL is s3://BUCKET/PREFIX or file:///PATH. No command needs a cluster, and only delete --execute changes the "
+    "bucket.\n"
     "\n"
     "  --quick                  verify: check that all objects exist, without reading their records\n"
     "  --cluster ID             whose backup, if the bucket has those of several clusters\n"
+    "  --execute                delete: without it, the command only shows what it would delete\n"
+    "  --idle-hours N           delete: refuse if an object was written within so many hours (24)\n"
     "  --endpoint URL           of an S3-compatible server\n"
     "  --region NAME            of the S3 bucket (us-east-1)\n"
     "  --credentials-file FILE  otherwise AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used\n"
     "  --json                   print JSON\n"
     "\n"
-    "Exit status: 0 intact; 1 an object is missing or corrupt; 2 the backup could not be read.\n";
+    "Exit status: 0 intact; 1 an object is missing or corrupt; 2 the backup could not be read.\n"
+    "Of delete: 0 done; 1 refused, because the objects may be in use; 2 failed.\n";
 
 struct tool {
     struct backup_verify verify;
@@ -132,7 +138,19 @@ static void on_done(struct backup_verify *v, int status, const char *errmsg)
     }
 }
 
-static int run(struct tool *t)
+static void verify(struct tool *t, struct source *source)
+{
+    t->points = json_array();
+    t->damage = json_array();
+    backup_verify_start(&t->verify, source);
+    env_uv_run(t->env);
+    backup_verify_close(&t->verify);
+    json_decref(t->points);
+    json_decref(t->damage);
+}
+
+/* @deletion NULL: verify or list. */
+static int run(struct tool *t, const struct bucket_delete_options *deletion)
 {
     struct source source = {0};
     char errmsg[ERRMSG_SIZE];
@@ -145,14 +163,12 @@ static int run(struct tool *t)
         env_uv_free(t->env);
         return refuse(errmsg);
     }
-    t->points = json_array();
-    t->damage = json_array();
-    backup_verify_start(&t->verify, &source);
-    env_uv_run(t->env);
-    backup_verify_close(&t->verify);
+    if (deletion != NULL) {
+        t->status = bucket_delete_folder(&source, deletion);
+    } else {
+        verify(t, &source);
+    }
     source_close(&source);
-    json_decref(t->points);
-    json_decref(t->damage);
     env_uv_free(t->env);
     return t->status;
 }
@@ -165,11 +181,21 @@ int bucket_tool_main(int argc, char **argv)
                                             {"region", required_argument, NULL, 'r'},
                                             {"credentials-file", required_argument, NULL, 'f'},
                                             {"json", no_argument, NULL, 'j'},
+                                            {"execute", no_argument, NULL, 'x'},
+                                            {"idle-hours", required_argument, NULL, 'i'},
                                             {"help", no_argument, NULL, 'h'},
                                             {0}};
-    static struct tool t = {
-        .verify = {.cluster = "", .depth = VERIFY_BLOCKS, .point = on_point, .damage = on_damage, .done = on_done}};
+    static struct tool t; /* too large for the stack, and for an initializer */
+    struct bucket_delete_options deletion = {.idle_hours = BUCKET_DELETE_IDLE_HOURS};
+    bool has_delete_option = false;
+    char *end;
 
+    t.verify.cluster = "";
+    t.verify.depth = VERIFY_BLOCKS;
+    t.verify.point = on_point;
+    t.verify.damage = on_damage;
+    t.verify.done = on_done;
+    t.params.concurrency = VERIFY_CONCURRENCY;
     for (int c; (c = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
         switch (c) {
         case 'q':
@@ -190,18 +216,35 @@ int bucket_tool_main(int argc, char **argv)
         case 'j':
             t.as_json = true;
             break;
+        case 'x':
+            deletion.executes = has_delete_option = true;
+            break;
+        case 'i':
+            has_delete_option = true;
+            deletion.idle_hours = strtol(optarg, &end, 10);
+            if (end == optarg || *end != '\0' || deletion.idle_hours < 0 || deletion.idle_hours > INT32_MAX) {
+                return refuse("--idle-hours must be a whole number that is not negative");
+            }
+            break;
         case 'h':
             return fputs(help, stdout) < 0 ? NOT_CHECKED : 0;
         default:
             return refuse("see cairnd bucket --help");
         }
     }
-    if (argc - optind != 2 || (strcmp(argv[optind], "verify") != 0 && strcmp(argv[optind], "ls") != 0)) {
-        return refuse("expected \"verify URL\" or \"ls URL\"; see cairnd bucket --help");
+    const char *verb = argc - optind == 2 ? argv[optind] : "";
+    bool deletes = strcmp(verb, "delete") == 0;
+    if (!deletes && strcmp(verb, "verify") != 0 && strcmp(verb, "ls") != 0) {
+        return refuse("expected \"verify URL\", \"ls URL\" or \"delete URL\"; see cairnd bucket --help");
     }
-    if (strcmp(argv[optind], "ls") == 0) {
+    if (has_delete_option && !deletes) {
+        return refuse("--execute and --idle-hours are options of \"delete\"");
+    }
+    if (strcmp(verb, "ls") == 0) {
         t.verify.depth = VERIFY_POINTS;
     }
     t.params.url = argv[optind + 1];
-    return run(&t);
+    deletion.cluster = t.verify.cluster;
+    deletion.as_json = t.as_json;
+    return run(&t, deletes ? &deletion : NULL);
 }

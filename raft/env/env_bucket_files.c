@@ -157,13 +157,18 @@ static void store(int root, struct env_bucket_call *call, int source)
 static void remove_object(int root, struct env_bucket_call *call)
 {
     char folder[BUCKET_NAME_MAX];
-    const char *slash = strrchr(call->name, '/');
 
     if (unlinkat(root, call->name, 0) != 0 && errno != ENOENT && errno != ENOTDIR) {
         fail_errno(call, "remove the file", errno);
-    } else if (slash != NULL) { /* only an empty folder goes; a PUT that loses the race is retried */
-        (void)snprintf(folder, sizeof folder, "%.*s", (int)(slash - call->name), call->name);
-        (void)unlinkat(root, folder, AT_REMOVEDIR);
+        return;
+    }
+    /* Only empty folders go; a PUT that loses the race is retried. */
+    memcpy(folder, call->name, sizeof folder);
+    for (char *slash = strrchr(folder, '/'); slash != NULL; slash = strrchr(folder, '/')) {
+        *slash = '\0';
+        if (unlinkat(root, folder, AT_REMOVEDIR) != 0) {
+            return;
+        }
     }
 }
 

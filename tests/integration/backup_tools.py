@@ -2,6 +2,8 @@
 """backup_tools.py BUILD_DIR: what an operator sees of a backup: its status, findings, metrics and offline checks."""
 
 import json
+import os
+import shutil
 import subprocess
 import sys
 import time
@@ -83,12 +85,35 @@ def offline(folder):
     bucket("verify", url, says="The backup is intact")
 
 
+def delete(folder):
+    url = f"file://{folder}"
+    own = next(folder.glob("*/points")).parent
+    other = folder / "01234567-89ab-cdef-0123-456789abcdef"
+    shutil.copytree(own, other)
+    files = [path for path in own.rglob("*") if path.is_file()]
+    bucket("delete", url, "--execute", status=2, says="the whole id")
+    bucket("delete", url, "--execute", "--cluster", own.name[:8], status=2, says="the whole id")
+    bucket("delete", url, "--execute", "--cluster", own.name, "--idle-hours", "-1", status=2)
+    bucket("verify", url, "--execute", status=2)
+    for path in files[1:]:
+        os.utime(path, (0, time.time() - 25 * 3600))
+    bucket("delete", url, "--execute", "--cluster", own.name, status=1, says="may still be running")
+    os.utime(files[0], (0, time.time() - 25 * 3600))
+    bucket("delete", url, "--cluster", own.name, says=f"Would delete {len(files)} objects")
+    check(all(path.exists() for path in files), "an object was deleted without --execute")
+    report = json.loads(bucket("delete", url, "--execute", "--cluster", own.name, "--json"))
+    check(report["deleted"] and report["objects"] == len(files) and not own.exists(), report)
+    check(sum(path.is_file() for path in other.rglob("*")) == len(files), "another cluster has lost objects")
+    bucket("delete", url, "--execute", "--cluster", own.name, status=2, says="has no objects")
+
+
 def main():
     with Locksmith.of_new_cluster(str(BUILD), 1) as smith:
         folder = Path(smith.cluster.dir, "backup")
         while_running(smith, folder)
         smith.cluster.nodes[1].kill()
         offline(folder)
+        delete(folder)
 
 
 if __name__ == "__main__":

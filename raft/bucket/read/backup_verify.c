@@ -4,6 +4,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#define READING_BYTES (128u << 20) /* no further object is requested while so much is under way */
+#define PREFETCH_BYTES (32u << 20) /* the same for points, which take more room once they are decoded */
+
 static void end(struct backup_verify *v, int status, const char *errmsg)
 {
     if (!v->ended) {
@@ -74,7 +77,29 @@ static void read_segments(struct backup_verify *v)
 
 static void read_objects(struct backup_verify *v);
 
-static void object_ended(struct source_read *read, int status)
+static void object_ended(struct verify_read *r)
+{
+    struct backup_verify *v = r->verify;
+    const Cairn__Bucket__Footer *footer = r->read.footer;
+
+    for (size_t i = 0; footer != NULL && r->ref.name.kind == OBJECT_FULL && i < footer->n_references; i++) {
+        struct object_ref part;
+        if (object_ref_decode(footer->references[i], OBJECT_FULL, &part)) {
+            enqueue(v, &part);
+        }
+    }
+    source_cancel(&r->read);
+    r->busy = false;
+    v->reading_bytes -= object_size(&r->ref);
+    read_objects(v);
+}
+
+static void on_footer_of_damaged(struct source_read *read, int status)
+{
+    object_ended(container_of(read, struct verify_read, read));
+}
+
+static void on_object(struct source_read *read, int status)
 {
     struct verify_read *r = container_of(read, struct verify_read, read);
     struct backup_verify *v = r->verify;
@@ -85,47 +110,31 @@ static void object_ended(struct source_read *read, int status)
     } else {
         failed(v, status, read->req.errmsg);
     }
-    source_cancel(read);
-    object_footer_free(r->footer);
-    r->footer = NULL;
-    r->busy = false;
-    read_objects(v);
-}
-
-static void on_footer(struct source_read *read, int status)
-{
-    struct verify_read *r = container_of(read, struct verify_read, read);
-    struct backup_verify *v = r->verify;
-
-    r->footer = read->footer;
-    read->footer = NULL;
-    for (size_t i = 0; status == 0 && r->ref.name.kind == OBJECT_FULL && i < r->footer->n_references; i++) {
-        struct object_ref part;
-        if (object_ref_decode(r->footer->references[i], OBJECT_FULL, &part)) {
-            enqueue(v, &part);
-        }
+    if (status == ERR_CORRUPT && v->depth == VERIFY_BLOCKS && r->ref.name.part > 0) { /* it may name other parts */
+        read->done = on_footer_of_damaged;
+        source_read_footer(v->source, read, &r->ref);
+    } else {
+        object_ended(r);
     }
-    if (status != 0 || v->depth != VERIFY_BLOCKS || r->footer->n_blocks == 0) {
-        object_ended(read, status);
-        return;
-    }
-    read->done = object_ended;
-    source_read_blocks(v->source, read, &r->ref.name, r->footer->blocks, r->footer->n_blocks);
-    read_objects(v);
 }
 
 static void read_objects(struct backup_verify *v)
 {
     bool busy = false;
 
-    for (size_t i = 0; i < VERIFY_READS && !v->ended; i++) {
+    for (size_t i = 0; i < VERIFY_CONCURRENCY && !v->ended; i++) {
         struct verify_read *r = &v->reads[i];
-        if (!r->busy && v->n_queue > 0) {
+        if (!r->busy && v->n_queue > 0 && (v->reading_bytes < READING_BYTES || v->depth != VERIFY_BLOCKS)) {
             r->busy = true;
             r->verify = v;
             r->ref = v->queue[--v->n_queue];
-            r->read.done = on_footer;
-            source_read_footer(v->source, &r->read, &r->ref);
+            r->read.done = on_object;
+            v->reading_bytes += object_size(&r->ref);
+            if (v->depth == VERIFY_BLOCKS) {
+                source_read_object(v->source, &r->read, &r->ref);
+            } else {
+                source_read_footer(v->source, &r->read, &r->ref);
+            }
         }
         busy |= r->busy;
     }
@@ -136,18 +145,78 @@ static void read_objects(struct backup_verify *v)
 
 /* ---- 1. the chain ---- */
 
-static void on_point(struct source_read *read, int status);
+static void take_point(struct backup_verify *v, struct source_read *read, int status);
 
 static bool is_needed(const struct backup_verify *v, uint64_t number)
 {
     return number >= v->oldest || (number >= v->first_needed && v->depth != VERIFY_POINTS);
 }
 
+static struct verify_prefetch *prefetch_at(struct backup_verify *v, size_t position)
+{
+    return &v->prefetches[position % VERIFY_CONCURRENCY];
+}
+
+/* Goes along the chain for as long as its points have arrived. */
+static void on_prefetched(struct source_read *read, int status)
+{
+    struct verify_prefetch *p = container_of(read, struct verify_prefetch, read);
+    struct backup_verify *v = p->verify;
+
+    p->has_ended = true;
+    p->status = status;
+    while (v->awaited != 0 && prefetch_at(v, v->awaited)->has_ended && !v->ended) {
+        p = prefetch_at(v, v->awaited);
+        v->awaited = 0;
+        take_point(v, &p->read, p->status);
+    }
+}
+
+/* Only the newest point tells which others are needed. */
+static void prefetch(struct backup_verify *v)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < VERIFY_CONCURRENCY && i < v->awaited && bytes < PREFETCH_BYTES; i++) {
+        size_t position = v->awaited - i;
+        const struct listed_point *listed = &v->search.chain.listed[position - 1];
+        struct verify_prefetch *p = prefetch_at(v, position);
+        if (i > 0 && (v->newer == NULL || !is_needed(v, listed->name.point))) {
+            return;
+        }
+        bytes += listed->size;
+        if (p->position != position) {
+            p->verify = v;
+            p->position = position;
+            p->has_ended = false;
+            p->read.done = on_prefetched;
+            source_read_point(v->source, &p->read, &listed->name, listed->size);
+        }
+    }
+}
+
+static void on_unlisted_point(struct source_read *read, int status)
+{
+    struct backup_verify *v = container_of(read, struct backup_verify, read);
+
+    take_point(v, read, status);
+    if (v->awaited != 0 && prefetch_at(v, v->awaited)->has_ended) {
+        on_prefetched(&prefetch_at(v, v->awaited)->read, prefetch_at(v, v->awaited)->status);
+    }
+}
+
 static void read_point(struct backup_verify *v, const struct object_name *name, uint64_t size)
 {
+    const struct listed_point *listed = point_chain_find(&v->search.chain, name);
+
     v->wanted.name = *name;
-    v->read.done = on_point;
-    source_read_point(v->source, &v->read, name, size);
+    if (listed != NULL && listed->size == size) {
+        v->awaited = (size_t)(listed - v->search.chain.listed) + 1;
+        prefetch(v);
+    } else {
+        v->read.done = on_unlisted_point;
+        source_read_point(v->source, &v->read, name, size);
+    }
 }
 
 /* Where the chain is broken, the listing tells what comes before. */
@@ -188,9 +257,8 @@ static void take_rows(struct backup_verify *v, const struct point *point)
     }
 }
 
-static void on_point(struct source_read *read, int status)
+static void take_point(struct backup_verify *v, struct source_read *read, int status)
 {
-    struct backup_verify *v = container_of(read, struct backup_verify, read);
     struct point *point = read->point;
 
     if (status == 0 && v->linked && memcmp(point->self.footer_sha256, v->wanted.footer_sha256, SHA256_SIZE) != 0) {
@@ -205,6 +273,7 @@ static void on_point(struct source_read *read, int status)
         return;
     }
     read->point = NULL;
+    source_cancel(read);
     v->objects++;
     v->bytes += object_size(&point->self);
     v->oldest = v->newer == NULL ? point->oldest : v->oldest;
@@ -252,9 +321,9 @@ void backup_verify_close(struct backup_verify *v)
 {
     point_search_close(&v->search);
     source_cancel(&v->read);
-    for (size_t i = 0; i < VERIFY_READS; i++) {
+    for (size_t i = 0; i < VERIFY_CONCURRENCY; i++) {
+        source_cancel(&v->prefetches[i].read);
         source_cancel(&v->reads[i].read);
-        object_footer_free(v->reads[i].footer);
     }
     segment_verify_close(&v->segments);
     point_free(v->newer);

@@ -6,7 +6,7 @@
 #include "raft/bucket/read/point_search.h"
 #include "raft/bucket/read/segment_verify.h"
 
-#define VERIFY_READS 8 /* objects in memory at once */
+#define VERIFY_CONCURRENCY 96 /* the source should allow so many requests */
 
 enum verify_depth {
     VERIFY_POINTS,  /* only the chain */
@@ -20,8 +20,16 @@ struct verify_read {
     struct source_read read;
     struct backup_verify *verify;
     struct object_ref ref;
-    Cairn__Bucket__Footer *footer; /* while its blocks are read */
     bool busy;
+};
+
+/* A listed point that is read before the chain leads to it. */
+struct verify_prefetch {
+    struct source_read read;
+    struct backup_verify *verify;
+    size_t position; /* in the listing, plus 1; 0: it is free */
+    bool has_ended;
+    int status;
 };
 
 /* The caller embeds it, zeroed, and fills in the first part. */
@@ -42,13 +50,16 @@ struct backup_verify {
     struct source_read read;
     struct object_ref wanted; /* the next point; without a hash if its successor is damaged */
     bool linked;
+    size_t awaited; /* its position in the listing, plus 1, while it is being prefetched */
+    struct verify_prefetch prefetches[VERIFY_CONCURRENCY];
     struct point *newer;
     uint64_t oldest;
     uint64_t first_needed; /* the oldest point whose packs an unexpired one needs */
     struct object_ref *queue;
     size_t n_queue;
     size_t queue_capacity;
-    struct verify_read reads[VERIFY_READS];
+    struct verify_read reads[VERIFY_CONCURRENCY];
+    uint64_t reading_bytes;
     struct segment_verify segments;
     bool ended;
 };

@@ -155,12 +155,16 @@ static int compare_listed(const void *name, const void *listed)
     return object_name_compare(name, &((const struct listed_point *)listed)->name);
 }
 
+const struct listed_point *point_chain_find(const struct point_chain *chain, const struct object_name *name)
+{
+    return chain->n_listed == 0 ? NULL
+                                : bsearch(name, chain->listed, chain->n_listed, sizeof *chain->listed, compare_listed);
+}
+
 void point_chain_read(struct point_chain *chain, const struct object_ref *ref,
                       void (*done)(struct point_chain *chain, struct point *point, int status))
 {
-    const struct listed_point *found =
-        chain->n_listed == 0 ? NULL
-                             : bsearch(&ref->name, chain->listed, chain->n_listed, sizeof *found, compare_listed);
+    const struct listed_point *found = point_chain_find(chain, &ref->name);
 
     chain->wanted = *ref;
     chain->point_cb = done;

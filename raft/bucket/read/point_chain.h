@@ -41,6 +41,8 @@ struct point_chain {
 /* Fills @listed with the points from number @first on. */
 void point_chain_list(struct point_chain *chain, struct source *source, uint64_t first,
                       void (*done)(struct point_chain *chain, int status));
+/* After that. NULL: it is not listed. */
+const struct listed_point *point_chain_find(const struct point_chain *chain, const struct object_name *name);
 /* After that: reads the footer of the point @ref, and fetches ahead for the points before it. @done owns @point. */
 void point_chain_read(struct point_chain *chain, const struct object_ref *ref,
                       void (*done)(struct point_chain *chain, struct point *point, int status));

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#define READING_BYTES (128u << 20) /* no further segment is requested while so much is under way */
+
 /* ---- what the points need ---- */
 
 static int compare_ranges(const void *left, const void *right)
@@ -69,9 +71,8 @@ static void end(struct segment_verify *v, int status, const char *errmsg)
     }
 }
 
-static void expect_segment_at(struct segment_verify *v, int64_t offset)
+static void expect_segment_at(struct segment_verify *v, const struct offset_range *range, int64_t offset)
 {
-    struct offset_range *range = &v->ranges[v->at];
     char prefix[SEGMENT_NAME_SIZE];
     char text[BUCKET_ERRMSG_SIZE];
 
@@ -97,95 +98,118 @@ static void on_read(struct source_read *read, int status)
         end(v, status, read->req.errmsg);
     }
     source_cancel(read);
+    v->reading_bytes -= r->size;
     r->size = 0;
     go_on(v);
 }
 
 static void on_listed(struct source_read *read, int status)
 {
-    struct segment_verify *v = container_of(read, struct segment_verify, list);
-    struct offset_range *range = &v->ranges[v->at];
+    struct segment_verify_listing *l = container_of(read, struct segment_verify_listing, list);
+    struct segment_verify *v = l->verify;
+    struct offset_range *range = l->range;
     const struct bucket_request *req = &read->req;
 
     if (status != 0) {
         end(v, status, req->errmsg);
         return;
     }
-    v->n_page = v->next = 0;
+    l->is_waiting = false;
+    l->n_page = l->next = 0;
     for (size_t i = 0; i < req->n_objects && i < BUCKET_PAGE_MAX; i++) {
         struct segment_name name;
         struct uuid cluster;
         uint64_t group;
-        if (!segment_name_parse(req->objects[i].name, &cluster, &group, &name) || name.end <= v->begin ||
+        if (!segment_name_parse(req->objects[i].name, &cluster, &group, &name) || name.end <= l->begin ||
             name.begin >= range->end || req->objects[i].size == 0) {
             continue;
         }
-        expect_segment_at(v, name.begin);
+        expect_segment_at(v, range, name.begin);
         range->begin = MAX(range->begin, name.end);
         if (v->reads_blocks) {
-            v->page[v->n_page++] = (struct listed_segment){name, req->objects[i].size};
+            l->page[l->n_page++] = (struct listed_segment){name, req->objects[i].size};
         } else {
             v->objects++;
             v->bytes += req->objects[i].size;
         }
     }
-    (void)snprintf(v->after, sizeof v->after, "%s",
+    (void)snprintf(l->after, sizeof l->after, "%s",
                    req->more && req->n_objects > 0 ? req->objects[req->n_objects - 1].name : "");
     go_on(v);
 }
 
-static void list_page(struct segment_verify *v)
+static void list_page(struct segment_verify_listing *l)
 {
+    struct source *source = l->verify->source;
     char prefix[SEGMENT_NAME_SIZE];
 
-    if (v->at == v->n_ranges) {
-        end(v, 0, "");
+    l->is_waiting = true;
+    l->list.done = on_listed;
+    source_list(source, &l->list, segment_prefix_format(&source->cluster, l->range->group, prefix), l->after, false);
+}
+
+static void read_page(struct segment_verify *v, struct segment_verify_listing *l)
+{
+    for (size_t i = 0; i < SEGMENT_VERIFY_READS && l->next < l->n_page && v->reading_bytes < READING_BYTES; i++) {
+        struct segment_verify_read *r = &v->reads[i];
+        if (r->size == 0) {
+            const struct listed_segment *listed = &l->page[l->next++];
+            r->verify = v;
+            r->size = listed->size;
+            r->read.done = on_read;
+            v->reading_bytes += r->size;
+            source_read_segment(v->source, &r->read, l->range->group, &(struct segment_ref){.name = listed->name},
+                                listed->size);
+        }
+    }
+}
+
+/* A listing goes on to its next page, or to another range, as soon as all segments of its page are being read. */
+static void advance(struct segment_verify *v, struct segment_verify_listing *l)
+{
+    read_page(v, l);
+    if (l->is_waiting || l->next < l->n_page) {
         return;
     }
-    if (v->after[0] == '\0') {
-        v->begin = v->ranges[v->at].begin;
+    if (l->range != NULL && l->after[0] == '\0') {
+        expect_segment_at(v, l->range, l->range->end);
+        l->range = NULL;
     }
-    v->list.done = on_listed;
-    source_list(v->source, &v->list, segment_prefix_format(&v->source->cluster, v->ranges[v->at].group, prefix),
-                v->after, false);
+    if (l->range == NULL && v->next_range < v->n_ranges) {
+        l->verify = v;
+        l->range = &v->ranges[v->next_range++];
+        l->begin = l->range->begin;
+    }
+    if (l->range != NULL) {
+        list_page(l);
+    }
 }
 
 static void go_on(struct segment_verify *v)
 {
-    bool waits = v->ended;
+    bool is_listing = false;
 
-    for (size_t i = 0; i < SEGMENT_VERIFY_READS && !v->ended; i++) {
-        struct segment_verify_read *r = &v->reads[i];
-        if (r->size == 0 && v->next < v->n_page) {
-            const struct listed_segment *listed = &v->page[v->next++];
-            r->verify = v;
-            r->size = listed->size;
-            r->read.done = on_read;
-            source_read_segment(v->source, &r->read, v->ranges[v->at].group,
-                                &(struct segment_ref){.name = listed->name}, listed->size);
-        }
-        waits = waits || r->size != 0;
+    for (size_t i = 0; i < SEGMENT_VERIFY_LISTINGS && !v->ended; i++) {
+        advance(v, &v->listings[i]);
+        is_listing = is_listing || v->listings[i].range != NULL;
     }
-    if (waits) {
-        return;
+    if (!is_listing && v->reading_bytes == 0) {
+        end(v, 0, "");
     }
-    if (v->after[0] == '\0') {
-        expect_segment_at(v, v->ranges[v->at].end);
-        v->at++;
-    }
-    list_page(v);
 }
 
 void segment_verify_start(struct segment_verify *v, struct source *source)
 {
     v->source = source;
     merge_ranges(v);
-    list_page(v);
+    go_on(v);
 }
 
 void segment_verify_close(struct segment_verify *v)
 {
-    source_cancel(&v->list);
+    for (size_t i = 0; i < SEGMENT_VERIFY_LISTINGS; i++) {
+        source_cancel(&v->listings[i].list);
+    }
     for (size_t i = 0; i < SEGMENT_VERIFY_READS; i++) {
         source_cancel(&v->reads[i].read);
     }

@@ -5,7 +5,8 @@
 
 #include "raft/bucket/read/source.h"
 
-#define SEGMENT_VERIFY_READS 4 /* segments in memory at once */
+#define SEGMENT_VERIFY_READS 64    /* segments at once, if they are small */
+#define SEGMENT_VERIFY_LISTINGS 32 /* ranges at once */
 
 struct segment_verify;
 
@@ -13,6 +14,28 @@ struct segment_verify_read {
     struct source_read read;
     struct segment_verify *verify;
     uint64_t size; /* 0: it is free */
+};
+
+/* The offsets of one partition that the points need. */
+struct offset_range {
+    uint64_t group;
+    int64_t begin; /* rises as segments are found */
+    int64_t end;
+};
+
+struct segment_verify_listing {
+    struct source_read list;
+    struct segment_verify *verify;
+    struct offset_range *range;  /* NULL: it is free */
+    int64_t begin;               /* where that began */
+    bool is_waiting;             /* for a page */
+    char after[BUCKET_NAME_MAX]; /* "": the last page has arrived */
+    struct listed_segment {
+        struct segment_name name;
+        uint64_t size;
+    } page[BUCKET_PAGE_MAX];
+    size_t n_page;
+    size_t next; /* the first one that is not being read yet */
 };
 
 /* The caller embeds it, zeroed, and fills in the first part. */
@@ -26,24 +49,13 @@ struct segment_verify {
 
     /* private */
     struct source *source;
-    struct offset_range {
-        uint64_t group;
-        int64_t begin; /* rises as segments are found */
-        int64_t end;
-    } *ranges;
+    struct offset_range *ranges;
     size_t n_ranges;
     size_t capacity;
-    size_t at;     /* the range that is being listed, ... */
-    int64_t begin; /* ... and where it began */
-    struct source_read list;
-    char after[BUCKET_NAME_MAX]; /* "": its listing has ended */
-    struct listed_segment {
-        struct segment_name name;
-        uint64_t size;
-    } page[BUCKET_PAGE_MAX];
-    size_t n_page;
-    size_t next;
+    size_t next_range;
+    struct segment_verify_listing listings[SEGMENT_VERIFY_LISTINGS];
     struct segment_verify_read reads[SEGMENT_VERIFY_READS];
+    uint64_t reading_bytes;
     bool ended;
 };
 

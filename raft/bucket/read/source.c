@@ -38,7 +38,7 @@ int source_open(struct source *s, struct env *env, const struct bucket_params *p
     struct bucket_params own = *params;
 
     source_setup(s, env);
-    own.concurrency = SOURCE_CONCURRENCY;
+    own.concurrency = params->concurrency != 0 ? params->concurrency : SOURCE_CONCURRENCY;
     return bucket_open(env, &own, &s->bucket, errmsg);
 }
 
@@ -218,7 +218,7 @@ void source_work_done(struct env_work *work)
 static void start_hashing(struct source_read *read, void (*run)(struct env_work *work))
 {
     struct source *s = read->source;
-    size_t n_blocks = read->kind == READ_BLOCKS ? read->n_blocks : 0;
+    size_t n_blocks = read->kind == READ_BLOCKS || read->kind == READ_OBJECT ? read->n_blocks : 0;
     struct source_hashing *h = calloc(1, sizeof *h + n_blocks * sizeof h->blocks[0]);
 
     if (h == NULL) {
@@ -267,6 +267,20 @@ static void check_segment(struct source_read *read)
     start_hashing(read, hash_segment);
 }
 
+static void check_object(struct source_read *read)
+{
+    const uint8_t *footer = read->bytes->data + read->ref.footer_offset;
+    int rv = object_footer_read(&read->source->cluster, &read->ref, footer, &read->footer);
+
+    if (rv != 0) {
+        checked(read, rv);
+        return;
+    }
+    read->blocks = read->footer->blocks;
+    read->n_blocks = read->footer->n_blocks;
+    start_hashing(read, hash_blocks);
+}
+
 static void on_error(struct source_read *read, int status)
 {
     struct source *s = read->source;
@@ -298,6 +312,8 @@ static void on_response(struct bucket_request *req, int status)
         start_hashing(read, decode_point);
     } else if (read->kind == READ_BLOCKS) {
         start_hashing(read, hash_blocks);
+    } else if (read->kind == READ_OBJECT) {
+        check_object(read);
     } else if (read->kind == READ_SEGMENT) {
         check_segment(read);
     } else {
@@ -360,6 +376,13 @@ void source_read_blocks(struct source *s, struct source_read *read, const struct
     read->blocks = blocks;
     read->n_blocks = n;
     get(s, read, name, blocks[0]->offset, (uint64_t)blocks[n - 1]->offset + blocks[n - 1]->size - blocks[0]->offset);
+}
+
+void source_read_object(struct source *s, struct source_read *read, const struct object_ref *ref)
+{
+    read->kind = READ_OBJECT;
+    read->ref = *ref;
+    get(s, read, &ref->name, 0, (uint64_t)ref->footer_offset + ref->footer_size);
 }
 
 void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,

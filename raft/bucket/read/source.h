@@ -37,7 +37,7 @@ struct source_read {
 
     /* private */
     struct source *source;
-    enum { READ_LIST, READ_TAIL, READ_FOOTER, READ_POINT, READ_BLOCKS, READ_SEGMENT } kind;
+    enum { READ_LIST, READ_TAIL, READ_FOOTER, READ_POINT, READ_BLOCKS, READ_OBJECT, READ_SEGMENT } kind;
     struct object_ref ref;
     uint64_t group; /* READ_SEGMENT: these two instead of @ref */
     struct segment_ref segment;
@@ -54,7 +54,7 @@ struct source_read {
 };
 
 void source_setup(struct source *s, struct env *env); /* instead of source_open(), if the caller opens the bucket */
-/* Errors: those of bucket_open(). */
+/* params->concurrency 0: SOURCE_CONCURRENCY. Errors: those of bucket_open(). */
 int source_open(struct source *s, struct env *env, const struct bucket_params *params, char *errmsg) MUST_USE;
 void source_close(struct source *s);   /* after all reads were cancelled */
 void source_release(struct source *s); /* with @start_work: after source_close(), when no worker is busy */
@@ -70,6 +70,8 @@ void source_read_point(struct source *s, struct source_read *read, const struct 
 /* @bytes gets @n neighbouring @blocks of an object's footer, which is borrowed until @done. */
 void source_read_blocks(struct source *s, struct source_read *read, const struct object_name *name,
                         Cairn__Bucket__Block *const *blocks, size_t n);
+/* Verifies the footer and all blocks of a pack or a part of a full copy, with one request. The result is @footer. */
+void source_read_object(struct source *s, struct source_read *read, const struct object_ref *ref);
 /* @bytes gets the whole segment of @group, which has @size bytes. If @ref has only a name, the object is verified
  * against its own trailer. */
 void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,

@@ -1,0 +1,227 @@
+#include "node/bucket_delete.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "raft/bucket/read/point_search.h"
+#include "raft/env/env_uv.h"
+
+#define DELETES_AT_ONCE 32
+#define HOUR_MS INT64_C(3600000)
+
+enum { DONE = 0, REFUSED = 1, FAILED = 2 };
+
+struct deletion {
+    struct source *source;
+    char error[BUCKET_ERRMSG_SIZE]; /* the first one; empty: none */
+    struct request {
+        struct bucket_request request;
+        struct deletion *deletion;
+    } requests[DELETES_AT_ONCE];
+    size_t n_active;
+    struct bucket_object page[BUCKET_PAGE_MAX]; /* the last one listed */
+    size_t n_page;
+    size_t next; /* in it: to be deleted */
+    bool more;
+};
+
+struct totals {
+    uint64_t objects;
+    uint64_t bytes;
+    int64_t newest_ms;
+};
+
+__attribute__((format(printf, 2, 3))) static int complain(int status, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)fputs("cairnd bucket: ", stderr);
+    (void)vfprintf(stderr, format, args);
+    (void)fputc('\n', stderr);
+    va_end(args);
+    return status;
+}
+
+/* ---- requests. The loop runs until none is left ---- */
+
+static void request_ended(struct bucket_request *request, int status)
+{
+    struct deletion *d = container_of(request, struct request, request)->deletion;
+
+    if (status != 0 && d->error[0] == '\0') {
+        memcpy(d->error, request->errmsg, sizeof d->error);
+    }
+    d->n_active--;
+    if (d->n_active == 0) {
+        env_loop_stop(d->source->env);
+    }
+}
+
+static void page_listed(struct bucket_request *request, int status)
+{
+    struct deletion *d = container_of(request, struct request, request)->deletion;
+
+    d->n_page = status == 0 ? MIN(request->n_objects, BUCKET_PAGE_MAX) : 0;
+    d->more = d->n_page > 0 && request->more;
+    for (size_t i = 0; i < d->n_page; i++) {
+        d->page[i] = request->objects[i];
+    }
+    request_ended(request, status);
+}
+
+static void list_page(struct deletion *d, const char *prefix)
+{
+    d->n_active++;
+    bucket_list(d->source->bucket, &d->requests[0].request, prefix, d->more ? d->page[d->n_page - 1].name : "", false,
+                page_listed);
+    env_uv_run(d->source->env);
+}
+
+static void object_deleted(struct bucket_request *request, int status);
+
+static void delete_next(struct deletion *d, struct bucket_request *request)
+{
+    if (d->next < d->n_page && d->error[0] == '\0') {
+        d->n_active++;
+        bucket_delete(d->source->bucket, request, d->page[d->next++].name, object_deleted);
+    }
+}
+
+static void object_deleted(struct bucket_request *request, int status)
+{
+    if (status == 0) {
+        delete_next(container_of(request, struct request, request)->deletion, request);
+    }
+    request_ended(request, status);
+}
+
+static void delete_page(struct deletion *d)
+{
+    d->next = 0;
+    for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
+        delete_next(d, &d->requests[i].request);
+    }
+    if (d->n_active > 0) {
+        env_uv_run(d->source->env);
+    }
+}
+
+/* ---- the steps ---- */
+
+static struct totals count_objects(struct deletion *d, const char *prefix)
+{
+    struct totals totals = {0};
+
+    do {
+        list_page(d, prefix);
+        for (size_t i = 0; i < d->n_page; i++) {
+            totals.objects++;
+            totals.bytes += d->page[i].size;
+            totals.newest_ms = MAX(totals.newest_ms, d->page[i].modified_ms);
+        }
+    } while (d->more);
+    return totals;
+}
+
+static void delete_objects(struct deletion *d, const char *prefix)
+{
+    do {
+        list_page(d, prefix);
+        delete_page(d);
+    } while (d->more && d->error[0] == '\0');
+}
+
+/* Points go first, so that an interrupted deletion leaves nothing that looks like a backup. */
+static int delete_folder(struct deletion *d, const char *folder)
+{
+    char points[OBJECT_NAME_SIZE];
+
+    delete_objects(d, object_folder_format(&d->source->cluster, OBJECT_POINT, points));
+    if (d->error[0] == '\0') {
+        delete_objects(d, folder);
+    }
+    uint64_t left = d->error[0] == '\0' ? count_objects(d, folder).objects : 0;
+    if (d->error[0] != '\0') {
+        return complain(FAILED, "%s. Some objects may have been deleted; run the command again", d->error);
+    }
+    if (left > 0) {
+        return complain(FAILED, "%" PRIu64 " objects are still there, or new. Is the cluster running?", left);
+    }
+    return DONE;
+}
+
+static void print_result(const struct deletion *d, const struct bucket_delete_options *options,
+                         const struct totals *totals)
+{
+    char time[POINT_TIME_SIZE];
+
+    if (options->as_json) {
+        json_t *out = json_pack("{s:s, s:b, s:I, s:I, s:I}", "cluster", options->cluster, "deleted", options->executes,
+                                "objects", (json_int_t)totals->objects, "bytes", (json_int_t)totals->bytes,
+                                "last_write_ms", (json_int_t)totals->newest_ms);
+        (void)json_dumpf(out, stdout, 0);
+        printf("\n");
+        json_decref(out);
+        return;
+    }
+    printf("%s %" PRIu64 " objects of %" PRIu64 " bytes in %s/%s, last written at %s.\n",
+           options->executes ? "Deleted" : "Would delete", totals->objects, totals->bytes,
+           bucket_url(d->source->bucket), options->cluster, point_time_format(totals->newest_ms, time));
+    printf(options->executes ? "A bucket with versioning keeps them until its lifecycle rule expires them.\n"
+                             : "These are all restore points and all tiered records of that cluster. To delete them, "
+                               "add --execute.\n");
+}
+
+static int check_and_delete(struct deletion *d, const struct bucket_delete_options *options)
+{
+    char folder[UUID_TEXT_SIZE + 1];
+    char time[POINT_TIME_SIZE];
+
+    (void)snprintf(folder, sizeof folder, "%s/", options->cluster);
+    struct totals totals = count_objects(d, folder);
+    if (d->error[0] != '\0') {
+        return complain(FAILED, "%s", d->error);
+    }
+    if (totals.objects == 0) {
+        return complain(FAILED, "%s has no objects of cluster %s", bucket_url(d->source->bucket), options->cluster);
+    }
+    if (options->idle_hours > 0 && totals.newest_ms == 0) {
+        return complain(REFUSED, "the store does not tell when the objects were written. If the cluster is gone for "
+                                 "good, add --idle-hours 0");
+    }
+    if (options->idle_hours > 0 && env_wall_ms(d->source->env) - totals.newest_ms < options->idle_hours * HOUR_MS) {
+        return complain(REFUSED,
+                        "cluster %s may still be running: it wrote to the bucket at %s. If it is gone for good, wait "
+                        "until that is %ld hours ago, or lower --idle-hours",
+                        options->cluster, point_time_format(totals.newest_ms, time), options->idle_hours);
+    }
+    int status = options->executes ? delete_folder(d, folder) : DONE;
+    if (status == DONE) {
+        print_result(d, options, &totals);
+    }
+    return status;
+}
+
+int bucket_delete_folder(struct source *source, const struct bucket_delete_options *options)
+{
+    if (strlen(options->cluster) != UUID_TEXT_SIZE - 1 || !object_cluster_parse(options->cluster, &source->cluster)) {
+        return complain(FAILED, "delete needs --cluster with the whole id, which is the name of the cluster's folder");
+    }
+    struct deletion *d = calloc(1, sizeof *d);
+    if (d == NULL) {
+        return complain(FAILED, "%s", err_text(ERR_NOMEM));
+    }
+    d->source = source;
+    for (size_t i = 0; i < DELETES_AT_ONCE; i++) {
+        d->requests[i].deletion = d;
+    }
+    int status = check_and_delete(d, options);
+    free(d);
+    return status;
+}
