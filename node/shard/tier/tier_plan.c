@@ -4,8 +4,10 @@
 #include "node/shard/tier/tier_internal.h"
 #include "proto/base/mutant.h"
 
-#define EARLY_SEGMENT_MS 60000 /* local retention makes no segment due before its first batch has this age */
-#define LAG_LOG_PART 8         /* all partitions together may leave this part of a nearly full log unstored */
+#define EARLY_SEGMENT_MS 60000       /* local retention makes no segment due before its first batch has this age */
+#define TINY_SEGMENT_BYTES (1 << 20) /* while the logs have room, a smaller one ... */
+#define TINY_SEGMENT_MS 3600000      /* ... waits for this age */
+#define LAG_LOG_PART 8               /* all partitions together may leave this part of a nearly full log unstored */
 #define LAG_LEAST_BYTES (128 << 10)
 #define LAG_MOST_BYTES (INT64_C(4) * TIER_SEGMENT_MAX_BYTES)
 #define SHRINK_MS 1000 /* while a log is short of space, the local part shrinks so often ... */
@@ -57,7 +59,11 @@ int64_t tier_plan_segment(const struct tiered *t, struct tier_cursor from, enum 
     if (space != GROUP_SPACE_ENOUGH && bytes_until(p, from, end) >= MIN(small_bytes, tier_segment_bytes(t))) {
         return end;
     }
-    if (age_ms >= EARLY_SEGMENT_MS && beyond(p, rules->local_ms, rules->local_bytes) > from.offset) {
+    /* A lower segment.bytes asks for tiny segments. */
+    bool is_tiny = space == GROUP_SPACE_ENOUGH && rules->segment_bytes >= TINY_SEGMENT_BYTES &&
+                   bytes_until(p, from, end) < MIN(TINY_SEGMENT_BYTES, small_bytes);
+    if (age_ms >= (is_tiny ? TINY_SEGMENT_MS : EARLY_SEGMENT_MS) &&
+        beyond(p, rules->local_ms, rules->local_bytes) > from.offset) {
         return end;
     }
     if (rules->delay_ms >= 0 || rules->delay_bytes >= 0) {

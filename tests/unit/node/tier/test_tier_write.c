@@ -271,8 +271,13 @@ static void a_slow_topic_is_stored_without_tiny_objects(void **state)
         write_batches(1, 100);
         door_run(&d, 2000);
     }
+    assert_int_equal(segments(), 0);
+    door_run(&d, 3600000);
+    assert_int_equal(segments(), 1);
+    assert_int_equal(partition_fsm_local_start(leader(0)->fsm), 65);
+    write_batches(3, LARGE_BYTES);
+    door_run(&d, 65000);
     assert_int_equal(segments(), 2);
-    AWAIT(partition_fsm_local_start(leader(0)->fsm) == 65);
 }
 
 static void copy_lag_delays_uploads(void **state)
