@@ -295,7 +295,8 @@ static void retry_failed(struct cache_area *a, uint64_t now)
         bool wanted = !list_empty(&item->waiters) || item->wanted_ms > item->entered_ms;
         if (wanted && now - item->entered_ms >= pause_ms) {
             move(item, ITEM_QUEUED);
-        } else if (!wanted && now - item->entered_ms >= (item->damage != NULL ? DAMAGE_MS : IDLE_MS)) {
+        } else if (!wanted &&
+                   now - item->entered_ms >= (item->damage != NULL && item->damaged > 0 ? DAMAGE_MS : IDLE_MS)) {
             item_free(item);
         }
     }

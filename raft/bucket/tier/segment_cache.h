@@ -75,8 +75,8 @@ const struct segment_footer *segment_cache_prefetch_footer(struct segment_cache 
                                                            const struct segment_ref *ref);
 
 struct segment_cache_stats segment_cache_stats(const struct segment_cache *c);
-/* The name of a segment of @group that a recent reader found missing or damaged several times in a row, with the
- * cause. NULL: there is none. */
+/* The name of a segment of @group that a recent reader found missing or damaged several times in a row, or could
+ * not read for half a minute, with the cause. NULL: there is none. */
 const char *segment_cache_damage(const struct segment_cache *c, uint64_t group);
 
 #endif

@@ -53,6 +53,7 @@ struct cache_item {
     uint64_t used_ms;               /* when a reader first got it; 0: none has */
     uint32_t failures;              /* in a row */
     uint32_t damaged;               /* how many of the last ones say that the object is missing or damaged */
+    uint64_t failing_ms;            /* when the first of them failed */
     char *damage;                   /* the text of segment_cache_damage(), or NULL */
     struct item_load *load;         /* while it is loading */
     struct segment_footer *footer;  /* of a footer, once it is loaded */

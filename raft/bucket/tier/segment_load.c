@@ -6,7 +6,8 @@
 
 #include "raft/bucket/tier/segment_cache_internal.h"
 
-#define DAMAGED_READS 3 /* in a row, before the object is blamed and not the transfer */
+#define DAMAGED_READS 3     /* in a row, before the object is blamed and not the transfer */
+#define UNREADABLE_MS 30000 /* any other failure is reported when it has lasted so long */
 #define WARN_EVERY_MS 10000
 #define FOOTER_GROWTH 16                               /* a footer takes up to so many times its size to decode */
 #define ENTRY_MEMORY_BYTES (sizeof(struct entry) + 24) /* with its pointer and the allocator's header */
@@ -74,8 +75,12 @@ static void note_failure(struct cache_item *item, int error, const char *text)
     char quoted[2 * BUCKET_ERRMSG_SIZE];
 
     item->damaged = is_damage ? item->damaged + 1 : 0;
-    if (item->damaged >= DAMAGED_READS && item->damage == NULL) {
+    item->failing_ms = item->failures == 0 ? env_now_ms(env) : item->failing_ms;
+    if (item->damaged == DAMAGED_READS || (!is_damage && env_now_ms(env) - item->failing_ms >= UNREADABLE_MS)) {
+        free(item->damage);
         item->damage = strdup(text);
+    }
+    if (item->damaged == DAMAGED_READS) {
         log_event(env->logger, LOG_ERROR, "tier_segment_damaged", "group=%" PRIu64 " text=%s", item->segment->key.group,
                   log_quote(quoted, sizeof quoted, text));
     } else if (env_now_ms(env) >= c->warn_after_ms) {

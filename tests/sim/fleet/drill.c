@@ -53,7 +53,7 @@ static void keep(struct drill_point *p, const struct point *point, struct sim_wo
     assert(p->objects != NULL);
     for (size_t i = 0; i < p->n_objects; i++) {
         const struct sim_bucket_object *from = sim_bucket_at(world, i);
-        p->objects[i] = (struct sim_bucket_object){strdup(from->key), malloc(from->size + 1), from->size, 0};
+        p->objects[i] = (struct sim_bucket_object){strdup(from->key), malloc(from->size + 1), from->size, 0, 0};
         assert(p->objects[i].key != NULL && p->objects[i].data != NULL);
         memcpy(p->objects[i].data, from->data, from->size);
     }

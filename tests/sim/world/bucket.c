@@ -14,6 +14,8 @@ struct sim_bucket {
     struct sim_bucket_counts counts;
     struct sim_bucket_object *objects;
     size_t n_objects;
+    char **markers; /* the keys that DELETEs have named, if it is versioned */
+    size_t n_markers;
     struct list requests;
 };
 
@@ -88,11 +90,21 @@ void sim_bucket_remove(struct sim_world *world, const char *key)
     }
 }
 
+uint64_t sim_bucket_bytes(struct sim_world *world)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < sim_bucket_size(world); i++) {
+        bytes += sim_bucket_at(world, i)->size;
+    }
+    return bytes;
+}
+
 void sim_bucket_put(struct sim_world *world, const char *key, const uint8_t *data, size_t size)
 {
     struct sim_bucket *b = bucket_of(world);
     const struct sim_bucket_object *old = sim_bucket_find(world, key);
-    struct sim_bucket_object object = {strdup(key), malloc(size + 1), size, sim_world_wall_ms(world)};
+    struct sim_bucket_object object = {strdup(key), malloc(size + 1), size, sim_world_wall_ms(world), 0};
 
     assert(object.key != NULL && object.data != NULL);
     memcpy(object.data, data, size);
@@ -107,6 +119,15 @@ void sim_bucket_put(struct sim_world *world, const char *key, const uint8_t *dat
     b->n_objects++;
 }
 
+static void add_marker(struct sim_bucket *b, const char *key)
+{
+    char **markers = (char **)realloc((void *)b->markers, (b->n_markers + 1) * sizeof *markers);
+
+    assert(markers != NULL);
+    b->markers = markers;
+    b->markers[b->n_markers++] = strdup(key);
+}
+
 /* False: the source of a COPY does not exist. */
 static bool apply_write(struct sim_world *world, const struct request *r)
 {
@@ -114,6 +135,9 @@ static bool apply_write(struct sim_world *world, const struct request *r)
         sim_bucket_put(world, r->key, r->body, r->size);
     } else if (r->op == BUCKET_DELETE) {
         sim_bucket_remove(world, r->key);
+        if (world->bucket->knobs.is_versioned) {
+            add_marker(world->bucket, r->key);
+        }
     } else if (r->op == BUCKET_COPY) {
         const struct sim_bucket_object *source = sim_bucket_find(world, r->source);
         if (source == NULL) {
@@ -139,6 +163,8 @@ static void get(struct sim_world *world, const char *key, struct env_bucket_call
 
     if (object == NULL) {
         env_bucket_call_fail(call, ERR_NOT_FOUND, false, "the object does not exist");
+    } else if (object->get_error != 0) {
+        env_bucket_call_fail(call, object->get_error, false, "the store refuses to return it");
     } else if (call->offset + call->size > object->size) {
         env_bucket_call_fail(call, ERR_TORN, false, "the object has only %zu bytes", object->size);
     } else if (fault(world, knobs->short_ppm)) {
@@ -157,6 +183,10 @@ static void list(struct sim_bucket *b, const char *prefix, struct env_bucket_cal
     size_t skip = length - strlen(call->name);
     size_t limit = b->knobs.page_max != 0 && b->knobs.page_max < call->limit ? b->knobs.page_max : call->limit;
 
+    for (size_t i = 0; i < b->n_markers; i++) {
+        b->counts.markers_listed +=
+            strncmp(b->markers[i], prefix, length) == 0 && strcmp(b->markers[i] + skip, call->other) > 0;
+    }
     for (size_t i = position(b, prefix); i < b->n_objects && strncmp(b->objects[i].key, prefix, length) == 0; i++) {
         const struct sim_bucket_object *stored = &b->objects[i];
         const char *slash = call->folders ? strchr(stored->key + length, '/') : NULL;
@@ -220,11 +250,12 @@ static void serve(struct sim_world *world, struct request *r, struct env_bucket_
 {
     const struct sim_bucket_knobs *knobs = &world->bucket->knobs;
     bool stores = r->op == BUCKET_PUT || r->op == BUCKET_COPY;
+    bool fits = !stores || knobs->capacity_bytes == 0 || sim_bucket_bytes(world) + r->size <= knobs->capacity_bytes;
 
     if (fault(world, knobs->error_ppm)) {
         call->throttled = sim_rng_chance(&world->rng, HALF_PPM);
         env_bucket_call_fail(call, ERR_IO, true, "HTTP status %d", call->throttled ? 503 : 500);
-    } else if (stores && knobs->full) {
+    } else if (stores && (knobs->full || !fits)) {
         env_bucket_call_fail(call, ERR_NO_SPACE, false, "the bucket is full");
     } else if ((stores || r->op == BUCKET_DELETE) && fault(world, knobs->late_ppm)) {
         schedule(world, r, sim_draw_ns(world, knobs->late_max_ns), on_late_arrival);
@@ -359,6 +390,10 @@ void sim_bucket_free(struct sim_world *world)
         free(b->objects[i].key);
         free(b->objects[i].data);
     }
+    while (b->n_markers > 0) {
+        free(b->markers[--b->n_markers]);
+    }
+    free((void *)b->markers);
     free(b->objects);
     free(b);
 }

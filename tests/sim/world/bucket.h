@@ -11,6 +11,8 @@ struct sim_bucket_knobs {
     uint64_t latency_max_ns; /* each way */
     uint64_t down_until_ns;  /* an outage: until then requests fail, or get no answer before its end */
     bool full;               /* PUTs and COPYs fail with ERR_NO_SPACE */
+    uint64_t capacity_bytes; /* the same for a PUT after which the objects would have more; 0: no limit */
+    bool is_versioned;       /* DELETEs leave markers, which only count in markers_listed */
     size_t page_max;         /* listings end after this many objects; 0: no limit of its own */
     uint32_t error_ppm;      /* requests that fail without an effect, half of them by throttling */
     uint32_t lost_ppm;       /* requests that take effect, but whose answer is lost */
@@ -25,12 +27,14 @@ struct sim_bucket_object {
     uint8_t *data; /* tests may damage it */
     size_t size;
     int64_t modified_ms;
+    int get_error; /* tests may set it: GETs fail with this code, as for an archived object */
 };
 
 struct sim_bucket_counts {
     uint64_t requests[BUCKET_OPS];
     uint64_t faults;
-    uint64_t replaced; /* PUTs that changed the bytes of an existing object, which I11 forbids */
+    uint64_t markers_listed; /* deleted keys that listings have stepped over */
+    uint64_t replaced;       /* PUTs that changed the bytes of an existing object, which I11 forbids */
 };
 
 struct sim_bucket_knobs *sim_bucket_knobs(struct sim_world *world);
@@ -38,6 +42,7 @@ const struct sim_bucket_counts *sim_bucket_counts(struct sim_world *world);
 
 /* The objects, in the order of their keys. Pointers are valid until the store changes. */
 size_t sim_bucket_size(struct sim_world *world);
+uint64_t sim_bucket_bytes(struct sim_world *world);
 struct sim_bucket_object *sim_bucket_at(struct sim_world *world, size_t i);
 struct sim_bucket_object *sim_bucket_find(struct sim_world *world, const char *key); /* NULL: there is none */
 void sim_bucket_put(struct sim_world *world, const char *key, const uint8_t *data, size_t size);

@@ -346,6 +346,28 @@ static void a_follower_serves_tiered_records_in_its_rack(void **state)
     assert_true(gets > 0);
 }
 
+static void a_segment_that_the_store_refuses_is_reported(void **state)
+{
+    static const int errors[] = {ERR_FORBIDDEN, ERR_IO};
+    char key[KEY_SIZE];
+
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        const struct segment_name name = partition_fsm_tier(state_of(&topic))->segments[2 * i].ref.name;
+        sim_bucket_find(d.world, key_of(group_of(&topic), &name, key))->get_error = errors[i];
+        assert_int_equal(read_at(&topic, name.begin), 0);
+        assert_false(has_finding("tier_segment_unreadable", "", "")); /* it may be a short outage */
+        for (int k = 0; k < 35; k++) {
+            assert_int_equal(read_at(&topic, name.begin), 0);
+            door_run(&d, 1000);
+        }
+        assert_true(has_finding("tier_segment_unreadable", key + strlen(KEY_PREFIX), ""));
+        sim_bucket_find(d.world, key)->get_error = 0;
+        door_run(&d, 3000);
+        assert_true(read_at(&topic, name.begin) > 0);
+        assert_false(has_finding("tier_segment_unreadable", "", ""));
+    }
+}
+
 /* ---- restores ---------------------------------------------------------------------------------------------------- */
 
 /* Returns the error of the response. Its refusal goes to @text. */
@@ -597,6 +619,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_new_endpoint_or_region_must_have_the_segments, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_topic_without_segments_allows_any_endpoint, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_follower_serves_tiered_records_in_its_rack, setup_tiered, teardown),
+        cmocka_unit_test_setup_teardown(a_segment_that_the_store_refuses_is_reported, setup_tiered, teardown),
         cmocka_unit_test_setup_teardown(a_restore_resumes_writes_only_the_tail_and_stands_alone, setup_tiered,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_restore_needs_a_bucket_of_its_own, setup_tiered, teardown),
