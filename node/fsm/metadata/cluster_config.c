@@ -11,13 +11,13 @@
 const struct cluster_config_row cluster_config_rows[CLUSTER_CONFIGS] = {
 #define X(ID, key, type, value, min, max, words, since, help)                                                          \
     {{key, value, TOPIC_CONFIG_##type, min, max, words, since}, help, NULL},
-#define TOPIC_DEFAULT(ID, key, topic_key, type, value, min, max, words)                                                \
-    {{key, value, TOPIC_CONFIG_##type, min, max, words, 8},                                                            \
+#define TOPIC_DEFAULT_SINCE(since, ID, key, topic_key, type, value, min, max, words)                                   \
+    {{key, value, TOPIC_CONFIG_##type, min, max, words, since},                                                        \
      "The value of " topic_key " for all topics that do not set it, existing ones included.",                          \
      topic_key},
 #include "node/fsm/metadata/cluster_config.def"
 #include "node/fsm/metadata/topic_defaults.def"
-#undef TOPIC_DEFAULT
+#undef TOPIC_DEFAULT_SINCE
 #undef X
 };
 
@@ -142,6 +142,9 @@ const char *cluster_config_if_set(const struct metadata_fsm *m, enum cluster_con
 
 const char *cluster_config_topic_default(const struct metadata_fsm *m, const char *key)
 {
+    if (cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0' && strcmp(key, "remote.storage.enable") == 0) {
+        return NULL; /* it waits for a bucket */
+    }
     for (enum cluster_config id = CLUSTER_CONFIG_FOR_TOPICS; id < CLUSTER_CONFIGS; id++) {
         const char *value = cluster_config_if_set(m, id);
         if (value != NULL && cluster_config_rows[id].topic_key != NULL &&
@@ -324,11 +327,14 @@ int cluster_configs_change(struct metadata_fsm *m, Cairn__Command__Setting *cons
     return rv;
 }
 
-static bool names_topic_default(const Cairn__Command__SetConfigs *c)
+static bool changes_topic_default(const struct metadata_fsm *m, const Cairn__Command__SetConfigs *c)
 {
+    bool tiers = cluster_config_number(m, CLUSTER_CONFIG_REMOTE_STORAGE) != 0;
+
     for (size_t i = 0; i < c->n_set; i++) {
         enum cluster_config id = cluster_config_find(c->set[i]->key, NULL);
-        if (id < CLUSTER_CONFIGS && cluster_config_rows[id].topic_key != NULL) {
+        if ((id < CLUSTER_CONFIGS && cluster_config_rows[id].topic_key != NULL) ||
+            (id == CLUSTER_CONFIG_BUCKET_URL && tiers)) {
             return true;
         }
     }
@@ -353,7 +359,7 @@ int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__Met
                         count_max(m));
         return 0;
     }
-    if (names_topic_default(c) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
+    if (changes_topic_default(m, c) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
         list_for_each (pos, &m->topics) {
             metadata_topic_reconfigured(m, list_entry(pos, struct metadata_topic, link));
         }

@@ -17,10 +17,10 @@
 
 enum cluster_config {
 #define X(ID, key, type, value, min, max, words, since, help) CLUSTER_CONFIG_##ID,
-#define TOPIC_DEFAULT(ID, key, topic_key, type, value, min, max, words) CLUSTER_CONFIG_##ID,
+#define TOPIC_DEFAULT_SINCE(since, ID, key, topic_key, type, value, min, max, words) CLUSTER_CONFIG_##ID,
 #include "node/fsm/metadata/cluster_config.def"
 #include "node/fsm/metadata/topic_defaults.def"
-#undef TOPIC_DEFAULT
+#undef TOPIC_DEFAULT_SINCE
 #undef X
     CLUSTER_CONFIGS /* how many there are */
 };

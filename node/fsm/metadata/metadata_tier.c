@@ -30,17 +30,24 @@ struct limit_keys {
 static const struct limit_keys by_time = {"retention.ms", "local.retention.ms", "remote.copy.lag.ms"};
 static const struct limit_keys by_size = {"retention.bytes", "local.retention.bytes", "remote.copy.lag.bytes"};
 
-static const char *text_of(const struct after *a, const char *key)
+/* NULL: the topic does not set it. */
+static const char *own_text(const struct after *a, const char *key)
 {
-    const char *value = NULL;
+    const char *value = a->old != NULL ? metadata_topic_config_set(a->old, key) : NULL;
 
     for (size_t i = 0; i < a->n; i++) {
-        value = strcmp(a->changes[i].key, key) == 0 ? a->changes[i].value : value;
+        if (strcmp(a->changes[i].key, key) == 0) {
+            value = a->changes[i].value[0] != '\0' ? a->changes[i].value : NULL;
+        }
     }
-    if (value == NULL && a->old != NULL) {
-        return metadata_topic_config(a->old, key);
-    }
-    if (value == NULL || value[0] == '\0') {
+    return value;
+}
+
+static const char *text_of(const struct after *a, const char *key)
+{
+    const char *value = own_text(a, key);
+
+    if (value == NULL) {
         value = a->old != NULL ? metadata_topic_config_inherited(a->old, key) : cluster_config_topic_default(a->m, key);
     }
     return value != NULL ? value : metadata_config_default(key);
@@ -49,6 +56,15 @@ static const char *text_of(const struct after *a, const char *key)
 static bool is_true(const struct after *a, const char *key)
 {
     return strcmp(text_of(a, key), "true") == 0;
+}
+
+/* The cluster's default does not apply to a new topic that is compacted. */
+static bool is_enabled(const struct after *a)
+{
+    bool is_exempt = a->old == NULL && own_text(a, "remote.storage.enable") == NULL &&
+                     topic_config_list_has(text_of(a, "cleanup.policy"), "compact");
+
+    return is_true(a, "remote.storage.enable") && !is_exempt;
 }
 
 static int64_t number_of(const struct after *a, const char *key)
@@ -75,7 +91,7 @@ int metadata_tier_check(const struct metadata_fsm *m, const struct metadata_topi
                         const struct metadata_setting *changes, size_t n, char *text)
 {
     struct after a = {m, old, changes, n};
-    bool enabled = is_true(&a, "remote.storage.enable");
+    bool enabled = is_enabled(&a);
 
     if (!enabled && (old == NULL || old->tiering.epoch == 0)) {
         return 0;
@@ -134,7 +150,8 @@ static bool names(const struct after *a, const char *key)
 static int check_limit(const struct after *a, const struct limit_keys *keys, char *text)
 {
     int64_t total = number_of(a, keys->total);
-    int64_t local = local_limit(a, keys);
+    /* The cluster's default for the local retention need not fit each topic: where it is larger, the total applies. */
+    int64_t local = own_text(a, keys->local) != NULL ? local_limit(a, keys) : total;
     int64_t delay = number_of(a, keys->delay);
 
     /* A new default of the cluster may have left such values. That must not block changes of other configs. */
@@ -163,7 +180,7 @@ int metadata_tier_check_limits(const struct metadata_fsm *m, const struct metada
 {
     struct after a = {m, old, changes, n};
 
-    if (!is_true(&a, "remote.storage.enable")) {
+    if (!is_enabled(&a)) {
         return 0; /* the limits have no effect, and any values are accepted */
     }
     int rv = check_limit(&a, &by_time, text);
@@ -173,6 +190,11 @@ int metadata_tier_check_limits(const struct metadata_fsm *m, const struct metada
 static bool is_tiered(const struct metadata_topic *t)
 {
     return t->rules.tier.enabled;
+}
+
+static bool inherits_tiering(const struct metadata_topic *t)
+{
+    return is_tiered(t) && metadata_topic_config_set(t, "remote.storage.enable") == NULL;
 }
 
 static bool must_not_inherit_compaction(const struct metadata_topic *t)
@@ -208,11 +230,14 @@ int metadata_tier_check_cluster(const struct metadata_fsm *m, const char *key, c
     } else if (strcmp(key, "log.cleanup.policy") == 0 && topic_config_list_has(value, "compact")) {
         t = find_topic(m, must_not_inherit_compaction);
         why = "is or was tiered, so it first needs its own cleanup.policy=delete";
+    } else if (strcmp(key, "remote.storage.enable") == 0 && strcmp(value, "true") != 0) {
+        t = find_topic(m, inherits_tiering);
+        why = "would lose its tiered records, so it first needs its own remote.storage.enable";
     }
     if (t == NULL) {
         return 0;
     }
-    snprintf(text, ERRMSG_SIZE, "%.20s cannot be changed: topic \"%.80s\"%s %s", key, t->name,
+    snprintf(text, ERRMSG_SIZE, "%.24s cannot be changed: topic \"%.80s\"%s %s", key, t->name,
              t->deleted_ms != 0 ? " (deleted, but not purged yet)" : "", why);
     return ERR_INVALID_CONFIG;
 }
@@ -240,6 +265,7 @@ void metadata_tier_topic_created(const struct metadata_fsm *m, struct metadata_t
 {
     struct after a = {.old = t};
 
+    t->cluster = m; /* for the defaults; it is not linked yet */
     follow_configs(m, t);
     /* A backup may have caught partitions that had not dropped their segments yet. They are restored with epoch 1. */
     if (t->restored_by != 0 && t->tiering.epoch == 0 && is_true(&a, "remote.log.delete.on.disable") &&

@@ -67,6 +67,10 @@ const char *metadata_topic_config_inherited(const struct metadata_topic *t, cons
         const char *keeps_failures = metadata_topic_config_set(t, "errors.deadletterqueue.group.enable");
         return keeps_failures != NULL && strcmp(keeps_failures, "true") == 0 ? NULL : value;
     }
+    if (strcmp(key, "remote.storage.enable") == 0 &&
+        (t->tiering.was_compacted || topic_config_list_has(metadata_topic_config(t, "cleanup.policy"), "compact"))) {
+        return NULL; /* it cannot be tiered */
+    }
     return value;
 }
 

@@ -236,6 +236,49 @@ static void local_limits_must_fit_only_while_the_topic_is_tiered(void **state)
     assert_int_equal(ALTER("remote.storage.enable", ""), ERR_INVALID_CONFIG);
 }
 
+static void topics_inherit_tiering_and_the_backup_from_the_cluster(void **state)
+{
+    struct uuid id;
+
+    open_cluster(1, 1, 1);
+    assert_int_equal(door_create_topic(&d, "c", 1, 1, &id), 0);
+    set_topic_config("c", "cleanup.policy", "compact");
+    set_config("remote.storage.enable", "true");
+    set_config("log.local.retention.bytes", "0");
+    set_config("log.local.retention.ms", "5000");
+    set_config("backup.enable", "false");
+    assert_false(topic_named("t")->rules.tier.enabled); /* until there is a bucket */
+    set_config("bucket.url", URL);
+    assert_int_equal(door_create_topic(&d, "new", 1, 1, &id), 0);
+    assert_true(topic_named("new")->rules.tier.enabled && topic_named("new")->rules.without_backup);
+    assert_false(topic_named("c")->rules.tier.enabled);
+    set_topic_config("c", "cleanup.policy", "delete");
+    assert_false(topic_named("c")->rules.tier.enabled);
+    assert_int_equal(ALTER("backup.enable", "true", "segment.ms", "1000", "retention.ms", "4000"), 0);
+    assert_int_equal(ALTER("retention.ms", "-1"), 0);
+    assert_false(topic_named("t")->rules.without_backup);
+    write_batches(5, BATCH_BYTES);
+    AWAIT(partition_fsm_local_start(leader(0)->fsm) == 5);
+
+    /* Ending the default would delete the records that are only in the bucket. */
+    assert_int_equal(try_config("remote.storage.enable", "false"), ERR_INVALID_CONFIG);
+    assert_int_equal(try_config("remote.storage.enable", ""), ERR_INVALID_CONFIG);
+    assert_int_equal(ALTER("remote.storage.enable", "false"), ERR_INVALID_CONFIG);
+    assert_int_equal(ALTER("remote.storage.enable", "true"), 0);
+    assert_int_equal(door_purge_topic(&d, "new"), 0);
+    set_config("remote.storage.enable", "");
+    assert_int_equal(partition_fsm_log_start(leader(0)->fsm), 0);
+    assert_true(segments() > 0);
+}
+
+static void the_defaults_for_tiering_need_cluster_version_9(void **state)
+{
+    d.version_max = 8;
+    open_cluster(1, 1, 1);
+    assert_int_equal(try_config("remote.storage.enable", "true"), ERR_VERSION);
+    assert_int_equal(try_config("backup.enable", "false"), ERR_VERSION);
+}
+
 /* ---- uploads and retention --------------------------------------------------------------------------------------- */
 
 static void existing_records_leave_the_disks_and_survive_restarts(void **state)
@@ -526,6 +569,8 @@ int main(void)
         TEST(tiering_needs_cluster_version_8),
         TEST(tiering_and_compaction_exclude_each_other_for_ever),
         TEST(local_limits_must_fit_only_while_the_topic_is_tiered),
+        TEST(topics_inherit_tiering_and_the_backup_from_the_cluster),
+        TEST(the_defaults_for_tiering_need_cluster_version_9),
         TEST(existing_records_leave_the_disks_and_survive_restarts),
         TEST(a_slow_topic_is_stored_without_tiny_objects),
         TEST(copy_lag_delays_uploads),
