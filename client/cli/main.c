@@ -40,6 +40,7 @@ const struct command *const cli_commands[] = {
     &command_config_set,
     &command_backup_status,
     &command_backup_now,
+    &command_backup_reset,
     &command_bucket_claim,
     &command_topic_create,
     &command_topic_list,

@@ -31,6 +31,7 @@ struct shard {
     uint64_t log_ticked_ms;         /* when log_space_tick() ran last, ... */
     uint64_t log_watched_ms;        /* ... and since when it has run without a pause */
     size_t tiered_replicas;
+    uint64_t segments_held_until_ms; /* space that is freed in a full bucket goes to restore points first */
     bool log_still;                 /* a write does not end */
     bool told_full;                 /* the hub knows that this log is full or stands still */
     bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */

@@ -273,6 +273,8 @@
     X(CLONE_IS_NOT_NOTICED, "a cluster writes to a bucket that has restore points of another one")                     \
     X(LAST_COMPLETE_POINT_EXPIRES, "the newest complete restore point expires like any other")                         \
     X(DELETE_WITHOUT_DELAY, "the objects of a restore point are deleted as soon as it expires")                        \
+    X(FULL_BUCKET_FORGETS_FLOOR, "a new point offers the points that a full bucket has deleted")                       \
+    X(FULL_BUCKET_EXPIRES_COMPLETE, "a full bucket deletes its newest complete restore point")                         \
     X(DELETE_NEEDED_PACKS, "packs before the oldest restore point are deleted although it needs them")                 \
     X(DELETE_USED_COPY, "full copies before the oldest restore point are deleted although it uses them")               \
     X(DELETE_COPIES_OF_NEW_GROUPS, "full copies of groups that the oldest restore point lacks are deleted")            \

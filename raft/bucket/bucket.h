@@ -114,6 +114,12 @@ void bucket_prepare(struct bucket *b, struct bucket_request *req, bucket_cb cb);
 /* The callback will not run, and @req may be freed. Does nothing if the request is not active. */
 void bucket_cancel(struct bucket_request *req);
 
+/* In the callback of a write that has failed with @status: whether it can never take effect. */
+static inline bool bucket_request_was_refused(const struct bucket_request *req, int status)
+{
+    return status == ERR_NO_SPACE && req->attempts == 1;
+}
+
 static inline bool bucket_request_active(const struct bucket_request *req)
 {
     return req->bucket != NULL;

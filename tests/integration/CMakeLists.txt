@@ -80,6 +80,9 @@ set_tests_properties(integration_command_limits PROPERTIES LABELS integration TI
 add_test(NAME integration_full_disks
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)
+add_test(NAME integration_full_bucket
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_bucket.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_full_bucket PROPERTIES LABELS "integration;slow;full" TIMEOUT 900 SKIP_RETURN_CODE 77)
 foreach(name one_node identity_on_a_disk full_data_dir failed_disk)
     add_test(NAME integration_log_dirs_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/log_dirs.py ${CMAKE_BINARY_DIR} ${name})

@@ -106,6 +106,11 @@ static void print_status(const struct cli *cli, const Status *s)
         print_time(s, s->last_error_ms);
         printf(": %s\n", escaped(s->last_error));
     }
+    if (s->bucket_full) {
+        printf("%-23s%s\n", "The bucket is full:",
+               s->cannot_free_space ? "enlarge it, or delete all restore points with \"cairn backup reset\""
+                                    : "older restore points are deleted as they expire");
+    }
     if (s->too_large[0] != '\0') {
         printf("%-23sin an empty cluster like this one, %s\n", "Too large to restore:", escaped(s->too_large));
     }

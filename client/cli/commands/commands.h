@@ -15,6 +15,7 @@ extern const struct command command_config_get;
 extern const struct command command_config_set;
 extern const struct command command_backup_status;
 extern const struct command command_backup_now;
+extern const struct command command_backup_reset;
 extern const struct command command_bucket_claim;
 extern const struct command command_topic_create;
 extern const struct command command_topic_list;

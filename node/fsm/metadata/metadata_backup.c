@@ -42,13 +42,18 @@ int metadata_apply_point_taken(struct metadata_fsm *m, const Cairn__Command__Met
     b->claimed = c->claimed;
     b->complete = c->complete;
     b->complete_ms = c->complete_ms;
+    b->release = (struct backup_release){c->floor, c->begin, c->bucket};
     return 0;
 }
 
 uint32_t metadata_backup_digest(const struct metadata_backup *b, uint32_t crc)
 {
     uint64_t words[] = {b->base.number, b->base.id, b->claimed, b->complete, (uint64_t)b->complete_ms};
+    uint64_t released[] = {b->release.floor, b->release.begin, b->release.bucket};
 
+    if (b->release.floor != 0 || b->release.begin != 0) {
+        crc = crc32c(crc, released, sizeof released);
+    }
     return b->n_taken == 0 ? crc : crc32c(crc32c(crc, words, sizeof words), b->taken, b->n_taken * sizeof *b->taken);
 }
 
@@ -68,6 +73,9 @@ Cairn__State__MetadataBackup *metadata_backup_encode(const struct metadata_backu
     message->claimed = b->claimed;
     message->complete = b->complete;
     message->complete_ms = b->complete_ms;
+    message->floor = b->release.floor;
+    message->begin = b->release.begin;
+    message->bucket = b->release.bucket;
     return b->n_taken > 0 ? message : NULL;
 }
 
@@ -86,5 +94,6 @@ bool metadata_backup_restore(struct metadata_backup *b, const Cairn__State__Meta
     b->claimed = from->claimed;
     b->complete = from->complete;
     b->complete_ms = from->complete_ms;
+    b->release = (struct backup_release){from->floor, from->begin, from->bucket};
     return true;
 }

@@ -15,6 +15,14 @@ struct backup_point_id {
     uint64_t id;
 };
 
+/* What a cluster has given up because it could not write a point. Otherwise the points themselves say what has expired.
+ * Zeroed before BACKUP_RELEASE_VERSION. */
+struct backup_release {
+    uint64_t floor;  /* everything may be deleted that neither this point nor a later one needs */
+    uint64_t begin;  /* the backup was reset, and points with lower numbers do not count, ... */
+    uint32_t bucket; /* ... in the bucket whose location has this checksum */
+};
+
 struct metadata_backup {
     /* The newest points, oldest first. Their objects may never have been written. */
     struct backup_point_id taken[BACKUP_TAKEN_MAX];
@@ -24,6 +32,7 @@ struct metadata_backup {
     uint64_t claimed;
     uint64_t complete;   /* the newest complete point up to @base, ... */
     int64_t complete_ms; /* ... and its time */
+    struct backup_release release;
 };
 
 const struct metadata_backup *metadata_fsm_backup(const struct metadata_fsm *m);

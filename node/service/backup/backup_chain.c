@@ -1,5 +1,7 @@
 /* The first step of a run: find the point to continue from, and make sure that no other cluster writes under this id.
  * It comes before the pause, so nothing is paused while the bucket is down. */
+#include <sys/param.h>
+
 #include "node/service/backup/backup_internal.h"
 #include "proto/base/mutant.h"
 
@@ -17,6 +19,13 @@ static bool is_point(const struct object_name *name, struct backup_point_id id)
 
 static void set_base(struct backup_leader *l, struct point *base)
 {
+    if (l->base != NULL && (base == NULL || l->run->claimed != 0)) { /* they work on the previous chain */
+        job_restart(job_find(l->service, &backup_maintenance_job, 0));
+        l->missing.n = 0;
+    }
+    if (l->base != NULL || base != NULL) {
+        backup_release_clear(l);
+    }
     point_free(l->base);
     l->base = base;
 }
@@ -69,7 +78,10 @@ static void choose_base(struct task *t)
         chosen = run->base;
         run->claimed = run->known.claimed;
     }
-    if (!is_found(&chosen)) {
+    if (run->resets && !backup_is_being_restored(l)) {
+        run->begin = MAX(run->newest.name.point, metadata_backup_newest(&run->known).number) + 1;
+        set_base(l, NULL);
+    } else if (!is_found(&chosen)) {
         set_base(l, NULL);
     } else if (l->base == NULL || object_name_compare(&l->base->self.name, &chosen.name) != 0) {
         source_read_point(&l->source, backup_read(t, &run->read, base_read), &chosen.name, chosen.size);
@@ -110,7 +122,7 @@ static void points_listed(struct task *t, struct source_read *read, int status)
     for (size_t i = 0; i < request->n_objects; i++) {
         struct found_point point = {.size = request->objects[i].size};
         struct uuid cluster;
-        if (object_name_parse(request->objects[i].name, &cluster, &point.name)) {
+        if (object_name_parse(request->objects[i].name, &cluster, &point.name) && point.name.point >= run->begin) {
             classify(run, &point);
         }
     }
@@ -149,6 +161,7 @@ void backup_find_base(struct task *t)
     }
     l->source.cluster = run->cluster = *backup_cluster(l);
     run->known = *metadata_fsm_backup(service_metadata(l->service));
+    run->begin = backup_begin(l);
     run->lists_all = run->known.base.number == 0;
     before.point = run->known.base.number - 1;
     list_points(t, run->lists_all ? "" : object_name_format(backup_cluster(l), &before, name));

@@ -51,18 +51,6 @@ static void publish_result(struct task *t)
 
 /* ---- what is missing --------------------------------------------------------------------------------------------- */
 
-static void renew_rows(struct point *point, const struct object_name *lost)
-{
-    for (size_t i = 0; point != NULL && i < point->n_rows; i++) {
-        struct point_row *row = &point->rows[i];
-        const struct object_name *copy = &row->copy.last_part.name;
-        if (lost->kind == OBJECT_FULL ? copy->group == lost->group && copy->point == lost->point
-                                      : row->first_pack != 0 && row->first_pack <= lost->point) {
-            row->changed_age_ms = POINT_ROW_LOST;
-        }
-    }
-}
-
 static void count_missing(struct check *c, const char *name)
 {
     if (c->missing.n < BACKUP_MISSING_NAMED) {
@@ -76,7 +64,7 @@ static void note_missing(struct check *c, const struct object_name *name)
     char text[OBJECT_NAME_SIZE];
 
     count_missing(c, object_name_format(backup_cluster(c->leader), name, text));
-    renew_rows(c->leader->base, name);
+    backup_renew_rows(c->leader->base, name);
 }
 
 /* Lists the objects whose names begin like that of @name, without its last number. */
@@ -294,7 +282,7 @@ static void next_point(struct task *t)
 static void check_init(struct task *t)
 {
     struct backup_leader *l = backup_leader_find(t->service);
-    uint64_t floor = l->base->expiry.floor.name.point;
+    uint64_t floor = backup_floor(l)->name.point;
     struct check *c = t->state;
 
     if (l->floor != NULL && l->floor->self.name.point != floor) {
@@ -302,6 +290,7 @@ static void check_init(struct task *t)
         l->floor = NULL;
     }
     c->leader = l;
+    l->check_wanted = false;
     c->age_ms = l->base->age_ms;
     c->first_needed = l->floor != NULL ? backup_first_needed(l->floor) : floor;
     c->next = l->base->self;
@@ -333,7 +322,8 @@ bool backup_check_is_due(const struct backup_leader *l)
     if (l->missing.n > 0) {
         wait_ms = MIN(wait_ms, backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS));
     }
-    return l->base != NULL && l->base->age_ms - MAX(l->checked_age_ms, l->base->expiry.checked_age_ms) >= wait_ms;
+    return l->base != NULL &&
+           (l->check_wanted || l->base->age_ms - MAX(l->checked_age_ms, l->base->expiry.checked_age_ms) >= wait_ms);
 }
 
 void backup_check(struct task *t)

@@ -11,9 +11,10 @@
 
 #define FIRST_RUN_MS 3000 /* after an election, so that the partitions have their leaders too */
 #define SOONER_MS 1000    /* after a point that lacks full copies; it doubles with each such point */
+#define HELD_MS 2000      /* between runs while segments wait for them */
 
-/* A new term or another bucket needs a new leader. */
-static uint64_t leader_generation(struct service *s, uint64_t key)
+/* A new term or another bucket needs a new leader. The low half is a checksum of the bucket's location. */
+uint64_t backup_leader_generation(struct service *s, uint64_t key)
 {
     Cairn__Backup__Location at = backup_location(s);
     struct group_info info;
@@ -37,7 +38,7 @@ bool backup_leader_is_settled(struct service *s)
 {
     const struct backup_leader *l = backup_leader_find(s);
 
-    return leader_generation(s, 0) == (l != NULL ? l->generation : 0);
+    return backup_leader_generation(s, 0) == (l != NULL ? l->generation : 0);
 }
 
 void backup_report_error(struct task *t, const char *event, const char *text)
@@ -63,11 +64,12 @@ static void maintenance_check(const struct task *t)
     assert(backup_leader_find(t->service) != NULL);
 }
 
-static void start_maintenance(struct backup_leader *l)
+void backup_start_maintenance(struct backup_leader *l)
 {
     struct job *job = job_find(l->service, &backup_maintenance_job, 0);
 
-    if (job != NULL && job->round == NULL && (backup_sweep_is_due(l) || backup_check_is_due(l))) {
+    if (job != NULL && job->round == NULL &&
+        (backup_sweep_is_due(l) || backup_reserve_is_due(l) || backup_check_is_due(l))) {
         job_schedule(job, 0);
     }
 }
@@ -80,8 +82,9 @@ static void cancel_maintenance(struct backup_leader *l)
 const struct job_kind backup_maintenance_job = {
     .name = "backup_maintenance",
     .where = JOB_ON_METADATA_LEADER,
-    .generation = leader_generation,
+    .generation = backup_leader_generation,
     .steps = (const struct job_step[]){{"delete old objects", backup_sweep},
+                                       {"update the reserve", backup_update_reserve},
                                        {"check for missing objects", backup_check},
                                        {0}},
     .pause_ms = JOB_NEVER,
@@ -101,13 +104,17 @@ static void schedule_run(struct job *job)
     if (l->sooner_ms != 0 && l->sooner_ms < wait_ms) {
         wait_ms = l->sooner_ms;
     }
+    if (l->space.holds_segments) {
+        wait_ms = MIN(wait_ms, HELD_MS);
+    }
     job_schedule(job, l->wanted || past_ms >= wait_ms ? 0 : (uint32_t)MIN(wait_ms - past_ms, JOB_NEVER));
 }
 
-void backup_leader_want(struct backup_leader *l, bool claim)
+void backup_leader_want(struct backup_leader *l, Cairn__Native__BackupAction action)
 {
     l->wanted = true;
-    l->claim_wanted = l->claim_wanted || claim;
+    l->claim_wanted = l->claim_wanted || action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM;
+    l->reset_wanted = l->reset_wanted || action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET;
     schedule_run(l->job);
 }
 
@@ -119,7 +126,8 @@ static void run_init(struct task *t)
     l->run = t->state;
     l->run->claims = l->claim_wanted;
     l->run->is_awaited = l->wanted;
-    l->wanted = l->claim_wanted = false;
+    l->run->resets = l->reset_wanted;
+    l->wanted = l->claim_wanted = l->reset_wanted = false;
     l->due_from_ms = env_now_ms(l->service->env);
 }
 
@@ -149,6 +157,7 @@ void backup_run_failed(struct task *t, Cairn__Native__BackupState state, const c
         cancel_maintenance(l);
     }
     l->sooner_ms = 0;
+    l->space.holds_segments = l->space.holds_segments && l->run->holds_segments;
     run_end(t, state);
 }
 
@@ -186,22 +195,26 @@ void backup_run_succeeded(struct task *t)
 {
     struct backup_leader *l = job_state(t);
     bool lacks_copies = false;
+    bool was_refused = false;
 
     keep_lost_rows(l->base, l->run->draft);
     point_free(l->base);
     l->base = l->run->draft;
     l->run->draft = NULL;
+    backup_release_clear(l);
     audit(l);
     for (uint32_t i = 0; i < l->n_members; i++) {
         lacks_copies = lacks_copies || l->members[i].stats.copies_needed > 0;
+        was_refused = was_refused || l->members[i].stats.bucket_full;
     }
+    backup_space_note_run(l, was_refused && !l->base->complete);
     if (!lacks_copies) {
         l->sooner_ms = 0;
     } else if (l->sooner_ms < (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS)) {
         l->sooner_ms = l->sooner_ms == 0 || l->runs_ended == 0 ? SOONER_MS : 2 * l->sooner_ms;
     }
     run_end(t, BACKUP_STATE(RUNNING));
-    start_maintenance(l);
+    backup_start_maintenance(l);
 }
 
 static void run_stop(struct task *t)
@@ -235,7 +248,7 @@ static void leader_init(struct task *t)
 
     l->service = t->service;
     l->job = job_of(t);
-    l->generation = leader_generation(t->service, 0);
+    l->generation = backup_leader_generation(t->service, 0);
     l->location = backup_location(t->service);
     (void)backup_location_keep(t, &l->location);
     l->state = BACKUP_STATE(STARTING);
@@ -260,6 +273,8 @@ static void leader_free(struct task *t)
     source_release(&l->source);
     point_free(l->base);
     point_free(l->floor);
+    backup_release_clear(l);
+    free(l->starts);
 }
 
 static void leader_check(const struct task *t)
@@ -267,7 +282,7 @@ static void leader_check(const struct task *t)
     const struct backup_leader *l = t->state;
 
     assert(l->run == NULL || (l->job->round != NULL && l->run == l->job->round->state));
-    assert(l->wanted || !l->claim_wanted);
+    assert(l->wanted || (!l->claim_wanted && !l->reset_wanted));
     assert((l->runs_ended == 0) == (l->state == BACKUP_STATE(STARTING)));
     assert(l->source.bucket != NULL || (l->base == NULL && l->floor == NULL));
     assert(l->pause_last_ms <= l->pause_max_ms);
@@ -277,7 +292,7 @@ const struct job_kind backup_job = {
     .name = "backup",
     .has_own_finding = true,
     .where = JOB_ON_METADATA_LEADER,
-    .generation = leader_generation,
+    .generation = backup_leader_generation,
     .tick = schedule_run,
     .steps = (const struct job_step[]){{"find the previous point", backup_find_base},
                                        {"prepare the shards", backup_prepare},

@@ -1,25 +1,68 @@
 /* The last steps of a run: commit PointTaken, have the shards upload their packs, and write the point's object. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
+#include "proto/base/mutant.h"
 
 #define PROPOSE_TIMEOUT_MS 10000
 #define UPLOAD_LEAST_MS 5000 /* packs get an interval, or this time */
 #define RETRY_MS 200         /* after a request that got no response */
 #define SPREAD_PART 3        /* a busy shard reads its packs in this part of an interval */
+#define HOLD_MS 60000        /* segments wait no longer for the next order */
 
 /* ---- the object -------------------------------------------------------------------------------------------------- */
 
+static void point_not_written(struct task *t)
+{
+    struct backup_leader *l = job_state(t);
+    const struct backup_run *run = t->state;
+
+    if (run->put_error == ERR_NO_SPACE) {
+        backup_expire_unwritten(l);
+    }
+    backup_space_note_run(l, run->put_error == ERR_NO_SPACE);
+    backup_run_failed(t, BACKUP_STATE(FAILING), "%s", run->put_errmsg);
+    backup_start_maintenance(l);
+}
+
+/* Each failed run would otherwise take some of the space that deletion has freed. */
+static void delete_next_pack(struct task *t, struct bucket_request *request, int status)
+{
+    const struct backup_leader *l = job_state(t);
+    struct backup_run *run = t->state;
+    char name[OBJECT_NAME_SIZE];
+
+    if (status != 0 || run->draft->n_packs == 0) {
+        point_not_written(t);
+        return;
+    }
+    run->draft->n_packs--;
+    object_name_format(&run->cluster, &run->draft->packs[run->draft->n_packs].name, name);
+    bucket_delete(l->source.bucket, request, name, task_bucket_cb(t, &run->put, delete_next_pack));
+}
+
 static void point_written(struct task *t, struct bucket_request *request, int status)
 {
-    if (status != 0) {
-        backup_run_failed(t, BACKUP_STATE(FAILING), "%s", request->errmsg);
-    } else {
+    const struct backup_leader *l = job_state(t);
+    struct backup_run *run = t->state;
+
+    if (status == 0) {
         backup_run_succeeded(t);
+        return;
+    }
+    run->put_error = status;
+    memcpy(run->put_errmsg, request->errmsg, sizeof run->put_errmsg);
+    if (bucket_request_was_refused(request, status) && run->draft->n_packs > 0) {
+        /* A directory may have failed only to sync the point's file. */
+        bucket_delete(l->source.bucket, request, request->name, task_bucket_cb(t, &run->put, delete_next_pack));
+    } else {
+        point_not_written(t);
     }
 }
 
@@ -46,6 +89,20 @@ static void point_encoded(struct task *t, void *data)
                task_bucket_cb(t, &run->put, point_written));
 }
 
+/* After a reset, the first point is written only when the earlier ones are gone. So a new leader knows that a backup
+ * with a point has nothing left to delete. */
+static void delete_earlier_points(struct task *t)
+{
+    struct backup_leader *l = job_state(t);
+
+    point_free(l->unwritten.draft);
+    l->unwritten.draft = l->run->draft;
+    l->run->draft = NULL;
+    backup_space_note_run(l, l->space.is_full);
+    backup_run_failed(t, BACKUP_STATE(FAILING), "the backup was reset, and its objects are being deleted");
+    backup_start_maintenance(l);
+}
+
 void backup_write_point(struct task *t)
 {
     struct backup_leader *l = job_state(t);
@@ -55,7 +112,12 @@ void backup_write_point(struct task *t)
     for (size_t i = 0; i < point->n_rows; i++) {
         point->complete = point->complete && !point->rows[i].stale;
     }
+    backup_space_estimate(l);
     backup_tiers_finish(l);
+    if (l->run->deletes_all) {
+        delete_earlier_points(t);
+        return;
+    }
     backup_point_expire(point, l->base, backup_config(l, CLUSTER_CONFIG_BACKUP_RETENTION_MS),
                         backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS));
     if (l->missing.n == 0 && l->checked_age_ms > point->expiry.checked_age_ms) {
@@ -155,6 +217,10 @@ static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const s
     out->wants_copy = backup_row_wants_copy(point, row, backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_INTERVAL_MS),
                                             (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_AFTER_BYTES));
     out->wants_copy = out->wants_copy || (l->too_large[0] != '\0' && backup_row_shrinks_by_copy(row));
+    for (size_t i = 0; i < BACKUP_EARLY_COPIES; i++) {
+        out->wants_copy = out->wants_copy || l->run->early_copies[i] == row;
+    }
+    out->wants_copy = out->wants_copy || (row->first_pack != 0 && row->first_pack < l->reserve.copies_before);
     out->is_new = row->since > point->rows[0].since;
     return out;
 }
@@ -173,12 +239,14 @@ static void fill_order(struct backup_leader *l, uint32_t member, Cairn__Backup__
     order->object_bytes = (uint32_t)backup_config(l, CLUSTER_CONFIG_BACKUP_OBJECT_BYTES);
     order->full_after_bytes = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_AFTER_BYTES);
     order->full_bytes_per_s = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_RATE);
-    order->spread_ms =
-        run->is_awaited ? 0 : (uint32_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) / SPREAD_PART;
+    order->hold_segments_ms = run->holds_segments ? HOLD_MS : 0;
+    order->spread_ms = run->is_awaited || run->holds_segments
+                           ? 0
+                           : (uint32_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) / SPREAD_PART;
     for (size_t i = 0; i <= reported->n_groups; i++) {
         uint64_t group = i < reported->n_groups ? reported->groups[i] : METADATA_GROUP;
         size_t at = row_number(run->draft, group);
-        if (at == SIZE_MAX) {
+        if (at == SIZE_MAX || run->deletes_all) {
             order->excluded[order->n_excluded++] = group;
         } else if (run->owners[at] == member + 1) {
             order->rows[order->n_rows] = order_row(l, &run->draft->rows[at], &rows[order->n_rows]);
@@ -218,6 +286,8 @@ void backup_upload_packs(struct task *t)
     uint64_t interval_ms = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS);
 
     l->run->upload_until_ms = env_now_ms(l->service->env) + MAX(interval_ms, UPLOAD_LEAST_MS);
+    l->run->holds_segments = backup_space_holds_segments(l);
+    l->run->deletes_all = backup_is_resetting(l);
     for (uint32_t i = 0; i < l->n_members; i++) {
         if (l->members[i].active) {
             assert(l->members[i].reported != NULL);
@@ -290,8 +360,12 @@ static int draft_point(struct task *t, uint64_t number)
     point->n_commits = run->n_commits;
     run->commits = NULL;
     backup_point_follow(point, l->base);
+    if (l->base != NULL && !MUTANT(FULL_BUCKET_FORGETS_FLOOR)) {
+        backup_point_raise_floor(point, backup_floor(l));
+    }
     add_rows(l, point);
     assign_rows(l);
+    backup_choose_early_copies(point, run->owners, run->early_copies);
     assert(point->rows[0].group == METADATA_GROUP && point->n_rows <= room);
     run->metadata_index = metadata_fsm_index(m);
     return backup_tiers_draft(l);
@@ -299,6 +373,12 @@ static int draft_point(struct task *t, uint64_t number)
 
 static void point_committed(struct task *t, int error, const struct metadata_reply *reply)
 {
+    struct backup_leader *l = job_state(t);
+
+    if (error == 0 && l->run->resets && l->base == NULL && l->run->begin != 0) {
+        l->resets++;
+        log_event(t->service->env->logger, LOG_WARN, "backup_reset", "first_point=%" PRIu64, l->run->begin);
+    }
     if (error != 0) {
         backup_run_failed(t, BACKUP_STATE(FAILING), "the metadata group has not committed the restore point: %s",
                           reply->text[0] != '\0' ? reply->text : err_text(error));
@@ -312,6 +392,7 @@ void backup_commit_point(struct task *t)
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__PointTaken body = CAIRN__COMMAND__POINT_TAKEN__INIT;
     const struct point *base = ((const struct backup_leader *)job_state(t))->base;
+    struct backup_release release = backup_release_next(job_state(t));
     struct backup_run *run = t->state;
 
     run->draft = calloc(1, sizeof *run->draft);
@@ -323,6 +404,9 @@ void backup_commit_point(struct task *t)
     body.id = run->draft->self.name.id;
     body.after = metadata_backup_newest(&run->known).number;
     body.claimed = run->claimed;
+    body.floor = release.floor;
+    body.begin = release.begin;
+    body.bucket = release.bucket;
     if (base != NULL) {
         body.base_point = base->self.name.point;
         body.base_id = base->self.name.id;

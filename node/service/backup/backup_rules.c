@@ -1,12 +1,18 @@
 #include "node/service/backup/backup_rules.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/age.h"
+#include "node/fsm/metadata/metadata_fsm.h"
 
 #define MARKS_PER_RETENTION 128 /* so a point may expire this part of the retention late */
 #define SPREAD_STEPS 1024u
 #define WORTH_A_COPY_BYTES (64u << 10)
+#define EARLY_COPY_POINTS 64                      /* an early copy saves a restore at least so many points, ... */
+#define EARLY_COPY_BYTES_PER_POINT 16384u         /* ... and has at most so much for each of them */
+#define EARLY_COPY_MAX_BYTES (1u << 20)           /* of a partition */
+#define EARLY_COPY_INTERNAL_MAX_BYTES (16u << 20) /* of a group that every restore reads */
 
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
@@ -43,6 +49,48 @@ bool backup_row_shrinks_by_copy(const struct point_row *row)
     return row->log_start == 0 && row->live_bytes != 0 && row->first_pack != 0 &&
            row->copy.bytes + row->pack_bytes > 2 * row->live_bytes + WORTH_A_COPY_BYTES &&
            row->pack_bytes > row->copy.bytes / 2;
+}
+
+/* Each point's number is at least one above that of its base, so the difference may overstate the points in between. */
+static bool deserves_early_copy(const struct point *point, const struct point_row *row)
+{
+    uint64_t points = point->self.name.point - row->first_pack;
+    uint64_t bytes = row->copy.bytes + row->pack_bytes;
+
+    return row->first_pack != 0 && points >= EARLY_COPY_POINTS &&
+           bytes <= (row->group < METADATA_ID_FIRST ? EARLY_COPY_INTERNAL_MAX_BYTES : EARLY_COPY_MAX_BYTES) &&
+           bytes / EARLY_COPY_BYTES_PER_POINT <= points;
+}
+
+/* Every restore reads the metadata, which is the first row. Of the others, those with the oldest packs go first. */
+void backup_choose_early_copies(const struct point *point, const uint32_t *owners,
+                                const struct point_row *out[BACKUP_EARLY_COPIES])
+{
+    memset((void *)out, 0, BACKUP_EARLY_COPIES * sizeof *out);
+    out[0] = deserves_early_copy(point, &point->rows[0]) ? &point->rows[0] : NULL;
+    for (size_t i = 1; i < point->n_rows; i++) {
+        const struct point_row *row =
+            owners[i] != 0 && deserves_early_copy(point, &point->rows[i]) ? &point->rows[i] : NULL;
+        for (size_t k = 1; k < BACKUP_EARLY_COPIES && row != NULL; k++) {
+            if (out[k] == NULL || row->first_pack < out[k]->first_pack) {
+                const struct point_row *displaced = out[k];
+                out[k] = row;
+                row = displaced;
+            }
+        }
+    }
+}
+
+void backup_renew_rows(struct point *point, const struct object_name *lost)
+{
+    for (size_t i = 0; point != NULL && i < point->n_rows; i++) {
+        struct point_row *row = &point->rows[i];
+        const struct object_name *copy = &row->copy.last_part.name;
+        if (lost->kind == OBJECT_FULL ? copy->group == lost->group && copy->point == lost->point
+                                      : row->first_pack != 0 && row->first_pack <= lost->point) {
+            row->changed_age_ms = POINT_ROW_LOST;
+        }
+    }
 }
 
 uint64_t backup_row_copy_min(const struct point_row *row)
@@ -142,6 +190,65 @@ void backup_point_expire(struct point *point, const struct point *base, int64_t 
         e->floor = MUTANT(DELETE_WITHOUT_DELAY) ? e->oldest : e->next_floor.point;
         e->next_floor = (struct point_mark){e->oldest, point->age_ms};
     }
+}
+
+uint64_t backup_last_kept(const struct point *base)
+{
+    bool is_older = !base->complete && base->expiry.complete.name.point != 0 && !MUTANT(FULL_BUCKET_EXPIRES_COMPLETE);
+
+    return is_older ? base->expiry.complete.name.point : base->self.name.point;
+}
+
+uint64_t backup_oldest_kept(const struct point *base, int64_t age_ms, int64_t retention_ms)
+{
+    const struct point_expiry *e = &base->expiry;
+    uint64_t oldest = age_ms - base->age_ms >= retention_ms ? base->self.name.point : e->oldest.name.point;
+
+    for (uint32_t i = 0; i < e->n_marks && age_ms - e->marks[i].age_ms >= retention_ms; i++) {
+        oldest = MAX(oldest, e->marks[i].point.name.point);
+    }
+    return MIN(oldest, backup_last_kept(base));
+}
+
+const struct object_ref *backup_point_mark_before(const struct point *base, uint64_t number)
+{
+    static const struct object_ref none;
+    const struct point_expiry *e = &base->expiry;
+    const struct object_ref *others[] = {&base->self, &e->complete, &e->oldest, &e->next_floor.point, &e->floor};
+    const struct object_ref *best = &none;
+
+    for (size_t i = 0; i < e->n_marks + sizeof others / sizeof others[0]; i++) {
+        const struct object_ref *ref = i < e->n_marks ? &e->marks[i].point : others[i - e->n_marks];
+        if (ref->name.point < number && ref->name.point > best->name.point) {
+            best = ref;
+        }
+    }
+    return best;
+}
+
+const struct object_ref *backup_point_mark(const struct point *base, uint64_t number)
+{
+    const struct object_ref *ref = backup_point_mark_before(base, number + 1);
+
+    return ref->name.point == number ? ref : NULL;
+}
+
+void backup_point_raise_floor(struct point *point, const struct object_ref *floor)
+{
+    struct point_expiry *e = &point->expiry;
+    struct object_ref *raised[] = {&e->oldest, &e->next_floor.point, &e->floor};
+    uint32_t n = 0;
+
+    for (size_t i = 0; i < sizeof raised / sizeof raised[0]; i++) {
+        if (raised[i]->name.point < floor->name.point) {
+            *raised[i] = *floor;
+        }
+    }
+    while (n < e->n_marks && e->marks[n].point.name.point <= floor->name.point) {
+        n++;
+    }
+    e->n_marks -= n;
+    memmove(e->marks, e->marks + n, e->n_marks * sizeof *e->marks);
 }
 
 /* ---- deletion ---------------------------------------------------------------------------------------------------- */

@@ -19,12 +19,31 @@ uint64_t backup_row_copy_min(const struct point_row *row); /* it never uses a ne
 /* Add what a shard has uploaded for @row. False: that does not continue the row, which is then unchanged. */
 bool backup_row_advance(const struct point *point, struct point_row *row, const Cairn__Backup__ResultRow *result);
 
+/* A restore reads every point and pack since a row's first pack, however little the group has there. So small groups
+ * with many such points get a full copy early, a few in each point. Only rows whose @owners are not 0 are chosen; the
+ * rest of @out is NULL. */
+#define BACKUP_EARLY_COPIES 4
+void backup_choose_early_copies(const struct point *point, const uint32_t *owners,
+                                const struct point_row *out[BACKUP_EARLY_COPIES]);
+/* The rows of @point (may be NULL) that need the object @lost get new full copies. */
+void backup_renew_rows(struct point *point, const struct object_name *lost);
+
 /* ---- expiry ---- */
 
 /* Set the age of @point, whose time is set, and its link to @base (may be NULL). */
 void backup_point_follow(struct point *point, const struct point *base);
 /* Let points expire, once @point has its final rows. */
 void backup_point_expire(struct point *point, const struct point *base, int64_t retention_ms, int64_t delay_ms);
+
+/* For when no point can be written. The first two return the number of a point, or 0. */
+uint64_t backup_last_kept(const struct point *base); /* the one that never expires */
+/* The oldest one that has not expired when the successor of @base would have @age_ms. */
+uint64_t backup_oldest_kept(const struct point *base, int64_t age_ms, int64_t retention_ms);
+/* The references that @base has to itself and to older points. NULL: it has none to @number. */
+const struct object_ref *backup_point_mark(const struct point *base, uint64_t number);
+const struct object_ref *backup_point_mark_before(const struct point *base, uint64_t number); /* zeroed: none */
+/* After backup_point_follow(): the points before @floor are gone. */
+void backup_point_raise_floor(struct point *point, const struct object_ref *floor);
 
 /* ---- deletion ---- */
 

@@ -1,6 +1,7 @@
 /* The call Backup: any node passes it to the metadata leader, which responds from its memory. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/backup/backup_internal.h"
 
@@ -52,7 +53,7 @@ static void describe_points(const struct backup_leader *l, struct status *st)
     st->response.newest_complete =
         base->complete ? st->response.newest
                        : describe_point(l, &base->expiry.complete.name, base->expiry.complete_ms, true, &st->complete);
-    st->response.oldest = base->oldest;
+    st->response.oldest = MAX(base->oldest, backup_floor(l)->name.point);
     st->response.groups = (uint32_t)base->n_rows;
 }
 
@@ -93,6 +94,7 @@ static void add_member(Cairn__Native__BackupNode *node, struct backup_member *me
     node->bytes_written += shard->bytes_written;
     node->bytes_waiting += shard->bytes_waiting;
     node->copies_waiting += shard->copies_waiting;
+    node->bucket_full = node->bucket_full || shard->bucket_full;
     node->copies_needed += shard->copies_needed;
     if (shard->last_error_ms > node->last_error_ms) {
         node->last_error = member->error;
@@ -144,6 +146,10 @@ static void describe(struct backup_leader *l, struct status *st)
         r->mirrored_topics += topic_follows(&t->mirroring) && !t->rules.without_backup;
     }
     r->objects_deleted = l->deleted;
+    r->bucket_full = l->space.is_full;
+    r->cannot_free_space = backup_space_cannot_be_freed(l);
+    r->reserve_bytes = l->reserve.objects * BACKUP_RESERVE_OBJECT_BYTES;
+    r->resets = l->resets;
     r->checked_ms = l->checked_ms;
     r->missing_objects = l->missing.n;
     r->missing = st->missing_list;
@@ -168,6 +174,19 @@ Cairn__Native__BackupResponse *service_backup_status(struct service *s)
     return &st->response;
 }
 
+/* NULL: it may be reset. */
+static const char *reset_refusal(const struct backup_leader *l)
+{
+    if (backup_is_being_restored(l)) {
+        return "this cluster is restoring from its backup: wait for that, or run \"cairn restore cancel\"";
+    }
+    if (l->state == BACKUP_STATE(UNCLAIMED) || !l->space.is_full) {
+        return "only a backup whose bucket is full can be reset, and the last restore point did not fail for that "
+               "reason: see \"cairn backup status\"";
+    }
+    return NULL;
+}
+
 /* A request may directly follow the change of bucket.url, so it waits for the leader of the new bucket. */
 void backup_handle_status(struct task *t, void *data)
 {
@@ -180,8 +199,14 @@ void backup_handle_status(struct task *t, void *data)
         task_sleep(t, SETTLE_MS, backup_handle_status, data);
         return;
     }
+    if (l != NULL && action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET && reset_refusal(l) != NULL) {
+        response.error = ERR_REFUSED;
+        response.text = (char *)(uintptr_t)reset_refusal(l);
+        peer_respond(t, &response);
+        return;
+    }
     if (l != NULL && action != CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
-        backup_leader_want(l, action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM);
+        backup_leader_want(l, action);
     }
     response.response = service_backup_status(t->service);
     peer_respond(t, &response);
@@ -202,6 +227,11 @@ static void leader_responded(struct task *t, struct peer_response *r)
     struct service_backup *call = *(struct service_backup **)t->state;
     const BackupResponse *response = r->message;
 
+    if (response != NULL && response->error == ERR_REFUSED) {
+        task_finish(t);
+        call->done(call, ERR_REFUSED, response->text, NULL);
+        return;
+    }
     if (response == NULL || response->response == NULL) {
         task_cancel(t);
         return;
@@ -230,10 +260,17 @@ static void forward_to_leader(struct service *s, struct service_backup *call)
 void service_backup(struct service *s, const struct service_context *ctx, struct service_backup *call)
 {
     Cairn__Native__BackupResponse off = CAIRN__NATIVE__BACKUP_RESPONSE__INIT;
+    char text[ERRMSG_SIZE];
+    int rv = 0;
 
     service_enter(ctx);
     off.now_ms = service_wall_ms(s);
-    if (backup_location(s).url[0] != '\0') {
+    if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET) {
+        rv = metadata_fsm_require(service_metadata(s), BACKUP_RELEASE_VERSION, "resetting the backup", text);
+    }
+    if (rv != 0) {
+        call->done(call, rv, text, NULL);
+    } else if (backup_location(s).url[0] != '\0') {
         forward_to_leader(s, call);
     } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
         call->done(call, 0, "", &off);

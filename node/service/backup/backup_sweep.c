@@ -1,9 +1,13 @@
 /* Deletes the objects that no point from the floor on needs. No later point can need them either, so it does no harm if
- * this node was deposed, or if a DELETE arrives late. The listing of the full copies also finds the groups that have
- * segments, and these are then visited one by one. */
+ * this node was deposed, or if a DELETE arrives late. The groups that have segments are visited last, one by one.
+ *
+ * In a versioned bucket each DELETE leaves a marker that later listings must step over. So a sweep lists only where the
+ * new floor differs from the previous one. A leader's first sweep, and then one now and then, lists everything, to find
+ * uploads that have arrived late or that no point has used. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
@@ -14,21 +18,33 @@
 _Static_assert(SEGMENT_NAME_SIZE <= OBJECT_NAME_SIZE, "one array holds the names of both");
 
 #define DELETES_AT_ONCE 4 /* fewer than the bucket's limit, so that the next point does not queue behind them */
+#define PARTIAL_SWEEPS_MAX 64
+#define WHOLE_SWEEP_MS 604800000
+#define NEW_GROUPS_MAX 1000000
+#define ALL_GROUPS UINT64_MAX
 
-/* Points go last: they lead to the other objects. */
-static const enum object_kind kinds[] = {OBJECT_PACK, OBJECT_FULL, OBJECT_POINT};
+/* The objects of a kind from the number @name.point on. Of OBJECT_FULL: those of one group, or of ALL_GROUPS. */
+struct listing {
+    struct object_name name;
+    bool with_segments;
+};
 
 struct sweep {
     struct backup_leader *leader;
     struct object_ref floor;
+    struct point *previous; /* the floor before it; may be NULL */
     uint64_t first_needed;
-    struct backup_read read;     /* reads the floor, and lists */
-    size_t kind;                 /* in kinds[] */
-    char after[BUCKET_NAME_MAX]; /* "": the kind's listing has ended, or not begun */
+    uint64_t deleted_before;
+    struct backup_read read; /* reads the floor, and lists */
+    bool is_whole;
+    struct listing *listings;
+    size_t n_listings;
+    size_t next_listing;
+    char after[BUCKET_NAME_MAX]; /* "": the listing has not begun */
     char unused[BUCKET_PAGE_MAX][OBJECT_NAME_SIZE];
     size_t n_unused;
     size_t next_unused;
-    uint64_t *groups; /* that have segments, and were not purged before the floor */
+    struct segments_start *groups; /* that have segments, and were not purged before the floor */
     size_t n_groups;
     size_t next_group;
     struct segment_inventory inventory;
@@ -83,31 +99,40 @@ static void delete_unused(struct task *t, task_hook *then)
 /* NULL: the bucket is being claimed, or was after the floor. Its group ids may then mean other partitions. */
 static const struct point *newest_after_floor(const struct backup_leader *l)
 {
-    bool continues = l->base != NULL && (l->run == NULL || l->run->claimed == 0) &&
+    if (l->base == NULL) { /* the backup was reset, and the floor is a draft */
+        return l->run == NULL || l->run->claimed == 0 ? l->floor : NULL;
+    }
+    bool continues = (l->run == NULL || l->run->claimed == 0) &&
                      (l->base->rows[0].since <= l->floor->self.name.point || MUTANT(DELETE_SEGMENTS_ACROSS_CLAIM));
 
     return continues ? l->base : NULL;
 }
 
 /* Errors: ERR_NOMEM. */
+static int add_group(struct sweep *w, uint64_t group, int64_t offset)
+{
+    if ((w->n_groups & (w->n_groups - 1)) == 0) { /* the array grows in powers of two */
+        struct segments_start *groups = realloc(w->groups, (2 * w->n_groups + 1) * sizeof *groups);
+        if (groups == NULL) {
+            return ERR_NOMEM;
+        }
+        w->groups = groups;
+    }
+    w->groups[w->n_groups++] = (struct segments_start){group, offset};
+    return 0;
+}
+
+/* Errors: ERR_NOMEM. */
 static int note_segment(struct sweep *w, const char *name, uint64_t group)
 {
-    if (newest_after_floor(w->leader) == NULL || (w->n_groups > 0 && w->groups[w->n_groups - 1] == group)) {
+    if (newest_after_floor(w->leader) == NULL || (w->n_groups > 0 && w->groups[w->n_groups - 1].group == group)) {
         return 0;
     }
     if (segments_are_purged(w->leader->floor, group)) {
         snprintf(w->unused[w->n_unused++], sizeof w->unused[0], "%s", name);
         return 0;
     }
-    if ((w->n_groups & (w->n_groups - 1)) == 0) { /* the array grows in powers of two */
-        uint64_t *groups = realloc(w->groups, (2 * w->n_groups + 1) * sizeof *groups);
-        if (groups == NULL) {
-            return ERR_NOMEM;
-        }
-        w->groups = groups;
-    }
-    w->groups[w->n_groups++] = group;
-    return 0;
+    return w->is_whole ? add_group(w, group, 0) : 0;
 }
 
 static task_hook sweep_segments;
@@ -122,7 +147,28 @@ static void inventory_taken(struct task *t, struct segment_inventory *inventory,
         return;
     }
     w->next_object = status == 0 ? 0 : inventory->n_objects;
+    if (status == 0 && newest_after_floor(w->leader) != NULL) {
+        w->groups[w->next_group - 1].offset = MAX(inventory->state.stored_end, 0); /* or the first object that stays */
+    }
     sweep_segments(t);
+}
+
+static void sweep_ended(struct task *t)
+{
+    struct sweep *w = t->state;
+    struct backup_leader *l = w->leader;
+
+    l->swept = w->floor.name.point;
+    l->partial_sweeps = w->is_whole ? 0 : l->partial_sweeps + 1;
+    l->whole_sweep_ms = w->is_whole ? env_now_ms(l->service->env) : l->whole_sweep_ms;
+    free(l->starts);
+    l->starts = w->groups;
+    l->n_starts = w->n_groups;
+    w->groups = NULL;
+    if (l->deleted > w->deleted_before || l->base == NULL) {
+        backup_space_note_freed(l);
+    }
+    task_finish(t);
 }
 
 static void sweep_segments(struct task *t)
@@ -137,16 +183,19 @@ static void sweep_segments(struct task *t)
         const struct segment_name *name = &inventory->objects[w->next_object++].name;
         if (segment_may_be_deleted(l->floor, newest, inventory, name)) {
             segment_name_format(backup_cluster(l), inventory->group, name, w->unused[w->n_unused++]);
+        } else {
+            w->groups[w->next_group - 1].offset = MIN(w->groups[w->next_group - 1].offset, name->begin);
         }
     }
     if (w->n_unused > 0) {
         delete_unused(t, sweep_segments);
     } else if (w->next_group < w->n_groups) {
-        segment_inventory_take(t, &w->inventory, l->source.bucket, w->groups[w->next_group++], INVENTORY_FINDS_UNUSED,
+        const struct segments_start *next = &w->groups[w->next_group++];
+        w->inventory.from = next->offset;
+        segment_inventory_take(t, &w->inventory, l->source.bucket, next->group, INVENTORY_FINDS_UNUSED,
                                inventory_taken);
     } else {
-        l->swept = w->floor.name.point;
-        task_finish(t);
+        sweep_ended(t);
     }
 }
 
@@ -185,17 +234,126 @@ static void page_listed(struct task *t, struct source_read *read, int status)
         }
     }
     snprintf(w->after, sizeof w->after, "%s", more ? request->objects[request->n_objects - 1].name : "");
-    w->kind += !more;
-    delete_unused(t, w->kind < sizeof kinds / sizeof *kinds ? list_page : sweep_segments);
+    w->next_listing += !more;
+    delete_unused(t, w->next_listing < w->n_listings ? list_page : sweep_segments);
 }
 
 static void list_page(struct task *t)
 {
     struct sweep *w = t->state;
-    char folder[OBJECT_NAME_SIZE];
+    const struct listing *listing = &w->listings[w->next_listing];
+    char prefix[OBJECT_NAME_SIZE];
+    char first[OBJECT_NAME_SIZE];
 
-    source_list(&w->leader->source, backup_read(t, &w->read, page_listed),
-                object_folder_format(backup_cluster(w->leader), kinds[w->kind], folder), w->after, false);
+    object_name_format(backup_cluster(w->leader), &listing->name, first);
+    if (listing->name.kind != OBJECT_FULL || listing->name.group == ALL_GROUPS) {
+        object_folder_format(backup_cluster(w->leader), listing->name.kind, prefix);
+    } else {
+        int length = (int)(strrchr(first, '/') + 1 - first);
+        snprintf(prefix, sizeof prefix, "%.*s%s", length, first, listing->with_segments ? "" : "full-");
+    }
+    *strrchr(first, '-') = '\0';
+    source_list(&w->leader->source, backup_read(t, &w->read, page_listed), prefix,
+                w->after[0] == '\0' && listing->name.point != 0 ? first : w->after, false);
+}
+
+/* ---- what to list ------------------------------------------------------------------------------------------------ */
+
+static void add_listing(struct sweep *w, enum object_kind kind, uint64_t group, uint64_t point, bool with_segments)
+{
+    w->listings[w->n_listings++] = (struct listing){{.kind = kind, .group = group, .point = point}, with_segments};
+}
+
+/* The number before which the full copies of a row may be deleted. */
+static uint64_t copies_begin(const struct point_row *row)
+{
+    return row == NULL ? 0 : MAX(row->copy.last_part.name.point, row->since);
+}
+
+static void add_changed_groups(struct sweep *w, const struct point *old, const struct point *floor)
+{
+    for (size_t i = 0; i < floor->n_rows; i++) {
+        const struct point_row *row = &floor->rows[i];
+        uint64_t before = copies_begin(point_row(old, row->group));
+        if (copies_begin(row) != before && (before != 0 || row->copy.index != 0)) {
+            add_listing(w, OBJECT_FULL, row->group, before, false);
+        }
+    }
+    for (size_t i = 0; i < old->n_rows; i++) {
+        uint64_t group = old->rows[i].group;
+        if (point_row(floor, group) == NULL) {
+            add_listing(w, OBJECT_FULL, group, 0, segments_are_purged(floor, group));
+        }
+    }
+    for (size_t i = 0; i < old->n_tiers; i++) {
+        uint64_t group = old->tiers[i].group;
+        if (point_row(old, group) == NULL && segments_are_purged(floor, group)) {
+            add_listing(w, OBJECT_FULL, group, 0, true);
+        }
+    }
+    for (uint64_t group = old->next_group; group < floor->next_group; group++) {
+        if (point_row(floor, group) == NULL) {
+            add_listing(w, OBJECT_FULL, group, 0, segments_are_purged(floor, group));
+        }
+    }
+}
+
+/* Errors: ERR_NOMEM. */
+static int add_tiered_groups(struct sweep *w, const struct point *floor)
+{
+    const struct backup_leader *l = w->leader;
+    size_t at = 0;
+    int rv = 0;
+
+    for (size_t i = 0; i < floor->n_tiers && rv == 0; i++) {
+        uint64_t group = floor->tiers[i].group;
+        while (at < l->n_starts && l->starts[at].group < group) {
+            at++;
+        }
+        bool is_known = at < l->n_starts && l->starts[at].group == group;
+        if (is_known || floor->tiers[i].epoch != 0) {
+            rv = add_group(w, group, is_known ? l->starts[at].offset : 0);
+        }
+    }
+    return rv;
+}
+
+static bool may_be_partial(const struct backup_leader *l, const struct point *old, const struct point *floor)
+{
+    return old != NULL && l->base != NULL && old->self.name.point == l->swept && floor->rows[0].since <= l->swept &&
+           floor->next_group - old->next_group <= NEW_GROUPS_MAX && l->partial_sweeps < PARTIAL_SWEEPS_MAX &&
+           env_now_ms(l->service->env) - l->whole_sweep_ms < WHOLE_SWEEP_MS;
+}
+
+/* Takes @floor. Points are listed last, because they lead to the other objects. */
+static void begin_listings(struct task *t, struct point *floor, uint64_t first_needed)
+{
+    struct sweep *w = t->state;
+    const struct point *old = w->leader->floor;
+
+    w->previous = w->leader->floor;
+    w->is_whole = !may_be_partial(w->leader, old, floor);
+    w->leader->floor = floor;
+    w->first_needed = first_needed;
+    size_t groups = w->is_whole ? 1 : floor->n_rows + old->n_rows + old->n_tiers + floor->next_group - old->next_group;
+    uint64_t first = w->is_whole ? 0 : backup_first_needed(old);
+
+    w->listings = task_alloc(t, groups + 2, sizeof *w->listings);
+    if (w->listings == NULL) {
+        return;
+    }
+    add_listing(w, OBJECT_PACK, 0, first, false);
+    if (w->is_whole) {
+        add_listing(w, OBJECT_FULL, ALL_GROUPS, 0, true);
+    } else {
+        add_changed_groups(w, old, floor);
+    }
+    add_listing(w, OBJECT_POINT, 0, first, false);
+    if (!w->is_whole && add_tiered_groups(w, floor) != 0) {
+        sweep_failed(t, err_text(ERR_NOMEM));
+        return;
+    }
+    list_page(t);
 }
 
 static void floor_read(struct task *t, struct source_read *read, int status)
@@ -210,11 +368,9 @@ static void floor_read(struct task *t, struct source_read *read, int status)
         sweep_failed(t, read->req.errmsg);
         return;
     }
-    point_free(w->leader->floor);
-    w->leader->floor = read->point;
+    struct point *floor = read->point;
     read->point = NULL;
-    w->first_needed = backup_first_needed(w->leader->floor);
-    list_page(t);
+    begin_listings(t, floor, backup_first_needed(floor));
 }
 
 /* ---- the task ---------------------------------------------------------------------------------------------------- */
@@ -224,7 +380,15 @@ static void sweep_init(struct task *t)
     struct sweep *w = t->state;
 
     w->leader = backup_leader_find(t->service);
-    w->floor = w->leader->base->expiry.floor;
+    w->deleted_before = w->leader->deleted;
+    if (w->leader->base == NULL) {
+        struct point *draft = w->leader->unwritten.draft;
+        w->leader->unwritten.draft = NULL;
+        w->floor = draft->self;
+        begin_listings(t, draft, backup_begin(w->leader));
+        return;
+    }
+    w->floor = *backup_floor(w->leader);
     source_read_point(&w->leader->source, backup_read(t, &w->read, floor_read), &w->floor.name, object_size(&w->floor));
 }
 
@@ -235,6 +399,7 @@ static void sweep_stop(struct task *t)
     source_cancel(&w->read.read);
     segment_inventory_free(&w->inventory);
     free(w->groups);
+    point_free(w->previous);
 }
 
 static void sweep_check(const struct task *t)
@@ -248,13 +413,20 @@ static void sweep_check(const struct task *t)
 }
 
 /* Copying years of segments may take longer than backup.delete.delay.ms, so a restore from this backup stops it. */
-bool backup_sweep_is_due(const struct backup_leader *l)
+bool backup_is_being_restored(const struct backup_leader *l)
 {
     const struct restore_job *job = metadata_fsm_restore_job(service_metadata(l->service));
-    bool is_being_restored = job != NULL && job->phase < RESTORE_READY &&
-                             memcmp(job->spec->cluster.data, backup_cluster(l)->bytes, sizeof(struct uuid)) == 0;
 
-    return l->base != NULL && l->base->expiry.floor.name.point > l->swept && !is_being_restored;
+    return job != NULL && job->phase < RESTORE_READY &&
+           memcmp(job->spec->cluster.data, backup_cluster(l)->bytes, sizeof(struct uuid)) == 0;
+}
+
+bool backup_sweep_is_due(const struct backup_leader *l)
+{
+    bool has_work =
+        l->base != NULL ? backup_floor(l)->name.point > l->swept : l->unwritten.draft != NULL && backup_is_resetting(l);
+
+    return has_work && !backup_is_being_restored(l);
 }
 
 void backup_sweep(struct task *t)

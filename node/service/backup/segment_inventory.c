@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/service/backup/backup_internal.h"
 
@@ -60,6 +61,17 @@ static void list_objects(struct task *t, struct segment_inventory *v, const char
     bucket_list(v->bucket, &v->listing.request, prefix, after, false, task_bucket_cb(t, &v->listing, objects_listed));
 }
 
+/* In a versioned bucket, a listing steps over the delete marker of every older segment unless it begins after them. */
+static void list_objects_from(struct task *t, struct segment_inventory *v, int64_t offset)
+{
+    const struct uuid *cluster = metadata_fsm_cluster_id(service_metadata(t->service));
+    char after[SEGMENT_NAME_SIZE];
+
+    segment_name_format(cluster, v->group, &(struct segment_name){offset, offset + 1, 0}, after);
+    *strrchr(after, '-') = '\0';
+    list_objects(t, v, offset > 0 ? after : "");
+}
+
 /* ---- the partition's list ---------------------------------------------------------------------------------------- */
 
 static int64_t list_end(const struct segment_inventory *v)
@@ -103,7 +115,7 @@ static void page_received(struct task *t, struct peer_response *r)
     if (rv == 0 && !response->done) {
         request_list(t, v);
     } else if (rv == 0 && v->purpose == INVENTORY_FINDS_MISSING && v->n_segments > 0) {
-        list_objects(t, v, "");
+        list_objects_from(t, v, v->segments[0].ref.name.begin);
     } else {
         complete(t, v, rv);
     }
@@ -136,9 +148,10 @@ void segment_inventory_take(struct task *t, struct segment_inventory *v, struct 
 {
     assert(!bucket_request_active(&v->listing.request));
     segment_inventory_free(v);
-    *v = (struct segment_inventory){.group = group, .bucket = bucket, .purpose = purpose, .done = done};
+    *v =
+        (struct segment_inventory){.from = v->from, .group = group, .bucket = bucket, .purpose = purpose, .done = done};
     if (purpose == INVENTORY_FINDS_UNUSED) {
-        list_objects(t, v, "");
+        list_objects_from(t, v, v->from);
     } else {
         request_list(t, v);
     }

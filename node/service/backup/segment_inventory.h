@@ -10,8 +10,9 @@
 
 /* Uploads go on meanwhile, so the order decides which differences are real. */
 enum inventory_purpose {
-    INVENTORY_FINDS_UNUSED, /* first the bucket, then the leader */
-    INVENTORY_FINDS_MISSING /* first the leader, then the bucket, unless the list is empty */
+    INVENTORY_FINDS_UNUSED,  /* first the bucket, then the leader */
+    INVENTORY_FINDS_MISSING, /* first the leader, then the bucket from the first segment on, unless the list is empty */
+    INVENTORY_LIST_ONLY      /* only the leader */
 };
 
 struct inventory_object {
@@ -25,6 +26,7 @@ typedef void segment_inventory_cb(struct task *t, struct segment_inventory *inve
 
 /* It is in the memory of a task, zeroed, and may be used again. */
 struct segment_inventory {
+    int64_t from; /* set before INVENTORY_FINDS_UNUSED: objects that begin before this offset are left out */
     uint64_t group;
     struct inventory_object *objects; /* in the bucket, in the order of their names */
     size_t n_objects;

@@ -66,6 +66,15 @@ void check_backup(struct check *c)
     } else {
         check_points(c, status);
     }
+    if (status->cannot_free_space) {
+        check_add(c, CHECK_WARNING, "backup_bucket_full",
+                  "enlarge the bucket, or delete all restore points with: cairn backup reset",
+                  "The bucket is full, and no space can be freed without giving up the newest restore point");
+    } else if (status->bucket_full) {
+        check_add(c, CHECK_WARNING, "backup_bucket_full",
+                  "enlarge the bucket, or lower backup.retention.ms and backup.delete.delay.ms",
+                  "The bucket is full. Older restore points are deleted as they expire");
+    }
     if (status->too_large[0] != '\0') {
         check_add(c, CHECK_WARNING, "backup_too_large", "cairn backup status",
                   "The backup could not be restored into a cluster of this size: %s", status->too_large);

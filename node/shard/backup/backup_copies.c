@@ -48,6 +48,9 @@ static void copy_free(struct copy *c)
         b->copying = NULL;
         backup_wake(b);
     }
+    for (uint32_t i = 0; i < c->name.part && !is_finished(c); i++) { /* a point may use a finished copy */
+        upload_discard(b, &c->parts[i].name);
+    }
     HASH_DEL(b->copies, c);
     group_export_close(&c->export);
     upload_drop(c->upload);

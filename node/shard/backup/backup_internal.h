@@ -98,8 +98,11 @@ struct upload *upload_new(struct backup_shard *b) MUST_USE; /* NULL: out of memo
 bool upload_is_full(const struct upload *u);
 /* @references are copied. */
 void upload_send(struct upload *u, const struct object_name *name, const struct object_ref *references, size_t n);
-void upload_drop(struct upload *u);        /* in any state; NULL is allowed */
-void uploads_free(struct backup_shard *b); /* no worker runs any more */
+void upload_drop(struct upload *u); /* in any state; NULL is allowed */
+/* Deletes a stored object that no point will use, so that it does not fill the bucket. A failure is ignored. */
+void upload_discard(struct backup_shard *b, const struct object_name *name);
+void upload_discards_cancel(struct backup_shard *b); /* before the bucket is closed */
+void uploads_free(struct backup_shard *b);           /* no worker runs any more */
 
 /* ---- backup_packs.c ---- */
 
@@ -153,6 +156,8 @@ struct backup_shard {
     uint64_t copy_after_ms; /* the throttle */
     struct timer copy_timer;
     struct list uploads;
+    struct list discards;   /* the first one is being deleted */
+    uint64_t full_until_ms; /* the bucket counts as full until then */
     uint32_t hashing;
     void (*idle)(void *data); /* waits until nothing is hashed */
     void *idle_data;

@@ -196,7 +196,11 @@ void packs_stop(struct backup_shard *b)
     upload_drop(p->filling);
     p->filling = NULL;
     while (p->n_sent > 0) {
-        upload_drop(p->sent[--p->n_sent].upload);
+        struct upload *u = p->sent[--p->n_sent].upload;
+        if (u->state == UPLOAD_STORED) {
+            upload_discard(b, &u->ref.name);
+        }
+        upload_drop(u);
     }
     p->done = true;
 }

@@ -73,6 +73,7 @@ void backup_answer(struct backup_shard *b, Cairn__Backup__Answer *answer)
         backup_count_requests(b->bucket, &stats);
         full_copies_count(b, &stats);
         stats.bytes_waiting += packs_waiting_bytes(b);
+        stats.bucket_full = env_now_ms(b->shard->env) < b->full_until_ms;
         answer->stats = &stats;
     }
     if (answer != NULL) {
@@ -134,12 +135,14 @@ static void close_bucket(struct backup_shard *b)
 {
     packs_free(b);
     full_copies_free(b);
+    upload_discards_cancel(b);
     bucket_close(b->bucket);
     b->bucket = NULL;
     free(b->location);
     b->location = NULL;
     b->error[0] = '\0';
     b->error_ms = 0;
+    b->full_until_ms = 0;
 }
 
 static int open_bucket(struct backup_shard *b, const Cairn__Backup__Location *location, char *errmsg)
@@ -188,6 +191,7 @@ static int take_order(struct backup_shard *b, const Cairn__Backup__Ask *ask, cha
         return rv;
     }
     memcpy(b->cluster.bytes, order->cluster.data, sizeof b->cluster.bytes);
+    b->shard->segments_held_until_ms = env_now_ms(b->shard->env) + order->hold_segments_ms;
     b->object_bytes = object_bytes(b->shard->set, order->object_bytes);
     b->full_bytes_per_s = order->full_bytes_per_s / b->shard->set->count + 1;
     snprintf(errmsg, ERRMSG_SIZE, "%s", err_text(ERR_NOMEM));
@@ -261,6 +265,7 @@ static int backup_new(struct shard *shard)
     timer_init(&b->pace, pause_ended);
     timer_init(&b->copy_timer, throttle_ended);
     list_init(&b->uploads);
+    list_init(&b->discards);
     rounds_init(b);
     shard->of_kind[REPLICA_BACKUP] = b;
     return 0;

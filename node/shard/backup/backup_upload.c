@@ -6,6 +6,7 @@
 #include "node/shard/backup/backup_internal.h"
 
 #define RETRY_MS 1000
+#define FULL_MS (3 * RETRY_MS)           /* after a PUT that was refused for lack of space */
 #define BLOCKS_MAX 65536                 /* keeps the footer below 5 MiB */
 #define SHORT_OF_MEMORY_BYTES (1u << 20) /* an object ends at this size while the pool is short */
 
@@ -67,6 +68,9 @@ static void put_ended(struct bucket_request *request, int status)
     if (status != 0) {
         backup_note_error(u->backup, "%s", request->errmsg);
         u->failures++;
+        if (status == ERR_NO_SPACE) {
+            u->backup->full_until_ms = env_now_ms(u->backup->shard->env) + FULL_MS;
+        }
         env_timer_start(u->backup->shard->env, &u->retry, RETRY_MS);
         backup_wake(u->backup);
         return;
@@ -140,4 +144,63 @@ void upload_send(struct upload *u, const struct object_name *name, const struct 
     u->work = (struct env_work){.run = encode, .done = encoded};
     b->hashing++;
     env_work(b->shard->env, ENV_QUEUE_BACKGROUND, &u->work);
+}
+
+/* ---- objects that no point will use ---- */
+
+struct discard {
+    struct backup_shard *backup;
+    struct list link;
+    struct object_name name;
+    struct bucket_request request;
+};
+
+static void discarded(struct bucket_request *request, int status);
+
+static void delete_first(struct backup_shard *b)
+{
+    struct discard *first = list_entry(b->discards.next, struct discard, link);
+    char name[OBJECT_NAME_SIZE];
+
+    bucket_delete(b->bucket, &first->request, object_name_format(&b->cluster, &first->name, name), discarded);
+}
+
+/* After a failure, the rest is left to the leader's deletion too. */
+static void discarded(struct bucket_request *request, int status)
+{
+    struct discard *done = container_of(request, struct discard, request);
+    struct backup_shard *b = done->backup;
+
+    list_remove(&done->link);
+    free(done);
+    if (status != 0) {
+        upload_discards_cancel(b);
+    } else if (!list_empty(&b->discards)) {
+        delete_first(b);
+    }
+}
+
+void upload_discard(struct backup_shard *b, const struct object_name *name)
+{
+    struct discard *discard = b->stopped ? NULL : calloc(1, sizeof *discard);
+
+    if (discard == NULL) {
+        return;
+    }
+    discard->backup = b;
+    discard->name = *name;
+    list_push_back(&b->discards, &discard->link);
+    if (b->discards.next == &discard->link) {
+        delete_first(b);
+    }
+}
+
+void upload_discards_cancel(struct backup_shard *b)
+{
+    list_for_each_safe (pos, &b->discards) {
+        struct discard *discard = list_entry(pos, struct discard, link);
+        bucket_cancel(&discard->request);
+        list_remove(pos);
+        free(discard);
+    }
 }

@@ -146,6 +146,10 @@ static void put(struct timer *timer)
     struct tier_upload *u = container_of(timer, struct tier_upload, retry);
     char name[SEGMENT_NAME_SIZE];
 
+    if (env_now_ms(u->shard->shard->env) < u->shard->shard->segments_held_until_ms) {
+        send_later(u, "the bucket was full, and the next restore point goes first");
+        return;
+    }
     bucket_put(u->shard->bucket, &u->request, name_of(u, name), u->object, u->object->data,
                segment_size(&u->segment.ref), put_ended);
 }

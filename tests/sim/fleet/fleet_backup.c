@@ -151,6 +151,9 @@ static void change_faults(struct fleet_backup *b)
     k->latency_max_ns = (uint64_t)draw(b, 1, dice == 7 ? 300 : 20) * SIM_MS;
     k->down_until_ns = dice == 8 ? b->fault_ns : 0;
     k->full = dice == 9;
+    if (k->full && !b->dense) { /* long enough for points to expire */
+        b->fault_ns += 3 * (b->fault_ns - now_ns);
+    }
     k->error_ppm = draw_ppm(b);
     k->lost_ppm = draw_ppm(b);
     k->late_ppm = draw_ppm(b);

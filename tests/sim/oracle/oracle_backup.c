@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_fsm.h"
 #include "tests/sim/oracle/oracle_internal.h"
 #include "tests/sim/oracle/oracle_segments.h"
 #include "tests/sim/world/bucket.h"
@@ -209,6 +210,53 @@ static void check_expiry(struct oracle_backup *b, const struct point *point)
     }
 }
 
+/* A full bucket takes no point, so PointTaken says which ones are given up. They must have expired by its time. */
+static void check_release(struct oracle_backup *b, uint64_t floor, int64_t time_ms)
+{
+    const struct point *newest = oracle_backup_newest(b);
+    const struct point *at = newest;
+    bool has_complete = false;
+
+    for (; at != NULL && at->self.name.point >= floor; at = oracle_backup_previous(b, at)) {
+        has_complete = has_complete || at->complete;
+    }
+    for (; at != NULL && at->self.name.point >= b->promised; at = oracle_backup_previous(b, at)) {
+        int64_t age_ms = newest->age_ms - at->age_ms + (time_ms > newest->time_ms ? time_ms - newest->time_ms : 0);
+        if (age_ms < b->retention_ms || (at->complete && !has_complete)) {
+            oracle_violation(b->oracle, "backup: a full bucket gives up point %" PRIu64 " too early",
+                             at->self.name.point);
+        }
+    }
+    oracle_trace(b->oracle, "backup: the bucket is full, and the floor becomes %" PRIu64, floor);
+    b->promised = floor;
+}
+
+uint64_t oracle_backup_floor_of(uint64_t group, const struct entry *entry)
+{
+    if (group != METADATA_GROUP || entry->kind != ENTRY_COMMAND) {
+        return 0;
+    }
+    Cairn__Command__MetadataCommand *c = cairn__command__metadata_command__unpack(NULL, entry->length, entry->data);
+    if (c == NULL) {
+        return 0;
+    }
+    uint64_t floor = c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN ? c->point_taken->floor : 0;
+    cairn__command__metadata_command__free_unpacked(c, NULL);
+    return floor;
+}
+
+static void follow_releases(struct oracle_backup *b)
+{
+    const struct seen_group *g = oracle_group(b->oracle, METADATA_GROUP);
+
+    while (b->metadata_index < g->n_committed) {
+        const struct seen_entry *entry = g->committed[++b->metadata_index].entry;
+        if (entry->backup_floor > b->promised) {
+            check_release(b, entry->backup_floor, entry->time_ms);
+        }
+    }
+}
+
 static void check_promised(const struct oracle_backup *b)
 {
     const struct point *newest = oracle_backup_newest(b);
@@ -287,6 +335,7 @@ void oracle_backup_look(struct oracle_backup *b)
             add_point(b, &name, object);
         }
     }
+    follow_releases(b);
     if (b->n_points + sim_bucket_counts(world)->requests[BUCKET_DELETE] != b->changes) {
         b->changes = b->n_points + sim_bucket_counts(world)->requests[BUCKET_DELETE];
         check_promised(b);

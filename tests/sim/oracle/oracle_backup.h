@@ -17,6 +17,7 @@ struct oracle_backup {
     struct point **points; /* all that were ever in the bucket, also those on no chain; sorted by number */
     size_t n_points;
     uint64_t promised;                 /* the points from this number on must be restorable */
+    uint64_t metadata_index;           /* the commands up to it have been looked at */
     uint64_t changes;                  /* points and DELETEs, when that was last checked */
     struct segment_history *histories; /* oracle_segments.c */
 };
@@ -28,6 +29,7 @@ const struct point *oracle_backup_newest(const struct oracle_backup *b); /* NULL
 /* The point before @point on its chain. NULL: it is the first. */
 const struct point *oracle_backup_previous(const struct oracle_backup *b, const struct point *point);
 void oracle_backup_close(struct oracle_backup *b);
+uint64_t oracle_backup_floor_of(uint64_t group, const struct entry *entry); /* see struct seen_entry */
 
 /* oracle_cut.c: the indexes of a complete point fit each other (I13). */
 void oracle_check_cut(struct oracle *o, const struct point *point);

@@ -35,6 +35,7 @@ struct seen_entry {
     uint64_t event;    /* of the world, in which it was first seen */
     struct seen_txn txn;
     bool is_queue_command;
+    uint64_t backup_floor; /* that a PointTaken commits; 0: another entry */
     UT_hash_handle hh;
 };
 

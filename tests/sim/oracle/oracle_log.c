@@ -1,4 +1,5 @@
 /* Checks replicas from inside: the safety properties of Raft, and equal states. */
+#include "tests/sim/oracle/oracle_backup.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 #include <assert.h>
@@ -104,6 +105,7 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
         e->kind = entry->kind;
         e->base_offset = entry->base_offset;
         e->time_ms = entry->time_ms;
+        e->backup_floor = oracle_backup_floor_of(g->id, entry);
         oracle_note_content(g, e, entry);
         oracle_note_command(g, e, entry);
         check_time(o, r, e);

@@ -6,137 +6,10 @@
 #include "node/cluster/cluster.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/shard/partition/partition_internal.h"
-#include "proto/bucket/point.h"
-#include "proto/native/backup.pb-c.h"
-#include "proto/native/merge.h"
 #include "proto/native/operate.pb-c.h"
 #include "raft/bucket/bucket.h"
-#include "tests/sim/world/bucket.h"
 #include "tests/unit/node/fixture/access_calls.h"
-#include "tests/unit/node/fixture/queue_calls.h"
-#include "tests/unit/proto/base/check.h"
-
-#define URL "s3://b/p"
-#define KEY_PREFIX "b/p/"
-#define LIMIT_MS 200000
-#define ACTION(name) CAIRN__NATIVE__BACKUP_ACTION__BACKUP_##name
-#define STATE(name) CAIRN__NATIVE__BACKUP_STATE__BACKUP_##name
-
-static Cairn__Native__BackupResponse *status;
-static struct point *newest;
-
-/* ---- helpers ----------------------------------------------------------------------------------------------------- */
-
-static unsigned some_node(void)
-{
-    return d.nodes[0].node != NULL ? 1 : 2;
-}
-
-static const struct metadata_fsm *metadata(void)
-{
-    return cluster_metadata(node_cluster(d.nodes[some_node() - 1].node));
-}
-
-static uint64_t group_of(const char *name)
-{
-    return metadata_fsm_topic_named(metadata(), name)->partitions[0].group;
-}
-
-static void ask(Cairn__Native__BackupAction action)
-{
-    Cairn__Native__BackupRequest m = CAIRN__NATIVE__BACKUP_REQUEST__INIT;
-
-    m.action = action;
-    message_free(status);
-    status = ask_node(some_node(), CALL_BACKUP, &m, &cairn__native__backup_response__descriptor);
-}
-
-static struct sim_bucket_object *object_named(const char *name)
-{
-    char key[256];
-
-    snprintf(key, sizeof key, KEY_PREFIX "%s", name);
-    return sim_bucket_find(d.world, key);
-}
-
-static size_t count_objects(const char *part)
-{
-    size_t n = 0;
-
-    for (size_t i = 0; i < sim_bucket_size(d.world); i++) {
-        n += strstr(sim_bucket_at(d.world, i)->key, part) != NULL;
-    }
-    return n;
-}
-
-/* Waits for a run that begins now. If it has written a point, that is in @newest. */
-static void run(Cairn__Native__BackupAction action)
-{
-    const struct sim_bucket_object *object;
-    struct object_name name;
-    struct uuid cluster;
-    uint64_t ticket;
-
-    ask(action);
-    ticket = status->ticket;
-    for (unsigned ms = 0; status->runs_ended < ticket; ms += 100) {
-        assert_true(ms < LIMIT_MS);
-        door_run(&d, 100);
-        ask(ACTION(STATUS));
-    }
-    if (status->state == STATE(RUNNING)) {
-        object = object_named(status->newest->name);
-        assert_true(object_name_parse(status->newest->name, &cluster, &name));
-        point_free(newest);
-        assert_int_equal(point_decode(&cluster, &name, object->data, object->size, &newest), 0);
-    }
-}
-
-static void take_complete_point(void)
-{
-    for (int i = 0; i < 20; i++) {
-        run(ACTION(NOW));
-        assert_int_equal(status->state, STATE(RUNNING));
-        if (newest->complete) {
-            return;
-        }
-        door_run(&d, 500);
-    }
-    fail_msg("no point is complete");
-}
-
-static void switch_on(void)
-{
-    set_config("bucket.url", URL);
-    take_complete_point();
-}
-
-static void fill(const struct uuid *id, unsigned batches)
-{
-    for (unsigned i = 0; i < batches; i++) {
-        write_records(id, 0, 20);
-    }
-}
-
-static int setup_backup(void **state)
-{
-    door_defaults(&d);
-    d.shards = 2;
-    d.snapshots = (struct group_snapshot_limits){.min_bytes = 4096, .state_percent = 10};
-    door_open(&d, 3);
-    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
-    admin = door_connect_admin(&d, 1);
-    return 0;
-}
-
-static int teardown_backup(void **state)
-{
-    message_free(status);
-    status = NULL;
-    point_free(newest);
-    newest = NULL;
-    return teardown(state);
-}
+#include "tests/unit/node/fixture/backup_calls.h"
 
 /* ---- configs ----------------------------------------------------------------------------------------------------- */
 
@@ -456,14 +329,6 @@ static void a_damaged_newest_point_needs_a_claim(void **state)
 
 /* ---- deletion ---------------------------------------------------------------------------------------------------- */
 
-static void set_short_times(void)
-{
-    set_config("backup.interval.ms", "1000");
-    set_config("backup.retention.ms", "3000");
-    set_config("backup.delete.delay.ms", "2000");
-    set_config("backup.full.interval.ms", "4000");
-}
-
 static void nothing_is_left_of_a_deleted_topic(void **state)
 {
     char folder[32];
@@ -481,6 +346,41 @@ static void nothing_is_left_of_a_deleted_topic(void **state)
     door_run(&d, 12000);
     assert_int_equal(count_objects(folder), 0);
     assert_true(count_objects("/points/") < 16);
+}
+
+/* A listing in a versioned bucket steps over the marker of each deleted object after its beginning. */
+static void deletion_does_not_list_what_it_has_deleted_before(void **state)
+{
+    sim_bucket_knobs(d.world)->is_versioned = true;
+    set_short_times();
+    switch_on();
+    door_run(&d, 20000);
+    uint64_t markers = sim_bucket_counts(d.world)->markers_listed;
+    uint64_t deletes = sim_bucket_counts(d.world)->requests[BUCKET_DELETE];
+    for (unsigned s = 0; s < 60; s++) {
+        fill(&topic, 1);
+        door_run(&d, 1000);
+    }
+    deletes = sim_bucket_counts(d.world)->requests[BUCKET_DELETE] - deletes;
+    assert_true(deletes > 100);
+    assert_true(sim_bucket_counts(d.world)->markers_listed - markers < deletes / 4);
+    assert_true(count_objects("/points/") < 16 && count_objects("/packs/") < 48 && count_objects("/full-") < 16);
+}
+
+/* A restore reads every point and pack from the oldest first pack of its groups on. */
+static void small_groups_do_not_keep_needing_old_packs(void **state)
+{
+    set_config("backup.interval.ms", "200");
+    switch_on();
+    fill(&topic, 1);
+    door_run(&d, 40000);
+    take_complete_point();
+    assert_int_equal(point_row(newest, group_of("t"))->first_pack, 0);
+    for (size_t i = 0; i < newest->n_rows; i++) {
+        assert_true(newest->rows[i].first_pack == 0 || newest->self.name.point - newest->rows[i].first_pack < 70);
+    }
+    assert_in_range(count_objects("/points/"), 150, 250);
+    assert_in_range(count_objects("/full-"), 1, count_objects("/points/") / 20);
 }
 
 static void a_missing_object_is_reported_and_replaced(void **state)
@@ -535,8 +435,6 @@ static void a_loss_that_is_found_during_a_point_is_repaired(void **state)
     assert_true(point_row(newest, group_of("t"))->copy.index > 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_backup, teardown_backup)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -553,6 +451,8 @@ int main(void)
         TEST(a_bucket_without_the_last_points_keeps_the_earlier_ones_on_the_chain),
         TEST(a_damaged_newest_point_needs_a_claim),
         TEST(nothing_is_left_of_a_deleted_topic),
+        TEST(deletion_does_not_list_what_it_has_deleted_before),
+        TEST(small_groups_do_not_keep_needing_old_packs),
         TEST(a_missing_object_is_reported_and_replaced),
         TEST(a_loss_that_is_found_during_a_point_is_repaired),
     };

@@ -167,11 +167,15 @@ static void failed_uploads_and_deposed_leaders_leak_nothing(void **state)
         *knobs = (struct sim_bucket_knobs){.lost_ppm = 1000000};
         (void)fill(&topic, 10);
         door_run(&d, 1500);
+        int64_t stored_end = partition_fsm_stored_end(state_of(&topic));
         door_kill(&d, leader);
         *knobs = (struct sim_bucket_knobs){0};
         door_start(&d, leader);
-        door_run(&d, 3000);
-        has_leaked |= count_objects(group_of(&topic)) > partition_fsm_tier(state_of(&topic))->n;
+        for (unsigned ms = 0; ms < 3000; ms += 500) { /* the next leader stores the same offsets again */
+            door_run(&d, 500);
+            has_leaked |= partition_fsm_stored_end(state_of(&topic)) > stored_end &&
+                          count_objects(group_of(&topic)) > partition_fsm_tier(state_of(&topic))->n;
+        }
     }
     assert_true(has_leaked);
     sim_bucket_put(d.world, key_of(group_of(&topic), &(struct segment_name){5000, 5010, 7}, key), (const uint8_t *)"x",
