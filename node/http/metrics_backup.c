@@ -77,6 +77,12 @@ void metrics_backup(struct metrics *m)
            own != NULL, s->stale_groups);
     single(m, "cairn_backup_missing_objects", METRICS_GAUGE, "Objects that the last check of the bucket did not find.",
            own != NULL, s->missing_objects);
+    single(m, "cairn_backup_unreadable_objects", METRICS_GAUGE,
+           "Objects that the background verification could not read, or found corrupt.", own != NULL,
+           s->unreadable_objects);
+    seconds(m, "cairn_backup_verified_age_seconds",
+            "How long ago the last verification began that found the whole backup intact.", s->verified_ms != 0,
+            s->now_ms - s->verified_ms);
     by_node(m, s);
     restore(m);
     free(own);

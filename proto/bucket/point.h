@@ -65,6 +65,15 @@ struct point_mark {
 
 #define POINT_MARKS_MAX 256
 
+/* How far the source cluster has read its own backup. A pass follows the chain backwards, and then reads segments. */
+struct point_verification {
+    struct object_ref point; /* the pass continues here. Zeroed: it has reached the segments */
+    uint64_t group;          /* the next one whose full copy or segments are read, ... */
+    int64_t offset;          /* ... and where its next segment begins */
+    int64_t began_ms;        /* 0: no pass is under way */
+    int64_t verified_ms;     /* when the last pass began that found everything intact */
+};
+
 /* What the source cluster passes on from point to point, to know what it may delete. */
 struct point_expiry {
     struct point_mark marks[POINT_MARKS_MAX]; /* some of the unexpired points, oldest first */
@@ -75,6 +84,7 @@ struct point_expiry {
     struct object_ref complete;   /* the newest complete point before this one, ... */
     int64_t complete_ms;          /* ... and its time */
     int64_t checked_age_ms;       /* when a check last found no object missing */
+    struct point_verification verification;
 };
 
 struct point {

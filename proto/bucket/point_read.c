@@ -160,6 +160,18 @@ static bool decode_mark(const Cairn__Bucket__Mark *message, struct point_mark *m
     return object_ref_decode(message == NULL ? NULL : message->point, OBJECT_POINT, &mark->point);
 }
 
+static bool decode_verification(const Cairn__Bucket__Verification *message, struct point_verification *out)
+{
+    if (message == NULL) {
+        return true;
+    }
+    out->group = message->group;
+    out->offset = message->offset;
+    out->began_ms = message->began_ms;
+    out->verified_ms = message->verified_ms;
+    return out->began_ms >= 0 && out->verified_ms >= 0 && object_ref_decode(message->point, OBJECT_POINT, &out->point);
+}
+
 static bool decode_expiry(const Cairn__Bucket__Expiry *message, struct point_expiry *expiry)
 {
     if (message->n_marks > POINT_MARKS_MAX) {
@@ -175,6 +187,7 @@ static bool decode_expiry(const Cairn__Bucket__Expiry *message, struct point_exp
     expiry->checked_age_ms = message->checked_age_ms;
     return object_ref_decode(message->oldest, OBJECT_POINT, &expiry->oldest) &&
            decode_mark(message->next_floor, &expiry->next_floor) &&
+           decode_verification(message->verification, &expiry->verification) &&
            object_ref_decode(message->floor, OBJECT_POINT, &expiry->floor) &&
            object_ref_decode(message->complete, OBJECT_POINT, &expiry->complete);
 }

@@ -25,6 +25,8 @@ struct body_memory {
     struct object_ref_message oldest;
     struct object_ref_message floor;
     struct object_ref_message complete;
+    Cairn__Bucket__Verification verification;
+    struct object_ref_message verified_point;
 };
 
 Cairn__Bucket__FullCopy *full_copy_encode(const struct full_copy *copy, struct full_copy_message *out)
@@ -92,6 +94,17 @@ static Cairn__Bucket__Mark *encode_mark(const struct point_mark *mark, struct ma
     return &out->mark;
 }
 
+static Cairn__Bucket__Verification *encode_verification(const struct point_verification *v, struct body_memory *m)
+{
+    cairn__bucket__verification__init(&m->verification);
+    m->verification.point = object_ref_encode(&v->point, &m->verified_point);
+    m->verification.group = v->group;
+    m->verification.offset = v->offset;
+    m->verification.began_ms = v->began_ms;
+    m->verification.verified_ms = v->verified_ms;
+    return &m->verification;
+}
+
 static Cairn__Bucket__Expiry *encode_expiry(const struct point_expiry *expiry, struct body_memory *m)
 {
     cairn__bucket__expiry__init(&m->expiry);
@@ -106,6 +119,7 @@ static Cairn__Bucket__Expiry *encode_expiry(const struct point_expiry *expiry, s
     m->expiry.complete = object_ref_encode(&expiry->complete, &m->complete);
     m->expiry.complete_ms = expiry->complete_ms;
     m->expiry.checked_age_ms = expiry->checked_age_ms;
+    m->expiry.verification = encode_verification(&expiry->verification, m);
     return &m->expiry;
 }
 

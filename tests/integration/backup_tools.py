@@ -49,6 +49,18 @@ def while_running(smith, folder):
     check("\ncairn_backup_age_seconds " in scrape(smith.cluster.nodes[1]), "no age among the metrics")
     check(not any("backup" in code for code in findings(smith)), "a finding about a healthy backup")
 
+    smith.run("backup reset --yes", status=1, says="whose bucket is full")
+    smith.run("config set backup.check.interval.ms=100 backup.verify.requests.per.hour=360000")
+    wait_until("a pass has ended", lambda: json.loads(smith.run("backup status --json"))["verified_ms"], LIMIT_S, 0.2)
+    check("\ncairn_backup_verified_age_seconds " in scrape(smith.cluster.nodes[1]), "no metric of the verification")
+    victim = min(folder.glob("*/packs/*"))
+    intact = victim.read_bytes()
+    victim.write_bytes(bytes([intact[0] ^ 1]) + intact[1:])
+    wait_until("the corruption is found", lambda: "backup_objects_unreadable" in findings(smith), LIMIT_S, 0.2)
+    smith.run("backup status", status=1, says=victim.name)
+    victim.write_bytes(intact)
+    wait_until("the repair is noticed", lambda: "backup_objects_unreadable" not in findings(smith), LIMIT_S, 0.2)
+
     folder.rename(folder.with_name("unmounted"))
     smith.run("produce --topic orders", stdin="acknowledged without the bucket\n")
     smith.run("backup now", status=1)

@@ -70,6 +70,9 @@ class Cairn:
         report = self.attempt("cluster check --json").stdout
         return {finding["code"] for finding in json.loads(report)["findings"]} if report else None
 
+    def backup_status(self):
+        return json.loads(self.attempt("backup status --json").stdout or "{}")
+
     def schemas(self):
         return [json.loads(self.run(f"schema show invoices-value --version {version} --json")) for version in (1, 2)]
 
@@ -170,10 +173,36 @@ def back_up(cairn, server):
     return point, records
 
 
-def verify(server):
-    command = [BUILD / "node" / "cairnd", "bucket", "verify", URL, "--json", "--endpoint", server.endpoint]
+def bucket_tool(server, verb, *options):
+    command = [BUILD / "node" / "cairnd", "bucket", verb, URL, "--json", "--endpoint", server.endpoint, *options]
     command += ["--credentials-file", server.credentials]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S, check=False)
+    return subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S, check=False)
+
+
+def notice_corruption(cairn, server):
+    cairn.run("config set backup.verify.requests.per.hour=3600000 backup.check.interval.ms=2000")
+    wait_until("a pass has ended", lambda: cairn.backup_status().get("verified_ms"), LIMIT_S, 0.5)
+    path = f"{BUCKET}/prod/{json.loads(bucket_tool(server, 'ls').stdout)['points'][-1]['name']}"
+    intact = server.home / "intact"
+    equal(server.curl("GET", path, output=intact), 200)
+    equal(server.curl("PUT", path, "--data-binary", "x" * intact.stat().st_size), 200)
+    wait_until("there is a finding", lambda: "backup_objects_unreadable" in (cairn.findings() or ()), LIMIT_S, 0.5)
+    equal(server.curl("PUT", path, "--data-binary", f"@{intact}"), 200)
+    wait_until("the finding ends", lambda: cairn.backup_status().get("unreadable_objects") == 0, LIMIT_S, 0.5)
+    say("the cluster has noticed a corrupt object, and its repair")
+
+
+def delete_folder(server):
+    cluster = json.loads(bucket_tool(server, "ls").stdout)["points"][0]["name"].split("/")[0]
+    equal(bucket_tool(server, "delete", "--cluster", cluster, "--execute").returncode, 1)
+    done = bucket_tool(server, "delete", "--cluster", cluster, "--execute", "--idle-hours", "0")
+    check(done.returncode == 0 and json.loads(done.stdout)["objects"] > 0, done)
+    check("has no objects" in bucket_tool(server, "delete", "--cluster", cluster).stderr, "objects are left")
+    say("the old cluster's folder is deleted")
+
+
+def verify(server):
+    done = bucket_tool(server, "verify")
     check(done.returncode == 0 and json.loads(done.stdout)["intact"], done)
     say(f"{len(json.loads(done.stdout)['points'])} points are intact")
 
@@ -205,12 +234,17 @@ def restore(cairn, server, point, records, schemas):
 
 def main():
     with {"minio": MinIO, "seaweedfs": SeaweedFS}[sys.argv[2]]() as server:
+        if isinstance(server, MinIO):
+            versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+            equal(server.curl("PUT", f"{BUCKET}?versioning=", "-d", versioning), 200)
         with new_cluster(server, shards=2) as cairn:
             point, records = back_up(cairn, server)
             schemas = cairn.schemas()
+            notice_corruption(cairn, server)
         verify(server)
         with new_cluster(server, shards=1) as cairn:
             restore(cairn, server, point, records, schemas)
+        delete_folder(server)
 
 
 if __name__ == "__main__":

@@ -56,9 +56,9 @@ class Server:
         self.stop()
         shutil.rmtree(self.home)
 
-    def curl(self, method, path, *options):
+    def curl(self, method, path, *options, output=os.devnull):
         """Signed by curl, for what Cairn itself never does. Returns the HTTP status."""
-        command = ["curl", "-s", "--noproxy", "*", "-m", "20", "-o", os.devnull, "-w", "%{http_code}", "-X", method]
+        command = ["curl", "-s", "--noproxy", "*", "-m", "20", "-o", output, "-w", "%{http_code}", "-X", method]
         command += ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}"]
         command += ["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *options, f"{self.endpoint}/{path}"]
         return int(subprocess.run(command, capture_output=True, check=False).stdout)

@@ -88,6 +88,27 @@ static void print_nodes(const struct cli *cli, const Status *s)
     }
 }
 
+static void print_verification(const Status *s)
+{
+    printf("%-23s", "Everything verified:");
+    if (s->verified_ms != 0) {
+        print_time(s, s->verified_ms);
+    } else {
+        printf("not yet");
+    }
+    if (s->verifying_since_ms != 0) {
+        printf("; the present pass began at ");
+        print_time(s, s->verifying_since_ms);
+    }
+    printf("\n");
+    if (s->unreadable_objects > 0) {
+        printf("%-23s%" PRIu64 "\n", "Unreadable objects:", s->unreadable_objects);
+    }
+    for (size_t i = 0; i < s->n_unreadable; i++) {
+        printf("  %s\n", escaped(s->unreadable[i]));
+    }
+}
+
 static void print_status(const struct cli *cli, const Status *s)
 {
     static const char *const states[] = {"off", "starting", "running", "failing",
@@ -121,6 +142,7 @@ static void print_status(const struct cli *cli, const Status *s)
         printf("%-23s%" PRIu32 "; a point may have only a part of a transaction of their source\n",
                "Mirrored topics:", s->mirrored_topics);
     }
+    print_verification(s);
     if (s->stale_groups > 0) {
         print_stale(s);
     }
@@ -146,7 +168,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     } else {
         print_status(cli, s);
     }
-    rv = has_failed(s) || s->missing_objects > 0 ? EXIT_FAILED : EXIT_OK;
+    rv = has_failed(s) || s->missing_objects > 0 || s->unreadable_objects > 0 ? EXIT_FAILED : EXIT_OK;
     message_free(s);
     return rv;
 }
@@ -155,6 +177,6 @@ const struct command command_backup_status = {
     .name = "backup status",
     .summary = "Show the newest restore point, what waits for upload, and errors",
     .examples = "  cairn backup status\n",
-    .notes = "The exit code is 1 if backups are failing or have stopped, or if objects are missing from the bucket.",
+    .notes = "The exit code is 1 if backups are failing or have stopped, or if objects are missing or unreadable.",
     .run = run_status,
 };

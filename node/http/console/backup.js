@@ -8,7 +8,8 @@ function details(b) {
     ['State', dot(isBad ? 'error' : 'ok', b.state)], ['Bucket', b.url],
     ['Newest complete point', point ? [time(point.time_ms), ', ', seconds((b.now_ms - point.time_ms) / 1000), ' ago'] : 'None yet'],
     ['Not up to date', `${b.stale_groups} of ${b.groups} Raft groups`], ['Pause of transactions', b.pause_last_ms + ' ms'],
-    ['Missing objects', count(b.missing_objects)]])}</div>
+    ['Missing objects', count(b.missing_objects)], ['Unreadable objects', count(b.unreadable_objects)],
+    ['Everything verified', b.verified_ms ? time(b.verified_ms) : 'Not yet']])}</div>
     <div class="apart">${table('Uploads', [column('Node', 'n', 'node'), column('Uploaded', 'n', 'bytes_written', bytes),
     column('Waiting', 'n', 'bytes_waiting', bytes), column('Errors', 'n', 'errors'), column('Last error', 'rest', 'last_error')], b.nodes)}</div>`
 }

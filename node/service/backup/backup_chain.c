@@ -21,6 +21,7 @@ static void set_base(struct backup_leader *l, struct point *base)
 {
     if (l->base != NULL && (base == NULL || l->run->claimed != 0)) { /* they work on the previous chain */
         job_restart(job_find(l->service, &backup_maintenance_job, 0));
+        job_restart(job_find(l->service, &backup_verify_job, 0));
         l->missing.n = 0;
     }
     if (l->base != NULL || base != NULL) {

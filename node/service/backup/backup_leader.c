@@ -262,6 +262,7 @@ static void leader_stop(struct task *t)
     struct backup_leader *l = t->state;
 
     cancel_maintenance(l);
+    job_restart(job_find(l->service, &backup_verify_job, 0));
     source_close(&l->source);
 }
 

@@ -8,6 +8,7 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
+#include "node/service/backup/backup_verify_job.h"
 #include "proto/base/mutant.h"
 
 #define PROPOSE_TIMEOUT_MS 10000
@@ -123,6 +124,7 @@ void backup_write_point(struct task *t)
     if (l->missing.n == 0 && l->checked_age_ms > point->expiry.checked_age_ms) {
         point->expiry.checked_age_ms = l->checked_age_ms;
     }
+    backup_verify_save(l->service, &point->expiry.verification);
     task_on_worker(t, encode_point, point_encoded, l->run);
 }
 

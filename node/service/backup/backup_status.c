@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/service/backup/backup_internal.h"
+#include "node/service/backup/backup_verify_job.h"
 
 #define STALE_NAMED 100
 #define SETTLE_MS 10
@@ -23,6 +24,7 @@ struct status {
     Cairn__Native__BackupNode *node_list[METADATA_NODES_MAX];
     char missing[BACKUP_MISSING_NAMED][OBJECT_NAME_SIZE];
     char *missing_list[BACKUP_MISSING_NAMED];
+    char *unreadable_list[BACKUP_UNREADABLE_NAMED];
 };
 
 static Cairn__Native__BackupPoint *describe_point(const struct backup_leader *l, const struct object_name *name,
@@ -160,6 +162,7 @@ static void describe(struct backup_leader *l, struct status *st)
     describe_points(l, st);
     describe_stale(l, st);
     describe_nodes(l, st);
+    backup_verify_describe(l->service, l->base, r, st->unreadable_list);
 }
 
 Cairn__Native__BackupResponse *service_backup_status(struct service *s)
@@ -207,6 +210,7 @@ void backup_handle_status(struct task *t, void *data)
     }
     if (l != NULL && action != CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
         backup_leader_want(l, action);
+        backup_verify_retry(t->service);
     }
     response.response = service_backup_status(t->service);
     peer_respond(t, &response);

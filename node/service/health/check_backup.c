@@ -85,6 +85,11 @@ void check_backup(struct check *c)
                   "Objects that restore points need are missing from the bucket (%" PRIu64 "), such as %s",
                   status->missing_objects, status->missing[0]);
     }
+    if (status->n_unreadable > 0) {
+        check_add(c, CHECK_WARNING, "backup_objects_unreadable", "cairn backup status",
+                  "Objects of the backup cannot be read (%" PRIu64 "), such as: %.400s", status->unreadable_objects,
+                  status->unreadable[0]);
+    }
     free(status);
 }
 

@@ -58,7 +58,7 @@ endforeach()
 cairn_test(test_job_cancel SOURCES service/test_job_cancel.c fixture/promotion_calls.c fixture/queue_calls.c
            fixture/source_groups.c LIBS cairn_test_mirror TIMEOUT 600)
 cairn_test(test_backup SOURCES service/test_backup.c fixture/queue_calls.c LIBS cairn_test_door)
-foreach(part backup_full)
+foreach(part backup_full backup_verify)
     cairn_test(test_${part} SOURCES service/test_${part}.c fixture/queue_calls.c LIBS cairn_test_door TIMEOUT 300)
 endforeach()
 cairn_test(test_tier_write SOURCES tier/test_tier_write.c fixture/queue_calls.c LIBS cairn_test_door TIMEOUT 300)

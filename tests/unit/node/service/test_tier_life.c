@@ -504,7 +504,8 @@ static bool was_cancelled(void *service)
 
 static void the_backup_goes_on_after_a_cancellation_at_any_step(void **state)
 {
-    const struct job_kind *const kinds[] = {&backup_shards_job, &backup_job, &backup_maintenance_job, &backup_fit_job};
+    const struct job_kind *const kinds[] = {&backup_shards_job, &backup_job, &backup_maintenance_job, &backup_fit_job,
+                                            &backup_verify_job};
     struct service *leader = metadata_leader();
 
     set_config("backup.check.interval.ms", "500");
