@@ -17,6 +17,8 @@ struct bucket {
     struct env *env;
     struct bucket_params params; /* without its strings */
     char url[BUCKET_URL_MAX];
+    const char *location;            /* in @url */
+    char server[2 * BUCKET_URL_MAX]; /* its endpoint and region */
     const struct env_bucket_driver *driver;
     void *store;
     struct list queued;   /* bucket_request.link */
@@ -226,6 +228,8 @@ static struct bucket_attempt *attempt_new(struct bucket *b, const struct bucket_
         call->buf = buf_new(b->params.pool, req->size);
         allocated = call->buf != NULL;
         call->data = allocated ? call->buf->data : NULL;
+    } else if (req->op == BUCKET_COPY) {
+        (void)snprintf(call->from, sizeof call->from, "%s", req->from->location);
     } else if (req->op == BUCKET_LIST) {
         call->limit = BUCKET_PAGE_MAX;
         call->objects = malloc(call->limit * sizeof *call->objects);
@@ -367,7 +371,21 @@ void bucket_delete(struct bucket *b, struct bucket_request *req, const char *nam
 
 void bucket_copy(struct bucket *b, struct bucket_request *req, const char *from, const char *to, bucket_cb cb)
 {
+    bucket_copy_from(b, req, b, from, to, cb);
+}
+
+bool bucket_can_copy_from(const struct bucket *b, const struct bucket *source)
+{
+    return strcmp(b->driver->scheme, "s3") == 0 && b->driver == source->driver &&
+           strcmp(b->server, source->server) == 0;
+}
+
+void bucket_copy_from(struct bucket *b, struct bucket_request *req, const struct bucket *source, const char *from,
+                      const char *to, bucket_cb cb)
+{
+    assert(source == b || bucket_can_copy_from(b, source));
     request_init(b, req, BUCKET_COPY, to, from, cb);
+    req->from = source;
     submit(req);
 }
 
@@ -418,8 +436,10 @@ static int open_store(struct bucket *b, const struct bucket_params *params, char
         return ERR_INVALID;
     }
     memcpy(b->url, params->url, length);
+    b->location = b->url + location;
+    (void)snprintf(b->server, sizeof b->server, "%s %s", or_empty(params->endpoint), or_empty(params->region));
     struct env_bucket_config config = {
-        .location = b->url + location,
+        .location = b->location,
         .endpoint = or_empty(params->endpoint),
         .region = or_empty(params->region),
         .concurrency = b->params.concurrency,

@@ -53,6 +53,7 @@ struct bucket_request {
     bucket_cb cb;
     enum bucket_op op;
     char other[BUCKET_NAME_MAX];
+    const struct bucket *from; /* COPY */
     struct buf *body;
     const uint8_t *data;
     size_t size;
@@ -106,6 +107,11 @@ void bucket_list(struct bucket *b, struct bucket_request *req, const char *prefi
 /* Also succeeds if the object does not exist. */
 void bucket_delete(struct bucket *b, struct bucket_request *req, const char *name, bucket_cb cb);
 void bucket_copy(struct bucket *b, struct bucket_request *req, const char *from, const char *to, bucket_cb cb);
+/* Whether the store can copy objects of @source to @b by itself: both are S3 buckets on the same server. */
+bool bucket_can_copy_from(const struct bucket *b, const struct bucket *source);
+/* Then: as bucket_copy(), but @from is an object of @source, which stays open until the request has ended. */
+void bucket_copy_from(struct bucket *b, struct bucket_request *req, const struct bucket *source, const char *from,
+                      const char *to, bucket_cb cb);
 
 /* Makes a new bucket writable: a directory is created (its parent must exist) and gets its marker file. Call it only
  * when an administrator sets the URL, or the marker would not reveal a missing mount. */

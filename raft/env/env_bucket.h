@@ -32,6 +32,7 @@ struct env_bucket_call {
     enum bucket_op op;
     char name[BUCKET_NAME_MAX];  /* LIST: the prefix. COPY: the target */
     char other[BUCKET_NAME_MAX]; /* LIST: only names greater than this. COPY: the source */
+    char from[BUCKET_URL_MAX];   /* COPY: the source's location (env_bucket_config), in the same store */
     struct buf *buf;             /* PUT: holds the body. GET: receives it */
     uint8_t *data;               /* in @buf */
     size_t size;                 /* GET: exactly this many bytes, at least 1 */

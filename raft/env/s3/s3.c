@@ -42,6 +42,7 @@ static void run_on_object(struct s3_store *s, struct s3_connection *c)
     } else if (call->op == BUCKET_COPY) {
         r.x.body = (const uint8_t *)"";
         r.copy_from = call->other;
+        r.copy_location = call->from;
     } else if (call->op == BUCKET_GET) {
         r.x = (struct s3_exchange){.method = "GET", .object = call->data, .object_size = call->size};
         r.offset = call->offset;

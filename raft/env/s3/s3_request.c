@@ -126,7 +126,9 @@ static bool add_headers(const struct s3_store *s, int64_t wall_ms, struct signin
     add_signed(g, &r->x, "host", s->host);
     add_signed(g, &r->x, "x-amz-content-sha256", g->payload);
     if (r->copy_from != NULL) {
-        if (!path_of(s, true, r->copy_from, text)) {
+        text[0] = '\0';
+        if (!s3_append(text, sizeof text, "/", r->copy_location, true) ||
+            !s3_append(text, sizeof text, "/", r->copy_from, true)) {
             return false;
         }
         add_signed(g, &r->x, "x-amz-copy-source", text);

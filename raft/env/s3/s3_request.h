@@ -18,11 +18,12 @@ struct s3_store {
 };
 
 struct s3_request {
-    struct s3_exchange x;  /* set the method, and the body or the object */
-    const char *name;      /* of the object; NULL: the request is for the bucket */
-    const char *query;     /* encoded, and sorted by name; NULL: none */
-    const char *copy_from; /* NULL: this is no copy */
-    uint64_t offset;       /* of x.object */
+    struct s3_exchange x;      /* set the method, and the body or the object */
+    const char *name;          /* of the object; NULL: the request is for the bucket */
+    const char *query;         /* encoded, and sorted by name; NULL: none */
+    const char *copy_from;     /* NULL: this is no copy */
+    const char *copy_location; /* BUCKET/PREFIX of that object */
+    uint64_t offset;           /* of x.object */
 };
 
 /* False: c->call has the error. In both cases, free r->x. */

@@ -24,6 +24,7 @@ struct store {
     struct sim_node *node;
     uint64_t incarnation;
     char location[BUCKET_URL_MAX];
+    int server_length; /* of the endpoint and region in @location */
 };
 
 /* A request in the network. It has its own copy of what a write needs, so that it can arrive after its sender died. */
@@ -255,6 +256,8 @@ static void serve(struct sim_world *world, struct request *r, struct env_bucket_
     if (fault(world, knobs->error_ppm)) {
         call->throttled = sim_rng_chance(&world->rng, HALF_PPM);
         env_bucket_call_fail(call, ERR_IO, true, "HTTP status %d", call->throttled ? 503 : 500);
+    } else if (r->op == BUCKET_COPY && knobs->refuses_copies) {
+        env_bucket_call_fail(call, ERR_FORBIDDEN, false, "access is denied");
     } else if (stores && (knobs->full || !fits)) {
         env_bucket_call_fail(call, ERR_NO_SPACE, false, "the bucket is full");
     } else if ((stores || r->op == BUCKET_DELETE) && fault(world, knobs->late_ppm)) {
@@ -305,6 +308,7 @@ static int store_open(struct env *env, const struct env_bucket_config *config, v
     store->incarnation = store->node->incarnation;
     (void)snprintf(store->location, sizeof store->location, "%s%s%s", config->endpoint, config->region,
                    config->location);
+    store->server_length = (int)(strlen(config->endpoint) + strlen(config->region));
     *out = store;
     return 0;
 }
@@ -323,7 +327,8 @@ static void store_start(void *data, struct env_bucket_call *call)
     r->op = call->op;
     r->size = size;
     (void)snprintf(r->key, sizeof r->key, "%s/%s", store->location, call->name);
-    (void)snprintf(r->source, sizeof r->source, "%s/%s", store->location, call->other);
+    (void)snprintf(r->source, sizeof r->source, "%.*s%s/%s", store->server_length, store->location, call->from,
+                   call->other);
     if (size > 0) {
         memcpy(r->body, call->data, size);
     }
