@@ -65,6 +65,9 @@ const struct command *const cli_commands[] = {
     &command_rebalance_resume,
     &command_rebalance_cancel,
     &command_restore_status,
+    &command_restore_resume,
+    &command_restore_lost,
+    &command_restore_accept_loss,
     &command_restore_finish,
     &command_restore_cancel,
     &command_restore, /* after the others, because the first match wins */

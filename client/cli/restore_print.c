@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "client/cli/restore_losses.h"
 #include "client/cli/restore_notes.h"
 #include "proto/api/json_bytes.h"
 
@@ -10,9 +11,20 @@
 
 static const char *phase_name(uint32_t phase)
 {
-    static const char *const names[] = {"planned", "preparing", "copying", "ready", "failed"};
+    static const char *const names[] = {"planned", "preparing", "copying", "ready", "failed", "filling"};
 
-    return phase <= PHASE_FAILED ? names[phase] : "unknown";
+    return phase <= PHASE_FILLING ? names[phase] : "unknown";
+}
+
+static bool was_ready(const Cairn__Native__RestoreJob *job)
+{
+    return job->phase == PHASE_READY || job->phase == PHASE_FILLING;
+}
+
+bool restore_needs_origin(const Cairn__Native__RestoreJob *job)
+{
+    return job != NULL && was_ready(job) && job->spec->resumable && job->spec->tiered &&
+           job->copy_state != COPY_COMPLETE;
 }
 
 static uint64_t copied_bytes(const Cairn__Native__RestoreJob *job)
@@ -22,24 +34,26 @@ static uint64_t copied_bytes(const Cairn__Native__RestoreJob *job)
     for (size_t i = 0; i < job->n_nodes; i++) {
         bytes += job->nodes[i]->bytes;
     }
-    return job->phase == PHASE_READY || bytes > job->spec->disk_bytes ? job->spec->disk_bytes : bytes;
+    return was_ready(job) || bytes > job->spec->disk_bytes ? job->spec->disk_bytes : bytes;
 }
 
 static uint64_t remote_copied_bytes(const Cairn__Native__RestoreJob *job)
 {
-    bool is_all = job->phase == PHASE_READY || job->remote_copied_bytes > job->spec->remote_bytes;
+    bool is_all = (was_ready(job) && !restore_needs_origin(job)) || job->remote_copied_bytes > job->spec->remote_bytes;
 
     return is_all ? job->spec->remote_bytes : job->remote_copied_bytes;
 }
 
 const char *restore_progress(const Cairn__Native__RestoreJob *job, char out[RESTORE_PROGRESS_SIZE])
 {
-    double total = (double)job->spec->disk_bytes + (double)job->spec->remote_bytes;
-    double done = (double)copied_bytes(job) + (double)remote_copied_bytes(job);
+    bool counts_local = job->phase == PHASE_COPYING;
+    bool counts_remote = job->phase == PHASE_FILLING || !job->spec->open_early;
+    double total = (double)(counts_local * job->spec->disk_bytes) + (double)(counts_remote * job->spec->remote_bytes);
+    double done = (double)(counts_local * copied_bytes(job)) + (double)(counts_remote * remote_copied_bytes(job));
     char sizes[2][HUMAN_SIZE];
 
-    if (job->phase == PHASE_COPYING) {
-        (void)snprintf(out, RESTORE_PROGRESS_SIZE, "copying: %d %% (%s of %s)",
+    if (job->phase == PHASE_COPYING || job->phase == PHASE_FILLING) {
+        (void)snprintf(out, RESTORE_PROGRESS_SIZE, "%s: %d %% (%s of %s)", phase_name(job->phase),
                        total > 0 ? (int)(100 * done / total) : 0, human_bytes(done, sizes[0]),
                        human_bytes(total, sizes[1]));
     } else {
@@ -84,7 +98,55 @@ void restore_print_spec(const Cairn__Native__RestoreSpec *spec)
     }
     printf("; all replicas need %s of disk space\n", human_bytes((double)spec->disk_bytes, texts[1]));
     if (spec->tiered) {
-        printf("Tiered:   the remote segments are copied to this cluster's bucket\n");
+        printf("Tiered:   the remote segments are copied to this cluster's bucket%s\n",
+               spec->open_early ? ", in the background once the restore is ready" : "");
+    }
+    for (size_t i = 0; i < spec->n_excluded; i++) {
+        printf("%s%s%s", i == 0 ? "Excluded: " : "", escaped(spec->excluded[i]),
+               i + 1 < spec->n_excluded ? ", " : "\n");
+    }
+}
+
+static void print_hint(const Cairn__Native__RestoreJob *job)
+{
+    if (job->spec->resumable && job->spec->remote_bytes > 0 && !job->spec->open_early && job->phase < PHASE_READY) {
+        printf("Hint:     to use the topics before their remote segments are copied, %s --open-early\n",
+               job->id == 0 ? "add" : "run cairn restore resume");
+    }
+}
+
+static void print_folder(const char *url, const ProtobufCBinaryData *cluster)
+{
+    char id[37] = "";
+
+    if (cluster->len == CAIRN_ID_SIZE) {
+        id_text(cluster->data, id);
+    }
+    printf("  %s/%s\n", escaped(url), id);
+}
+
+void restore_print_origins(const Cairn__Native__RestoreJob *job)
+{
+    char text[HUMAN_SIZE];
+
+    if (!restore_needs_origin(job) || job->copy_state != COPY_PENDING) {
+        return;
+    }
+    printf("\n%s of tiered records are not copied yet, and are read from the backup. Do not delete:\n",
+           human_bytes((double)(job->spec->remote_bytes - remote_copied_bytes(job)), text));
+    print_folder(job->spec->url, &job->spec->cluster);
+    for (size_t i = 0; i < job->spec->n_inherited; i++) {
+        print_folder(job->spec->inherited[i]->url, &job->spec->inherited[i]->cluster);
+    }
+    if (job->spec->kept_until_ms != 0) {
+        printf("If the old cluster still runs, it may delete them after %s: raise its backup.retention.ms.\n",
+               human_utc(job->spec->kept_until_ms, text));
+    }
+    if (job->phase == PHASE_FILLING) {
+        printf("\"cairn restore status --wait\" returns when they are copied.\n");
+    }
+    if (job->problem[0] != '\0') {
+        printf("If they can never be read again, \"cairn restore resume --without-origin\" lists them as lost.\n");
     }
 }
 
@@ -156,6 +218,7 @@ static void print_topics(const struct cli *cli, const Cairn__Native__RestoreResp
 void restore_print_plan(const struct cli *cli, const Cairn__Native__RestoreResponse *plan)
 {
     restore_print_spec(plan->job->spec);
+    print_hint(plan->job);
     for (size_t i = 0; i < plan->n_left_out; i++) {
         printf("%s%s%s", i == 0 ? "Not in the backup (backup.enable=false): " : "", escaped(plan->left_out[i]),
                i + 1 < plan->n_left_out ? ", " : "\n");
@@ -197,6 +260,7 @@ void restore_print_status(const struct cli *cli, const Cairn__Native__RestoreRes
     if (restore_problem(job)[0] != '\0') {
         printf("%s %s\n", job->phase == PHASE_FAILED ? "Cause:   " : "Waiting: ", escaped(restore_problem(job)));
     }
+    print_hint(job);
     if (status->leaderless > 0) {
         printf("Waiting:  %u restored partition%s no leader now: see \"cairn cluster check\"\n", status->leaderless,
                status->leaderless == 1 ? " has" : "s have");
@@ -204,9 +268,16 @@ void restore_print_status(const struct cli *cli, const Cairn__Native__RestoreRes
     if (status->n_topics > 0) {
         print_topics(cli, status, true);
     }
+    restore_print_losses(cli, status);
+    restore_print_origins(job);
     restore_print_missing_configs(status);
     if (job->phase == PHASE_READY) {
         print_next_steps(status);
+    } else if (job->phase == PHASE_FAILED && job->spec->resumable) {
+        printf("\nWhat was restored so far stays until you decide:\n"
+               "  cairn restore resume    goes on, once you have removed the cause\n"
+               "  cairn restore cancel    deletes it. If a pack or full copy is damaged, then restore with "
+               "--skip-damaged\n");
     } else if (job->phase == PHASE_FAILED) {
         printf("\nRun \"cairn restore cancel\" to delete what was restored so far.\n");
     }
@@ -223,9 +294,13 @@ static void add_job(json_t *document, const Cairn__Native__RestoreJob *job)
 {
     const Cairn__Native__RestoreSpec *spec = job->spec;
     json_t *nodes = json_array();
+    json_t *excluded = json_array();
     char cluster[37];
 
     id_text(spec->cluster.data, cluster);
+    for (size_t i = 0; i < spec->n_excluded; i++) {
+        json_array_append_new(excluded, json_string(spec->excluded[i]));
+    }
     for (size_t i = 0; i < job->n_nodes; i++) {
         const Cairn__Native__RestoreNode *n = job->nodes[i];
         json_array_append_new(nodes, json_pack("{s:o, s:o, s:b}", "node", number(n->node), "copied_bytes",
@@ -240,6 +315,8 @@ static void add_job(json_t *document, const Cairn__Native__RestoreJob *job)
                             number(spec->disk_bytes), "copied_bytes", number(copied_bytes(job)), "nodes", nodes));
     json_object_set_new(document, "remote_bytes", number(spec->remote_bytes));
     json_object_set_new(document, "remote_copied_bytes", number(remote_copied_bytes(job)));
+    json_object_set_new(document, "needs_origin", json_boolean(restore_needs_origin(job)));
+    json_object_set_new(document, "excluded", excluded);
     json_text_set(document, "url", spec->url);
     json_text_set(document, "problem", restore_problem(job));
 }
@@ -291,6 +368,7 @@ json_t *restore_document(const Cairn__Native__RestoreResponse *r)
                                                gaps, "left_out", left_out));
     json_object_set_new(document, "leaderless_partitions", number(r->leaderless));
     restore_add_notes(document, r);
+    restore_add_losses(document, r);
     if (r->error != 0) {
         json_text_set(document, "refusal", r->refusal);
     }

@@ -7,7 +7,13 @@
 #include "proto/native/restore.pb-c.h"
 
 /* RestoreJob.phase. A plan has 0. */
-enum { PHASE_PREPARING = 1, PHASE_COPYING, PHASE_READY, PHASE_FAILED };
+enum { PHASE_PREPARING = 1, PHASE_COPYING, PHASE_READY, PHASE_FAILED, PHASE_FILLING };
+/* RestoreJob.copy_state. */
+enum { COPY_PENDING, COPY_ONLY_LOST, COPY_COMPLETE };
+
+/* Whether the backup's folder has segments that this cluster has not copied. @job may be NULL. */
+bool restore_needs_origin(const Cairn__Native__RestoreJob *job);
+void restore_print_origins(const Cairn__Native__RestoreJob *job); /* which must be kept */
 
 void restore_print_spec(const Cairn__Native__RestoreSpec *spec);
 void restore_print_plan(const struct cli *cli, const Cairn__Native__RestoreResponse *plan);

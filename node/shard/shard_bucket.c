@@ -24,3 +24,13 @@ int shard_bucket_open(struct shard *shard, const Cairn__Backup__Location *locati
     params.clock_data = shard;
     return bucket_open(shard->env, &params, out, errmsg);
 }
+
+Cairn__Backup__Location shard_origin_location(struct point_origin *origin)
+{
+    Cairn__Backup__Location location = CAIRN__BACKUP__LOCATION__INIT;
+
+    location.url = origin->url;
+    location.endpoint = origin->endpoint;
+    location.region = origin->region;
+    return location;
+}

@@ -262,6 +262,10 @@
     X(RESTORE_WRITES_DELETED_RECORDS, "a restore writes the records that retention had deleted")                       \
     X(IMPORT_SNAPSHOT_WITHOUT_INDEX, "the snapshots of a restored log do not say where its batches are")               \
     X(RESTORE_CANCEL_KEEPS_SETTINGS, "a cancelled restore leaves its users and schemas behind")                        \
+    X(RESTORE_FORGETS_ORIGIN, "a restore that has opened early ends before its segments are copied")                   \
+    X(POINT_FORGETS_ORIGIN, "a restore point does not name the folder from which it borrows segments")                 \
+    X(LOSS_WITHOUT_CONSENT, "a restore replaces a lost segment before the operator has accepted that")                 \
+    X(LOST_SEGMENT_SHARES_FETCH, "a fetch goes on across a lost segment, and so past a lost abort marker")             \
     X(RESTORED_MOVE_REPEATS, "a queue's move that had arrived is repeated after a restore")                            \
     X(RESTORED_ONCE_KEEPS_INDEX, "a restored once.by rule keeps the source's metadata index")                          \
     X(POINT_COMMITS_NOT_PAUSED, "transactions commit while a restore point is chosen")                                 \

@@ -36,6 +36,17 @@ struct point_row {
     int64_t changed_age_ms; /* the age of the point @first_pack; POINT_ROW_LOST: an object that it needs is missing */
 };
 
+#define POINT_ORIGINS_MAX 4
+
+/* A restored cluster is backed up before it has copied all segments from the old cluster's folder, the origin. Its
+ * points then borrow them: a segment that is not in their own folder is looked for there. */
+struct point_origin {
+    char url[512];
+    char endpoint[512];
+    char region[128];
+    struct uuid cluster;
+};
+
 /* The segments of a partition (segment.h). A point has such a row for each partition that was ever tiered, and for each
  * one without a struct point_row, until its topic is purged. The state is not newer than that row's index. */
 struct point_tier {
@@ -47,6 +58,8 @@ struct point_tier {
     uint64_t remote_bytes;  /* of the batches in its segments */
     int64_t restore_from;   /* a restore need not write the batches before this offset to the disks, ... */
     uint64_t restore_bytes; /* ... and then writes about this much */
+    uint64_t
+        origin_groups[POINT_ORIGINS_MAX]; /* its group in each of the point's origins; 0: it borrows nothing there */
     /* For the source cluster: the newest point ... */
     uint64_t changed; /* ... that had another @epoch or @last_id than the one before, or could not tell */
     uint64_t rewound; /* ... that had a lower @log_start, because the partition was recovered from an older replica */
@@ -85,6 +98,8 @@ struct point_expiry {
     int64_t complete_ms;          /* ... and its time */
     int64_t checked_age_ms;       /* when a check last found no object missing */
     struct point_verification verification;
+    uint64_t borrowing;   /* the number of the newest point that has origins, ... */
+    int64_t borrowing_ms; /* ... and its time */
 };
 
 struct point {
@@ -103,6 +118,8 @@ struct point {
     size_t n_rows;
     struct point_tier *tiers; /* sorted by group */
     size_t n_tiers;
+    struct point_origin origins[POINT_ORIGINS_MAX];
+    size_t n_origins;
     uint64_t next_group; /* partitions with this group id or a higher one were created after the point */
     struct point_commit *commits;
     size_t n_commits;
@@ -120,9 +137,13 @@ void point_free(struct point *point); /* with its arrays; NULL is allowed */
 
 const struct point_row *point_row(const struct point *point, uint64_t group);   /* NULL: it has none */
 const struct point_tier *point_tier(const struct point *point, uint64_t group); /* likewise */
+bool point_tier_borrows(const struct point_tier *tier);                         /* false also for NULL */
 /* About what a restore writes for one replica of @group. @deduplicates: its topic has once.by. */
 uint64_t point_restore_bytes(const struct point *point, uint64_t group, bool deduplicates);
 
+/* The messages point into the structs. */
+Cairn__Bucket__Origin point_origin_encode(const struct point_origin *origin);
+bool point_origin_decode(const Cairn__Bucket__Origin *message, struct point_origin *out); /* false: malformed */
 Cairn__Bucket__TierRow *point_tier_encode(const struct point_tier *tier,
                                           Cairn__Bucket__TierRow *out);                /* returns @out */
 bool point_tier_decode(const Cairn__Bucket__TierRow *message, struct point_tier *out); /* false: malformed */

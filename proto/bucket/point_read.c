@@ -1,6 +1,8 @@
 /* Decodes a restore point. */
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "proto/bucket/point.h"
@@ -37,6 +39,13 @@ const struct point_tier *point_tier(const struct point *point, uint64_t group)
         return NULL;
     }
     return bsearch(&group, point->tiers, point->n_tiers, sizeof *point->tiers, compare_group);
+}
+
+bool point_tier_borrows(const struct point_tier *tier)
+{
+    static const uint64_t none[POINT_ORIGINS_MAX];
+
+    return tier != NULL && memcmp(tier->origin_groups, none, sizeof none) != 0;
 }
 
 uint64_t point_restore_bytes(const struct point *point, uint64_t group, bool deduplicates)
@@ -131,8 +140,24 @@ bool point_tier_decode(const Cairn__Bucket__TierRow *message, struct point_tier 
         .changed = message->changed,
         .rewound = message->rewound,
     };
+    for (size_t i = 0; i < message->n_origin_groups && i < POINT_ORIGINS_MAX; i++) {
+        out->origin_groups[i] = message->origin_groups[i];
+    }
     return out->log_start >= 0 && out->log_start <= out->stored_end && out->restore_from >= 0 &&
-           out->restore_from <= out->stored_end;
+           out->restore_from <= out->stored_end && message->n_origin_groups <= POINT_ORIGINS_MAX;
+}
+
+bool point_origin_decode(const Cairn__Bucket__Origin *message, struct point_origin *out)
+{
+    memset(out, 0, sizeof *out); /* origins are compared byte by byte */
+    if (message->cluster.len != sizeof out->cluster.bytes) {
+        return false;
+    }
+    (void)snprintf(out->url, sizeof out->url, "%s", message->url);
+    (void)snprintf(out->endpoint, sizeof out->endpoint, "%s", message->endpoint);
+    (void)snprintf(out->region, sizeof out->region, "%s", message->region);
+    memcpy(out->cluster.bytes, message->cluster.data, sizeof out->cluster.bytes);
+    return true;
 }
 
 static int add_tiers(struct point *point, const Cairn__Bucket__PointBody *body)
@@ -149,6 +174,13 @@ static int add_tiers(struct point *point, const Cairn__Bucket__PointBody *body)
             return ERR_MALFORMED;
         }
         point->n_tiers++;
+    }
+    for (size_t i = 0; i < body->n_origins; i++) {
+        if (point->n_origins == POINT_ORIGINS_MAX ||
+            !point_origin_decode(body->origins[i], &point->origins[point->n_origins])) {
+            return ERR_MALFORMED;
+        }
+        point->n_origins++;
     }
     point->next_group = body->next_group != 0 ? body->next_group : point->next_group;
     return 0;
@@ -183,6 +215,8 @@ static bool decode_expiry(const Cairn__Bucket__Expiry *message, struct point_exp
             return false;
         }
     }
+    expiry->borrowing = message->borrowing;
+    expiry->borrowing_ms = message->borrowing_ms;
     expiry->complete_ms = message->complete_ms;
     expiry->checked_age_ms = message->checked_age_ms;
     return object_ref_decode(message->oldest, OBJECT_POINT, &expiry->oldest) &&

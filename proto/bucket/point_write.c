@@ -16,6 +16,8 @@ struct body_memory {
     Cairn__Bucket__TierRow *tier_list[BLOCK_ITEMS];
     Cairn__Bucket__Commit commits[BLOCK_ITEMS];
     Cairn__Bucket__Commit *commit_list[BLOCK_ITEMS];
+    Cairn__Bucket__Origin origins[POINT_ORIGINS_MAX];
+    Cairn__Bucket__Origin *origin_list[POINT_ORIGINS_MAX];
     Cairn__Bucket__Expiry expiry;
     struct mark_message {
         Cairn__Bucket__Mark mark;
@@ -75,7 +77,22 @@ Cairn__Bucket__TierRow *point_tier_encode(const struct point_tier *tier, Cairn__
     out->restore_bytes = tier->restore_bytes;
     out->changed = tier->changed;
     out->rewound = tier->rewound;
+    out->origin_groups = (uint64_t *)(uintptr_t)tier->origin_groups;
+    for (size_t i = 0; i < POINT_ORIGINS_MAX; i++) {
+        out->n_origin_groups = tier->origin_groups[i] != 0 ? i + 1 : out->n_origin_groups;
+    }
     return out;
+}
+
+Cairn__Bucket__Origin point_origin_encode(const struct point_origin *origin)
+{
+    Cairn__Bucket__Origin message = CAIRN__BUCKET__ORIGIN__INIT;
+
+    message.url = (char *)(uintptr_t)origin->url;
+    message.endpoint = (char *)(uintptr_t)origin->endpoint;
+    message.region = (char *)(uintptr_t)origin->region;
+    message.cluster = (ProtobufCBinaryData){sizeof origin->cluster.bytes, (uint8_t *)(uintptr_t)origin->cluster.bytes};
+    return message;
 }
 
 static Cairn__Bucket__Commit *encode_commit(const struct point_commit *commit, Cairn__Bucket__Commit *out)
@@ -117,6 +134,8 @@ static Cairn__Bucket__Expiry *encode_expiry(const struct point_expiry *expiry, s
     m->expiry.next_floor = encode_mark(&expiry->next_floor, &m->next_floor);
     m->expiry.floor = object_ref_encode(&expiry->floor, &m->floor);
     m->expiry.complete = object_ref_encode(&expiry->complete, &m->complete);
+    m->expiry.borrowing = expiry->borrowing;
+    m->expiry.borrowing_ms = expiry->borrowing_ms;
     m->expiry.complete_ms = expiry->complete_ms;
     m->expiry.checked_age_ms = expiry->checked_age_ms;
     m->expiry.verification = encode_verification(&expiry->verification, m);
@@ -136,6 +155,11 @@ static int add_body(struct object_writer *w, const struct point *point)
         body.rows = m->row_list;
         body.tiers = m->tier_list;
         body.commits = m->commit_list;
+        body.origins = m->origin_list;
+        for (size_t i = 0; at == 0 && i < point->n_origins; i++) {
+            m->origins[i] = point_origin_encode(&point->origins[i]);
+            body.origins[body.n_origins++] = &m->origins[i];
+        }
         for (size_t i = 0; i < BLOCK_ITEMS && at + i < point->n_rows; i++) {
             body.rows[body.n_rows++] = encode_row(&point->rows[at + i], m, i);
         }

@@ -91,6 +91,11 @@ struct segment_input {
 int segment_build(const struct segment_input *in, struct buf **out, struct segment_ref *ref,
                   struct segment_summary *summary) MUST_USE;
 
+/* Build the object that stands for the offsets of a lost segment: empty batches, as compaction leaves them. The same
+ * @name and @time_ms always give the same bytes. Errors: ERR_TOO_BIG, ERR_NOMEM. */
+int segment_build_placeholder(const struct segment_name *name, int64_t time_ms, struct buf **out,
+                              struct segment_ref *ref) MUST_USE;
+
 /* The reference to the segment @name of @object_size bytes, which ends with @trailer.
  * Errors: ERR_MALFORMED, ERR_VERSION. */
 int segment_trailer_read(const uint8_t trailer[OBJECT_TRAILER_SIZE], uint64_t object_size,

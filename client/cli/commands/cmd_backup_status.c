@@ -135,6 +135,11 @@ static void print_status(const struct cli *cli, const Status *s)
     if (s->too_large[0] != '\0') {
         printf("%-23sin an empty cluster like this one, %s\n", "Too large to restore:", escaped(s->too_large));
     }
+    if (s->origin_needed_until_ms != 0) {
+        char time[HUMAN_SIZE];
+        printf("%-23skeep the backup that was restored until about %s: some points need its segments\n",
+               "Borrowed segments:", human_utc(s->origin_needed_until_ms, time));
+    }
     if (s->n_missing > 0) {
         printf("%-23s%" PRIu64 ", such as %s\n", "Missing objects:", s->missing_objects, escaped(s->missing[0]));
     }

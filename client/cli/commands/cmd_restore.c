@@ -4,6 +4,8 @@
 #include <sys/random.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/restore_call.h"
+#include "client/cli/restore_losses.h"
 #include "client/cli/restore_notes.h"
 #include "client/cli/restore_print.h"
 #include "client/cli/times.h"
@@ -18,33 +20,13 @@
 typedef Cairn__Native__RestoreRequest Request;
 typedef Cairn__Native__RestoreResponse Response;
 
-/* Returns EXIT_OK, or the exit code after it has printed the error. */
-static int ask(struct cli *cli, Request *request, Response **response)
-{
-    struct cairn_error error;
-
-    for (bool told = false;; told = true) {
-        request->timeout_ms = cli_left_ms(cli);
-        if (admin_restore(cli->client, request, response, &error) != 0) {
-            return cli_fail(&error);
-        }
-        cli_answered(cli);
-        if (!(*response)->pending) {
-            return EXIT_OK;
-        }
-        message_free(*response);
-        if (!told && cli->terminal_err) {
-            (void)fprintf(stderr, "Reading the backup...\n");
-        }
-    }
-}
-
 static int ask_status(struct cli *cli, Response **status)
 {
     Request request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
 
     request.retention = true;
-    return ask(cli, &request, status);
+    request.losses_max = RESTORE_LOSSES_SHOWN;
+    return restore_call(cli, &request, status);
 }
 
 /* ---- following the job ---- */
@@ -76,21 +58,26 @@ static void tell_how_to_follow(void *arg)
 }
 
 /* A node may have died since the job became ready. */
-static bool is_running(const Response *status, uint64_t id)
+static bool is_running(const Response *status, uint64_t id, bool until_copied)
 {
-    return status->job != NULL && status->job->id == id && (status->job->phase < PHASE_READY || status->leaderless > 0);
+    if (status->job == NULL || status->job->id != id) {
+        return false;
+    }
+    return until_copied ? status->job->copy_state == COPY_PENDING
+                        : status->job->phase < PHASE_READY || status->leaderless > 0;
 }
 
 /* Replaces *@status by newer ones, until the job with @id no longer runs. */
 static int follow(struct cli *cli, uint64_t id, Response **status)
 {
+    bool until_copied = (*status)->job->phase == PHASE_FILLING;
     struct follower f = {.line_ns = clock_ns()};
     int pause_ms = LOOK_FIRST_MS;
     int rv = EXIT_OK;
 
     cli_on_stop(0, tell_how_to_follow, NULL);
     (void)fflush(stdout);
-    while (rv == EXIT_OK && is_running(*status, id)) {
+    while (rv == EXIT_OK && is_running(*status, id, until_copied)) {
         Response *newer;
         draw(cli, &f, (*status)->job);
         (void)poll(NULL, 0, pause_ms);
@@ -103,7 +90,7 @@ static int follow(struct cli *cli, uint64_t id, Response **status)
         }
     }
     (void)fputs(cli->terminal_err ? "\r\033[K" : "", stderr);
-    if (rv == EXIT_OK && ((*status)->job == NULL || (*status)->job->id != id)) {
+    if (rv == EXIT_OK && !until_copied && ((*status)->job == NULL || (*status)->job->id != id)) {
         (void)fprintf(stderr, "cairn: the restore was cancelled or finished by another command\n");
         rv = EXIT_FAILED;
     }
@@ -128,6 +115,10 @@ static int show(struct cli *cli, Response *status, bool wait)
         (void)fprintf(stderr, "cairn: the restore has failed: %s\n", escaped(status->job->problem));
         rv = EXIT_FAILED;
     }
+    restore_warn_of_losses(status);
+    if (rv == EXIT_OK && wait && status->job != NULL && status->job->phase == PHASE_FILLING) {
+        rv = EXIT_FAILED; /* only lost segments are left */
+    }
     message_free(status);
     return rv;
 }
@@ -139,11 +130,15 @@ struct start_args {
     const char *time;
     uint64_t point;
     struct arg_list topics;
+    struct arg_list excluded;
     const char *as;
     const char *cluster;
     const char *endpoint;
     const char *region;
+    bool open_early;
+    bool verify;
     bool allow_partial;
+    bool skip_damaged;
     bool dry_run;
     uint32_t list;
     bool no_wait;
@@ -156,9 +151,17 @@ static const struct arg start_table[] = {
      "the newest point at or before this time (UTC by default), or this long ago, as in 2h"},
     {"point", 0, ARG_U64, offsetof(struct start_args, point), "N", "the point with this number, instead of --time"},
     {"topic", 't', ARG_LIST, offsetof(struct start_args, topics), "NAME", "only this topic; may be repeated"},
+    {"exclude", 0, ARG_LIST, offsetof(struct start_args, excluded), "NAME",
+     "everything but this topic; may be repeated"},
     {"as", 0, ARG_TEXT, offsetof(struct start_args, as), "NEW", "another name for the one topic"},
+    {"open-early", 0, ARG_FLAG, offsetof(struct start_args, open_early), NULL,
+     "do not wait for tiered history: read it from the backup, and copy it in the background"},
+    {"verify", 0, ARG_FLAG, offsetof(struct start_args, verify), NULL,
+     "with --open-early: download and verify each segment, instead of a server-side copy"},
     {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
-     "accept an incomplete point, in which some partitions are older or empty"},
+     "accept an incomplete point, in which some partitions are older or empty, and go on past lost segments"},
+    {"skip-damaged", 0, ARG_FLAG, offsetof(struct start_args, skip_damaged), NULL,
+     "end each partition before the first damaged object that it needs; implies --allow-partial"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
      "only list restore points and sizes, and check that the restore would succeed"},
     {"list", 0, ARG_U32, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
@@ -182,6 +185,9 @@ static int check_start(const struct command *command, const struct start_args *a
     }
     if (args->as != NULL && (args->topics.count != 1 || args->as[0] == '\0')) {
         return cli_usage(command, "--as needs a name, and exactly one --topic");
+    }
+    if (args->topics.count > 0 && args->excluded.count > 0) {
+        return cli_usage(command, "use either --topic or --exclude");
     }
     if (args->time != NULL && args->point != 0) {
         return cli_usage(command, "use either --time or --point");
@@ -211,16 +217,22 @@ static int make_request(const struct command *command, const struct start_args *
     for (size_t i = 0; i < args->topics.count; i++) {
         topics[request->n_topics++] = borrow(args->topics.items[i]);
     }
+    for (size_t i = 0; i < args->excluded.count; i++) {
+        topics[request->n_excluded++] = borrow(args->excluded.items[i]);
+    }
     request->action =
         args->dry_run ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START;
-    request->topics = topics;
+    request->topics = request->excluded = topics; /* only one of them has any */
     request->url = borrow(args->from);
     request->endpoint = borrow(args->endpoint);
     request->region = borrow(args->region);
     request->cluster = borrow(args->cluster);
     request->new_name = borrow(args->as);
     request->point = args->point;
-    request->allow_partial = args->allow_partial;
+    request->allow_partial = request->lists_lost = args->allow_partial;
+    request->open_early = args->open_early;
+    request->verifies = args->verify;
+    request->skips_damaged = args->skip_damaged;
     if (args->dry_run) {
         request->list_points = args->list != 0 ? args->list : POINTS_DEFAULT;
     }
@@ -263,9 +275,13 @@ static int run_start(struct cli *cli, const struct command *command, int argc, c
     if (rv == EXIT_OK) {
         rv = cli_open(cli);
     }
+    if (rv == EXIT_OK && (args.open_early || args.skip_damaged || args.excluded.count > 0)) {
+        cli_answered(cli);
+        rv = restore_require_options(cli, "each of --open-early, --skip-damaged and --exclude");
+    }
     if (rv == EXIT_OK) {
         cli_answered(cli);
-        rv = ask(cli, &request, &plan);
+        rv = restore_call(cli, &request, &plan);
     }
     if (rv != EXIT_OK) {
         return rv;
@@ -286,7 +302,7 @@ const struct command command_restore = {
     .name = "restore",
     .summary = "Restore a whole cluster, or some topics, from a backup",
     .examples = "  cairn restore --from file:///mnt/backup --topic orders --as orders-before --dry-run\n"
-                "  cairn restore --from s3://backups/prod --time '2026-12-24 18:00'\n"
+                "  cairn restore --from s3://backups/prod --time '2026-12-24 18:00' --open-early\n"
                 "  cairn restore --from s3://backups/prod --time 2h --topic orders --as orders-before\n",
     .notes = "A whole backup needs a cluster without topics. The nodes read the backup, and never change it. The "
              "restore goes on if this command is interrupted. Its topics stay read-only until `cairn restore finish`.",
@@ -294,14 +310,15 @@ const struct command command_restore = {
     .run = run_start,
 };
 
-/* ---- cairn restore status, finish and cancel ---- */
+/* ---- cairn restore status, resume, finish and cancel ---- */
 
 struct status_args {
     bool wait;
 };
 
 static const struct arg status_table[] = {
-    {"wait", 0, ARG_FLAG, offsetof(struct status_args, wait), NULL, "wait until the restore is ready or has failed"},
+    {"wait", 0, ARG_FLAG, offsetof(struct status_args, wait), NULL,
+     "wait until the restore is ready or has failed; after the finish, until its segments are copied"},
     {0},
 };
 
@@ -325,9 +342,62 @@ const struct command command_restore_status = {
     .name = "restore status",
     .summary = "Show the progress of a restore, and what retention will delete after it",
     .examples = "  cairn restore status\n  cairn restore status --wait\n",
-    .notes = "The exit code is 1 if the restore has failed.",
+    .notes = "The exit code is 1 if the restore has failed, or if --wait after the finish ends at lost segments.",
     .args = status_table,
     .run = run_status,
+};
+
+struct resume_args {
+    bool open_early;
+    bool allow_partial;
+    bool without_origin;
+    bool no_wait;
+};
+
+static const struct arg resume_table[] = {
+    {"open-early", 0, ARG_FLAG, offsetof(struct resume_args, open_early), NULL,
+     "do not wait for tiered history: read it from the backup, and copy it in the background"},
+    {"allow-partial", 0, ARG_FLAG, offsetof(struct resume_args, allow_partial), NULL, "go on past lost segments"},
+    {"without-origin", 0, ARG_FLAG, offsetof(struct resume_args, without_origin), NULL,
+     "stop copying segments from the backup, and list all that are left as lost"},
+    {"no-wait", 0, ARG_FLAG, offsetof(struct resume_args, no_wait), NULL, "return as soon as the restore goes on"},
+    {0},
+};
+
+static int run_resume(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Request request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    struct resume_args args = {0};
+    Response *status;
+    int rv = cli_begin(cli, command, argc, argv, &args, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    request.action = CAIRN__NATIVE__RESTORE_ACTION__RESTORE_RESUME;
+    request.open_early = args.open_early;
+    request.lists_lost = args.allow_partial;
+    request.without_origin = args.without_origin;
+    rv = restore_require_options(cli, command->name);
+    if (rv == EXIT_OK) {
+        rv = restore_call(cli, &request, &status);
+    }
+    if (rv == EXIT_OK) {
+        message_free(status);
+        rv = ask_status(cli, &status);
+    }
+    return rv != EXIT_OK ? rv : show(cli, status, !args.no_wait);
+}
+
+const struct command command_restore_resume = {
+    .name = "restore resume",
+    .summary = "Continue a failed restore, or read its lost segments again",
+    .examples = "  cairn restore resume\n  cairn restore resume --allow-partial\n",
+    .notes =
+        "Finished replicas and copied segments stay. It then waits like `cairn restore status --wait`. "
+        "--without-origin lasts until the next resume, and nothing is given up before `cairn restore accept-loss`.",
+    .args = resume_table,
+    .run = run_resume,
 };
 
 struct end_args {
@@ -343,18 +413,23 @@ static const struct arg cancel_table[] = {
     {0},
 };
 
-/* @before: the status of the job that has ended. */
-static void print_finished(const struct cli *cli, const Response *before)
+/* @before and @after: the status of the job, which goes on if it has segments to copy. */
+static void print_finished(const struct cli *cli, const Response *before, const Response *after)
 {
     if (cli->json) {
-        json_t *document = json_pack("{s:s}", "state", "finished");
+        json_t *document =
+            json_pack("{s:s, s:b}", "state", "finished", "needs_origin", restore_needs_origin(after->job));
         restore_add_notes(document, before);
+        restore_add_losses(document, before);
         json_print(document);
     } else {
         printf("Finished the restore: its topics accept writes. Restart their producers and consumers.\n");
+        restore_print_losses(cli, before);
+        restore_print_origins(after->job);
         restore_print_missing_configs(before);
     }
     restore_print_warnings(before);
+    restore_warn_of_losses(before);
 }
 
 static void print_cancelled(const struct cli *cli, const Response *before, bool settings_removed)
@@ -388,6 +463,7 @@ static int run_end(struct cli *cli, const struct command *command, int argc, cha
     request.action =
         finish ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL;
     request.keep_settings = args.keep_settings;
+    status.losses_max = RESTORE_LOSSES_SHOWN;
     rv = EXIT_OK;
     if (!finish) {
         cli_limit(0);
@@ -395,15 +471,15 @@ static int run_end(struct cli *cli, const struct command *command, int argc, cha
         cli_answered(cli);
     }
     if (rv == EXIT_OK) {
-        rv = ask(cli, &status, &before);
+        rv = restore_call(cli, &status, &before);
     }
     if (rv != EXIT_OK) {
         return rv;
     }
-    rv = ask(cli, &request, &response);
+    rv = restore_call(cli, &request, &response);
     if (rv == EXIT_OK) {
         if (finish) {
-            print_finished(cli, before);
+            print_finished(cli, before, response);
         } else {
             print_cancelled(cli, before, response->settings_removed);
         }

@@ -32,7 +32,7 @@ const struct restore_node *restore_job_node(const struct restore_job *job, uint3
 
 bool restore_job_has_topic(const struct metadata_fsm *m, const struct metadata_topic *t)
 {
-    return m->restore_job != NULL && t->restored_by == m->restore_job->id;
+    return m->restore_job != NULL && t->restored_by == m->restore_job->id && m->restore_job->phase != RESTORE_FILLING;
 }
 
 static int compare_groups(const void *a, const void *b)
@@ -40,12 +40,84 @@ static int compare_groups(const void *a, const void *b)
     return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
 }
 
+/* NULL: the job has not created @group. */
+static const uint64_t *find_group(const struct restore_job *job, uint64_t group)
+{
+    return job->n_groups == 0 ? NULL : bsearch(&group, job->groups, job->n_groups, sizeof group, compare_groups);
+}
+
+static bool was_ready(const struct restore_job *job)
+{
+    return job->phase == RESTORE_READY || job->phase == RESTORE_FILLING;
+}
+
 bool restore_job_imports(const struct metadata_fsm *m, uint64_t group)
 {
     const struct restore_job *job = m->restore_job;
 
-    return job != NULL && job->phase != RESTORE_READY && job->n_groups > 0 &&
-           bsearch(&group, job->groups, job->n_groups, sizeof group, compare_groups) != NULL;
+    return job != NULL && !was_ready(job) && find_group(job, group) != NULL;
+}
+
+bool restore_job_needs_origin(const struct restore_job *job)
+{
+    return job != NULL && job->spec->resumable && job->spec->tiered && job->copy_state != RESTORE_COPY_COMPLETE &&
+           (job->phase == RESTORE_COPYING || was_ready(job));
+}
+
+bool restore_job_lacks_segments(const struct metadata_fsm *m, uint64_t group)
+{
+    return restore_job_imports(m, group) ||
+           (restore_job_needs_origin(m->restore_job) && find_group(m->restore_job, group) != NULL);
+}
+
+bool restore_job_reads(const struct restore_job *job, const struct uuid *cluster)
+{
+    bool copies = restore_job_needs_origin(job) && job->copy_state == RESTORE_COPY_PENDING;
+
+    if (job == NULL || (job->phase >= RESTORE_READY && !copies)) {
+        return false;
+    }
+    bool found = memcmp(job->spec->cluster.data, cluster->bytes, sizeof cluster->bytes) == 0;
+    for (size_t i = 0; i < job->spec->n_inherited && !found; i++) {
+        found = memcmp(job->spec->inherited[i]->cluster.data, cluster->bytes, sizeof cluster->bytes) == 0;
+    }
+    return found;
+}
+
+size_t restore_job_origins(const struct restore_job *job, struct point_origin out[RESTORE_ORIGINS_MAX])
+{
+    Cairn__Bucket__Origin backup = CAIRN__BUCKET__ORIGIN__INIT;
+
+    backup.url = job->spec->url;
+    backup.endpoint = job->spec->endpoint;
+    backup.region = job->spec->region;
+    backup.cluster = job->spec->cluster;
+    for (size_t i = 0; i <= job->spec->n_inherited; i++) {
+        (void)point_origin_decode(i == 0 ? &backup : job->spec->inherited[i - 1], &out[i]); /* see spec_is_valid() */
+    }
+    return 1 + job->spec->n_inherited;
+}
+
+bool restore_job_origin_groups(const struct restore_job *job, uint64_t group, uint64_t out[RESTORE_ORIGINS_MAX])
+{
+    const uint64_t *found = find_group(job, group);
+
+    memset(out, 0, RESTORE_ORIGINS_MAX * sizeof *out);
+    if (found == NULL) {
+        return false;
+    }
+    size_t at = (size_t)(found - job->groups);
+    out[0] = job->source_groups[at];
+    for (size_t i = 0; i < job->spec->n_inherited; i++) {
+        out[1 + i] = job->inherited_groups[at * job->spec->n_inherited + i];
+    }
+    return true;
+}
+
+const char *restore_job_exists_text(const struct restore_job *job)
+{
+    return job->phase == RESTORE_FILLING ? "another restore is still copying its segments: see \"cairn restore status\""
+                                         : "another restore is in progress: finish or cancel it first";
 }
 
 /* ---- memory ---- */
@@ -62,6 +134,8 @@ void restore_job_free(struct metadata_fsm *m)
         free((void *)job->undo);
         free(job->groups);
         free(job->source_groups);
+        free(job->inherited_groups);
+        restore_losses_free(job);
         free(job);
         m->restore_job = NULL;
     }
@@ -69,8 +143,14 @@ void restore_job_free(struct metadata_fsm *m)
 
 static bool spec_is_valid(const Cairn__Native__RestoreSpec *spec)
 {
-    return spec != NULL && spec->cluster.len == sizeof(struct uuid) && spec->salt.len == RESTORE_SALT_SIZE &&
-           spec->point != NULL && spec->point->name != NULL && (spec->new_name[0] == '\0' || spec->n_topics == 1);
+    bool valid = spec != NULL && spec->cluster.len == sizeof(struct uuid) && spec->salt.len == RESTORE_SALT_SIZE &&
+                 spec->point != NULL && spec->point->name != NULL &&
+                 (spec->new_name[0] == '\0' || spec->n_topics == 1) && spec->n_inherited < RESTORE_ORIGINS_MAX;
+
+    for (size_t i = 0; valid && i < spec->n_inherited; i++) {
+        valid = spec->inherited[i]->cluster.len == sizeof(struct uuid);
+    }
+    return valid;
 }
 
 static int add_job(struct metadata_fsm *m, uint64_t id, const Cairn__Native__RestoreSpec *spec)
@@ -93,15 +173,18 @@ static int add_job(struct metadata_fsm *m, uint64_t id, const Cairn__Native__Res
     return 0;
 }
 
-/* The arrays grow in powers of two. */
-static int add_group(struct restore_job *job, uint64_t group, uint64_t source_group)
+/* Adds @group, which is the @at-th one in the other two arrays. The job's arrays grow in powers of two. */
+static int add_group(struct restore_job *job, uint64_t group, const uint64_t *source_groups,
+                     const uint64_t *inherited_groups, size_t at)
 {
+    size_t n_inherited = job->spec->n_inherited;
     size_t n = job->n_groups;
 
     if ((n & (n - 1)) == 0) {
-        uint64_t **arrays[] = {&job->groups, &job->source_groups};
-        for (size_t i = 0; i < 2; i++) {
-            uint64_t *grown = realloc(*arrays[i], (n == 0 ? 1 : 2 * n) * sizeof *grown);
+        uint64_t **arrays[] = {&job->groups, &job->source_groups, &job->inherited_groups};
+        size_t widths[] = {1, 1, n_inherited};
+        for (size_t i = 0; i < 3; i++) {
+            uint64_t *grown = realloc(*arrays[i], (2 * n * widths[i] + RESTORE_ORIGINS_MAX) * sizeof *grown);
             if (grown == NULL) {
                 return ERR_NOMEM;
             }
@@ -109,7 +192,10 @@ static int add_group(struct restore_job *job, uint64_t group, uint64_t source_gr
         }
     }
     job->groups[n] = group;
-    job->source_groups[n] = source_group;
+    job->source_groups[n] = source_groups[at];
+    for (size_t i = 0; i < n_inherited; i++) {
+        job->inherited_groups[n * n_inherited + i] = inherited_groups[at * n_inherited + i];
+    }
     job->n_groups++;
     return 0;
 }
@@ -127,7 +213,10 @@ static bool is_in_phase(const struct metadata_fsm *m, uint64_t id, uint32_t phas
 bool restore_job_accepts(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c,
                          struct metadata_reply *reply)
 {
-    if (c->restored->n_source_groups != c->n_partitions || c->mirrored != NULL) {
+    bool is_of_job = m->restore_job != NULL && m->restore_job->id == c->restored->job;
+
+    if (c->restored->n_source_groups != c->n_partitions || c->mirrored != NULL ||
+        (is_of_job && c->restored->n_inherited_groups != c->n_partitions * m->restore_job->spec->n_inherited)) {
         metadata_refuse(reply, ERR_INVALID, "each restored partition needs its source");
         return false;
     }
@@ -140,7 +229,7 @@ int restore_job_add_topic(struct metadata_fsm *m, struct metadata_topic *t, cons
 
     t->restored_by = from->job;
     for (uint32_t i = 0; i < t->n_partitions && rv == 0; i++) {
-        rv = add_group(m->restore_job, t->partitions[i].group, from->source_groups[i]);
+        rv = add_group(m->restore_job, t->partitions[i].group, from->source_groups, from->inherited_groups, i);
     }
     return rv;
 }
@@ -157,20 +246,82 @@ static void forget_founders(struct metadata_fsm *m, const struct restore_job *jo
     }
 }
 
+static bool is_valid_change(const struct restore_job *job, const Cairn__Native__RestorePhase *c)
+{
+    if (c->from == RESTORE_READY || c->from == RESTORE_FILLING) { /* the progress of the copy */
+        return c->to == c->from && job->spec->resumable && c->copy_state <= RESTORE_COPY_COMPLETE;
+    }
+    return c->from < RESTORE_READY && (c->to == c->from || c->to == c->from + 1 || c->to == RESTORE_FAILED) &&
+           c->copy_state <= RESTORE_COPY_COMPLETE;
+}
+
 static void change_phase(struct metadata_fsm *m, const Cairn__Native__RestorePhase *c, struct metadata_reply *reply)
 {
     struct restore_job *job = m->restore_job;
 
-    if (c->from >= RESTORE_READY || (c->to != c->from && c->to != c->from + 1 && c->to != RESTORE_FAILED)) {
+    if (!is_valid_change(job, c)) {
         metadata_refuse(reply, ERR_INVALID, "a restore cannot go from phase %u to %u", c->from, c->to);
-    } else if (is_in_phase(m, job->id, c->from, reply)) {
-        job->phase = (enum restore_phase)c->to;
-        (void)snprintf(job->problem, sizeof job->problem, "%s", c->problem);
-        job->remote_copied_bytes = MAX(job->remote_copied_bytes, c->remote_copied_bytes);
-        if (job->phase == RESTORE_READY) {
-            forget_founders(m, job);
-        }
+        return;
     }
+    if (!is_in_phase(m, job->id, c->from, reply)) {
+        return;
+    }
+    job->phase = (enum restore_phase)c->to;
+    (void)snprintf(job->problem, sizeof job->problem, "%s", c->problem);
+    job->remote_copied_bytes = MAX(job->remote_copied_bytes, c->remote_copied_bytes);
+    if (job->spec->resumable) {
+        job->failed_in = job->phase == RESTORE_FAILED ? c->from : 0;
+        job->copy_state = MAX(job->copy_state, (enum restore_copy_state)c->copy_state);
+    }
+    if (job->phase == RESTORE_READY && c->from != RESTORE_READY) {
+        forget_founders(m, job);
+    }
+    if (job->phase == RESTORE_FILLING && job->copy_state == RESTORE_COPY_COMPLETE) {
+        restore_job_free(m);
+    }
+}
+
+static void finish(struct metadata_fsm *m, struct metadata_reply *reply)
+{
+    struct restore_job *job = m->restore_job;
+
+    if (!was_ready(job)) {
+        metadata_refuse(reply, ERR_REFUSED, "the restore %s: see \"cairn restore status\"",
+                        job->phase == RESTORE_FAILED ? "has failed" : "is not complete yet");
+    } else if (restore_job_needs_origin(job) && !MUTANT(RESTORE_FORGETS_ORIGIN)) {
+        job->phase = RESTORE_FILLING;
+    } else {
+        restore_job_free(m);
+    }
+}
+
+/* Nodes that are done stay so. Work that is under way goes on, unless it must not wait for the origin any more. */
+static void resume(struct restore_job *job, const Cairn__Native__RestoreResume *c, struct metadata_reply *reply)
+{
+    Cairn__Native__RestoreSpec *spec = job->spec;
+
+    if (!spec->resumable) {
+        metadata_refuse(reply, ERR_REFUSED,
+                        "the restore began before cluster version %d: cancel it, and start it again",
+                        RESTORE_RESUME_VERSION);
+        return;
+    }
+    if (c->open_early && spec->n_inherited == POINT_ORIGINS_MAX) {
+        metadata_refuse(reply, ERR_REFUSED, RESTORE_ORIGINS_TEXT);
+        return;
+    }
+    if (job->phase >= RESTORE_READY || c->without_origin != spec->without_origin) {
+        job->attempt++;
+        job->problem[0] = '\0';
+        job->copy_state = job->copy_state == RESTORE_COPY_COMPLETE ? RESTORE_COPY_COMPLETE : RESTORE_COPY_PENDING;
+    }
+    if (job->phase == RESTORE_FAILED) {
+        job->phase = (enum restore_phase)job->failed_in;
+        job->failed_in = 0;
+    }
+    spec->without_origin = c->without_origin;
+    spec->open_early = spec->open_early || c->open_early;
+    spec->lists_lost = spec->lists_lost || c->lists_lost || c->open_early || c->without_origin;
 }
 
 /* False: there is no room. */
@@ -209,7 +360,7 @@ static int start(struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec,
         return 0;
     }
     if (m->restore_job != NULL) {
-        metadata_refuse(reply, ERR_EXISTS, RESTORE_EXISTS_TEXT);
+        metadata_refuse(reply, ERR_EXISTS, "%s", restore_job_exists_text(m->restore_job));
         return 0;
     }
     return add_job(m, index, spec);
@@ -219,12 +370,23 @@ static int start(struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec,
 static int cancel(struct metadata_fsm *m, const Cairn__Native__ChangeRestore *c, uint64_t index,
                   struct metadata_reply *reply)
 {
+    if (m->restore_job->phase == RESTORE_FILLING) {
+        metadata_refuse(reply, ERR_REFUSED, RESTORE_FILLING_TEXT);
+        return 0;
+    }
     bool removes_settings = m->restore_job->spec->undoable && !c->keep_settings;
     int rv = removes_settings && !MUTANT(RESTORE_CANCEL_KEEPS_SETTINGS) ? restore_undo_all(m, index) : 0;
 
     reply->value = removes_settings;
     restore_job_free(m);
     return rv != 0 ? rv : metadata_purge_restored_topics(m, c->id);
+}
+
+static bool is_result(const Cairn__Native__ChangeRestore *c)
+{
+    return c->change_case == CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_PHASE ||
+           c->change_case == CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_REPORT ||
+           c->change_case == CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_LOSSES;
 }
 
 int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
@@ -237,6 +399,10 @@ int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__
     }
     if (m->restore_job == NULL || m->restore_job->id != c->id) {
         metadata_refuse(reply, ERR_NOT_FOUND, "no restore is in progress");
+        return 0;
+    }
+    if (is_result(c) && c->attempt != m->restore_job->attempt) {
+        metadata_refuse(reply, ERR_BUSY, "the restore was resumed in the meantime");
         return 0;
     }
     switch (c->change_case) {
@@ -254,12 +420,15 @@ int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__
         }
         return restore_undo_merge_subject(m, c->subject, index, reply);
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH:
-        if (m->restore_job->phase == RESTORE_READY) {
-            restore_job_free(m);
-        } else {
-            metadata_refuse(reply, ERR_REFUSED, "the restore %s: see \"cairn restore status\"",
-                            m->restore_job->phase == RESTORE_FAILED ? "has failed" : "is not complete yet");
-        }
+        finish(m, reply);
+        return 0;
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_LOSSES:
+        return restore_losses_report(m->restore_job, c->losses, index, reply);
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_RESUME:
+        resume(m->restore_job, c->resume, reply);
+        return 0;
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_ACCEPT_LOSS:
+        restore_losses_accept(m->restore_job, c->accept_loss, index, reply);
         return 0;
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL:
         return cancel(m, c, index, reply);
@@ -292,6 +461,16 @@ Cairn__Native__RestoreJob *restore_job_encode(const struct restore_job *job, str
     out->job.groups = job->groups;
     out->job.source_groups = job->source_groups;
     out->job.n_groups = out->job.n_source_groups = job->n_groups;
+    out->job.inherited_groups = job->inherited_groups;
+    out->job.n_inherited_groups = job->n_groups * job->spec->n_inherited;
+    out->job.attempt = job->attempt;
+    out->job.failed_in = job->failed_in;
+    out->job.copy_state = job->copy_state;
+    out->job.losses = job->losses;
+    out->job.n_losses = job->n_losses;
+    out->job.has_all_cuts = job->has_all_cuts;
+    out->job.lost_segments = job->lost_segments;
+    out->job.losses_index = job->losses_index;
     return &out->job;
 }
 
@@ -320,7 +499,10 @@ int restore_job_put(const struct metadata_fsm *m, struct snapshot *s, bool *done
 int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *from)
 {
     if (m->restore_job != NULL || from->id == 0 || !spec_is_valid(from->spec) || from->phase < RESTORE_PREPARING ||
-        from->phase > RESTORE_FAILED || from->n_nodes > RESTORE_NODES_MAX || from->n_groups != from->n_source_groups) {
+        from->phase > RESTORE_FILLING || from->n_nodes > RESTORE_NODES_MAX || from->n_groups != from->n_source_groups ||
+        from->n_inherited_groups != from->n_groups * from->spec->n_inherited || from->failed_in > RESTORE_COPYING ||
+        (from->failed_in != 0) != (from->spec->resumable && from->phase == RESTORE_FAILED) ||
+        from->copy_state > RESTORE_COPY_COMPLETE) {
         return ERR_MALFORMED;
     }
     int rv = add_job(m, from->id, from->spec);
@@ -330,14 +512,17 @@ int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *fr
     struct restore_job *job = m->restore_job;
     job->phase = (enum restore_phase)from->phase;
     job->remote_copied_bytes = from->remote_copied_bytes;
+    job->attempt = from->attempt;
+    job->failed_in = from->failed_in;
+    job->copy_state = (enum restore_copy_state)from->copy_state;
     (void)snprintf(job->problem, sizeof job->problem, "%s", from->problem);
     for (size_t i = 0; i < from->n_nodes; i++) {
         (void)take_report(m, job, from->nodes[i]);
     }
     for (size_t i = 0; i < from->n_groups && rv == 0; i++) {
-        rv = add_group(job, from->groups[i], from->source_groups[i]);
+        rv = add_group(job, from->groups[i], from->source_groups, from->inherited_groups, i);
     }
-    return rv;
+    return rv != 0 ? rv : restore_losses_take(job, from);
 }
 
 struct digest_buffer {

@@ -209,6 +209,12 @@ uint32_t metadata_mirroring_digest(const struct topic_mirroring *t, uint32_t crc
 uint32_t metadata_mirrors_digest(const struct metadata_fsm *m, uint32_t crc);
 void metadata_mirrors_free(struct metadata_fsm *m);
 
+/* restore_losses.c. A refusal is written to @reply. Errors: ERR_NOMEM. */
+int restore_losses_report(struct restore_job *job, const Cairn__Native__RestoreLosses *c, uint64_t index,
+                          struct metadata_reply *reply) MUST_USE;
+void restore_losses_accept(struct restore_job *job, uint64_t seen_index, uint64_t index, struct metadata_reply *reply);
+int restore_losses_take(struct restore_job *job, const Cairn__Native__RestoreJob *from) MUST_USE;
+void restore_losses_free(struct restore_job *job);
 /* metadata_restore_job.c. Whether @c, which has @restored, may create its topic. A refusal is written to @reply. */
 bool restore_job_accepts(const struct metadata_fsm *m, const Cairn__Command__CreateTopic *c,
                          struct metadata_reply *reply);

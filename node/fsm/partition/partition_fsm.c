@@ -144,6 +144,8 @@ static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCo
         return 0;
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_STORED:
         return partition_apply_stored(p, c->stored);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_LOST:
+        return partition_apply_lost(p, c->lost);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ONCE:
         return once_apply_command(&p->once, c->once);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE:

@@ -44,6 +44,7 @@ struct entry *partition_command_entry(const Cairn__Command__PartitionCommand *c)
 void partition_move_log_start(struct partition_fsm *p, int64_t offset); /* never back, and not beyond the end */
 /* partition_tier.c. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__PartitionStored *c) MUST_USE;
+int partition_apply_lost(struct partition_fsm *p, const Cairn__Command__TierSegment *message) MUST_USE;
 
 /* The marks as a message, and back. Errors: ERR_MALFORMED. */
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks);

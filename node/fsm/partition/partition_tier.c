@@ -6,6 +6,7 @@
 #include "proto/base/mutant.h"
 
 #define COMMAND_VERSION 5
+#define LOST_COMMAND_VERSION 6
 
 const struct tier_state *partition_fsm_tier(const struct partition_fsm *p)
 {
@@ -92,4 +93,33 @@ int partition_apply_stored(struct partition_fsm *p, const Cairn__Command__Partit
     t->local_start = MAX(t->local_start, local_start);
     transactions_trim(p->transactions, t->local_start);
     return rv;
+}
+
+struct entry *partition_fsm_lost_entry(Cairn__Command__TierSegment *placeholder)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+
+    c.version = LOST_COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_LOST;
+    c.lost = placeholder;
+    return partition_command_entry(&c);
+}
+
+/* Retention may have passed the segment since, or the command is a repetition. */
+int partition_apply_lost(struct partition_fsm *p, const Cairn__Command__TierSegment *message)
+{
+    struct tier_segment placeholder;
+
+    if (!tier_segment_read(message, &placeholder) || !placeholder.lost) {
+        return ERR_MALFORMED;
+    }
+    const struct tier_segment *found = tier_find(&p->tier, placeholder.ref.name.begin);
+    if (found != NULL && !found->lost && found->ref.name.begin == placeholder.ref.name.begin &&
+        found->ref.name.end == placeholder.ref.name.end && tier_placeholder_id(found) == placeholder.ref.name.id) {
+        struct tier_segment *segment = &p->tier.segments[found - p->tier.segments];
+        segment->ref = placeholder.ref;
+        segment->summary.time_max = -1; /* no lookup by time ends here */
+        segment->lost = true;
+    }
+    return 0;
 }

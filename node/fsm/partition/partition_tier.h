@@ -26,5 +26,7 @@ struct tier_usage partition_tier_usage(const struct batch_index *b, const struct
 
 /* Make a PartitionStored command (proto/native/tier.proto). @segment may be NULL. Returns NULL if out of memory. */
 struct entry *partition_fsm_stored_entry(uint64_t epoch, const struct tier_segment *segment, int64_t local_start);
+/* Make the command that replaces a lost segment by its @placeholder. Returns NULL if out of memory. */
+struct entry *partition_fsm_lost_entry(Cairn__Command__TierSegment *placeholder);
 
 #endif

@@ -71,13 +71,17 @@ void tier_trim(struct tier_state *t, int64_t log_start)
 uint32_t tier_digest(const struct tier_state *t, uint32_t crc)
 {
     uint64_t words[2] = {t->epoch, (uint64_t)t->local_start};
+    size_t size = offsetof(struct tier_segment, lost); /* the flag counts only if it is set */
 
-    _Static_assert(sizeof *t->segments == 10 * sizeof(int64_t) + SHA256_SIZE, "a segment has no padding");
+    _Static_assert(offsetof(struct tier_segment, lost) == 10 * sizeof(int64_t) + SHA256_SIZE, "there is no padding");
     if (t->epoch == 0) {
         return crc;
     }
     crc = crc32c(crc, words, sizeof words);
-    return t->n == 0 ? crc : crc32c(crc, t->segments, t->n * sizeof *t->segments);
+    for (size_t i = 0; i < t->n; i++) {
+        crc = crc32c(crc, &t->segments[i], size + t->segments[i].lost);
+    }
+    return crc;
 }
 
 Cairn__Command__TierSegment tier_segment_message(const struct tier_segment *segment)
@@ -96,6 +100,7 @@ Cairn__Command__TierSegment tier_segment_message(const struct tier_segment *segm
     m.last_ms = segment->summary.last_ms;
     m.newest_ms = segment->summary.newest_ms;
     m.time_max = segment->summary.time_max;
+    m.lost = segment->lost;
     return m;
 }
 
@@ -108,6 +113,7 @@ bool tier_segment_read(const Cairn__Command__TierSegment *message, struct tier_s
         .ref = {{message->begin, message->end, message->id}, message->footer_offset, message->footer_size, {0}},
         .summary = {message->bytes, message->appended_ms, message->last_ms, message->newest_ms, message->time_max},
         .bytes_end = message->bytes_end,
+        .lost = message->lost,
     };
     memcpy(out->ref.footer_sha256, message->footer_sha256.data, SHA256_SIZE);
     return segment_ref_is_valid(&out->ref);

@@ -22,6 +22,9 @@ struct tier_segment {
     struct segment_ref ref;
     struct segment_summary summary;
     int64_t bytes_end; /* partition_fsm_bytes() when the high watermark was at its end */
+    /* An operator has accepted that its records are lost (I12). @ref is of a placeholder, which has only empty batches.
+     * The sizes and append times are still those of the records, so retention goes on as before. */
+    bool lost;
 };
 
 /* Zeroed: nothing was ever stored. Pointers to segments are valid until the next apply. */
@@ -44,6 +47,12 @@ bool tier_continues(const struct tier_state *t, const struct tier_segment *segme
 int tier_add(struct tier_state *t, const struct tier_segment *segment) MUST_USE; /* Errors: ERR_NOMEM */
 void tier_trim(struct tier_state *t, int64_t log_start); /* forget the segments that end at or before it */
 uint32_t tier_digest(const struct tier_state *t, uint32_t crc);
+
+/* The id of the placeholder for @segment. It is another one, because objects never change (I11). */
+static inline uint64_t tier_placeholder_id(const struct tier_segment *segment)
+{
+    return segment->ref.name.id == UINT64_MAX ? 1 : segment->ref.name.id + 1;
+}
 
 /* The message points into @segment. */
 Cairn__Command__TierSegment tier_segment_message(const struct tier_segment *segment);

@@ -121,7 +121,7 @@ static void next_partition(struct task *t)
     for (size_t i = 0; l->base != NULL && i < l->base->n_tiers; i++) {
         const struct point_tier *tier = &l->base->tiers[i];
         if (tier->group >= c->group && tier->last_id != 0 &&
-            !restore_job_imports(service_metadata(l->service), tier->group)) {
+            !restore_job_lacks_segments(service_metadata(l->service), tier->group)) {
             c->group = tier->group + 1;
             segment_inventory_take(t, &c->inventory, l->source.bucket, tier->group, INVENTORY_FINDS_MISSING,
                                    inventory_taken);

@@ -211,6 +211,11 @@ void backup_members_clear(struct backup_leader *l);
 /* backup_tiers.c: the draft's rows for segments. Errors: ERR_NOMEM. */
 int backup_tiers_draft(struct backup_leader *l) MUST_USE; /* from the metadata that its other rows follow */
 void backup_tiers_finish(struct backup_leader *l);        /* when these are final */
+/* backup_origins.c: for each of these two. @drafted is the row that @tier was before its uploads. */
+void backup_origins_draft(struct backup_leader *l);
+void backup_origins_follow(struct point *point, const struct point *base, const struct point_tier *drafted,
+                           struct point_tier *tier);
+int64_t backup_origin_needed_until_ms(const struct backup_leader *l); /* 0: no unexpired point borrows */
 
 /* backup_release.c */
 struct backup_release backup_release_next(const struct backup_leader *l); /* for the next PointTaken */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/segment_inventory.h"
 
@@ -298,6 +299,8 @@ static void inventory_taken(struct task *t, struct segment_inventory *inventory,
         search->doubt = "a tiered partition has no leader. --force skips this check";
     } else if (status != 0) {
         search_failed(search->validation, cause_of(&inventory->listing.request));
+    } else if (missing > 0 && restore_job_lacks_segments(service_metadata(t->service), inventory->group)) {
+        search->doubt = "a restore is still copying them. --force skips this check";
     } else if (missing > 0 && p != NULL) {
         search->validation->error = ERR_INVALID_CONFIG;
         snprintf(search->validation->request->text, ERRMSG_SIZE,

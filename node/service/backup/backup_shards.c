@@ -24,6 +24,11 @@ static void shard_responded(struct task *t, void *shard_op)
     }
 }
 
+static bool is_for_partition(Cairn__Backup__Step step)
+{
+    return step == BACKUP_STEP(SEGMENTS) || step == BACKUP_STEP(LOST);
+}
+
 static void pass_to_shard(struct task *t, const BackupRequest *request)
 {
     struct backup_op *op = task_own(t, task_alloc(t, 1, sizeof *op), release_response);
@@ -32,8 +37,8 @@ static void pass_to_shard(struct task *t, const BackupRequest *request)
         return;
     }
     op->ask = request;
-    if (request->step == BACKUP_STEP(SEGMENTS)) {
-        op->op.run = backup_segments_run;
+    if (is_for_partition(request->step)) {
+        op->op.run = request->step == BACKUP_STEP(LOST) ? backup_lost_run : backup_segments_run;
         task_on_shard(t, request->group, &op->op, shard_responded);
     } else {
         op->op.run = backup_op_run;
@@ -45,7 +50,7 @@ void backup_handle_request(struct task *t, void *data)
 {
     BackupRequest *request = data;
     Cairn__Backup__Step step = request->step;
-    bool is_for_shard = (step >= BACKUP_STEP(PREPARE) && step <= BACKUP_STEP(UPLOAD)) || step == BACKUP_STEP(SEGMENTS);
+    bool is_for_shard = (step >= BACKUP_STEP(PREPARE) && step <= BACKUP_STEP(UPLOAD)) || is_for_partition(step);
 
     if (is_for_shard && request->shard < service_shards(t->service)) {
         pass_to_shard(t, request);

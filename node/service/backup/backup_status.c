@@ -139,6 +139,7 @@ static void describe(struct backup_leader *l, struct status *st)
     r->ticket = l->runs_ended + (l->run != NULL) + 1;
     r->last_error = l->error;
     r->too_large = l->too_large;
+    r->origin_needed_until_ms = backup_origin_needed_until_ms(l);
     r->last_error_ms = l->error_ms;
     r->pause_last_ms = l->pause_last_ms;
     r->pause_max_ms = l->pause_max_ms;

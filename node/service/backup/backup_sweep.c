@@ -415,10 +415,7 @@ static void sweep_check(const struct task *t)
 /* Copying years of segments may take longer than backup.delete.delay.ms, so a restore from this backup stops it. */
 bool backup_is_being_restored(const struct backup_leader *l)
 {
-    const struct restore_job *job = metadata_fsm_restore_job(service_metadata(l->service));
-
-    return job != NULL && job->phase < RESTORE_READY &&
-           memcmp(job->spec->cluster.data, backup_cluster(l)->bytes, sizeof(struct uuid)) == 0;
+    return restore_job_reads(metadata_fsm_restore_job(service_metadata(l->service)), backup_cluster(l));
 }
 
 bool backup_sweep_is_due(const struct backup_leader *l)

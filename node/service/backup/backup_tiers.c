@@ -56,6 +56,7 @@ int backup_tiers_draft(struct backup_leader *l)
             take_reports(l, i);
         }
     }
+    backup_origins_draft(l);
     return 0;
 }
 
@@ -71,8 +72,10 @@ void backup_tiers_finish(struct backup_leader *l)
         const struct point_tier *old = base == NULL ? NULL : point_tier(base, reported.group);
         const struct point_row *row = point_row(point, reported.group);
         if (old != NULL || reported.epoch != 0 || row == NULL) {
-            point->tiers[n++] = segments_row_follow(point->self.name.point, old != NULL ? old : &none,
-                                                    reported.changed == 0 ? &reported : NULL, row);
+            point->tiers[n] = segments_row_follow(point->self.name.point, old != NULL ? old : &none,
+                                                  reported.changed == 0 ? &reported : NULL, row);
+            backup_origins_follow(point, base, &reported, &point->tiers[n]);
+            n++;
         }
     }
     point->n_tiers = n;

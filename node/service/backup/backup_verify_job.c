@@ -106,7 +106,7 @@ static bool object_is_needed(const struct backup_leader *l, const struct object_
 /* Its segments may not have been copied to this cluster's folder yet. */
 static bool is_pending(const struct service *s, uint64_t group)
 {
-    return restore_job_imports(service_metadata(s), group);
+    return restore_job_lacks_segments(service_metadata(s), group);
 }
 
 /* ---- when a round begins ---- */

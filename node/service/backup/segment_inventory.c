@@ -179,10 +179,15 @@ static int compare_names(const void *key, const void *item)
     return a->end != b->end ? compare_numbers((uint64_t)a->end, (uint64_t)b->end) : compare_numbers(a->id, b->id);
 }
 
+const struct inventory_object *segment_inventory_object(const struct segment_inventory *v,
+                                                        const struct segment_name *name)
+{
+    return v->n_objects == 0 ? NULL : bsearch(name, v->objects, v->n_objects, sizeof *v->objects, compare_names);
+}
+
 bool segment_inventory_has_object(const struct segment_inventory *v, const struct segment_ref *ref)
 {
-    const struct inventory_object *object =
-        v->n_objects == 0 ? NULL : bsearch(&ref->name, v->objects, v->n_objects, sizeof *v->objects, compare_names);
+    const struct inventory_object *object = segment_inventory_object(v, &ref->name);
 
     return object != NULL && object->size == segment_size(ref);
 }

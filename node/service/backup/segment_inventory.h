@@ -49,6 +49,9 @@ void segment_inventory_free(struct segment_inventory *inventory); /* when the ta
 
 /* Whether the bucket has the segment, with the right size. */
 bool segment_inventory_has_object(const struct segment_inventory *inventory, const struct segment_ref *ref);
+/* The object with this name, whatever its size. NULL: there is none. */
+const struct inventory_object *segment_inventory_object(const struct segment_inventory *inventory,
+                                                        const struct segment_name *name);
 /* The segment of the list that ends at @end. NULL: there is none. */
 const struct segment_name *segment_inventory_ending_at(const struct segment_inventory *inventory, int64_t end);
 

@@ -17,6 +17,8 @@ void service_backup(struct service *s, const struct service_context *ctx, struct
 /* The status, without asking another node. Free it with free(), in this turn. NULL: this node does not lead the
  * metadata, backups are off, or there is no memory. */
 Cairn__Native__BackupResponse *service_backup_status(struct service *s);
+/* Whether this node has begun a restore point, and has not yet made its rows from the metadata. */
+bool service_backup_is_drafting(const struct service *s);
 
 /* Check the bucket that the cluster would have after @changes of its configs: each node writes a test object, and reads
  * those of all others. @done runs once, perhaps inside the call, and at once if no change concerns the bucket.

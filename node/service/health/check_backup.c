@@ -1,6 +1,7 @@
 /* Backups that fail or fall behind, as the metadata's leader knows them, and restores that wait for an operator. */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
@@ -93,14 +94,35 @@ void check_backup(struct check *c)
     free(status);
 }
 
+static void check_origin(struct check *c, const struct restore_job *job)
+{
+    const Cairn__Native__RestoreSpec *spec = job->spec;
+    uint64_t left_bytes = spec->remote_bytes - MIN(job->remote_copied_bytes, spec->remote_bytes);
+
+    if (job->lost_segments > 0) {
+        check_add(c, CHECK_WARNING, "restore_segments_lost", "cairn restore lost",
+                  "Segments of restored topics are missing or corrupt (%" PRIu64 "), and consumers wait at them",
+                  job->lost_segments);
+    }
+    if (job->copy_state == RESTORE_COPY_PENDING && job->phase != RESTORE_COPYING) {
+        check_add(c, job->problem[0] != '\0' ? CHECK_WARNING : CHECK_NOTE, "restore_needs_origin",
+                  "cairn restore status", "Restored topics have %" PRIu64 " bytes that are only in %.200s%s%.300s",
+                  left_bytes, spec->url, job->problem[0] != '\0' ? ", and copying them fails: " : "", job->problem);
+    }
+}
+
 void check_restore(struct check *c)
 {
     const struct restore_job *job = metadata_fsm_restore_job(service_metadata(c->service));
 
+    if (restore_job_needs_origin(job)) {
+        check_origin(c, job);
+    }
     if (job != NULL && job->phase == RESTORE_FAILED) {
-        check_add(c, CHECK_WARNING, "restore_failed", "cairn restore cancel", "A restore has failed: %.400s",
-                  job->problem);
-    } else if (job != NULL) {
+        check_add(c, CHECK_WARNING, "restore_failed",
+                  job->spec->resumable ? "cairn restore resume, or cairn restore cancel" : "cairn restore cancel",
+                  "A restore has failed: %.400s", job->problem);
+    } else if (job != NULL && job->phase != RESTORE_FILLING) {
         check_add(c, CHECK_NOTE, "restore_unfinished",
                   job->phase == RESTORE_READY ? "cairn restore finish" : "cairn restore status",
                   job->phase == RESTORE_READY ? "Restored topics are read-only until the restore is finished"

@@ -1,10 +1,12 @@
 /* Looks for the reasons for which a restore would fail after it has started: too little space or memory, a schema that
  * conflicts with one of this cluster, or a missing object. Corrupt blocks are only found by reading them all. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/schema/registry.h"
 #include "node/service/restore/restore_internal.h"
+#include "raft/bucket/read/segment_verify.h"
 
 /* NULL: there are no more. Begin with @previous NULL. */
 static const struct metadata_topic *next_topic(const struct restore_forecast *f, const struct metadata_topic *previous)
@@ -74,11 +76,19 @@ static void want_topic(struct point_reader *reader, const struct point *point, c
     }
 }
 
+static int allow_cut(void *data, void *group, uint64_t index, const struct object_name *object)
+{
+    return 0;
+}
+
 static int choose_groups(void *data, struct point_reader *reader, const struct point *point)
 {
     const struct restore_forecast *f = data;
 
     point_reader_skip_blocks(reader);
+    if (f->spec->skips_damaged) {
+        point_reader_skip_damage(reader, allow_cut);
+    }
     want_topic(reader, point, metadata_fsm_coordinators(f->saved->metadata));
     for (const struct metadata_topic *t = next_topic(f, NULL); t != NULL; t = next_topic(f, t)) {
         want_topic(reader, point, t);
@@ -86,15 +96,86 @@ static int choose_groups(void *data, struct point_reader *reader, const struct p
     return 0;
 }
 
+static void end_forecast(struct restore_forecast *f, int status, const char *errmsg)
+{
+    struct task *t = f->op.task;
+
+    if (status != 0) {
+        f->error = status;
+        (void)snprintf(f->text, sizeof f->text, "%s", errmsg);
+    }
+    if (task_op_end(&f->op)) {
+        f->done(t, f);
+    }
+}
+
+struct forecast_segments {
+    struct segment_verify verify;
+    struct restore_forecast *forecast;
+};
+
+static void segment_missing(struct segment_verify *v, const char *text)
+{
+    struct restore_forecast *f = container_of(v, struct forecast_segments, verify)->forecast;
+
+    if (f->text[0] == '\0') {
+        f->error = f->spec->lists_lost ? 0 : ERR_NOT_FOUND;
+        (void)snprintf(f->text, sizeof f->text, "%s%s", text,
+                       f->error != 0 && f->spec->resumable ? ". --allow-partial restores the other records" : "");
+    }
+}
+
+static void segments_listed(struct segment_verify *v, int status, const char *errmsg)
+{
+    end_forecast(container_of(v, struct forecast_segments, verify)->forecast, status, errmsg);
+}
+
+/* Segments that the point borrows may be in other folders, which only "cairnd bucket verify" looks at. */
+static int want_segments(struct segment_verify *v, const struct point *point, const struct metadata_topic *t)
+{
+    int rv = 0;
+
+    for (uint32_t i = 0; i < t->n_partitions && rv == 0; i++) {
+        const struct point_tier *tier = point_tier(point, t->partitions[i].group);
+        const struct point_row *row = point_row(point, t->partitions[i].group);
+        if (tier != NULL && tier->last_id != 0 && !point_tier_borrows(tier) && row != NULL && row->index > 0) {
+            rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end});
+        }
+    }
+    return rv;
+}
+
+static int list_segments(struct restore_forecast *f)
+{
+    int rv = 0;
+
+    f->segments = calloc(1, sizeof *f->segments);
+    if (f->segments == NULL) {
+        return ERR_NOMEM;
+    }
+    f->segments->forecast = f;
+    f->segments->verify.damage = segment_missing;
+    f->segments->verify.done = segments_listed;
+    for (const struct metadata_topic *t = next_topic(f, NULL); t != NULL && rv == 0; t = next_topic(f, t)) {
+        rv = want_segments(&f->segments->verify, f->saved->point, t);
+    }
+    if (rv == 0) {
+        segment_verify_start(&f->segments->verify, f->source);
+    }
+    return rv;
+}
+
 static void footers_read(void *data, int status, const char *errmsg)
 {
     struct restore_forecast *f = data;
-    struct task *t = f->op.task;
 
-    f->error = status;
-    (void)snprintf(f->text, sizeof f->text, "%s", status != 0 ? errmsg : "");
-    if (task_op_end(&f->op)) {
-        f->done(t, f);
+    if (status != 0) {
+        end_forecast(f, status, errmsg);
+        return;
+    }
+    (void)snprintf(f->text, sizeof f->text, "%s", point_reader_damage(f->reader));
+    if (list_segments(f) != 0) {
+        end_forecast(f, ERR_NOMEM, err_text(ERR_NOMEM));
     }
 }
 
@@ -150,4 +231,9 @@ void restore_forecast_close(struct restore_forecast *f)
 {
     point_reader_close(f->reader);
     f->reader = NULL;
+    if (f->segments != NULL) {
+        segment_verify_close(&f->segments->verify);
+        free(f->segments);
+        f->segments = NULL;
+    }
 }

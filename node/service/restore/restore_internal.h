@@ -32,12 +32,23 @@ static inline Cairn__Command__MetadataCommand restore_command(Cairn__Native__Cha
     return command;
 }
 
+/* Proposes a result of the present attempt's work. */
+static inline void restore_propose(struct task *t, Cairn__Native__ChangeRestore *change, task_reply_cb *cb)
+{
+    Cairn__Command__MetadataCommand command = restore_command(change);
+
+    change->id = restore_job_of(t->service)->id;
+    change->attempt = restore_job_of(t->service)->attempt;
+    task_propose(t, &command, RESTORE_PROPOSAL_TIMEOUT_MS, cb);
+}
+
 /* ---- restore_work.c: the instance of a phase's job ---- */
 
 struct restore_work {
-    uint64_t job; /* the restore's id */
+    uint64_t attempt; /* restore_attempt() */
     enum restore_work_state { RESTORE_RUNNING, RESTORE_DONE, RESTORE_GAVE_UP } state;
     uint64_t bytes;
+    bool has_only_lost; /* of the segments: it is running, but only repeats those that cannot be read */
     char problem[RESTORE_TEXT_SIZE];
     struct source source; /* its reads wait while the bucket is down */
     struct object_ref point;
@@ -51,8 +62,12 @@ void restore_work_tick(struct job *job);
     .instance = {sizeof(struct restore_work), restore_work_init, restore_work_stop, .free = restore_work_free,         \
                  .check = restore_work_check}
 
-/* A generation: the restore's id while it is in @phase, otherwise 0. So a step always finds the restore. */
+uint64_t restore_attempt(const struct restore_job *job); /* differs for each restore, and each time it is resumed */
+/* A generation: restore_attempt() while the restore is in @phase, otherwise 0. So a step always finds the restore. */
 uint64_t restore_in_phase(const struct service *s, enum restore_phase phase);
+uint64_t restore_in_background(const struct service *s); /* likewise, while it copies segments after it was ready */
+/* Only a step is sure to find its restore. A callback may run after that has ended or was resumed. */
+bool restore_work_is_current(const struct task *t);
 task_hook restore_open_backup; /* a step */
 /* These two end the round, and the first call counts. A failure ends the whole restore. */
 task_hook restore_work_done;
@@ -70,10 +85,14 @@ typedef void restore_saved_cb(struct task *t, int status, const char *errmsg);
 struct restore_saved {
     const struct metadata_fsm *metadata; /* these two are valid from @done on */
     const struct point *point;
+    /* With RestoreSpec.skips_damaged: for the metadata and each coordinator, the object that has cut it short. */
+    struct object_name damaged[1 + METADATA_COORDINATORS_MAX];
+    int64_t times_ms[1 + METADATA_COORDINATORS_MAX]; /* of their last entries */
 
     /* private */
     struct task_op op;
     restore_saved_cb *done;
+    bool skips_damaged;
     bool with_coordinators;
     struct point_reader *reader;
     struct block_replay replays[1 + METADATA_COORDINATORS_MAX];
@@ -81,7 +100,7 @@ struct restore_saved {
 
 /* An operation of @t. The offsets of the point's decided transactions count as committed. */
 void restore_saved_read(struct task *t, struct restore_saved *saved, struct source *source,
-                        const struct object_ref *point, bool with_coordinators, restore_saved_cb *done);
+                        const Cairn__Native__RestoreSpec *spec, bool with_coordinators, restore_saved_cb *done);
 void restore_saved_close(struct restore_saved *saved);
 const struct consumer_groups *restore_saved_coordinator(const struct restore_saved *saved, uint32_t i); /* NULL: none */
 bool restore_saved_has(const struct restore_saved *saved, const struct metadata_topic *t); /* it was backed up */
@@ -115,13 +134,14 @@ struct restore_forecast {
     Cairn__Native__RestoreSpec *spec; /* gets the nodes' space */
     struct source *source;            /* NULL: do not look for missing objects */
     void (*done)(struct task *t, struct restore_forecast *forecast);
-    int error; /* 0: no failure is foreseen */
-    char text[RESTORE_TEXT_SIZE];
+    int error;                    /* 0: no failure is foreseen */
+    char text[RESTORE_TEXT_SIZE]; /* without an error: a damaged object that would be skipped, or empty */
 
     /* private */
     struct space_reports reports;
     struct task_op op;
     struct point_reader *reader;
+    struct forecast_segments *segments;
 };
 void restore_forecast_run(struct task *t, struct restore_forecast *forecast);
 void restore_forecast_close(struct restore_forecast *forecast);
@@ -129,7 +149,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 /* ---- restore_omitted.c: what a restore does not bring ---- */
 
 #define RESTORE_CONFIGS_MAX 1000
-#define RESTORE_WARNINGS_MAX 4
+#define RESTORE_WARNINGS_MAX 8
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
 bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
@@ -146,6 +166,16 @@ void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreS
 __attribute__((format(printf, 3, 4))) void
 restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *response, const char *format, ...);
 
+/* ---- restore_load.c ---- */
+
+/* The batches of @row before this offset were deleted, or are in segments. */
+int64_t restore_skip_before(const struct point *point, const struct point_row *row);
+
+/* ---- restore_cuts.c: how far the damaged objects of a backup let each partition be restored ---- */
+
+/* An operation of the round of "restore_prepare". Unless it fails the restore, the job then has all its cuts. */
+void restore_find_cuts(struct task *t, const struct restore_saved *saved);
+
 /* ---- restore_leaders.c ---- */
 
 /* The state of a round of "restore_progress". */
@@ -159,7 +189,7 @@ task_hook restore_ask_leaders; /* a step */
 /* ---- restore_preview.c: reads the backup for PLAN and START ---- */
 
 /* Begins the preview for @request, unless it exists. Errors, with @text (ERRMSG_SIZE): ERR_INVALID, ERR_BUSY,
- * ERR_NOMEM, ERR_SHUTDOWN. */
+ * ERR_VERSION, ERR_NOMEM, ERR_SHUTDOWN. */
 int restore_preview_request(struct service *s, const Cairn__Native__RestoreRequest *request, char *text) MUST_USE;
 /* Valid until the preview ends. NULL: there is no such preview, or it is still reading. */
 Cairn__Native__RestoreResponse *restore_preview_result(struct service *s, uint64_t request_id);

@@ -123,10 +123,46 @@ static void choose_replicas(struct task *t)
 
 /* ---- writing the blocks ---- */
 
+int64_t restore_skip_before(const struct point *point, const struct point_row *row)
+{
+    const struct point_tier *tier = point_tier(point, row->group);
+    int64_t log_start = MUTANT(RESTORE_WRITES_DELETED_RECORDS) ? 0 : row->log_start;
+
+    return MAX(log_start, tier != NULL ? tier->restore_from : 0);
+}
+
+/* The leader has found no damage before the job's cuts, so this is new. */
+static int refuse_cut(void *task, void *group, uint64_t index, const struct object_name *object)
+{
+    return ERR_CORRUPT;
+}
+
+static void choose_group(struct point_reader *reader, const struct point *point, const struct restore_job *job,
+                         struct partition_import *import)
+{
+    const Cairn__Native__RestoreLoss *cut = restore_job_cut(job, import->source_group);
+    const struct point_row *row = point_row(point, import->source_group);
+
+    if (row == NULL || (cut != NULL && cut->index == 0)) {
+        return;
+    }
+    import->skip_before = restore_skip_before(point, row);
+    point_reader_want(reader, row, import);
+    if (cut != NULL) {
+        import->skip_before = cut->skip_before;
+        import->log_start = row->log_start;
+        point_reader_end_at(reader, row, cut->index);
+    }
+}
+
 static int choose_groups(void *task, struct point_reader *reader, const struct point *point)
 {
+    const struct restore_job *job = restore_job_of(((struct task *)task)->service);
     struct load *load = ((struct task *)task)->state;
 
+    if (!restore_work_is_current(task)) {
+        return ERR_SHUTDOWN;
+    }
     load->shared.commits = task_alloc(task, point->n_commits + 1, sizeof *point->commits);
     if (load->shared.commits == NULL) {
         return ERR_NOMEM;
@@ -135,14 +171,10 @@ static int choose_groups(void *task, struct point_reader *reader, const struct p
         load->shared.commits[load->shared.n_commits++] = point->commits[i];
     }
     for (size_t i = 0; i < load->n_replicas; i++) {
-        struct partition_import *import = &load->replicas[i].import;
-        const struct point_row *row = point_row(point, import->source_group);
-        const struct point_tier *tier = point_tier(point, import->source_group);
-        if (row != NULL) {
-            int64_t log_start = MUTANT(RESTORE_WRITES_DELETED_RECORDS) ? 0 : row->log_start;
-            import->skip_before = MAX(log_start, tier != NULL ? tier->restore_from : 0);
-            point_reader_want(reader, row, import);
-        }
+        choose_group(reader, point, job, &load->replicas[i].import);
+    }
+    if (job->spec->skips_damaged) {
+        point_reader_skip_damage(reader, refuse_cut);
     }
     return 0;
 }

@@ -77,6 +77,16 @@ static const struct saved_group *next_group(const struct restore_saved *saved, s
     return NULL;
 }
 
+/* The offsets after a cut are used again, and a group must not skip their new records. */
+static int64_t clamp_offset(const struct restore_job *job, const struct metadata_topic *t,
+                            const struct consumer_offset *o)
+{
+    bool exists = o->partition >= 0 && (uint32_t)o->partition < t->n_partitions;
+    const Cairn__Native__RestoreLoss *cut = exists ? restore_job_cut(job, t->partitions[o->partition].group) : NULL;
+
+    return cut != NULL && cut->begin < o->offset ? cut->begin : o->offset;
+}
+
 static size_t collect_offsets(const struct restore_step *step, const struct saved_group *g, struct imported_offset *out)
 {
     size_t n = 0;
@@ -86,7 +96,7 @@ static size_t collect_offsets(const struct restore_step *step, const struct save
         const struct metadata_topic *t = metadata_fsm_topic(step->saved->metadata, &o->topic);
         if (t != NULL && restore_selects(step->saved, step->job->spec, t)) {
             out[n++] = (struct imported_offset){restore_topic_id(step->job->spec, &t->id), o->partition,
-                                                o->metadata->size, o->metadata->data, o->offset};
+                                                o->metadata->size, o->metadata->data, clamp_offset(step->job, t, o)};
         }
     }
     return n;
@@ -188,7 +198,17 @@ static void replay_metadata(struct task *t)
 {
     struct restore_work *w = job_state(t);
 
-    restore_saved_read(t, &((struct prepare *)t->state)->saved, &w->source, &w->point, true, metadata_replayed);
+    restore_saved_read(t, &((struct prepare *)t->state)->saved, &w->source, restore_job_of(t->service)->spec, true,
+                       metadata_replayed);
+}
+
+static void find_cuts(struct task *t)
+{
+    const struct restore_job *job = restore_job_of(t->service);
+
+    if (job->spec->skips_damaged && !job->has_all_cuts) {
+        restore_find_cuts(t, &((struct prepare *)t->state)->saved);
+    }
 }
 
 static void prepare_stop(struct task *t)
@@ -219,6 +239,7 @@ const struct job_kind restore_prepare_job = {
     .generation = prepare_generation,
     .steps = (const struct job_step[]){{"open the backup", restore_open_backup},
                                        {"replay the saved metadata", replay_metadata},
+                                       {"look for damaged objects", find_cuts},
                                        {"store schemas", store_schemas},
                                        {"store users, ACLs and quotas", store_access},
                                        {"store group offsets", store_offsets},

@@ -39,6 +39,9 @@ struct restore_preview {
     Cairn__Native__RestoreJob job;
     Cairn__Native__RestoreSpec spec;
     struct object_ref_message point;
+    Cairn__Bucket__Origin inherited[POINT_ORIGINS_MAX];
+    Cairn__Bucket__Origin *inherited_list[POINT_ORIGINS_MAX];
+    bool borrows; /* a restored partition has segments in these */
     struct restore_notes notes;
     uint64_t salt[2];
     const char *tiered; /* the first topic that needs a bucket; NULL: none does */
@@ -124,6 +127,7 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
         uint64_t bytes = note_group(p, t->name, i, t->partitions[i].group);
         topic->bytes += space_of_partition(p->saved.point, &t->partitions[i]);
         topic->remote_bytes += tier != NULL && bytes > 0 ? tier->remote_bytes : 0;
+        p->borrows = p->borrows || point_tier_borrows(tier);
     }
     if (p->tiered == NULL && (t->rules.tier.enabled || topic->remote_bytes > 0)) {
         p->tiered = t->name;
@@ -153,6 +157,23 @@ static void note_contents(struct restore_preview *p)
     }
     (void)note_group(p, "__cluster_metadata", 0, METADATA_GROUP);
     p->spec.partial = p->n_gaps > 0;
+    p->spec.inherited = p->inherited_list;
+    for (size_t i = 0; p->borrows && i < p->saved.point->n_origins; i++) {
+        p->inherited[i] = point_origin_encode(&p->saved.point->origins[i]);
+        p->spec.inherited[p->spec.n_inherited++] = &p->inherited[i];
+    }
+}
+
+/* By the configs that the source had at the point. This cluster pauses the deletion in its own backup. */
+static void note_expiry(struct restore_preview *p)
+{
+    const struct metadata_fsm *saved = p->saved.metadata;
+
+    if (p->spec.resumable && !uuid_equal(&p->source.cluster, cluster_uuid(p->task->service->cluster))) {
+        p->spec.kept_until_ms = p->saved.point->time_ms +
+                                cluster_config_number(saved, CLUSTER_CONFIG_BACKUP_RETENTION_MS) +
+                                cluster_config_number(saved, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS);
+    }
 }
 
 static void note_points(struct restore_preview *p)
@@ -176,7 +197,10 @@ static void check_cluster(struct restore_preview *p)
     char text[ERRMSG_SIZE];
 
     if (metadata_fsm_restore_job(m) != NULL) {
-        refuse(p, ERR_EXISTS, RESTORE_EXISTS_TEXT);
+        refuse(p, ERR_EXISTS, "%s", restore_job_exists_text(metadata_fsm_restore_job(m)));
+    }
+    if (p->spec.open_early && p->spec.n_inherited == POINT_ORIGINS_MAX) {
+        refuse(p, ERR_REFUSED, RESTORE_ORIGINS_TEXT);
     }
     if (metadata_fsm_require(m, MAX(RESTORE_VERSION, p->saved.point->cluster_version), "restores of this backup",
                              text) != 0) {
@@ -221,7 +245,7 @@ static void check_gaps(struct restore_preview *p)
     char earlier[POINT_TIME_SIZE + 96] = "";
     char time[POINT_TIME_SIZE];
 
-    if (p->n_gaps == 0 || p->request->allow_partial) {
+    if (p->n_gaps == 0 || p->request->allow_partial || p->request->skips_damaged) {
         return;
     }
     if (expiry->complete.name.kind != OBJECT_NONE) {
@@ -251,7 +275,30 @@ static bool has_named_topics(struct restore_preview *p)
             return false;
         }
     }
+    for (size_t i = 0; i < p->spec.n_excluded; i++) {
+        if (metadata_fsm_topic_named(p->saved.metadata, p->spec.excluded[i]) == NULL) {
+            refuse(p, ERR_NOT_FOUND, "topic \"%.249s\" cannot be excluded, because it did not exist at %s",
+                   p->spec.excluded[i], point_time_format(p->saved.point->time_ms, time));
+            p->done = true;
+            return false;
+        }
+    }
     return true;
+}
+
+static void warn_about_damage(struct restore_preview *p, const struct restore_forecast *forecast)
+{
+    char time[POINT_TIME_SIZE];
+
+    if (forecast->error == 0 && forecast->text[0] != '\0') {
+        restore_warn(&p->notes, &p->response, "the backup is damaged, so records will be lost: %s", forecast->text);
+    }
+    if (p->saved.damaged[0].kind != OBJECT_NONE) {
+        restore_warn(&p->notes, &p->response,
+                     "the backup of the metadata is damaged, so topics, configs, schemas, users and ACLs come back as "
+                     "they were at %s",
+                     point_time_format(p->saved.times_ms[0], time));
+    }
 }
 
 /* ---- reading ---- */
@@ -270,9 +317,11 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     p->spec.undoable = metadata_fsm_version(service_metadata(t->service)) >= RESTORE_UNDO_VERSION;
     note_contents(p);
     note_points(p);
+    note_expiry(p);
     restore_note_omitted(t->service, &p->spec, &p->notes, &p->response);
     check_cluster(p);
     check_gaps(p);
+    warn_about_damage(p, forecast);
     if (forecast->error != 0 && is_dry_run(p)) {
         refuse(p, forecast->error == ERR_FORBIDDEN ? ERR_REFUSED : forecast->error, "%s", forecast->text);
     } else if (forecast->error != 0 && p->response.error == 0) {
@@ -309,7 +358,31 @@ static void point_found(struct point_search *search, int status)
     }
     p->spec.cluster = (ProtobufCBinaryData){sizeof p->source.cluster.bytes, p->source.cluster.bytes};
     p->spec.point = object_ref_encode(&search->found, &p->point);
-    restore_saved_read(p->task, &p->saved, &p->source, &search->found, false, metadata_replayed);
+    restore_saved_read(p->task, &p->saved, &p->source, &p->spec, false, metadata_replayed);
+}
+
+/* The restore may outlast a change of the cluster's endpoint or region, so it keeps those that it begins with. */
+static bool init_options(struct restore_preview *p)
+{
+    const Cairn__Native__RestoreRequest *request = p->request;
+    Cairn__Backup__Location location = backup_location(p->task->service);
+
+    if (metadata_fsm_version(service_metadata(p->task->service)) < RESTORE_RESUME_VERSION) {
+        return true;
+    }
+    if (!backup_location_keep(p->task, &location)) {
+        return false;
+    }
+    p->spec.resumable = true;
+    p->spec.endpoint = request->endpoint[0] != '\0' ? request->endpoint : location.endpoint;
+    p->spec.region = request->region[0] != '\0' ? request->region : location.region;
+    p->spec.open_early = request->open_early;
+    p->spec.lists_lost = request->lists_lost || request->open_early || request->skips_damaged;
+    p->spec.verifies = request->verifies;
+    p->spec.skips_damaged = request->skips_damaged;
+    p->spec.excluded = request->excluded;
+    p->spec.n_excluded = request->n_excluded;
+    return true;
 }
 
 static void init_plan(struct restore_preview *p)
@@ -333,14 +406,21 @@ static void init_plan(struct restore_preview *p)
     p->spec.salt = (ProtobufCBinaryData){sizeof p->salt, (uint8_t *)p->salt};
 }
 
-static int check_request(const Cairn__Native__RestoreRequest *m, char *text)
+static int check_request(const struct service *s, const Cairn__Native__RestoreRequest *m, char *text)
 {
     const char *problem = NULL;
 
+    if ((m->open_early || m->skips_damaged || m->n_excluded > 0) &&
+        metadata_fsm_require(service_metadata(s), RESTORE_RESUME_VERSION, "--open-early, --skip-damaged and --exclude",
+                             text) != 0) {
+        return ERR_VERSION;
+    }
     if (m->request_id == 0) {
         problem = "the request has no id";
-    } else if (m->n_topics > RESTORE_TOPICS_MAX) {
+    } else if (m->n_topics + m->n_excluded > RESTORE_TOPICS_MAX) {
         problem = "a restore can name at most 1,000 topics";
+    } else if (m->n_topics > 0 && m->n_excluded > 0) {
+        problem = "a restore can either choose topics or exclude some";
     } else if (m->new_name[0] != '\0' && m->n_topics != 1) {
         problem = "a new name needs exactly one topic";
     } else if (m->time_ms < 0 || (m->time_ms != 0 && m->point != 0)) {
@@ -449,7 +529,7 @@ static int begin_preview(struct service *s, const Cairn__Native__RestoreRequest 
         list_push_back(&s->restore->previews, &p->link);
         task_sleep(t, KEPT_MS, expire, NULL);
         init_plan(p);
-        rv = search_point(p, text);
+        rv = init_options(p) ? search_point(p, text) : ERR_NOMEM;
     }
     if (rv != 0) {
         task_cancel(t);
@@ -486,7 +566,7 @@ int restore_preview_request(struct service *s, const Cairn__Native__RestoreReque
         (void)snprintf(text, ERRMSG_SIZE, "this node is examining %d other restores: try again", PREVIEWS_MAX);
         return ERR_BUSY;
     }
-    int rv = check_request(request, text);
+    int rv = check_request(s, request, text);
     return rv != 0 ? rv : begin_preview(s, request, text);
 }
 

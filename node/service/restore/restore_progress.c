@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/service/backup/service_backup.h"
 #include "node/service/restore/restore_internal.h"
 
 #define REPORT_INTERVAL_MS 2000u /* each report is an entry of the metadata */
@@ -21,7 +22,7 @@ static const struct restore_work *work_of(const struct service *s, const struct 
     const struct job *job = job_find(s, kind, 0);
     const struct restore_work *w = job != NULL ? job->instance->state : &not_begun;
 
-    return w->job == restore_job_of(s)->id ? w : &not_begun;
+    return w->attempt == restore_attempt(restore_job_of(s)) ? w : &not_begun;
 }
 
 static void change_committed(struct task *t, int error, const struct metadata_reply *reply)
@@ -34,40 +35,42 @@ static void change_committed(struct task *t, int error, const struct metadata_re
     }
 }
 
-static void propose_change(struct task *t, Cairn__Native__ChangeRestore *change)
+static enum restore_copy_state copy_state_of(const struct restore_job *job, const struct restore_work *segments)
 {
-    Cairn__Command__MetadataCommand command = restore_command(change);
-
-    change->id = restore_job_of(t->service)->id;
-    task_propose(t, &command, RESTORE_PROPOSAL_TIMEOUT_MS, change_committed);
+    if (!job->spec->resumable || (segments->state != RESTORE_DONE && !segments->has_only_lost)) {
+        return job->copy_state;
+    }
+    return segments->state == RESTORE_DONE ? RESTORE_COPY_COMPLETE : RESTORE_COPY_ONLY_LOST;
 }
 
-static void set_phase(struct task *t, enum restore_phase to, const char *problem, uint64_t remote_copied_bytes)
+/* @segments: their copying, or NULL. */
+static void set_phase(struct task *t, enum restore_phase to, const char *problem, const struct restore_work *segments)
 {
-    static const char *const names[] = {"", "preparing", "copying", "ready", "failed"};
+    static const char *const names[] = {"", "preparing", "copying", "ready", "failed", "filling"};
     const struct restore_job *job = restore_job_of(t->service);
     Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
     Cairn__Native__RestorePhase phase = CAIRN__NATIVE__RESTORE_PHASE__INIT;
     struct progress *progress = job_state(t);
     struct env *env = t->service->env;
     char quoted[2 * RESTORE_TEXT_SIZE];
-    bool is_news = to != job->phase || strncmp(problem, job->problem, RESTORE_TEXT_SIZE - 1) != 0;
 
     assert(to >= job->phase);
-    if (is_news) {
+    phase.copy_state = segments != NULL ? copy_state_of(job, segments) : job->copy_state;
+    phase.remote_copied_bytes = segments != NULL ? segments->bytes : 0;
+    if (to != job->phase || strncmp(problem, job->problem, RESTORE_TEXT_SIZE - 1) != 0) {
         log_event(env->logger, to == RESTORE_FAILED ? LOG_ERROR : LOG_INFO, "restore_phase",
                   "job=%" PRIu64 " phase=%s problem=%s", job->id, names[to], log_quote(quoted, sizeof quoted, problem));
-    } else if (remote_copied_bytes <= job->remote_copied_bytes || env_now_ms(env) < progress->segments_ms) {
+    } else if (phase.copy_state == job->copy_state &&
+               (phase.remote_copied_bytes <= job->remote_copied_bytes || env_now_ms(env) < progress->segments_ms)) {
         return;
     }
     progress->segments_ms = env_now_ms(env) + REPORT_INTERVAL_MS;
-    phase.remote_copied_bytes = remote_copied_bytes;
     phase.from = job->phase;
     phase.to = to;
     phase.problem = (char *)(uintptr_t)problem;
     change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_PHASE;
     change.phase = &phase;
-    propose_change(t, &change);
+    restore_propose(t, &change, change_committed);
 }
 
 /* ---- on every node ---- */
@@ -83,6 +86,9 @@ static void report_load(struct task *t)
     uint64_t now_ms = env_now_ms(t->service->env);
     char text[RESTORE_TEXT_SIZE + 32];
 
+    if (restore_job_of(t->service)->phase >= RESTORE_READY) {
+        return;
+    }
     known = known != NULL ? known : &silent;
     now.node = service_self(t->service);
     now.done = load->state == RESTORE_DONE;
@@ -92,12 +98,12 @@ static void report_load(struct task *t)
     if (load->state == RESTORE_GAVE_UP) {
         (void)snprintf(text, sizeof text, "node %u: %s", now.node, load->problem);
         text[RESTORE_TEXT_SIZE - 1] = '\0';
-        set_phase(t, RESTORE_FAILED, text, 0);
+        set_phase(t, RESTORE_FAILED, text, NULL);
     } else if (!known->done && (now.done || (differs && now_ms >= progress->load_ms))) {
         progress->load_ms = now_ms + REPORT_INTERVAL_MS;
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_REPORT;
         change.report = &now;
-        propose_change(t, &change);
+        restore_propose(t, &change, change_committed);
     }
 }
 
@@ -124,7 +130,7 @@ static void await_copies(struct task *t, const struct restore_job *job)
     bool ready = true;
 
     if (segments->state == RESTORE_GAVE_UP) {
-        set_phase(t, RESTORE_FAILED, segments->problem, segments->bytes);
+        set_phase(t, RESTORE_FAILED, segments->problem, segments);
         return;
     }
     (void)snprintf(problem, sizeof problem, "%s", restore_work_problem(segments));
@@ -142,8 +148,33 @@ static void await_copies(struct task *t, const struct restore_job *job)
         }
     }
     ready = ready && ((const struct restore_leaders *)t->state)->all_serve;
-    ready = ready && (!job->spec->tiered || segments->state == RESTORE_DONE);
-    set_phase(t, ready ? RESTORE_READY : RESTORE_COPYING, problem, segments->bytes);
+    ready = ready && (!job->spec->tiered || job->spec->open_early || segments->state == RESTORE_DONE ||
+                      copy_state_of(job, segments) != RESTORE_COPY_PENDING);
+    set_phase(t, ready ? RESTORE_READY : RESTORE_COPYING, problem, segments);
+}
+
+static bool lists_purged_partition(const struct service *s, const struct restore_job *job)
+{
+    for (size_t i = job->n_cuts + job->n_accepted; i < job->n_losses; i++) {
+        if (metadata_fsm_stored_partition(service_metadata(s), job->losses[i]->group) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A point whose indexes were chosen earlier may list a segment that retention has dropped before it was copied. So the
+ * job stays until that point has its origins. */
+static void report_segments(struct task *t, const struct restore_job *job)
+{
+    const struct restore_work *segments = work_of(t->service, &restore_segments_job);
+
+    if (segments->has_only_lost && lists_purged_partition(t->service, job)) {
+        job_restart(job_find(t->service, &restore_segments_job, 0)); /* its next pass is not due for a long time */
+    } else if (segments->state != RESTORE_DONE || job->phase == RESTORE_READY ||
+               !service_backup_is_drafting(t->service)) {
+        set_phase(t, job->phase, restore_work_problem(segments), segments);
+    }
 }
 
 static void advance_phase(struct task *t)
@@ -157,15 +188,17 @@ static void advance_phase(struct task *t)
         return;
     }
     if (job->phase == RESTORE_PREPARING) {
-        set_phase(t, after_prepare[prepare->state], restore_work_problem(prepare), 0);
-    } else {
+        set_phase(t, after_prepare[prepare->state], restore_work_problem(prepare), NULL);
+    } else if (job->phase == RESTORE_COPYING) {
         await_copies(t, job);
+    } else {
+        report_segments(t, job);
     }
 }
 
 static uint64_t progress_generation(struct service *s, uint64_t key)
 {
-    return restore_in_phase(s, RESTORE_PREPARING) | restore_in_phase(s, RESTORE_COPYING);
+    return restore_in_phase(s, RESTORE_PREPARING) | restore_in_phase(s, RESTORE_COPYING) | restore_in_background(s);
 }
 
 const struct job_kind restore_progress_job = {

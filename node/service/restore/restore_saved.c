@@ -17,12 +17,30 @@ static int want(struct point_reader *reader, const struct point_row *row, struct
     return rv;
 }
 
+/* Without its full copy, a coordinator is empty, and there is no metadata at all. */
+static int cut_group(void *data, void *group, uint64_t index, const struct object_name *object)
+{
+    struct restore_saved *saved = data;
+    struct block_replay *replay = group;
+
+    saved->damaged[replay - saved->replays] = *object;
+    if (index > 0) {
+        return 0;
+    }
+    saved->times_ms[replay - saved->replays] = 0;
+    block_replay_close(replay);
+    return replay == &saved->replays[0] ? ERR_CORRUPT : 0;
+}
+
 static int choose_groups(void *data, struct point_reader *reader, const struct point *point)
 {
     struct restore_saved *saved = data;
     int rv = want(reader, point_row(point, METADATA_GROUP), &saved->replays[0], &metadata_fsm_kind);
 
     saved->point = point;
+    if (saved->skips_damaged) {
+        point_reader_skip_damage(reader, cut_group);
+    }
     for (uint32_t i = 0; i < METADATA_COORDINATORS_MAX && saved->with_coordinators && rv == 0; i++) {
         const struct point_row *row = point_row(point, METADATA_COORDINATOR_GROUP_FIRST + i);
         if (row != NULL) {
@@ -34,11 +52,16 @@ static int choose_groups(void *data, struct point_reader *reader, const struct p
 
 static int replay_block(void *data, const struct point_reader_block *block)
 {
+    struct restore_saved *saved = data;
     struct block_entries entries;
     int rv = block_entries_decode(block->info, block->buf, block->bytes, &entries);
 
     if (rv == 0) {
         rv = block_replay_add(block->group, (enum block_kind)block->info->kind, &entries);
+        if (entries.n > 0) {
+            saved->times_ms[(struct block_replay *)block->group - saved->replays] =
+                entries.items[entries.n - 1]->time_ms;
+        }
         block_entries_free(&entries);
     }
     return rv;
@@ -83,15 +106,18 @@ static void cancel_reading(struct task_op *op)
 }
 
 void restore_saved_read(struct task *t, struct restore_saved *saved, struct source *source,
-                        const struct object_ref *point, bool with_coordinators, restore_saved_cb *done)
+                        const Cairn__Native__RestoreSpec *spec, bool with_coordinators, restore_saved_cb *done)
 {
     static const struct point_reader_ops ops = {choose_groups, replay_block, reading_ended};
+    struct object_ref point;
+    bool has_point = object_ref_decode(spec->point, OBJECT_POINT, &point);
 
-    assert(saved->reader == NULL);
+    assert(saved->reader == NULL && has_point);
+    saved->skips_damaged = spec->skips_damaged;
     saved->done = done;
     saved->with_coordinators = with_coordinators;
     task_op_begin(t, &saved->op, cancel_reading);
-    saved->reader = point_reader_open(source, shards_pool(cluster_shards(t->service->cluster)), point, &ops, saved);
+    saved->reader = point_reader_open(source, shards_pool(cluster_shards(t->service->cluster)), &point, &ops, saved);
     if (saved->reader == NULL) {
         reading_ended(saved, ERR_NOMEM, err_text(ERR_NOMEM));
     }
@@ -126,6 +152,9 @@ bool restore_selects(const struct restore_saved *saved, const Cairn__Native__Res
 
     for (size_t i = 0; i < spec->n_topics && !named; i++) {
         named = strcmp(spec->topics[i], t->name) == 0;
+    }
+    for (size_t i = 0; i < spec->n_excluded && named; i++) {
+        named = strcmp(spec->excluded[i], t->name) != 0;
     }
     return named && restore_saved_has(saved, t);
 }

@@ -1,125 +1,200 @@
-/* The second phase, on the metadata's leader: copies the segments of tiered partitions to this cluster's bucket. A
- * partition lists them once it has a leader, and the bucket shows which are there, so nothing else is remembered.
+/* On the metadata's leader: copies the segments of tiered partitions to this cluster's bucket, before the restore is
+ * ready or, if it opens early, after that. A partition lists them once it has a leader, and the bucket shows which are
+ * there, so nothing else is remembered.
  *
  * The source deletes old segments first. So each pass takes only the oldest missing ones of each partition, twice as
- * many as the pass before. Objects go through this node, because they are verified, and because the two buckets may be
- * on different servers. */
-#include "node/service/backup/segment_inventory.h"
-#include "node/service/restore/restore_internal.h"
+ * many as the pass before. A segment that cannot be read delays no other one, and each pass tries it again. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+#include <xxhash.h>
 
-#define TRANSFERS 4 /* segments in memory at once; one while memory is short */
+#include "node/service/backup/segment_inventory.h"
+#include "node/service/restore/restore_copy.h"
+#include "node/shard/shard_bucket.h"
+
+#define DOWNLOADS_LEAST 4u         /* segments in memory at once, unless memory is short, ... */
+#define DOWNLOAD_BYTES (32u << 20) /* ... and more while they are smaller than this together */
 #define FIRST_QUOTA 8u
 #define QUOTA_MAX (1u << 20)
-#define RETRY_MS 1000u
 #define LEADER_WAIT_MS 200u
+#define FAILED_WAIT_MS 1000u
+#define LOST_WAIT_MS 600000u /* "cairn restore resume" does not wait for it */
 
 struct partition_copy {
     uint64_t group;
-    uint64_t source_group;
     bool done;
-    uint64_t bytes; /* that this cluster's bucket has */
+    bool is_listed;         /* since the job began */
+    uint64_t missing_bytes; /* that this cluster's bucket lacks */
+};
+
+struct pass {
+    size_t next_partition;
+    bool has_copied;
+    bool has_left_out; /* segments beyond the quota */
+    bool has_failed;   /* so it does not know of all segments whether they are lost */
+    char problem[BUCKET_ERRMSG_SIZE];
+    struct restore_lost lost;
 };
 
 struct segments {
-    struct bucket *bucket;
+    struct restore_buckets buckets;
+    bool may_copy_in_store;
     struct partition_copy *partitions;
     size_t n_partitions;
-    /* The present pass. */
-    size_t next_partition;
-    uint32_t quota; /* of each partition */
-    bool has_copied;
+    size_t n_listed;
+    uint64_t missing_bytes;
+    uint32_t quota; /* of each partition in a pass */
+    struct pass pass;
     uint32_t n_transfers;
-    /* The partition before @next_partition. */
+    uint32_t n_downloads;
+    uint64_t download_bytes;
+    /* The partition before pass.next_partition. */
     struct segment_inventory inventory;
     bool listing; /* @inventory is being taken */
     size_t next_segment;
     uint32_t quota_left;
 };
 
-/* A child of the round, for each segment that is being copied. */
-struct transfer {
-    struct partition_copy *partition;
-    struct tier_segment segment;
-    struct backup_read get;
-    struct task_bucket_request put;
-};
-
 static task_hook continue_pass;
 
-static void set_bytes(struct task *t, struct partition_copy *partition, uint64_t bytes)
+static void set_missing(struct task *t, struct partition_copy *partition, uint64_t bytes)
 {
-    ((struct restore_work *)job_state(t))->bytes += bytes - partition->bytes;
-    partition->bytes = bytes;
+    uint64_t all_bytes = restore_job_of(t->service)->spec->remote_bytes;
+    struct segments *r = t->state;
+
+    r->n_listed += !partition->is_listed;
+    r->missing_bytes += bytes - partition->missing_bytes;
+    partition->is_listed = true;
+    partition->missing_bytes = bytes;
+    if (r->n_listed == r->n_partitions) {
+        ((struct restore_work *)job_state(t))->bytes = all_bytes - MIN(r->missing_bytes, all_bytes);
+    }
+}
+
+/* The first @problem of a pass counts. */
+static void note_failure(struct task *t, const char *problem)
+{
+    struct pass *pass = &((struct segments *)t->state)->pass;
+
+    pass->has_failed = true;
+    if (pass->problem[0] == '\0' && problem[0] != '\0') {
+        (void)snprintf(pass->problem, sizeof pass->problem, "%s", problem);
+        restore_work_note(t, problem);
+    }
+}
+
+static void note_lost(struct task *t, uint64_t group, const struct tier_segment *segment, const char *problem)
+{
+    const Cairn__Native__RestoreSpec *spec = restore_job_of(t->service)->spec;
+    char text[BUCKET_ERRMSG_SIZE + 128];
+
+    if (!spec->lists_lost) {
+        (void)snprintf(text, sizeof text, "%s%s", problem,
+                       spec->resumable ? ". To go on without it: cairn restore resume --allow-partial" : "");
+        restore_work_failed(t, text);
+    } else if (!restore_lost_add(&((struct segments *)t->state)->pass.lost, group, segment)) {
+        note_failure(t, err_text(ERR_NOMEM));
+    }
 }
 
 /* ---- one segment ---- */
 
-static task_cb store_segment;
-
-static void segment_stored(struct task *t, struct bucket_request *request, int status)
+static int compare_partition(const void *group, const void *partition)
 {
-    struct transfer *transfer = t->state;
+    uint64_t a = *(const uint64_t *)group;
+    uint64_t b = ((const struct partition_copy *)partition)->group;
 
-    restore_work_note(t, status != 0 ? request->errmsg : "");
-    if (status != 0) {
-        task_sleep(t, RETRY_MS, store_segment, NULL);
+    return (a > b) - (a < b);
+}
+
+static void transfer_ended(struct task *t, void *data)
+{
+    const struct restore_transfer *transfer = data;
+    struct segments *r = t->state;
+    struct partition_copy *partition =
+        bsearch(&transfer->group, r->partitions, r->n_partitions, sizeof *partition, compare_partition);
+
+    r->n_transfers--;
+    if (transfer->method == TRANSFER_DOWNLOAD) {
+        r->n_downloads--;
+        r->download_bytes -= transfer->size_bytes;
+    }
+    if (!restore_work_is_current(t)) {
         return;
     }
-    set_bytes(t, transfer->partition, transfer->partition->bytes + (uint64_t)transfer->segment.summary.bytes);
-    task_finish(t);
-}
-
-static void store_segment(struct task *t, void *data)
-{
-    struct transfer *transfer = t->state;
-    const struct segment_ref *ref = &transfer->segment.ref;
-    struct buf *bytes = transfer->get.read.bytes;
-    char name[SEGMENT_NAME_SIZE];
-
-    segment_name_format(cluster_uuid(t->service->cluster), transfer->partition->group, &ref->name, name);
-    bucket_put(((struct segments *)t->parent->state)->bucket, &transfer->put.request, name, bytes, bytes->data,
-               segment_size(ref), task_bucket_cb(t, &transfer->put, segment_stored));
-}
-
-static void segment_read(struct task *t, struct source_read *read, int status)
-{
-    if (status != 0) {
-        restore_work_failed(t, read->req.errmsg);
-        task_finish(t);
+    if (transfer->result == TRANSFER_DONE) {
+        r->pass.has_copied = true;
+        set_missing(t, partition,
+                    partition->missing_bytes -
+                        MIN(partition->missing_bytes, (uint64_t)transfer->segment.summary.bytes));
+        restore_work_note(t, r->pass.problem);
+    } else if (transfer->result == TRANSFER_LOST) {
+        r->may_copy_in_store &= transfer->method != TRANSFER_DOWNLOAD; /* which would copy its corrupt blocks */
+        note_lost(t, transfer->group, &transfer->segment, transfer->problem);
     } else {
-        store_segment(t, NULL);
+        note_failure(t, transfer->problem);
     }
-}
-
-static void transfer_stop(struct task *t)
-{
-    source_cancel(&((struct transfer *)t->state)->get.read);
-}
-
-static void transfer_ended(struct task *t, void *transfer)
-{
-    ((struct segments *)t->state)->n_transfers--;
     continue_pass(t);
+}
+
+/* A server-side copy would repeat an object that has the wrong size for ever. */
+static enum transfer_method choose_method(const struct task *t, const struct restore_transfer *order)
+{
+    const struct tier_segment *segment = &order->segment;
+    const struct segments *r = t->state;
+
+    if (segment->lost || restore_job_of(t->service)->spec->without_origin) {
+        return TRANSFER_PLACEHOLDER;
+    }
+    if (r->may_copy_in_store && !order->is_loss_accepted &&
+        env_now_ms(t->service->env) >= r->buckets.downloads_until_ms &&
+        segment_inventory_object(&r->inventory, &segment->ref.name) == NULL) {
+        return TRANSFER_IN_STORE;
+    }
+    return TRANSFER_DOWNLOAD;
+}
+
+static bool has_room(const struct task *t, const struct restore_transfer *order)
+{
+    const struct segments *r = t->state;
+
+    if (order->method != TRANSFER_DOWNLOAD || r->n_downloads == 0) {
+        return r->n_transfers < RESTORE_TRANSFERS_MAX;
+    }
+    return r->n_transfers < RESTORE_TRANSFERS_MAX &&
+           !buf_pool_is_short(shards_pool(cluster_shards(t->service->cluster))) &&
+           (r->n_downloads < DOWNLOADS_LEAST || r->download_bytes + order->size_bytes <= DOWNLOAD_BYTES);
 }
 
 /* False: as many as possible are under way. */
 static bool begin_transfer(struct task *t, const struct tier_segment *segment)
 {
-    static const struct task_kind kind = {.size = sizeof(struct transfer), .stop = transfer_stop};
+    const struct restore_job *job = restore_job_of(t->service);
     struct segments *r = t->state;
-    uint32_t limit = buf_pool_is_short(shards_pool(cluster_shards(t->service->cluster))) ? 1 : TRANSFERS;
-    struct task *child = r->n_transfers < limit ? task_spawn(t, &kind, transfer_ended) : NULL;
+    struct restore_transfer order = {
+        .buckets = &r->buckets,
+        .group = r->inventory.group,
+        .segment = *segment,
+        .size_bytes = segment_size(&segment->ref),
+        .is_loss_accepted = restore_job_accepts_loss(job, r->inventory.group, &segment->ref.name),
+    };
 
-    if (child == NULL) {
+    if (job->spec->without_origin && !segment->lost && !order.is_loss_accepted) {
+        note_lost(t, order.group, segment, "");
+        return true;
+    }
+    order.method = choose_method(t, &order);
+    (void)restore_job_origin_groups(job, order.group, order.origin_groups);
+    if (!has_room(t, &order) || !restore_transfer_start(t, &order, transfer_ended)) {
         return false;
     }
-    struct transfer *transfer = child->state;
     r->n_transfers++;
-    transfer->partition = &r->partitions[r->next_partition - 1];
-    transfer->segment = *segment;
-    source_read_segment(&((struct restore_work *)job_state(t))->source,
-                        backup_read(child, &transfer->get, segment_read), transfer->partition->source_group,
-                        &segment->ref, segment_size(&segment->ref));
+    r->quota_left--;
+    if (order.method == TRANSFER_DOWNLOAD) {
+        r->n_downloads++;
+        r->download_bytes += order.size_bytes;
+    }
     return true;
 }
 
@@ -128,26 +203,28 @@ static bool begin_transfer(struct task *t, const struct tier_segment *segment)
 static void inventory_taken(struct task *t, struct segment_inventory *inventory, int status)
 {
     struct segments *r = t->state;
-    struct partition_copy *partition = &r->partitions[r->next_partition - 1];
-    uint64_t bytes = 0;
-    size_t n_there = 0;
+    struct partition_copy *partition = &r->partitions[r->pass.next_partition - 1];
+    uint64_t missing_bytes = 0;
 
     r->listing = false;
-    if (status != ERR_NOT_LEADER) {
-        restore_work_note(t, status != 0 ? inventory->listing.request.errmsg : "");
+    if (!restore_work_is_current(t)) {
+        return;
     }
-    if (status == 0) {
-        for (size_t i = 0; i < inventory->n_segments; i++) {
-            if (segment_inventory_has_object(inventory, &inventory->segments[i].ref)) {
-                bytes += (uint64_t)inventory->segments[i].summary.bytes;
-                n_there++;
-            }
+    if (status != 0) {
+        note_failure(t, status != ERR_NOT_LEADER ? inventory->listing.request.errmsg : "");
+        continue_pass(t);
+        return;
+    }
+    partition->done = true;
+    for (size_t i = 0; i < inventory->n_segments; i++) {
+        if (!segment_inventory_has_object(inventory, &inventory->segments[i].ref)) {
+            missing_bytes += (uint64_t)inventory->segments[i].summary.bytes;
+            partition->done = false;
         }
-        set_bytes(t, partition, bytes);
-        partition->done = n_there == inventory->n_segments;
-        r->next_segment = 0;
-        r->quota_left = r->quota;
     }
+    set_missing(t, partition, missing_bytes);
+    r->next_segment = 0;
+    r->quota_left = r->quota;
     continue_pass(t);
 }
 
@@ -156,22 +233,25 @@ static bool copy_missing(struct task *t)
 {
     struct segments *r = t->state;
 
-    for (; r->quota_left > 0 && r->next_segment < r->inventory.n_segments; r->next_segment++) {
+    for (; r->next_segment < r->inventory.n_segments; r->next_segment++) {
         const struct tier_segment *segment = &r->inventory.segments[r->next_segment];
         if (segment_inventory_has_object(&r->inventory, &segment->ref)) {
             continue;
         }
+        if (r->quota_left == 0) {
+            r->pass.has_left_out = true;
+            break;
+        }
         if (!begin_transfer(t, segment)) {
             return false;
         }
-        r->quota_left--;
-        r->has_copied = true;
     }
-    r->quota_left = 0;
+    r->next_segment = SIZE_MAX;
     return true;
 }
 
-/* The next partition is listed while the last transfers of the previous one are under way. */
+/* The next partition is listed while the last transfers of the previous one are under way. A deleted topic keeps its
+ * segments until it is purged. */
 static void continue_pass(struct task *t)
 {
     struct segments *r = t->state;
@@ -179,52 +259,135 @@ static void continue_pass(struct task *t)
     if (job_of(t)->ended || r->listing || !copy_missing(t)) {
         return;
     }
-    while (!r->listing && r->next_partition < r->n_partitions) {
-        struct partition_copy *p = &r->partitions[r->next_partition++];
-        p->done |= metadata_fsm_partition_of_group(service_metadata(t->service), p->group) == NULL;
-        if (!p->done) {
+    while (!r->listing && r->pass.next_partition < r->n_partitions) {
+        struct partition_copy *p = &r->partitions[r->pass.next_partition++];
+        if (metadata_fsm_stored_partition(service_metadata(t->service), p->group) == NULL) {
+            p->done = true;
+            set_missing(t, p, 0);
+        } else if (!p->done) {
             r->listing = true;
-            segment_inventory_take(t, &r->inventory, r->bucket, p->group, INVENTORY_FINDS_MISSING, inventory_taken);
+            segment_inventory_take(t, &r->inventory, r->buckets.own, p->group, INVENTORY_FINDS_MISSING,
+                                   inventory_taken);
         }
+    }
+}
+
+static void losses_reported(struct task *t, int error, const struct metadata_reply *reply)
+{
+    ((struct segments *)t->state)->pass.has_failed |= error != 0;
+}
+
+/* A pass that has not tried every segment can only make the list longer. */
+static void report_losses(struct task *t)
+{
+    const struct restore_job *job = restore_job_of(t->service);
+    struct pass *pass = &((struct segments *)t->state)->pass;
+
+    if (restore_job_needs_origin(job) &&
+        (pass->lost.n > job->lost_segments || (!pass->has_left_out && !pass->has_failed))) {
+        restore_lost_report(t, &pass->lost, losses_reported);
     }
 }
 
 static void review_pass(struct task *t)
 {
+    struct job *progress = job_find(t->service, &restore_progress_job, 0);
+    struct restore_work *w = job_state(t);
     struct segments *r = t->state;
-    size_t n_done = 0;
+    struct pass *pass = &r->pass;
+    bool is_last = !pass->has_copied && !pass->has_left_out && !pass->has_failed;
+    uint32_t wait_ms = pass->problem[0] != '\0' ? FAILED_WAIT_MS : LEADER_WAIT_MS;
 
-    assert(r->next_partition == r->n_partitions && r->n_transfers == 0 && !r->listing);
-    for (size_t i = 0; i < r->n_partitions; i++) {
-        n_done += r->partitions[i].done;
-    }
-    if (n_done == r->n_partitions) {
+    assert(pass->next_partition == r->n_partitions && r->n_transfers == 0 && !r->listing);
+    restore_work_note(t, pass->problem);
+    if (is_last && pass->lost.n == 0) {
+        assert(r->missing_bytes == 0);
         restore_work_done(t);
         return;
     }
-    job_repeat(t, 1, r->has_copied ? 0 : LEADER_WAIT_MS);
-    r->quota *= r->has_copied && r->quota < QUOTA_MAX ? 2 : 1;
-    r->has_copied = false;
-    r->next_partition = 0;
+    if (is_last) {
+        w->has_only_lost = true;
+        wait_ms = LOST_WAIT_MS;
+    }
+    if (is_last && progress != NULL) {
+        job_schedule(progress, 0);
+    }
+    job_repeat(t, 2, pass->has_copied ? 0 : wait_ms);
+    if (pass->has_left_out && r->quota < QUOTA_MAX) { /* slowly while the origin may be down */
+        r->quota += pass->has_copied || pass->problem[0] == '\0' ? r->quota : FIRST_QUOTA;
+    }
+    restore_lost_clear(&pass->lost);
+    *pass = (struct pass){0};
 }
 
 /* ---- the job ---- */
 
-static void open_own_bucket(struct task *t)
+static int open_buckets(struct task *t, char *errmsg)
 {
     const struct restore_job *job = restore_job_of(t->service);
+    struct bucket_params limits = {.concurrency = RESTORE_TRANSFERS_MAX};
     Cairn__Backup__Location location = backup_location(t->service);
+    struct point_origin origins[RESTORE_ORIGINS_MAX];
+    struct segments *r = t->state;
+    struct restore_buckets *b = &r->buckets;
+    int rv = backup_bucket_open(t->service, &location, limits, &b->own, errmsg);
+
+    b->n_origins = restore_job_origins(job, origins);
+    r->may_copy_in_store = job->spec->open_early && !job->spec->verifies;
+    limits.pool = shards_pool(cluster_shards(t->service->cluster));
+    for (size_t i = 0; i < b->n_origins && rv == 0; i++) {
+        location = shard_origin_location(&origins[i]);
+        rv = i == 0 ? restore_source_open(t, job->spec, limits, &b->origins[i], errmsg)
+                    : backup_source_open(t, &location, limits, &b->origins[i], errmsg);
+        b->origins[i].cluster = origins[i].cluster;
+        r->may_copy_in_store = r->may_copy_in_store && rv == 0 && bucket_can_copy_from(b->own, b->origins[i].bucket);
+    }
+    return rv;
+}
+
+static void close_buckets(struct restore_buckets *b)
+{
+    for (size_t i = 0; i < b->n_origins; i++) {
+        source_close(&b->origins[i]);
+    }
+    bucket_close(b->own);
+    b->own = NULL;
+}
+
+static bool has_tiered_partition(const struct service *s, const struct restore_job *job)
+{
+    for (size_t i = 0; i < job->n_groups; i++) {
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), job->groups[i]);
+        if (p != NULL && p->topic->rules.tier.enabled) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* bucket.url can be removed once no topic is tiered any more, and then nothing is left to copy. */
+static void begin_copying(struct task *t)
+{
+    const struct restore_job *job = restore_job_of(t->service);
     struct segments *r = t->state;
     char errmsg[ERRMSG_SIZE];
 
+    if (open_buckets(t, errmsg) != 0) {
+        close_buckets(&r->buckets);
+        if (job->phase == RESTORE_COPYING) {
+            restore_work_failed(t, errmsg);
+        } else if (!has_tiered_partition(t->service, job)) {
+            restore_work_done(t);
+        } else {
+            restore_work_note(t, errmsg);
+            job_repeat(t, 0, FAILED_WAIT_MS);
+        }
+        return;
+    }
     r->quota = FIRST_QUOTA;
     r->partitions = task_alloc(t, job->n_groups + 1, sizeof *r->partitions);
     for (size_t i = 0; r->partitions != NULL && i < job->n_groups; i++) {
-        r->partitions[r->n_partitions++] =
-            (struct partition_copy){job->groups[i], .source_group = job->source_groups[i]};
-    }
-    if (backup_bucket_open(t->service, &location, (struct bucket_params){0}, &r->bucket, errmsg) != 0) {
-        restore_work_failed(t, errmsg);
+        r->partitions[r->n_partitions++].group = job->groups[i];
     }
 }
 
@@ -233,7 +396,17 @@ static void segments_stop(struct task *t)
     struct segments *r = t->state;
 
     segment_inventory_free(&r->inventory);
-    bucket_close(r->bucket);
+    restore_lost_clear(&r->pass.lost);
+    close_buckets(&r->buckets);
+}
+
+static void segments_free(struct task *t)
+{
+    struct segments *r = t->state;
+
+    for (size_t i = 0; i < r->buckets.n_origins; i++) {
+        source_release(&r->buckets.origins[i]);
+    }
 }
 
 static void segments_check(const struct task *t)
@@ -242,17 +415,29 @@ static void segments_check(const struct task *t)
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < r->n_partitions; i++) {
-        bytes += r->partitions[i].bytes;
+        bytes += r->partitions[i].missing_bytes;
     }
-    assert(bytes == ((const struct restore_work *)job_state(t))->bytes);
-    assert(r->n_transfers <= TRANSFERS && (r->quota_left == 0 || !r->listing));
+    assert(bytes == r->missing_bytes && r->n_listed <= r->n_partitions);
+    assert(r->n_downloads <= r->n_transfers && r->n_transfers <= RESTORE_TRANSFERS_MAX);
+    assert(r->next_segment == SIZE_MAX || !r->listing);
 }
 
+/* If the restore opens early, the import has the nodes and the bucket to itself. */
 static uint64_t segments_generation(struct service *s, uint64_t key)
 {
-    uint64_t id = restore_in_phase(s, RESTORE_COPYING);
+    const struct restore_job *job = restore_job_of(s);
+    Cairn__Backup__Location location = backup_location(s);
+    uint64_t generation = restore_in_background(s);
 
-    return id != 0 && restore_job_of(s)->spec->tiered ? id : 0;
+    if (job != NULL && job->spec->tiered && !job->spec->open_early) {
+        generation |= restore_in_phase(s, RESTORE_COPYING);
+    }
+    if (generation == 0) {
+        return 0;
+    }
+    generation = XXH3_64bits_withSeed(location.url, strlen(location.url), generation);
+    generation = XXH3_64bits_withSeed(location.endpoint, strlen(location.endpoint), generation);
+    return XXH3_64bits_withSeed(location.region, strlen(location.region), generation) | 1;
 }
 
 const struct job_kind restore_segments_job = {
@@ -260,11 +445,11 @@ const struct job_kind restore_segments_job = {
     .has_own_finding = true,
     .where = JOB_ON_METADATA_LEADER,
     .generation = segments_generation,
-    .steps = (const struct job_step[]){{"open the backup", restore_open_backup},
-                                       {"open this cluster's bucket", open_own_bucket},
+    .steps = (const struct job_step[]){{"open the buckets", begin_copying},
                                        {"copy missing segments", continue_pass},
+                                       {"report lost segments", report_losses},
                                        {"review the pass", review_pass},
                                        {0}},
-    .round = {sizeof(struct segments), .stop = segments_stop, .check = segments_check},
+    .round = {sizeof(struct segments), .stop = segments_stop, .free = segments_free, .check = segments_check},
     RESTORE_WORK_FIELDS,
 };

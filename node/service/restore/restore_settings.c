@@ -305,12 +305,17 @@ static int propose_topic(struct restore_step *step, const struct metadata_topic 
     struct settings configs = {.n = 0};
 
     restored.job = step->job->id;
-    restored.source_groups = calloc(t->n_partitions, sizeof *restored.source_groups);
+    restored.source_groups = calloc((size_t)t->n_partitions * RESTORE_ORIGINS_MAX, sizeof *restored.source_groups);
     if (restored.source_groups == NULL) {
         return ERR_NOMEM;
     }
+    restored.inherited_groups = restored.source_groups + t->n_partitions;
     for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const struct point_tier *tier = point_tier(step->saved->point, t->partitions[i].group);
         restored.source_groups[restored.n_source_groups++] = t->partitions[i].group;
+        for (size_t k = 0; k < step->job->spec->n_inherited; k++) {
+            restored.inherited_groups[restored.n_inherited_groups++] = tier != NULL ? tier->origin_groups[k] : 0;
+        }
     }
     collect_configs(step, t, &configs);
     create.topic_id = (ProtobufCBinaryData){sizeof id->bytes, id->bytes};

@@ -5,11 +5,30 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/restore/restore_internal.h"
 
+uint64_t restore_attempt(const struct restore_job *job)
+{
+    return job->id + ((uint64_t)job->attempt << 48);
+}
+
 uint64_t restore_in_phase(const struct service *s, enum restore_phase phase)
 {
     const struct restore_job *job = restore_job_of(s);
 
-    return job != NULL && job->phase == phase && cluster_is_current(s->cluster) ? job->id : 0;
+    return job != NULL && job->phase == phase && cluster_is_current(s->cluster) ? restore_attempt(job) : 0;
+}
+
+uint64_t restore_in_background(const struct service *s)
+{
+    uint64_t attempt = restore_in_phase(s, RESTORE_READY) | restore_in_phase(s, RESTORE_FILLING);
+
+    return restore_job_needs_origin(restore_job_of(s)) ? attempt : 0;
+}
+
+bool restore_work_is_current(const struct task *t)
+{
+    const struct restore_job *job = restore_job_of(t->service);
+
+    return job != NULL && restore_attempt(job) == ((const struct restore_work *)job_state(t))->attempt;
 }
 
 int restore_source_open(struct task *t, const Cairn__Native__RestoreSpec *spec, struct bucket_params limits,
@@ -18,10 +37,10 @@ int restore_source_open(struct task *t, const Cairn__Native__RestoreSpec *spec, 
     Cairn__Backup__Location location = backup_location(t->service);
 
     location.url = spec->url;
-    location.endpoint = spec->endpoint[0] != '\0' ? spec->endpoint : location.endpoint;
-    location.region = spec->region[0] != '\0' ? spec->region : location.region;
+    location.endpoint = spec->endpoint[0] != '\0' || spec->resumable ? spec->endpoint : location.endpoint;
+    location.region = spec->region[0] != '\0' || spec->resumable ? spec->region : location.region;
     limits.pool = shards_pool(cluster_shards(t->service->cluster));
-    limits.concurrency = SOURCE_CONCURRENCY;
+    limits.concurrency = limits.concurrency != 0 ? limits.concurrency : SOURCE_CONCURRENCY;
     return backup_source_open(t, &location, limits, source, errmsg);
 }
 
@@ -31,7 +50,7 @@ void restore_open_backup(struct task *t)
     struct restore_work *w = job_state(t);
     char errmsg[ERRMSG_SIZE];
 
-    assert(w->source.bucket == NULL && w->job == restore_job_of(t->service)->id);
+    assert(w->source.bucket == NULL && w->attempt == restore_attempt(restore_job_of(t->service)));
     if (!object_ref_decode(spec->point, OBJECT_POINT, &w->point)) {
         restore_work_failed(t, "the job names no valid restore point");
     } else if (restore_source_open(t->parent, spec, (struct bucket_params){0}, &w->source, errmsg) != 0) {
@@ -89,7 +108,7 @@ void restore_work_tick(struct job *job)
 
 void restore_work_init(struct task *t)
 {
-    ((struct restore_work *)t->state)->job = restore_job_of(t->service)->id;
+    ((struct restore_work *)t->state)->attempt = restore_attempt(restore_job_of(t->service));
 }
 
 void restore_work_stop(struct task *t)

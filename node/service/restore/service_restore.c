@@ -53,6 +53,16 @@ static void describe_topic(const struct service_restore *r, const struct metadat
     }
 }
 
+static void page_losses(const Cairn__Native__RestoreRequest *request, Cairn__Native__RestoreResponse *response)
+{
+    Cairn__Native__RestoreJob *job = response->job;
+    size_t first = MIN(request->first_loss, job->n_losses);
+
+    response->loss_count = (uint32_t)job->n_losses;
+    job->losses = first < job->n_losses ? job->losses + first : NULL;
+    job->n_losses = MIN(job->n_losses - first, MIN(request->losses_max, RESTORE_LOSSES_MAX));
+}
+
 static void respond_status(struct service_restore *r)
 {
     Cairn__Native__RestoreResponse response = CAIRN__NATIVE__RESTORE_RESPONSE__INIT;
@@ -66,13 +76,15 @@ static void respond_status(struct service_restore *r)
 
     if (current_job(r) != NULL) {
         response.job = restore_job_encode(current_job(r), &message);
-        response.job->n_groups = response.job->n_source_groups = 0;
+        response.job->n_groups = response.job->n_source_groups = response.job->n_inherited_groups = 0;
+        page_losses(r->request, &response);
         restore_note_omitted(r->service, current_job(r)->spec, &notes, &response);
     }
     for (uint32_t i = 0; i < r->ends.n; i++) {
         response.leaderless += r->ends.ends[i].error != 0;
     }
     response.settings_removed = r->settings_removed;
+    response.cluster_version = metadata_fsm_version(m);
     if (topics == NULL || pointers == NULL) {
         fail(r, ERR_NOMEM, "");
     } else {
@@ -204,7 +216,7 @@ static void preview(struct service_restore *r)
     }
 }
 
-/* ---- finish and cancel ---- */
+/* ---- finish, cancel, resume and accept-loss ---- */
 
 static void end_committed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
@@ -214,6 +226,7 @@ static void end_committed(struct cluster_proposal *proposal, int error, const st
         fail(r, error, reply->text);
     } else {
         r->settings_removed = reply->value != 0;
+        jobs_update_soon(r->service);
         respond_status(r);
     }
 }
@@ -239,7 +252,7 @@ static void end_job(struct service_restore *r, bool finish)
         fail(r, ERR_NOT_FOUND, "no restore is in progress");
         return;
     }
-    if (!finish && !r->request->keep_settings && would_lock_out(r)) {
+    if (!finish && !r->request->keep_settings && current_job(r)->phase != RESTORE_FILLING && would_lock_out(r)) {
         fail(r, ERR_REFUSED,
              "cancelling would remove the user that you are logged in as, because the restore has brought it: create "
              "another administrator and log in as that one, or add --keep-settings");
@@ -253,6 +266,36 @@ static void end_job(struct service_restore *r, bool finish)
         change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_CANCEL;
         change.cancel = true;
         change.keep_settings = r->request->keep_settings;
+    }
+    r->proposal.done = end_committed;
+    r->proposal.everywhere = true;
+    propose(r, &change);
+}
+
+static void continue_job(struct service_restore *r, bool accepts_loss)
+{
+    Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
+    Cairn__Native__RestoreResume resume = CAIRN__NATIVE__RESTORE_RESUME__INIT;
+    char text[ERRMSG_SIZE];
+
+    if (metadata_fsm_require(service_metadata(r->service), RESTORE_RESUME_VERSION, "resumed restores", text) != 0) {
+        fail(r, ERR_VERSION, text);
+        return;
+    }
+    if (current_job(r) == NULL) {
+        fail(r, ERR_NOT_FOUND, "no restore is in progress");
+        return;
+    }
+    change.id = current_job(r)->id;
+    if (accepts_loss) {
+        change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_ACCEPT_LOSS;
+        change.accept_loss = r->request->losses_index;
+    } else {
+        resume.open_early = r->request->open_early;
+        resume.lists_lost = r->request->lists_lost;
+        resume.without_origin = r->request->without_origin;
+        change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_RESUME;
+        change.resume = &resume;
     }
     r->proposal.done = end_committed;
     r->proposal.everywhere = true;
@@ -282,6 +325,9 @@ static void barrier_passed(struct cluster_barrier *barrier, int error)
     } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH ||
                action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL) {
         end_job(r, action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH);
+    } else if (action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_RESUME ||
+               action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_ACCEPT_LOSS) {
+        continue_job(r, action == CAIRN__NATIVE__RESTORE_ACTION__RESTORE_ACCEPT_LOSS);
     } else {
         fail(r, ERR_INVALID, "this node does not know the action");
     }

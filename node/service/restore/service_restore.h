@@ -1,4 +1,5 @@
-/* The administrator's requests about restoring a backup: plan, start, status, finish and cancel. Hub thread. */
+/* The administrator's requests about restoring a backup: plan, start, status, finish, cancel, resume and accept-loss.
+ * Hub thread. */
 #ifndef CAIRN_SERVICE_RESTORE_H
 #define CAIRN_SERVICE_RESTORE_H
 

@@ -16,11 +16,14 @@ struct backup_op {
     const Cairn__Backup__Ask *ask; /* borrowed until op.done */
     uint8_t *answer;               /* a packed Answer, which the caller frees. NULL: there is none */
     size_t size;
+    struct group_proposal proposal; /* private */
 };
 void backup_op_run(struct shard *shard, struct shard_op *op);
 
 /* The same op for STEP_SEGMENTS, on the shard of the partition. It disturbs no other question. */
 void backup_segments_run(struct shard *shard, struct shard_op *op);
+/* Likewise for STEP_LOST. It is done when the placeholder is in the partition's list, or cannot be proposed. */
+void backup_lost_run(struct shard *shard, struct shard_op *op);
 
 /* Submit it to each shard about once a second while backups are on, and once more when they are switched off. */
 struct backup_tick {

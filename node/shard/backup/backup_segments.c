@@ -1,4 +1,5 @@
-/* What a partition's leader tells the metadata leader about its segments and its live records. */
+/* What a partition's leader tells the metadata leader about its segments and its live records, and how it
+ * replaces a lost segment. */
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -13,6 +14,7 @@
 struct page {
     Cairn__Command__TierSegment segments[PAGE_SEGMENTS];
     Cairn__Command__TierSegment *pointers[PAGE_SEGMENTS];
+    struct point_tier state;
     Cairn__Bucket__TierRow tier;
     Cairn__Bucket__TierRow *tiers;
 };
@@ -65,11 +67,11 @@ static void fill(const struct replica *replica, int64_t offset, struct page *pag
 {
     const struct partition *p = partition_of(replica);
     const struct tier_state *state = partition_fsm_tier(p->fsm);
-    struct point_tier tier = backup_tier_of(replica);
-    const struct tier_segment *first = tier_find(state, MAX(offset, tier.log_start));
+    const struct tier_segment *first = tier_find(state, MAX(offset, partition_fsm_log_start(p->fsm)));
     size_t at = first == NULL ? state->n : (size_t)(first - state->segments);
 
-    page->tiers = point_tier_encode(&tier, &page->tier);
+    page->state = backup_tier_of(replica);
+    page->tiers = point_tier_encode(&page->state, &page->tier);
     answer->tiers = &page->tiers;
     answer->n_tiers = 1;
     answer->segments = page->pointers;
@@ -97,4 +99,36 @@ void backup_segments_run(struct shard *shard, struct shard_op *shard_op)
     op->answer = message_pack(&answer, &op->size);
     free(page);
     shard_op_complete(shard_op);
+}
+
+static void lost_proposed(struct group_proposal *proposal, int status)
+{
+    struct backup_op *op = container_of(proposal, struct backup_op, proposal);
+    Cairn__Backup__Answer answer = CAIRN__BACKUP__ANSWER__INIT;
+
+    answer.error = (uint32_t)status;
+    op->answer = message_pack(&answer, &op->size);
+    shard_op_complete(&op->op);
+}
+
+void backup_lost_run(struct shard *shard, struct shard_op *shard_op)
+{
+    struct backup_op *op = container_of(shard_op, struct backup_op, op);
+    const struct replica *replica = replica_find(shard, op->ask->group, &partition_kind);
+    struct tier_segment placeholder;
+    int rv = ERR_NOT_LEADER;
+
+    if (op->ask->placeholder == NULL || !tier_segment_read(op->ask->placeholder, &placeholder) || !placeholder.lost) {
+        rv = ERR_MALFORMED;
+    } else if (replica != NULL && replica->ready) {
+        struct entry *entry = partition_fsm_lost_entry(op->ask->placeholder);
+        op->proposal = (struct group_proposal){.entry = entry, .done = lost_proposed};
+        rv = entry == NULL ? ERR_NOMEM : group_propose(replica->group, &op->proposal);
+        if (rv != 0) {
+            entry_release(entry);
+        }
+    }
+    if (rv != 0) {
+        lost_proposed(&op->proposal, rv);
+    }
 }

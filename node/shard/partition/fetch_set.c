@@ -71,7 +71,7 @@ static bool count_read(struct fetch_set *set, struct cursor_read *r)
 
     r->counted_bytes = fetch->bytes;
     return fetch->error != 0 || found >= set->limits->min_bytes || fetch->bytes >= fetch->max_bytes ||
-           fetch->n >= FETCH_BATCHES_MAX;
+           fetch->n >= FETCH_BATCHES_MAX || fetch->is_closed;
 }
 
 static void read_done(struct shard_op *op)

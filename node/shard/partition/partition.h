@@ -143,6 +143,7 @@ struct partition_fetch {
     uint32_t n_aborted;
     int64_t named_end; /* @aborted is complete for the batches before this offset */
     uint32_t pause_ms; /* the answer should wait so long (replay.h) */
+    bool is_closed;    /* it has reached a lost segment, and takes no more batches */
     /* the partition's */
     int64_t position;       /* the next offset to read */
     uint32_t reading_bytes; /* counted for the read under way */

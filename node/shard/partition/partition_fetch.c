@@ -173,6 +173,7 @@ void partition_fetch_release(struct partition_fetch *fetch)
     fetch->aborted = NULL;
     fetch->n_aborted = 0;
     fetch->named_end = 0;
+    fetch->is_closed = false;
     fetch->n = 0;
     fetch->bytes = 0;
 }
@@ -506,6 +507,10 @@ static void fetch_read(struct partition *p, struct partition_fetch *fetch)
 {
     int rv;
 
+    if (fetch->is_closed) {
+        fetch_finish(fetch, 0);
+        return;
+    }
     if (partition_is_tiered_at(p, fetch->position)) {
         fetch_from_bucket(p, fetch);
         return;

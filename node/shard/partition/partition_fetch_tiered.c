@@ -75,6 +75,14 @@ static bool take_turn(struct partition_fetch *fetch, const struct tiered_block *
     return true;
 }
 
+/* A client drops a producer's batches from the first offset of an aborted transaction until it sees the marker, which a
+ * lost segment may have held. So the placeholder of such a segment is alone in its response. */
+static bool close_at_loss(struct partition_fetch *fetch, const struct tier_segment *segment)
+{
+    fetch->is_closed = segment->lost && fetch->n > 0 && !MUTANT(LOST_SEGMENT_SHARES_FETCH);
+    return fetch->is_closed;
+}
+
 int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch)
 {
     struct shard *shard = p->replica.shard;
@@ -83,7 +91,7 @@ int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch)
     uint32_t max_bytes;
     int rv = partition_tiered_block(p, fetch->position, fetch->hurried ? NULL : &fetch->waiter, &b);
 
-    if (rv != 0 || !take_turn(fetch, &b)) {
+    if (rv != 0 || close_at_loss(fetch, b.segment) || !take_turn(fetch, &b)) {
         return rv == SEGMENT_PENDING && fetch->hurried ? 0 : rv;
     }
     max_bytes = fetch->max_bytes == 0 ? SHARD_FETCH_BYTES_MAX : MIN(fetch->max_bytes, SHARD_FETCH_BYTES_MAX);
@@ -94,13 +102,15 @@ int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch)
             partition_fetch_release(fetch);
             return rv;
         }
+        (void)close_at_loss(fetch, b.segment);
         if (fetch->position < b.block->end) {
             break;
         }
         segment_cache_done(shard_segment_cache(shard), b.batches);
         /* Go on with the next block if it is there, and a batch like the last one would fit. */
-        if (fetch->bytes + fetch->entries[fetch->n - 1]->length > max_bytes ||
-            !partition_is_tiered_at(p, fetch->position) || partition_tiered_block(p, fetch->position, NULL, &b) != 0) {
+        if (fetch->is_closed || fetch->bytes + fetch->entries[fetch->n - 1]->length > max_bytes ||
+            !partition_is_tiered_at(p, fetch->position) || partition_tiered_block(p, fetch->position, NULL, &b) != 0 ||
+            close_at_loss(fetch, b.segment)) {
             break;
         }
     }

@@ -294,6 +294,9 @@ static int add_ending(struct partition_import *import)
         rv = add_own(import, 1, entry_new(ENTRY_CHANGE, NULL, NULL, 0));
     }
     uint64_t term = import->log.term + 1;
+    if (rv == 0 && import->log_start > partition_fsm_log_start(import->replay.fsm)) {
+        rv = add_own(import, term, partition_fsm_trim_entry(import->log_start));
+    }
     if (rv == 0) {
         rv = add_local_start(import, term);
     }

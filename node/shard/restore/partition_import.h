@@ -34,11 +34,12 @@ struct import_job {
 };
 int import_pair_compare(const void *a, const void *b);
 
-/* The hub fills in @job, @source_group, @skip_before and the first part of @log, and zeroes the rest. */
+/* The hub fills in @job, @source_group, @skip_before, @log_start and the first part of @log, and zeroes the rest. */
 struct partition_import {
     const struct import_job *job;
     uint64_t source_group;
     int64_t skip_before; /* the batches before this offset need not be written. 0: nothing is skipped any more */
+    int64_t log_start;   /* if damage cuts it short: the source has deleted the records before this offset since */
     int64_t local_start; /* the offset before which batches were skipped */
     struct group_import log;
     struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */

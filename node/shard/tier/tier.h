@@ -6,7 +6,8 @@
 #include "node/fsm/metadata/topic_config.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_feature.h"
-#include "raft/bucket/bucket.h"
+#include "proto/bucket/point.h"
+#include "raft/bucket/tier/segment_cache.h"
 
 /* Where the segments are. The hub tells each shard with this request. */
 struct tier_address {
@@ -18,6 +19,12 @@ struct tier_address {
 struct tier_locate {
     struct shard_op op;
     struct tier_address address;
+    /* During a restore: where the segments are that it has not copied yet. */
+    struct point_origin origins[SEGMENT_ORIGINS_MAX];
+    size_t n_origins;
+    const struct segment_borrower *borrowers; /* sorted by group */
+    size_t n_borrowers;
+    int error; /* ERR_NOMEM: the origins are not used */
 };
 void tier_locate_run(struct shard *shard, struct shard_op *op);
 

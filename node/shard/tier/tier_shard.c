@@ -48,16 +48,47 @@ static struct bucket *open_bucket(struct tier_shard *s, struct bucket_params par
     return bucket;
 }
 
+static int open_origins(struct shard *shard, struct tier_locate *locate)
+{
+    struct segment_cache *cache = shard_segment_cache(shard);
+    struct segment_origins origins = {.n_borrowers = locate->n_borrowers};
+    char errmsg[ERRMSG_SIZE];
+    int rv = 0;
+
+    origins.borrowers = malloc(locate->n_borrowers * sizeof *origins.borrowers);
+    if (origins.borrowers == NULL) {
+        return ERR_NOMEM;
+    }
+    memcpy(origins.borrowers, locate->borrowers, locate->n_borrowers * sizeof *origins.borrowers);
+    for (size_t i = 0; i < locate->n_origins; i++) {
+        Cairn__Backup__Location location = shard_origin_location(&locate->origins[i]);
+        origins.clusters[i] = locate->origins[i].cluster;
+        /* The restore reports an origin whose URL is not valid. */
+        if (shard_bucket_open(shard, &location, segment_cache_bucket_params(cache), &origins.buckets[i], errmsg) ==
+            ERR_NOMEM) {
+            rv = ERR_NOMEM;
+        }
+    }
+    segment_cache_borrow(cache, &origins);
+    return rv;
+}
+
 void tier_locate_run(struct shard *shard, struct shard_op *op)
 {
+    struct tier_locate *locate = container_of(op, struct tier_locate, op);
     struct tier_shard *s = tier_shard_of(shard);
     struct segment_cache *cache = shard_segment_cache(shard);
 
-    close_bucket(s);
-    s->address = container_of(op, struct tier_locate, op)->address;
+    if (memcmp(&s->address, &locate->address, sizeof s->address) != 0) {
+        close_bucket(s);
+    }
+    s->address = locate->address;
     s->bucket_id = tier_bucket_id(s->address.url);
     /* Readers have their own requests, so that uploads do not delay them. */
     segment_cache_use(cache, open_bucket(s, segment_cache_bucket_params(cache)), &s->address.cluster);
+    if (locate->n_borrowers > 0 && !s->stopped && open_origins(shard, locate) != 0) {
+        locate->error = ERR_NOMEM;
+    }
     shard_op_complete(op);
 }
 

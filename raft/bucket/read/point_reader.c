@@ -17,6 +17,9 @@
 struct wanted_group {
     void *owner;   /* NULL: not chosen */
     uint64_t next; /* the index of its next entry; 0: whichever follows its snapshot */
+    uint64_t end;  /* the index of its last entry */
+    size_t damage; /* how many damaged packs had been passed when it last got a block */
+    bool is_cut;
 };
 
 struct object {
@@ -24,7 +27,7 @@ struct object {
     struct point_reader *reader;
     struct list link;
     struct object_ref ref;
-    enum { FOOTER_WANTED, FOOTER_READING, FOOTER_READ } state;
+    enum { FOOTER_WANTED, FOOTER_READING, FOOTER_READ, FOOTER_DAMAGED } state;
     bool names_parts;  /* it is the last part of a full copy, and the others are not queued yet */
     size_t next_block; /* the first one that is in no range */
     unsigned users;    /* the queue, and its ranges */
@@ -38,6 +41,7 @@ struct range {
     size_t end;
     uint32_t size;
     bool ready;
+    bool is_damaged;
 };
 
 struct point_reader {
@@ -60,6 +64,10 @@ struct point_reader {
     size_t n_ranges;
     int64_t bytes; /* in the window */
     bool footers_only;
+    point_reader_cut_cb *cut;          /* NULL: damage is an error */
+    struct object_name *damaged_packs; /* whose footers cannot be read, in the order of the chain */
+    size_t n_damaged_packs;
+    char damage[BUCKET_ERRMSG_SIZE];
     enum { READER_PREPARING, READER_STREAMING, READER_ENDED } state;
     int status;
     char errmsg[BUCKET_ERRMSG_SIZE];
@@ -94,6 +102,73 @@ static void fail_object(struct point_reader *r, int status, const struct object_
     fail(r, status, errmsg);
 }
 
+/* ---- damage ---- */
+
+/* Whether the reading goes on after a read has ended with @status. */
+static bool tolerates(struct point_reader *r, const struct source_read *read, int status)
+{
+    if (r->cut == NULL || (status != ERR_NOT_FOUND && status != ERR_CORRUPT)) {
+        fail(r, status, read->req.errmsg);
+        return false;
+    }
+    if (r->damage[0] == '\0') {
+        memcpy(r->damage, read->req.errmsg, sizeof r->damage);
+    }
+    return true;
+}
+
+static uint64_t last_index(const struct point_reader *r, const struct wanted_group *group)
+{
+    return group->next == 0 ? r->point->rows[group - r->groups].copy.index : group->next - 1;
+}
+
+/* Later entries depend on the state that earlier ones have made, so nothing after the damage can be used. */
+static void cut_group(struct point_reader *r, struct wanted_group *group, const struct object_name *object)
+{
+    if (group->owner == NULL || group->is_cut) {
+        return;
+    }
+    group->is_cut = true;
+    int rv = r->cut(r->data, group->owner, object->kind == OBJECT_FULL ? 0 : last_index(r, group), object);
+    if (rv != 0) {
+        fail_object(r, rv, object, r->point->rows[group - r->groups].group, "the object is missing or damaged");
+    }
+}
+
+/* Only its footer says which groups a pack has. So a group finds out by the gap in its entries. False: no damaged pack
+ * explains the gap. */
+static bool cut_at_gap(struct point_reader *r, struct wanted_group *group)
+{
+    uint64_t first_pack = r->point->rows[group - r->groups].first_pack;
+
+    for (size_t i = group->damage; i < r->n_damaged_packs; i++) {
+        if (r->damaged_packs[i].point >= first_pack) {
+            cut_group(r, group, &r->damaged_packs[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* All blocks of earlier objects were delivered. */
+static void pass_damaged(struct point_reader *r, const struct object_name *object)
+{
+    if (object->kind == OBJECT_FULL) {
+        const struct point_row *row = point_row(r->point, object->group);
+        if (row != NULL) {
+            cut_group(r, &r->groups[row - r->point->rows], object);
+        }
+        return;
+    }
+    struct object_name *packs = realloc(r->damaged_packs, (r->n_damaged_packs + 1) * sizeof *packs);
+    if (packs == NULL) {
+        fail(r, ERR_NOMEM, NULL);
+        return;
+    }
+    r->damaged_packs = packs;
+    packs[r->n_damaged_packs++] = *object;
+}
+
 /* ---- blocks ---- */
 
 /* NULL: nobody wants @block. */
@@ -103,12 +178,12 @@ static struct wanted_group *group_of(const struct object *o, const Cairn__Bucket
     const struct point_row *row = point_row(r->point, block->group);
     struct wanted_group *group = row == NULL ? NULL : &r->groups[row - r->point->rows];
 
-    if (group == NULL || group->owner == NULL || r->footers_only) {
+    if (group == NULL || group->owner == NULL || group->is_cut || r->footers_only) {
         return NULL;
     }
     /* Older packs may have the group too, from before its full copy. */
     bool superseded = o->ref.name.kind == OBJECT_PACK && (row->first_pack == 0 || o->ref.name.point < row->first_pack);
-    return superseded ? NULL : group;
+    return superseded || (o->ref.name.kind == OBJECT_PACK && block->first > group->end) ? NULL : group;
 }
 
 static void deliver_block(struct range *range, const Cairn__Bucket__Block *info, struct wanted_group *group)
@@ -122,12 +197,16 @@ static void deliver_block(struct range *range, const Cairn__Bucket__Block *info,
     if (info->kind == BLOCK_STATE) {
         group->next = 0;
     } else if (info->kind == BLOCK_ENTRIES) {
-        if (group->next != 0 && info->first != group->next) {
-            fail_object(r, ERR_CORRUPT, &o->ref.name, info->group, "its entries do not follow the earlier ones");
+        bool is_gap = (group->next != 0 || o->ref.name.kind == OBJECT_PACK) && info->first != last_index(r, group) + 1;
+        if (is_gap) {
+            if (!cut_at_gap(r, group)) {
+                fail_object(r, ERR_CORRUPT, &o->ref.name, info->group, "its entries do not follow the earlier ones");
+            }
             return;
         }
         group->next = info->first + info->entries;
     }
+    group->damage = r->n_damaged_packs;
     int rv = r->ops->block(r->data, &block);
     if (rv != 0) {
         fail_object(r, rv, &o->ref.name, info->group, err_text(rv));
@@ -170,7 +249,9 @@ static void deliver_ranges(struct point_reader *r)
         for (size_t i = range->first; i < range->end && r->status == 0; i++) {
             const Cairn__Bucket__Block *info = range->object->read.footer->blocks[i];
             struct wanted_group *group = group_of(range->object, info);
-            if (group != NULL) {
+            if (group != NULL && range->is_damaged) {
+                cut_group(r, group, &range->object->ref.name);
+            } else if (group != NULL) {
                 deliver_block(range, info, group);
             }
         }
@@ -179,15 +260,46 @@ static void deliver_ranges(struct point_reader *r)
     }
 }
 
+static void on_range(struct source_read *read, int status);
+
+/* Reads the blocks [@first, @end) of @o, and queues them in front of @before. */
+static void range_add(struct object *o, size_t first, size_t end, struct list *before)
+{
+    Cairn__Bucket__Block *const *blocks = o->read.footer->blocks;
+    struct point_reader *r = o->reader;
+    struct range *range = calloc(1, sizeof *range);
+
+    if (range == NULL) {
+        fail(r, ERR_NOMEM, NULL);
+        return;
+    }
+    range->first = first;
+    range->end = end;
+    range->size = blocks[end - 1]->offset + blocks[end - 1]->size - blocks[first]->offset;
+    o->users++;
+    range->object = o;
+    range->read.done = on_range;
+    list_push_back(before, &range->link);
+    r->n_ranges++;
+    r->bytes += range->size;
+    source_read_blocks(r->source, &range->read, &o->ref.name, blocks + first, end - first);
+}
+
+/* A damaged range is halved until the damaged blocks are found, so that the other groups keep theirs. */
 static void on_range(struct source_read *read, int status)
 {
     struct range *range = container_of(read, struct range, read);
+    struct point_reader *r = range->object->reader;
+    size_t middle = range->first + (range->end - range->first) / 2;
 
     range->ready = true;
-    if (status != 0) {
-        fail(range->object->reader, status, read->req.errmsg);
+    range->is_damaged = status != 0 && tolerates(r, read, status);
+    if (range->is_damaged && middle > range->first) {
+        range_add(range->object, range->first, middle, &range->link);
+        range_add(range->object, middle, range->end, &range->link);
+        range->end = range->first;
     }
-    wake(range->object->reader);
+    wake(r);
 }
 
 /* Reads from o->next_block on, which is wanted. */
@@ -195,33 +307,21 @@ static void start_range(struct point_reader *r, struct object *o)
 {
     const Cairn__Bucket__Footer *footer = o->read.footer;
     Cairn__Bucket__Block *const *blocks = footer->blocks;
-    struct range *range = calloc(1, sizeof *range);
+    size_t first = o->next_block;
+    uint32_t size = blocks[first]->size;
 
-    if (range == NULL) {
-        fail(r, ERR_NOMEM, NULL);
-        return;
-    }
-    range->first = o->next_block;
-    range->end = range->first + 1;
-    range->size = blocks[range->first]->size;
-    for (size_t i = range->end; i < footer->n_blocks; i++) {
-        uint32_t distance = blocks[i]->offset - blocks[range->first]->offset;
-        if (distance - range->size > GAP_BYTES || distance + blocks[i]->size > RANGE_BYTES) {
+    o->next_block++;
+    for (size_t i = first + 1; i < footer->n_blocks; i++) {
+        uint32_t distance = blocks[i]->offset - blocks[first]->offset;
+        if (distance - size > GAP_BYTES || distance + blocks[i]->size > RANGE_BYTES) {
             break;
         }
         if (group_of(o, blocks[i]) != NULL) {
-            range->end = i + 1;
-            range->size = distance + blocks[i]->size;
+            o->next_block = i + 1;
+            size = distance + blocks[i]->size;
         }
     }
-    o->next_block = range->end;
-    o->users++;
-    range->object = o;
-    range->read.done = on_range;
-    list_push_back(&r->ranges, &range->link);
-    r->n_ranges++;
-    r->bytes += range->size;
-    source_read_blocks(r->source, &range->read, &o->ref.name, blocks + range->first, range->end - range->first);
+    range_add(o, first, o->next_block, &r->ranges);
 }
 
 /* ---- objects ---- */
@@ -254,10 +354,7 @@ static void on_footer(struct source_read *read, int status)
 {
     struct object *o = container_of(read, struct object, read);
 
-    o->state = FOOTER_READ;
-    if (status != 0) {
-        fail(o->reader, status, read->req.errmsg);
-    }
+    o->state = status != 0 && tolerates(o->reader, read, status) ? FOOTER_DAMAGED : FOOTER_READ;
     for (size_t i = 0; status == 0 && o->names_parts && i < read->footer->n_references; i++) {
         struct object_ref part;
         (void)object_ref_decode(read->footer->references[i], OBJECT_FULL, &part); /* the footer was checked */
@@ -297,6 +394,11 @@ static void start_ranges(struct point_reader *r)
 {
     list_for_each_safe (link, &r->objects) {
         struct object *o = list_entry(link, struct object, link);
+        if (o->state == FOOTER_DAMAGED && r->n_ranges == 0 && r->status == 0) {
+            pass_damaged(r, &o->ref.name);
+            object_dequeue(r, o);
+            continue;
+        }
         if (o->state != FOOTER_READ || r->status != 0) {
             return;
         }
@@ -316,10 +418,10 @@ static void start_ranges(struct point_reader *r)
 static void check_ends(struct point_reader *r)
 {
     for (size_t i = 0; i < r->point->n_rows; i++) {
-        const struct point_row *row = &r->point->rows[i];
-        uint64_t last = r->groups[i].next == 0 ? row->copy.index : r->groups[i].next - 1;
-        if (r->groups[i].owner != NULL && last != row->index) {
-            fail_object(r, ERR_CORRUPT, &r->ref.name, row->group, "its packs do not end at the point's index");
+        struct wanted_group *group = &r->groups[i];
+        if (group->owner != NULL && !group->is_cut && last_index(r, group) != group->end && !cut_at_gap(r, group)) {
+            fail_object(r, ERR_CORRUPT, &r->ref.name, r->point->rows[i].group,
+                        "its packs do not end at the point's index");
         }
     }
 }
@@ -416,7 +518,7 @@ static void on_listed(struct point_chain *chain, int status)
 void point_reader_want(struct point_reader *r, const struct point_row *row, void *group)
 {
     assert(r->state == READER_PREPARING && group != NULL);
-    r->groups[row - r->point->rows] = (struct wanted_group){.owner = group, .next = 1};
+    r->groups[row - r->point->rows] = (struct wanted_group){.owner = group, .next = 1, .end = row->index};
     if (row->first_pack != 0 && row->first_pack < r->first_pack) {
         r->first_pack = row->first_pack;
     }
@@ -425,6 +527,22 @@ void point_reader_want(struct point_reader *r, const struct point_row *row, void
 void point_reader_skip_blocks(struct point_reader *r)
 {
     r->footers_only = true;
+}
+
+void point_reader_end_at(struct point_reader *r, const struct point_row *row, uint64_t index)
+{
+    assert(r->state == READER_PREPARING && r->groups[row - r->point->rows].owner != NULL);
+    r->groups[row - r->point->rows].end = index;
+}
+
+void point_reader_skip_damage(struct point_reader *r, point_reader_cut_cb *cut)
+{
+    r->cut = cut;
+}
+
+const char *point_reader_damage(const struct point_reader *r)
+{
+    return r->damage;
 }
 
 static void on_point(struct source_read *read, int status)
@@ -497,6 +615,7 @@ void point_reader_close(struct point_reader *r)
     }
     point_chain_close(&r->chain);
     source_cancel(&r->read);
+    free(r->damaged_packs);
     free(r->stack);
     free(r->groups);
     free(r);

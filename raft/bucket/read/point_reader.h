@@ -37,6 +37,15 @@ void point_reader_close(struct point_reader *r); /* NULL is allowed */
 void point_reader_want(struct point_reader *r, const struct point_row *row, void *group);
 /* Likewise. Read only the footers, which shows that the objects exist and have their full size. */
 void point_reader_skip_blocks(struct point_reader *r);
+/* Likewise, after point_reader_want(). The group ends at @index, which is the end of a block or of its full copy. */
+void point_reader_end_at(struct point_reader *r, const struct point_row *row, uint64_t index);
+/* Likewise. A missing or corrupt pack or full copy then only ends the groups that need it, and @cut runs once for each:
+ * the blocks up to the entry @index were delivered, and no more follow. With @index 0, what was delivered is of no use.
+ * An error from @cut ends the reading. */
+typedef int point_reader_cut_cb(void *data, void *group, uint64_t index, const struct object_name *object);
+void point_reader_skip_damage(struct point_reader *r, point_reader_cut_cb *cut);
+/* Then: what is wrong with the first damaged object, whether or not a group has needed it. Empty: there was none. */
+const char *point_reader_damage(const struct point_reader *r);
 /* The owner keeps @bytes more in memory, or fewer if it is negative. They count against the window. */
 void point_reader_hold(struct point_reader *r, int64_t bytes);
 

@@ -37,11 +37,11 @@ static void merge_ranges(struct segment_verify *v)
     v->n_ranges = n;
 }
 
-int segment_verify_want(struct segment_verify *v, const struct point *point)
+int segment_verify_want_range(struct segment_verify *v, struct offset_range range)
 {
-    if (v->n_ranges + point->n_tiers > v->capacity) {
+    if (v->n_ranges == v->capacity) {
         merge_ranges(v);
-        size_t capacity = 2 * (v->n_ranges + point->n_tiers);
+        size_t capacity = MAX(v->capacity, 2 * v->n_ranges + 64);
         struct offset_range *ranges = realloc(v->ranges, capacity * sizeof *ranges);
         if (ranges == NULL) {
             return ERR_NOMEM;
@@ -49,14 +49,22 @@ int segment_verify_want(struct segment_verify *v, const struct point *point)
         v->ranges = ranges;
         v->capacity = capacity;
     }
-    for (size_t i = 0; i < point->n_tiers; i++) {
+    v->ranges[v->n_ranges++] = range;
+    return 0;
+}
+
+int segment_verify_want(struct segment_verify *v, const struct point *point)
+{
+    int rv = 0;
+
+    for (size_t i = 0; i < point->n_tiers && rv == 0; i++) {
         const struct point_tier *tier = &point->tiers[i];
         const struct point_row *row = point_row(point, tier->group);
         if (tier->last_id != 0 && (row == NULL || row->index > 0)) {
-            v->ranges[v->n_ranges++] = (struct offset_range){tier->group, tier->log_start, tier->stored_end};
+            rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end});
         }
     }
-    return 0;
+    return rv;
 }
 
 /* ---- checking ---- */
@@ -73,13 +81,17 @@ static void end(struct segment_verify *v, int status, const char *errmsg)
 
 static void expect_segment_at(struct segment_verify *v, const struct offset_range *range, int64_t offset)
 {
+    struct offset_range gap = {range->group, range->begin, offset};
     char prefix[SEGMENT_NAME_SIZE];
     char text[BUCKET_ERRMSG_SIZE];
 
-    if (range->begin < offset) {
+    if (gap.begin < gap.end && v->gap != NULL) {
+        v->gap(v, &gap);
+    }
+    if (gap.begin < gap.end) {
         (void)snprintf(text, sizeof text, "the segments %s/%s* for offsets %" PRId64 " to %" PRId64 " are missing",
                        bucket_url(v->source->bucket), segment_prefix_format(&v->source->cluster, range->group, prefix),
-                       range->begin, offset - 1);
+                       gap.begin, gap.end - 1);
         v->damage(v, text);
     }
 }

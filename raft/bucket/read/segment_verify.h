@@ -41,6 +41,8 @@ struct segment_verify_listing {
 /* The caller embeds it, zeroed, and fills in the first part. */
 struct segment_verify {
     bool reads_blocks; /* otherwise the segments are only listed */
+    /* Optional: the bucket lacks the offsets of @gap. What is left of it afterwards is damage. */
+    void (*gap)(struct segment_verify *v, struct offset_range *gap);
     void (*damage)(struct segment_verify *v, const char *text);
     void (*done)(struct segment_verify *v, int status, const char *errmsg); /* damage is no error */
 
@@ -59,7 +61,8 @@ struct segment_verify {
     bool ended;
 };
 
-int segment_verify_want(struct segment_verify *v, const struct point *point) MUST_USE; /* Errors: ERR_NOMEM */
+int segment_verify_want(struct segment_verify *v, const struct point *point) MUST_USE;       /* Errors: ERR_NOMEM */
+int segment_verify_want_range(struct segment_verify *v, struct offset_range range) MUST_USE; /* likewise */
 void segment_verify_start(struct segment_verify *v, struct source *source); /* @done may run inside the call */
 void segment_verify_close(struct segment_verify *v);                        /* not inside a callback */
 

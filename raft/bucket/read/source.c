@@ -254,12 +254,15 @@ static void check_segment(struct source_read *read)
 
     if (read->size >= OBJECT_TRAILER_SIZE) {
         const uint8_t *trailer = read->bytes->data + read->size - OBJECT_TRAILER_SIZE;
-        rv = segment_trailer_read(trailer, read->size, &read->segment.name, &found);
+        rv = segment_trailer_read(trailer, read->offset + read->size, &read->segment.name, &found);
     }
     if (rv == 0 && read->expects_footer && memcmp(found.footer_sha256, read->segment.footer_sha256, SHA256_SIZE) != 0) {
         rv = ERR_CORRUPT;
     }
-    if (rv != 0) {
+    if (rv == 0 && read->offset > 0) { /* only the footer was read */
+        rv = object_has_hash(read->bytes->data, read->segment.footer_size, found.footer_sha256) ? 0 : ERR_CORRUPT;
+    }
+    if (rv != 0 || read->offset > 0) {
         checked(read, rv);
         return;
     }
@@ -385,12 +388,23 @@ void source_read_object(struct source *s, struct source_read *read, const struct
     get(s, read, &ref->name, 0, (uint64_t)ref->footer_offset + ref->footer_size);
 }
 
-void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,
-                         uint64_t size)
+static void get_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,
+                        uint64_t offset, uint64_t size)
 {
     read->kind = READ_SEGMENT;
     read->group = group;
     read->segment = *ref;
     read->expects_footer = ref->footer_size != 0;
-    get(s, read, &(struct object_name){0}, 0, size);
+    get(s, read, &(struct object_name){0}, offset, size);
+}
+
+void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,
+                         uint64_t size)
+{
+    get_segment(s, read, group, ref, 0, size);
+}
+
+void source_check_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref)
+{
+    get_segment(s, read, group, ref, ref->footer_offset, segment_size(ref) - ref->footer_offset);
 }

@@ -76,6 +76,8 @@ void source_read_object(struct source *s, struct source_read *read, const struct
  * against its own trailer. */
 void source_read_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,
                          uint64_t size);
+/* Only checks that the segment has the footer of @ref, at the right place. */
+void source_check_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref);
 /* Stops the read if it is under way, and frees its results. */
 void source_cancel(struct source_read *read);
 

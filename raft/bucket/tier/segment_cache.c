@@ -460,15 +460,24 @@ const struct segment_footer *segment_cache_prefetch_footer(struct segment_cache 
 
 /* ---- for operators ----------------------------------------------------------------------------------------------- */
 
+static void add_requests(struct segment_cache_stats *stats, const struct bucket *bucket)
+{
+    if (bucket != NULL) {
+        stats->gets += bucket_stats(bucket)->requests[BUCKET_GET];
+        stats->errors += bucket_stats(bucket)->errors[BUCKET_GET];
+        stats->bytes_read += bucket_stats(bucket)->bytes_read;
+    }
+}
+
 struct segment_cache_stats segment_cache_stats(const struct segment_cache *c)
 {
     struct segment_cache_stats stats = c->stats;
 
-    if (c->bucket != NULL) {
-        stats.gets += bucket_stats(c->bucket)->requests[BUCKET_GET];
-        stats.errors += bucket_stats(c->bucket)->errors[BUCKET_GET];
-        stats.bytes_read += bucket_stats(c->bucket)->bytes_read;
+    add_requests(&stats, c->bucket);
+    for (size_t i = 0; i < SEGMENT_ORIGINS_MAX; i++) {
+        add_requests(&stats, c->origins.buckets[i]);
     }
+    stats.errors -= c->borrowed_misses;
     stats.bytes = used_bytes(&c->footers) + used_bytes(&c->blocks);
     stats.capacity_bytes = c->params.capacity_bytes;
     return stats;
@@ -533,17 +542,49 @@ static void requeue_loads(struct cache_area *a)
     }
 }
 
+static void close_buckets(struct segment_cache *c)
+{
+    bucket_close(c->bucket);
+    for (size_t i = 0; i < SEGMENT_ORIGINS_MAX; i++) {
+        bucket_close(c->origins.buckets[i]);
+    }
+    free(c->origins.borrowers);
+    c->origins = (struct segment_origins){0};
+}
+
+/* What was found out about the old buckets says nothing about the new ones. */
+static void forget_places(struct segment_cache *c)
+{
+    for (struct cached_segment *segment = c->segments; segment != NULL; segment = segment->hh.next) {
+        segment->place = 0;
+        list_for_each (pos, &segment->items) {
+            struct cache_item *item = list_entry(pos, struct cache_item, sibling);
+            free(item->damage);
+            item->damage = NULL;
+            item->damaged = 0;
+        }
+    }
+}
+
 void segment_cache_use(struct segment_cache *c, struct bucket *bucket, const struct uuid *cluster)
 {
     requeue_loads(&c->footers);
     requeue_loads(&c->blocks);
+    forget_places(c);
     c->stats = segment_cache_stats(c);
-    bucket_close(c->bucket);
+    c->borrowed_misses = 0;
+    close_buckets(c);
     c->bucket = bucket;
     c->cluster = *cluster;
     if (c->segments != NULL) {
         wake(c);
     }
+}
+
+void segment_cache_borrow(struct segment_cache *c, const struct segment_origins *origins)
+{
+    assert(c->origins.borrowers == NULL);
+    c->origins = *origins;
 }
 
 void segment_cache_stop(struct segment_cache *c, bool crashed)
@@ -574,7 +615,7 @@ void segment_cache_free(struct segment_cache *c)
         while (c->segments != NULL) {
             item_free(list_entry(c->segments->items.next, struct cache_item, sibling));
         }
-        bucket_close(c->bucket);
+        close_buckets(c);
         free(c);
     }
 }

@@ -26,6 +26,23 @@ struct segment_batches {
     uint32_t ahead_bytes; /* the value of segment_cache_prefetch(), or 0 if a reader asked for the block first */
 };
 
+#define SEGMENT_ORIGINS_MAX 5
+
+/* A partition's Raft group here, and in each origin. 0: it has no segments there. */
+struct segment_borrower {
+    uint64_t group;
+    uint64_t origin_groups[SEGMENT_ORIGINS_MAX];
+};
+
+/* The folders of other clusters that have the segments which a restore has not copied yet. They are only read, and the
+ * hashes in a segment's reference prove that they have the right records. */
+struct segment_origins {
+    struct bucket *buckets[SEGMENT_ORIGINS_MAX]; /* NULL: there is no such origin */
+    struct uuid clusters[SEGMENT_ORIGINS_MAX];
+    struct segment_borrower *borrowers; /* sorted by group; from malloc() */
+    size_t n_borrowers;
+};
+
 struct segment_cache_stats {
     uint64_t gets;       /* attempts, which is what S3 charges for */
     uint64_t errors;     /* failed attempts, and results that failed their check */
@@ -48,6 +65,8 @@ struct segment_cache *segment_cache_new(const struct segment_cache_params *param
 struct bucket_params segment_cache_bucket_params(const struct segment_cache *c);
 /* Read the segments of @cluster from @bucket, which the cache takes over. NULL: there is none, and reads fail. */
 void segment_cache_use(struct segment_cache *c, struct bucket *bucket, const struct uuid *cluster);
+/* After that: look in @origins for the segments that the bucket lacks. The cache takes over what they point to. */
+void segment_cache_borrow(struct segment_cache *c, const struct segment_origins *origins);
 /* End all GETs and waits. With @crashed (simulation), the waiters are not touched. */
 void segment_cache_stop(struct segment_cache *c, bool crashed);
 /* After the stop: run @idle when no worker is busy for the cache, perhaps at once. */

@@ -36,6 +36,7 @@ struct cached_segment {
     UT_hash_handle hh;
     struct segment_ref ref;
     struct list items; /* by cache_item.sibling */
+    size_t place;      /* where it was last found: 0 is the cache's own bucket, and 1 its first origin */
 };
 
 /* A footer or a block. A block has its own part of the footer, so it is found and served without the whole one. */
@@ -64,6 +65,8 @@ struct segment_cache {
     struct segment_cache_params params;
     struct bucket *bucket;
     struct uuid cluster;
+    struct segment_origins origins;
+    uint64_t borrowed_misses;        /* GETs that found no object and went on to an origin, which are no errors */
     struct cached_segment *segments; /* by key */
     uint64_t part_bytes;             /* of the footer parts of the blocks that wait for memory */
     struct cache_area footers;
@@ -75,7 +78,7 @@ struct segment_cache {
     void (*idle)(void *data);
     void *idle_data;
     uint64_t warn_after_ms;           /* no failed read is logged before this time */
-    struct segment_cache_stats stats; /* without the requests to the present bucket */
+    struct segment_cache_stats stats; /* without the requests to the present buckets */
 };
 
 static inline bool item_is_footer(const struct cache_item *item)

@@ -15,6 +15,7 @@
 struct item_load {
     struct cache_item *item;
     struct bucket_request request;
+    size_t place; /* as in struct cached_segment */
     struct env_work work;
     struct buf *buf; /* the result, while a worker has it */
     int error;
@@ -93,6 +94,7 @@ static void note_failure(struct cache_item *item, int error, const char *text)
 static void load_failed(struct cache_item *item, int error, const char *text)
 {
     note_failure(item, error, text);
+    item->segment->place = 0;
     item_unload(item);
     item_loaded(item, false);
 }
@@ -154,15 +156,68 @@ static void checked(struct env_work *work)
     item_loaded(item, true);
 }
 
+static int compare_borrower(const void *group, const void *borrower)
+{
+    uint64_t a = *(const uint64_t *)group;
+    uint64_t b = ((const struct segment_borrower *)borrower)->group;
+
+    return (a > b) - (a < b);
+}
+
+/* The Raft group in whose folder @place may have the segment. 0: it cannot have it. */
+static uint64_t group_at(const struct cache_item *item, size_t place)
+{
+    const struct segment_origins *origins = &item->cache->origins;
+    uint64_t group = item->segment->key.group;
+
+    if (place == 0) {
+        return group;
+    }
+    if (origins->buckets[place - 1] == NULL || origins->n_borrowers == 0) {
+        return 0;
+    }
+    const struct segment_borrower *borrower =
+        bsearch(&group, origins->borrowers, origins->n_borrowers, sizeof *borrower, compare_borrower);
+    return borrower != NULL ? borrower->origin_groups[place - 1] : 0;
+}
+
+static void got(struct bucket_request *request, int status);
+
+/* Reads from the first place from @place on that may have the segment. False: there is none. */
+static bool get_from(struct item_load *load, size_t place)
+{
+    const struct cache_item *item = load->item;
+    const struct segment_cache *c = item->cache;
+    char name[SEGMENT_NAME_SIZE];
+
+    while (place <= SEGMENT_ORIGINS_MAX && group_at(item, place) == 0) {
+        place++;
+    }
+    if (place > SEGMENT_ORIGINS_MAX) {
+        return false;
+    }
+    load->place = place;
+    segment_name_format(place == 0 ? &c->cluster : &c->origins.clusters[place - 1], group_at(item, place),
+                        &item->segment->ref.name, name);
+    bucket_get(place == 0 ? c->bucket : c->origins.buckets[place - 1], &load->request, name, offset_of(item),
+               item_is_footer(item) ? item->segment->ref.footer_size : item_block(item)->size, got);
+    return true;
+}
+
 static void got(struct bucket_request *request, int status)
 {
     struct item_load *load = container_of(request, struct item_load, request);
     struct segment_cache *c = load->item->cache;
 
+    if (status == ERR_NOT_FOUND && get_from(load, load->place + 1)) {
+        c->borrowed_misses++;
+        return;
+    }
     if (status != 0) {
         load_failed(load->item, status, request->errmsg);
         return;
     }
+    load->item->segment->place = load->place;
     load->buf = request->result;
     load->work = (struct env_work){.run = check, .done = checked};
     c->checking++;
@@ -171,18 +226,12 @@ static void got(struct bucket_request *request, int status)
 
 bool item_load(struct cache_item *item)
 {
-    struct segment_cache *c = item->cache;
-    char name[SEGMENT_NAME_SIZE];
-
-    item->load = c->bucket == NULL ? NULL : calloc(1, sizeof *item->load);
+    item->load = item->cache->bucket == NULL ? NULL : calloc(1, sizeof *item->load);
     if (item->load == NULL) {
         return false;
     }
     item->load->item = item;
-    bucket_get(c->bucket, &item->load->request,
-               segment_name_format(&c->cluster, item->segment->key.group, &item->segment->ref.name, name),
-               offset_of(item), item_is_footer(item) ? item->segment->ref.footer_size : item_block(item)->size, got);
-    return true;
+    return get_from(item->load, item->segment->place) || get_from(item->load, 0);
 }
 
 bool item_load_cancel(struct cache_item *item)

@@ -244,7 +244,7 @@ static int start(void)
     point.name = &name;
     spec.point = &point;
     spec.cluster = spec.salt = (ProtobufCBinaryData){sizeof bytes, bytes};
-    spec.undoable = true;
+    spec.undoable = spec.resumable = true;
     return CHANGE(START, start, &spec);
 }
 
@@ -313,6 +313,45 @@ static void a_job_goes_through_its_phases(void **state)
     assert_int_equal(CHANGE(FINISH, finish, true), 0);
     assert_null(job());
     assert_int_equal(metadata_fsm_rules(t.metadata, topic("a")).follow_goal, FOLLOW_GOAL_OPEN);
+}
+
+static int report_cut(uint32_t first_cut, uint64_t group, bool is_last)
+{
+    Cairn__Native__RestoreLosses losses = CAIRN__NATIVE__RESTORE_LOSSES__INIT;
+    Cairn__Native__RestoreLoss cut = CAIRN__NATIVE__RESTORE_LOSS__INIT;
+
+    cut.group = group;
+    losses.losses = (Cairn__Native__RestoreLoss *[]){&cut};
+    losses.n_losses = 1;
+    losses.first_cut = first_cut;
+    losses.has_all_cuts = is_last;
+    return CHANGE(LOSSES, losses, &losses);
+}
+
+static void cuts_are_replaced_by_a_new_leader_until_they_are_complete(void **state)
+{
+    assert_int_equal(start(), 0);
+    assert_int_equal(report_cut(0, METADATA_GROUP, false), 0);
+    assert_int_equal(report_cut(1, 7, false), 0);
+    assert_int_equal(report_cut(0, 8, false), 0);
+    assert_int_equal(report_cut(2, 9, true), ERR_BUSY);
+    assert_int_equal(report_cut(1, 8, true), ERR_BUSY);
+    assert_int_equal(report_cut(1, 9, true), 0);
+    assert_int_equal(report_cut(0, 7, true), ERR_BUSY);
+    assert_null(restore_job_cut(job(), 7));
+    assert_true(restore_job_cut(job(), 8) != NULL && restore_job_cut(job(), 9) != NULL);
+}
+
+static void a_resumed_job_refuses_the_results_of_its_earlier_attempt(void **state)
+{
+    Cairn__Native__RestoreResume resume = CAIRN__NATIVE__RESTORE_RESUME__INIT;
+
+    assert_int_equal(start(), 0);
+    assert_int_equal(set_phase(RESTORE_PREPARING, RESTORE_COPYING), 0);
+    assert_int_equal(set_phase(RESTORE_COPYING, RESTORE_FAILED), 0);
+    assert_int_equal(CHANGE(RESUME, resume, &resume), 0);
+    assert_int_equal(job()->phase, RESTORE_COPYING);
+    assert_int_equal(set_phase(RESTORE_COPYING, RESTORE_FAILED), ERR_BUSY);
 }
 
 static void cancelling_deletes_only_the_jobs_topics(void **state)
@@ -536,6 +575,8 @@ int main(void)
         T(the_rule_of_once_by_can_change_again),
         T(aborted_transactions_outlive_the_sources_compaction),
         T(a_job_goes_through_its_phases),
+        T(cuts_are_replaced_by_a_new_leader_until_they_are_complete),
+        T(a_resumed_job_refuses_the_results_of_its_earlier_attempt),
         T(cancelling_deletes_only_the_jobs_topics),
         T(schemas_keep_their_ids_and_can_be_restored_again),
         T(a_restored_standby_gets_its_own_schema_ids),

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/cluster/cluster.h"
+#include "node/shard/backup/backup.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/partition/partition_look.h"
@@ -40,6 +41,7 @@ static struct {
     int64_t appended_ms; /* at least */
     const struct producer *open;
     bool is_hidden; /* a marker, or an aborted record */
+    bool is_lost;
 } written[RECORDS_MAX];
 static int64_t n_written;
 static struct kafka_door k;
@@ -310,6 +312,11 @@ static void take_records(struct reader *r, const struct kafka_fetch_response_par
     for (int32_t at = 0; at < p->records.length; at += (int32_t)h.size) {
         assert_int_equal(record_batch_peek(p->records.data + at, (size_t)(p->records.length - at), &h), 0);
         assert_true(record_batch_intact(p->records.data + at, h.size));
+        if (h.count == 0) { /* of a lost segment */
+            assert_true(h.base_offset <= *offset && written[*offset].is_lost);
+            *offset = record_batch_offset_next(&h);
+            continue;
+        }
         assert_int_equal(h.base_offset, *offset);
         if (r->committed) {
             assert_int_equal(is_hidden(p, &h, &next, aborting), written[*offset].is_hidden);
@@ -640,6 +647,68 @@ static void end_op(struct shard_op *op)
     op_ended = true;
 }
 
+/* Does what a restore does when the loss of the segment with @offset was accepted. */
+static void lose_segment(int64_t offset)
+{
+    struct tier_segment segment = *tier_find(partition_fsm_tier(partition(0)->fsm), offset);
+    struct segment_name name = {segment.ref.name.begin, segment.ref.name.end, tier_placeholder_id(&segment)};
+    const struct uuid *cluster = cluster_uuid(node_cluster(d.nodes[0].node));
+    Cairn__Backup__Ask ask = CAIRN__BACKUP__ASK__INIT;
+    struct backup_op op = {.op = {.run = backup_lost_run, .done = end_op}, .ask = &ask};
+    char key[2 * SEGMENT_NAME_SIZE] = "b/p/";
+    struct buf *buf;
+
+    assert_int_equal(segment_build_placeholder(&name, segment.summary.appended_ms, &buf, &segment.ref), 0);
+    ask.group = partition(0)->replica.id;
+    segment_name_format(cluster, ask.group, &name, key + strlen(key));
+    sim_bucket_put(d.world, key, buf->data, segment_size(&segment.ref));
+    buf_release(buf);
+    segment.lost = true;
+    Cairn__Command__TierSegment placeholder = tier_segment_message(&segment);
+    ask.placeholder = &placeholder;
+    op_ended = false;
+    shards_submit(shards(), ask.group, &op.op);
+    run_until_set(&op_ended);
+    free(op.answer);
+    for (offset = name.begin; offset < name.end; offset++) {
+        written[offset].is_lost = written[offset].is_hidden = true;
+    }
+}
+
+/* The producer's next transaction is committed, but a client that missed the marker would drop it too. */
+static void readers_go_on_after_a_lost_abort_marker(void **state)
+{
+    static struct producer a = {.name = "a"};
+    static struct member m;
+    int64_t marker = 0;
+
+    for (int round = 0; round < 2; round++) {
+        begin_transaction(&a);
+        for (int i = 0; i < 40; i++) {
+            write_to(0, &a, 1000 + n_written);
+        }
+        marker = round == 0 ? n_written : marker;
+        end_transaction(&a, round == 1);
+    }
+    move_to_bucket();
+    write_plain(3);
+    lose_segment(marker);
+    for (int64_t from = 0; from < n_written; from += 7) {
+        read_to_end(&(struct reader){{from}, 1, 100, 1 << 20, 1 << 20, true, 0});
+    }
+    int64_t next = tier_find(partition_fsm_tier(partition(0)->fsm), marker)->ref.name.end;
+    assert_int_equal(list_offset(written[marker - 1].time_ms).offset, next);
+
+    set_config("group.g.share.auto.offset.reset", "earliest");
+    set_config("group.g.share.isolation.level", "read_committed");
+    member_open(&m, "g", 0);
+    for (uint64_t end_ms = now_ms() + LIMIT_MS; member_poll(&m) == 0;) {
+        assert_true(now_ms() < end_ms);
+    }
+    assert_int_equal(m.held[0], next);
+    member_close(&m);
+}
+
 static struct partition_lag lag_at(int64_t offset)
 {
     struct partition_lag lag = {.op = {.run = partition_lag_run, .done = end_op},
@@ -744,6 +813,7 @@ int main(void)
         TEST(a_node_stops_or_crashes_while_readers_wait),
         TEST(offsets_are_found_by_time_in_both_tiers),
         TEST(a_share_group_gets_the_committed_records),
+        TEST(readers_go_on_after_a_lost_abort_marker),
         TEST(lag_in_time_is_exact_or_estimated_without_the_bucket),
         TEST(aborted_records_in_the_bucket_are_no_lag),
         TEST(a_search_gets_small_windows_of_the_bucket),

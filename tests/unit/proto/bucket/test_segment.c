@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/crc32c.h"
 #include "proto/bucket/segment.h"
 #include "proto/record/record_builder.h"
 #include "tests/unit/proto/base/check.h"
@@ -123,12 +124,27 @@ static void damage_and_a_wrong_name_are_noticed(void **state)
     buf_release(buf);
 }
 
+/* A partition lists a placeholder by its hash, and a later release may have to build the object again. */
+static void a_placeholder_covers_any_range_and_never_changes(void **state)
+{
+    const struct segment_name name = {5, INT64_C(5000000000), 7};
+    struct segment_ref ref;
+    struct buf *buf;
+
+    assert_int_equal(segment_build_placeholder(&name, 1000, &buf, &ref), 0);
+    assert_memory_equal(&ref.name, &name, sizeof name);
+    assert_int_equal(segment_check(&ref, buf->data), 0);
+    assert_int_equal(crc32c(0, buf->data, segment_size(&ref)), 0x1b5a23ed);
+    buf_release(buf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_have_a_fixed_width),
         cmocka_unit_test(footer_describes_blocks_and_aborted_transactions),
         cmocka_unit_test(damage_and_a_wrong_name_are_noticed),
+        cmocka_unit_test(a_placeholder_covers_any_range_and_never_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
