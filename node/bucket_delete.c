@@ -75,10 +75,10 @@ static void page_listed(struct bucket_request *request, int status)
     request_ended(request, status);
 }
 
-static void list_page(struct deletion *d, const char *prefix)
+static void list_page(struct deletion *d, const char *prefix, bool folders)
 {
     d->n_active++;
-    bucket_list(d->source->bucket, &d->requests[0].request, prefix, d->more ? d->page[d->n_page - 1].name : "", false,
+    bucket_list(d->source->bucket, &d->requests[0].request, prefix, d->more ? d->page[d->n_page - 1].name : "", folders,
                 page_listed);
     env_uv_run(d->source->env);
 }
@@ -112,6 +112,68 @@ static void delete_page(struct deletion *d)
     }
 }
 
+/* ---- other clusters that borrow segments from the folder ---- */
+
+struct newest_point {
+    struct source *source;
+    struct point_search search;
+    struct source_read read;
+};
+
+static void point_read(struct source_read *read, int status)
+{
+    env_loop_stop(container_of(read, struct newest_point, read)->source->env);
+}
+
+static void point_found(struct point_search *search, int status)
+{
+    struct newest_point *newest = container_of(search, struct newest_point, search);
+
+    if (status != 0) {
+        env_loop_stop(newest->source->env);
+        return;
+    }
+    newest->read.done = point_read;
+    source_read_point(newest->source, &newest->read, &search->found.name, object_size(&search->found));
+}
+
+/* Whether the newest point of @cluster has the folder among its origins. False also if there is no such point. */
+static bool borrows(struct source *source, const char *cluster)
+{
+    struct newest_point newest = {.source = source,
+                                  .search = {.cluster = cluster, .time_ms = INT64_MAX, .done = point_found}};
+    struct uuid folder = source->cluster;
+    bool found = false;
+
+    point_search_start(&newest.search, source);
+    env_uv_run(source->env);
+    for (size_t i = 0; newest.read.point != NULL && i < newest.read.point->n_origins; i++) {
+        found = found || uuid_equal(&newest.read.point->origins[i].cluster, &folder);
+    }
+    source_cancel(&newest.read);
+    point_search_close(&newest.search);
+    source->cluster = folder;
+    return found;
+}
+
+/* Writes the id of another cluster in this bucket that is still being restored from the folder, or "". */
+static void find_borrower(struct deletion *d, char id[UUID_TEXT_SIZE])
+{
+    struct uuid cluster;
+
+    do {
+        list_page(d, "", true);
+        for (size_t i = 0; i < d->n_page; i++) {
+            (void)snprintf(id, UUID_TEXT_SIZE, "%.*s", UUID_TEXT_SIZE - 1, d->page[i].name);
+            if (object_cluster_parse(id, &cluster) && !uuid_equal(&cluster, &d->source->cluster) &&
+                borrows(d->source, id)) {
+                return;
+            }
+        }
+    } while (d->more);
+    id[0] = '\0';
+}
+
 /* ---- the steps ---- */
 
 static struct totals count_objects(struct deletion *d, const char *prefix)
@@ -119,7 +181,7 @@ static struct totals count_objects(struct deletion *d, const char *prefix)
     struct totals totals = {0};
 
     do {
-        list_page(d, prefix);
+        list_page(d, prefix, false);
         for (size_t i = 0; i < d->n_page; i++) {
             totals.objects++;
             totals.bytes += d->page[i].size;
@@ -132,7 +194,7 @@ static struct totals count_objects(struct deletion *d, const char *prefix)
 static void delete_objects(struct deletion *d, const char *prefix)
 {
     do {
-        list_page(d, prefix);
+        list_page(d, prefix, false);
         delete_page(d);
     } while (d->more && d->error[0] == '\0');
 }
@@ -181,9 +243,17 @@ static void print_result(const struct deletion *d, const struct bucket_delete_op
 static int check_and_delete(struct deletion *d, const struct bucket_delete_options *options)
 {
     char folder[UUID_TEXT_SIZE + 1];
+    char borrower[UUID_TEXT_SIZE];
     char time[POINT_TIME_SIZE];
 
     (void)snprintf(folder, sizeof folder, "%s/", options->cluster);
+    find_borrower(d, borrower);
+    if (borrower[0] != '\0') {
+        return complain(REFUSED,
+                        "cluster %s was restored from this folder, and its newest restore point still needs segments "
+                        "here: run \"cairn restore status --wait\" and \"cairn backup now\" there first",
+                        borrower);
+    }
     struct totals totals = count_objects(d, folder);
     if (d->error[0] != '\0') {
         return complain(FAILED, "%s", d->error);

@@ -97,6 +97,22 @@ static void on_damage(struct backup_verify *v, const char *text)
     }
 }
 
+/* The other clusters' folders that have segments which this backup needs. */
+static json_t *borrowed_folders(const struct tool *t)
+{
+    json_t *folders = json_array();
+
+    for (const struct verified_origin *o = t->verify.borrowed.origins; o != NULL; o = o->next) {
+        char cluster[UUID_TEXT_SIZE];
+        uuid_format(&o->place.cluster, cluster);
+        if (o->objects > 0) {
+            json_array_append_new(folders, json_pack("{s:s, s:s, s:I, s:I}", "url", o->place.url, "cluster", cluster,
+                                                     "objects", (json_int_t)o->objects, "bytes", (json_int_t)o->bytes));
+        }
+    }
+    return folders;
+}
+
 static void print_summary(const struct tool *t)
 {
     const struct backup_verify *v = &t->verify;
@@ -112,6 +128,14 @@ static void print_summary(const struct tool *t)
     }
     printf("Checked:        %" PRIu64 " objects of %" PRIu64 " bytes%s\n", v->objects, v->bytes,
            v->depth == VERIFY_BLOCKS ? "" : ", without their records");
+    for (const struct verified_origin *o = v->borrowed.origins; o != NULL; o = o->next) {
+        char cluster[UUID_TEXT_SIZE];
+        uuid_format(&o->place.cluster, cluster);
+        if (o->objects > 0) {
+            printf("Borrowed:       %" PRIu64 " segments of %" PRIu64 " bytes from %s/%s, which must be kept\n",
+                   o->objects, o->bytes, o->place.url, cluster);
+        }
+    }
     if (t->status == INTACT) {
         printf(v->depth == VERIFY_BLOCKS ? "The backup is intact.\n" : "No object is missing.\n");
     } else {
@@ -130,6 +154,7 @@ static void on_done(struct backup_verify *v, int status, const char *errmsg)
         json_t *out =
             json_pack("{s:b, s:I, s:I, s:O, s:O}", "intact", t->status == INTACT, "objects", (json_int_t)v->objects,
                       "bytes", (json_int_t)v->bytes, "damage", t->damage, "points", t->points);
+        json_object_set_new(out, "borrowed", borrowed_folders(t));
         (void)json_dumpf(out, stdout, 0);
         printf("\n");
         json_decref(out);
@@ -170,6 +195,7 @@ static int run(struct tool *t, const struct bucket_delete_options *deletion)
     }
     source_close(&source);
     env_uv_free(t->env);
+    origin_verify_free(&t->verify.borrowed);
     return t->status;
 }
 

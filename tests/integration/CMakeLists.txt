@@ -125,6 +125,9 @@ set_tests_properties(integration_command PROPERTIES COST 100) # The longest test
 add_test(NAME integration_tiered_restore
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tiered_restore.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_tiered_restore PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)
+add_test(NAME integration_restore_damaged
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/restore_damaged.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_restore_damaged PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)
 add_test(NAME integration_backup_tools
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/backup_tools.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_backup_tools PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)

@@ -47,7 +47,34 @@ static void enqueue(struct backup_verify *v, const struct object_ref *ref)
     v->queue[v->n_queue++] = *ref;
 }
 
+/* ---- 4. borrowed segments ---- */
+
+static void on_borrowed_damage(struct origin_verify *borrowed, const char *text)
+{
+    struct backup_verify *v = container_of(borrowed, struct backup_verify, borrowed);
+
+    v->damage(v, text);
+}
+
+static void on_borrowed_done(struct origin_verify *borrowed, int status, const char *errmsg)
+{
+    end(container_of(borrowed, struct backup_verify, borrowed), status, errmsg);
+}
+
+static void read_borrowed(struct backup_verify *v)
+{
+    v->borrowed.reads_blocks = v->depth == VERIFY_BLOCKS;
+    v->borrowed.damage = on_borrowed_damage;
+    v->borrowed.done = on_borrowed_done;
+    origin_verify_start(&v->borrowed, v->source);
+}
+
 /* ---- 3. segments ---- */
+
+static void on_segment_gap(struct segment_verify *segments, struct offset_range *gap)
+{
+    origin_verify_want(&container_of(segments, struct backup_verify, segments)->borrowed, gap);
+}
 
 static void on_segment_damage(struct segment_verify *segments, const char *text)
 {
@@ -62,12 +89,17 @@ static void on_segments_done(struct segment_verify *segments, int status, const 
 
     v->objects += segments->objects;
     v->bytes += segments->bytes;
-    end(v, status, errmsg);
+    if (status == 0) {
+        read_borrowed(v);
+    } else {
+        end(v, status, errmsg);
+    }
 }
 
 static void read_segments(struct backup_verify *v)
 {
     v->segments.reads_blocks = v->depth == VERIFY_BLOCKS;
+    v->segments.gap = on_segment_gap;
     v->segments.damage = on_segment_damage;
     v->segments.done = on_segments_done;
     segment_verify_start(&v->segments, v->source);
@@ -239,7 +271,8 @@ static void read_listed_before(struct backup_verify *v, uint64_t number)
 /* A row never returns to an older copy, so a copy is new here unless the newer point has it too. */
 static void take_rows(struct backup_verify *v, const struct point *point)
 {
-    if (v->depth != VERIFY_POINTS && segment_verify_want(&v->segments, point) != 0) {
+    if (v->depth != VERIFY_POINTS &&
+        (segment_verify_want(&v->segments, point) != 0 || origin_verify_note(&v->borrowed, point, v->newer) != 0)) {
         end(v, ERR_NOMEM, err_text(ERR_NOMEM));
     }
     for (size_t i = 0; i < point->n_rows; i++) {
@@ -326,6 +359,7 @@ void backup_verify_close(struct backup_verify *v)
         source_cancel(&v->reads[i].read);
     }
     segment_verify_close(&v->segments);
+    origin_verify_close(&v->borrowed);
     point_free(v->newer);
     free(v->queue);
 }

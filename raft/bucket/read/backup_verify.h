@@ -3,8 +3,8 @@
 #ifndef CAIRN_BUCKET_BACKUP_VERIFY_H
 #define CAIRN_BUCKET_BACKUP_VERIFY_H
 
+#include "raft/bucket/read/origin_verify.h"
 #include "raft/bucket/read/point_search.h"
-#include "raft/bucket/read/segment_verify.h"
 
 #define VERIFY_CONCURRENCY 96 /* the source should allow so many requests */
 
@@ -43,6 +43,7 @@ struct backup_verify {
 
     uint64_t objects; /* that are intact */
     uint64_t bytes;
+    struct origin_verify borrowed; /* call origin_verify_free() at the very end */
 
     /* private */
     struct source *source;

@@ -1,0 +1,49 @@
+/* Checks the segments that restore points borrow (struct point_origin). What their own folder lacks is looked for in
+ * one origin after the other. */
+#ifndef CAIRN_BUCKET_ORIGIN_VERIFY_H
+#define CAIRN_BUCKET_ORIGIN_VERIFY_H
+
+#include "raft/bucket/read/segment_verify.h"
+
+struct range_list {
+    struct offset_range *items;
+    size_t n;
+};
+
+/* The caller embeds it, zeroed, and fills in the first part. */
+struct origin_verify {
+    bool reads_blocks;
+    void (*damage)(struct origin_verify *v, const char *text);
+    void (*done)(struct origin_verify *v, int status, const char *errmsg); /* damage is no error */
+
+    struct verified_origin {
+        struct point_origin place;
+        uint64_t objects; /* that are intact there, and that the backup's own folder lacks */
+        uint64_t bytes;
+        /* private */
+        struct source source; /* it outlives the loop, because workers may still use it */
+        struct verified_origin *next;
+    } *origins;
+
+    /* private */
+    const struct source *own;
+    struct borrower *borrowers;
+    size_t n_borrowers;
+    struct range_list missing; /* by the groups of the backup */
+    struct range_list gaps;    /* in the present origin, by its groups */
+    struct verified_origin *present;
+    struct segment_verify *segments;
+    char unreadable[BUCKET_ERRMSG_SIZE]; /* why an origin could not be read */
+    int error;
+    struct timer step;
+};
+
+/* For each point, newest first. @newer is the one before, or NULL. Errors: ERR_NOMEM. */
+int origin_verify_note(struct origin_verify *v, const struct point *point, const struct point *newer) MUST_USE;
+/* The backup's own folder lacks @gap. Takes the part that only borrowing points need, and moves gap->begin past it. */
+void origin_verify_want(struct origin_verify *v, struct offset_range *gap);
+void origin_verify_start(struct origin_verify *v, const struct source *own);
+void origin_verify_close(struct origin_verify *v); /* not inside a callback */
+void origin_verify_free(struct origin_verify *v);  /* when the loop is gone */
+
+#endif

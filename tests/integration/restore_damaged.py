@@ -1,0 +1,128 @@
+#!/usr/bin/env python3
+"""restore_damaged.py BUILD_DIR: an operator restores a backup that has lost a segment and a pack, and opens its topics
+before their history is copied. tests/unit/node/service/test_restore_origin.c has the rules."""
+
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import Cairn, Cluster, check, say
+
+BUILD = Path(sys.argv[1]).resolve()
+BACKUP = "backup.interval.ms=3600000 backup.pause.max.ms=5000"
+TIERED = "-c remote.storage.enable=true -c retention.ms=-1 -c local.retention.bytes=0 -c segment.bytes=8000"
+RECORDS = 80
+
+
+def offsets(cairn, topic, options=""):
+    return [int(line) for line in cairn.run(f"consume {topic} --format '%o\\n' {options}").split()]
+
+
+def bucket(status, says, *words):
+    done = subprocess.run([BUILD / "node" / "cairnd", "bucket", *words], capture_output=True, text=True, check=False)
+    check(done.returncode == status and says in done.stdout + done.stderr, done)
+
+
+def verify(folder, status, says):
+    bucket(status, says, "verify", folder.as_uri())
+
+
+def refuse_deletion(source, own):
+    """With both backups at one URL."""
+    both = source.parent / "both"
+    for folder in (source, own):
+        shutil.copytree(folder, both, dirs_exist_ok=True)
+    old = next(source.glob("*/points")).parent.name
+    bucket(1, "still needs segments", "delete", both.as_uri(), "--cluster", old, "--idle-hours", "0", "--execute")
+
+
+def back_up(cairn, folder):
+    cairn.until(f"config set bucket.url={folder.as_uri()} {BACKUP}")
+    cairn.run("user create app", stdin="a long password\n")
+    cairn.run(f"topic create history -p 1 {TIERED}")
+    for topic in ("orders", "scratch"):
+        cairn.run(f"topic create {topic} -p 1")
+    cairn.until("backup now")
+    for _ in range(4):
+        cairn.run("produce history", stdin=f"{'x' * 500}\n" * (RECORDS // 4))
+    cairn.until("topic describe history", says=": 0 B local")
+    for value in ("first", "the-damaged-value", "third"):
+        cairn.run("produce orders", stdin=f"{value}\n")
+        cairn.until("backup now")
+    check(offsets(cairn, "orders", "--group billing --from-beginning") == [0, 1, 2], "billing has not read all")
+    cairn.until("backup now")
+
+
+def lose_a_segment(cairn, source, own):
+    victim = sorted(source.rglob("seg-*"))[1]
+    first, last = map(int, victim.name.split("-")[1:3])
+    hidden = victim.rename(source.parent / "hidden")
+    restore = f"restore --from {source.as_uri()}"
+    cairn.run(f"{restore} --dry-run", 1, says=f"for offsets {first} to {last} are missing")
+    cairn.run(f"{restore} --dry-run --allow-partial", says="add --open-early")
+    cairn.run(f"{restore} --exclude typo", 1, says="cannot be excluded")
+    cairn.run(f"{restore} --exclude scratch", 1, says="cairn restore resume --allow-partial")
+    cairn.run("restore resume --open-early")
+    check(cairn.json("restore finish")["needs_origin"], "the finish does not say that the backup is needed")
+    check(all(topic["name"] != "scratch" for topic in cairn.json("topic list")), "--exclude has no effect")
+    cairn.run("user list", says="app")
+    cairn.until("produce history", stdin="new\n")
+    cairn.run("restore status --wait", 1, says=f"{first} to {last}")
+    cairn.run("restore cancel --yes", 1, says="cannot be cancelled")
+    (lost,) = cairn.json("restore lost")["lost"]
+    check((lost["topic"], lost["first_offset"], lost["last_offset"]) == ("history", first, last), lost)
+    check(source / lost["object"] == victim, lost)
+
+    cairn.until("backup now")
+    cairn.run("backup status", None, says="Borrowed segments")
+    verify(own, 1, f"for offsets {first} to {last} are missing")
+    hidden.rename(victim)
+    verify(own, 0, "Borrowed:")
+    victim.unlink()
+    refuse_deletion(source, own)
+
+    cairn.run("restore accept-loss", 2, says="--yes")
+    cairn.run("restore accept-loss --yes", says="Accepted the loss of 1 segment")
+    cairn.run("restore status --wait", says="No restore is in progress")
+    check(
+        offsets(cairn, "history") == [i for i in range(RECORDS + 1) if not first <= i <= last], "other records are lost"
+    )
+    say("only the lost segment's offsets are skipped")
+
+
+def skip_a_block(cairn, source):
+    (pack,) = (path for path in source.glob("*/packs/*") if b"the-damaged-value" in path.read_bytes())
+    pack.write_bytes(pack.read_bytes().replace(b"the-damaged-value", b"the-damaged-VALUE"))
+    restore = f"restore --from {source.as_uri()} --topic orders"
+    cairn.run("topic delete orders --purge --yes")
+    cairn.run(restore, 1, says="--skip-damaged")
+    cairn.run("restore cancel --yes")
+    (lost,) = cairn.json(f"{restore} --skip-damaged")["lost"]
+    check((lost["topic"], lost["first_offset"], lost["last_offset"]) == ("orders", 1, None), lost)
+    cairn.run("restore finish", says="1 and later")
+    cairn.until("produce orders", stdin="again\n")
+    check(offsets(cairn, "orders", "--group billing") == [1], "the group skips an offset that is used again")
+    say("a corrupt block ends only its partition")
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="cairn-damaged-") as name:
+        source, own = Path(name) / "source", Path(name) / "own"
+        with Cluster.started(BUILD, nodes=1) as cluster:
+            back_up(Cairn(cluster), source)
+        with Cluster.started(BUILD, nodes=1) as cluster:
+            cairn = Cairn(cluster)
+            cairn.until(f"config set bucket.url={own.as_uri()} {BACKUP}")
+            lose_a_segment(cairn, source, own)
+            skip_a_block(cairn, source)
+            shutil.rmtree(source)
+            cairn.until("backup now")
+            verify(own, 0, "The backup is intact")
+
+
+if __name__ == "__main__":
+    main()
