@@ -8,6 +8,7 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/schema/registry.h"
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/fleet/drill_cluster.h"
@@ -24,7 +25,9 @@ struct trial {
     const struct point *point;
     uint64_t request_id;
     bool has_bucket;
-    enum restore_phase phase; /* that is awaited */
+    bool opens_early;
+    const struct sim_bucket_object *damaged; /* as it was; NULL: the backup is intact */
+    enum restore_phase phase;                /* that is awaited */
 };
 
 /* ---- choosing points ---- */
@@ -137,10 +140,16 @@ static void start(struct trial *t)
     request.url = (char *)(uintptr_t)ORACLE_BUCKET_URL;
     request.point = t->point->self.name.point;
     request.allow_partial = !t->point->complete;
+    request.open_early = t->opens_early;
+    request.skips_damaged = request.verifies = t->damaged != NULL;
     for (unsigned i = 0; drill_request(&t->drill, &request, text) != 0; i++) {
         if (i == START_ATTEMPTS) { /* the bucket has faults, and a preview does not wait for it */
             oracle_violation(t->drill.source->oracle, "restore: point %" PRIu64 " does not start: %s", request.point,
                              text);
+        }
+        if (i == START_ATTEMPTS / 2 && t->damaged != NULL) { /* nothing can be restored without any metadata */
+            sim_bucket_put(t->drill.world, t->damaged->key, t->damaged->data, t->damaged->size);
+            t->damaged = NULL;
         }
         if (strstr(text, "bucket.url") != NULL) {
             drill_set_bucket(&t->drill);
@@ -149,18 +158,20 @@ static void start(struct trial *t)
     }
 }
 
-static void end(struct trial *t, Cairn__Native__RestoreAction action)
+/* An earlier attempt may have had its effect. */
+static void act(struct trial *t, Cairn__Native__RestoreAction action)
 {
     Cairn__Native__RestoreRequest request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
     char text[RESTORE_TEXT_SIZE];
     int rv;
 
     request.action = action;
+    request.losses_index = job_of(t)->losses_index;
     do {
         rv = drill_request(&t->drill, &request, text);
     } while (err_retriable(rv));
-    if (rv != 0 && rv != ERR_NOT_FOUND) {
-        oracle_violation(t->drill.source->oracle, "restore: the job does not end: %s", text);
+    if (rv != 0 && rv != ERR_NOT_FOUND && (rv != ERR_REFUSED || job_of(t)->losses_index == request.losses_index)) {
+        oracle_violation(t->drill.source->oracle, "restore: the job refuses action %d: %s", (int)action, text);
     }
 }
 
@@ -242,7 +253,7 @@ static bool replicas_agree(void *data)
             if (first == NULL || replica == NULL || follow_state_of(replica->fsm)->mode == FOLLOW_NEVER ||
                 partition_fsm_digest(replica->fsm) != partition_fsm_digest(first->fsm) ||
                 !members_match(group_config(replica->replica.group), p) ||
-                follow_is_following(replica->fsm) != (job_of(t) != NULL)) {
+                follow_is_following(replica->fsm) != restore_job_has_topic(m, p->topic)) {
                 return false;
             }
         }
@@ -252,7 +263,7 @@ static bool replicas_agree(void *data)
 
 static void check_bank(struct trial *t, const struct restored_partition *accounts)
 {
-    bool whole = t->point->complete;
+    bool whole = t->point->complete && job_of(t)->n_losses == 0;
 
     for (size_t i = 0; i < TRANSFERS_ACCOUNTS; i++) {
         whole = whole && partition_fsm_log_start(accounts[i].fsm) == 0;
@@ -275,6 +286,8 @@ static void check(struct trial *t)
     assert(all != NULL);
     for (size_t i = 0; i < n; i++) {
         all[i] = (struct restored_partition){.point = t->point, .source_group = job_of(t)->source_groups[i]};
+        const Cairn__Native__RestoreLoss *cut = restore_job_cut(job_of(t), all[i].source_group);
+        all[i].index = cut != NULL ? cut->index : point_row(t->point, all[i].source_group)->index;
         drill_read(&t->drill, job_of(t)->groups[i], &all[i]);
         oracle_check_restored(t->drill.source->oracle, &all[i]);
     }
@@ -288,6 +301,81 @@ static void check(struct trial *t)
         entry_list_free(&all[i].batches);
     }
     free(all);
+}
+
+/* Only the damaged object may cost records. A partition that it ends may also list segments that are deleted since. */
+static void check_losses(struct trial *t)
+{
+    const struct restore_job *job = job_of(t);
+    struct oracle *o = t->drill.source->oracle;
+
+    for (size_t i = 0; i < job->n_losses; i++) {
+        const Cairn__Native__RestoreLoss *loss = job->losses[i];
+        uint64_t groups[RESTORE_ORIGINS_MAX];
+        bool follows_cut = loss->segments > 0 && restore_job_origin_groups(job, loss->group, groups) &&
+                           restore_job_cut(job, groups[0]) != NULL;
+        if (!follows_cut &&
+            (t->damaged == NULL || strstr(t->damaged->key, loss->object) == NULL || loss->segments > 1)) {
+            oracle_violation(o, "restore: %s/%u has lost offset %" PRId64 ", but %s is intact", loss->topic,
+                             loss->partition, loss->begin, loss->object);
+        }
+    }
+}
+
+/* The job has said that the cluster needs no other bucket. */
+static void check_own_segments(struct trial *t)
+{
+    const struct metadata_fsm *m = drill_metadata(&t->drill);
+    char key[sizeof DRILL_BUCKET_KEY + SEGMENT_NAME_SIZE] = DRILL_BUCKET_KEY;
+
+    metadata_for_each_partition (p, m) {
+        const struct partition *replica = drill_replica(&t->drill.nodes[p->replicas[0].node - 1], p->group);
+        const struct tier_state *tier = replica != NULL ? partition_fsm_tier(replica->fsm) : NULL;
+        for (size_t i = 0; tier != NULL && i < tier->n; i++) {
+            segment_name_format(metadata_fsm_cluster_id(m), p->group, &tier->segments[i].ref.name,
+                                key + strlen(DRILL_BUCKET_KEY));
+            if (sim_bucket_find(t->drill.world, key) == NULL) {
+                oracle_violation(t->drill.source->oracle, "restore: the segment %s was never copied", key);
+            }
+        }
+    }
+}
+
+/* After a restart of all nodes, the newest metadata is an old one for a while. */
+static bool is_current(const struct trial *t)
+{
+    const struct metadata_fsm *m = drill_metadata(&t->drill);
+
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        struct cluster *c = t->drill.nodes[i].node != NULL ? node_cluster(t->drill.nodes[i].node) : NULL;
+        if (c != NULL && cluster_metadata(c) == m) {
+            return cluster_is_current(c);
+        }
+    }
+    return false;
+}
+
+static bool has_tried_all_segments(void *data)
+{
+    const struct restore_job *job = job_of(data);
+
+    return is_current(data) && (!restore_job_needs_origin(job) || job->copy_state == RESTORE_COPY_ONLY_LOST);
+}
+
+static void await_segments(struct trial *t)
+{
+    drill_await(&t->drill, has_tried_all_segments, t, "all segments are copied or lost");
+    if (job_of(t) != NULL) {
+        check_losses(t);
+        oracle_counts(t->drill.source->oracle)->restore_cuts += job_of(t)->n_cuts;
+        oracle_counts(t->drill.source->oracle)->restore_lost_segments += job_of(t)->lost_segments;
+    }
+    if (restore_job_needs_origin(job_of(t))) {
+        act(t, CAIRN__NATIVE__RESTORE_ACTION__RESTORE_ACCEPT_LOSS);
+        drill_await(&t->drill, has_tried_all_segments, t, "the lost segments are replaced");
+    }
+    drill_await(&t->drill, replicas_agree, t, "all restored replicas are equal");
+    check_own_segments(t);
 }
 
 /* The second cluster has no users, schemas or group configs of its own. */
@@ -334,6 +422,22 @@ static void fill_bucket(struct drill *d, const struct drill_point *p)
     sim_bucket_knobs(d->world)->latency_max_ns = SIM_MS << sim_rng_below(&d->rng, 6);
 }
 
+/* Removes a pack, a part of a full copy or a segment, or flips one of its bits. Points are left alone. */
+static const struct sim_bucket_object *damage_object(struct drill *d, const struct drill_point *p)
+{
+    const struct sim_bucket_object *object = &p->objects[sim_rng_below(&d->rng, p->n_objects)];
+
+    if (strstr(object->key, "/points/") != NULL || object->size == 0) {
+        return NULL;
+    }
+    if (sim_rng_below(&d->rng, 2) == 0) {
+        sim_bucket_remove(d->world, object->key);
+    } else {
+        sim_bucket_find(d->world, object->key)->data[sim_rng_below(&d->rng, object->size)] ^= 0x04;
+    }
+    return object;
+}
+
 static uint64_t writes_of(struct sim_world *world)
 {
     const uint64_t *requests = sim_bucket_counts(world)->requests;
@@ -350,6 +454,11 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     oracle_trace(o, "restore: point %" PRIu64, number);
     t->point = p->point;
     fill_bucket(&t->drill, p);
+    t->damaged = sim_rng_below(&t->drill.rng, 3) == 0 ? damage_object(&t->drill, p) : NULL;
+    t->opens_early = sim_rng_below(&t->drill.rng, 2) == 0;
+    /* A full bucket holds up the copying, so that the records are read from the backup. */
+    bool reads_origin = t->opens_early && t->damaged == NULL;
+    sim_bucket_knobs(t->drill.world)->full = reads_origin;
     start(t);
     strike(t, RESTORE_PREPARING);
     strike(t, RESTORE_COPYING);
@@ -357,11 +466,27 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     if (job_of(t)->phase != RESTORE_READY) {
         oracle_violation(o, "restore: point %" PRIu64 " fails: %s", number, job_of(t)->problem);
     }
-    if (remove_backup(t->drill.world) != p->n_objects) { /* the restored cluster stands alone */
+    if (reads_origin) {
+        oracle_counts(o)->restores_opened_early += restore_job_needs_origin(job_of(t));
+        check(t);
+        if (finishes) {
+            act(t, CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH);
+        }
+        sim_bucket_knobs(t->drill.world)->full = false;
+    }
+    if (t->opens_early && restore_job_needs_origin(job_of(t))) {
+        strike(t, RESTORE_READY);
+    }
+    await_segments(t);
+    bool is_missing = t->damaged != NULL && sim_bucket_find(t->drill.world, t->damaged->key) == NULL;
+    if (remove_backup(t->drill.world) + is_missing != p->n_objects) { /* the restored cluster stands alone */
         oracle_violation(o, "restore: point %" PRIu64 ": the backup was changed", number);
     }
-    check(t);
-    end(t, finishes ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL);
+    if (job_of(t) != NULL) {
+        check(t);
+        act(t,
+            finishes ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL);
+    }
     drill_await(&t->drill, replicas_agree, t, "the restored partitions are open or gone");
     if (!finishes) {
         check_undone(t);

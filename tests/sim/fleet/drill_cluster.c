@@ -381,7 +381,7 @@ static uint64_t applied_of(const struct reading *r)
 void drill_read(struct drill *d, uint64_t group, struct restored_partition *p)
 {
     struct reading r = {.drill = d, .group = group};
-    uint64_t next = point_row(p->point, p->source_group)->index + 1;
+    uint64_t next = p->index + 1;
 
     fetch_all(&r, &p->batches);
     while (next <= applied_of(&r)) {

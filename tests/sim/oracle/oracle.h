@@ -35,6 +35,9 @@
     X(queue_moves) /* records */                                                                                       \
     X(restores)                                                                                                        \
     X(restore_strikes)                                                                                                 \
+    X(restores_opened_early)                                                                                           \
+    X(restore_cuts)                                                                                                    \
+    X(restore_lost_segments)                                                                                           \
     X(restored_records)                                                                                                \
     X(restored_digests)                                                                                                \
     X(restored_transfers)                                                                                              \

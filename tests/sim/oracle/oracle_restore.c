@@ -4,8 +4,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/partition/follow.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/transactions.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/record_marker.h"
@@ -117,6 +119,13 @@ static bool is_compacted(const struct records *source, uint64_t i, int64_t compa
     return gone && source->items[i].offset < compacted_end;
 }
 
+static bool is_lost(const struct partition_fsm *fsm, int64_t offset)
+{
+    const struct tier_segment *segment = tier_find(partition_fsm_tier(fsm), offset);
+
+    return segment != NULL && segment->lost;
+}
+
 static void compare_records(struct oracle *o, const struct restored_partition *p, const struct records *source)
 {
     struct records restored = restored_records(o, p);
@@ -134,7 +143,7 @@ static void compare_records(struct oracle *o, const struct restored_partition *p
                 violation(o, p, "offset %" PRId64 " %s", want->offset, want->aborted ? "was not committed" : "differs");
             }
             at++;
-        } else if (!want->aborted && want->offset >= log_start &&
+        } else if (!want->aborted && want->offset >= log_start && !is_lost(p->fsm, want->offset) &&
                    !is_compacted(source, i, partition_fsm_marks(p->fsm)->end)) {
             violation(o, p, "offset %" PRId64 " is missing", want->offset);
         }
@@ -266,10 +275,10 @@ static void check_deleted_records(struct oracle *o, const struct restored_partit
 {
     const struct seen_group *g = oracle_group(o, p->source_group);
 
-    if (row->log_start > partition_fsm_log_start(fsm)) {
+    if (p->index == row->index && row->log_start > partition_fsm_log_start(fsm)) {
         violation(o, p, "the row says that the offsets before %" PRId64 " were deleted", row->log_start);
     }
-    for (uint64_t index = p->first_index; index <= row->index && partition_fsm_marks(fsm)->end == 0; index++) {
+    for (uint64_t index = p->first_index; index <= p->index && partition_fsm_marks(fsm)->end == 0; index++) {
         const struct seen_entry *e = g->committed[index].entry;
         struct record_batch_header batch;
         if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&
@@ -285,13 +294,13 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
     const struct seen_group *g = oracle_group(o, p->source_group);
     struct records source = {0};
 
-    assert(row != NULL && row->index <= g->n_committed);
-    if (!has_seen_all(g, row->index)) {
+    assert(row != NULL && p->index <= row->index && row->index <= g->n_committed);
+    if (!has_seen_all(g, p->index)) {
         return;
     }
     struct partition_fsm *fsm = partition_fsm_new();
     assert(fsm != NULL);
-    for (uint64_t index = 1; index <= row->index; index++) {
+    for (uint64_t index = 1; index <= p->index; index++) {
         struct entry *entry = oracle_committed_entry(&g->committed[index], index);
         apply(o, p, fsm, entry);
         if (entry->kind == ENTRY_BATCH) {
@@ -305,14 +314,15 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
         o->counts.restored_commits += point_commits(p->point, t);
         o->counts.restored_aborts += !point_commits(p->point, t);
     }
-    if (!follow_state_of(p->fsm)->frozen || partition_fsm_log_start(p->fsm) != partition_fsm_log_start(fsm) ||
+    /* What the source had deleted at the point stays deleted, even if the partition ends earlier. */
+    int64_t log_start = MAX(partition_fsm_log_start(fsm), MIN(row->log_start, partition_fsm_high_watermark(fsm)));
+    if (!follow_state_of(p->fsm)->frozen || partition_fsm_log_start(p->fsm) != log_start ||
         partition_fsm_last_stable(p->fsm) != partition_fsm_high_watermark(p->fsm)) {
-        violation(o, p, "it is not frozen at offset %" PRId64 " with all transactions ended",
-                  partition_fsm_log_start(fsm));
+        violation(o, p, "it is not frozen at offset %" PRId64 " with all transactions ended", log_start);
     }
     compare_records(o, p, &source);
     check_deleted_records(o, p, row, fsm);
-    if (row->index > 0 && !p->is_cut) {
+    if (p->index > 0 && !p->is_cut) {
         o->counts.restored_digests++;
         compare_digests(o, p, fsm);
     }

@@ -20,6 +20,7 @@ struct entry *oracle_committed_entry(const struct committed *c, uint64_t index);
 struct restored_partition {
     const struct point *point;
     uint64_t source_group;
+    uint64_t index;                  /* of the source's last entry that it has: the row's, unless damage ends it */
     const struct partition_fsm *fsm; /* of its leader */
     uint64_t first_index;            /* of its log */
     struct entry_list ending;        /* the applied entries after the source's */
@@ -31,7 +32,8 @@ struct restored_partition {
 bool oracle_point_awaits_markers(struct oracle *o, const struct point *point);
 
 /* The state must be the one that the source's entries and the ending give. The records must be the source's committed
- * ones at the same offsets, apart from those that retention or compaction have deleted. */
+ * ones at the same offsets, apart from those that retention or compaction have deleted, and those of
+ * segments whose loss was accepted. */
 void oracle_check_restored(struct oracle *o, const struct restored_partition *p);
 
 /* I13, for all partitions of TRANSFERS_TOPIC: no transfer is there in part. With @transfers, @offset (-1: none) is the
