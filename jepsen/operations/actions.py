@@ -4,9 +4,12 @@ An operation ends with every topic of the clients in place. If a command says th
 the operation records that as "skip". It may leave work behind that a finding of "cairn cluster check" must point out.
 """
 
+import contextlib
 import dataclasses
+import os
 import shutil
 import time
+from pathlib import Path
 
 from cluster import NODES_MAX, NODES_MIN, Node
 
@@ -248,8 +251,8 @@ def finish_restore(admin: Admin) -> None:
     admin.run("restore", "finish", done=lambda error: "no restore" in error.lower())
 
 
-def restore_from(admin: Admin, point: int, topic: Topic, copy: Topic) -> None:
-    options = ["--as", copy.name] if copy.name != topic.name else []
+def restore_from(admin: Admin, point: int, topic: Topic, copy: Topic, *more: str) -> None:
+    options = ["--as", copy.name, *more] if copy.name != topic.name else more
     admin.introduce(copy, "restore", "--from", admin.bucket, "--point", point, "--topic", topic.name, *options)
     admin.run("restore", "status", "--wait")
 
@@ -285,6 +288,49 @@ def restore(admin: Admin) -> None:
     finish_restore(admin)
 
 
+def has_started(error: str) -> bool:
+    return "another restore" in error or "the restore has failed" in error
+
+
+def preferably_tiered(admin: Admin) -> Topic:
+    tiered = [topic for topic in admin.topics.values() if "tiering" in topic.features]
+    return admin.rng.choice(tiered) if tiered else admin.any_topic()
+
+
+def restore_early(admin: Admin) -> None:
+    """deletes a topic, restores it, and opens it before its tiered history is copied"""
+    finish_restore(admin)
+    topic = preferably_tiered(admin)
+    point = back_up(admin)
+    time.sleep(NOTICE_S)
+    admin.delete(topic, "--purge")
+    restore_from(admin, point, topic, dataclasses.replace(topic), "--open-early")
+    finish_restore(admin)
+    admin.run("restore", "status", "--wait")
+
+
+def restore_damaged(admin: Admin) -> None:
+    """restores a topic from a copy of the backup that lacks segments, resumes, accepts the loss, and cancels"""
+    finish_restore(admin)
+    topic = preferably_tiered(admin)
+    name = admin.copy_of(topic).name
+    point = back_up(admin)
+    folder = Path(admin.bucket.removeprefix("file://") + "-" + name)
+    with contextlib.suppress(shutil.Error):  # the cluster deletes expired objects meanwhile
+        shutil.copytree(admin.bucket.removeprefix("file://"), folder, copy_function=os.link)
+    for group in folder.glob("*/groups/*"):
+        for segment in sorted(group.glob("seg-*"))[1::2]:
+            segment.unlink()
+    options = ("--point", point, "--topic", topic.name, "--as", name, "--no-wait")
+    admin.run("restore", "--from", f"file://{folder}", *options, done=has_started)
+    admin.run("restore", "status", "--wait", done=lambda error: "has failed" in error)
+    admin.run("restore", "resume", "--allow-partial")
+    admin.run("restore", "accept-loss", "--yes", done=lambda error: "no segment is lost" in error)
+    admin.wait("the loss is accepted", lambda: not admin.query("restore", "status")["needs_origin"])
+    admin.run("restore", "cancel", "--yes", done=lambda error: "no restore" in error.lower())
+    shutil.rmtree(folder)
+
+
 OPERATIONS = {
     f.__name__.replace("_", "-"): f
     for f in (
@@ -308,6 +354,8 @@ OPERATIONS = {
         restore_as,
         restore_cancel,
         restore,
+        restore_early,
+        restore_damaged,
         mirror_pause,
         mirror_promote,
         mirror_force,

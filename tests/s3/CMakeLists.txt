@@ -11,7 +11,10 @@ foreach(server minio seaweedfs)
     add_test(NAME s3_backup_${server}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/backup.py ${CMAKE_BINARY_DIR} ${server})
     set_tests_properties(s3_backup_${server} PROPERTIES TIMEOUT 1800)
-    cairn_label(full s3_backup_${server})
+    add_test(NAME s3_open_early_${server}
+             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/open_early.py ${CMAKE_BINARY_DIR} ${server})
+    set_tests_properties(s3_open_early_${server} PROPERTIES TIMEOUT 900)
+    cairn_label(full s3_backup_${server} s3_open_early_${server})
 endforeach()
 if(NOT CAIRN_SANITIZE)
     add_test(NAME s3_tiering COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tiering.py ${CMAKE_BINARY_DIR})
