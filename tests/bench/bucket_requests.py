@@ -28,7 +28,7 @@ class Store(http.server.ThreadingHTTPServer):
 
     def __init__(self, folder):
         super().__init__(("127.0.0.1", 0), Handler)
-        files = [path for path in folder.rglob("*") if path.is_file() and not path.name.startswith(".")]
+        files = [path for path in folder.glob("[0-9a-f]*/**/*") if path.is_file()]
         self.objects = {str(path.relative_to(folder)): path.read_bytes() for path in sorted(files)}
         self.latency_s = 0.0
         self.gets = []
