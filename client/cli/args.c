@@ -5,8 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/cli.h"
-#include "client/cli/help.h"
+#include "client/cli/errors.h"
 #include "client/cli/suggest.h"
 #include "client/cli/times.h"
 #include "proto/base/units.h"
@@ -24,6 +23,18 @@ const struct arg_alias arg_aliases[] = {
     {"if-not-exists", "if-missing", NULL},
     {"from-beginning", "from", "earliest"},
     {"max-messages", "count", NULL},
+    {0},
+};
+
+const struct arg cli_args[] = {
+    {"bootstrap", 'b', ARG_TEXT, offsetof(struct cli, bootstrap), "HOST:PORT[,..]",
+     "bootstrap nodes (those of --profile, else CAIRN_BOOTSTRAP, else " CLI_BOOTSTRAP_DEFAULT ")"},
+    {"profile", 0, ARG_TEXT, offsetof(struct cli, profile), "NAME|FILE",
+     "the cluster, credentials and TLS settings (CAIRN_PROFILE, else the current profile)"},
+    {"json", 0, ARG_FLAG, offsetof(struct cli, json), NULL,
+     "write JSON; a value X that is not UTF-8 is written as X_base64"},
+    {"timeout", 0, ARG_DURATION_MS, offsetof(struct cli, timeout_ms), "TIME",
+     "give up when the cluster has not answered for this long (10s)"},
     {0},
 };
 
@@ -307,9 +318,6 @@ enum args_result args_parse(struct cli *cli, const struct command *command, int 
         }
     }
     result = slots_parse(command, slots, count, argc, argv, false);
-    if (result == ARGS_HELP) {
-        help_command(command);
-    }
     if (result != ARGS_OK) {
         return result;
     }

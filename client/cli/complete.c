@@ -141,7 +141,7 @@ static void offer_commands(const struct line *l)
 {
     char before[32] = "";
 
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = l->cli->commands; *c != NULL; c++) {
         const char *verb = strchr((*c)->name, ' ');
         char noun[32];
 
@@ -168,7 +168,7 @@ static void word_take(struct line *l, char *word)
         l->operands++;
     } else if (l->count < 2 && (l->count > 0 || strcmp(word, "help") != 0)) {
         l->words[l->count++] = word;
-        l->command = command_find(l->count, l->words, &used);
+        l->command = command_find(l->cli, l->count, l->words, &used);
     }
 }
 

@@ -3,8 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/cli/args.h"
 #include "client/cli/json.h"
 #include "client/cli/suggest.h"
+#include "client/cli/ui.h"
 
 #define LEFT_COLUMNS 34    /* column where the explanation of an option begins */
 #define NARROW_COLUMNS 64  /* on a narrower terminal, the explanation gets its own line */
@@ -99,11 +101,11 @@ void help_command(const struct command *command)
     }
 }
 
-void help_all(void)
+void help_all(const struct cli *cli)
 {
     printf("cairn %s: the command line of a Cairn cluster\n\nUsage: cairn COMMAND [options]\n\nCommands:\n",
            cairn_version());
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         row_print((*c)->name, (*c)->summary, COMMAND_COLUMNS);
     }
     printf("\nGlobal options:\n");
@@ -152,11 +154,11 @@ static bool name_begins(const struct command *command, const char *words)
     return n == 0 || (strncmp(command->name, words, n) == 0 && (command->name[n] == ' ' || command->name[n] == '\0'));
 }
 
-static void commands_json(const char *words)
+static void commands_json(const struct cli *cli, const char *words)
 {
     json_t *commands = json_array();
 
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         if (name_begins(*c, words)) {
             json_t *options = args_json((*c)->args);
             json_t *confirm = args_json((*c)->confirm != NULL ? confirm_args : NULL);
@@ -174,9 +176,9 @@ static void commands_json(const char *words)
         json_pack("{s:s, s:o, s:o}", "version", cairn_version(), "commands", commands, "options", args_json(cli_args)));
 }
 
-const struct command *command_find(int argc, char **argv, int *words)
+const struct command *command_find(const struct cli *cli, int argc, char **argv, int *words)
 {
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         char name[64];
 
         *words = strchr((*c)->name, ' ') != NULL ? 2 : 1;
@@ -202,22 +204,22 @@ int help_words(const struct cli *cli, int argc, char **argv)
         size_t at = strlen(words);
         snprintf(words + at, sizeof words - at, "%s%s", i > 0 ? " " : "", argv[i]);
     }
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         count += name_begins(*c, words);
     }
     if (count == 0) {
-        return suggest_command(argc, argv);
+        return suggest_command(cli, argc, argv);
     }
-    command = command_find(argc, argv, &used);
+    command = command_find(cli, argc, argv, &used);
     if (cli->json) {
-        commands_json(words);
+        commands_json(cli, words);
     } else if (argc == 0) {
-        help_all();
+        help_all(cli);
     } else if (command != NULL) {
         help_command(command);
     } else {
         printf("Usage: cairn %s COMMAND [options]\n\nCommands:\n", words);
-        for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+        for (const struct command *const *c = cli->commands; *c != NULL; c++) {
             if (name_begins(*c, words)) {
                 row_print((*c)->name, (*c)->summary, COMMAND_COLUMNS);
             }

@@ -1,6 +1,4 @@
 /* cairn: the command for people and scripts. Finds the command in the table, and runs it. */
-#include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,25 +8,11 @@
 #include "client/cli/complete.h"
 #include "client/cli/help.h"
 #include "client/cli/output.h"
-#include "client/cli/profiles.h"
 #include "client/cli/suggest.h"
 
-#define CLOSE_MS 1000  /* the client may need this long to close */
-#define ANSWER_MS 1000 /* a call that did not end at its timeout is ended after this additional time */
+#define CLOSE_MS 1000 /* the client may need this long to close */
 
-const struct arg cli_args[] = {
-    {"bootstrap", 'b', ARG_TEXT, offsetof(struct cli, bootstrap), "HOST:PORT[,..]",
-     "bootstrap nodes (those of --profile, else CAIRN_BOOTSTRAP, else " CLI_BOOTSTRAP_DEFAULT ")"},
-    {"profile", 0, ARG_TEXT, offsetof(struct cli, profile), "NAME|FILE",
-     "the cluster, credentials and TLS settings (CAIRN_PROFILE, else the current profile)"},
-    {"json", 0, ARG_FLAG, offsetof(struct cli, json), NULL,
-     "write JSON; a value X that is not UTF-8 is written as X_base64"},
-    {"timeout", 0, ARG_DURATION_MS, offsetof(struct cli, timeout_ms), "TIME",
-     "give up when the cluster has not answered for this long (10s)"},
-    {0},
-};
-
-const struct command *const cli_commands[] = {
+static const struct command *const commands[] = {
     &command_try,
     &command_cluster_status,
     &command_cluster_check,
@@ -130,184 +114,6 @@ const struct command *const cli_commands[] = {
     NULL,
 };
 
-int cli_parse(struct cli *cli, const struct command *command, int argc, char **argv, void *target, int *operands)
-{
-    switch (args_parse(cli, command, argc, argv, target, operands)) {
-    case ARGS_HELP:
-        return EXIT_OK;
-    case ARGS_ERROR:
-        return EXIT_USAGE;
-    case ARGS_OK:
-        break;
-    }
-    cli->timeout_given = cli->timeout_ms != 0;
-    cli->timeout_ms = cli->timeout_given ? cli->timeout_ms : CLI_TIMEOUT_MS_DEFAULT;
-    return -1;
-}
-
-int cli_begin(struct cli *cli, const struct command *command, int argc, char **argv, void *target, const char *what,
-              const char **operand)
-{
-    int operands;
-    int rv = cli_parse(cli, command, argc, argv, target, &operands);
-
-    if (rv >= 0) {
-        return rv;
-    }
-    if (what != NULL) {
-        if (operands == argc) {
-            return cli_usage(command, "which %s? NAME is missing", what);
-        }
-        if (operands != argc - 1) {
-            return cli_usage(command, "one %s at a time", what);
-        }
-        *operand = argv[operands];
-    }
-    rv = cli_open(cli);
-    if (rv == EXIT_OK && command->confirm_always) {
-        rv = cli_confirm_at_terminal(cli, cli->yes, command->confirm, argv[operands]);
-    } else if (rv == EXIT_OK && command->confirm != NULL) {
-        rv = cli_confirm_if_wanted(cli, cli->yes, command->confirm, argv[operands]);
-    }
-    if (rv != EXIT_OK) {
-        return rv;
-    }
-    cli_limit(cli->timeout_ms + ANSWER_MS);
-    return -1;
-}
-
-int cli_partition(const struct command *command, char *text, uint32_t *partition)
-{
-    char *slash = strrchr(text, '/');
-    int64_t number;
-    int rv;
-
-    if (slash == NULL || slash == text) {
-        return cli_usage(command, "\"%s\" is not TOPIC/PARTITION, such as orders/0", text);
-    }
-    rv = cli_number(command, "PARTITION", slash + 1, 0, INT32_MAX, &number);
-    *slash = '\0';
-    *partition = (uint32_t)number;
-    return rv;
-}
-
-int cli_number(const struct command *command, const char *option, const char *text, int64_t min, int64_t max,
-               int64_t *out)
-{
-    char *end;
-
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    if (*end != '\0' || end == text || errno != 0 || *out < min || *out > max) {
-        return cli_usage(command, "--%s: \"%s\" is not allowed, only a number from %lld to %lld", option, text,
-                         (long long)min, (long long)max);
-    }
-    return EXIT_OK;
-}
-
-/* The value, if the item "name=value" of --option is the rack. That is an option of the client, not of its producer. */
-static const char *rack_of(const char *item)
-{
-    bool is_rack = strncmp(item, "client.rack=", 12) == 0 || strncmp(item, "client_rack=", 12) == 0;
-
-    return is_rack ? item + 12 : NULL;
-}
-
-int cli_open(struct cli *cli)
-{
-    return cli_open_in_rack(cli, NULL);
-}
-
-int cli_open_in_rack(struct cli *cli, const struct arg_list *given)
-{
-    struct cairn_options *options = cairn_options_new();
-    struct cairn_error error;
-    int rv = profile_read(cli, options);
-
-    for (size_t i = 0; given != NULL && i < given->count; i++) {
-        const char *rack = rack_of(given->items[i]);
-        if (rack != NULL) { /* it replaces the profile's, however that is spelled */
-            (void)cairn_options_set(options, "client.rack", rack);
-            (void)cairn_options_set(options, "client_rack", rack);
-        }
-    }
-    profiles_choose_cluster(cli);
-    if (rv == EXIT_OK && cairn_client_open(cli->bootstrap, options, &cli->client, &error) != 0) {
-        rv = cli_fail(&error);
-    }
-    cairn_options_free(options);
-    cli->deadline_ns = clock_ns() + cli->timeout_ms * 1000000ull;
-    return rv;
-}
-
-uint32_t cli_left_ms(const struct cli *cli)
-{
-    uint64_t now_ns = clock_ns();
-
-    return now_ns + 1000000 < cli->deadline_ns ? (uint32_t)((cli->deadline_ns - now_ns) / 1000000) : 1;
-}
-
-void cli_answered(struct cli *cli)
-{
-    cli->deadline_ns = clock_ns() + cli->timeout_ms * 1000000ull;
-    cli_limit(cli->timeout_ms + ANSWER_MS);
-}
-
-int cli_fail(const struct cairn_error *error)
-{
-    fprintf(stderr, "cairn: %s\n", escaped(error->text));
-    switch (error->code) {
-    case CAIRN_ERR_INVALID:
-    case CAIRN_ERR_CONFIG:
-        return EXIT_USAGE;
-    case CAIRN_ERR_TIMEOUT:
-    case CAIRN_ERR_LEADER_NOT_READY:
-        return EXIT_UNREACHABLE;
-    default:
-        return EXIT_FAILED;
-    }
-}
-
-int cli_usage(const struct command *command, const char *format, ...)
-{
-    const char *space = command != NULL ? " " : "";
-    const char *name = command != NULL ? command->name : "";
-    char text[2048];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    fprintf(stderr, "cairn%s%s: %s\nTry: cairn%s%s --help\n", space, name, escaped(text), space, name);
-    return EXIT_USAGE;
-}
-
-int cli_options(const struct command *command, const struct arg_list *list, struct cairn_options *options)
-{
-    for (size_t i = 0; i < list->count; i++) {
-        const char *equals = strchr(list->items[i], '=');
-        char name[64];
-
-        if (equals == NULL || equals == list->items[i] || (size_t)(equals - list->items[i]) >= sizeof name) {
-            return cli_usage(command, "\"%s\" is not NAME=VALUE with a name of up to %zu bytes", list->items[i],
-                             sizeof name - 1);
-        }
-        snprintf(name, sizeof name, "%.*s", (int)(equals - list->items[i]), list->items[i]);
-        if (rack_of(list->items[i]) == NULL) {
-            (void)cairn_options_set(options, name, equals + 1);
-        }
-    }
-    return EXIT_OK;
-}
-
-void cli_option_set(struct cairn_options *options, const char *name, unsigned long long value)
-{
-    char text[32];
-
-    snprintf(text, sizeof text, "%llu", value);
-    (void)cairn_options_set(options, name, text);
-}
-
 /* `cairn topic --help` or `cairn topic`: the first word of several commands. */
 static bool wants_help(int argc, char **argv)
 {
@@ -342,9 +148,9 @@ static int command_run(struct cli *cli, int argc, char **argv)
         rv = cli_parse(cli, &command_help, argc, argv, NULL, &words);
         return rv >= 0 ? rv : help_words(cli, argc - words, argv + words);
     }
-    cli->command = command_find(argc, argv, &words);
+    cli->command = command_find(cli, argc, argv, &words);
     if (cli->command == NULL) {
-        return wants_help(argc, argv) ? help_words(cli, 1, argv) : suggest_command(argc, argv);
+        return wants_help(argc, argv) ? help_words(cli, 1, argv) : suggest_command(cli, argc, argv);
     }
     rv = cli->command->run(cli, cli->command, argc - words + 1, argv + words - 1);
     return stop_end(cli, rv);
@@ -353,7 +159,7 @@ static int command_run(struct cli *cli, int argc, char **argv)
 int main(int argc, char **argv)
 {
     /* Static, because a signal may come after main() has returned. */
-    static struct cli cli = {.stop_fd = -1, .result = -1};
+    static struct cli cli = {.commands = commands, .stop_fd = -1, .result = -1};
     int words;
     int rv;
 
@@ -374,7 +180,7 @@ int main(int argc, char **argv)
         break;
     }
     if (words >= argc) {
-        help_all();
+        help_all(&cli);
         return output_end(EXIT_USAGE);
     }
     rv = output_end(command_run(&cli, argc - words, argv + words));

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/cli/cli.h"
+#include "client/cli/stop.h"
 
 #define FILE_PIECE_BYTES (1u << 20)
 #define STOP_PIECE_MS 200 /* after a signal: how long the reader has to take the rest of a piece */

@@ -5,6 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/errors.h"
+#include "client/cli/escape.h"
+
 const char *profiles_variable(const char *name)
 {
     const char *value = getenv(name);

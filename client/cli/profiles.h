@@ -6,7 +6,7 @@
 #include <dirent.h>
 #include <limits.h>
 
-#include "client/cli/cli.h"
+#include "client/cli/context.h"
 
 #define PROFILES_FOLDER "profiles/"
 #define PROFILES_CURRENT "current"
@@ -26,5 +26,9 @@ int profiles_list(struct dirent ***names);
 int profiles_choose(struct cli *cli, char path[PATH_MAX]);
 /* Sets cli->bootstrap and cli->cluster, once the profile is read. */
 void profiles_choose_cluster(struct cli *cli);
+/* Adds the lines of the profile to @options. Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
+int profile_read(struct cli *cli, struct cairn_options *options);
+/* Takes one setting of a profile. Returns what is wrong with it, or NULL. */
+const char *profile_set(struct cli *cli, const char *name, const char *value, struct cairn_options *options);
 
 #endif

@@ -7,7 +7,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "client/cli/cli.h"
+#include "client/cli/stop.h"
 
 static struct {
     struct cli *cli;

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/cli/cli.h"
+#include "client/cli/escape.h"
 
 #define WORD_MAX 48
 #define PREFIX_DISTANCE 3 /* if one is the start of the other */
@@ -65,7 +65,7 @@ static unsigned command_distance(const char *name, const char *first, const char
     return least(swapped, of_noun + least(suggest_distance(second, verb), SUGGEST_FAR / 2));
 }
 
-int suggest_command(int argc, char **argv)
+int suggest_command(const struct cli *cli, int argc, char **argv)
 {
     const char *second = argc > 1 ? argv[1] + strspn(argv[1], "-") : ""; /* Kafka's tools have "--list" */
     bool two_words = argc > 1 && argv[1][0] != '-';
@@ -73,10 +73,10 @@ int suggest_command(int argc, char **argv)
 
     fprintf(stderr, "cairn: there is no command \"%s%s%s\"\n", escaped(argv[0]), two_words ? " " : "",
             two_words ? escaped(argv[1]) : "");
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         nearest = least(nearest, command_distance((*c)->name, argv[0], second));
     }
-    for (const struct command *const *c = cli_commands; *c != NULL; c++) {
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         if (command_distance((*c)->name, argv[0], second) == nearest) {
             fprintf(stderr, "  did you mean: cairn %s\n", (*c)->name);
         }

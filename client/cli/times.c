@@ -3,7 +3,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/cli/cli.h"
+#include "client/cli/errors.h"
+#include "client/cli/ui.h"
 #include "proto/base/units.h"
 
 #define BARE_SECONDS_MAX 2147483 /* 24 days; a larger number was meant as milliseconds, or as a date */

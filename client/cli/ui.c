@@ -7,8 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "client/cli/cli.h"
+#include "client/cli/escape.h"
 #include "client/cli/json.h"
+#include "client/cli/ui.h"
 
 #define COLUMNS_MAX 16
 #define TERMINAL_ROWS_MAX 500

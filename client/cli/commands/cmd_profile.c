@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
 #include "client/cli/profiles.h"
