@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/help.h"
-#include "client/cli/profiles.h"
+#include "client/cli/parser/help.h"
+#include "client/cli/profiles/profiles.h"
 
 #define ANSWER_MS 1000 /* a call that did not end at its timeout is ended after this additional time */
 

@@ -2,12 +2,12 @@
 #ifndef CAIRN_CLI_H
 #define CAIRN_CLI_H
 
-#include "client/cli/args.h"
-#include "client/cli/context.h"
-#include "client/cli/errors.h"
-#include "client/cli/escape.h"
-#include "client/cli/stop.h"
-#include "client/cli/ui.h"
+#include "client/cli/base/context.h"
+#include "client/cli/base/stop.h"
+#include "client/cli/output/errors.h"
+#include "client/cli/output/escape.h"
+#include "client/cli/output/ui.h"
+#include "client/cli/parser/args.h"
 
 /* Parses the options into @target. *operands: index of the first operand. Returns -1 to continue, otherwise the exit
  * code; the message was printed. */

@@ -5,10 +5,10 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/complete.h"
-#include "client/cli/help.h"
-#include "client/cli/output.h"
-#include "client/cli/suggest.h"
+#include "client/cli/commands/complete.h"
+#include "client/cli/output/output.h"
+#include "client/cli/parser/help.h"
+#include "client/cli/parser/suggest.h"
 
 #define CLOSE_MS 1000 /* the client may need this long to close */
 

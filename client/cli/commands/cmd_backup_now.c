@@ -4,7 +4,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 #include "client/src/admin/admin_backup.h"
 #include "proto/native/merge.h"
 

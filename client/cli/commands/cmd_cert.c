@@ -2,10 +2,10 @@
 #include <cairn/operate.h>
 #include <string.h>
 
-#include "client/cli/authority.h"
 #include "client/cli/cli.h"
+#include "client/cli/cluster/authority.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 
 #define HOSTS_SIZE 4096
 #define CLIENT_NAME_MAX 64 /* RFC 5280 allows no longer CN */

@@ -1,8 +1,8 @@
 /* cairn cluster check. The nodes make the findings (node/service/health/service_check.h). */
 #include <string.h>
 
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/survey.h"
 
 #define SAME_KIND_SHOWN_MAX 3 /* in a large cluster */
 

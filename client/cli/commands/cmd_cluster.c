@@ -4,9 +4,9 @@
 
 #include "cairn/operate.h"
 #include "client/cli/cli.h"
+#include "client/cli/cluster/racks.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/racks.h"
+#include "client/cli/output/json.h"
 
 #define NODE_TIMEOUT_MS 2000 /* for the answer of each other node about its log */
 #define LOG_WARN_PERCENT 80

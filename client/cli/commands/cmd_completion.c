@@ -4,7 +4,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 
 /* bash splits words at : and =, and replaces only the last piece. Any client can name a group, so names are quoted and
  * never expanded. */

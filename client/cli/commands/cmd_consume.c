@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
-#include "client/cli/coded.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/output.h"
-#include "client/cli/record_out.h"
-#include "client/cli/record_print.h"
-#include "client/cli/search.h"
-#include "client/cli/topic_choice.h"
+#include "client/cli/output/output.h"
+#include "client/cli/records/coded.h"
+#include "client/cli/records/record_out.h"
+#include "client/cli/records/record_print.h"
+#include "client/cli/records/search.h"
+#include "client/cli/records/topic_choice.h"
 
 #define FOLLOW_POLL_MS 200
 #define READ_POLL_MS 50          /* with an end: how often to check whether it is reached */

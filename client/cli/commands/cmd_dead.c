@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/queue_print.h"
-#include "client/cli/times.h"
+#include "client/cli/groups/queue_print.h"
+#include "client/cli/parser/times.h"
 
 #define VALUE_MAX_BYTES (512u << 10)
 #define POLL_MS 50

@@ -4,8 +4,8 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/times.h"
+#include "client/cli/output/json.h"
+#include "client/cli/parser/times.h"
 
 struct records_args {
     struct arg_list partitions;

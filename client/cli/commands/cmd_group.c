@@ -4,10 +4,10 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/group_print.h"
-#include "client/cli/json.h"
-#include "client/cli/partition_map.h"
-#include "client/cli/queue_print.h"
+#include "client/cli/groups/group_print.h"
+#include "client/cli/groups/partition_map.h"
+#include "client/cli/groups/queue_print.h"
+#include "client/cli/output/json.h"
 
 /* As the option group.protocol of clients calls it. */
 static const char *protocol_name(bool managed)

@@ -6,9 +6,9 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/group_print.h"
-#include "client/cli/json.h"
-#include "client/cli/output.h"
+#include "client/cli/groups/group_print.h"
+#include "client/cli/output/json.h"
+#include "client/cli/output/output.h"
 #include "client/src/admin/admin_lag.h"
 
 #define INTERVAL_MS 2000

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/racks.h"
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/racks.h"
-#include "client/cli/survey.h"
+#include "client/cli/output/json.h"
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */

@@ -3,9 +3,9 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
 #include "client/cli/mirror/mirrors.h"
-#include "client/cli/output.h"
+#include "client/cli/output/json.h"
+#include "client/cli/output/output.h"
 #include "proto/api/mirror_merge.h"
 #include "proto/native/merge.h"
 

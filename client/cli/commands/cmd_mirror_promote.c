@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
 #include "client/cli/mirror/mirrors.h"
+#include "client/cli/output/json.h"
 #include "proto/native/merge.h"
 
 #define POLL_US 500000

@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
 #include "client/cli/mirror/connection.h"
 #include "client/cli/mirror/save_file.h"
 #include "client/cli/mirror/schemas.h"
+#include "client/cli/output/json.h"
 #include "proto/native/merge.h"
 
 #define FIRST_POLL_US 5000

@@ -3,11 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/mirror/mirrors.h"
 #include "client/cli/mirror/schemas.h"
-#include "client/cli/registry.h"
-#include "client/cli/survey.h"
+#include "client/cli/schemas/registry.h"
 #include "proto/native/merge.h"
 
 #define CHECK_TIMEOUT_MS 120000 /* without --timeout: a large source needs many requests */

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/cluster/moves.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/moves.h"
 
 struct moves_args {
     struct moves_pace pace;

@@ -4,7 +4,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/moves.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/moves.h"
 #include "proto/native/merge.h"
 
 /* ---- move -------------------------------------------------------------------------------------------------------- */

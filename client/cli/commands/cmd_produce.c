@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
-#include "client/cli/coded.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/lines.h"
-#include "client/cli/output.h"
-#include "client/cli/record_print.h"
-#include "client/cli/record_read.h"
+#include "client/cli/output/output.h"
+#include "client/cli/records/coded.h"
+#include "client/cli/records/lines.h"
+#include "client/cli/records/record_print.h"
+#include "client/cli/records/record_read.h"
 #include "proto/base/list.h"
 
 #define LOOK_EVERY 1024    /* how many records are sent before signals and progress are checked */

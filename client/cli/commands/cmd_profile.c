@@ -8,8 +8,8 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/profiles.h"
+#include "client/cli/output/json.h"
+#include "client/cli/profiles/profiles.h"
 
 static int file_failed(const char *path)
 {

@@ -4,7 +4,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 #include "proto/auth/access.h"
 #include "proto/base/units.h"
 

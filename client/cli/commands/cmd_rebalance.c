@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/cluster/moves.h"
+#include "client/cli/cluster/plan_document.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/moves.h"
-#include "client/cli/plan_document.h"
 #include "proto/api/planner.h"
 #include "proto/base/text.h"
 

@@ -5,8 +5,8 @@
 #include <time.h>
 #include <zlib.h>
 
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/survey.h"
 #include "proto/api/message_json.h"
 #include "proto/native/operate.pb-c.h"
 

@@ -4,9 +4,9 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/partition_map.h"
-#include "client/cli/times.h"
+#include "client/cli/groups/partition_map.h"
+#include "client/cli/output/json.h"
+#include "client/cli/parser/times.h"
 
 struct reset_args {
     struct arg_list topics;

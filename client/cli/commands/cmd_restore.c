@@ -4,11 +4,11 @@
 #include <sys/random.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/restore_call.h"
-#include "client/cli/restore_losses.h"
-#include "client/cli/restore_notes.h"
-#include "client/cli/restore_print.h"
-#include "client/cli/times.h"
+#include "client/cli/parser/times.h"
+#include "client/cli/restore/restore_call.h"
+#include "client/cli/restore/restore_losses.h"
+#include "client/cli/restore/restore_notes.h"
+#include "client/cli/restore/restore_print.h"
 #include "proto/native/merge.h"
 
 #define LOOK_FIRST_MS 50

@@ -2,9 +2,9 @@
 #include <inttypes.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/restore_call.h"
-#include "client/cli/restore_losses.h"
-#include "client/cli/restore_print.h"
+#include "client/cli/restore/restore_call.h"
+#include "client/cli/restore/restore_losses.h"
+#include "client/cli/restore/restore_print.h"
 #include "proto/native/merge.h"
 
 typedef Cairn__Native__RestoreRequest Request;

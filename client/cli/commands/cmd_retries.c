@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/queue_print.h"
+#include "client/cli/groups/queue_print.h"
 
 #define GROUP_MAX_BYTES 249
 #define NAME_SIZE 320

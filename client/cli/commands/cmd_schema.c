@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/registry.h"
+#include "client/cli/output/json.h"
+#include "client/cli/schemas/registry.h"
 #include "proto/base/text.h"
 #include "proto/schema/schema.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/registry.h"
+#include "client/cli/output/json.h"
+#include "client/cli/schemas/registry.h"
 
 #define IMPORT_MAX_BYTES (1u << 30)
 

@@ -4,13 +4,13 @@
 #include <time.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/survey.h"
-#include "client/cli/times.h"
+#include "client/cli/output/json.h"
+#include "client/cli/parser/times.h"
 #include "proto/native/native.pb-c.h"
-#include "client/cli/tier_print.h"
-#include "client/cli/traffic_print.h"
+#include "client/cli/topics/tier_print.h"
+#include "client/cli/topics/traffic_print.h"
 
 struct create_args {
     uint32_t partitions;

@@ -3,8 +3,8 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/undelete_warning.h"
+#include "client/cli/output/json.h"
+#include "client/cli/topics/undelete_warning.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"

@@ -6,7 +6,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 #include "proto/native/native.pb-c.h"
 
 struct pattern {

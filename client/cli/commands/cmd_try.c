@@ -15,7 +15,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 
 #define NODES 3
 #define LIST_SIZE (NODES * 26)

@@ -3,7 +3,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
+#include "client/cli/output/json.h"
 
 struct upgrade_args {
     bool finalize;

@@ -6,8 +6,8 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/json.h"
-#include "client/cli/lines.h"
+#include "client/cli/output/json.h"
+#include "client/cli/records/lines.h"
 
 #define PASSWORD_SIZE 2048 /* more than is allowed, so that a long one is refused and not cut */
 

@@ -2,7 +2,7 @@
 #ifndef CAIRN_CLI_COMMANDS_H
 #define CAIRN_CLI_COMMANDS_H
 
-#include "client/cli/args.h"
+#include "client/cli/parser/args.h"
 
 extern const struct command command_try;
 extern const struct command command_cluster_status;

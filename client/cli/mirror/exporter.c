@@ -4,8 +4,8 @@
 #include <sys/param.h>
 
 #include "client/cli/mirror/range_reader.h"
-#include "client/cli/output.h"
-#include "client/cli/record_print.h"
+#include "client/cli/output/output.h"
+#include "client/cli/records/record_print.h"
 
 #define CHECK_READER_EVERY 1024 /* records */
 

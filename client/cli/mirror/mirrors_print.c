@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/cluster/survey.h"
 #include "client/cli/mirror/mirrors.h"
-#include "client/cli/survey.h"
 
 #define NAMED_MAX 8     /* topics under one note */
 #define PROBLEMS_MAX 20 /* partitions whose problems are printed without --partitions */

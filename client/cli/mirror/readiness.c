@@ -2,8 +2,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/cli/json.h"
 #include "client/cli/mirror/mirrors.h"
+#include "client/cli/output/json.h"
 #include "proto/api/mirror_merge.h"
 #include "proto/native/merge.h"
 

@@ -13,8 +13,8 @@
 #include <xxhash.h>
 
 #include "client/cli/mirror/range_reader.h"
-#include "client/cli/record_print.h"
-#include "client/cli/record_read.h"
+#include "client/cli/records/record_print.h"
+#include "client/cli/records/record_read.h"
 
 #define KEY_SIZE 24
 #define ANY_OFFSET (-1)

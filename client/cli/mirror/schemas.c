@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/registry.h"
+#include "client/cli/schemas/registry.h"
 #include "proto/base/base64.h"
 #include "proto/native/merge.h"
 #include "proto/schema/json_exact.h"

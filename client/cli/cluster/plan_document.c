@@ -1,0 +1,189 @@
+#include "client/cli/cluster/plan_document.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define MOVES_SHOWN_MAX 50
+
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+static long long number(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+/* jansson reads anything else as 0, also a number in quotes. */
+static bool is_number(const json_t *value, json_int_t max)
+{
+    return json_is_integer(value) && json_integer_value(value) >= 0 && json_integer_value(value) <= max;
+}
+
+/* Returns the field of @item that is wrong, or NULL. */
+static const char *wrong_field(const json_t *item, const struct cairn_move *m)
+{
+    static const char *const numbers[] = {"partition", "id", "revision"};
+
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        const json_t *value = json_object_get(item, numbers[i]);
+        if ((value != NULL || i == 0) && !is_number(value, i == 0 ? INT32_MAX : INT64_MAX)) {
+            return numbers[i];
+        }
+    }
+    if (m->topic == NULL) {
+        return "topic";
+    }
+    if (m->node_count == 0) {
+        return "to";
+    }
+    return m->only_if.id == 0 ? "id" : NULL;
+}
+
+/* Returns how many there are. 0: @array is no list of nodes. */
+static size_t read_nodes(const json_t *array, uint32_t nodes[CAIRN_REPLICAS_MAX])
+{
+    size_t n = json_array_size(array) <= CAIRN_REPLICAS_MAX ? json_array_size(array) : 0;
+
+    for (size_t i = 0; i < n; i++) {
+        if (!is_number(json_array_get(array, i), INT32_MAX)) {
+            return 0;
+        }
+        nodes[i] = (uint32_t)json_integer_value(json_array_get(array, i));
+    }
+    return n;
+}
+
+struct cairn_move *plan_moves(const json_t *document, size_t *n)
+{
+    const json_t *array = json_object_get(document, "moves");
+    struct cairn_move *moves = json_is_array(array) ? calloc(json_array_size(array) + 1, sizeof *moves) : NULL;
+
+    for (*n = 0; moves != NULL && *n < json_array_size(array); ++*n) {
+        const json_t *item = json_array_get(array, *n);
+        struct cairn_move *m = &moves[*n];
+        m->topic = json_string_value(json_object_get(item, "topic"));
+        m->partition = (uint32_t)number(item, "partition");
+        m->node_count = read_nodes(json_object_get(item, "to"), m->nodes);
+        m->only_if = (struct cairn_partition_stamp){(uint64_t)number(item, "id"), (uint64_t)number(item, "revision")};
+        if (json_array_size(json_object_get(item, "to")) > CAIRN_REPLICAS_MAX) {
+            fprintf(stderr, "cairn: move %zu of the plan: a partition has at most %d replicas\n", *n + 1,
+                    CAIRN_REPLICAS_MAX);
+            free(moves);
+            return NULL;
+        }
+        if (wrong_field(item, m) != NULL) {
+            fprintf(stderr, "cairn: move %zu of the plan: \"%s\" is missing or invalid; numbers take no quotes\n",
+                    *n + 1, wrong_field(item, m));
+            free(moves);
+            return NULL;
+        }
+    }
+    return moves;
+}
+
+/* ---- for people -------------------------------------------------------------------------------------------------- */
+
+static void print_moves(const struct cli *cli, const json_t *moves)
+{
+    static const char *const titles[] = {"PARTITION", "FROM", "TO", "COPIES"};
+    struct table *t = table_new(titles, "lllr");
+
+    for (size_t i = 0; i < json_array_size(moves) && i < MOVES_SHOWN_MAX; i++) {
+        const json_t *m = json_array_get(moves, i);
+        uint32_t ids[2][CAIRN_REPLICAS_MAX];
+        struct cairn_nodes from = {ids[0], read_nodes(json_object_get(m, "from"), ids[0])};
+        struct cairn_nodes to = {ids[1], read_nodes(json_object_get(m, "to"), ids[1])};
+        char cells[3][NODES_TEXT_SIZE];
+        char name[300];
+
+        snprintf(name, sizeof name, "%s/%lld", json_string_value(json_object_get(m, "topic")), number(m, "partition"));
+        table_add(t, name, nodes_text(from, cells[0]), nodes_text(to, cells[1]),
+                  number(m, "bytes") > 0 ? human_bytes((double)number(m, "bytes"), cells[2]) : "-");
+    }
+    table_print(t, cli);
+    table_free(t);
+    if (json_array_size(moves) > MOVES_SHOWN_MAX) {
+        printf("... and %zu more; --json shows all\n", json_array_size(moves) - MOVES_SHOWN_MAX);
+    }
+    printf("\n");
+}
+
+/* "12 -> 8", or "12" if it stays. */
+static const char *change_text(const json_t *item, const char *name, char out[3 * HUMAN_SIZE])
+{
+    char texts[2][HUMAN_SIZE];
+
+    for (int i = 0; i < 2; i++) {
+        long long value = number(json_object_get(item, i == 0 ? "before" : "after"), name);
+        snprintf(texts[i], HUMAN_SIZE, "%lld", value);
+        if (strcmp(name, "bytes") == 0 || strcmp(name, "load") == 0) {
+            human_bytes((double)value, texts[i]);
+        }
+    }
+    snprintf(out, 3 * HUMAN_SIZE, strcmp(texts[0], texts[1]) == 0 ? "%.31s" : "%.31s -> %.31s", texts[0], texts[1]);
+    return out;
+}
+
+static void add_rows(struct table *t, const json_t *loads)
+{
+    for (size_t i = 0; i < json_array_size(loads); i++) {
+        const json_t *item = json_array_get(loads, i);
+        const char *rack = json_string_value(json_object_get(item, "rack"));
+        char cells[5][3 * HUMAN_SIZE];
+        char node[48];
+
+        snprintf(node, sizeof node, "%lld%s", number(item, "node"),
+                 json_is_false(json_object_get(item, "usable")) ? " (down or leaving)" : "");
+        table_add(t, number(item, "node") != 0 ? node : "all", rack != NULL && rack[0] != '\0' ? rack : "-",
+                  change_text(item, "replicas", cells[0]), change_text(item, "leaders", cells[1]),
+                  change_text(item, "coordinators", cells[2]), change_text(item, "bytes", cells[3]),
+                  change_text(item, "load", cells[4]));
+    }
+}
+
+static void print_load(const json_t *document)
+{
+    const json_t *load = json_object_get(document, "load");
+    const json_t *too_hot = json_object_get(document, "too_hot");
+
+    if (load != NULL) {
+        printf("The busiest node has %.2f times the mean load, and %.2f times after this plan.\n",
+               json_number_value(json_object_get(load, "before")), json_number_value(json_object_get(load, "after")));
+    }
+    for (size_t i = 0; i < json_array_size(too_hot); i++) {
+        const char *text = json_string_value(json_object_get(json_array_get(too_hot, i), "text"));
+        printf("%s\n", text != NULL ? text : "");
+    }
+    if (load != NULL && number(document, "new_leaders") > 0) {
+        printf("Partitions whose leader is too new to have reliable load data: %lld. Plan again in a minute.\n",
+               number(document, "new_leaders"));
+    }
+}
+
+void plan_print(const struct cli *cli, const json_t *document)
+{
+    static const char *const titles[] = {"NODE", "RACK", "REPLICAS", "LEADERS", "COORDINATORS", "BYTES", "LOAD/S"};
+    const json_t *moves = json_object_get(document, "moves");
+    struct table *t = table_new(titles, "llrrrrr");
+    char texts[2][HUMAN_SIZE];
+
+    if (json_array_size(moves) > 0) {
+        print_moves(cli, moves);
+    }
+    add_rows(t, json_object_get(document, "nodes"));
+    add_rows(t, json_object_get(document, "racks"));
+    table_print(t, cli);
+    table_free(t);
+    printf("\n");
+    print_load(document);
+    if (number(document, "left_out") > 0) {
+        printf("Partitions skipped because they are already moving or unhealthy: %lld.\n",
+               number(document, "left_out"));
+    }
+    if (json_array_size(moves) == 0) {
+        printf("No move would improve the cluster's balance.\n");
+        return;
+    }
+    printf("Partitions that change: %zu. Replicas to copy: %lld, with %s. Expected time: %s.\n", json_array_size(moves),
+           number(document, "copies"), human_bytes((double)number(document, "bytes"), texts[0]),
+           human_time((double)number(document, "seconds"), texts[1]));
+}

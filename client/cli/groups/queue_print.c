@@ -1,0 +1,78 @@
+#include "client/cli/groups/queue_print.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE])
+{
+    const uint8_t *in = bytes;
+    char *end = out;
+    size_t i = 0;
+
+    for (; i < size && end < out + PRINTABLE_SIZE - 8; i++) {
+        end += snprintf(end, 5, in[i] < ' ' || in[i] > '~' ? "\\x%02x" : "%c", in[i]);
+    }
+    strcpy(end, i < size ? "..." : "");
+    return out;
+}
+
+void retries_print(const Cairn__Native__DescribeQueuesResponse *m)
+{
+    printf("Retries are %s: %u attempts, ", m->retries ? "on" : "off", m->attempts);
+    if (m->backoff_ms > 0) {
+        uint32_t first_ms = m->backoff_ms < m->backoff_max_ms ? m->backoff_ms : m->backoff_max_ms;
+        printf("with delays from %g s to %g s, ", first_ms / 1000.0, m->backoff_max_ms / 1000.0);
+    }
+    printf("then %s%s.%s\n", m->dead_topic[0] != '\0' ? "a dead letter in " : "the record is dropped", m->dead_topic,
+           m->ordered ? " The records of a key are in order." : "");
+}
+
+static void print_notes(const Cairn__Native__QueueStatus *q)
+{
+    char text[PRINTABLE_SIZE];
+
+    if (q->leader_epoch == 0 || q->problem[0] != '\0') {
+        printf("%s/%u: %s.\n", q->topic, q->partition,
+                   q->leader_epoch == 0 ? "no leader has answered" : escaped(q->problem));
+    }
+    if (q->full) {
+        printf("%s/%u is full: it takes no new records while %u are unfinished.\n", q->topic, q->partition,
+               q->unfinished);
+    }
+    for (size_t i = 0; i < q->n_keys; i++) {
+        const Cairn__Native__QueueKey *k = q->keys[i];
+        printf("%s/%u: key \"%s\" has %u unfinished records. The first is offset %" PRId64 "; failed attempts: %u.\n",
+               q->topic, q->partition, printable(k->key.data, k->key.len, text), k->records, k->offset, k->attempts);
+    }
+}
+
+void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m)
+{
+    static const char *const titles[] = {"QUEUE",   "PARTITION",  "START",   "LAG",  "LOCKED",
+                                         "DELAYED", "BEHIND-KEY", "LEAVING", "DEAD", "LOST"};
+    struct table *t;
+
+    if (!document_has_queues(m)) {
+        return;
+    }
+    retries_print(m);
+    t = table_new(titles, "lrrrrrrrrr");
+    for (size_t i = 0; i < m->n_queues; i++) {
+        const Cairn__Native__QueueStatus *q = m->queues[i];
+        const uint64_t numbers[] = {q->partition,     (uint64_t)q->start_offset,
+                                    (uint64_t)q->lag, q->locked,
+                                    q->delayed,       q->behind,
+                                    q->leaving,       q->dead,
+                                    q->lost};
+        char c[sizeof numbers / sizeof numbers[0]][24];
+        for (size_t k = 0; k < sizeof numbers / sizeof numbers[0]; k++) {
+            snprintf(c[k], sizeof c[k], "%" PRIu64, numbers[k]);
+        }
+        table_add(t, q->topic, c[0], c[1], c[2], c[3], c[4], c[5], c[6], c[7], c[8]);
+    }
+    table_print(t, cli);
+    table_free(t);
+    for (size_t i = 0; i < m->n_queues; i++) {
+        print_notes(m->queues[i]);
+    }
+}

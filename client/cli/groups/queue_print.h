@@ -1,0 +1,16 @@
+/* Queues and their records, for people. */
+#ifndef CAIRN_CLI_QUEUE_PRINT_H
+#define CAIRN_CLI_QUEUE_PRINT_H
+
+#include "client/cli/cli.h"
+#include "client/cli/output/json.h"
+#include "client/src/admin/admin_queues.h"
+
+#define PRINTABLE_SIZE 100
+/* Any bytes as one line that does nothing to a terminal. Long ones are cut. */
+const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE]);
+void retries_print(const Cairn__Native__DescribeQueuesResponse *m);
+/* Does nothing for a group without queues and retries, or if @m is NULL. */
+void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m);
+
+#endif

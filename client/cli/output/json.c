@@ -1,0 +1,17 @@
+#include "client/cli/output/json.h"
+
+#include <stdlib.h>
+
+#include "proto/schema/json_printer.h"
+
+void json_print(json_t *document)
+{
+    char *text = json_dumps(document, JSON_INDENT(2));
+
+    if (text == NULL) { /* a schema's metadata can have numbers that Jansson cannot write */
+        text = json_printer_dump(document, true);
+    }
+    puts(text != NULL ? text : "");
+    free(text);
+    json_decref(document);
+}

@@ -1,0 +1,52 @@
+/* Tables, colours, numbers for people, and the progress line. */
+#ifndef CAIRN_CLI_UI_H
+#define CAIRN_CLI_UI_H
+
+#include "client/cli/base/context.h"
+
+/* A table for people. Cells are strings. Columns are as wide as necessary, and numbers are aligned on the right. */
+struct table;
+struct table *table_new(const char *const *titles,
+                        const char *alignment /* 'l' (left) or 'r' (right) for each column */);
+void table_add(struct table *t, ...); /* one const char * for each column; copied and escaped */
+/* A terminal gets only the first rows of a very long table, and a line that says how many are left out. */
+void table_print(struct table *t, const struct cli *cli);
+void table_free(struct table *t);
+
+/* Say that a command has succeeded: "Deleted topic NAME.", or {"topic": NAME, "deleted": true}. Returns EXIT_OK. */
+int cli_done(const struct cli *cli, const char *kind, const char *name, const char *done);
+
+/* Tells whoever asks for two replicas what that means. */
+void cli_warn_replicas(size_t replicas);
+
+/* @text in a colour if the output is a terminal, otherwise without. Writes to @out, which can be a cell of a table. */
+enum colour { COLOUR_GOOD, COLOUR_BAD, COLOUR_DIM, COLOUR_BOLD };
+const char *coloured(const struct cli *cli, enum colour colour, const char *text, char out[128]);
+
+#define HUMAN_SIZE 32
+const char *human_bytes(double bytes, char out[HUMAN_SIZE]);  /* 1.2 MB: powers of 1000 */
+const char *human_count(double count, char out[HUMAN_SIZE]);  /* 1.2 M */
+const char *human_time(double seconds, char out[HUMAN_SIZE]); /* 01:02:03 */
+const char *human_utc(int64_t time_ms, char out[HUMAN_SIZE]); /* 2026-12-24 18:00:00 UTC */
+void id_text(const uint8_t id[CAIRN_ID_SIZE], char out[37]);
+
+/* The width of the terminal @fd in columns, or 80. */
+unsigned terminal_columns(int fd);
+
+uint64_t clock_ns(void);
+int64_t wall_clock_ms(void);
+
+/* A line on stderr that is replaced at most ten times per second. Prints nothing if stderr is not a terminal. */
+struct progress {
+    const struct cli *cli;
+    uint64_t begin_ns;
+    uint64_t drawn_ns;
+    uint64_t total; /* how many units there are in total; 0: not known */
+    bool bytes;     /* the units */
+    bool partitions; /* @records of progress_draw() are partitions that still move */
+};
+void progress_begin(struct progress *p, const struct cli *cli, uint64_t total, bool bytes);
+void progress_draw(struct progress *p, uint64_t done, uint64_t records, uint64_t acknowledged);
+void progress_end(struct progress *p);
+
+#endif

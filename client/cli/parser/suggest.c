@@ -1,0 +1,86 @@
+#include "client/cli/parser/suggest.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "client/cli/output/escape.h"
+
+#define WORD_MAX 48
+#define PREFIX_DISTANCE 3 /* if one is the start of the other */
+
+static unsigned least(unsigned a, unsigned b)
+{
+    return a < b ? a : b;
+}
+
+/* Levenshtein's distance, in which two swapped letters count as one mistake. */
+static unsigned edits(const char *a, size_t n, const char *b, size_t m)
+{
+    unsigned d[WORD_MAX + 1][WORD_MAX + 1] = {{0}};
+
+    for (size_t i = 0; i <= n; i++) {
+        for (size_t k = 0; k <= m; k++) {
+            if (i == 0 || k == 0) {
+                d[i][k] = (unsigned)(i + k);
+                continue;
+            }
+            d[i][k] =
+                least(least(d[i - 1][k], d[i][k - 1]) + 1, d[i - 1][k - 1] + ((a[i - 1] | 32) != (b[k - 1] | 32)));
+            if (i > 1 && k > 1 && a[i - 1] == b[k - 2] && a[i - 2] == b[k - 1]) {
+                d[i][k] = least(d[i][k], d[i - 2][k - 2] + 1);
+            }
+        }
+    }
+    return d[n][m];
+}
+
+unsigned suggest_distance(const char *typed, const char *name)
+{
+    size_t n = strlen(typed);
+    size_t m = strlen(name);
+    size_t shorter = n < m ? n : m;
+    unsigned distance = n <= WORD_MAX && m <= WORD_MAX ? edits(typed, n, name, m) : SUGGEST_FAR;
+
+    if (distance <= least((unsigned)(n + m) / 8 + 1, 3) && distance < shorter) {
+        return distance;
+    }
+    return shorter >= 3 && strncasecmp(typed, name, shorter) == 0 ? PREFIX_DISTANCE : SUGGEST_FAR;
+}
+
+/* If only the first word fits, all commands that begin with it are equally near. */
+static unsigned command_distance(const char *name, const char *first, const char *second)
+{
+    char noun[WORD_MAX];
+    const char *verb = strchr(name, ' ');
+    unsigned swapped;
+    unsigned of_noun;
+
+    if (verb == NULL) {
+        return suggest_distance(first, name);
+    }
+    snprintf(noun, sizeof noun, "%.*s", (int)(verb - name), name);
+    verb++;
+    swapped = suggest_distance(second, noun) + suggest_distance(first, verb); /* "create topic" */
+    of_noun = suggest_distance(first, noun);
+    return least(swapped, of_noun + least(suggest_distance(second, verb), SUGGEST_FAR / 2));
+}
+
+int suggest_command(const struct cli *cli, int argc, char **argv)
+{
+    const char *second = argc > 1 ? argv[1] + strspn(argv[1], "-") : ""; /* Kafka's tools have "--list" */
+    bool two_words = argc > 1 && argv[1][0] != '-';
+    unsigned nearest = SUGGEST_FAR - 1;
+
+    fprintf(stderr, "cairn: there is no command \"%s%s%s\"\n", escaped(argv[0]), two_words ? " " : "",
+            two_words ? escaped(argv[1]) : "");
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
+        nearest = least(nearest, command_distance((*c)->name, argv[0], second));
+    }
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
+        if (command_distance((*c)->name, argv[0], second) == nearest) {
+            fprintf(stderr, "  did you mean: cairn %s\n", (*c)->name);
+        }
+    }
+    fprintf(stderr, "Try: cairn --help\n");
+    return EXIT_USAGE;
+}

@@ -1,0 +1,153 @@
+#include "client/cli/records/lines.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define READ_SIZE (1u << 20)
+
+void lines_init(struct lines *l, int fd, bool exact)
+{
+    *l = (struct lines){.fd = fd, .exact = exact, .detected = exact};
+}
+
+void lines_close(struct lines *l)
+{
+    free(l->buffer);
+}
+
+enum lines_result lines_next(struct lines *l, const char **line, size_t *size)
+{
+    char *from = l->buffer != NULL ? l->buffer + l->begin : NULL;
+    size_t left = l->end - l->begin;
+    bool searchable = l->detected && !l->whole && left > l->searched;
+    char *newline = searchable ? memchr(from + l->searched, '\n', left - l->searched) : NULL;
+
+    if (newline == NULL && !l->eof) {
+        l->searched = l->detected ? left : 0;
+        return LINES_WAIT;
+    }
+    if (newline == NULL && left == 0) {
+        return LINES_END;
+    }
+    *line = from;
+    *size = newline != NULL ? (size_t)(newline - from) : left;
+    l->begin += *size + (newline != NULL);
+    l->searched = 0;
+    l->count++;
+    if (!l->exact && *size >= TEXT_BOM_SIZE && memcmp(*line, TEXT_BOM, TEXT_BOM_SIZE) == 0) {
+        *line += TEXT_BOM_SIZE;
+        *size -= TEXT_BOM_SIZE;
+        if (*size == 0 && newline == NULL) {
+            return LINES_END; /* an empty file */
+        }
+    }
+    if (!l->exact && *size > 0 && (*line)[*size - 1] == '\r') {
+        --*size;
+    }
+    if (!l->exact && !l->warned && memchr(*line, '\0', *size) != NULL) {
+        l->warned = true;
+        fprintf(stderr, "cairn: warning: line %llu has a zero byte. If the input is partly UTF-16, save it as UTF-8.\n",
+                (unsigned long long)l->count);
+    }
+    return LINES_OK;
+}
+
+static enum lines_result fail(struct lines *l, const char *why)
+{
+    l->error = why;
+    return LINES_ERROR;
+}
+
+/* Makes room for @size bytes after l->end. */
+static bool reserve(struct lines *l, size_t size)
+{
+    if (l->capacity - l->end < size) {
+        size_t capacity = 2 * l->capacity + size;
+        char *buffer = realloc(l->buffer, capacity);
+        if (buffer == NULL) {
+            return false;
+        }
+        l->buffer = buffer;
+        l->capacity = capacity;
+    }
+    return true;
+}
+
+/* Converts the bytes from @begin on, which are UTF-16. */
+static enum lines_result convert(struct lines *l, size_t begin)
+{
+    size_t size = l->pending_size + l->end - begin;
+    char *wide = reserve(l, size) ? malloc(size + 1) : NULL;
+    size_t converted;
+    size_t used;
+    bool valid;
+
+    if (wide == NULL) {
+        return fail(l, "out of memory");
+    }
+    memcpy(wide, l->pending, l->pending_size);
+    memcpy(wide + l->pending_size, l->buffer + begin, l->end - begin);
+    valid = text_from_utf16(l->encoding, wide, size, &used, l->buffer + begin, &converted);
+    l->end = begin + converted;
+    l->pending_size = valid ? size - used : 0;
+    memcpy(l->pending, wide + used, l->pending_size);
+    free(wide);
+    if (!valid || (l->eof && l->pending_size > 0)) {
+        return fail(l, "the input begins as UTF-16, but is not valid UTF-16");
+    }
+    return LINES_OK;
+}
+
+/* Decodes the bytes that were read to @begin. */
+static enum lines_result decode(struct lines *l, size_t begin)
+{
+    if (!l->detected) {
+        if (l->end < 4 && !l->eof && memchr(l->buffer, '\n', l->end) == NULL) {
+            return LINES_OK;
+        }
+        l->detected = true;
+        l->encoding = text_encoding_of(l->buffer, l->end);
+        begin = 0;
+    }
+    if (l->encoding == TEXT_UTF32) {
+        return fail(l, "the input is in UTF-32; save it as UTF-8");
+    }
+    if (l->encoding != TEXT_UTF8 && convert(l, begin) != LINES_OK) {
+        return LINES_ERROR;
+    }
+    /* Only in a file without any LF does CR end a line. */
+    if (l->eof && l->count == 0 && memchr(l->buffer, '\n', l->end) == NULL) {
+        for (size_t i = 0; i < l->end; i++) {
+            l->buffer[i] = l->buffer[i] == '\r' ? '\n' : l->buffer[i];
+        }
+        l->searched = 0;
+    }
+    return LINES_OK;
+}
+
+enum lines_result lines_read(struct lines *l)
+{
+    ssize_t n;
+
+    if (l->begin > 0) {
+        memmove(l->buffer, l->buffer + l->begin, l->end - l->begin);
+        l->end -= l->begin;
+        l->begin = 0;
+    }
+    if (l->end >= LINE_MAX_BYTES) {
+        return fail(l, l->whole ? "the file exceeds the limit of 256 MiB" : "the line exceeds the limit of 256 MiB");
+    }
+    if (!reserve(l, READ_SIZE)) {
+        return fail(l, "out of memory");
+    }
+    n = read(l->fd, l->buffer + l->end, READ_SIZE);
+    if (n < 0) {
+        return errno == EINTR || errno == EAGAIN ? LINES_OK : fail(l, strerror(errno));
+    }
+    l->eof = n == 0;
+    l->end += (size_t)n;
+    return l->exact ? LINES_OK : decode(l, l->end - (size_t)n);
+}

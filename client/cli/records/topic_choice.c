@@ -1,0 +1,105 @@
+#include "client/cli/records/topic_choice.h"
+
+#include <fnmatch.h>
+#include <regex.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int add(struct topic_choice *choice, const char *name, uint32_t partition_count)
+{
+    for (size_t i = 0; i < choice->count; i++) {
+        if (strcmp(choice->names[i], name) == 0) {
+            return EXIT_OK;
+        }
+    }
+    char **names = (char **)reallocarray((void *)choice->names, choice->count + 1, sizeof *names);
+    choice->names = names != NULL ? names : choice->names;
+    uint32_t *counts = reallocarray(choice->partition_counts, choice->count + 1, sizeof *counts);
+    choice->partition_counts = counts != NULL ? counts : choice->partition_counts;
+    char *copy = names != NULL && counts != NULL ? strdup(name) : NULL;
+    if (copy == NULL) {
+        fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
+    }
+    names[choice->count] = copy;
+    counts[choice->count++] = partition_count;
+    return EXIT_OK;
+}
+
+static int add_named(struct topic_choice *choice, struct cli *cli, const char *name)
+{
+    struct cairn_topic_info *info;
+    struct cairn_error error;
+
+    if (cairn_admin_describe_topic(cli->client, name, cli_left_ms(cli), &info, &error) != 0) {
+        return cli_fail(&error);
+    }
+    int rv = add(choice, name, info->partition_count);
+    cairn_topic_info_free(info);
+    return rv;
+}
+
+static bool matches(const char *name, const char *pattern, const regex_t *regex)
+{
+    regmatch_t match;
+
+    if (regex == NULL) {
+        return fnmatch(pattern, name, 0) == 0;
+    }
+    return regexec(regex, name, 1, &match, 0) == 0 && match.rm_so == 0 && name[match.rm_eo] == '\0';
+}
+
+/* @regex: @pattern compiled; NULL: @pattern has wildcards. */
+static int add_matching(struct topic_choice *choice, struct cli *cli, const char *pattern, const regex_t *regex)
+{
+    struct cairn_topic_list *all;
+    struct cairn_error error;
+    bool found = false;
+    int rv = EXIT_OK;
+
+    if (cairn_admin_list_topics(cli->client, cli_left_ms(cli), &all, &error) != 0) {
+        return cli_fail(&error);
+    }
+    for (size_t i = 0; i < all->count && rv == EXIT_OK; i++) {
+        if (matches(all->topics[i].name, pattern, regex)) {
+            found = true;
+            rv = add(choice, all->topics[i].name, all->topics[i].partition_count);
+        }
+    }
+    cairn_topic_list_free(all);
+    if (!found) {
+        fprintf(stderr, "cairn: no topic matches \"%s\"%s\n", escaped(pattern),
+                regex == NULL ? "; for a regular expression, use --include" : " as a whole");
+        return EXIT_FAILED;
+    }
+    return rv;
+}
+
+int topic_choice_open(struct topic_choice *choice, struct cli *cli, const struct arg_list *names, const char *regex)
+{
+    regex_t compiled;
+    int rv = EXIT_OK;
+
+    *choice = (struct topic_choice){0};
+    if (regex != NULL) {
+        if (regcomp(&compiled, regex, REG_EXTENDED) != 0) {
+            return cli_usage(cli->command, "--include: \"%s\" is not a POSIX extended regular expression", regex);
+        }
+        rv = add_matching(choice, cli, regex, &compiled);
+        regfree(&compiled);
+    }
+    for (size_t i = 0; i < names->count && rv == EXIT_OK; i++) {
+        const char *name = names->items[i];
+        rv = strpbrk(name, "*?[") != NULL ? add_matching(choice, cli, name, NULL) : add_named(choice, cli, name);
+    }
+    return rv;
+}
+
+void topic_choice_close(struct topic_choice *choice)
+{
+    for (size_t i = 0; i < choice->count; i++) {
+        free(choice->names[i]);
+    }
+    free((void *)choice->names);
+    free(choice->partition_counts);
+}

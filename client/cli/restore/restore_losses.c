@@ -1,0 +1,105 @@
+#include "client/cli/restore/restore_losses.h"
+
+#include <inttypes.h>
+
+#include "proto/api/json_bytes.h"
+
+typedef Cairn__Native__RestoreLoss Loss;
+
+static const char *state_of(const Loss *loss)
+{
+    if (loss->segments == 0) {
+        return "skipped";
+    }
+    return loss->accepted ? "accepted" : "unreadable";
+}
+
+static void add_row(struct table *t, const Loss *loss)
+{
+    char times[2][HUMAN_SIZE];
+    char partition[HUMAN_SIZE];
+    char offsets[2 * HUMAN_SIZE] = "-";
+    char object[512];
+
+    (void)snprintf(partition, sizeof partition, "%u", loss->partition);
+    if (loss->segments > 0) {
+        (void)snprintf(offsets, sizeof offsets, "%" PRId64 " to %" PRId64, loss->begin, loss->end - 1);
+    } else if (loss->begin >= 0) {
+        (void)snprintf(offsets, sizeof offsets, "%" PRId64 " and later", loss->begin);
+    }
+    (void)snprintf(object, sizeof object, loss->segments > 1 ? "%s and %u more" : "%s", loss->object,
+                   loss->segments - 1);
+    table_add(t, loss->topic, partition, offsets, loss->first_ms != 0 ? human_utc(loss->first_ms, times[0]) : "-",
+              human_utc(loss->last_ms, times[1]), state_of(loss), object);
+}
+
+void restore_print_losses(const struct cli *cli, const Cairn__Native__RestoreResponse *status)
+{
+    static const char *const titles[] = {"LOST IN", "PARTITION", "OFFSETS", "FROM", "TO", "STATE", "OBJECT"};
+    const Cairn__Native__RestoreJob *job = status->job;
+    uint64_t n_listed = 0;
+
+    if (job == NULL || job->n_losses == 0) {
+        return;
+    }
+    struct table *t = table_new(titles, "lrlllll");
+    for (size_t i = 0; i < job->n_losses; i++) {
+        add_row(t, job->losses[i]);
+        n_listed += job->losses[i]->accepted ? 0 : job->losses[i]->segments;
+    }
+    printf("\n");
+    table_print(t, cli);
+    table_free(t);
+    if (status->loss_count > job->n_losses) {
+        printf("... and %zu more; \"cairn restore lost\" lists them.\n", status->loss_count - job->n_losses);
+    } else if (job->lost_segments > n_listed) {
+        printf("... and %" PRIu64 " more segments, which are listed once these are accepted.\n",
+               job->lost_segments - n_listed);
+    }
+    if (job->losses[0]->segments == 0) {
+        printf("A partition ends where its records were skipped, and uses these offsets again. Metadata and group "
+               "offsets are as old as FROM.\n");
+    }
+    if (job->lost_segments > 0) {
+        printf("Consumers wait at the unreadable offsets until you decide:\n"
+               "  cairn restore resume         reads the objects again, once they are back in %s\n"
+               "  cairn restore accept-loss    lets consumers skip these offsets for good\n",
+               escaped(job->spec->url));
+    }
+}
+
+void restore_warn_of_losses(const Cairn__Native__RestoreResponse *status)
+{
+    if (status->job != NULL && status->loss_count > 0) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "cairn: warning: the backup is damaged, and not all of it is restored\n");
+    }
+}
+
+static json_t *number_or_null(int64_t n, bool is_known)
+{
+    return is_known ? json_integer(n) : json_null();
+}
+
+void restore_add_losses(json_t *document, const Cairn__Native__RestoreResponse *status)
+{
+    const Cairn__Native__RestoreJob *job = status->job;
+    json_t *losses = json_array();
+
+    for (size_t i = 0; job != NULL && i < job->n_losses; i++) {
+        const Loss *loss = job->losses[i];
+        json_t *item =
+            json_pack("{s:I, s:o, s:o, s:o, s:I, s:s, s:I}", "partition", (json_int_t)loss->partition, "first_offset",
+                      number_or_null(loss->begin, loss->begin >= 0), "last_offset",
+                      number_or_null(loss->end - 1, loss->segments > 0), "from_ms",
+                      number_or_null(loss->first_ms, loss->first_ms != 0), "to_ms", (json_int_t)loss->last_ms, "state",
+                      state_of(loss), "segments", (json_int_t)loss->segments);
+        json_text_set(item, "topic", loss->topic);
+        json_text_set(item, "object", loss->object);
+        json_array_append_new(losses, item);
+    }
+    json_object_set_new(document, "lost", losses);
+    json_object_set_new(document, "lost_count", json_integer(status->loss_count));
+    json_object_set_new(document, "unreadable_segments",
+                        json_integer(job != NULL ? (json_int_t)job->lost_segments : 0));
+}

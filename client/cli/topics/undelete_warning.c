@@ -1,0 +1,106 @@
+#include "client/cli/topics/undelete_warning.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/cli/output/escape.h"
+
+#define TIMEOUT_MS 10000
+
+struct warning {
+    struct cli *cli;
+    const char *topic;
+    bool replaced;
+    bool has_groups;
+};
+
+static bool may_keep_position(const struct warning *w, const struct cairn_group_info *group)
+{
+    bool has_classic_members = !group->managed && strcmp(group->state, "Empty") != 0;
+
+    return group->protocol_type[0] == '\0' || (!w->replaced && has_classic_members);
+}
+
+static void begin_list(struct warning *w)
+{
+    if (!w->replaced) {
+        (void)fprintf(stderr,
+                      "Warning: if another topic has had the name \"%s\" since the deletion, running consumers keep "
+                      "their positions from that topic, and can skip records.\n",
+                      w->topic);
+    }
+    (void)fprintf(stderr,
+                  "If one of these groups has such a consumer, stop it, and set the restored offsets again with "
+                  "\"cairn group reset-offsets\":\n");
+    w->has_groups = true;
+}
+
+static int print_offsets(struct warning *w, const char *group, struct cairn_error *error)
+{
+    struct cairn_group_offsets *offsets;
+    size_t printed = 0;
+    int rv = cairn_admin_group_offsets(w->cli->client, group, TIMEOUT_MS, &offsets, error);
+
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < offsets->count; i++) {
+        const struct cairn_topic_partition *p = &offsets->partitions[i];
+        if (strcmp(p->topic, w->topic) != 0) {
+            continue;
+        }
+        if (!w->has_groups) {
+            begin_list(w);
+        }
+        if (printed == 0) {
+            (void)fprintf(stderr, "  group \"%s\":", escaped(group));
+        }
+        (void)fprintf(stderr, "%s partition %d at %" PRId64, printed == 0 ? "" : ",", p->partition, p->offset);
+        printed++;
+    }
+    if (printed > 0) {
+        (void)fputc('\n', stderr);
+    }
+    cairn_group_offsets_free(offsets);
+    return 0;
+}
+
+void undelete_warn(struct cli *cli, const char *topic, bool replaced)
+{
+    struct warning w = {.cli = cli, .topic = topic, .replaced = replaced};
+    struct cairn_group_list *list = NULL;
+    struct cairn_error error;
+    int rv;
+
+    cli_limit(0); /* the topic is back, so the command must not time out now */
+    (void)fflush(stdout);
+    if (replaced) {
+        (void)fprintf(stderr,
+                      "Warning: another topic has had the name \"%s\". Members of groups return to their committed "
+                      "offsets by themselves, but a running consumer that calls assign() keeps its position, and can "
+                      "skip records.\n",
+                      topic);
+    }
+    rv = cairn_admin_list_groups(cli->client, TIMEOUT_MS, &list, &error);
+    for (size_t i = 0; rv == 0 && i < list->count; i++) {
+        if (may_keep_position(&w, &list->groups[i])) {
+            rv = print_offsets(&w, list->groups[i].name, &error);
+        }
+    }
+    if (rv != 0) {
+        (void)fprintf(stderr, "Not all groups could be checked: %s\n", escaped(error.text));
+    } else if (list->nodes_silent > 0) {
+        (void)fprintf(stderr, "Not all groups could be checked: a node did not answer.\n");
+    }
+    cairn_group_list_free(list);
+}
+
+void undelete_warn_renamed(const char *old_name, const char *name)
+{
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "Warning: the topic keeps its id. Restart franz-go clients of \"%s\" that have been running since "
+                  "before the deletion: they may still have that id, and would now use \"%s\".\n",
+                  old_name, name);
+}
