@@ -1,0 +1,43 @@
+# The written pages of the manual. The tests run their examples in this order, on the cluster of start/command.md.
+- Start:
+  - First steps: index.md
+  - Concepts: start/concepts.md
+  - Use the command line: start/command.md
+  - Use the web console: start/console.md
+  - Connect Kafka clients: start/kafka-clients.md
+  - What Cairn does not do: start/limitations.md
+  - Benchmarks: start/benchmarks.md
+  - Releases: start/releases.md
+- Build applications:
+  - Python, Java, Go and Node.js: build/clients.md
+  - Consumer groups: build/groups.md
+  - Transactions: build/transactions.md
+  - Retries, dead letters and queues: build/queues.md
+  - Deduplication: build/once.md
+  - Schema registry: build/schemas.md
+  - Retention and compaction: build/retention.md
+  - A broker for your tests: build/testing.md
+  - The C client: build/c-client.md
+- Run a cluster:
+  - Install and configure: run/install-and-configure.md
+  - Build from source: run/from-source.md
+  - Docker and Kubernetes: run/kubernetes.md
+  - Size a node: run/sizing.md
+  - Use several disks: run/log-dirs.md
+  - Run in three zones: run/zones.md
+  - Restart, upgrade and troubleshoot: run/operate.md
+  - Monitoring and alerts: run/monitoring.md
+  - Consumer lag: run/lag.md
+  - Add, replace and remove nodes: run/nodes.md
+  - Rebalance partitions: run/balance.md
+  - Migrate from Kafka: run/migrate.md
+- Protect your data:
+  - Undelete a topic: protect/undelete.md
+  - Back up a cluster: protect/backup.md
+  - Restore from a backup: protect/restore.md
+  - Tiered storage: protect/tiering.md
+  - Run a standby cluster: protect/standby.md
+  - Disk corruption and recovery: protect/disks.md
+  - Encrypt with TLS: protect/tls.md
+  - Users, ACLs and quotas: protect/access.md
+  - OAuth tokens: protect/oauth.md
