@@ -1,0 +1,89 @@
+"""The pages of the HTTP routes and of the Kafka APIs."""
+
+import re
+
+from generate.source import ROOT, STRING, expanded, prose, strings, table
+
+KAFKA_REMARKS = {
+    "Produce": "one batch for each partition in a request",
+    "AlterConfigs": "as IncrementalAlterConfigs",
+    "AlterReplicaLogDirs": "only to the directory that the replica has",
+    "CreateDelegationToken": "always refused",
+    "RenewDelegationToken": "always refused",
+    "ExpireDelegationToken": "always refused",
+    "DescribeDelegationToken": "always refused",
+    "ElectLeaders": "preferred leaders; unclean elections are refused",
+    "IncrementalAlterConfigs": "topics, groups, topic defaults, throttles of brokers",
+    "DescribeQuorum": "the metadata group, as `__cluster_metadata`",
+    "UpdateFeatures": "levels follow the cluster version",
+    "DescribeTopicPartitions": "returns [pages of partitions](limits.md#requests)",
+}
+OTHER_ROUTES = {
+    "/": "The console, for a browser",
+    "/docs": "This manual",
+    "/health": "Status 200 while the node's event loop runs",
+    "/ready": "Status 200 when all of the node's replicas have caught up; otherwise 503, with the reason",
+    "/metrics": "[Metrics](metrics.md) for Prometheus",
+}
+# What follows each word in a path of the schema registry, whose table has only ":" there.
+REGISTRY_PARAMETERS = {"versions": "version", "ids": "id", "guids": "guid"}
+
+
+def kafka_apis():
+    rows = []
+    for path in (ROOT / "proto/kafka/schema").glob("*.txt"):
+        words = dict(reversed(re.findall(r"^(api|serve|versions) +(.*)", path.read_text(), re.M)))
+        if "api" in words:
+            name, key = words["api"].split()
+            name = name.title().replace("_", "")
+            versions = dict.fromkeys(words.get("serve", words["versions"]).strip().split("-"))
+            rows.append([name, int(key), "-".join(versions), KAFKA_REMARKS.get(name, "")])
+    assert set(KAFKA_REMARKS) <= {row[0] for row in rows}
+    yield "# Kafka APIs"
+    yield (
+        "Cairn serves these requests of the Kafka protocol. Clients report any other as an unsupported version or\n"
+        "feature: see [Unsupported features](../start/limitations.md#unsupported-features)."
+    )
+    yield table(["API", "key", "versions", "remarks"], sorted(rows, key=lambda row: row[1]))
+
+
+def routes(name):
+    """The text of each row in the file's table of routes."""
+    text = expanded(name)
+    rows = re.findall(rf'\{{("[A-Z]+",(?:{STRING}|[^}}"])*)\}}', text)
+    assert len(rows) == len(re.findall(r'\{"(GET|POST|PUT|DELETE)"', text)) > 0, name
+    return rows
+
+
+def api_row(row):
+    method, path, summary = strings(row)[:3]
+    fields = {name: strings(value)[0] for name, value in re.findall(rf"\.(takes|command) = ({STRING})", row)}
+    parameters = fields.get("takes", "").split() + ["skip", "limit"] * (".paged" in row)
+    meaning = prose(summary) + (f". The same JSON as `cairn {fields['command']} --json`" if "command" in fields else "")
+    return [f"`{method} {path}`", meaning + ".", ", ".join(f"`{name}`" for name in parameters)]
+
+
+def registry_row(row):
+    method, path = strings(row)
+    path = re.sub(r"(\w+)/:", lambda m: f"{m[1]}/{{{REGISTRY_PARAMETERS.get(m[1], 'subject')}}}", path)
+    operation = re.search(r"ACL_(\w+)", row)[1]
+    return [f"`{method} /{path}`", "" if operation == "NOTHING" else operation.title().replace("_", "")]
+
+
+def http_api():
+    yield "# HTTP API"
+    yield "Every node serves these routes on its HTTP port, [`http.listen`](node-configs.md#httplisten)."
+    yield "## Console, health and metrics"
+    yield table(["route", "meaning"], [[f"`GET {path}`", meaning] for path, meaning in OTHER_ROUTES.items()])
+    yield "## Admin API"
+    yield (
+        "These paths are below `/api/v1/`. A POST takes its parameters as a JSON object in the body, and other\n"
+        "methods take them in the query string. `/api/v1/openapi.json` has the types of all parameters and responses."
+    )
+    yield table(["route", "meaning", "parameters"], map(api_row, routes("node/http/api_routes.c")))
+    yield "## Schema registry API"
+    yield (
+        "These routes follow the REST API of Confluent Schema Registry. With access control, the second column is the\n"
+        "ACL operation that a route needs. The other routes leave out what the client may not see."
+    )
+    yield table(["route", "ACL operation"], map(registry_row, routes("node/registry/rest_routes.c")))
