@@ -102,6 +102,6 @@ json_t *api_describe(struct api_call *c)
         json_object_set_new(json_object_get(paths, path), method, operation_of(route));
     }
     return json_pack("{s:s, s:{s:s, s:s, s:s}, s:[{}, {s:[]}, {s:[]}], s:o, s:o}", "openapi", "3.1.0", "info", "title",
-                     "Cairn", "version", hello->node_version, "description", "See /docs/console.", "security",
+                     "Cairn", "version", hello->node_version, "description", "See /docs/reference/http-api.", "security",
                      "password", "token", "components", components, "paths", paths);
 }

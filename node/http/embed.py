@@ -1,19 +1,19 @@
 #!/usr/bin/env python3
-"""Writes the table of the files that a node serves (files.h): the folder console, and the pages of deploy/site.
+"""Writes the table of the files that a node serves (files.h): the folder console, and the manual that MkDocs has built.
 
-    embed.py VERSION OUTPUT.c
+    embed.py MANUAL_DIR OUTPUT.c
 """
 import hashlib
 import pathlib
 import re
 import sys
+import urllib.parse
+import zlib
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "deploy/site"))
-import render  # noqa: E402
-
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json",
-         ".svg": "image/svg+xml"}
+         ".svg": "image/svg+xml", ".png": "image/png"}
+FORWARDS_TO = re.compile(r'<a id="moved" href="([^"]*)"')
 ESCAPED = [chr(b) if 32 <= b < 127 and chr(b) not in '"\\?' else "\\%03o" % b for b in range(256)]
 TOKEN = re.compile(r"""'(\\.|[^'\\])*'|"(\\.|[^"\\])*"|//.*|[\w$]+|[\s\S]""")
 REGEX = re.compile(r"//.*|/(\\.|\[(\\.|[^]\\])*]|[^/\\])+/\w*")
@@ -23,9 +23,13 @@ NEEDS_BLANK = re.compile(r"[\w$]{2}|\+\+|--|//|\d\.|\?\.")
 
 def row(path, data):
     kind = TYPES[pathlib.PurePath(path).suffix or ".html"]
-    text = "".join('\n     "%s"' % "".join(ESCAPED[b] for b in line) for line in data.splitlines(keepends=True))
+    kind += "" if kind == "image/png" else "; charset=utf-8"
+    packed = zlib.compress(data, 9)
+    text = "".join('\n     "%s"' % "".join(ESCAPED[b] for b in packed[at:at + 64]) for at in range(0, len(packed), 64))
     etag = hashlib.sha256(data).hexdigest()[:16]
-    return '    {"%s", "%s; charset=utf-8", "\\"%s\\"", ""%s,\n     %d},\n' % (path, kind, etag, text, len(data))
+    moved = FORWARDS_TO.search(data.decode(errors="replace"))
+    location = '"%s"' % urllib.parse.urljoin(path, moved[1]) if moved else "NULL"
+    return '    {"%s", "%s", "\\"%s\\"", %s,%s,\n     %d, %d},\n' % (path, kind, etag, location, text, len(packed), len(data))
 
 
 def shrink_script(source):
@@ -62,12 +66,23 @@ def console_files():
     return {"/%s" % p.relative_to(console): shrink(p) for p in console.rglob("*") if p.suffix in TYPES}
 
 
+def manual_files(folder):
+    """A page has its address without .html. Those at /docs and for any unknown address need absolute links."""
+    files = {}
+    for path in filter(pathlib.Path.is_file, folder.rglob("*")):
+        name, data = str(path.relative_to(folder)).removesuffix(".html"), path.read_bytes()
+        if name in ("index", "404"):
+            data = re.sub(rb'( (?:href|src)=")(?!#|\w+:)(?:\.?/)?', rb"\1/docs/", data)
+        files["/docs/" + name] = data.replace(b"<!-- console -->", b'<a href="/">Console</a>')
+    return files
+
+
 def main():
-    version, output = sys.argv[1:]
+    manual, output = sys.argv[1:]
     files = console_files()
     preloads = "".join('<link rel="modulepreload" href="%s">\n' % path[1:] for path in sorted(files) if path.endswith(".js"))
     files["/index.html"] = files["/index.html"].replace(b"<!-- modulepreload -->\n", preloads.encode())
-    files.update({path: text.encode() for path, text in render.site(version).items()})
+    files.update(manual_files(pathlib.Path(manual)))
     pathlib.Path(output).write_text('/* Made by node/http/embed.py. */\n#include "node/http/files.h"\n\n'
                                     "const struct http_file http_built_in_files[] = {\n%s    {0},\n};\n" %
                                     "".join(row(*file) for file in sorted(files.items())))

@@ -59,7 +59,7 @@ static const char *console_refuses(struct http_gate *gate)
                       "tunnel, or: cairn user create NAME --admin";
     }
     gate->ctx->listener = SERVICE_CONSOLE_LISTENER;
-    return near || gate->who->encrypted ? NULL : "from another machine, the console needs https: see /docs/tls";
+    return near || gate->who->encrypted ? NULL : "from another machine, the console needs https: see /docs/protect/tls";
 }
 
 static void started(struct service_wait *start, int error)

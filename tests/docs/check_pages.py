@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks what is generated for users, without a cluster: the pages of /docs, man pages and completion.
+"""Compares the commands that the manual names, the man pages and the completion with the programs.
 
     check_pages.py BUILD_DIR
 """
@@ -11,53 +11,18 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "deploy/site"))
-import render  # noqa: E402
+SITE = ROOT / "deploy/site"
 
 # A test runs or compiles the first kinds. The others hold no commands.
 KINDS = {"sh", "sh foreground", "c", "c part", "text", "text example", "json", "yaml", "properties", "java", "js", "python", "go"}
 KINDS_OF_PAGE = {"index.md": {"sh build", "sh root"}, "install-and-configure.md": {"sh root"}, "operate.md": {"sh root"},
-                 "containers.md": {"sh image", "sh engine"}, "kubernetes.md": {"sh engine"},
+                 "kubernetes.md": {"sh image", "sh engine"},
                  "c-client.md": {"cmake"}, "testing.md": {"sh suite", "sh engine"}}  # tests/packages and integration_trial
-
-
-def links(files):
-    for address, text in files.items():
-        for target, name in re.findall(r'href="(/docs/[^"#]*|)(?:#([^"]*))?"', text):
-            page = files.get(target or address)
-            if page is None or (name and 'id="%s"' % name not in page):
-                yield "%s: the link to %s#%s leads nowhere" % (address, target, name)
-
-
-def problems(files):
-    sources = "".join(p.read_text() for p in (ROOT / "node").rglob("*.c"))
-    rules = (ROOT / "deploy/monitoring/alerts.yml").read_text()
-    wanted = {"/docs/findings/" + code for code in re.findall(r'check_add\(\s*\w+,[^";]*"(\w+)"', sources)}
-    alarms = (ROOT / "node/service/consumer/lag_rules.h").read_text()
-    wanted |= {"/docs/findings/" + code for code in re.findall(r'X\(\w+, "(group_\w+)"\)', alarms)}
-    for rule in rules.split("- alert: ")[1:]:
-        address = "/docs/alerts/" + rule.split()[0]
-        wanted.add(address)
-        if address + '"' not in rule:
-            yield "alerts.yml: no runbook_url leads to " + address
-    for address in wanted:
-        if not all('id="%s"' % name in files.get(address, "") for name in ("what-it-means", "what-to-do")):
-            yield '%s must exist, with the sections "What it means" and "What to do"' % address
-    for address in files.keys() - wanted:
-        if address.startswith(("/docs/findings/", "/docs/alerts/")):
-            yield "%s explains what nothing reports" % address
-
-
-def functions(files):
-    for header in render.HEADERS.glob("*.h"):
-        for name in re.findall(r"CAIRN_API [^(;]*\b(cairn_\w+)\(", header.read_text()):
-            if not re.search(r"<h2 [^>]*>.*\b%s\b" % name, files[render.address(header)]):
-                yield "%s has no heading in the C API" % name
 
 
 def commands(table):
     """Commands inside a sentence have placeholders and cannot run. But they and their options must exist."""
-    for page in render.SITE.rglob("*.md"):
+    for page in SITE.rglob("*.md"):
         text = page.read_text()
         for kind in set(re.findall(r"^ *```(.*)", text, re.M)[::2]) - KINDS - KINDS_OF_PAGE.get(page.name, set()):
             yield "%s: no test runs a block ```%s" % (page.name, kind)
@@ -102,9 +67,8 @@ def build_dependencies():
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     table = json.loads(subprocess.check_output([build / "client/cairn", "help", "--json"]))
-    files = render.site("0")
-    wrong = [*links(files), *problems(files), *functions(files), *commands(table), *manuals(build, table), *build_dependencies()]
-    print(*sorted(wrong), "pages: %d files, %d wrong" % (len(files), len(wrong)), sep="\n")
+    wrong = [*commands(table), *manuals(build, table), *build_dependencies()]
+    print(*sorted(wrong), "pages: %d wrong" % len(wrong), sep="\n")
     sys.exit(1 if wrong else 0)
 
 

@@ -3,9 +3,9 @@
 
     run_site.py ROOT BUILD_DIR
 
-A reader has one terminal, so the ```sh blocks of all pages run in one shell, in the order of the table in index.md, and
-then those of findings and alerts. practice.md starts their cluster; its section "Clean up" runs last. The first page has
-a cluster and a shell of its own. A block ```sh foreground gets another terminal, and Ctrl-C at the end.
+A reader has one terminal, so the ```sh blocks of all pages run in one shell, in the order of nav.yml, and then those
+of alerts, findings and the reference. start/command.md starts their cluster. The first page has a cluster and a shell of its
+own. A block ```sh foreground gets another terminal, and Ctrl-C at the end.
 
 tests/packages runs the blocks that change the machine: ```sh build, ```sh root and ```sh image. ```sh engine needs
 Docker or Kubernetes; tests/kubernetes runs some of these blocks.
@@ -29,9 +29,8 @@ import tempfile
 import time
 
 LIMIT_S = 240  # for each block: a busy machine is slow, and time decides nothing
-LAST = "Clean up"
 BLOCK = re.compile(r"^```(sh|sh \w+|text|text example|c)\n(.*?)^```$|^## (.*?)$", re.S | re.M)
-PAGE = re.compile(r"^\| \[[^]]*\]\(([\w-]+\.md)\)", re.M)
+PAGE = re.compile(r"^ *- .*?([\w/-]+\.md)$", re.M)
 KILLED = re.compile(r"^.*: line \d+: +\d+ Killed .*\n", re.M)  # bash says so of a node that was ended with kill -9
 ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 NUMBER = re.compile(r"-?\d[\d.:]*( ?([kMG]?B|[mu]?s|k)\b)?")
@@ -43,7 +42,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "group.instance.id", "group.protocol", "group.remote.assignor", "isolation.level", "processing.guarantee",
           "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
-          "linger.ms", "max.partition.fetch.bytes", "max.poll.records", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
+          "linger.ms", "max.request.size", "max.partition.fetch.bytes", "max.poll.records", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
           "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "remote.fetch.max.wait.ms",
           "json_name"}  # names of Kafka's brokers and of Protobuf
@@ -64,12 +63,8 @@ class Block:
 
 
 def read_pages(site):
-    index = (site / "index.md").read_text(encoding="utf-8")
-    pages = ["index.md"] + PAGE.findall(index)
-    left_out = {p.name for p in site.glob("*.md")} - set(pages) - {"kafka-compared.md"}  # an old address, with links only
-    if left_out:
-        sys.exit("index.md does not list %s" % ", ".join(sorted(left_out)))
-    pages += sorted(str(p.relative_to(site)) for p in site.glob("*/*.md"))
+    pages = PAGE.findall((site / "nav.yml").read_text(encoding="utf-8"))
+    pages += sorted({str(p.relative_to(site)) for p in site.rglob("*.md")} - set(pages))
     blocks = []
     for page in pages:
         section = ""
@@ -220,7 +215,7 @@ def main():
     places = {"cairn try": "cairn try --address 127.0.0.1", "127.0.0.": network,
               "/usr/share/doc/libcairn-dev/examples": "client/examples",
               "$(pkg-config --cflags --libs cairn)": "-I client/include -L {0} -lcairn -Wl,-rpath,{0}".format(build / "client")}
-    commands = sorted((b for b in blocks if b.kind in ("sh", "sh foreground")), key=lambda b: b.section == LAST)
+    commands = [b for b in blocks if b.kind in ("sh", "sh foreground")]
     begin = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="cairn-site-") as name:
         folder = pathlib.Path(name)

@@ -47,7 +47,7 @@ def get(path, headers=()):
 
 def serves_documentation():
     status, headers, text = get("/docs")
-    check(status == 200 and "<h1>First steps</h1>" in text, "/docs answers %d" % status)
+    check(status == 200 and ">First steps</h1>" in text, "/docs answers %d" % status)
     check(headers["Content-Security-Policy"].startswith("default-src 'self'"), "the policy is missing")
     check(get("/docs/?x", {"If-None-Match": headers["ETag"]})[::2] == (304, ""), "an unchanged page is sent again")
     check(get("/docs/docs.css", {"If-None-Match": headers["ETag"]})[0] == 200, "two files have one tag")

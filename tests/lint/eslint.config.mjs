@@ -3,6 +3,6 @@ import globals from "globals";
 
 export default [
     js.configs.recommended,
-    { files: ["node/http/console/**"], languageOptions: { globals: globals.browser } },
-    { ignores: ["node/http/console/**"], languageOptions: { globals: globals.node } },
+    { files: ["node/http/console/**", "deploy/manual/theme/**"], languageOptions: { globals: globals.browser } },
+    { ignores: ["node/http/console/**", "deploy/manual/theme/**"], languageOptions: { globals: globals.node } },
 ];

@@ -1,0 +1,162 @@
+#!/usr/bin/env python3
+"""Checks the manual that MkDocs has built: links, redirects, length, and that nothing is missing.
+
+check_manual.py BUILD_DIR
+"""
+
+import json
+import posixpath
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+SITE = ROOT / "deploy/site"
+WORDS_MAX = 42000
+NOT_IN_BUDGET = ("reference", "findings", "alerts")
+NOT_IN_MENU = ("c/", "findings/", "alerts/", "404")
+# Addresses in the sources that are not meant to be pages.
+NOT_PAGES = {"404", "none", "alerts", "findings", "c"}
+
+
+class Manual:
+    def __init__(self, folder):
+        self.folder = folder
+        files = {str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*.html")}
+        self.forwarding = {name for name, text in files.items() if 'id="moved"' in text}
+        self.pages = {name: text for name, text in files.items() if name not in self.forwarding}
+
+    def has(self, address):
+        """Whether a file or section is at this address itself, without a redirect."""
+        name, _, anchor = address.partition("#")
+        if name not in self.pages:
+            return not name.endswith(".html") and (self.folder / name).is_file()
+        return not anchor or f'id="{anchor}"' in self.pages[name]
+
+    def headings(self, page):
+        return [re.sub("<.*?>", "", text) for text in re.findall(r"<h[23] .*?>(.*)</h", self.pages.get(page, ""))]
+
+
+def links(manual):
+    for name, text in manual.pages.items():
+        for target in re.findall(r' (?:href|src)="([^"]*)"', text):
+            path, mark, anchor = target.partition("#")
+            path = posixpath.normpath(posixpath.join("/", posixpath.dirname(name), path))[1:] if path else name
+            if "://" not in target and not manual.has(path + mark + anchor):
+                yield f"{name}: the link to {target} leads nowhere"
+        if re.search(r'<(?!a )\w+ [^>]*(href|src)="(\w+:|//)|<script(?![^>]* src=)|<style| style="', text):
+            yield f"{name} needs another host, or something that the Content-Security-Policy forbids"
+
+
+def markup(manual):
+    """Python-Markdown is stricter than GitHub, and leaves what it does not understand as text."""
+    for name, text in manual.pages.items():
+        prose = re.sub(r"<code.*?</code>", "CODE", text, flags=re.S)
+        for line in re.findall(r"^ *(?:<p>)?(?:- |\| |#+ |\d\. ).*|(?:\]\(|\*\*\w).*", prose, re.M):
+            yield f"{name}: this is not rendered: {line[:100]}"
+        if re.search(r"(?<!<pre tabindex=\"0\">)<code>(sh|text|python|c)\b.*\n", text):
+            yield f"{name}: a block of code is not rendered; its fences must begin at the left margin"
+
+
+def menu(manual):
+    listed = set(re.findall(r'href="(?:\./)?([^"]*)"', manual.pages["index.html"].partition('<nav id="pages"')[2]))
+    for name in manual.pages.keys() - listed - {"index.html"}:
+        if not name.startswith(NOT_IN_MENU):
+            yield f"nav.yml does not list {name}"
+
+
+def redirects(manual):
+    for old, new in json.loads((manual.folder / "redirects.json").read_text()).items():
+        if not manual.has(new):
+            yield f"redirects.tsv: {old} leads to {new}, which does not exist"
+    for name in (ROOT / "tests/docs/released_pages.txt").read_text().partition("\n")[2].split():
+        if not (manual.folder / f"{name}.html").exists():
+            yield f"redirects.tsv lacks {name}, which a release has served"
+
+
+def references_in_sources(manual):
+    """Messages, alerts, the console, comments and READMEs must name a page's present place."""
+    pattern = r"(^|[^a-z.])(docs|site)/[A-Za-z0-9_/#.%-]+|deploy/site/[A-Za-z0-9_/#.-]+"
+    folders = ["proto", "raft", "node", "client", "deploy", "jepsen", "tests", *(p.name for p in ROOT.glob("*.md"))]
+    skipped = ["--exclude-dir=docs", "--exclude-dir=manual", "--exclude=*.tsv", "--exclude-dir=node_modules"]
+    skipped += ["--exclude=native.proto", "--exclude=lag_rules.h"]  # Each has a comment with the old path of lag.md.
+    found = subprocess.check_output(
+        ["grep", "-rIoE", *skipped, pattern, *folders], cwd=ROOT, text=True, env={"LC_ALL": "C"}
+    )
+    for line in found.splitlines():
+        source, _, text = line.partition(":")
+        if page := re.search(r"site/([\w/-]+)\.md(#[\w-]+)?", text):
+            address = f"{page[1]}.html{page[2] or ''}"
+        elif not source.startswith("tests/") and (page := re.fullmatch(r"\W?docs/([\w/-]*\w)(#[\w-]+)?\.?", text)):
+            address = "index.html" if page[1] in NOT_PAGES else f"{page[1]}.html{page[2] or ''}"
+        else:
+            continue
+        if not manual.has(address) and not (ROOT / "tests/docs" / page[1]).exists():
+            yield f"{source}: {page[0]} is not in the manual"
+
+
+def word_budget():
+    written = [path for path in SITE.rglob("*.md") if path.relative_to(SITE).parts[0] not in NOT_IN_BUDGET]
+    words = sum(len(path.read_text().split()) for path in written)
+    print(f"the {len(written)} written pages have {words:,} of at most {WORDS_MAX:,} words")
+    if words > WORDS_MAX:
+        yield "the written pages are too long: shorten them, or move details to the reference"
+
+
+def runbooks(manual):
+    sources = "".join(path.read_text() for path in (ROOT / "node").rglob("*.c"))
+    codes = re.findall(r'check_add\(\s*\w+,[^";]*"(\w+)"', sources)
+    codes += re.findall(r'X\(\w+, "(group_\w+)"\)', (ROOT / "node/service/consumer/lag_rules.h").read_text())
+    wanted = {f"findings/{code}.html" for code in codes}
+    for rule in (ROOT / "deploy/monitoring/alerts.yml").read_text().split("- alert: ")[1:]:
+        address = "alerts/" + rule.split()[0]
+        wanted.add(address + ".html")
+        if f'/docs/{address}"' not in rule:
+            yield f"alerts.yml: no runbook_url leads to /docs/{address}"
+    for name in wanted:
+        if not {"What it means", "What to do"} <= set(manual.headings(name)):
+            yield f'{name} must exist, with the sections "What it means" and "What to do"'
+    for name in manual.pages.keys() - wanted:
+        if name.startswith(("findings/", "alerts/")):
+            yield f"{name} explains what nothing reports"
+
+
+def reference(manual):
+    """Finds the names in another way than the generators do, so that a row which they overlook is noticed."""
+
+    def names(pattern, *paths):
+        found = re.findall(pattern, "".join(path.read_text() for glob in paths for path in ROOT.glob(glob)), re.M)
+        assert found, paths
+        return found
+
+    cluster_tables = ("node/fsm/metadata/cluster_config.def", "node/fsm/metadata/topic_defaults.def")
+    wanted = {
+        "reference/node-configs.html": names(r'\.name = "(.*?)"', "node/config/config_keys.def"),
+        "reference/cluster-configs.html": names(r'^(?:X|TOPIC_DEFAULT\w*)\([^"]*"(.*?)"', *cluster_tables),
+        "reference/topic-configs.html": names(r'^X\("(.*?)"', "node/fsm/metadata/topic_config.def"),
+    }
+    for header in (ROOT / "client/include/cairn").glob("*.h"):
+        wanted[f"c/{header.stem}.html"] = re.findall(r"CAIRN_API [^(;]*\b(cairn_\w+)\(", header.read_text())
+    for page, keys in wanted.items():
+        headings = {name for heading in manual.headings(page) for name in heading.split(", ")}
+        yield from (f"{page} has no heading for {key}" for key in keys if key not in headings)
+    rows = re.findall(r"^\| `(\w+)` .* \| (\w+) \| (.*) \|$", (SITE / "reference/metrics.md").read_text(), re.M)
+    facts = {(name, fact) for name, kind, labels in rows for fact in (kind, *labels.split(", "))}
+    released = r"^\t(\w+) (?:label )?((?<=label )(?!le$)\w+|counter|gauge|histogram)$"
+    withdrawn = {("cairn_consumer_groups", "shard")}  # See conflicts.txt of the first release.
+    for name, fact in set(names(released, "tests/compat/releases/*/interface.txt")) - withdrawn:
+        if (re.sub("_(bucket|sum|count)$", "", name), fact) not in facts and (name, fact) not in facts:
+            yield f"reference/metrics.md: {name} lacks the type or label {fact}"
+
+
+def main():
+    manual = Manual(Path(sys.argv[1], "node/manual"))
+    checks = (links, markup, menu, redirects, references_in_sources, runbooks, reference)
+    wrong = sorted({*word_budget(), *(text for check in checks for text in check(manual))})
+    print(*wrong, f"manual: {len(manual.pages)} pages, {len(wrong)} wrong", sep="\n")
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
