@@ -1,4 +1,4 @@
-# Three nodes for development, without TLS. deploy/site/containers.md has the steps.
+# Three nodes for development, without TLS. deploy/site/run/kubernetes.md has the steps.
 # Other containers use node1:7400 and node1:9092. This machine uses 127.0.0.1:7400 and 127.0.0.1:9092.
 name: cairn
 

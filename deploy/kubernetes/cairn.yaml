@@ -1,4 +1,4 @@
-# Three nodes with TLS and authentication, for Kubernetes 1.31 or newer. deploy/site/kubernetes.md has the steps.
+# Three nodes with TLS and authentication, for Kubernetes 1.31 or newer. deploy/site/run/kubernetes.md has the steps.
 # Generated from the Helm chart: deploy/kubernetes/render >deploy/kubernetes/cairn.yaml
 ---
 # Source: cairn/templates/disruption-budget.yaml

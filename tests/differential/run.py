@@ -19,7 +19,7 @@ from codec import load_definitions  # noqa: E402
 from differences import DELIBERATE  # noqa: E402
 from session import SCENARIOS, Session  # noqa: E402
 
-PAGE = HERE.parent.parent / "deploy/site/kafka-compatibility.md"
+PAGE = HERE.parent.parent / "deploy/site/reference/kafka-compatibility.md"
 ABSENT = "absent"
 BROKEN = "could not go on"
 

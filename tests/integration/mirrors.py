@@ -15,7 +15,7 @@ LIMIT_S = 120
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 PASSWORD = 'pä ss"w\\ord;=#'
 ROTATED = "the next password"
-MIGRATE_PAGE = pathlib.Path(__file__).resolve().parents[2] / "deploy/site/migrate.md"
+MIGRATE_PAGE = pathlib.Path(__file__).resolve().parents[2] / "deploy/site/run/migrate.md"
 PRINTING_PRODUCER = """
 class Producer:
     def __init__(self, config): pass

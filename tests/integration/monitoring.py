@@ -14,8 +14,8 @@ from cluster import Cluster, check, say, wait_until
 from operating import Operator
 
 DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy")
-USERS = ("monitoring/alerts.yml", "monitoring/grafana.json", "site/monitoring.md", "site/lag.md", "site/mirrors.md",
-         "site/backup.md")
+USERS = ("monitoring/alerts.yml", "monitoring/grafana.json", "site/run/monitoring.md", "site/run/lag.md",
+         "site/reference/mirrors.md")
 SECRET = "c2VjcmV0" * 5 + "AAA="
 CONFIG = {"http.listen": "127.0.0.1:0", "admin.user": "root",
           "admin.verifier": "SCRAM-SHA-256$4096:c2FsdA==$%s:%s" % (SECRET, SECRET)}

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Upgrades a running cluster from an older build, node by node, and back: upgrade.py --old BUILD [--new BUILD]
 
-BUILD is a build directory, such as build/release of an earlier release. The steps are those of deploy/site/operate.md,
+BUILD is a build directory, such as build/release of an earlier release. The steps are those of deploy/site/run/operate.md,
 with the new cairn command. A load that checks itself runs all the time. Nothing that was acknowledged may be lost,
 whichever programs run beside each other."""
 import argparse

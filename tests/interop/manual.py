@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the programs of deploy/site/clients.md, exactly as the page shows them, against three real nodes.
+"""Runs the programs of deploy/site/build/clients.md, exactly as the page shows them, against three real nodes.
 
   python, java, go, node   one language's program; needs pip, Maven and a JDK, Go, or npm
   lint                     tests/lint/run on all four
@@ -22,7 +22,7 @@ from cluster import check, say, wait_until
 from exactly_once import FRANZ_GO, LIMIT_S, cairn, main
 from queues import Members, java, must
 
-PAGE = (ROOT / "deploy/site/clients.md").read_text()
+PAGE = (ROOT / "deploy/site/build/clients.md").read_text()
 FILES = {"python": "receipts.py", "java": "Receipts.java", "go": "receipts.go", "js": "receipts.js"}
 # An attempt fails with a probability of 0.2, so some valid booking is retried, and none fails all 24 attempts.
 BOOKINGS = [f"customer{n % 17}:{'x' if n % 20 == 7 else ''}{n}" for n in range(100)]

@@ -2,7 +2,7 @@
 """Tests queues with other people's clients, against three real nodes. Needs pip, Maven, a JDK, npm and Go.
 
   share      a share group in order per key: two members in Python and two in Java
-  ordinary   the Python program of deploy/site/queues.md, twice
+  ordinary   the Python program of deploy/site/build/queues.md, twice
   languages  its programs in Java and JavaScript, without kills
   rate       measures how fast healthy keys go in that share group, with and without failures
   franz-go   the tests of share groups that come with this client
@@ -24,7 +24,7 @@ import clients
 from cluster import check, say, wait_until
 
 PROGRAMS = pathlib.Path(HERE, "programs", "queues")
-PAGE = pathlib.Path(HERE, "../../deploy/site/queues.md").read_text()
+PAGE = pathlib.Path(HERE, "../../deploy/site/build/queues.md").read_text()
 GATEWAYS = {
     "gateway.py": "import random\ndef charge(v):\n    assert b'bad' not in v and random.random() > 0.05, 'refused'\n    return v",
     "gateway.js": "exports.charge = v => { if (v.includes('bad') || Math.random() < 0.05) throw 'refused'; return v; }",

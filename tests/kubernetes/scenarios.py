@@ -113,7 +113,7 @@ def majority_stays():
 
 def manual(section):
     """Runs the commands in a section of the manual's page."""
-    page = (ROOT / "deploy/site/kubernetes.md").read_text()
+    page = (ROOT / "deploy/site/run/kubernetes.md").read_text()
     text = re.search(rf"^#+ {section}\n(.*?)^#", page, re.M | re.S)[1]
     blocks = re.findall(r"^```sh.*?\n(.*?)^```", text, re.M | re.S)
     check(blocks, f"the section {section} has no commands")

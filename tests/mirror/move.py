@@ -176,7 +176,7 @@ def promote(source, target):
 
 def go_back(source, target):
     """With the script of the manual."""
-    script = re.search(r"```python\n(.*?)```", (TESTS.parent / "deploy/site/migrate.md").read_text(), re.S)[1]
+    script = re.search(r"```python\n(.*?)```", (TESTS.parent / "deploy/site/run/migrate.md").read_text(), re.S)[1]
     record = {"key_base64": "/wA=", "value": None, "headers": [{"key": "h", "value": "é"}], "partition": 2}
     target.run("produce --topic events --json", stdin=json.dumps(record) + "\n")
     exported = target.run("mirror export old --topic events")

@@ -22,7 +22,7 @@ import run_site  # noqa: E402
 from cluster import check, say, wait_until  # noqa: E402
 
 MANIFEST = ROOT / "deploy/kubernetes/cairn.yaml"
-BLOCKS = [b for b in run_site.read_pages(ROOT / "deploy/site")[1] if b.page == "containers.md"]
+BLOCKS = [b for b in run_site.read_pages(ROOT / "deploy/site")[1] if b.section in ("The image", "Docker Compose")]
 NODES = (1, 2, 3)
 LIMIT_S = 120
 

@@ -54,21 +54,21 @@ def after_installation():
 
 def production_cluster():
     """Node 1 is the one of the page. The other two stand for other machines."""
-    follow("install-and-configure.md", "Install the Debian packages", "Configure")
+    follow("run/install-and-configure.md", "Install the Debian packages", "Configure")
     sh("""for n in 1 2 3; do ip address add 10.0.0.$n/32 dev lo; done
           cp /usr/bin/cairnd /opt
           for n in 2 3; do
               sed "/seeds/!s/10.0.0.1/10.0.0.$n/" ~/cairn-setup/cairnd.conf >/opt/$n.conf
               systemd-run /opt/cairnd --config /opt/$n.conf --node.id $n --data.dir /opt/$n --tls.dir ~/cairn-setup/node-$n
           done""")
-    follow("install-and-configure.md", "Start with systemd")
+    follow("run/install-and-configure.md", "Start with systemd")
     sh("cairn topic create kept; echo before | cairn produce --topic kept")
     await_health()
 
 
 def library():
     sh("systemd-run --unit trial cairn try; cairn topic list --profile /dev/null --timeout 60s")
-    follow("c-client.md", "Build a program", places={"cairn topic": "cairn --timeout 60s topic"})
+    follow("build/c-client.md", "Build a program", places={"cairn topic": "cairn --timeout 60s topic"})
     sh("systemctl stop trial")
 
 
@@ -82,7 +82,7 @@ def upgrade():
     check("was not restarted" in said, said)
     said = sh("! cairn cluster check")
     check("Node 1 still runs the older program" in said and "0 errors, 1 warning." in said, said)
-    follow("operate.md", kinds=["sh root"])
+    follow("run/operate.md", kinds=["sh root"])
     check(unit("MainPID") not in ("0", before[0]), "the node was not restarted")
     await_health()
     check("Node 1 is drained and can be stopped" in sh("journalctl -t cairn-node-hook"), "the hook does not drain")
@@ -93,7 +93,7 @@ def remove_and_purge():
     sh("apt-get remove -y cairn-server; ! pgrep -u cairn")
     check(CONF.exists(), "removing has deleted the configuration")
     before = sh(files)
-    follow("install-and-configure.md", "Remove")
+    follow("run/install-and-configure.md", "Remove")
     check("identity" in before and sh(files) == before, "purging has changed the data")
     check(not CONF.exists() and sh("find /etc -name '*cairnd*'") == "", "purging has left files in /etc")
     check(sh("cairn consume --topic kept") == "before", "the record is gone")

@@ -10,7 +10,7 @@ sys.path[:0] = [str(ROOT / "tests/docs"), str(ROOT / "tests/integration")]
 import run_site  # noqa: E402
 from cluster import check, say  # noqa: E402
 
-BLOCKS = [b for b in run_site.read_pages(ROOT / "deploy/site")[1] if b.page == "install-and-configure.md"]
+BLOCKS = [b for b in run_site.read_pages(ROOT / "deploy/site")[1] if b.page == "run/install-and-configure.md"]
 CONF = pathlib.Path("/etc/cairn/cairnd.conf")
 ONE_NODE = "node.id = 1\ncluster.seeds = 1@127.0.0.1:7500\ntopic.default.replication = 1\nlog.max.bytes = 2G\n"
 

@@ -63,7 +63,7 @@ def main():
         subprocess.run([sys.executable, "-m", "venv", work / "venv"], check=True)
         subprocess.run([work / "venv/bin/pip", "install", "--quiet", package, "pytest", "confluent-kafka"], check=True)
         subprocess.run([work / "venv/bin/cairn", "--version"], check=True)
-        example = re.search(r"```python\n(.*?)```", (ROOT / "deploy/site/testing.md").read_text(), re.S)[1]
+        example = re.search(r"```python\n(.*?)```", (ROOT / "deploy/site/build/testing.md").read_text(), re.S)[1]
         (work / "test_manual.py").write_text(example + MORE_TESTS)
         subprocess.run([work / "venv/bin/pytest", "--strict-markers", "--durations=0"], cwd=work, check=True)
 

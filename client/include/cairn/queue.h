@@ -1,4 +1,4 @@
-/* Work that may fail: queues, retries and dead letters. deploy/site/queues.md explains them.
+/* Work that may fail: queues, retries and dead letters. deploy/site/build/queues.md explains them.
  *
  * The members of a share group take single records, from the same partitions. Each record is locked for its member
  * until that accepts, releases or rejects it. A record can come again after a crash, so the work must bear repetition.

@@ -1,4 +1,4 @@
-# The manual's page "Kubernetes" (deploy/site/kubernetes.md) explains how to install, scale and upgrade.
+# The manual's page "Kubernetes" (deploy/site/run/kubernetes.md) explains how to install, scale and upgrade.
 
 # The number of nodes: 1, or 3 to 128. Lowering it decommissions the nodes with the highest numbers.
 replicas: 3
