@@ -76,6 +76,7 @@ struct kafka_session {
     size_t out_bytes;           /* size of the answers that the socket has not taken yet; updated by the connection */
     struct list under_way; /* struct kafka_request, in the order of their frames */
     struct list fetches;   /* struct service_fetch: waiting or under way */
+    uint32_t failed_fetches; /* responses in a row that had an error and no records */
     struct share_client shares;
     bool names_software;   /* in ApiVersions 3 or later */
     struct txn_client txn; /* see kafka_txn_note() */

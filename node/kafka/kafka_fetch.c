@@ -14,6 +14,7 @@
 #define EMPTY_VERSION_MIN 12   /* ... all clients but librdkafka step over empty batches */
 #define CONTROL_VERSION_MIN 11 /* ... all clients hide control records */
 #define OLDEST_VERSION 4       /* that of kafka-python 2.0 */
+#define QUICK_FAILURES_MAX 8   /* fetches in a row that fail without a delay */
 #define READ_UNCOMMITTED 0     /* isolation levels */
 #define READ_COMMITTED 1
 
@@ -226,12 +227,26 @@ static bool fill_response(struct kafka_request *r, struct kafka_fetch_response *
     return true;
 }
 
+static bool has_only_failed(const struct kafka_request *r, const struct service_fetch *f)
+{
+    bool failed = false;
+
+    for (uint32_t i = 0; i < f->n; i++) {
+        if (fetch_cursor_bytes(&f->parts[i].cursor) > 0) {
+            return false;
+        }
+        failed = failed || error_of(r, &f->parts[i]) != 0;
+    }
+    return failed;
+}
+
 static void fetched(struct service_fetch *f)
 {
     struct kafka_request *r = f->data;
     struct kafka_fetch_response response;
 
     list_remove(&f->link);
+    r->session->failed_fetches = has_only_failed(r, f) ? r->session->failed_fetches + 1 : 0;
     if (r->session->out_bytes + r->session->waiting_bytes >
         (buf_pool_is_short(r->session->pool) ? KAFKA_OUT_SHORT_BYTES : KAFKA_OUT_MAX_BYTES)) {
         /* The client sent many fetches at once and does not read the answers. Answer without records; it can ask
@@ -289,6 +304,7 @@ static void set_limits(struct kafka_request *r, const struct kafka_fetch_request
         /* Read on after a lone empty batch: kafka-python 2.0 does not step over one that ends at offset 0. */
         f->min_bytes = RECORD_BATCH_HEADER_SIZE + 1;
     }
+    f->repeats_errors = r->session->failed_fetches >= QUICK_FAILURES_MAX;
     f->any_replica = m->replica_id == DEBUGGING_REPLICA_ID || m->replica_state.replica_id == DEBUGGING_REPLICA_ID;
     service_fetch_set_rack(f, m->rack_id.data, m->rack_id.length > 0 ? (size_t)m->rack_id.length : 0);
     r->ctx.bytes_max = m->max_bytes > 0 ? (uint32_t)m->max_bytes : 1;

@@ -17,7 +17,6 @@
 
 #define MANY_PARTS 32               /* with more, they take turns at the disk, ... */
 #define DISK_SHARE_BYTES (1u << 20) /* ... and read this much each */
-#define UNKNOWN_TOPIC_PAUSE_MS 100u
 
 struct service_fetch *service_fetch_new(uint32_t parts)
 {
@@ -83,17 +82,17 @@ static void trim(struct service_fetch *f)
 }
 
 /* The Java consumer repeats a fetch from a deleted topic without a pause. So a response is delayed if it has nothing to
- * tell but that. */
+ * tell but that. Other errors are reported at once, unless the client keeps repeating them. */
 static uint32_t error_pause_ms(const struct service_fetch *f)
 {
     for (uint32_t i = 0; i < f->n; i++) {
         const struct fetch_cursor *c = &f->parts[i].cursor;
         bool unknown = c->error == ERR_UNKNOWN_TOPIC && f->parts[i].topic_unknown;
-        if (fetch_cursor_bytes(c) > 0 || (c->error != 0 && !unknown)) {
+        if (fetch_cursor_bytes(c) > 0 || (c->error != 0 && !unknown && !f->repeats_errors)) {
             return 0;
         }
     }
-    return MIN(f->max_wait_ms, UNKNOWN_TOPIC_PAUSE_MS);
+    return MIN(f->max_wait_ms, FETCH_ERROR_PAUSE_MS);
 }
 
 /* Readers that are far behind yield to producers (node/shard/partition/replay.h). New records never wait for that. */
@@ -104,7 +103,7 @@ static uint32_t pause_ms(const struct service_fetch *f)
 
     for (uint32_t i = 0; i < f->n && ms > 0; i++) {
         const struct fetch_cursor *c = &f->parts[i].cursor;
-        if (c->error != 0) {
+        if (c->error != 0 || f->repeats_errors) {
             return error_pause_ms(f);
         }
         if (c->read != NULL) {

@@ -10,6 +10,8 @@
 struct fetch_session;
 struct service_offsets_fetch;
 
+#define FETCH_ERROR_PAUSE_MS 100u /* keeps clients from repeating a failed fetch in a tight loop */
+
 struct service_fetch_part {
     struct fetch_cursor cursor; /* the caller sets offset, max_bytes and leader_epoch; it also holds the results */
     struct uuid topic_id;       /* set by the caller, or a result if the topic is given by name */
@@ -41,6 +43,7 @@ struct service_fetch {
     char rack[SERVICE_RACK_SIZE]; /* of the client: service_fetch_set_rack() */
     bool any_replica;             /* this node serves its replicas, whatever the racks are */
     int refusal;                  /* every part that the client may read gets this error */
+    bool repeats_errors;          /* the client does not back off, so a response without records is delayed */
     struct list link;             /* for the caller's use */
     /* The partitions of the request. In @done they are those of the response, which in a session may be others. */
     struct service_fetch_part *parts;

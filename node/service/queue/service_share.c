@@ -7,9 +7,9 @@
 
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/queue/share_window.h"
+#include "node/service/service_fetch.h"
 
 #define KEY_SIZE (QUEUE_NAME_SIZE + CONSUMER_MEMBER_ID_MAX + 1)
-#define UNKNOWN_TOPIC_PAUSE_MS 100u
 #define SEATS_MAX (2 * SERVICE_PARTS_MAX)
 #define PATIENCE_MS 1000 /* of a fetch that does not wait for new records: for the disk, and for a commit */
 
@@ -215,7 +215,7 @@ static void release_one(struct share_run *run)
     while (--run->pending == 0) {
         if (++run->stage == STAGE_END && must_pause(run)) {
             hurry(run);
-            env_timer_start(run->service->env, &run->pause, MIN(run->request->max_wait_ms, UNKNOWN_TOPIC_PAUSE_MS));
+            env_timer_start(run->service->env, &run->pause, MIN(run->request->max_wait_ms, FETCH_ERROR_PAUSE_MS));
             return;
         }
         if (run->stage == STAGE_END) {

@@ -492,6 +492,26 @@ static void a_fetch_from_a_deleted_topic_cannot_loop(void **state)
     assert_string_equal(receive(&c, 50), "0:UNKNOWN_TOPIC_ID");
 }
 
+/* Java's consumer does this until its next metadata request, if a restored topic has taken over the name. */
+static void a_fetch_with_an_old_leader_epoch_cannot_loop(void **state)
+{
+    c.leader_epoch = 0;
+    c.max_wait_ms = LONG_MS;
+    for (int i = 0; i < 8; i++) {
+        c.epoch = -1;
+        send_fetch(&c, "0@0");
+        assert_string_equal(receive(&c, 50), "0:FENCED_LEADER_EPOCH");
+    }
+    c.epoch = -1;
+    send_fetch(&c, "0@0");
+    assert_string_equal(receive(&c, 50), "nothing");
+    assert_string_equal(receive(&c, 200), "0:FENCED_LEADER_EPOCH");
+    append(0);
+    c.epoch = c.leader_epoch = -1;
+    send_fetch(&c, "0@0");
+    assert_string_equal(receive(&c, 50), "0:0-1+0");
+}
+
 static void a_lost_leadership_ends_the_wait(void **state)
 {
     EXPECT("0@0", "0:0-0");
@@ -583,6 +603,7 @@ int main(void)
         TEST(revoked_rights_end_the_reading),
         TEST(a_topic_that_is_created_again_is_another_topic),
         TEST(a_fetch_from_a_deleted_topic_cannot_loop),
+        TEST(a_fetch_with_an_old_leader_epoch_cannot_loop),
         TEST(a_native_fetch_reports_what_it_names_and_can_be_interrupted),
         cmocka_unit_test_setup_teardown(a_lost_leadership_ends_the_wait, three_nodes, close_cluster),
     };
