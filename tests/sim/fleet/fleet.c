@@ -13,6 +13,7 @@
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/fleet/fleet_zones.h"
+#include "tests/sim/oracle/oracle_tier.h"
 
 #define SLOW_SYNC_MAX_NS (500 * SIM_MS)
 #define CUT_NS (10 * SIM_MS) /* how long a power cut may take, so that it hits each node in the middle of a write */
@@ -29,6 +30,7 @@
 #define REPLACE_LIMIT_NS (60 * SIM_S)  /* until corrupt replicas have successors that know everything */
 #define CHECKED_NS (2 * SIM_S)         /* by then each partition was checked for old records */
 #define VERIFY_LIMIT_NS (20 * SIM_S)   /* until everything was read once more */
+#define SEGMENT_READ_NS (20 * SIM_MS)  /* ... and for each tiered segment, which takes a request of its own */
 #define VERIFY_BUFFER_BYTES (512u << 10) /* ... over ways that can carry it in that time */
 
 /* ---- faults beside the swarm's --------------------------------------------------------------------------------------- */
@@ -514,7 +516,7 @@ static void verify(struct fleet *c, const char *host)
     m->kinds[m->n++] = &client_verifier;
     *buffer_bytes = VERIFY_BUFFER_BYTES;
     fleet_machine_start(m);
-    if (!run_until(c, is_verified, VERIFY_LIMIT_NS)) {
+    if (!run_until(c, is_verified, VERIFY_LIMIT_NS + oracle_tier_segments(c->oracle) * SEGMENT_READ_NS)) {
         describe_clients(c);
         oracle_violation(c->oracle, "not everything could be read at the end");
     }

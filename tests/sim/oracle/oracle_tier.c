@@ -24,6 +24,7 @@ struct tiered_group {
 
 struct oracle_tier {
     struct tiered_group *groups;
+    uint64_t segments;
 };
 
 void oracle_tier_open(struct oracle *o)
@@ -207,6 +208,11 @@ static void check_local_part(struct oracle *o, const struct partition *p)
     }
 }
 
+uint64_t oracle_tier_segments(const struct oracle *o)
+{
+    return o->tier != NULL ? o->tier->segments : 0;
+}
+
 void oracle_tier_follow(struct oracle *o, const struct partition *p)
 {
     const struct tier_state *t = partition_fsm_tier(p->fsm);
@@ -219,6 +225,7 @@ void oracle_tier_follow(struct oracle *o, const struct partition *p)
     g->checked_end = MAX(g->checked_end, partition_fsm_log_start(p->fsm));
     for (const struct tier_segment *s = tier_find(t, g->checked_end); s != NULL; s = tier_find(t, g->checked_end)) {
         check_segment(o, g->id, s);
+        o->tier->segments++;
         g->checked_end = s->ref.name.end;
     }
     check_local_part(o, p);

@@ -12,6 +12,7 @@ void oracle_tier_close(struct oracle *o);
 /* Whether the record at @offset may have to come from the bucket, so that a fetch may end without it. */
 bool oracle_tier_offset_has_left_disk(const struct oracle *o, uint64_t group, int64_t offset);
 bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reader *reader); /* its next record */
+uint64_t oracle_tier_segments(const struct oracle *o); /* that were committed so far */
 /* After a turn in which the replica has changed. Does nothing unless oracle_tier_open() was called. */
 void oracle_tier_follow(struct oracle *o, const struct partition *p);
 
