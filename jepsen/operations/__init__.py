@@ -145,6 +145,7 @@ def run(args: argparse.Namespace, folder, seed: int, programs: dict[str, list[st
     refusals = observe.Refusals(cluster)
     work = Run(args, cluster, clients, seed)
     work.admin.pair = Pair(work.admin, second)
+    work.admin.mount_store()
     try:
         cluster.start(checkers.STARTUP_S)
         refusals.start()
@@ -159,6 +160,7 @@ def run(args: argparse.Namespace, folder, seed: int, programs: dict[str, list[st
     finally:
         clients.close()
         second.close()
+        work.admin.unmount_store()
         cluster.close()
     history = checkers.History(list(recorder.ops))
     verdict, numbers = checkers.check(history), checkers.numbers(history)

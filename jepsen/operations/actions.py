@@ -8,12 +8,13 @@ import contextlib
 import dataclasses
 import os
 import shutil
+import subprocess
 import time
 from pathlib import Path
 
 from cluster import NODES_MAX, NODES_MIN, Node
 
-from .admin import Admin
+from .admin import STORE_BYTES, Admin, CommandFailed
 from .mirrors import mirror_force, mirror_pause, mirror_promote, mirror_reverse
 from .topics import FEATURES, RETAINED_BYTES, Topic, random_topic
 
@@ -331,6 +332,59 @@ def restore_damaged(admin: Admin) -> None:
     shutil.rmtree(folder)
 
 
+def bucket_tool(admin: Admin, expected: int, verb: str, *options: str) -> None:
+    words = ["bucket", verb, admin.bucket, *options]
+    result = subprocess.run([admin.cluster.cairnd, *words], capture_output=True, text=True, check=False)
+    output = (result.stdout + result.stderr).strip()
+    admin.record("command", "cairnd " + " ".join(words), status=result.returncode, stderr=result.stderr.strip())
+    if result.returncode != expected:
+        raise CommandFailed(f"cairnd bucket {verb} exits with {result.returncode}, not {expected}: {output}")
+
+
+def bucket_full(admin: Admin) -> None:
+    """fills the bucket, resets the backup, enlarges the bucket, and verifies the new backup"""
+    finish_restore(admin)
+    back_up(admin)
+    admin.wait("the bucket has no free space", lambda: admin.resize_store(shutil.disk_usage(admin.store).used))
+
+    def is_full() -> bool:
+        return admin.attempt("backup", "now").returncode != 0 and admin.query("backup", "status")["bucket_full"]
+
+    admin.wait("the cluster reports the full bucket", is_full)
+    admin.run("backup", "reset", "--yes", done=lambda error: "bucket is full can be reset" in error)
+    admin.resize_store(STORE_BYTES)
+    back_up(admin)
+    bucket_tool(admin, 0, "verify")
+
+
+def bucket_corrupt(admin: Admin) -> None:
+    """corrupts the newest full copies and packs until the cluster reports that, and then brings them back"""
+    back_up(admin)
+    folder = Path(admin.bucket.removeprefix("file://"))
+    newest = sorted([*folder.glob("*/groups/*/full-*"), *folder.glob("*/packs/*")], key=lambda path: path.stat().st_mtime)
+    intact = {path: path.read_bytes() for path in newest[-20:]}
+
+    def is_reported() -> bool:
+        return "backup_objects_unreadable" in admin.attempt("cluster", "check", "--json").stdout
+
+    for path, data in intact.items():
+        path.write_bytes(bytes(byte ^ 1 for byte in data))
+    admin.run("config", "set", "backup.verify.requests.per.hour=1000000", "backup.verify.bytes.per.hour=10000000000")
+    admin.wait("the corrupt objects are reported", is_reported)
+    for path, data in intact.items():
+        path.write_bytes(data)
+    admin.run("config", "set", "backup.verify.requests.per.hour=", "backup.verify.bytes.per.hour=")
+    back_up(admin)
+    bucket_tool(admin, 0, "verify")
+
+
+def bucket_delete(admin: Admin) -> None:
+    """tries to delete the running cluster's folder in the bucket, which must be refused"""
+    back_up(admin)
+    for folder in Path(admin.bucket.removeprefix("file://")).glob("*/points"):
+        bucket_tool(admin, 1, "delete", "--cluster", folder.parent.name, "--execute")
+
+
 OPERATIONS = {
     f.__name__.replace("_", "-"): f
     for f in (
@@ -356,6 +410,9 @@ OPERATIONS = {
         restore,
         restore_early,
         restore_damaged,
+        bucket_full,
+        bucket_corrupt,
+        bucket_delete,
         mirror_pause,
         mirror_promote,
         mirror_force,

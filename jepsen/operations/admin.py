@@ -16,6 +16,7 @@ from .clients import Client, Clients
 from .topics import Topic
 
 COMMAND_LIMIT_S = 150
+STORE_BYTES = 1 << 30
 IDLE_GROUP = "idle"  # has offsets but never a member, so no later commit corrects __consumer_offsets
 
 
@@ -31,7 +32,20 @@ class Admin:
         self.output = ""  # of the last command, except for queries
         self.pair = None  # see mirrors.py
         self.numbers = itertools.count(1)
-        self.bucket = "file://" + os.path.join(cluster.folder.disks, "bucket")
+        self.store = os.path.join(cluster.folder.disks, "store")  # the bucket's file system
+        self.bucket = "file://" + os.path.join(self.store, "bucket")
+
+    def mount_store(self) -> None:
+        os.mkdir(self.store)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={STORE_BYTES}", "none", self.store], check=True)
+
+    def unmount_store(self) -> None:
+        subprocess.run(["umount", "--lazy", self.store], check=True)
+
+    def resize_store(self, size: int) -> bool:
+        """Returns False if it holds more than that."""
+        remount = ["mount", "-o", f"remount,size={size}", self.store]
+        return subprocess.run(remount, capture_output=True, check=False).returncode == 0
 
     def record(self, f: str, value: object = None, type: str = "info", **more: object) -> None:
         self.cluster.recorder.add("operator", type, f, value, **more)
