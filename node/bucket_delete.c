@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_fsm.h"
 #include "raft/bucket/read/point_search.h"
 #include "raft/env/env_uv.h"
 
@@ -112,17 +113,23 @@ static void delete_page(struct deletion *d)
     }
 }
 
-/* ---- other clusters that borrow segments from the folder ---- */
+/* ---- other clusters that need the folder ---- */
 
 struct newest_point {
     struct source *source;
     struct point_search search;
     struct source_read read;
+    int status;
+    const char *errmsg;
 };
 
 static void point_read(struct source_read *read, int status)
 {
-    env_loop_stop(container_of(read, struct newest_point, read)->source->env);
+    struct newest_point *newest = container_of(read, struct newest_point, read);
+
+    newest->status = status;
+    newest->errmsg = read->req.errmsg;
+    env_loop_stop(newest->source->env);
 }
 
 static void point_found(struct point_search *search, int status)
@@ -130,6 +137,8 @@ static void point_found(struct point_search *search, int status)
     struct newest_point *newest = container_of(search, struct newest_point, search);
 
     if (status != 0) {
+        newest->status = status == ERR_NOT_FOUND && search->n_points == 0 ? 0 : status;
+        newest->errmsg = search->errmsg;
         env_loop_stop(newest->source->env);
         return;
     }
@@ -137,41 +146,63 @@ static void point_found(struct point_search *search, int status)
     source_read_point(newest->source, &newest->read, &search->found.name, object_size(&search->found));
 }
 
-/* Whether the newest point of @cluster has the folder among its origins. False also if there is no such point. */
-static bool borrows(struct source *source, const char *cluster)
+/* A restore leaves no trace in the bucket before its topics are backed up. So a later cluster that has no backup of any
+ * topic yet, or an incomplete one, may be restoring from the folder. NULL: @point's cluster does not need it. */
+static const char *need_of(const struct point *point, const struct uuid *folder, int64_t last_write_ms)
+{
+    for (size_t i = 0; i < point->n_origins; i++) {
+        if (uuid_equal(&point->origins[i].cluster, folder)) {
+            return "was restored from this folder, and its newest restore point still needs segments here: run "
+                   "\"cairn restore status --wait\" and \"cairn backup now\" there first";
+        }
+    }
+    bool has_topics = point->n_rows > 0 && point->rows[point->n_rows - 1].group >= METADATA_ID_FIRST;
+    if (point->time_ms > last_write_ms && (!has_topics || !point->complete)) {
+        return "may be restoring from this folder, because its newest restore point is incomplete or has no topics: "
+               "finish the restore and run \"cairn backup now\" there first, or add --force if it is unrelated";
+    }
+    return NULL;
+}
+
+/* Returns the exit status. */
+static int check_other_cluster(struct source *source, const char *cluster, int64_t last_write_ms)
 {
     struct newest_point newest = {.source = source,
                                   .search = {.cluster = cluster, .time_ms = INT64_MAX, .done = point_found}};
     struct uuid folder = source->cluster;
-    bool found = false;
+    int status = DONE;
 
     point_search_start(&newest.search, source);
     env_uv_run(source->env);
-    for (size_t i = 0; newest.read.point != NULL && i < newest.read.point->n_origins; i++) {
-        found = found || uuid_equal(&newest.read.point->origins[i].cluster, &folder);
+    const char *need = newest.read.point != NULL ? need_of(newest.read.point, &folder, last_write_ms) : NULL;
+    if (need != NULL) {
+        status = complain(REFUSED, "cluster %s %s", cluster, need);
+    } else if (newest.status != 0) {
+        status = complain(FAILED, "cannot tell whether cluster %s needs this folder: %s. If it does not, add --force",
+                          cluster, newest.errmsg);
     }
     source_cancel(&newest.read);
     point_search_close(&newest.search);
     source->cluster = folder;
-    return found;
+    return status;
 }
 
-/* Writes the id of another cluster in this bucket that is still being restored from the folder, or "". */
-static void find_borrower(struct deletion *d, char id[UUID_TEXT_SIZE])
+static int check_other_clusters(struct deletion *d, int64_t last_write_ms)
 {
+    char id[UUID_TEXT_SIZE];
     struct uuid cluster;
+    int status = DONE;
 
     do {
         list_page(d, "", true);
-        for (size_t i = 0; i < d->n_page; i++) {
-            (void)snprintf(id, UUID_TEXT_SIZE, "%.*s", UUID_TEXT_SIZE - 1, d->page[i].name);
-            if (object_cluster_parse(id, &cluster) && !uuid_equal(&cluster, &d->source->cluster) &&
-                borrows(d->source, id)) {
-                return;
+        for (size_t i = 0; i < d->n_page && status == DONE; i++) {
+            (void)snprintf(id, sizeof id, "%.*s", UUID_TEXT_SIZE - 1, d->page[i].name);
+            if (object_cluster_parse(id, &cluster) && !uuid_equal(&cluster, &d->source->cluster)) {
+                status = check_other_cluster(d->source, id, last_write_ms);
             }
         }
-    } while (d->more);
-    id[0] = '\0';
+    } while (d->more && status == DONE);
+    return d->error[0] != '\0' ? complain(FAILED, "%s", d->error) : status;
 }
 
 /* ---- the steps ---- */
@@ -243,17 +274,9 @@ static void print_result(const struct deletion *d, const struct bucket_delete_op
 static int check_and_delete(struct deletion *d, const struct bucket_delete_options *options)
 {
     char folder[UUID_TEXT_SIZE + 1];
-    char borrower[UUID_TEXT_SIZE];
     char time[POINT_TIME_SIZE];
 
     (void)snprintf(folder, sizeof folder, "%s/", options->cluster);
-    find_borrower(d, borrower);
-    if (borrower[0] != '\0') {
-        return complain(REFUSED,
-                        "cluster %s was restored from this folder, and its newest restore point still needs segments "
-                        "here: run \"cairn restore status --wait\" and \"cairn backup now\" there first",
-                        borrower);
-    }
     struct totals totals = count_objects(d, folder);
     if (d->error[0] != '\0') {
         return complain(FAILED, "%s", d->error);
@@ -271,7 +294,10 @@ static int check_and_delete(struct deletion *d, const struct bucket_delete_optio
                         "until that is %ld hours ago, or lower --idle-hours",
                         options->cluster, point_time_format(totals.newest_ms, time), options->idle_hours);
     }
-    int status = options->executes ? delete_folder(d, folder) : DONE;
+    int status = options->forces ? DONE : check_other_clusters(d, totals.newest_ms);
+    if (status == DONE && options->executes) {
+        status = delete_folder(d, folder);
+    }
     if (status == DONE) {
         print_result(d, options, &totals);
     }

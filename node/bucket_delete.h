@@ -10,6 +10,7 @@ struct bucket_delete_options {
     const char *cluster; /* its whole id */
     long idle_hours;     /* refuse if an object is younger. 0: do not check */
     bool executes;       /* otherwise only show what would be deleted */
+    bool forces;         /* do not look for other clusters that may need the folder */
     bool as_json;
 };
 

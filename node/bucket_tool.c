@@ -25,6 +25,7 @@ static const char help[] =
     "  --quick                  verify: check that all objects exist, without reading their records\n"
     "  --cluster ID             whose backup, if the bucket has those of several clusters\n"
     "  --execute                delete: without it, the command only shows what it would delete\n"
+    "  --force                  delete: even if another cluster at this URL may need the folder\n"
     "  --idle-hours N           delete: refuse if an object was written within so many hours (24)\n"
     "  --endpoint URL           of an S3-compatible server\n"
     "  --region NAME            of the S3 bucket (us-east-1)\n"
@@ -208,6 +209,7 @@ int bucket_tool_main(int argc, char **argv)
                                             {"credentials-file", required_argument, NULL, 'f'},
                                             {"json", no_argument, NULL, 'j'},
                                             {"execute", no_argument, NULL, 'x'},
+                                            {"force", no_argument, NULL, 'F'},
                                             {"idle-hours", required_argument, NULL, 'i'},
                                             {"help", no_argument, NULL, 'h'},
                                             {0}};
@@ -245,6 +247,9 @@ int bucket_tool_main(int argc, char **argv)
         case 'x':
             deletion.executes = has_delete_option = true;
             break;
+        case 'F':
+            deletion.forces = has_delete_option = true;
+            break;
         case 'i':
             has_delete_option = true;
             deletion.idle_hours = strtol(optarg, &end, 10);
@@ -264,7 +269,7 @@ int bucket_tool_main(int argc, char **argv)
         return refuse("expected \"verify URL\", \"ls URL\" or \"delete URL\"; see cairnd bucket --help");
     }
     if (has_delete_option && !deletes) {
-        return refuse("--execute and --idle-hours are options of \"delete\"");
+        return refuse("--execute, --force and --idle-hours are options of \"delete\"");
     }
     if (strcmp(verb, "ls") == 0) {
         t.verify.depth = VERIFY_POINTS;

@@ -31,13 +31,18 @@ def verify(folder, status, says):
     bucket(status, says, "verify", folder.as_uri())
 
 
-def refuse_deletion(source, own):
+def refuse_deletion(source, own, says):
     """With both backups at one URL."""
-    both = source.parent / "both"
-    for folder in (source, own):
-        shutil.copytree(folder, both, dirs_exist_ok=True)
-    old = next(source.glob("*/points")).parent.name
-    bucket(1, "still needs segments", "delete", both.as_uri(), "--cluster", old, "--idle-hours", "0", "--execute")
+    with tempfile.TemporaryDirectory(dir=source.parent) as name:
+        both = Path(name)
+        for folder in (source, own):
+            shutil.copytree(folder, both, dirs_exist_ok=True)
+        old = next(source.glob("*/points")).parent.name
+        delete = ("delete", both.as_uri(), "--cluster", old, "--idle-hours", "0", "--execute")
+        bucket(1, says, *delete)
+        for point in (both / next(own.glob("*/points")).parent.name / "points").iterdir():
+            point.write_bytes(bytes(point.stat().st_size))
+        bucket(2, "cannot tell whether", *delete)
 
 
 def back_up(cairn, folder):
@@ -83,7 +88,7 @@ def lose_a_segment(cairn, source, own):
     hidden.rename(victim)
     verify(own, 0, "Borrowed:")
     victim.unlink()
-    refuse_deletion(source, own)
+    refuse_deletion(source, own, "still needs segments")
 
     cairn.run("restore accept-loss", 2, says="--yes")
     cairn.run("restore accept-loss --yes", says="Accepted the loss of 1 segment")
@@ -117,6 +122,8 @@ def main():
         with Cluster.started(BUILD, nodes=1) as cluster:
             cairn = Cairn(cluster)
             cairn.until(f"config set bucket.url={own.as_uri()} {BACKUP}")
+            cairn.until("backup now")
+            refuse_deletion(source, own, "may be restoring from this folder")
             lose_a_segment(cairn, source, own)
             skip_a_block(cairn, source)
             shutil.rmtree(source)
