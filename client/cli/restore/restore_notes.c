@@ -24,7 +24,7 @@ static enum config_kind kind_of(const char *key)
     if (strstr(key, "tls") != NULL) {
         return CONFIG_TLS;
     }
-    if (starts_with(key, "bucket.") || starts_with(key, "backup.")) {
+    if (starts_with(key, "bucket.")) {
         return CONFIG_BUCKET;
     }
     return starts_with(key, "node.") ? CONFIG_NODES : CONFIG_GENERAL;
@@ -49,6 +49,8 @@ static void print_for_shell(const char *text)
 
 void restore_print_missing_configs(const Cairn__Native__RestoreResponse *response)
 {
+    bool names_bucket = false;
+
     if (response->n_missing_configs > 0) {
         printf("\nThe source's cluster configs are not restored. To apply those that differ here:\n");
     }
@@ -65,6 +67,10 @@ void restore_print_missing_configs(const Cairn__Native__RestoreResponse *respons
             }
         }
         printf("%s", printed > 0 ? "\n" : "");
+        names_bucket = names_bucket || (kind == CONFIG_BUCKET && printed > 0);
+    }
+    if (names_bucket) {
+        printf("In a drill, do not set the source's bucket.\n");
     }
 }
 

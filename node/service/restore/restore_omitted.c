@@ -122,10 +122,14 @@ void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreS
                           Cairn__Native__RestoreResponse *response)
 {
     const struct metadata_fsm *m = service_metadata(s);
+    bool has_bucket = cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0'; /* then it keeps that one */
 
     response->missing_configs = notes->configs;
     for (size_t i = 0; i < spec->n_source_configs && i < RESTORE_CONFIGS_MAX && restore_is_whole(spec); i++) {
         const char *here = cluster_config_of_key(m, spec->source_configs[i]->key);
+        if (has_bucket && strncmp(spec->source_configs[i]->key, "bucket.", strlen("bucket.")) == 0) {
+            continue;
+        }
         if (here == NULL || strcmp(here, spec->source_configs[i]->value) != 0) {
             notes->configs[response->n_missing_configs++] = spec->source_configs[i];
         }

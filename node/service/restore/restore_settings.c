@@ -229,16 +229,35 @@ struct uuid restore_topic_id(const Cairn__Native__RestoreSpec *spec, const struc
     return uuid_from_random(words[0], words[1]);
 }
 
+/* Metadata that damage has cut short may be older than the change that turned tiering on. */
+static bool was_tiered_later(const struct restore_saved *saved, const struct metadata_topic *t)
+{
+    for (uint32_t i = 0; i < t->n_partitions && !t->rules.tier.enabled; i++) {
+        const struct point_tier *tier = point_tier(saved->point, t->partitions[i].group);
+        if (tier != NULL && tier->epoch > t->tiering.epoch && tier->last_id != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The topic keeps the defaults of its old cluster where this one's differ. Otherwise "keep for ever" could become seven
  * days. */
 static void collect_configs(const struct restore_step *step, const struct metadata_topic *t, struct settings *out)
 {
+    const char *forced = was_tiered_later(step->saved, t) ? "remote.storage.enable" : "";
+
     for (uint32_t i = 0; i < t->n_configs; i++) {
-        add_setting(out, t->configs[i].key, t->configs[i].value);
+        if (strcmp(t->configs[i].key, forced) != 0) {
+            add_setting(out, t->configs[i].key, t->configs[i].value);
+        }
+    }
+    if (forced[0] != '\0' && out->n < METADATA_CONFIGS_MAX) {
+        add_setting(out, forced, "true");
     }
     for (size_t id = CLUSTER_CONFIG_FOR_TOPICS; id < CLUSTER_CONFIGS && out->n < METADATA_CONFIGS_MAX; id++) {
         const char *key = cluster_config_rows[id].topic_key;
-        if (key == NULL || metadata_topic_config_set(t, key) != NULL) {
+        if (key == NULL || metadata_topic_config_set(t, key) != NULL || strcmp(key, forced) == 0) {
             continue;
         }
         const char *here = cluster_config_topic_default(service_metadata(step->task->service), key);

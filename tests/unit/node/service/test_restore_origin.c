@@ -534,6 +534,59 @@ static void a_corrupt_block_fails_a_restore_until_it_is_repaired_or_skipped(void
     assert_cut_after_ten(key);
 }
 
+static void remove_packs_after(uint64_t number)
+{
+    for (size_t i = sim_bucket_size(d.world); i-- > 0;) {
+        const struct sim_bucket_object *object = sim_bucket_at(d.world, i);
+        struct object_name name;
+        struct uuid cluster;
+        char key[KEY_SIZE];
+        (void)snprintf(key, sizeof key, "%s", object->key);
+        if (object_name_parse(key + strlen(KEY_PREFIX), &cluster, &name) && name.kind == OBJECT_PACK &&
+            name.point > number) {
+            sim_bucket_remove(d.world, key);
+        }
+    }
+}
+
+static void damaged_metadata_loses_no_tiering_and_reports_later_topics(void **state)
+{
+    Cairn__Native__RestoreResponse *plan = NULL;
+    Request m = request();
+    struct uuid later;
+
+    set_topic_config("t", "retention.ms", "-1");
+    uint64_t intact = take_point();
+    set_topic_config("t", "segment.bytes", "16384");
+    set_topic_config("t", "remote.storage.enable", "true");
+    set_topic_config("t", "local.retention.bytes", "8192");
+    assert_int_equal(door_create_topic(&d, "later", 2, 3, &later), 0);
+    set_config("backup.full.after.bytes", "65536");
+    (void)take_point();
+    remove_packs_after(intact);
+    fill("t", RECORDS);
+    door_run(&d, 4000);
+    (void)take_point();
+    (void)take_point(); /* the partition has a new full copy, so only the metadata needs the lost packs */
+
+    m.skips_damaged = true;
+    m.action = ACTION(PLAN);
+    m.url = TEXT(URL);
+    do {
+        message_free(plan);
+        plan = ask_node(1, CALL_RESTORE, &m, &cairn__native__restore_response__descriptor);
+    } while (plan->pending);
+    assert_true(plan->n_warnings > 0);
+    assert_non_null(strstr(plan->warnings[plan->n_warnings - 1], "names are lost: 2 in all"));
+    message_free(plan);
+
+    restore(m, "t", "copy");
+    assert_int_equal(job()->phase, RESTORE_READY);
+    assert_true(named("copy")->rules.tier.enabled);
+    finish();
+    assert_stands_alone("copy", RECORDS);
+}
+
 #define TIERED(name) cmocka_unit_test_setup_teardown(name, setup_tiered, teardown)
 
 int main(void)
@@ -549,6 +602,8 @@ int main(void)
         TIERED(a_failed_restore_goes_on_when_the_segment_is_back),
         cmocka_unit_test_setup_teardown(a_missing_pack_ends_its_partitions, setup_backup, teardown),
         cmocka_unit_test_setup_teardown(a_corrupt_block_fails_a_restore_until_it_is_repaired_or_skipped, setup_backup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(damaged_metadata_loses_no_tiering_and_reports_later_topics, setup_backup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
