@@ -32,6 +32,7 @@ def fill(smith, topic):
 
     wait_until("the bucket is full", is_full, LIMIT_S, 0)
     wait_until("no point is left to expire", lambda: status(smith).get("cannot_free_space"), LIMIT_S, 0.2)
+    check(smith.attempt("backup status")[0] == 1, "the status of a full bucket is a success")
     check("cairn backup reset" in smith.attempt("cluster check")[1], "the finding does not name the way out")
 
 

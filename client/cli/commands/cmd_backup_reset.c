@@ -82,7 +82,9 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
     if (rv >= 0) {
         return rv;
     }
-    rv = cli_confirm(cli, args.yes, "Delete all restore points of this cluster, including the newest one?");
+    rv = cli_confirm(cli, args.yes, 
+                     "This frees no space in a bucket with versioning. Delete all restore points of this cluster, "
+                     "including the newest one?");
     if (rv != EXIT_OK) {
         return rv;
     }
@@ -100,7 +102,7 @@ const struct command command_backup_reset = {
     .examples = "  cairn backup reset --yes\n",
     .notes = "This is the last resort if the bucket cannot be enlarged, and it is refused unless the bucket is full. "
              "Nothing can be restored until the new backup is complete. The segments that tiered topics still use "
-             "are kept.",
+             "are kept. In a bucket with versioning it frees no space: expire the old versions instead.",
     .args = reset_table,
     .run = run_reset,
 };

@@ -115,7 +115,8 @@ static void print_status(const struct cli *cli, const Status *s)
                                          "stopped until the bucket is claimed"};
 
     printf("%-23s%s\n", "Bucket:", escaped(s->url));
-    printf("%-23s%s\n", "State:", (size_t)s->state < sizeof states / sizeof states[0] ? states[s->state] : "unknown");
+    printf("%-23s%s%s\n", "State:", (size_t)s->state < sizeof states / sizeof states[0] ? states[s->state] : "unknown",
+           s->bucket_full ? ", and the bucket is full" : "");
     print_point(s, "Newest complete point:", s->newest_complete);
     if (s->newest != NULL && !s->newest->complete) {
         print_point(s, "Newest point:", s->newest);
@@ -173,7 +174,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     } else {
         print_status(cli, s);
     }
-    rv = has_failed(s) || s->missing_objects > 0 || s->unreadable_objects > 0 ? EXIT_FAILED : EXIT_OK;
+    rv = has_failed(s) || s->bucket_full || s->missing_objects > 0 || s->unreadable_objects > 0 ? EXIT_FAILED : EXIT_OK;
     message_free(s);
     return rv;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_verify_job.h"
 
@@ -182,7 +183,10 @@ Cairn__Native__BackupResponse *service_backup_status(struct service *s)
 static const char *reset_refusal(const struct backup_leader *l)
 {
     if (backup_is_being_restored(l)) {
-        return "this cluster is restoring from its backup: wait for that, or run \"cairn restore cancel\"";
+        return metadata_fsm_restore_job(service_metadata(l->service))->phase == RESTORE_FILLING
+                   ? "restored topics still read their segments from this backup: enlarge the bucket so that they can "
+                     "be copied, or delete and purge these topics"
+                   : "this cluster is restoring from its backup: wait for that, or run \"cairn restore cancel\"";
     }
     if (l->state == BACKUP_STATE(UNCLAIMED) || !l->space.is_full) {
         return "only a backup whose bucket is full can be reset, and the last restore point did not fail for that "

@@ -53,6 +53,8 @@ static void check_points(struct check *c, const Status *status)
 
 void check_backup(struct check *c)
 {
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const struct restore_job *job = metadata_fsm_restore_job(m);
     Status *status = service_backup_status(c->service);
 
     if (status == NULL) {
@@ -67,9 +69,19 @@ void check_backup(struct check *c)
     } else {
         check_points(c, status);
     }
-    if (status->cannot_free_space) {
+    if (status->bucket_full && restore_job_reads(job, metadata_fsm_cluster_id(m))) {
         check_add(c, CHECK_WARNING, "backup_bucket_full",
-                  "enlarge the bucket, or delete all restore points with: cairn backup reset",
+                  job->phase == RESTORE_FILLING ? "enlarge the bucket, or delete and purge the restored topics"
+                                                : "enlarge the bucket, or give up the restore with: cairn restore cancel",
+                  "The bucket is full, and nothing in it is deleted while a restore reads from it");
+    } else if (status->cannot_free_space && status->newest == NULL && status->resets > 0) {
+        check_add(c, CHECK_WARNING, "backup_bucket_full",
+                  "enlarge the bucket, expire its old versions, or set backup.enable=false on large topics",
+                  "The bucket is still full after a reset, and has no restore point");
+    } else if (status->cannot_free_space) {
+        check_add(c, CHECK_WARNING, "backup_bucket_full",
+                  "enlarge the bucket; if it has versioning, expire its old versions; otherwise delete all restore "
+                  "points with: cairn backup reset",
                   "The bucket is full, and no space can be freed without giving up the newest restore point");
     } else if (status->bucket_full) {
         check_add(c, CHECK_WARNING, "backup_bucket_full",
