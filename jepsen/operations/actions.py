@@ -361,7 +361,9 @@ def bucket_corrupt(admin: Admin) -> None:
     """corrupts the newest full copies and packs until the cluster reports that, and then brings them back"""
     back_up(admin)
     folder = Path(admin.bucket.removeprefix("file://"))
-    newest = sorted([*folder.glob("*/groups/*/full-*"), *folder.glob("*/packs/*")], key=lambda path: path.stat().st_mtime)
+    newest = sorted(
+        [*folder.glob("*/groups/*/full-*"), *folder.glob("*/packs/*")], key=lambda path: path.stat().st_mtime
+    )
     intact = {path: path.read_bytes() for path in newest[-20:]}
 
     def is_reported() -> bool:

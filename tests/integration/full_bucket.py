@@ -57,9 +57,9 @@ def run(smith, mount):
 
     smith.set("backup.reserve.max.bytes=0")
     fill(smith, "large")
-    smith.run("topic alter large --config backup.enable=false")
     check(smith.attempt("backup reset")[0] != 0, "the points were given up without a confirmation")
     smith.run("backup reset --yes", says="are being deleted")
+    smith.run("topic alter large --config backup.enable=false")
     await_free_space(smith, mount)
     smith.run(f"restore --from {url} --topic small --as copy")
     smith.run("consume --topic copy --count 1", says="kept")

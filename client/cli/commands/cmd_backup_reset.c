@@ -82,7 +82,7 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
     if (rv >= 0) {
         return rv;
     }
-    rv = cli_confirm(cli, args.yes, 
+    rv = cli_confirm(cli, args.yes,
                      "This frees no space in a bucket with versioning. Delete all restore points of this cluster, "
                      "including the newest one?");
     if (rv != EXIT_OK) {

@@ -71,8 +71,9 @@ void check_backup(struct check *c)
     }
     if (status->bucket_full && restore_job_reads(job, metadata_fsm_cluster_id(m))) {
         check_add(c, CHECK_WARNING, "backup_bucket_full",
-                  job->phase == RESTORE_FILLING ? "enlarge the bucket, or delete and purge the restored topics"
-                                                : "enlarge the bucket, or give up the restore with: cairn restore cancel",
+                  job->phase == RESTORE_FILLING
+                      ? "enlarge the bucket, or delete and purge the restored topics"
+                      : "enlarge the bucket, or give up the restore with: cairn restore cancel",
                   "The bucket is full, and nothing in it is deleted while a restore reads from it");
     } else if (status->cannot_free_space && status->newest == NULL && status->resets > 0) {
         check_add(c, CHECK_WARNING, "backup_bucket_full",

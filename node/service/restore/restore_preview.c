@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/admin/mirror_ownership.h"

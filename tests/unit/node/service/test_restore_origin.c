@@ -571,6 +571,7 @@ static void damaged_metadata_loses_no_tiering_and_reports_later_topics(void **st
 
     m.skips_damaged = true;
     m.action = ACTION(PLAN);
+    m.request_id = 1;
     m.url = TEXT(URL);
     do {
         message_free(plan);
