@@ -316,6 +316,17 @@ def mirror_reverse_keeps_history(env):
         west.run("produce calm", stdin="newest\n")
         wait_copied(east, "west", "calm", 0, 3)
         same("calm", [value for _, _, value in records(east, "calm")], ["old", "new", "newest"])
+        diverged_records_are_gone(west, east)
+
+
+def diverged_records_are_gone(primary, standby):
+    standby.run("mirror promote west --force")
+    primary.run("produce calm", stdin="deleted\nsaved\n")
+    primary.run("topic delete-records calm --before-offset 4 --yes")
+    done = primary.attempt(f"{reverse_line('east', standby)} --registry {registry_url(standby)} --json")
+    check(done.returncode == 1 and "calm/0: the records from offset 3 to 3 were deleted" in done.stderr, done)
+    result = json.loads(done.stdout)
+    same("the result", [result[key] for key in ("reversed", "incomplete", "saved_records")], [True, True, 1])
 
 
 TESTS = {test.__name__: test for test in (mirror_reverse, mirror_reverse_keeps_history)}

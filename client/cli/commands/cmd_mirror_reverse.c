@@ -69,7 +69,8 @@ struct reversal {
     char history_path[PATH_SIZE + sizeof HISTORY_SUFFIX];
     unsigned long long n_saved;
     unsigned long long n_history;
-    bool copies; /* some topic is reversed, so the reversal cannot be given up any more */
+    bool incomplete; /* retention had deleted diverged records before they were saved */
+    bool copies;     /* some topic is reversed, so the reversal cannot be given up any more */
 };
 
 static int out_of_memory(void)
@@ -410,6 +411,7 @@ static int save_diverged(struct reversal *r)
         }
     }
     rv = save_file_close(&file, rv);
+    r->incomplete = e.incomplete;
     if (rv == EXIT_OK) {
         rv = partial_transactions_report(&e.missing, &r->source, r->old);
     }
@@ -498,10 +500,11 @@ static void print_result(const struct reversal *r, json_t *left_out)
         }
     }
     if (r->cli->json) {
-        json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:s?, s:s?, s:o}", "mirror", r->name, "reversed", true,
+        json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:s?, s:s?, s:o, s:b}", "mirror", r->name, "reversed", true,
                              "kept_partitions", (json_int_t)r->n_kept, "diverged", diverged, "saved_records",
                              (json_int_t)r->n_saved, "saved_in", r->n_diverged > 0 ? r->path : NULL, "history_saved_in",
-                             r->n_history > 0 ? r->history_path : NULL, "left_out", left_out));
+                             r->n_history > 0 ? r->history_path : NULL, "left_out", left_out, "incomplete",
+                             r->incomplete));
         return;
     }
     json_decref(diverged);
@@ -596,6 +599,13 @@ static int reverse(struct reversal *r)
         return rv;
     }
     print_result(r, left_out);
+    if (r->incomplete) {
+        (void)fflush(stdout);
+        (void)fprintf(
+            stderr,
+            "cairn: the reversal is finished, but some diverged records were deleted before it could save them\n");
+        return EXIT_FAILED;
+    }
     return EXIT_OK;
 }
 
@@ -636,7 +646,8 @@ const struct command command_mirror_reverse = {
     .notes = "Run it on the old primary. It creates the mirror NAME there unless it exists, and deletes the promoted "
              "mirror in the other cluster. A partition with records that were never copied has diverged: these records "
              "are saved for \"cairn produce --replay\", and then the partition is copied again. An interrupted command "
-             "can be run again, and continues its file.",
+             "can be run again, and continues its file. If retention has already deleted some of these records, the "
+             "command finishes the reversal and exits with 1.",
     .confirm = "Make this cluster's topics read-only copies, with mirror",
     .confirm_always = true,
     .args = reverse_table,
