@@ -153,7 +153,7 @@ static const char *need_of(const struct point *point, const struct uuid *folder,
     for (size_t i = 0; i < point->n_origins; i++) {
         if (uuid_equal(&point->origins[i].cluster, folder)) {
             return "was restored from this folder, and its newest restore point still needs segments here: run "
-                   "\"cairn restore status --wait\" and \"cairn backup now\" there first";
+                   "\"cairn restore describe --wait\" and \"cairn backup now\" there first";
         }
     }
     bool has_topics = point->n_rows > 0 && point->rows[point->n_rows - 1].group >= METADATA_ID_FIRST;
@@ -268,7 +268,7 @@ static void print_result(const struct deletion *d, const struct bucket_delete_op
            bucket_url(d->source->bucket), options->cluster, point_time_format(totals->newest_ms, time));
     printf(options->executes ? "A bucket with versioning keeps them until its lifecycle rule expires them.\n"
                              : "These are all restore points and all tiered records of that cluster. To delete them, "
-                               "add --execute.\n");
+                               "add --no-dry-run.\n");
 }
 
 static int check_and_delete(struct deletion *d, const struct bucket_delete_options *options)

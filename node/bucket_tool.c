@@ -19,12 +19,12 @@ static const char help[] =
     "       cairnd bucket ls URL [OPTION]...        list the unexpired restore points, newest first\n"
     "       cairnd bucket delete URL --cluster ID   delete all objects of a cluster that no longer exists\n"
     "\n"
-    "URL is s3://BUCKET/PREFIX or file:///PATH. No command needs a cluster, and only delete --execute changes the "
+    "URL is s3://BUCKET/PREFIX or file:///PATH. No command needs a cluster, and only delete --no-dry-run changes the "
     "bucket.\n"
     "\n"
     "  --quick                  verify: check that all objects exist, without reading their records\n"
     "  --cluster ID             whose backup, if the bucket has those of several clusters\n"
-    "  --execute                delete: without it, the command only shows what it would delete\n"
+    "  --no-dry-run             delete: without it, the command only shows what it would delete\n"
     "  --force                  delete: even if another cluster at this URL may need the folder\n"
     "  --idle-hours N           delete: refuse if an object was written within so many hours (24)\n"
     "  --endpoint URL           of an S3-compatible server\n"
@@ -208,6 +208,7 @@ int bucket_tool_main(int argc, char **argv)
                                             {"region", required_argument, NULL, 'r'},
                                             {"credentials-file", required_argument, NULL, 'f'},
                                             {"json", no_argument, NULL, 'j'},
+                                            {"no-dry-run", no_argument, NULL, 'x'},
                                             {"execute", no_argument, NULL, 'x'},
                                             {"force", no_argument, NULL, 'F'},
                                             {"idle-hours", required_argument, NULL, 'i'},
@@ -269,7 +270,7 @@ int bucket_tool_main(int argc, char **argv)
         return refuse("expected \"verify URL\", \"ls URL\" or \"delete URL\"; see cairnd bucket --help");
     }
     if (has_delete_option && !deletes) {
-        return refuse("--execute, --force and --idle-hours are options of \"delete\"");
+        return refuse("--no-dry-run, --force and --idle-hours are options of \"delete\"");
     }
     if (strcmp(verb, "ls") == 0) {
         t.verify.depth = VERIFY_POINTS;

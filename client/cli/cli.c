@@ -13,7 +13,7 @@ int cli_parse(struct cli *cli, const struct command *command, int argc, char **a
 {
     switch (args_parse(cli, command, argc, argv, target, operands)) {
     case ARGS_HELP:
-        help_command(command);
+        help_command(cli, command);
         return EXIT_OK;
     case ARGS_ERROR:
         return EXIT_USAGE;

@@ -8,21 +8,24 @@
 #include "client/cli/commands/complete.h"
 #include "client/cli/output/output.h"
 #include "client/cli/parser/help.h"
+#include "client/cli/parser/lookup.h"
 #include "client/cli/parser/suggest.h"
 
 #define CLOSE_MS 1000 /* the client may need this long to close */
 
 static const struct command *const commands[] = {
+    &command_produce,
+    &command_consume,
     &command_try,
-    &command_cluster_status,
+    &command_cluster_describe,
     &command_cluster_check,
     &command_cluster_report,
     &command_cluster_upgrade,
     &command_cluster_cert,
     &command_client_list,
-    &command_config_get,
-    &command_config_set,
-    &command_backup_status,
+    &command_config_describe,
+    &command_config_alter,
+    &command_backup_describe,
     &command_backup_now,
     &command_backup_reset,
     &command_bucket_claim,
@@ -44,27 +47,26 @@ static const struct command *const commands[] = {
     &command_node_replace,
     &command_rebalance_plan,
     &command_rebalance_apply,
-    &command_rebalance_status,
+    &command_rebalance_describe,
     &command_rebalance_pause,
     &command_rebalance_resume,
     &command_rebalance_cancel,
-    &command_restore_status,
+    &command_restore,
+    &command_restore_describe,
     &command_restore_resume,
     &command_restore_lost,
     &command_restore_accept_loss,
     &command_restore_finish,
     &command_restore_cancel,
-    &command_restore, /* after the others, because the first match wins */
-    &command_produce,
-    &command_consume,
     &command_group_list,
     &command_group_describe,
     &command_group_lag,
     &command_group_reset_offsets,
+    &command_group_delete_offsets,
     &command_group_delete,
     &command_group_retries,
     &command_dead_list,
-    &command_dead_show,
+    &command_dead_describe,
     &command_dead_redrive,
     &command_dead_discard,
     &command_txn_list,
@@ -72,7 +74,7 @@ static const struct command *const commands[] = {
     &command_txn_abort,
     &command_schema_register,
     &command_schema_list,
-    &command_schema_show,
+    &command_schema_describe,
     &command_schema_check,
     &command_schema_diff,
     &command_schema_delete,
@@ -81,9 +83,9 @@ static const struct command *const commands[] = {
     &command_mirror_check,
     &command_mirror_create,
     &command_mirror_add,
-    &command_mirror_update,
+    &command_mirror_alter,
     &command_mirror_list,
-    &command_mirror_status,
+    &command_mirror_describe,
     &command_mirror_pause,
     &command_mirror_resume,
     &command_mirror_promote,
@@ -101,7 +103,7 @@ static const struct command *const commands[] = {
     &command_acl_list,
     &command_acl_check,
     &command_acl_missing,
-    &command_quota_set,
+    &command_quota_alter,
     &command_quota_list,
     &command_bench_produce,
     &command_bench_consume,
@@ -114,29 +116,71 @@ static const struct command *const commands[] = {
     NULL,
 };
 
-/* `cairn topic --help` or `cairn topic`: the first word of several commands. */
-static bool wants_help(int argc, char **argv)
+static bool has_option(const char *option, int argc, char **argv)
 {
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        if (strcmp(argv[i], option) == 0) {
             return true;
         }
     }
     return false;
 }
 
+static const struct arg help_table[] = {
+    {"all", 'a', ARG_FLAG, 0, NULL, "list every command, the global options and the exit statuses"},
+    {0},
+};
+
 static const struct command command_help = {
     .name = "help",
     .summary = "Show help for all commands, one command or a command group; --json lists all commands and options",
     .operands = "[COMMAND]",
     .examples = "  cairn help\n  cairn help topic create\n  cairn help --json\n",
+    .args = help_table,
 };
+
+static int run_help(struct cli *cli, int argc, char **argv)
+{
+    bool all = false;
+    int words;
+    int rv = cli_parse(cli, &command_help, argc, argv, &all, &words);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (all && words == argc && !cli->json) {
+        help_all(cli);
+        return EXIT_OK;
+    }
+    return help_words(cli, argc - words, argv + words);
+}
+
+/* @argv names no command. It may be empty, or the first word of several commands. */
+static int run_unknown(struct cli *cli, int argc, char **argv)
+{
+    bool is_group = argc == 0 || help_has_group(cli, argv[0]);
+
+    if (is_group && (has_option("--help", argc, argv) || has_option("-h", argc, argv))) {
+        return help_words(cli, 1, argv);
+    }
+    if (argc == 0 && cli->json) {
+        return cli_usage(NULL, "COMMAND is missing");
+    }
+    if (is_group && argc <= 1 && !cli->json) {
+        (void)help_words(cli, argc, argv);
+        return EXIT_USAGE;
+    }
+    return suggest_command(cli, argc, argv);
+}
 
 static int command_run(struct cli *cli, int argc, char **argv)
 {
     int words;
     int rv;
 
+    if (argc == 0) {
+        return run_unknown(cli, argc, argv);
+    }
     if (strcmp(argv[0], "__complete") == 0) {
         complete(cli, argc - 1, argv + 1);
         return EXIT_OK;
@@ -145,46 +189,50 @@ static int command_run(struct cli *cli, int argc, char **argv)
         strcpy(argv[0], "profile");
     }
     if (strcmp(argv[0], "help") == 0) {
-        rv = cli_parse(cli, &command_help, argc, argv, NULL, &words);
-        return rv >= 0 ? rv : help_words(cli, argc - words, argv + words);
+        return run_help(cli, argc, argv);
     }
     cli->command = command_find(cli, argc, argv, &words);
     if (cli->command == NULL) {
-        return wants_help(argc, argv) ? help_words(cli, 1, argv) : suggest_command(cli, argc, argv);
+        return run_unknown(cli, argc, argv);
     }
     rv = cli->command->run(cli, cli->command, argc - words + 1, argv + words - 1);
     return stop_end(cli, rv);
+}
+
+static int run(struct cli *cli, int argc, char **argv)
+{
+    int words;
+
+    if (argc > 1 && strcmp(argv[1], "--version") == 0) {
+        printf("cairn %s\n", cairn_version());
+        return EXIT_OK;
+    }
+    switch (args_parse_first(cli, argc, argv, &words)) {
+    case ARGS_HELP:
+        return help_words(cli, 0, NULL);
+    case ARGS_ERROR:
+        return EXIT_USAGE;
+    case ARGS_OK:
+        break;
+    }
+    return command_run(cli, argc - words, argv + words);
 }
 
 int main(int argc, char **argv)
 {
     /* Static, because a signal may come after main() has returned. */
     static struct cli cli = {.commands = commands, .stop_fd = -1, .result = -1};
-    int words;
+    bool json_given = has_option("--json", argc, argv);
     int rv;
 
     output_init();
+    errors_init();
     stop_init(&cli);
     cli.colour_out = isatty(STDOUT_FILENO) && getenv("NO_COLOR") == NULL;
     cli.terminal_err = isatty(STDERR_FILENO);
-    if (argc > 1 && strcmp(argv[1], "--version") == 0) {
-        printf("cairn %s\n", cairn_version());
-        return output_end(EXIT_OK);
-    }
-    switch (args_parse_first(&cli, argc, argv, &words)) {
-    case ARGS_HELP:
-        return output_end(help_words(&cli, 0, NULL));
-    case ARGS_ERROR:
-        return EXIT_USAGE;
-    case ARGS_OK:
-        break;
-    }
-    if (words >= argc) {
-        help_all(&cli);
-        return output_end(EXIT_USAGE);
-    }
-    rv = output_end(command_run(&cli, argc - words, argv + words));
-    cli.result = rv;
+    rv = output_end(run(&cli, argc, argv));
+    cli.json = cli.json || (json_given && rv == EXIT_USAGE); /* the parser may have stopped before --json */
+    cli.result = errors_end(&cli, rv);
     if (cli.client != NULL) {
         cli_limit(CLOSE_MS);
         cairn_client_close(cli.client);

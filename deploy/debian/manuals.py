@@ -62,6 +62,8 @@ def command_pages(table, usage):
             "OPTIONS OF EVERY COMMAND": shared,
             "EXAMPLES": verbatim(c["examples"]),
             "SEE ALSO": "cairn(1)"})
+        for alias in c["aliases"]:
+            yield "man/man1/cairn-%s.1" % alias.replace(" ", "-"), ".so man1/cairn-%s.1\n" % c["name"].replace(" ", "-")
 
 
 def node_files(usage):
@@ -87,7 +89,7 @@ def main():
         return subprocess.check_output([programs / name, *(more or ["--help"])], text=True, env={"COLUMNS": "80"})
 
     table = json.loads(usage("cairn", "help", "--json"))
-    files = [*command_pages(table, usage("cairn")), *node_files(usage("cairnd"))]
+    files = [*command_pages(table, usage("cairn", "help", "--all")), *node_files(usage("cairnd"))]
     files += [(path, usage("cairn", "completion", shell)) for shell, path in COMPLETIONS.items()]
     for name, number, summary in (("cairn-rolling-restart", 1, "restart the nodes of a cluster one after the other"),
                                   ("cairn-node-hook", 8, "drain a node before it stops")):

@@ -82,7 +82,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} moves get no further"
-          description: "To see why: cairn rebalance status"
+          description: "To see why: cairn rebalance describe"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMovesStalled"
       - alert: CairnLogFilling
         expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
@@ -138,7 +138,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $labels.topic }}: {{ $labels.cause }}"
-          description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
+          description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorStopped"
       - alert: CairnMirrorBehind
         expr: >-
@@ -149,7 +149,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is more than five minutes behind its source"
-          description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
+          description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorBehind"
       - alert: CairnMirrorSourceWritten
         expr: max by (job, mirror) (cairn_mirror_problems{code="source_still_written"})
@@ -157,7 +157,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The source of mirror {{ $labels.mirror }} has records that came after the promotion"
-          description: "To see the partitions and the cause: cairn mirror status {{ $labels.mirror }}"
+          description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorSourceWritten"
       - alert: CairnBackupFailing
         expr: max by (job, code) (cairn_check_finding{code=~"backup_.*|bucket_unclaimed"})
@@ -165,7 +165,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The backup is failing or behind: {{ $labels.code }}"
-          description: "To see the cause: cairn backup status"
+          description: "To see the cause: cairn backup describe"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnBackupFailing"
       - alert: CairnTierUploadsBehind
         expr: max by (job, code) (cairn_check_finding{code=~"tier_upload_.*"})

@@ -31,7 +31,7 @@ const struct api_route api_routes[] = {
     {"GET", "activity/groups", "Groups, the highest lag first", NATIVE(ACTIVITY, activity), .fixed = "of_groups=true",
      .takes = "name contains reads skip limit", .ask = api_ask_all, .answer = api_activity},
 
-    {"GET", "topics", "The topics", NATIVE(LIST_TOPICS, list_topics), .fixed = LONG, .command = "topic list",
+    {"GET", "topics", "The topics, without sizes", NATIVE(LIST_TOPICS, list_topics), .fixed = LONG, .command = "topic list",
      .paged = true, .answer = api_topics},
     {"POST", "topics", "Create a topic", NATIVE(CREATE_TOPIC, create_topic), .fixed = PATIENT,
      .takes = "name partitions replication configs validate_only"},
@@ -62,7 +62,7 @@ const struct api_route api_routes[] = {
      KIND(record_deletion), KIND(delete_records_response), .takes = "before", .ask = api_ask_delete_records,
      .answer = api_records_deleted},
 
-    {"GET", "groups", "The consumer groups", NATIVE(LIST_GROUPS, list_groups), .fixed = LONG, .command = "group list",
+    {"GET", "groups", "The consumer groups, without lag", NATIVE(LIST_GROUPS, list_groups), .fixed = LONG, .command = "group list",
      .paged = true, .ask = api_ask_all, .answer = api_groups},
     {"GET", "groups/{groups}", "A group with its members and offsets", NATIVE(DESCRIBE_GROUPS, describe_groups),
      .fixed = LONG, .command = "group describe NAME", .paged = true, .ask = api_ask_group, .answer = api_group,

@@ -2,6 +2,7 @@
 
 A build is compatible with a release if it still has each of the release's lines."""
 
+import json
 import re
 import subprocess
 import time
@@ -17,12 +18,32 @@ def output_of(*command):
     return subprocess.check_output(command, text=True)
 
 
+def spellings_of(cairn):
+    """Each name of each command, with its options. Before release 0.3.0, --help listed every spelling."""
+    overview = output_of(cairn, "--help")
+    if "cairn help --all" not in overview:
+        return dict.fromkeys(re.findall(r"(?m)^  ([a-z][a-z-]+(?: [a-z-]+)?)(?:  |$)", overview), ())
+    commands = json.loads(output_of(cairn, "help", "--json"))["commands"]
+    return {name: c["options"] for c in commands for name in (c["name"], *c["aliases"])}
+
+
+def unlisted_flags(cairn, command, options):
+    """The spellings that the help does not show, if the parser accepts them."""
+    for option in options:
+        for flag in ("--" + alias for alias in option["aliases"]):
+            for value in [], ["1"]:  # A flag that needs a value takes --help for it, and fails.
+                words = [cairn, *command.split(), flag + "".join("=" + v for v in value), "--help", "--no-such-flag"]
+                if subprocess.run(words, capture_output=True, check=False).returncode == 0:
+                    yield "", flag, value
+
+
 def command_lines(cairn):
     found = set()
-    for command in re.findall(r"(?m)^  ([a-z][a-z-]+(?: [a-z-]+)?)(?:  |$)", output_of(cairn, "--help")):
+    for command, options in spellings_of(cairn).items():
         found.add(f"command {command}")
         text = output_of(cairn, *command.split(), "--help")
-        for short, long, value in re.findall(r"(?m)^  (?:(-\w), |    )(--[\w-]+)( \S)?", text):
+        listed = re.findall(r"(?m)^  (?:(-\w), |    )(--[\w-]+)( \S)?", text)
+        for short, long, value in [*listed, *unlisted_flags(cairn, command, options)]:
             found.add(f"flag {command} {long}")
             found.update([f"flag {command} {long} takes a value"] if value else [])
             found.update([f"flag {command} {long} is also {short}"] if short else [])

@@ -33,6 +33,15 @@ def timeless(document):
     return re.sub(r'"(lag_seconds|loss_in_seconds|uptime_ms|now_ms|log_\w+|scrub_\w+|load|mean|before|after)": [\d.]+', "", without_traffic(json.dumps(document)))
 
 
+def without_totals(command, document):
+    """Two lists of the command also have figures, which the API has under activity/."""
+    if command == "topic list --json":
+        return [{k: v for k, v in topic.items() if k not in ("bytes", "remote_bytes")} for topic in document]
+    if command == "group list --json":
+        return document | {"groups": [{k: v for k, v in g.items() if k != "lag"} for g in document["groups"]]}
+    return document
+
+
 def described_and_like_the_command(s):
     compared = 0
     for path, methods in s.api("openapi.json")["paths"].items():
@@ -45,7 +54,7 @@ def described_and_like_the_command(s):
         for node in s.nodes:
             fits(s.api(path, node=node), content["schema"], path)
         for command in re.findall("cairn (.*)", operation.get("description", "").replace("NAME", name)):
-            wait_until("%s is like: %s" % (path, command), lambda: timeless(json.loads(s.run(command, status=None))) in
+            wait_until("%s is like: %s" % (path, command), lambda: timeless(without_totals(command, json.loads(s.run(command, status=None)))) in
                        [timeless(s.api(path, node=node)) for node in s.nodes], 60, 0.5)
             compared += 1
     same("commands that were compared", compared, 15)

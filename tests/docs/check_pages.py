@@ -28,7 +28,8 @@ def commands(table):
             yield "%s: no test runs a block ```%s" % (page.name, kind)
         for line in re.findall(r"`cairn\s+(?!help)([a-z][^`|]*)", text):
             words = line.split()
-            fitting = [c for c in table["commands"] if all(a == b for a, b in zip(c["name"].split(), words) if b[0] != "-")]
+            fitting = [c for c in table["commands"] for name in (c["name"], *c["aliases"])
+                       if all(a == b for a, b in zip(name.split(), words) if b[0] != "-")]
             known = {name for c in fitting + [table] for o in c["options"] for name in (o["name"], *o["aliases"])} | {"help"}
             if not fitting or set(re.findall(r"\s--([\w-]+)", line)) - known:
                 yield "%s: there is no such command or option: cairn %s" % (page.name, line)

@@ -74,6 +74,9 @@ set_tests_properties(integration_command PROPERTIES TIMEOUT 900) # every command
 add_test(NAME integration_command_habits
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_habits.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_command_habits PROPERTIES LABELS integration TIMEOUT 600)
+add_test(NAME integration_command_pattern
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_pattern.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_command_pattern PROPERTIES LABELS integration TIMEOUT 600)
 add_test(NAME integration_command_limits
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_limits.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_command_limits PROPERTIES LABELS integration TIMEOUT 600)

@@ -114,7 +114,7 @@ def delete(folder):
     bucket("delete", url, "--cluster", own.name, status=2, says="cannot tell whether")
     bucket("delete", url, "--cluster", own.name, "--force", says=f"Would delete {len(files)} objects")
     check(all(path.exists() for path in files), "an object was deleted without --execute")
-    report = json.loads(bucket("delete", url, "--execute", "--cluster", own.name, "--force", "--json"))
+    report = json.loads(bucket("delete", url, "--no-dry-run", "--cluster", own.name, "--force", "--json"))
     check(report["deleted"] and report["objects"] == len(files) and not own.exists(), report)
     check(sum(path.is_file() for path in other.rglob("*")) == len(files), "another cluster has lost objects")
     bucket("delete", url, "--execute", "--cluster", own.name, status=2, says="has no objects")

@@ -87,7 +87,7 @@ def rebalance(env):
         apply = in_background(operator, "rebalance apply plan.json --yes")
         check(any("paused" in line for line in apply.stderr), "apply says why nothing happens")
         apply.send_signal(signal.SIGINT)
-        ends(apply, 130, "cairn rebalance status --wait")
+        ends(apply, 130, "cairn rebalance describe --wait")
         operator.run("cluster check", 1, "cairn rebalance resume")
         check(operator.json("rebalance cancel --yes")["cancelled"] >= 6, "the moves outlive the command")
         operator.run("rebalance status --wait", 0, "No partition moves")

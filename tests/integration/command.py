@@ -31,11 +31,11 @@ INPUTS.update(dict.fromkeys(("user create", "user alter", "user verifier"), b"se
 # Commands that must run before each run of an example. They fail if there is nothing to do.
 BEFORE = {"user create": "user delete billing", "user alter": "user create billing", "user delete": "user create billing",
           "acl revoke": "acl allow billing --read payments-*", "acl check": "acl allow billing --read payments-*"}
-BEFORE.update({"dead " + verb: "group retries billing on" for verb in ("list", "show", "redrive", "discard")})
+BEFORE.update({"dead " + verb: "group retries billing on" for verb in ("list", "describe", "redrive", "discard")})
 BEFORE.update({"profile create": "profile delete staging", "profile use": "profile create staging",
                "profile delete": "profile create staging"})
 BEFORE.update({"mirror " + verb: "mirror create old --from kafka1:9092 --topics none"
-               for verb in ("add", "update", "status", "pause", "resume", "promote", "delete")})
+               for verb in ("add", "alter", "describe", "pause", "resume", "promote", "delete")})
 BEFORE["mirror create"] = "mirror delete old"
 OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "completion",
            "user verifier",)  # they ask no cluster
@@ -168,7 +168,8 @@ def open_transaction(program, name):
 
 def ready(program, example):
     """Undo what an earlier run changed."""
-    changes = example.name in ("topic create", "topic delete", "group delete", "schema delete", "txn abort")
+    changes = example.name in ("topic create", "topic delete", "group delete", "group delete-offsets", "schema delete",
+                               "txn abort")
     if program.changed:
         prepare(program)
     if example.name == "topic create":
@@ -195,7 +196,8 @@ def silent_cluster(program, example):
             silent.bind(("127.0.0.1", 0))
             silent.listen(16)
             address = "127.0.0.1:%d" % silent.getsockname()[1]
-            p = program.start(example.arguments, bootstrap=address, timeout_s=MISSING_S if number is None else 60,
+            as_json = ["--json"] if number != signal.SIGTERM else []
+            p = program.start(example.arguments + as_json, bootstrap=address, timeout_s=MISSING_S if number is None else 60,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             p.stdin.write(example.input or LINES)  # some commands read it before they connect
             p.stdin.close()
@@ -214,6 +216,7 @@ def silent_cluster(program, example):
             check(p.returncode == wanted, "%s: ended with %d, not %d after signal %s and %.1f s: %s" %
                   (example.name, p.returncode, wanted, number, time.monotonic() - begin, err))
             check(err, "%s: ended with %d and said nothing" % (example.name, wanted))
+            check(not as_json or parse(err.splitlines()[-1], example.name)["status"] == wanted, err)
 
 
 def descriptors(program, example):

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import pty
+import re
 import shlex
 import socket
 import subprocess
@@ -149,6 +150,81 @@ def delete_records(u):
     u.run("topic delete-records log --all")
     check(left() == ["", ""], f"records left: {left()}")
     u.run("topic delete log")
+
+
+def chosen_spellings(u):
+    u.run("topic create timed -p 1 --dry-run", "could be created")
+    u.run("topic create timed -p 1")
+    u.run("topic alter-config timed --set retention.ms=-1", "Altered")
+    lines = "".join(json.dumps({"value": str(n), "timestamp_ms": 1583064000000 + n * 1000}) + "\n" for n in range(3))
+    u.run("topic produce timed --input json", stdin=lines)
+    time = "--time 2020-03-01T12:00:01Z"
+    check(u.run(f"topic consume timed {time}") == "1\n2\n", "consume --time")
+    for option, offset, executed in (time + " --no-dry-run", 1, True), ("--time 1h --yes", 3, False):
+        reset = json.loads(u.run(f"group reset-offsets timer --topic timed {option} --json"))
+        check((reset["offsets"][0]["new"], reset["executed"]) == (offset, executed), f"{option}: {reset}")
+    u.run("group lag timer", "2 records behind")
+    u.run(f"topic delete-records timed {time}")
+    check(u.run("consume timed") == "1\n2\n", "delete-records --time")
+    u.run("node undrain 1 --no-wait")
+    u.run("rebalance apply --yes --wait")
+    u.run("backup now --no-wait", "backups are off", 1)
+    u.run("group delete timer")
+    u.run("topic delete timed")
+
+
+def several_topics(u):
+    for name in ("a", "b", "c", "kept -c deletion.protection=true"):
+        u.run("topic create -p 1 " + name)
+    u.run("topic delete a kept absent --dry-run", "1 of 3 topics could be deleted", 1)
+    results = json.loads(u.run("topic delete a absent kept b a --json", '"text":', 1))
+    wanted = [("a", True, None), ("absent", False, "UNKNOWN_TOPIC"), ("kept", False, "REFUSED"), ("b", True, None)]
+    check([(r["topic"], r["deleted"], r.get("error")) for r in results] == wanted, f"results: {results}")
+    u.run("topic delete absent --json", '{"error":"UNKNOWN_TOPIC","status":1,', 1)
+    u.run(f"topic delete c kept -b {u.nowhere} --timeout 200ms", '"kept" was skipped', 3)
+    u.run("topic alter kept -c deletion.protection=false")
+    check(u.run("topic delete c kept") == "Deleted topic c.\nDeleted topic kept.\n", "a line for each topic")
+
+
+def totals_and_offsets(u):
+    def lag():
+        return {g["name"]: g["lag"] for g in json.loads(u.run("group list --json"))["groups"]}["reader"]
+
+    def size():
+        return json.loads(u.run("topic list big --json"))[0]["bytes"]
+
+    u.run("topic create big -p 2")
+    u.run("topic create busy -p 1")
+    for partition, count in enumerate((3, 4)):
+        u.run(f"produce big -p {partition}", stdin=("x" * 1000 + "\n") * count)
+    u.run("group reset-offsets reader -t big -t busy --to-earliest --no-dry-run")
+    wait_until("the lag and the size are known", lambda: lag() == 7 and size(), LIMIT_S, 0.2)
+    check(size() == sum(p["bytes"] for p in json.loads(u.run("topic describe big --json"))["partitions"]), "size")
+    row = r"big +2 +1 +7\.\d kB\n.*reader +Empty +\S+ +1 +classic +7\n"
+    wait_until("the tables end with them", lambda: re.search(row, u.run("topic list") + u.run("group list"), re.S), 60)
+
+    u.run("group delete-offsets reader -t big:0,5", "no committed offset in big/5", 1)
+    u.run("group delete-offsets reader -t big --dry-run", "would be deleted")
+    check(u.at_terminal("group delete-offsets reader -t big", "n")[0] == 1, "it does not ask")
+    u.run("group offset-delete reader -t big:0")
+    wait_until("one partition is left", lambda: lag() == 4, LIMIT_S, 0.2)
+    words = ["cairn", "consume", "busy", "--group", "reader", "--follow"]
+    with subprocess.Popen(words, env=u.environment, stderr=subprocess.DEVNULL) as member:
+        try:
+            wait_until("the member has joined", lambda: "Stable" in u.run("group list"), LIMIT_S, 0.2)
+            offsets = json.loads(u.run("group delete-offsets reader --all-topics --json", "1 of 2", 1))["offsets"]
+        finally:
+            member.terminate()
+    results = sorted((p["topic"], p["deleted"], p["error"]) for p in offsets)
+    check(results == [("big", True, None), ("busy", False, "SUBSCRIBED")], f"results: {results}")
+    delete = ["cairn", "group", "delete", "reader"]
+    wait_until("the member has left", lambda: u.spawn(delete, input="", capture_output=True).returncode == 0, LIMIT_S)
+    u.run("topic delete big busy")
+
+
+def bench_progress(u):
+    u.run("bench produce --records 16 --rate 10 --partitions 1", " %  0:")
+    u.run("topic delete cairn-bench")
 
 
 def profiles(u):
@@ -314,10 +390,13 @@ def lagging_replica(u):
         done = u.spawn(["cairn", "topic", "describe", "t", "-b", u.cluster.nodes[1].address], capture_output=True)
         return [sorted(column.split(",")) for column in done.stdout.split()[-2:]]
 
-    u.cluster.create_topic("t", partitions=1)
+    u.cluster.create_topic("t", partitions=1, replication=1)
+    u.run("topic alter t --replicas 3 --wait", "Altered")
+    u.run("rebalance resume --wait", "have finished")
     wait_until("all replicas are in sync", lambda: last_columns() == [["1", "2", "3"], ["-"]], LIMIT_S, 0.2)
     u.cluster.nodes[3].kill()
     wait_until("node 3 lags", lambda: last_columns() == [["1", "2"], ["3"]], LIMIT_S, 0.2)
+    wait_until("the size is known", lambda: u.run("topic list").endswith(" B\n"), LIMIT_S, 0.2)
 
 
 def main(build):
@@ -332,6 +411,10 @@ def main(build):
             typed_values,
             configs,
             delete_records,
+            chosen_spellings,
+            several_topics,
+            totals_and_offsets,
+            bench_progress,
             profiles,
             comments_before_json_lines,
             confirmation,

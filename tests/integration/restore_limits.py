@@ -141,7 +141,7 @@ def restore_settings(env):
             check(settings(cairn) == before, f"settings outlive the cancelled restore: {settings(cairn)}")
 
             lines = cairn("restore", "--from", url).splitlines()
-            commands = [shlex.split(line)[1:] for line in lines if line.startswith("  cairn config set")]
+            commands = [shlex.split(line)[1:] for line in lines if line.startswith("  cairn config alter")]
             for words in commands[:-1]:
                 cairn(*words)
             missing = cairn.json("restore", "status")["missing_configs"]

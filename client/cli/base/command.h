@@ -4,16 +4,20 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define ARG_LIST_MAX 64
+#define WAIT_FOREVER_MS UINT32_MAX
 
 enum arg_kind {
     ARG_FLAG,        /* bool */
+    ARG_FLAG_OFF,    /* bool, which it clears */
     ARG_TEXT,        /* const char * */
     ARG_U32,         /* uint32_t */
     ARG_U64,         /* uint64_t */
     ARG_SIZE,        /* uint64_t bytes: units_size() */
     ARG_DURATION_MS, /* uint32_t: cli_duration() */
+    ARG_WAIT_MS,     /* uint32_t: the same, but without a value it is WAIT_FOREVER_MS */
     ARG_LIST         /* struct arg_list: may be given more than once */
 };
 
@@ -27,9 +31,13 @@ struct arg {
     char letter;      /* short, 0: none */
     enum arg_kind kind;
     size_t offset;     /* of the value in the command's struct */
-    const char *value; /* the name of the value in the help */
-    const char *help;
+    const char *value; /* the name of the value in the help; NULL: it takes none */
+    const char *help;  /* NULL: another spelling of the row above, which the help and completion do not show */
 };
+
+/* A command that can wait has both --wait and --no-wait. These rows restate its default. */
+#define ARG_DEFAULT_NO_WAIT(wait_offset) {"no-wait", 0, ARG_FLAG_OFF, wait_offset, NULL, "do not wait (the default)"}
+#define ARG_DEFAULT_WAIT(no_wait_offset) {"wait", 'w', ARG_FLAG_OFF, no_wait_offset, NULL, "wait until it has finished (the default)"}
 
 struct cli;
 

@@ -10,7 +10,7 @@
 
 #include "client/cli/base/command.h"
 
-/* Documented in `cairn --help`. After a signal: 128 + its number. */
+/* Documented in `cairn help --all`. After a signal: 128 + its number. */
 enum cli_exit { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
 
 #define CLI_BOOTSTRAP_DEFAULT "127.0.0.1:7400"
@@ -20,18 +20,18 @@ enum cli_exit { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE =
 #define CLI_REPEATED_LINES_MAX 50  /* messages of one kind, one for each partition; the others are counted */
 
 struct cli {
-    const char *bootstrap; /* without --bootstrap, NULL until cli_open() */
+    const char *bootstrap;    /* without --bootstrap, NULL until cli_open() */
     const char *profile;      /* --profile */
     const char *profile_used; /* its name or file, also from the environment; NULL: none */
     char profile_bootstrap[CLI_BOOTSTRAP_MAX_BYTES];
     bool profile_confirm; /* confirm = true */
-    char cluster[512]; /* for people, after cli_open(): the addresses, and where they come from */
-    bool yes;          /* of a command with @confirm */
+    char cluster[512];    /* for people, after cli_open(): the addresses, and where they come from */
+    bool yes;             /* of a command with @confirm */
     bool json;
     uint32_t timeout_ms;
-    bool timeout_given; /* by the user */
-    bool colour_out;   /* stdout is a terminal */
-    bool terminal_err; /* stderr is a terminal, so progress is shown there */
+    bool timeout_given;                    /* by the user */
+    bool colour_out;                       /* stdout is a terminal */
+    bool terminal_err;                     /* stderr is a terminal, so progress is shown there */
     const struct command *const *commands; /* all of them; ends with NULL */
     const struct command *command;
     struct cairn_client *client;

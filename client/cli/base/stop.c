@@ -41,6 +41,23 @@ void stop_number(uint64_t n)
     stop_text(digits + at);
 }
 
+/* The line that errors_end() prints for other errors. */
+static void stop_json(const char *error, int status, const char *text)
+{
+    if (!stop.cli->json) {
+        return;
+    }
+    stop.size = 0;
+    stop_text("{\"error\":\"");
+    stop_text(error);
+    stop_text("\",\"status\":");
+    stop_number((uint64_t)status);
+    stop_text(",\"text\":\"");
+    stop_text(text);
+    stop_text("\"}\n");
+    (void)!write(STDERR_FILENO, stop.line, stop.size);
+}
+
 /* Prints once where the command was stopped. */
 static void stop_tell(void)
 {
@@ -60,6 +77,8 @@ static void stop_tell(void)
     }
     stop_text("\n");
     (void)!write(STDERR_FILENO, stop.line, stop.size);
+    stop_json("INTERRUPTED", 128 + stop.cli->stop_signal,
+              stop.cli->stop_signal == SIGINT ? "stopped by SIGINT" : "stopped by SIGTERM");
 }
 
 static void timer_set(uint32_t ms)
@@ -92,6 +111,7 @@ static void on_signal(int signal)
         stop_number(cli->timeout_ms);
         stop_text(" ms\n");
         (void)!write(STDERR_FILENO, stop.line, stop.size);
+        stop_json("TIMEOUT", EXIT_UNREACHABLE, "no answer within --timeout");
     }
     _exit(cli->result < 0 ? EXIT_UNREACHABLE : cli->result);
 }

@@ -49,7 +49,7 @@ int moves_set_pace(struct cli *cli, const struct moves_pace *pace, const char *p
 
 static void tell_how_to_follow(void *arg)
 {
-    stop_text(". Moves that have started continue.\nTo follow them: cairn rebalance status --wait\n"
+    stop_text(". Moves that have started continue.\nTo follow them: cairn rebalance describe --wait\n"
               "To cancel them: cairn rebalance cancel");
 }
 

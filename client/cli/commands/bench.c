@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #define STOP_GRACE_MS 1000 /* after a signal: time to print what was measured until then */
@@ -105,6 +106,41 @@ char *bench_payload(size_t size)
         payload[i] = (char)('!' + x % 90);
     }
     return payload;
+}
+
+struct bench_progress bench_progress_begin(const struct cli *cli, const struct bench_args *a)
+{
+    uint64_t now_ns = clock_ns();
+
+    return (struct bench_progress){.cli = cli, .args = a, .begin_ns = now_ns, .shown_ns = now_ns};
+}
+
+void bench_progress_show(struct bench_progress *p, uint64_t now_ns, uint64_t records, uint64_t bytes)
+{
+    if (p->cli->json || now_ns < p->shown_ns + BENCH_PROGRESS_EVERY_NS) {
+        return;
+    }
+    const struct bench_args *a = p->args;
+    double elapsed_ms = (double)(now_ns - p->begin_ns) / 1e6;
+    double seconds = (double)(now_ns - p->shown_ns) / 1e9;
+    double by_time = a->seconds_ms > 0 ? elapsed_ms / a->seconds_ms : 0;
+    double by_records = a->records > 0 ? (double)records / (double)a->records : 0;
+    char text[4][HUMAN_SIZE];
+
+    fprintf(stderr, "%s%3.0f %%  %s  %s records  %s records/s  %s/s%s", p->cli->terminal_err ? "\r\033[K" : "",
+            100 * MIN(1, MAX(by_time, by_records)), human_time(elapsed_ms / 1000, text[0]),
+            human_count((double)records, text[1]), human_count((double)(records - p->records) / seconds, text[2]),
+            human_bytes((double)(bytes - p->bytes) / seconds, text[3]), p->cli->terminal_err ? "" : "\n");
+    p->shown_ns = now_ns;
+    p->records = records;
+    p->bytes = bytes;
+}
+
+void bench_progress_end(const struct bench_progress *p)
+{
+    if (p->cli->terminal_err && p->shown_ns != p->begin_ns) {
+        fputs("\r\033[K", stderr);
+    }
 }
 
 static double us(const struct histogram *h, double percent)

@@ -21,6 +21,7 @@ struct bench_args {
 };
 
 #define BENCH_TOPIC "cairn-bench"
+#define BENCH_PROGRESS_EVERY_NS 1000000000ull
 
 /* Rows for the tables of options. */
 #define BENCH_ARG_TOPIC                                                                                                \
@@ -62,6 +63,19 @@ struct bench_result {
     uint64_t failed;
     const struct histogram *latency_ns; /* may be NULL or empty */
 };
+
+/* Shows on stderr how far a run is, and its current rate: once a second, and on a terminal in a single line. */
+struct bench_progress {
+    const struct cli *cli;
+    const struct bench_args *args;
+    uint64_t begin_ns;
+    uint64_t shown_ns; /* the last line's time, and its figures */
+    uint64_t records;
+    uint64_t bytes;
+};
+struct bench_progress bench_progress_begin(const struct cli *cli, const struct bench_args *a);
+void bench_progress_show(struct bench_progress *p, uint64_t now_ns, uint64_t records, uint64_t bytes);
+void bench_progress_end(const struct bench_progress *p);
 
 /* Parses the options, connects, and creates the topic if necessary. a->partitions becomes its number of partitions.
  * Returns -1 to continue, otherwise the exit code. */

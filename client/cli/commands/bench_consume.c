@@ -46,16 +46,15 @@ static int consume_loop(struct cli *cli, const struct bench_args *a, struct cair
                         struct bench_consume *b)
 {
     struct cairn_error error;
-    struct progress progress;
+    struct bench_progress progress = bench_progress_begin(cli, a);
     unsigned quiet = 0;
 
-    progress_begin(&progress, cli, a->records, false);
     while (!over(b, a, clock_ns()) && quiet < QUIET_POLLS && !cli_interrupted(cli)) {
         struct cairn_records *records;
         struct cairn_record record;
 
         if (cairn_consumer_poll(consumer, POLL_MS, &records, &error) != 0) {
-            progress_end(&progress);
+            bench_progress_end(&progress);
             return cli_fail(&error);
         }
         if (records == NULL) {
@@ -72,9 +71,9 @@ static int consume_loop(struct cli *cli, const struct bench_args *a, struct cair
             b->touched += record.value_size > 0 ? *(const unsigned char *)record.value : 0;
         }
         b->end_ns = clock_ns();
-        progress_draw(&progress, b->records, b->records, b->records);
+        bench_progress_show(&progress, b->end_ns, b->records, b->bytes);
     }
-    progress_end(&progress);
+    bench_progress_end(&progress);
     return quiet < QUIET_POLLS ? EXIT_OK : unread_tell(a, consumer);
 }
 

@@ -8,7 +8,6 @@
 #include "client/cli/commands/commands.h"
 
 #define CLOCK_EVERY 16 /* how many records are sent before the clock is read again, at full speed */
-#define LOOK_EVERY 4096
 
 struct bench_produce {
     struct cli *cli;
@@ -58,6 +57,14 @@ static bool over(const struct bench_produce *b, uint64_t now_ns)
            (b->args->seconds_ms > 0 && now_ns - b->begin_ns >= b->args->seconds_ms * 1000000ull);
 }
 
+static void show_progress(const struct bench_produce *b, struct bench_progress *progress, uint64_t now_ns)
+{
+    if (now_ns >= progress->shown_ns + BENCH_PROGRESS_EVERY_NS) { /* another thread writes the counter all the time */
+        uint64_t records = b->acknowledged;
+        bench_progress_show(progress, now_ns, records, records * b->args->size_bytes);
+    }
+}
+
 static int produce_loop(struct bench_produce *b)
 {
     struct cairn_message m = {.topic = b->args->topic,
@@ -66,11 +73,11 @@ static int produce_loop(struct bench_produce *b)
                               .value_size = b->args->size_bytes};
     double interval_ns = b->args->rate > 0 ? 1e9 / (double)b->args->rate : 0;
     uint64_t now_ns = clock_ns();
-    struct progress progress;
+    struct bench_progress progress = bench_progress_begin(b->cli, b->args);
 
-    progress_begin(&progress, b->cli, b->args->records, false);
     b->begin_ns = now_ns;
     while (!over(b, now_ns) && !cli_interrupted(b->cli)) {
+        show_progress(b, &progress, now_ns);
         m.tag = NULL;
         if (interval_ns > 0) {
             uint64_t due_ns = b->begin_ns + (uint64_t)((double)b->sent * interval_ns);
@@ -89,17 +96,15 @@ static int produce_loop(struct bench_produce *b)
         m.partition = (int32_t)(b->sent % b->args->partitions);
         if (cairn_producer_send(b->producer, &m, &b->error) != 0) {
             if (b->error.code == CAIRN_ERR_BUFFER_FULL) {
+                now_ns = clock_ns();
                 continue;
             }
-            progress_end(&progress);
+            bench_progress_end(&progress);
             return cli_fail(&b->error);
         }
         b->sent++;
-        if (b->sent % LOOK_EVERY == 0) {
-            progress_draw(&progress, b->sent, b->sent, b->acknowledged);
-        }
     }
-    progress_end(&progress);
+    bench_progress_end(&progress);
     return EXIT_OK;
 }
 
@@ -165,9 +170,8 @@ static int latency_loop(struct bench_produce *b)
     uint64_t warm_ns = clock_ns() + b->args->warmup_ms * 1000000ull;
     bool warm = b->args->warmup_ms == 0;
     uint64_t now_ns = clock_ns();
-    struct progress progress;
+    struct bench_progress progress = bench_progress_begin(b->cli, b->args);
 
-    progress_begin(&progress, b->cli, b->args->records, false);
     b->begin_ns = now_ns;
     while (!over(b, now_ns) && !cli_interrupted(b->cli)) {
         if (!warm && now_ns >= warm_ns) {
@@ -175,6 +179,7 @@ static int latency_loop(struct bench_produce *b)
             b->begin_ns = now_ns;
             b->sent = 0;
             b->acknowledged = 0;
+            progress = bench_progress_begin(b->cli, b->args);
         }
         if (interval_ns > 0) {
             pace(b->begin_ns + (uint64_t)((double)b->sent * interval_ns));
@@ -183,14 +188,16 @@ static int latency_loop(struct bench_produce *b)
         m.tag = warm ? (void *)(uintptr_t)clock_ns() : NULL;
         if (cairn_producer_send(b->producer, &m, &b->error) != 0 ||
             cairn_producer_flush(b->producer, 60000, &b->error) != 0) {
-            progress_end(&progress);
+            bench_progress_end(&progress);
             return cli_fail(&b->error);
         }
         b->sent++;
-        progress_draw(&progress, b->sent, b->sent, b->acknowledged);
         now_ns = clock_ns();
+        if (warm) {
+            show_progress(b, &progress, now_ns);
+        }
     }
-    progress_end(&progress);
+    bench_progress_end(&progress);
     return EXIT_OK;
 }
 

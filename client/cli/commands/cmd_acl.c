@@ -355,7 +355,7 @@ const struct command command_acl_allow = {
     .examples = "  cairn acl allow billing --read 'payments-*' --read group:billing\n"
                 "  cairn acl allow shop --write orders --write subject:orders-value --host 10.0.0.0/8\n"
                 "  cairn acl allow prometheus --describe cluster\n",
-    .notes = RESOURCES " To enforce the rules: cairn config set authorization=enforce",
+    .notes = RESOURCES " To enforce the rules: cairn config alter authorization=enforce",
     .args = rule_table + 1,
     .run = run_change,
 };

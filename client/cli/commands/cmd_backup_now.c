@@ -107,11 +107,38 @@ static int take_point(struct cli *cli, Cairn__Native__BackupAction action)
     return rv;
 }
 
+static int request_point(struct cli *cli, Cairn__Native__BackupAction action)
+{
+    struct cairn_error error;
+    Status *status;
+
+    if (admin_backup(cli->client, action, cli_left_ms(cli), &status, &error) != 0) {
+        return cli_fail(&error);
+    }
+    message_free(status);
+    if (cli->json) {
+        json_print(json_pack("{s:b}", "requested", true));
+    } else {
+        printf("Requested a restore point. To see whether it is complete: cairn backup describe\n");
+    }
+    return EXIT_OK;
+}
+
+static const struct arg now_table[] = {
+    {"no-wait", 0, ARG_FLAG, 0, NULL, "only request the restore point"},
+    ARG_DEFAULT_WAIT(0),
+    {0},
+};
+
 static int run_now(struct cli *cli, const struct command *command, int argc, char **argv)
 {
-    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
+    bool no_wait = false;
+    int rv = cli_begin(cli, command, argc, argv, &no_wait, NULL, NULL);
 
-    return rv >= 0 ? rv : take_point(cli, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_NOW);
+    if (rv >= 0) {
+        return rv;
+    }
+    return (no_wait ? request_point : take_point)(cli, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_NOW);
 }
 
 const struct command command_backup_now = {
@@ -121,14 +148,18 @@ const struct command command_backup_now = {
     .notes = "The point has everything that was acknowledged before the command began. If partitions need a full copy "
              "first, the command waits for that too. If the point is incomplete, for example because a leader changed, "
              "it takes up to two more. The exit code is 1 unless the last point is complete.",
+    .args = now_table,
     .run = run_now,
 };
 
 struct claim_args {
+    bool no_wait;
     bool yes;
 };
 
 static const struct arg claim_table[] = {
+    {"no-wait", 0, ARG_FLAG, offsetof(struct claim_args, no_wait), NULL, "do not wait for the first restore point"},
+    ARG_DEFAULT_WAIT(offsetof(struct claim_args, no_wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct claim_args, yes), NULL, "claim the bucket without asking"},
     {0},
 };
@@ -142,7 +173,10 @@ static int run_claim(struct cli *cli, const struct command *command, int argc, c
         return rv;
     }
     rv = cli_confirm_at_terminal(cli, args.yes, "Claim the bucket in", "bucket.url");
-    return rv != EXIT_OK ? rv : take_point(cli, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM);
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    return (args.no_wait ? request_point : take_point)(cli, CAIRN__NATIVE__BACKUP_ACTION__BACKUP_CLAIM);
 }
 
 const struct command command_bucket_claim = {

@@ -25,7 +25,7 @@ static int report(const struct cli *cli, const Status *first, const Status *now)
 {
     if (now->leader_term != first->leader_term) {
         (void)fprintf(stderr, "cairn: the metadata leader has changed, so the backup may or may not have been reset: "
-                              "see \"cairn backup status\"\n");
+                              "see \"cairn backup describe\"\n");
         return EXIT_FAILED;
     }
     if (now->resets == first->resets && now->runs_ended < first->ticket) {

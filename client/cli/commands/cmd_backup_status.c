@@ -1,4 +1,4 @@
-/* cairn backup status */
+/* cairn backup describe */
 #include <inttypes.h>
 
 #include "client/cli/cli.h"
@@ -170,7 +170,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     if (cli->json) {
         json_print(message_json(&s->base));
     } else if (s->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_OFF) {
-        printf("Backups are off. To turn them on: cairn config set bucket.url=s3://BUCKET/PREFIX\n");
+        printf("Backups are off. To turn them on: cairn config alter bucket.url=s3://BUCKET/PREFIX\n");
     } else {
         print_status(cli, s);
     }
@@ -179,10 +179,10 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     return rv;
 }
 
-const struct command command_backup_status = {
-    .name = "backup status",
+const struct command command_backup_describe = {
+    .name = "backup describe",
     .summary = "Show the newest restore point, what waits for upload, and errors",
-    .examples = "  cairn backup status\n",
+    .examples = "  cairn backup describe\n",
     .notes = "The exit code is 1 if backups are failing or have stopped, or if objects are missing or unreadable.",
     .run = run_status,
 };

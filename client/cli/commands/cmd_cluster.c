@@ -1,4 +1,4 @@
-/* cairn cluster status, upgrade */
+/* cairn cluster describe, upgrade */
 #include <stdlib.h>
 #include <string.h>
 
@@ -257,7 +257,7 @@ static void summary_text(struct cli *cli, const struct cairn_cluster_status *s, 
         printf("Nodes that refuse new records, because their log is full: %zu. For what to do: cairn cluster check\n",
                full);
     }
-    printf("To list every node: cairn cluster status --all\n");
+    printf("To list every node: cairn cluster describe --all\n");
 }
 
 /* Lists the clocks that differ from most others. Their nodes use the time of the others, but a person should correct
@@ -381,11 +381,11 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     return rv;
 }
 
-const struct command command_cluster_status = {
-    .name = "cluster status",
+const struct command command_cluster_describe = {
+    .name = "cluster describe",
     .summary = "Show the cluster's nodes, leaders and health",
-    .examples = "  cairn cluster status\n"
-                "  cairn cluster status --bootstrap node1:7400,node2:7400 --json\n",
+    .examples = "  cairn cluster describe\n"
+                "  cairn cluster describe --bootstrap node1:7400,node2:7400 --json\n",
     .notes = "Of more than 16 nodes, it shows a row for each rack, and the nodes that are down or low on space. Exits "
              "with 1 while the cluster has no nodes.",
     .args = status_table,

@@ -1,4 +1,4 @@
-/* cairn config get|set: the configs of the whole cluster. */
+/* cairn config describe|alter: the configs of the whole cluster. */
 #include <cairn/operate.h>
 #include <string.h>
 
@@ -30,12 +30,12 @@ static int show(const struct cli *cli, const struct cairn_config_list *list, con
         }
     }
     if (help == NULL) {
-        fprintf(stderr, "cairn: no config begins with \"%s\". To list them: cairn config get\n", prefix);
+        fprintf(stderr, "cairn: no config begins with \"%s\". To list them: cairn config describe\n", prefix);
     } else if (cli->json) {
         json_print(json_incref(out));
     } else {
         table_print(t, cli);
-        printf("\n%s\n", json_array_size(out) == 1 ? help : "To describe one: cairn config get NAME");
+        printf("\n%s\n", json_array_size(out) == 1 ? help : "To describe one: cairn config describe NAME");
     }
     json_decref(out);
     table_free(t);
@@ -67,11 +67,12 @@ static int run_get(struct cli *cli, const struct command *command, int argc, cha
     return rv;
 }
 
-const struct command command_config_get = {
-    .name = "config get",
+const struct command command_config_describe = {
+    .name = "config describe",
     .summary = "Show the cluster-wide configs and the source of each value",
     .operands = "[NAME]",
-    .examples = "  cairn config get\n  cairn config get moves.concurrency\n  cairn config get moves. --json\n",
+    .examples = "  cairn config describe\n  cairn config describe moves.concurrency\n"
+                "  cairn config describe moves. --json\n",
     .notes = "A prefix of a name is enough. The source \"cluster\" means that the value was set explicitly. Per-node "
              "settings, such as addresses and disks, are in each node's cairnd.conf.",
     .run = run_get,
@@ -139,11 +140,11 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
     return EXIT_OK;
 }
 
-const struct command command_config_set = {
-    .name = "config set",
+const struct command command_config_alter = {
+    .name = "config alter",
     .summary = "Change cluster-wide configs without a restart",
     .operands = "NAME=VALUE...",
-    .examples = "  cairn config set moves.concurrency=8\n  cairn config set moves.concurrency=\n",
+    .examples = "  cairn config alter moves.concurrency=8\n  cairn config alter moves.concurrency=\n",
     .notes = "NAME= resets a config to its default. All changes of one command are applied atomically.",
     .args = set_table,
     .run = run_set,

@@ -1,4 +1,4 @@
-/* cairn dead list, show, redrive and discard */
+/* cairn dead list, describe, redrive and discard */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -26,8 +26,9 @@ static const struct arg args[] = {
     {"reason", 0, ARG_TEXT, offsetof(struct dead_args, reason), "TEXT", "only those whose reason contains this"},
     {"key", 0, ARG_TEXT, offsetof(struct dead_args, key), "KEY", "only those with this key"},
     {"topic", 0, ARG_TEXT, offsetof(struct dead_args, topic), "NAME", "only those that came from this topic"},
-    {"since", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME",
-     "last failure: 2026-03-01T12:00:00Z, or an age: 15m, 2h, 7d"},
+    {"time", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME",
+     "last failure at this time or later: 2026-03-01T12:00:00Z, or an age: 15m, 2h, 7d"},
+    {"since", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME", NULL},
     {"until", 0, ARG_TEXT, offsetof(struct dead_args, until), "TIME", "last failure before this time"},
     {"letter", 0, ARG_TEXT, offsetof(struct dead_args, letter), "P/OFFSET",
      "only this dead letter, as shown by dead list"},
@@ -49,7 +50,7 @@ static int parse_filter(const struct command *command, struct search *s)
     const struct dead_args *a = &s->args;
     char more;
 
-    if ((a->since != NULL && cli_time_or_age(command, "since", a->since, &s->request.since_ms) != EXIT_OK) ||
+    if ((a->since != NULL && cli_time_or_age(command, "time", a->since, &s->request.since_ms) != EXIT_OK) ||
         (a->until != NULL && cli_time_or_age(command, "until", a->until, &s->request.until_ms) != EXIT_OK)) {
         return EXIT_USAGE;
     }
@@ -230,7 +231,7 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
         return rv;
     }
     s.request.group = (char *)(uintptr_t)group;
-    s.request.max_value_bytes = command == &command_dead_show ? VALUE_MAX_BYTES : 0;
+    s.request.max_value_bytes = command == &command_dead_describe ? VALUE_MAX_BYTES : 0;
     rv = parse_filter(command, &s);
     if (rv == EXIT_OK && action == DISCARD && !s.args.dry_run) {
         rv = cli_confirm(cli, s.args.yes, "Discarded letters cannot be redriven. Discard all that match?");
@@ -242,16 +243,16 @@ const struct command command_dead_list = {
     .name = "dead list",
     .summary = "List a group's dead letters that were neither redriven nor discarded",
     .operands = "GROUP",
-    .examples = "  cairn dead list billing\n  cairn dead list billing --reason timeout --since 2h\n",
+    .examples = "  cairn dead list billing\n  cairn dead list billing --reason timeout --time 2h\n",
     .args = args + 2,
     .run = run,
 };
 
-const struct command command_dead_show = {
-    .name = "dead show",
+const struct command command_dead_describe = {
+    .name = "dead describe",
     .summary = "Show dead letters with their headers and values",
     .operands = "GROUP",
-    .examples = "  cairn dead show billing --key order-7\n  cairn dead show billing --letter 0/17 --json\n",
+    .examples = "  cairn dead describe billing --key order-7\n  cairn dead describe billing --letter 0/17 --json\n",
     .args = args + 2,
     .run = run,
 };

@@ -19,8 +19,9 @@ struct records_args {
 static const struct arg records_table[] = {
     {"before-offset", 0, ARG_TEXT, offsetof(struct records_args, before_offset), "N",
      "delete the records with lower offsets"},
-    {"before-time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME",
-     "delete up to the first record of this time or later: 2026-01-31T12:00:00Z, or an age such as 7d"},
+    {"time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME",
+     "delete the records before the first one of this time or later: 2026-01-31T12:00:00Z, or an age such as 7d"},
+    {"before-time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME", NULL},
     {"all", 0, ARG_FLAG, offsetof(struct records_args, all), NULL, "delete all records that are there now"},
     {"partition", 'p', ARG_LIST, offsetof(struct records_args, partitions), "N",
      "only in this partition; may be repeated (all partitions)"},
@@ -50,12 +51,12 @@ static int limit_parse(struct deletion *d)
     const struct command *command = d->cli->command;
 
     if ((a->before_offset != NULL) + (a->before_time != NULL) + a->all != 1) {
-        return cli_usage(command, "which records? Give one of --before-offset, --before-time and --all");
+        return cli_usage(command, "which records? Give one of --before-offset, --time and --all");
     }
     if (a->before_offset != NULL) {
         return cli_number(command, "before-offset", a->before_offset, 0, INT64_MAX, &d->before);
     }
-    return a->all ? EXIT_OK : cli_time_or_age(command, "before-time", a->before_time, &d->before);
+    return a->all ? EXIT_OK : cli_time_or_age(command, "time", a->before_time, &d->before);
 }
 
 static int partitions_choose(struct deletion *d)
@@ -203,7 +204,7 @@ const struct command command_topic_delete_records = {
     .name = "topic delete-records",
     .summary = "Delete a topic's oldest records, or all of them, and keep the topic",
     .operands = "NAME",
-    .examples = "  cairn topic delete-records orders --before-time 7d\n"
+    .examples = "  cairn topic delete-records orders --time 7d\n"
                 "  cairn topic delete-records orders --partition 0 --before-offset 1000\n"
                 "  cairn topic delete-records orders --all\n",
     .notes = "The remaining records keep their offsets. The topic's cleanup.policy must include delete.",

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/totals.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_print.h"
 #include "client/cli/groups/partition_map.h"
@@ -17,32 +18,50 @@ static const char *protocol_name(bool managed)
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
-static void list_text(struct cli *cli, const struct cairn_group_list *list)
+static void list_text(struct cli *cli, const struct cairn_group_list *list, const json_t *lags)
 {
-    static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL"};
+    static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL", "LAG"};
     struct table *t;
 
     if (list->count == 0) {
         printf("No consumer groups.\n");
         return;
     }
-    t = table_new(titles, "lllrl");
+    t = table_new(titles, "lllrlr");
     for (size_t i = 0; i < list->count; i++) {
         const struct cairn_group_info *g = &list->groups[i];
+        const json_t *total = json_object_get(lags, g->name);
         char node[16];
+        char lag[24] = "-";
 
+        if (total != NULL) {
+            snprintf(lag, sizeof lag, "%lld", (long long)json_integer_value(total));
+        }
         snprintf(node, sizeof node, "%u", g->coordinator_node);
         table_add(t, g->name, g->state, g->protocol_type[0] != '\0' ? g->protocol_type : "-", node,
-                  protocol_name(g->managed));
+                  protocol_name(g->managed), lag);
     }
     table_print(t, cli);
     table_free(t);
+}
+
+static void list_json(const struct cairn_group_list *list, const json_t *lags)
+{
+    json_t *document = message_json(admin_answer_of(list));
+
+    for (size_t i = 0; i < list->count; i++) {
+        json_t *total = json_object_get(lags, list->groups[i].name);
+        json_object_set(json_array_get(json_object_get(document, "groups"), i), "lag",
+                        total != NULL ? total : json_null());
+    }
+    json_print(document);
 }
 
 static int run_list(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct cairn_group_list *list;
     struct cairn_error error;
+    json_t *lags;
     int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
 
     if (rv >= 0) {
@@ -52,11 +71,13 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (cairn_admin_list_groups(cli->client, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);
     }
+    lags = list->count > 0 ? totals_of_groups(cli) : NULL;
     if (cli->json) {
-        json_print(message_json(admin_answer_of(list)));
+        list_json(list, lags);
     } else {
-        list_text(cli, list);
+        list_text(cli, list, lags);
     }
+    json_decref(lags);
     if (list->nodes_silent > 0) {
         fprintf(stderr, "cairn: %zu node%s did not answer; groups may be missing\n", list->nodes_silent,
                 list->nodes_silent == 1 ? "" : "s");
@@ -192,10 +213,11 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
 
 const struct command command_group_list = {
     .name = "group list",
-    .summary = "List the consumer groups",
+    .summary = "List the consumer groups with their lag",
     .examples = "  cairn group list\n  cairn group list --json\n",
     .notes = "The groups of a node that does not answer are missing. The command then exits with 1, and in the JSON "
-             "nodes_silent is the number of these nodes.",
+             "nodes_silent is the number of these nodes. LAG is a dash if it is not known; "
+             "\"cairn group lag\" says why.",
     .run = run_list,
 };
 

@@ -112,6 +112,7 @@ struct change {
 /* Without its first row, it is the table of `node replace`. */
 static const struct arg change_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct change, wait), NULL, "wait until the nodes are removed"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct change, wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct change, yes), NULL, "do not ask for confirmation"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct change, dry_run), NULL, "only show what would happen"},
     {"cancel", 0, ARG_FLAG, offsetof(struct change, cancel), NULL, "cancel an earlier run of this command"},
@@ -550,6 +551,6 @@ const struct command command_node_replace = {
              "works if only a shard's write-ahead log is missing. If the node comes back with its old disk instead, "
              "nothing is discarded. Once it has started empty, this is final: the old disk is never accepted again, "
              "even after --cancel.",
-    .args = change_table + 1,
+    .args = change_table + 2,
     .run = run_replace,
 };

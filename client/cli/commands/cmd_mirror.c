@@ -1,4 +1,4 @@
-/* cairn mirror list, status, pause, resume and delete. */
+/* cairn mirror list, describe, pause, resume and delete. */
 #include <string.h>
 #include <unistd.h>
 
@@ -161,11 +161,11 @@ const struct command command_mirror_list = {
     .run = run_list,
 };
 
-const struct command command_mirror_status = {
-    .name = "mirror status",
+const struct command command_mirror_describe = {
+    .name = "mirror describe",
     .summary = "Show a mirror's progress, its lag, and whether it is ready for a promotion",
     .operands = "NAME",
-    .examples = "  cairn mirror status old\n  cairn mirror status old --watch\n",
+    .examples = "  cairn mirror describe old\n  cairn mirror describe old --watch\n",
     .notes = "The lag time is how long ago a partition last had all records of the source. With --watch, --json "
              "writes one line each time.",
     .args = status_table,

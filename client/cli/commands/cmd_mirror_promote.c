@@ -10,7 +10,6 @@
 
 #define POLL_US 500000
 #define TELL_EVERY_MS 5000
-#define WAIT_FOR_EVER UINT32_MAX
 
 struct promote_args {
     struct arg_list topics;
@@ -18,6 +17,7 @@ struct promote_args {
     bool cancel;
     bool yes;
     uint32_t wait_ms;
+    bool no_wait;
 };
 
 static const struct arg promote_table[] = {
@@ -26,8 +26,9 @@ static const struct arg promote_table[] = {
     {"force", 0, ARG_FLAG, offsetof(struct promote_args, force), NULL,
      "do not wait for the source: what was not copied is lost, and open transactions are aborted"},
     {"cancel", 0, ARG_FLAG, offsetof(struct promote_args, cancel), NULL, "cancel a promotion that is still waiting"},
-    {"wait", 0, ARG_DURATION_MS, offsetof(struct promote_args, wait_ms), "TIME",
-     "wait at most this long for the promotion, which then continues in the cluster; 0: only start it"},
+    {"wait", 0, ARG_WAIT_MS, offsetof(struct promote_args, wait_ms), "[TIME]",
+     "wait for the promotion (the default); after TIME, it continues in the cluster"},
+    {"no-wait", 0, ARG_FLAG, offsetof(struct promote_args, no_wait), NULL, "only start the promotion"},
     {"yes", 'y', ARG_FLAG, offsetof(struct promote_args, yes), NULL, "with --force: do not ask for confirmation"},
     {0},
 };
@@ -150,14 +151,14 @@ static int await_promotion(struct promotion *p)
             fprintf(stderr, "cairn: the promotion was cancelled\n");
             return EXIT_FAILED;
         }
-        if (p->args->wait_ms != WAIT_FOR_EVER && clock_ns() / 1000000 - begin_ms >= p->args->wait_ms) {
+        if (p->args->wait_ms != WAIT_FOREVER_MS && clock_ns() / 1000000 - begin_ms >= p->args->wait_ms) {
             (void)print_obstacles(p);
             fprintf(stderr,
-                    "cairn: the promotion is not finished, and continues in the cluster: cairn mirror status %s\n",
+                    "cairn: the promotion is not finished, and continues in the cluster: cairn mirror describe %s\n",
                     p->name);
             return EXIT_FAILED;
         }
-        if (p->args->wait_ms == WAIT_FOR_EVER && !p->args->force &&
+        if (p->args->wait_ms == WAIT_FOREVER_MS && !p->args->force &&
             readiness_is_newer(p->now->mirrors[0]->readiness, begin_ns) && print_obstacles(p)) {
             fprintf(stderr,
                     "cairn: the promotion is blocked. It waits in the cluster, and continues when that is fixed; "
@@ -451,7 +452,7 @@ static int promote(struct promotion *p)
 
 static int run_promote(struct cli *cli, const struct command *command, int argc, char **argv)
 {
-    struct promote_args a = {.wait_ms = WAIT_FOR_EVER};
+    struct promote_args a = {.wait_ms = WAIT_FOREVER_MS};
     struct promotion p = {.cli = cli, .args = &a};
     int rv = cli_begin(cli, command, argc, argv, &a, "mirror", &p.name);
 
@@ -461,6 +462,7 @@ static int run_promote(struct cli *cli, const struct command *command, int argc,
     if (a.force && a.cancel) {
         return cli_usage(command, "--force and --cancel contradict each other");
     }
+    a.wait_ms = a.no_wait ? 0 : a.wait_ms;
     p.told = json_object();
     rv = a.cancel ? cancel(&p) : promote(&p);
     json_decref(p.told);
@@ -479,7 +481,7 @@ const struct command command_mirror_promote = {
                 "  cairn mirror promote old --force\n",
     .notes = "First deny writes at the source and stop its consumers. The promotion waits until the source has had no "
              "new record for 10 seconds, no transaction is open, the groups have no members there, and nothing "
-             "else in the readiness report (cairn mirror check NAME) can lose or repeat data. Without --wait, the "
+             "else in the readiness report (cairn mirror check NAME) can lose or repeat data. Without --wait TIME, the "
              "command exits with 1 if that needs an operator. A promotion cannot be "
              "undone. Promote topics together that share transactions or consumer groups.",
     .args = promote_table,

@@ -1,4 +1,4 @@
-/* cairn rebalance status|pause|resume|cancel. They concern all moves, whoever has begun them. */
+/* cairn rebalance describe|pause|resume|cancel. They concern all moves, whoever has begun them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +18,7 @@ struct moves_args {
 static const struct arg status_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct moves_args, wait), NULL,
      "show a progress bar until all moves have finished"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct moves_args, wait)),
     {0},
 };
 
@@ -126,10 +127,10 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     return EXIT_OK;
 }
 
-const struct command command_rebalance_status = {
-    .name = "rebalance status",
+const struct command command_rebalance_describe = {
+    .name = "rebalance describe",
     .summary = "Show the progress of partition moves, and why any are stalled",
-    .examples = "  cairn rebalance status\n  cairn rebalance status --wait\n",
+    .examples = "  cairn rebalance describe\n  cairn rebalance describe --wait\n",
     .args = status_table,
     .run = run_status,
 };
@@ -139,6 +140,8 @@ const struct command command_rebalance_status = {
 static const struct arg resume_table[] = {
     {"throttle", 0, ARG_SIZE, offsetof(struct moves_args, pace.throttle), "BYTES", MOVES_THROTTLE_HELP},
     {"concurrency", 0, ARG_U32, offsetof(struct moves_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
+    {"wait", 'w', ARG_FLAG, offsetof(struct moves_args, wait), NULL, "wait until all moves have finished"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct moves_args, wait)),
     {0},
 };
 
@@ -148,14 +151,17 @@ static int run_pace(struct cli *cli, const struct command *command, int argc, ch
     bool pause = command == &command_rebalance_pause;
     int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
-    if (rv >= 0 || (rv = moves_set_pace(cli, &a.pace, pause ? "true" : "", false)) != EXIT_OK) {
+    if (rv >= 0 || (rv = moves_set_pace(cli, &a.pace, pause ? "true" : "", false)) != EXIT_OK ||
+        (a.wait && (rv = moves_follow(cli, NULL, 0)) != EXIT_OK)) {
         return rv;
     }
     if (cli->json) {
         json_print(json_pack("{s:b}", "paused", pause));
+    } else if (a.wait) {
+        printf("The moves have finished.\n");
     } else {
         printf(pause ? "Moves are paused. To resume: cairn rebalance resume\n"
-                     : "Moves are resumed. To follow them: cairn rebalance status --wait\n");
+                     : "Moves are resumed. To follow them: cairn rebalance describe --wait\n");
     }
     return EXIT_OK;
 }

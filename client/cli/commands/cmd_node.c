@@ -18,6 +18,7 @@ struct drain_args {
 static const struct arg drain_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct drain_args, wait), NULL,
      "wait up to a minute until the node can be stopped without taking a partition offline"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct drain_args, wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct drain_args, dry_run), NULL,
      "only show whether a partition would go offline without the node"},
     {0},
@@ -26,6 +27,7 @@ static const struct arg drain_table[] = {
 static const struct arg undrain_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct drain_args, wait), NULL,
      "first wait up to a minute until all replicas of the node are in sync, for example after a restart"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct drain_args, wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct drain_args, dry_run), NULL, "only show the state of the node"},
     {0},
 };

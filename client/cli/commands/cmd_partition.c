@@ -26,6 +26,7 @@ static const struct arg move_table[] = {
     {"cancel", 0, ARG_FLAG, offsetof(struct move_args, cancel), NULL,
      "cancel the move, and return to the previous nodes"},
     {"wait", 'w', ARG_FLAG, offsetof(struct move_args, wait), NULL, "wait until the move has finished"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct move_args, wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct move_args, dry_run), NULL, "only show the target nodes"},
     {0},
 };

@@ -150,12 +150,12 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     return rv >= 0 ? rv : print_quotas(cli, NULL);
 }
 
-const struct command command_quota_set = {
-    .name = "quota set",
+const struct command command_quota_alter = {
+    .name = "quota alter",
     .summary = "Set per-node quotas for a user, a client id or an address",
-    .examples = "  cairn quota set --user billing --produce 10M --consume 20M\n"
-                "  cairn quota set --address '*' --connections 500\n"
-                "  cairn quota set --user billing --produce none\n",
+    .examples = "  cairn quota alter --user billing --produce 10M --consume 20M\n"
+                "  cairn quota alter --address '*' --connections 500\n"
+                "  cairn quota alter --user billing --produce none\n",
     .notes = "The name * sets the default for those without a quota of their own. The value none removes a quota.",
     .args = set_table,
     .run = run_set,

@@ -20,7 +20,7 @@ struct rebalance_args {
     struct moves_pace pace;
     bool yes;
     bool dry_run;
-    bool detach;
+    bool no_wait;
 };
 
 /* 0: a word is not known. */
@@ -170,7 +170,10 @@ static const struct arg apply_table[] = {
     {"goals", 0, ARG_TEXT, offsetof(struct rebalance_args, goals), "GOAL[,..]", "without a file: " GOALS_HELP},
     {"throttle", 0, ARG_SIZE, offsetof(struct rebalance_args, pace.throttle), "BYTES", MOVES_THROTTLE_HELP},
     {"concurrency", 0, ARG_U32, offsetof(struct rebalance_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
-    {"detach", 0, ARG_FLAG, offsetof(struct rebalance_args, detach), NULL, "start the moves, and do not wait for them"},
+    {"no-wait", 0, ARG_FLAG, offsetof(struct rebalance_args, no_wait), NULL,
+     "start the moves, and do not wait for them"},
+    {"detach", 0, ARG_FLAG, offsetof(struct rebalance_args, no_wait), NULL, NULL},
+    ARG_DEFAULT_WAIT(offsetof(struct rebalance_args, no_wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct rebalance_args, dry_run), NULL, "only show which moves would be skipped"},
     {"yes", 'y', ARG_FLAG, offsetof(struct rebalance_args, yes), NULL, "do not ask for confirmation"},
     {0},
@@ -179,7 +182,7 @@ static const struct arg apply_table[] = {
 static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cairn_move *moves, size_t n)
 {
     json_t *skipped = json_array();
-    bool waits = !a->dry_run && !a->detach;
+    bool waits = !a->dry_run && !a->no_wait;
     int rv = cli_confirm(cli, a->yes || a->dry_run || n == 0, "Start these moves?");
     size_t begun;
 
@@ -188,7 +191,7 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
     begun = n - json_array_size(skipped);
     if (rv == EXIT_OK && !cli->json && n > 0) {
         printf("Moves that %s: %zu of %zu.%s\n", a->dry_run ? "would begin" : "have begun", begun, n,
-               a->detach ? " To follow them: cairn rebalance status --wait" : "");
+               a->no_wait ? " To follow them: cairn rebalance describe --wait" : "");
     }
     if (rv == EXIT_OK && waits && begun > 0) {
         rv = moves_follow(cli, moves, n);

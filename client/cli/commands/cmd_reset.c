@@ -14,6 +14,7 @@ struct reset_args {
     const char *to_offset;
     bool to_earliest;
     bool to_latest;
+    const char *time;
     const char *to_datetime;
     const char *by_duration;
     const char *shift_by;
@@ -31,16 +32,17 @@ static const struct arg reset_table[] = {
     {"to-earliest", 0, ARG_FLAG, offsetof(struct reset_args, to_earliest), NULL, "reset to the earliest offset"},
     {"to-latest", 0, ARG_FLAG, offsetof(struct reset_args, to_latest), NULL,
      "reset to the latest offset: only new records are read"},
-    {"to-datetime", 0, ARG_TEXT, offsetof(struct reset_args, to_datetime), "TIME",
-     "reset to the first record of this time or later: 2026-01-31T12:00:00[.000][Z|+01:00]; UTC if there is no zone"},
-    {"by-duration", 0, ARG_TEXT, offsetof(struct reset_args, by_duration), "TIME",
-     "reset to the first record that is at most this old: 90s, 15m, 12h, 7d"},
+    {"time", 0, ARG_TEXT, offsetof(struct reset_args, time), "TIME",
+     "reset to the first record of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: 90s, 15m, 12h, 7d"},
+    {"to-datetime", 0, ARG_TEXT, offsetof(struct reset_args, to_datetime), "TIME", NULL},
+    {"by-duration", 0, ARG_TEXT, offsetof(struct reset_args, by_duration), "TIME", NULL},
     {"shift-by", 0, ARG_TEXT, offsetof(struct reset_args, shift_by), "N",
      "move the offset forward by N records; back if N is negative"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct reset_args, dry_run), NULL,
      "show the new offsets, but do not set them (the default)"},
-    {"execute", 0, ARG_FLAG, offsetof(struct reset_args, execute), NULL,
+    {"no-dry-run", 0, ARG_FLAG, offsetof(struct reset_args, execute), NULL,
      "set the offsets; the group must have no members"},
+    {"execute", 0, ARG_FLAG, offsetof(struct reset_args, execute), NULL, NULL},
     {"yes", 'y', ARG_FLAG, offsetof(struct reset_args, yes), NULL, "do not ask for confirmation"},
     {0},
 };
@@ -70,16 +72,14 @@ struct reset {
 static int kind_parse(struct reset *r)
 {
     const struct reset_args *a = &r->args;
-    int chosen = (a->to_offset != NULL) + a->to_earliest + a->to_latest + (a->to_datetime != NULL) +
+    int chosen = (a->to_offset != NULL) + a->to_earliest + a->to_latest + (a->time != NULL) + (a->to_datetime != NULL) +
                  (a->by_duration != NULL) + (a->shift_by != NULL);
 
     if (chosen != 1) {
-        return cli_usage(
-            r->command,
-            "one of --to-offset, --to-earliest, --to-latest, --to-datetime, --by-duration and --shift-by is needed");
+        return cli_usage(r->command, "one of --to-offset, --to-earliest, --to-latest, --time and --shift-by is needed");
     }
     if (a->dry_run && a->execute) {
-        return cli_usage(r->command, "--dry-run and --execute cannot be combined");
+        return cli_usage(r->command, "--dry-run and --no-dry-run cannot be combined");
     }
     if (a->all_topics == (a->topics.count > 0)) {
         return cli_usage(r->command, "which topics? --topic or --all-topics is needed");
@@ -92,6 +92,12 @@ static int kind_parse(struct reset *r)
     if (a->shift_by != NULL) {
         r->kind = SHIFT_BY;
         return cli_number(r->command, "shift-by", a->shift_by, -INT64_MAX / 2, INT64_MAX / 2, &r->number);
+    }
+    if (a->time != NULL) {
+        int rv = cli_time_or_age(r->command, "time", a->time, &r->number);
+
+        r->number = r->number > 0 ? r->number : 0;
+        return rv;
     }
     if (a->to_datetime != NULL) {
         return cli_time(r->command, "to-datetime", a->to_datetime, &r->number);
@@ -231,7 +237,7 @@ static void plan_print(const struct reset *r)
     table_print(t, r->cli);
     table_free(t);
     printf(r->args.execute ? "Offsets of group %s are set.\n"
-                           : "Nothing is changed yet: add --execute to set the offsets of group %s.\n",
+                           : "Nothing is changed yet: add --no-dry-run to set the offsets of group %s.\n",
            escaped(r->group));
 }
 
@@ -308,12 +314,12 @@ const struct command command_group_reset_offsets = {
     .summary = "Reset a consumer group's committed offsets",
     .operands = "NAME",
     .examples = "  cairn group reset-offsets billing --topic orders --to-earliest\n"
-                "  cairn group reset-offsets billing --topic orders:0,3 --to-offset 1000 --execute\n"
-                "  cairn group reset-offsets billing --all-topics --by-duration 12h --execute\n"
-                "  cairn group reset-offsets billing --all-topics --to-datetime 2026-01-31T12:00:00Z\n"
+                "  cairn group reset-offsets billing --topic orders:0,3 --to-offset 1000 --no-dry-run\n"
+                "  cairn group reset-offsets billing --all-topics --time 12h --no-dry-run\n"
+                "  cairn group reset-offsets billing --all-topics --time 2026-01-31T12:00:00Z\n"
                 "  cairn group reset-offsets billing --topic orders --shift-by -100\n",
-    .notes = "Without --execute, the command only shows the new offsets. If an offset is before the first record, the "
-             "group continues at the first record; if it is after the end, at the end.",
+    .notes = "The command only shows the new offsets; --no-dry-run sets them. If an offset is before the first "
+             "record, the group continues at the first record; if it is after the end, at the end.",
     .args = reset_table,
     .run = run_reset,
 };

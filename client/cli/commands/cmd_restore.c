@@ -54,7 +54,7 @@ static void draw(const struct cli *cli, struct follower *f, const Cairn__Native_
 
 static void tell_how_to_follow(void *arg)
 {
-    stop_text(". The restore goes on: see cairn restore status");
+    stop_text(". The restore goes on: see cairn restore describe");
 }
 
 /* A node may have died since the job became ready. */
@@ -166,6 +166,7 @@ static const struct arg start_table[] = {
      "only list restore points and sizes, and check that the restore would succeed"},
     {"list", 0, ARG_U32, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
     {"no-wait", 0, ARG_FLAG, offsetof(struct start_args, no_wait), NULL, "return as soon as the restore has started"},
+    ARG_DEFAULT_WAIT(offsetof(struct start_args, no_wait)),
     {"cluster", 0, ARG_TEXT, offsetof(struct start_args, cluster), "ID",
      "whose backup, if the bucket has those of several clusters"},
     {"endpoint", 0, ARG_TEXT, offsetof(struct start_args, endpoint), "URL", "of S3 (the config bucket.endpoint)"},
@@ -310,15 +311,16 @@ const struct command command_restore = {
     .run = run_start,
 };
 
-/* ---- cairn restore status, resume, finish and cancel ---- */
+/* ---- cairn restore describe, resume, finish and cancel ---- */
 
 struct status_args {
     bool wait;
 };
 
 static const struct arg status_table[] = {
-    {"wait", 0, ARG_FLAG, offsetof(struct status_args, wait), NULL,
+    {"wait", 'w', ARG_FLAG, offsetof(struct status_args, wait), NULL,
      "wait until the restore is ready or has failed; after the finish, until its segments are copied"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct status_args, wait)),
     {0},
 };
 
@@ -338,10 +340,10 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     return rv != EXIT_OK ? rv : show(cli, status, args.wait);
 }
 
-const struct command command_restore_status = {
-    .name = "restore status",
+const struct command command_restore_describe = {
+    .name = "restore describe",
     .summary = "Show the progress of a restore, and what retention will delete after it",
-    .examples = "  cairn restore status\n  cairn restore status --wait\n",
+    .examples = "  cairn restore describe\n  cairn restore describe --wait\n",
     .notes = "The exit code is 1 if the restore has failed, or if --wait after the finish ends at lost segments.",
     .args = status_table,
     .run = run_status,
@@ -361,6 +363,7 @@ static const struct arg resume_table[] = {
     {"without-origin", 0, ARG_FLAG, offsetof(struct resume_args, without_origin), NULL,
      "stop copying segments from the backup, and list all that are left as lost"},
     {"no-wait", 0, ARG_FLAG, offsetof(struct resume_args, no_wait), NULL, "return as soon as the restore goes on"},
+    ARG_DEFAULT_WAIT(offsetof(struct resume_args, no_wait)),
     {0},
 };
 
@@ -394,7 +397,7 @@ const struct command command_restore_resume = {
     .summary = "Continue a failed restore, or read its lost segments again",
     .examples = "  cairn restore resume\n  cairn restore resume --allow-partial\n",
     .notes =
-        "Finished replicas and copied segments stay. It then waits like `cairn restore status --wait`. "
+        "Finished replicas and copied segments stay. It then waits like `cairn restore describe --wait`. "
         "--without-origin lasts until the next resume, and nothing is given up before `cairn restore accept-loss`.",
     .args = resume_table,
     .run = run_resume,
@@ -493,7 +496,7 @@ const struct command command_restore_finish = {
     .name = "restore finish",
     .summary = "Open the restored topics for writing, and turn on their retention, compaction and retries",
     .examples = "  cairn restore finish\n",
-    .notes = "Retention then deletes records that are too old: `cairn restore status` shows how many.",
+    .notes = "Retention then deletes records that are too old: `cairn restore describe` shows how many.",
     .args = finish_table,
     .run = run_end,
 };

@@ -418,12 +418,13 @@ const struct command command_schema_list = {
     .run = run_list,
 };
 
-const struct command command_schema_show = {
-    .name = "schema show",
+const struct command command_schema_describe = {
+    .name = "schema describe",
     .summary = "Print a schema",
     .operands = "SUBJECT",
     .examples =
-        "  cairn schema show orders-key\n  cairn schema show orders-value --version 2\n  cairn schema show --id 1\n",
+        "  cairn schema describe orders-key\n  cairn schema describe orders-value --version 2\n"
+        "  cairn schema describe --id 1\n",
     .args = show_table,
     .run = run_show,
 };

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "client/cli/cli.h"
-#include "client/cli/cluster/survey.h"
+#include "client/cli/cluster/moves.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
@@ -41,8 +41,9 @@ static const struct arg create_table[] = {
      "with --once-by, all producers must use it: murmur2, crc32 or fnv1a (murmur2)"},
     {"if-missing", 0, ARG_FLAG, offsetof(struct create_args, if_missing), NULL,
      "do nothing if the topic exists already"},
-    {"validate-only", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL,
+    {"dry-run", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL,
      "only check whether the topic could be created"},
+    {"validate-only", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL, NULL},
     {0},
 };
 
@@ -343,6 +344,7 @@ struct alter_args {
     uint32_t replicas;
     struct arg_list configs;
     bool all;
+    bool wait;
     bool yes;
     bool dry_run;
 };
@@ -354,8 +356,11 @@ static const struct arg alter_table[] = {
      "set the replication factor to N; the topic stays available"},
     {"config", 'c', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE",
      "a new value; NAME= resets it to the default; can be repeated"},
+    {"set", 's', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE", NULL},
     {"all", 0, ARG_FLAG, offsetof(struct alter_args, all), NULL,
      "with --replicas: change every topic, including __consumer_offsets"},
+    {"wait", 'w', ARG_FLAG, offsetof(struct alter_args, wait), NULL, "with --replicas: wait until they have changed"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct alter_args, wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct alter_args, yes), NULL, "do not ask before --all removes replicas"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct alter_args, dry_run), NULL, "only check whether the change is possible"},
     {0},
@@ -379,8 +384,9 @@ static int count_coordinators(struct cli *cli, uint32_t replicas, uint32_t *coun
     return rv;
 }
 
-static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas, bool dry_run)
+static int alter_replicas(struct cli *cli, const char *name, const struct alter_args *a)
 {
+    uint32_t replicas = a->replicas;
     struct cairn_move *goals;
     struct cairn_topic_info *info;
     struct cairn_error error;
@@ -406,17 +412,19 @@ static int alter_replicas(struct cli *cli, const char *name, uint32_t replicas, 
     for (uint32_t i = 0; i < n; i++) {
         goals[i] = (struct cairn_move){.topic = name, .partition = i, .replicas = replicas};
     }
-    rv = cairn_admin_start_moves(cli->client, goals, n, dry_run, cli_left_ms(cli), &error);
+    rv = cairn_admin_start_moves(cli->client, goals, n, a->dry_run, cli_left_ms(cli), &error);
     for (uint32_t i = 0; i < n && rv == 0; i++) {
         error = goals[i].result;
         rv = error.code;
     }
-    free(goals);
     if (rv != 0) {
-        return cli_fail(&error);
+        rv = cli_fail(&error);
+    } else {
+        cli_warn_replicas(replicas);
+        rv = a->wait && !a->dry_run ? moves_follow(cli, goals, n) : EXIT_OK;
     }
-    cli_warn_replicas(replicas);
-    return EXIT_OK;
+    free(goals);
+    return rv;
 }
 
 static int alter_dry_run(struct cli *cli, const char *name, const struct alter_args *a,
@@ -429,7 +437,7 @@ static int alter_dry_run(struct cli *cli, const char *name, const struct alter_a
     if (rv != 0) {
         return cli_fail(&error);
     }
-    rv = a->replicas > 0 ? alter_replicas(cli, name, a->replicas, true) : EXIT_OK;
+    rv = a->replicas > 0 ? alter_replicas(cli, name, a) : EXIT_OK;
     if (rv == EXIT_OK && cli->json) {
         json_print(json_pack("{s:s, s:b}", "topic", name, "altered", false));
     } else if (rv == EXIT_OK) {
@@ -495,8 +503,8 @@ static void print_all_altered(const struct cli *cli, const struct alter_args *a,
         json_print(json_incref(topics));
     } else if (n == 0) {
         printf("Every topic already has %u replica%s.\n", a->replicas, a->replicas == 1 ? "" : "s");
-    } else if (!a->dry_run) {
-        printf("To follow the change: cairn rebalance status --wait\n");
+    } else if (!a->dry_run && !a->wait) {
+        printf("To follow the change: cairn rebalance describe --wait\n");
     }
     json_decref(topics);
 }
@@ -527,6 +535,9 @@ static int alter_all(struct cli *cli, const struct alter_args *a)
     }
     if (rv == EXIT_OK) {
         rv = check_and_start_all(cli, a, moves, n, shrinking);
+    }
+    if (rv == EXIT_OK && a->wait && !a->dry_run) {
+        rv = moves_follow(cli, moves, n);
     }
     if (rv == EXIT_OK) {
         cli_warn_replicas(a->replicas);
@@ -581,7 +592,7 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
          cairn_admin_create_partitions(cli->client, name, a.partitions, cli_left_ms(cli), &error) != 0)) {
         return cli_fail(&error);
     }
-    rv = a.replicas > 0 ? alter_replicas(cli, name, a.replicas, false) : EXIT_OK;
+    rv = a.replicas > 0 ? alter_replicas(cli, name, &a) : EXIT_OK;
     return rv != EXIT_OK ? rv : cli_done(cli, "topic", name, "altered");
 }
 
@@ -601,7 +612,7 @@ const struct command command_topic_describe = {
     .summary = "Show a topic's partitions, leaders, in-sync replicas, size and configs",
     .operands = "NAME",
     .examples = "  cairn topic describe orders\n  cairn topic describe orders --offsets --json\n",
-    .notes = "Each config is followed by its source: topic, cluster (cairn config set) or default. LAGGING replicas "
+    .notes = "Each config is followed by its source: topic, cluster (cairn config alter) or default. LAGGING replicas "
              "are behind their leader, or down.",
     .args = describe_table,
     .run = run_describe,

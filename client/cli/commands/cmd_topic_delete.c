@@ -1,21 +1,25 @@
-/* cairn topic delete|undelete|purge, and topic list --deleted */
+/* cairn topic delete */
 #include <string.h>
+#include <strings.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
-#include "client/cli/topics/undelete_warning.h"
-#include "client/src/admin/admin_answer.h"
-#include "proto/native/calls.h"
 #include "proto/native/merge.h"
-#include "proto/native/native.pb-c.h"
-
-static const struct arg delete_table[] = {
-    {"purge", 0, ARG_FLAG, 0, NULL, "free its space at once; it cannot be undeleted"},
-    {0},
-};
 
 #define HINT_TIMEOUT_MS 10000
+
+struct delete_args {
+    bool purge;
+    bool dry_run;
+};
+
+static const struct arg delete_table[] = {
+    {"purge", 0, ARG_FLAG, offsetof(struct delete_args, purge), NULL, "free its space at once; it cannot be undeleted"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct delete_args, dry_run), NULL,
+     "only check that each topic exists and is not protected"},
+    {0},
+};
 
 /* Only the cluster knows whether the topic is kept: its version or its configs may say no. Errors are ignored. */
 static void hint_undelete(struct cli *cli, const char *name)
@@ -44,243 +48,163 @@ static void hint_undelete(struct cli *cli, const char *name)
     }
 }
 
-static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
+static int check_topic(struct cli *cli, const char *name, struct cairn_error *error)
 {
-    struct cairn_error error;
-    const char *name = NULL;
-    bool purge = false;
-    int rv = cli_begin(cli, command, argc, argv, &purge, "topic", &name);
+    struct cairn_topic_info *info;
+    int rv = cairn_admin_describe_topic(cli->client, name, cli->timeout_ms, &info, error);
 
-    if (rv >= 0) {
+    if (rv != 0) {
         return rv;
     }
-    if (admin_delete_topic(cli->client, name, purge, cli_left_ms(cli), &error) != 0) {
+    const Cairn__Native__TopicInfo *topic = ((Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic;
+
+    for (size_t i = 0; i < topic->n_effective_configs; i++) {
+        const Cairn__Native__EffectiveConfig *config = topic->effective_configs[i];
+
+        if (strcmp(config->key, "deletion.protection") == 0 && strcasecmp(config->value, "true") == 0) {
+            rv = error->code = CAIRN_ERR_REFUSED;
+            (void)snprintf(error->text, sizeof error->text, "topic \"%s\" has deletion.protection=true", name);
+        }
+    }
+    cairn_topic_info_free(info);
+    return rv;
+}
+
+/* Prints the error, or without --json the result. Appends the result to @results. */
+static int delete_topic(struct cli *cli, const struct delete_args *a, const char *name, json_t *results)
+{
+    json_t *result = json_object();
+    struct cairn_error error;
+    int code;
+
+    cli_answered(cli); /* each topic gets the whole --timeout */
+    if (a->dry_run) {
+        code = check_topic(cli, name, &error);
+    } else {
+        code = admin_delete_topic(cli->client, name, a->purge, cli->timeout_ms, &error);
+    }
+    json_array_append_new(results, result);
+    json_text_set(result, "topic", name);
+    json_object_set_new(result, "deleted", json_boolean(code == 0 && !a->dry_run));
+    if (code == CAIRN_ERR_UNKNOWN_OUTCOME) {
+        json_object_set_new(result, "deleted", json_null());
+    }
+    if (code != 0) {
+        json_object_set_new(result, "error", json_string(cairn_error_name(code)));
+        json_text_set(result, "text", error.text);
         return cli_fail(&error);
     }
-    rv = cli_done(cli, "topic", name, "deleted");
-    if (!purge && !cli->json) {
+    if (!cli->json) {
+        printf(a->dry_run ? "Topic %s could be deleted.\n" : "Deleted topic %s.\n", escaped(name));
+        (void)fflush(stdout);
+    }
+    if (!cli->json && !a->purge && !a->dry_run) {
         hint_undelete(cli, name);
     }
-    return rv;
+    return EXIT_OK;
 }
 
-struct choice {
-    const char *id;
-    const char *new_name;
-    bool replace;
-};
-
-static const struct arg undelete_table[] = {
-    {"as", 0, ARG_TEXT, offsetof(struct choice, new_name), "NAME", "give it this name, if its own is in use again"},
-    {"replace", 0, ARG_FLAG, offsetof(struct choice, replace), NULL, "delete the topic that has the name now"},
-    {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "which one, if several deleted topics have the name"},
-    {0},
-};
-
-static const struct arg purge_table[] = {
-    {"id", 0, ARG_TEXT, offsetof(struct choice, id), "ID", "which one, if several deleted topics have the name"},
-    {0},
-};
-
-#define REPLACE_ATTEMPTS 10
-#define ID_TEXT_SIZE 37
-
-/* Counts the deleted topics that have @name, and sets @id to that of the newest. */
-static int count_deleted(struct cli *cli, const char *name, size_t *n, char id[ID_TEXT_SIZE], struct cairn_error *error)
+/* Goes on after a topic that is refused, but not if the cluster does not answer. */
+static int delete_several(struct cli *cli, const struct delete_args *a, char **names, int count, json_t *results)
 {
-    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
-    Cairn__Native__DeletedTopicsResponse *answer;
+    bool unreachable = false;
+    int failed = 0;
 
-    request.long_answer = true;
-    request.timeout_ms = cli_left_ms(cli);
-    int rv = admin_deleted_topics(cli->client, &request, &answer, error);
-    if (rv != 0) {
-        return rv;
-    }
-    *n = 0;
-    id[0] = '\0';
-    for (size_t i = 0; i < answer->n_topics; i++) {
-        if (strcmp(answer->topics[i]->name, name) == 0 && answer->topics[i]->topic_id.len == CAIRN_ID_SIZE) {
-            id_text(answer->topics[i]->topic_id.data, id);
-            ++*n;
+    for (int i = 0; i < count; i++) {
+        if (unreachable) {
+            json_t *result = json_object();
+
+            json_text_set(result, "topic", names[i]);
+            json_object_update_new(result, json_pack("{s:b, s:s}", "deleted", false, "error", "SKIPPED"));
+            json_array_append_new(results, result);
+            (void)fprintf(stderr, "cairn: topic \"%s\" was skipped\n", escaped(names[i]));
+            failed++;
+            continue;
         }
+        int rv = delete_topic(cli, a, names[i], results);
+
+        unreachable = rv == EXIT_UNREACHABLE;
+        failed += rv != EXIT_OK;
     }
-    message_free(answer);
-    return 0;
+    if (failed == 0) {
+        return EXIT_OK;
+    }
+    (void)fprintf(stderr, "cairn: %d of %d topics %s deleted\n", count - failed, count,
+                  a->dry_run ? "could be" : "were");
+    return unreachable && failed == count ? EXIT_UNREACHABLE : EXIT_FAILED;
 }
 
-/* Deletes the topic that has @name, and says whether it can be undeleted: a mirrored one, for example, cannot. */
-static int delete_replaced(struct cli *cli, const char *name, struct cairn_error *error)
+/* Returns the new count. */
+static int remove_duplicates(char **names, int count)
 {
-    char before[ID_TEXT_SIZE];
-    char after[ID_TEXT_SIZE];
-    size_t n;
-    int rv = count_deleted(cli, name, &n, before, error);
+    int kept = 0;
 
-    rv = rv != 0 ? rv : admin_delete_topic(cli->client, name, false, cli_left_ms(cli), error);
-    if (rv != 0) {
-        return rv;
+    for (int i = 0; i < count; i++) {
+        int k = 0;
+
+        while (k < kept && strcmp(names[k], names[i]) != 0) {
+            k++;
+        }
+        if (k == kept) {
+            names[kept++] = names[i];
+        }
     }
-    bool known = count_deleted(cli, name, &n, after, error) == 0;
-    bool kept = !known || (n > 0 && strcmp(before, after) != 0);
-    (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; %s.\n", name,
-                  kept ? "see \"cairn topic list --deleted\"" : "it was purged, and cannot be undeleted");
-    return 0;
+    return kept;
 }
 
-/* Running clients may create the topic again as soon as it is deleted, so this takes several attempts. The topics that
- * it deletes have the same name, so the choice is fixed by id first. */
-static int undelete_replacing(struct cli *cli, Cairn__Native__DeletedTopicsRequest request,
-                              Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error)
+static int confirm(struct cli *cli, char **names, int count)
 {
-    const char *name = request.new_name[0] != '\0' ? request.new_name : request.name;
-    char id[ID_TEXT_SIZE] = "";
+    char action[64];
 
-    if (request.id[0] == '\0') {
-        size_t n;
-        int rv = count_deleted(cli, request.name, &n, id, error);
-        if (rv != 0) {
-            return rv;
-        }
-        request.id = n == 1 ? id : request.id;
+    if (count == 1) {
+        return cli_confirm_if_wanted(cli, cli->yes, cli->command->confirm, names[0]);
     }
-    for (int attempt = 1;; attempt++) {
-        int rv = admin_deleted_topics(cli->client, &request, answer, error);
-        if (rv != CAIRN_ERR_TOPIC_EXISTS || attempt == REPLACE_ATTEMPTS) {
-            return rv;
-        }
-        rv = delete_replaced(cli, name, error);
-        if (rv != 0) {
-            return rv;
-        }
-    }
+    (void)snprintf(action, sizeof action, "Delete %d topics, beginning with", count);
+    return cli_confirm_if_wanted(cli, cli->yes, action, names[0]);
 }
 
-static int run_change(struct cli *cli, const struct command *command, int argc, char **argv)
+static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
 {
-    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
-    Cairn__Native__DeletedTopicsResponse *answer;
-    struct cairn_error error;
-    struct choice a = {0};
-    const char *name = NULL;
-    bool purge = command == &command_topic_purge;
-    int rv = cli_begin(cli, command, argc, argv, &a, "topic", &name);
+    struct delete_args a = {0};
+    int first;
+    int rv = cli_parse(cli, command, argc, argv, &a, &first);
 
     if (rv >= 0) {
         return rv;
     }
-    if ((a.id != NULL && a.id[0] == '\0') || (a.new_name != NULL && a.new_name[0] == '\0')) {
-        return cli_usage(command, "--%s is empty", a.id != NULL && a.id[0] == '\0' ? "id" : "as");
+    if (first == argc) {
+        return cli_usage(command, "which topic? NAME is missing");
     }
-    request.action = purge ? DELETED_TOPICS_PURGE : DELETED_TOPICS_UNDELETE;
-    request.name = (char *)(uintptr_t)name;
-    request.id = (char *)(uintptr_t)(a.id != NULL ? a.id : "");
-    request.new_name = (char *)(uintptr_t)(a.new_name != NULL ? a.new_name : "");
-    request.timeout_ms = cli_left_ms(cli);
-    rv = a.replace ? undelete_replacing(cli, request, &answer, &error)
-                   : admin_deleted_topics(cli->client, &request, &answer, &error);
-    if (rv != 0) {
-        return cli_fail(&error);
+    char **names = argv + first;
+    int count = remove_duplicates(names, argc - first);
+    bool several = argc - first > 1;
+
+    rv = cli_open(cli);
+    if (rv == EXIT_OK && !a.dry_run) {
+        rv = confirm(cli, names, count);
     }
-    name = a.new_name != NULL ? a.new_name : name;
-    rv = cli_done(cli, "topic", name, purge ? "purged" : "undeleted");
-    if (strcmp(name, request.name) != 0) {
-        undelete_warn_renamed(request.name, name);
+    if (rv != EXIT_OK) {
+        return rv;
     }
-    if (!purge && (answer->replaced || !answer->name_tracked)) {
-        undelete_warn(cli, name, answer->name_tracked);
+    json_t *results = json_array();
+
+    rv = several ? delete_several(cli, &a, names, count, results) : delete_topic(cli, &a, names[0], results);
+    if (cli->json && (several || rv == EXIT_OK)) {
+        json_print(json_incref(several ? results : json_array_get(results, 0)));
     }
-    message_free(answer);
+    json_decref(results);
     return rv;
-}
-
-static void print_deleted(const struct cli *cli, const Cairn__Native__DeletedTopicsResponse *m)
-{
-    static const char *const titles[] = {"TOPIC", "PARTITIONS", "DELETED", "KEPT-UNTIL", "ID"};
-    struct table *t = table_new(titles, "lrlll");
-
-    for (size_t i = 0; i < m->n_topics; i++) {
-        const Cairn__Native__DeletedTopic *topic = m->topics[i];
-        char cells[3][32];
-        char id[ID_TEXT_SIZE] = "-";
-
-        snprintf(cells[0], sizeof cells[0], "%u", topic->partitions);
-        if (topic->topic_id.len == CAIRN_ID_SIZE) {
-            id_text(topic->topic_id.data, id);
-        }
-        table_add(t, topic->name, cells[0], human_utc(topic->deleted_ms, cells[1]),
-                  human_utc(topic->purge_ms, cells[2]), id);
-    }
-    table_print(t, cli);
-    table_free(t);
-}
-
-int topic_list_deleted(struct cli *cli, bool (*matches)(const void *pattern, const char *name), const void *pattern)
-{
-    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
-    Cairn__Native__DeletedTopicsResponse *answer;
-    Cairn__Native__DeletedTopicsResponse shown;
-    struct cairn_error error;
-
-    request.long_answer = true;
-    request.timeout_ms = cli_left_ms(cli);
-    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
-        return cli_fail(&error);
-    }
-    /* The matches move to the front. The others stay in the answer, which frees them. */
-    shown = *answer;
-    shown.n_topics = 0;
-    for (size_t i = 0; i < answer->n_topics; i++) {
-        Cairn__Native__DeletedTopic *topic = shown.topics[i];
-
-        if (matches(pattern, topic->name)) {
-            shown.topics[i] = shown.topics[shown.n_topics];
-            shown.topics[shown.n_topics++] = topic;
-        }
-    }
-    if (cli->json) {
-        json_print(message_json(&shown.base));
-    } else if (shown.n_topics > 0) {
-        print_deleted(cli, &shown);
-    } else {
-        printf(answer->n_topics > 0 ? "No deleted topic matches.\n" : "No deleted topic can be restored.\n");
-    }
-    message_free(answer);
-    return EXIT_OK;
 }
 
 const struct command command_topic_delete = {
     .name = "topic delete",
-    .summary = "Delete a topic and all its records",
-    .operands = "NAME",
-    .examples = "  cairn topic delete orders\n",
-    .notes = "\"cairn topic undelete\" brings it back within deleted.topic.retention.ms (one hour), unless a node "
-             "needs its space earlier. A topic with deletion.protection=true cannot be deleted.",
+    .summary = "Delete topics and all their records",
+    .operands = "NAME...",
+    .examples = "  cairn topic delete orders\n  cairn topic delete orders-eu orders-us --dry-run\n",
+    .notes = "\"cairn topic undelete\" brings a topic back within deleted.topic.retention.ms (one hour), unless a node "
+             "needs its space earlier. A topic with deletion.protection=true cannot be deleted. With several names, "
+             "the command tries each, --json prints a list of results, and it exits with 1 unless all were deleted.",
     .args = delete_table,
     .confirm = "Delete topic",
     .run = run_delete,
-};
-
-const struct command command_topic_undelete = {
-    .name = "topic undelete",
-    .summary = "Restore a deleted topic with its records, configs and groups' offsets",
-    .operands = "NAME",
-    .examples = "  cairn topic undelete refunds\n  cairn topic undelete refunds --as refunds-old\n",
-    .notes = "\"cairn topic list --deleted\" shows which topics can be restored, and until when. If another topic "
-             "has had the name since, members of consumer groups return to their committed offsets by themselves; stop "
-             "consumers that assign partitions themselves first.",
-    .args = undelete_table,
-    .run = run_change,
-};
-
-const struct command command_topic_purge = {
-    .name = "topic purge",
-    .summary = "Free the space of a deleted topic, so that it cannot be undeleted",
-    .operands = "NAME",
-    .examples = "  cairn topic purge refunds\n",
-    .notes = "A topic that has this name now is not affected.",
-    .args = purge_table,
-    .confirm = "Purge the deleted topic",
-    .confirm_always = true,
-    .run = run_change,
 };

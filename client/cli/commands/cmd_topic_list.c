@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/totals.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "proto/native/native.pb-c.h"
+
+#define SIZE_TEXT_BYTES (3 * HUMAN_SIZE)
 
 struct pattern {
     const char *text; /* NULL: all topics */
@@ -40,19 +43,53 @@ static int by_name(const void *a, const void *b)
     return strcmp((*(Cairn__Native__TopicSummary *const *)a)->name, (*(Cairn__Native__TopicSummary *const *)b)->name);
 }
 
-static void print_table(const struct cli *cli, const Cairn__Native__ListTopicsResponse *m)
+static const char *size_text(const json_t *total, char out[SIZE_TEXT_BYTES])
 {
-    static const char *const titles[] = {"TOPIC", "PARTITIONS", "REPLICATION"};
-    struct table *t = table_new(titles, "lrr");
+    double bytes = json_number_value(json_object_get(total, "bytes"));
+    double remote_bytes = json_number_value(json_object_get(total, "remote_bytes"));
+    char local[HUMAN_SIZE];
+    char remote[HUMAN_SIZE];
+
+    if (remote_bytes <= 0) {
+        return total != NULL ? human_bytes(bytes, out) : "-";
+    }
+    snprintf(out, SIZE_TEXT_BYTES, "%s local, %s remote", human_bytes(bytes, local), human_bytes(remote_bytes, remote));
+    return out;
+}
+
+static void print_table(struct cli *cli, const Cairn__Native__ListTopicsResponse *m)
+{
+    static const char *const titles[] = {"TOPIC", "PARTITIONS", "REPLICATION", "SIZE"};
+    struct table *t = table_new(titles, "lrrr");
+    json_t *totals = totals_of_topics(cli);
 
     for (size_t i = 0; i < m->n_topics; i++) {
         char cells[2][16];
+        char size[SIZE_TEXT_BYTES];
+
         snprintf(cells[0], sizeof cells[0], "%u", m->topics[i]->partitions);
         snprintf(cells[1], sizeof cells[1], "%u", m->topics[i]->replication);
-        table_add(t, m->topics[i]->name, cells[0], cells[1]);
+        table_add(t, m->topics[i]->name, cells[0], cells[1],
+                  size_text(json_object_get(totals, m->topics[i]->name), size));
     }
     table_print(t, cli);
     table_free(t);
+    json_decref(totals);
+}
+
+static void print_json(struct cli *cli, const Cairn__Native__ListTopicsResponse *m)
+{
+    json_t *topics = message_json(&m->base);
+    json_t *totals = totals_of_topics(cli);
+    json_t *unknown = json_pack("{s:n, s:n}", "bytes", "remote_bytes");
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        json_t *total = json_object_get(totals, m->topics[i]->name);
+        json_object_update(json_array_get(topics, i), total != NULL ? total : unknown);
+    }
+    json_print(topics);
+    json_decref(unknown);
+    json_decref(totals);
 }
 
 static int list(struct cli *cli, const struct pattern *p)
@@ -82,7 +119,7 @@ static int list(struct cli *cli, const struct pattern *p)
         qsort((void *)shown.topics, shown.n_topics, sizeof(Cairn__Native__TopicSummary *), by_name);
     }
     if (cli->json) {
-        json_print(message_json(&shown.base));
+        print_json(cli, &shown);
     } else if (shown.n_topics > 0) {
         print_table(cli, &shown);
     } else if (p->text != NULL) {
@@ -123,11 +160,12 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 
 const struct command command_topic_list = {
     .name = "topic list",
-    .summary = "List the topics, sorted by name",
+    .summary = "List the topics with their size, sorted by name",
     .operands = "[PATTERN]",
     .examples =
         "  cairn topic list\n  cairn topic list 'orders*'\n  cairn topic list --regex 'orders-(eu|us)' --json\n",
-    .notes = "In PATTERN, * stands for any characters and ? for one.",
+    .notes = "In PATTERN, * stands for any characters and ? for one. SIZE counts one replica of each partition. It is "
+             "a dash if the leader of a partition does not answer.",
     .args = list_table,
     .run = run_list,
 };

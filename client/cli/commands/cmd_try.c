@@ -339,7 +339,7 @@ static void welcome(const struct trial *t)
                                        : " Sample records go to the topic \"" TOPIC "\"; the consumer group \"" GROUP
                                          "\" reads them.",
                url, url, kafka, t->bootstrap,
-               t->args->no_sample_data ? "cairn cluster status" : "cairn consume --topic " TOPIC " --follow", t->dir,
+               t->args->no_sample_data ? "cairn cluster describe" : "cairn consume --topic " TOPIC " --follow", t->dir,
                t->args->nodes == 1 ? 1 : 2);
     }
     fflush(stdout);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/parser/help.h"
+#include "client/cli/parser/lookup.h"
 #include "client/cli/profiles/profiles.h"
 
 #define ANSWER_MS 2000 /* the shell waits meanwhile */
@@ -64,7 +64,7 @@ static const char *option_with_value(const struct line *l, const char *word)
                 found = found || (alias->value == NULL && arg_has_alias(a, alias) && is_named(word, alias->alias));
             }
             if (found) {
-                return a->kind != ARG_FLAG ? a->name : NULL;
+                return a->value != NULL && a->kind != ARG_WAIT_MS ? a->name : NULL;
             }
         }
     }
@@ -78,7 +78,9 @@ static void offer_options(const struct line *l)
     for (unsigned i = 0; i < TABLES; i++) {
         for (const struct arg *a = table_of(l, i); a != NULL && a->name != NULL; a++) {
             snprintf(word, sizeof word, "--%s", a->name);
-            offer(l, word, a->help);
+            if (a->help != NULL) {
+                offer(l, word, a->help);
+            }
         }
     }
     offer(l, "--help", "show the help");
@@ -125,7 +127,8 @@ static const char *operand_kind(const struct line *l)
     if (begins(c->operands, "[TOPIC...]") || (l->operands == 0 && begins(c->operands, "[TOPIC]"))) {
         return "topic";
     }
-    if (c->operands == NULL || l->operands > 0 || strstr(c->name, " create") != NULL) {
+    if (c->operands == NULL || (l->operands > 0 && strcmp(c->operands, "NAME...") != 0) ||
+        strstr(c->name, " create") != NULL) {
         return "";
     }
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
@@ -160,11 +163,17 @@ static void offer_commands(const struct line *l)
 
 /* ---- the line ---------------------------------------------------------------------------------------------------- */
 
+/* `restore` is a command, and also the first word of others. */
+static bool has_whole_name(const struct line *l)
+{
+    return l->command != NULL && (l->count == 2 || l->command->operands != NULL);
+}
+
 static void word_take(struct line *l, char *word)
 {
     int used;
 
-    if (l->command != NULL) {
+    if (has_whole_name(l)) {
         l->operands++;
     } else if (l->count < 2 && (l->count > 0 || strcmp(word, "help") != 0)) {
         l->words[l->count++] = word;
@@ -210,7 +219,7 @@ void complete(struct cli *cli, int argc, char **argv)
         offer_names(&l, option);
     } else if (l.current[0] == '-') {
         offer_options(&l);
-    } else if (l.command != NULL) {
+    } else if (has_whole_name(&l)) {
         offer_names(&l, operand_kind(&l));
     } else {
         offer_commands(&l);

@@ -222,7 +222,8 @@ void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirr
         size_t n = count_problems(all->mirrors[i]);
 
         if (n > 0) {
-            printf("warning: mirror %s has %zu problem%s: cairn mirror status %s\n", name, n, n == 1 ? "" : "s", name);
+            printf("warning: mirror %s has %zu problem%s: cairn mirror describe %s\n", name, n, n == 1 ? "" : "s",
+                   name);
         }
     }
 }

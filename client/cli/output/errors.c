@@ -1,13 +1,75 @@
 #include "client/cli/output/errors.h"
 
+#include <errno.h>
 #include <stdarg.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "client/cli/output/escape.h"
+#include "client/cli/output/json.h"
 
-int cli_fail(const struct cairn_error *error)
+#define RECENT_BYTES 8192
+#define CLEAR_LINE "\033[K"
+
+/* Commands print their errors to stderr. A copy of the newest output is the text of the JSON error, so that the two
+ * cannot differ. The lock of stderr protects this struct. */
+static struct {
+    char text[RECENT_BYTES + 1];
+    size_t size;
+    int code; /* of the error with which @text begins; 0: it has none */
+} recent;
+
+static void remember(const char *bytes, size_t size)
 {
-    fprintf(stderr, "cairn: %s\n", escaped(error->text));
-    switch (error->code) {
+    size = size < RECENT_BYTES / 2 ? size : RECENT_BYTES / 2;
+    while (recent.size + size > RECENT_BYTES) {
+        const char *end = memchr(recent.text, '\n', recent.size);
+        size_t oldest = end != NULL ? (size_t)(end - recent.text) + 1 : recent.size;
+
+        recent.size -= oldest;
+        memmove(recent.text, recent.text + oldest, recent.size);
+    }
+    memcpy(recent.text + recent.size, bytes, size);
+    recent.size += size;
+}
+
+static ssize_t write_and_remember(void *cookie, const char *bytes, size_t size)
+{
+    size_t done = 0;
+
+    remember(bytes, size);
+    while (done < size) {
+        ssize_t n = write(STDERR_FILENO, bytes + done, size - done);
+
+        if (n < 0 && errno != EINTR) {
+            break;
+        }
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return (ssize_t)done;
+}
+
+void errors_init(void)
+{
+    FILE *stream = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_and_remember});
+
+    if (stream != NULL) {
+        (void)setvbuf(stream, NULL, _IONBF, 0);
+        stderr = stream;
+    }
+}
+
+static void begin_error(int code)
+{
+    flockfile(stderr);
+    recent.size = 0;
+    recent.code = code;
+    funlockfile(stderr);
+}
+
+static int exit_code_of(int code)
+{
+    switch (code) {
     case CAIRN_ERR_INVALID:
     case CAIRN_ERR_CONFIG:
         return EXIT_USAGE;
@@ -19,6 +81,13 @@ int cli_fail(const struct cairn_error *error)
     }
 }
 
+int cli_fail(const struct cairn_error *error)
+{
+    begin_error(error->code);
+    (void)fprintf(stderr, "cairn: %s\n", escaped(error->text));
+    return exit_code_of(error->code);
+}
+
 int cli_usage(const struct command *command, const char *format, ...)
 {
     const char *space = command != NULL ? " " : "";
@@ -27,8 +96,72 @@ int cli_usage(const struct command *command, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
+    (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    fprintf(stderr, "cairn%s%s: %s\nTry: cairn%s%s --help\n", space, name, escaped(text), space, name);
+    begin_error(0);
+    (void)fprintf(stderr, "cairn%s%s: %s\nTry: cairn%s%s --help\n", space, name, escaped(text), space, name);
     return EXIT_USAGE;
+}
+
+static bool begins(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* The lines from the first "cairn: ..." on, without that prefix and without warnings. If no line has the prefix, the
+ * last line. */
+static void extract_message(char *lines, char out[RECENT_BYTES + 1])
+{
+    bool found = false;
+    size_t at = 0;
+
+    out[0] = '\0';
+    while (lines != NULL) {
+        const char *line = strsep(&lines, "\n");
+
+        while (strstr(line, CLEAR_LINE) != NULL) {
+            line = strstr(line, CLEAR_LINE) + strlen(CLEAR_LINE);
+        }
+        bool has_prefix = begins(line, "cairn") && strstr(line, ": ") != NULL;
+        line = has_prefix ? strstr(line, ": ") + 2 : line;
+        if (line[0] == '\0' || begins(line, "warning: ") || begins(line, "Try: ")) {
+            continue;
+        }
+        at = found ? strlen(out) : 0;
+        found = found || has_prefix;
+        (void)snprintf(out + at, RECENT_BYTES + 1 - at, "%s%s", at > 0 ? "\n" : "", line);
+    }
+}
+
+static const char *error_name(int status)
+{
+    if (recent.code != 0 && exit_code_of(recent.code) == status) {
+        return cairn_error_name(recent.code);
+    }
+    if (status == EXIT_USAGE) {
+        return "USAGE";
+    }
+    return status == EXIT_UNREACHABLE ? "TIMEOUT" : "FAILED";
+}
+
+int errors_end(const struct cli *cli, int status)
+{
+    char text[RECENT_BYTES + 1];
+
+    if (!cli->json || status == EXIT_OK || status > EXIT_UNREACHABLE) { /* stop.c reports signals */
+        return status;
+    }
+    flockfile(stderr);
+    recent.text[recent.size] = '\0';
+    extract_message(recent.text, text);
+    if (text[0] != '\0') {
+        json_t *document = json_pack("{s:s, s:i}", "error", error_name(status), "status", status);
+
+        json_text_set(document, "text", text);
+        (void)json_dumpf(document, stderr, JSON_COMPACT | JSON_ENSURE_ASCII);
+        (void)fputc('\n', stderr);
+        json_decref(document);
+    }
+    funlockfile(stderr);
+    return status;
 }

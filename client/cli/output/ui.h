@@ -41,8 +41,8 @@ struct progress {
     const struct cli *cli;
     uint64_t begin_ns;
     uint64_t drawn_ns;
-    uint64_t total; /* how many units there are in total; 0: not known */
-    bool bytes;     /* the units */
+    uint64_t total;  /* how many units there are in total; 0: not known */
+    bool bytes;      /* the units */
     bool partitions; /* @records of progress_draw() are partitions that still move */
 };
 void progress_begin(struct progress *p, const struct cli *cli, uint64_t total, bool bytes);

@@ -32,7 +32,7 @@ const struct arg cli_args[] = {
     {"profile", 0, ARG_TEXT, offsetof(struct cli, profile), "NAME|FILE",
      "the cluster, credentials and TLS settings (CAIRN_PROFILE, else the current profile)"},
     {"json", 0, ARG_FLAG, offsetof(struct cli, json), NULL,
-     "write JSON; a value X that is not UTF-8 is written as X_base64"},
+     "write JSON, also for errors; a value X that is not UTF-8 is written as X_base64"},
     {"timeout", 0, ARG_DURATION_MS, offsetof(struct cli, timeout_ms), "TIME",
      "give up when the cluster has not answered for this long (10s)"},
     {0},
@@ -47,10 +47,14 @@ const struct arg confirm_args[] = {
 static const struct arg operand_args[][2] = {{{"topic", 0, ARG_TEXT, 0, "NAME", ""}},
                                              {{"group", 0, ARG_TEXT, 0, "NAME", ""}}};
 
+/* Commands whose preview is another command. */
+static const char *const previews[][2] = {{"mirror create", "mirror check"}, {"schema register", "schema check"}};
+
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)
 {
     return strcmp(arg->name, alias->name) == 0 &&
-           (alias->value == NULL || (arg->kind == ARG_TEXT && strstr(arg->help, alias->value) != NULL));
+           (alias->value == NULL ||
+            (arg->kind == ARG_TEXT && arg->help != NULL && strstr(arg->help, alias->value) != NULL));
 }
 
 struct slot {
@@ -82,11 +86,12 @@ static int slot_set(const struct command *command, const struct slot *slot, cons
     const struct arg *arg = slot->arg;
     void *target = slot->base + arg->offset;
     struct arg_list *list = target;
-    int64_t ms;
+    int64_t ms = WAIT_FOREVER_MS;
 
     switch (arg->kind) {
     case ARG_FLAG:
-        *(bool *)target = true;
+    case ARG_FLAG_OFF:
+        *(bool *)target = arg->kind == ARG_FLAG;
         break;
     case ARG_TEXT:
         *(const char **)target = value;
@@ -101,7 +106,8 @@ static int slot_set(const struct command *command, const struct slot *slot, cons
         }
         break;
     case ARG_DURATION_MS:
-        if (cli_duration(command, arg->name, value, INT32_MAX, &ms) != EXIT_OK) {
+    case ARG_WAIT_MS:
+        if (value != NULL && cli_duration(command, arg->name, value, INT32_MAX, &ms) != EXIT_OK) {
             return EXIT_USAGE;
         }
         *(uint32_t *)target = (uint32_t)ms;
@@ -158,6 +164,25 @@ static void aliases_add(struct slot *slots, size_t *count, int argc, char **argv
     }
 }
 
+/* --ti and --tim have always meant --timeout, so --time cannot be abbreviated. */
+static void time_hide(struct slot *slots, size_t *count, int argc, char **argv)
+{
+    const struct slot *time = slot_named(slots, *count, "time");
+
+    if (time != NULL && !is_given("time", argc, argv) && (is_given("ti", argc, argv) || is_given("tim", argc, argv))) {
+        --*count;
+        slots[time - slots] = slots[*count];
+    }
+}
+
+/* getopt takes an optional value only after "=". */
+static char *duration_take(int argc, char **argv)
+{
+    int64_t ms;
+
+    return optind < argc && units_duration(argv[optind], 1000, &ms) ? argv[optind++] : NULL;
+}
+
 static const struct slot *slot_find(const struct slot *slots, size_t count, int value)
 {
     if (value >= LONG_ONLY) {
@@ -178,16 +203,19 @@ static void tables_make(const struct slot *slots, size_t count, struct option *l
         const struct arg *a = slots[i].arg;
 
         if (slots[i].alias != NULL) {
-            bool bare = a->kind == ARG_FLAG || slots[i].alias->value != NULL;
+            bool bare = a->value == NULL || slots[i].alias->value != NULL;
             longs[i] = (struct option){.name = slots[i].alias->alias, .has_arg = !bare, .val = LONG_ONLY + (int)i};
             continue;
         }
         longs[i] = (struct option){.name = a->name,
-                                   .has_arg = a->kind == ARG_FLAG ? no_argument : required_argument,
+                                   .has_arg = a->value == NULL ? no_argument : required_argument,
                                    .val = a->letter != 0 ? a->letter : LONG_ONLY + (int)i};
+        if (a->kind == ARG_WAIT_MS) {
+            longs[i].has_arg = optional_argument;
+        }
         if (a->letter != 0) {
             *letters++ = a->letter;
-            if (a->kind != ARG_FLAG) {
+            if (a->value != NULL) {
                 *letters++ = ':';
             }
         }
@@ -198,6 +226,14 @@ static void tables_make(const struct slot *slots, size_t count, struct option *l
     *letters = '\0';
 }
 
+static const char *shown_name(const struct arg *arg)
+{
+    while (arg->help == NULL) {
+        arg--;
+    }
+    return arg->name;
+}
+
 static void option_unknown(const struct command *command, const struct slot *slots, size_t count, const char *given)
 {
     unsigned nearest = SUGGEST_FAR;
@@ -205,6 +241,13 @@ static void option_unknown(const struct command *command, const struct slot *slo
     char typed[64];
 
     snprintf(typed, sizeof typed, "%.*s", (int)strcspn(given + 2, "="), given + 2);
+    for (size_t i = 0; i < sizeof previews / sizeof previews[0] && strcmp(typed, "dry-run") == 0; i++) {
+        if (command != NULL && strcmp(command->name, previews[i][0]) == 0) {
+            (void)cli_usage(command, "--dry-run is not an option of this command; did you mean cairn %s?",
+                            previews[i][1]);
+            return;
+        }
+    }
     for (size_t i = 0; i < count; i++) {
         unsigned distance = suggest_distance(typed, slots[i].arg->name);
         for (const struct arg_alias *a = arg_aliases; a->alias != NULL; a++) {
@@ -215,7 +258,7 @@ static void option_unknown(const struct command *command, const struct slot *slo
         }
         if (distance < nearest || (distance == nearest && meant != NULL)) {
             nearest = distance;
-            meant = slots[i].arg->name;
+            meant = shown_name(slots[i].arg);
         }
     }
     (void)cli_usage(command, "--%s is not an option of this command%s%s%s", typed,
@@ -251,6 +294,7 @@ static enum args_result slots_parse(const struct command *command, struct slot *
         letters[begin++] = '+'; /* stop at the first word that is not an option */
     }
     letters[begin++] = ':'; /* getopt then returns a code of its own for a missing value */
+    time_hide(slots, &count, argc, argv);
     aliases_add(slots, &count, argc, argv);
     tables_make(slots, count, longs, letters + begin);
     optind = 0; /* glibc: start from the beginning, because the way of parsing may have changed */
@@ -268,6 +312,9 @@ static enum args_result slots_parse(const struct command *command, struct slot *
         slot = slot_find(slots, count, value);
         if (slot->alias != NULL && slot->alias->value != NULL) {
             optarg = (char *)(uintptr_t)slot->alias->value;
+        }
+        if (slot->arg->kind == ARG_WAIT_MS && optarg == NULL) {
+            optarg = duration_take(argc, argv);
         }
         if (slot_set(command, slot, optarg) != EXIT_OK) {
             return ARGS_ERROR;

@@ -6,11 +6,44 @@
 #include "client/cli/output/json.h"
 #include "client/cli/output/ui.h"
 #include "client/cli/parser/args.h"
+#include "client/cli/parser/lookup.h"
 #include "client/cli/parser/suggest.h"
 
 #define LEFT_COLUMNS 34    /* column where the explanation of an option begins */
 #define NARROW_COLUMNS 64  /* on a narrower terminal, the explanation gets its own line */
-#define COMMAND_COLUMNS 24 /* column where the summary of a command begins */
+#define COMMAND_COLUMNS 26 /* column where the summary of a command begins */
+
+/* `cairn --help`. It names the first word of every command, and fits on 24 lines of 80 columns. */
+static const char *const overview[][2] = {
+    {NULL, "Write and read records"},
+    {"produce", "Write records from standard input or files"},
+    {"consume", "Print, follow or search the records of topics"},
+    {NULL, "Build applications"},
+    {"try", "Run a temporary cluster on this machine"},
+    {"topic", "Create, list, describe, alter and delete topics"},
+    {"group, dead", "Consumer groups, their lag and their dead letters"},
+    {"schema, txn", "The schema registry, and transactions"},
+    {NULL, "Run a cluster"},
+    {"cluster, node, config", "Health, upgrades, nodes and cluster-wide configs"},
+    {"partition, rebalance", "Move, recover and balance partitions"},
+    {"user, acl, quota", "Users, permissions and quotas"},
+    {"client, bench", "List connections, and measure performance"},
+    {NULL, "Protect your data"},
+    {"backup, bucket, restore", "Back up to object storage, and restore from it"},
+    {"mirror", "Migrate from Kafka, or keep a standby cluster"},
+    {NULL, "Set up this command"},
+    {"profile, completion", "Saved clusters and credentials; shell completion"},
+};
+#define OVERVIEW_COLUMNS 27
+
+static const char *const exit_statuses[][2] = {
+    {"0", "success, even if the output pipe was closed early, as by `head`"},
+    {"1", "failure, or a partial result: some records were not written or not read"},
+    {"2", "usage error: nothing was done"},
+    {"3", "no answer within --timeout"},
+    {"130", "stopped by SIGINT (Ctrl-C)"},
+    {"143", "stopped by SIGTERM"},
+};
 
 static const struct arg help_arg = {.name = "help", .letter = 'h', .help = "show this text"};
 
@@ -58,6 +91,9 @@ static void arg_print(const struct arg *a)
     char left[80];
     char help[1024];
 
+    if (a->help == NULL) {
+        return;
+    }
     if (a->letter != 0) {
         snprintf(letter, sizeof letter, "-%c, ", a->letter);
     }
@@ -74,7 +110,21 @@ static void arg_print(const struct arg *a)
     row_print(left, help, LEFT_COLUMNS);
 }
 
-void help_command(const struct command *command)
+/* The commands that begin with @words, and have more words. */
+static void subcommands_print(const struct cli *cli, const char *words)
+{
+    const char *heading = "\nCommands:\n";
+
+    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
+        if (command_is_under(*c, words) && strcmp((*c)->name, words) != 0) {
+            printf("%s", heading);
+            heading = "";
+            row_print((*c)->name, (*c)->summary, COMMAND_COLUMNS);
+        }
+    }
+}
+
+void help_command(const struct cli *cli, const struct command *command)
 {
     printf("%s\n\nUsage: cairn %s [options]%s%s\n", command->summary, command->name,
            command->operands != NULL ? " " : "", command->operands != NULL ? command->operands : "");
@@ -99,15 +149,28 @@ void help_command(const struct command *command)
         printf("\n");
         wrap_print(command->notes, 0);
     }
+    subcommands_print(cli, command->name);
+}
+
+static void overview_print(void)
+{
+    printf("Usage: cairn COMMAND [options]\n\n");
+    for (size_t i = 0; i < sizeof overview / sizeof overview[0]; i++) {
+        if (overview[i][0] == NULL) {
+            printf("%s:\n", overview[i][1]);
+        } else {
+            row_print(overview[i][0], overview[i][1], OVERVIEW_COLUMNS);
+        }
+    }
+    printf("\n");
+    wrap_print("Options: --bootstrap HOST:PORT, --profile NAME, --json, --timeout TIME", 0);
+    wrap_print("More: cairn topic, cairn topic create --help, cairn help --all, cairn --version", 0);
 }
 
 void help_all(const struct cli *cli)
 {
-    printf("cairn %s: the command line of a Cairn cluster\n\nUsage: cairn COMMAND [options]\n\nCommands:\n",
-           cairn_version());
-    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
-        row_print((*c)->name, (*c)->summary, COMMAND_COLUMNS);
-    }
+    printf("cairn %s: the command line of a Cairn cluster\n\nUsage: cairn COMMAND [options]\n", cairn_version());
+    subcommands_print(cli, "");
     printf("\nGlobal options:\n");
     for (const struct arg *a = cli_args; a->name != NULL; a++) {
         arg_print(a);
@@ -115,12 +178,9 @@ void help_all(const struct cli *cli)
     arg_print(&help_arg);
     arg_print(&(struct arg){.name = "version", .help = "show the version of this program"});
     printf("\nExit status:\n");
-    row_print("0", "success, even if the output pipe was closed early, as by `head`", 8);
-    row_print("1", "failure, or a partial result: some records were not written or not read", 8);
-    row_print("2", "usage error: nothing was done", 8);
-    row_print("3", "no answer within --timeout", 8);
-    row_print("130", "stopped by SIGINT (Ctrl-C)", 8);
-    row_print("143", "stopped by SIGTERM", 8);
+    for (size_t i = 0; i < sizeof exit_statuses / sizeof exit_statuses[0]; i++) {
+        row_print(exit_statuses[i][0], exit_statuses[i][1], 8);
+    }
     printf("\nMore: cairn help COMMAND\n");
 }
 
@@ -128,13 +188,18 @@ static json_t *args_json(const struct arg *args)
 {
     static const char *const kinds[] = {[ARG_FLAG] = "flag",  [ARG_TEXT] = "text", [ARG_U32] = "number",
                                         [ARG_U64] = "number", [ARG_SIZE] = "size", [ARG_DURATION_MS] = "duration",
-                                        [ARG_LIST] = "list"};
+                                        [ARG_LIST] = "list",  [ARG_FLAG_OFF] = "flag", [ARG_WAIT_MS] = "duration"};
     json_t *out = json_array();
+    json_t *aliases = NULL; /* of the last option in @out */
 
     for (const struct arg *a = args; a != NULL && a->name != NULL; a++) {
         char letter[2] = {a->letter, '\0'};
-        json_t *aliases = json_array();
 
+        if (a->help == NULL) {
+            json_array_append_new(aliases, json_string(a->name));
+            continue;
+        }
+        aliases = json_array();
         for (const struct arg_alias *alias = arg_aliases; alias->alias != NULL; alias++) {
             if (arg_has_alias(a, alias)) {
                 json_array_append_new(aliases, json_string(alias->alias));
@@ -147,11 +212,16 @@ static json_t *args_json(const struct arg *args)
     return out;
 }
 
-static bool name_begins(const struct command *command, const char *words)
+static json_t *aliases_json(const struct command *command)
 {
-    size_t n = strlen(words);
+    json_t *out = json_array();
 
-    return n == 0 || (strncmp(command->name, words, n) == 0 && (command->name[n] == ' ' || command->name[n] == '\0'));
+    for (const struct command_alias *a = command_aliases; a->alias != NULL; a++) {
+        if (strcmp(a->name, command->name) == 0) {
+            json_array_append_new(out, json_string(a->alias));
+        }
+    }
+    return out;
 }
 
 static void commands_json(const struct cli *cli, const char *words)
@@ -159,72 +229,57 @@ static void commands_json(const struct cli *cli, const char *words)
     json_t *commands = json_array();
 
     for (const struct command *const *c = cli->commands; *c != NULL; c++) {
-        if (name_begins(*c, words)) {
+        if (command_is_under(*c, words)) {
             json_t *options = args_json((*c)->args);
             json_t *confirm = args_json((*c)->confirm != NULL ? confirm_args : NULL);
 
             json_array_extend(options, confirm);
             json_decref(confirm);
             json_array_append_new(commands,
-                                  json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "name", (*c)->name, "summary",
+                                  json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:o}", "name", (*c)->name, "summary",
                                             (*c)->summary, "operands", (*c)->operands != NULL ? (*c)->operands : "",
                                             "examples", (*c)->examples != NULL ? (*c)->examples : "", "notes",
-                                            (*c)->notes != NULL ? (*c)->notes : "", "options", options));
+                                            (*c)->notes != NULL ? (*c)->notes : "", "options", options, "aliases",
+                                            aliases_json(*c)));
         }
     }
     json_print(
         json_pack("{s:s, s:o, s:o}", "version", cairn_version(), "commands", commands, "options", args_json(cli_args)));
 }
 
-const struct command *command_find(const struct cli *cli, int argc, char **argv, int *words)
+bool help_has_group(const struct cli *cli, const char *word)
 {
     for (const struct command *const *c = cli->commands; *c != NULL; c++) {
-        char name[64];
-
-        *words = strchr((*c)->name, ' ') != NULL ? 2 : 1;
-        if (argc < *words) {
-            continue;
-        }
-        snprintf(name, sizeof name, *words == 2 ? "%s %s" : "%s", argv[0], *words == 2 ? argv[1] : "");
-        if (strcmp(name, (*c)->name) == 0) {
-            return *c;
+        if (command_is_under(*c, word)) {
+            return true;
         }
     }
-    return NULL;
+    return false;
 }
 
 int help_words(const struct cli *cli, int argc, char **argv)
 {
-    char words[64] = "";
-    const struct command *command;
-    size_t count = 0;
     int used;
+    const struct command *command = command_find(cli, argc, argv, &used);
+    const char *words = "";
 
-    for (int i = 0; i < argc && i < 2; i++) {
-        size_t at = strlen(words);
-        snprintf(words + at, sizeof words - at, "%s%s", i > 0 ? " " : "", argv[i]);
-    }
-    for (const struct command *const *c = cli->commands; *c != NULL; c++) {
-        count += name_begins(*c, words);
-    }
-    if (count == 0) {
+    if (command != NULL) {
+        words = command->name;
+    } else if (argc == 1 && help_has_group(cli, argv[0])) {
+        words = argv[0];
+    } else if (argc > 0) {
         return suggest_command(cli, argc, argv);
     }
-    command = command_find(cli, argc, argv, &used);
     if (cli->json) {
         commands_json(cli, words);
     } else if (argc == 0) {
-        help_all(cli);
+        overview_print();
     } else if (command != NULL) {
-        help_command(command);
+        help_command(cli, command);
     } else {
-        printf("Usage: cairn %s COMMAND [options]\n\nCommands:\n", words);
-        for (const struct command *const *c = cli->commands; *c != NULL; c++) {
-            if (name_begins(*c, words)) {
-                row_print((*c)->name, (*c)->summary, COMMAND_COLUMNS);
-            }
-        }
-        printf("\nMore: cairn help COMMAND\n");
+        printf("Usage: cairn %s COMMAND [options]\n", words);
+        subcommands_print(cli, words);
+        printf("\nMore: cairn %s COMMAND --help\n", words);
     }
     return EXIT_OK;
 }

@@ -5,14 +5,14 @@
 
 #include "client/cli/base/context.h"
 
-/* `cairn --help` */
+/* `cairn help --all` */
 void help_all(const struct cli *cli);
 /* `cairn topic create --help` */
-void help_command(const struct command *command);
+void help_command(const struct cli *cli, const struct command *command);
 /* `cairn help [WORD...]` and `cairn topic --help`: prints the help of a command, or of all commands that begin with
- * these words. Returns the exit code. */
+ * these words. Without words, it prints the overview. Returns the exit code. */
 int help_words(const struct cli *cli, int argc, char **argv);
-/* Finds the command at the beginning of @argv. *words: how many words it has. NULL: there is none. */
-const struct command *command_find(const struct cli *cli, int argc, char **argv, int *words);
+/* Whether some command begins with @word. */
+bool help_has_group(const struct cli *cli, const char *word);
 
 #endif

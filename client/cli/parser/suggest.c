@@ -4,9 +4,54 @@
 #include <strings.h>
 
 #include "client/cli/output/escape.h"
+#include "client/cli/parser/lookup.h"
 
 #define WORD_MAX 48
 #define PREFIX_DISTANCE 3 /* if one is the start of the other */
+
+/* Commands of rpk whose arguments or defaults differ from ours, so they must not run. The first match wins. */
+static const struct command_alias equivalents[] = {
+    {"acl create", "acl allow"},
+    {"acl delete", "acl revoke"},
+    {"acl user", "user"},
+    {"cluster brokers", "node"},
+    {"cluster config", "config"},
+    {"cluster connections", "client list"},
+    {"cluster logdirs", "partition list"},
+    {"cluster maintenance", "node"},
+    {"cluster partitions balance", "rebalance apply"},
+    {"cluster partitions balancer-status", "rebalance describe"},
+    {"cluster partitions move", "partition move TOPIC/PARTITION --to NODE,NODE,NODE"},
+    {"cluster partitions move-cancel", "rebalance cancel"},
+    {"cluster partitions unsafe-recover", "partition recover"},
+    {"cluster partitions", "partition"},
+    {"cluster quotas", "quota"},
+    {"cluster self-test", "bench"},
+    {"cluster storage", "restore --help"},
+    {"cluster txn", "txn"},
+    {"container", "try"},
+    {"debug", "cluster report"},
+    {"generate shell-completion", "completion SHELL"},
+    {"group seek", "group reset-offsets"},
+    {"redpanda admin", "node"},
+    {"registry schema check-compatibility", "schema check SUBJECT --file FILE"},
+    {"registry schema create", "schema register SUBJECT --file FILE"},
+    {"registry schema delete", "schema delete SUBJECT --version VERSION"},
+    {"registry subject delete", "schema delete SUBJECT"},
+    {"registry", "schema"},
+    {"security acl create", "acl allow"},
+    {"security acl delete", "acl revoke"},
+    {"security user update", "user alter NAME --password"},
+    {"security user", "user"},
+    {"security", "acl"},
+    {"shadow", "mirror"},
+    {"topic add-partitions", "topic alter NAME --partitions TOTAL"},
+    {"topic analyze", "topic describe NAME"},
+    {"topic describe-storage", "topic describe NAME"},
+    {"topic trim-prefix", "topic delete-records NAME --before-offset N"},
+    {"version", "--version"},
+    {0},
+};
 
 static unsigned least(unsigned a, unsigned b)
 {
@@ -73,6 +118,12 @@ int suggest_command(const struct cli *cli, int argc, char **argv)
 
     fprintf(stderr, "cairn: there is no command \"%s%s%s\"\n", escaped(argv[0]), two_words ? " " : "",
             two_words ? escaped(argv[1]) : "");
+    for (const struct command_alias *e = equivalents; e->alias != NULL; e++) {
+        if (words_match(e->alias, argc, argv) > 0) {
+            fprintf(stderr, "  did you mean: cairn %s\nTry: cairn --help\n", e->name);
+            return EXIT_USAGE;
+        }
+    }
     for (const struct command *const *c = cli->commands; *c != NULL; c++) {
         nearest = least(nearest, command_distance((*c)->name, argv[0], second));
     }

@@ -47,7 +47,7 @@ static int read_time(const struct cli *cli, const char *option, const char *text
 static int read_bounds(struct search *s)
 {
     const struct search_args *a = s->args;
-    int rv = read_time(s->cli, "since", a->since, &s->request.since_ms);
+    int rv = read_time(s->cli, "time", a->since, &s->request.since_ms);
 
     rv = rv != EXIT_OK ? rv : read_time(s->cli, "until", a->until, &s->request.until_ms);
     if (rv == EXIT_OK && a->before != NULL) {

@@ -59,7 +59,7 @@ void restore_print_missing_configs(const Cairn__Native__RestoreResponse *respons
         for (size_t i = 0; i < response->n_missing_configs; i++) {
             const Cairn__Native__RestoreConfig *config = response->missing_configs[i];
             if (kind_of(config->key) == kind) {
-                printf("%s", printed == 0 ? "  cairn config set " : " ");
+                printf("%s", printed == 0 ? "  cairn config alter " : " ");
                 print_for_shell(config->key);
                 printf("=");
                 print_for_shell(config->value);

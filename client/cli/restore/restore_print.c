@@ -143,7 +143,7 @@ void restore_print_origins(const Cairn__Native__RestoreJob *job)
                human_utc(job->spec->kept_until_ms, text));
     }
     if (job->phase == PHASE_FILLING) {
-        printf("\"cairn restore status --wait\" returns when they are copied.\n");
+        printf("\"cairn restore describe --wait\" returns when they are copied.\n");
     }
     if (job->problem[0] != '\0') {
         printf("If they can never be read again, \"cairn restore resume --without-origin\" lists them as lost.\n");

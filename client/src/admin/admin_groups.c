@@ -526,6 +526,62 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
     return rv;
 }
 
+/* ---- delete offsets ---------------------------------------------------------------------------------------------- */
+
+struct offset_results {
+    int *codes;
+    size_t count;
+};
+
+static int delete_offsets_read(struct admin_call *a, void *out)
+{
+    Cairn__Native__DeleteOffsetsResponse *answer =
+        cairn__native__delete_offsets_response__unpack(NULL, a->answer_size, a->answer);
+    const struct offset_results *results = out;
+    int rv = answer != NULL && answer->n_offsets == results->count ? 0 : ERR_MALFORMED;
+
+    for (size_t i = 0; i < results->count && rv == 0; i++) {
+        results->codes[i] = (int)answer->offsets[i]->error;
+    }
+    message_free(answer);
+    return rv;
+}
+
+int admin_delete_offsets(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
+                         size_t count, int *codes, uint32_t timeout_ms, struct cairn_error *error)
+{
+    struct admin_call a = {
+        .client = client, .call = CALL_DELETE_OFFSETS, .timeout_ms = timeout_ms, .repeatable = true, .group = group};
+    Cairn__Native__DeleteOffsetsRequest m = CAIRN__NATIVE__DELETE_OFFSETS_REQUEST__INIT;
+    Cairn__Native__GroupPartition *items = calloc(count + 1, sizeof *items);
+    Cairn__Native__GroupPartition **pointers = calloc(count + 1, sizeof *pointers);
+    uint8_t(*ids)[CAIRN_ID_SIZE] = calloc(count + 1, sizeof *ids);
+    char what[160];
+    int rv = 0;
+
+    snprintf(what, sizeof what, "delete offsets of group %.100s", group);
+    if (items == NULL || pointers == NULL || ids == NULL) {
+        rv = answer_nomem(what, error);
+    }
+    for (size_t i = 0; i < count && rv == 0; i++) {
+        rv = commit_topic(client, offsets, i, ids, timeout_ms, error);
+        cairn__native__group_partition__init(&items[i]);
+        items[i].topic_id = (ProtobufCBinaryData){CAIRN_ID_SIZE, ids[i]};
+        items[i].partition = (uint32_t)offsets[i].partition;
+        pointers[i] = &items[i];
+    }
+    m.group = admin_borrow(group);
+    m.partitions = pointers;
+    m.n_partitions = count;
+    if (rv == 0) {
+        rv = group_run(&a, &m.base, what, delete_offsets_read, &(struct offset_results){codes, count}, error);
+    }
+    free(items);
+    free(pointers);
+    free(ids);
+    return rv;
+}
+
 void cairn_group_offsets_free(struct cairn_group_offsets *offsets)
 {
     free(offsets);

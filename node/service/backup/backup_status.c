@@ -190,7 +190,7 @@ static const char *reset_refusal(const struct backup_leader *l)
     }
     if (l->state == BACKUP_STATE(UNCLAIMED) || !l->space.is_full) {
         return "only a backup whose bucket is full can be reset, and the last restore point did not fail for that "
-               "reason: see \"cairn backup status\"";
+               "reason: see \"cairn backup describe\"";
     }
     return NULL;
 }

@@ -151,7 +151,7 @@ static void finish_count(struct mirror_round *round)
     }
     if (n > 0) {
         round_note(round, MIRROR_SYNC_OFF, NULL, -1,
-                   "ACLs of the source that this cluster lacks: %zu. To copy them, run \"cairn mirror update %s "
+                   "ACLs of the source that this cluster lacks: %zu. To copy them, run \"cairn mirror alter %s "
                    "--sync-acls\"",
                    n, round_mirror(round)->spec->name);
     }

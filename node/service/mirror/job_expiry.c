@@ -163,7 +163,7 @@ static void report_expiring(struct mirror_round *round, const struct job_group *
         note, "let the group read them; or %s; or leave the group out with --exclude-groups",
         local ? "raise the retention now with \"cairn topic alter\""
               : "raise the retention at the source; or raise it here, in this order: \"cairn mirror pause\", \"cairn "
-                "topic alter\", \"cairn mirror update --local-configs\" with the changed configs, \"cairn mirror "
+                "topic alter\", \"cairn mirror alter --local-configs\" with the changed configs, \"cairn mirror "
                 "resume\"");
 }
 

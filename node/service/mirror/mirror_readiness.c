@@ -38,8 +38,8 @@ static const struct meaning {
     {UNKNOWN, PASSES, ""},
     {MIRROR_SYNC_DIFFERS, PASSES, ""},
     {"schemas_not_copied", RETRIED,
-     "remove the cause, or stop copying schemas with \"cairn mirror update --no-registry\""},
-    {"quotas_not_copied", RETRIED, "remove the cause, or stop copying quotas with \"cairn mirror update --no-quotas\""},
+     "remove the cause, or stop copying schemas with \"cairn mirror alter --no-registry\""},
+    {"quotas_not_copied", RETRIED, "remove the cause, or stop copying quotas with \"cairn mirror alter --no-quotas\""},
     {"source_topic_gone", NEEDS_OPERATOR, ""},
     {"partition_stopped", NEEDS_OPERATOR, ""},
     {"offsets_pinned", NEEDS_OPERATOR,
@@ -47,16 +47,15 @@ static const struct meaning {
      "the group has moved here, let it read past the source's offsets"},
     {"groups_hidden", NEEDS_OPERATOR, "allow the mirror's user Describe on the cluster or on all groups at the source"},
     {"topic_exists", NEEDS_OPERATOR,
-     "leave the source's topic out with \"cairn mirror update --exclude\"; or " MIRROR_SAVE_RECORDS
+     "leave the source's topic out with \"cairn mirror alter --exclude\"; or " MIRROR_SAVE_RECORDS
      ", because the local topic may have the only copy, and then delete it"},
     {"config_not_copied", NEEDS_OPERATOR,
      "change the config at the source; or accept that other records are kept, and promote the topic with --force"},
-    {"topic_refused", RETRIED, "remove the cause, or leave the topic out with \"cairn mirror update --exclude\""},
+    {"topic_refused", RETRIED, "remove the cause, or leave the topic out with \"cairn mirror alter --exclude\""},
     {"not_authorized", RETRIED, "correct the credentials or permissions that \"cairn mirror check\" names"},
     {"source_unreachable", RETRIED, "restore the connection to the source; if it is lost, promote with --force"},
     {"mirror_paused", RETRIED, "run \"cairn mirror resume\""},
-    {"acls_not_copied", RETRIED,
-     "correct it at the source, or give up the ACLs with \"cairn mirror update --no-acls\""},
+    {"acls_not_copied", RETRIED, "correct it at the source, or give up the ACLs with \"cairn mirror alter --no-acls\""},
 };
 
 static struct meaning meaning_of(const struct mirror_note *note)

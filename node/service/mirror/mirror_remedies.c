@@ -20,7 +20,7 @@ static const struct stop_remedy {
     const char *text;
 } stop_remedies[] = {
     {MIRROR_CAUSE_CLUSTER_CHANGED,
-     "make the address lead to the original source again, or give its new address with \"cairn mirror update --from\". "
+     "make the address lead to the original source again, or give its new address with \"cairn mirror alter --from\". "
      "Do not delete the topic: it would not be copied again, and this cluster may have the only copy"},
     {MIRROR_CAUSE_TOMBSTONES_MISSED, "raise delete.retention.ms at the source, " COPY_AGAIN},
     {MIRROR_CAUSE_BATCH_TOO_BIG,

@@ -46,7 +46,7 @@ bool mirror_misses_schemas(const struct service *s, const struct metadata_mirror
     *note = (struct mirror_note){.code = MIRROR_SYNC_OFF, .partition = -1};
     (void)snprintf(note->text, sizeof note->text,
                    "the mirror does not copy schemas, so records that were written with one may be unreadable here. If "
-                   "there are any, run \"cairn mirror update %s --registry URL\"",
+                   "there are any, run \"cairn mirror alter %s --registry URL\"",
                    mirror->spec->name);
     return needed;
 }

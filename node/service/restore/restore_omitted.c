@@ -137,7 +137,7 @@ void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreS
     for (const struct protection *p = protections; p < protections + PROTECTIONS; p++) {
         const Cairn__Native__RestoreConfig *config = lacking_protection(m, spec, p);
         if (config != NULL) {
-            restore_warn(notes, response, "the source %s, but %s. To change that: cairn config set %s=%s",
+            restore_warn(notes, response, "the source %s, but %s. To change that: cairn config alter %s=%s",
                          p->source_did, p->risk, config->key, config->value);
         }
     }

@@ -24,8 +24,7 @@ def page(cairn):
     yield "## Options of every command"
     yield options_table(described["options"])
     yield "## Exit status"
-    usage = subprocess.run([cairn, "help", "--all"], capture_output=True, text=True).stdout
-    usage = usage or subprocess.check_output([cairn, "--help"], text=True)
+    usage = subprocess.check_output([cairn, "help", "--all"], text=True)
     statuses = re.findall(r"^  (\d+) +(.*(?:\n   .*)*)", usage, re.M)
     assert statuses, "the help lists no exit status"
     yield table(["status", "meaning"], [[status, prose(text)] for status, text in statuses])
@@ -38,6 +37,8 @@ def page(cairn):
             yield f"{'##' if command['name'] == first_word else '###'} cairn {command['name']}"
             yield prose(command["summary"]) + "."
             yield "Usage: `" + f"cairn {command['name']} [options] {command['operands']}".strip() + "`"
+            if command["aliases"]:
+                yield "Also accepted: " + ", ".join(f"`cairn {alias}`" for alias in command["aliases"]) + "."
             yield from map(prose, command["notes"].split("\n\n"))
             yield options_table(command["options"])
             if command["examples"]:

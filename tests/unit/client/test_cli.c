@@ -351,7 +351,7 @@ static void groups_are_seen_and_set(void **state)
     run(&r, &s, CAIRN_CLI " group delete billing");
     expect(&r, 1, "not known");
     run(&r, &s, CAIRN_CLI " group reset-offsets --help");
-    expect(&r, 0, "--by-duration");
+    expect(&r, 0, "--no-dry-run");
     server_stop(&s);
     world_group_close(&group);
 }

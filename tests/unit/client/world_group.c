@@ -282,13 +282,13 @@ static void serve_lag(struct world_group *g, struct world_link *link, const stru
     Cairn__Native__PartitionLag partitions[WORLD_PARTITIONS_MAX];
     Cairn__Native__PartitionLag *pointers[WORLD_PARTITIONS_MAX];
 
-    lag.group = q->groups[0];
-    lag.error = consumer_groups_find(g->fsm, q->groups[0]) == NULL ? ERR_GROUP_NOT_FOUND : 0;
+    lag.group = q->n_groups > 0 ? q->groups[0] : (char *)(uintptr_t)""; /* it does not list all groups */
+    lag.error = consumer_groups_find(g->fsm, lag.group) == NULL ? ERR_GROUP_NOT_FOUND : 0;
     for (uint32_t i = 0; i < g->w->partition_count; i++) {
         Cairn__Native__PartitionLag *p = &partitions[lag.n_partitions];
 
         cairn__native__partition_lag__init(p);
-        p->offset = world_group_offset(g, q->groups[0], (int32_t)i);
+        p->offset = world_group_offset(g, lag.group, (int32_t)i);
         if (p->offset >= 0) {
             p->topic = (char *)(uintptr_t)WORLD_TOPIC;
             p->partition = i;

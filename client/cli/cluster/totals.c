@@ -1,0 +1,111 @@
+#include "client/cli/cluster/totals.h"
+
+#include <sys/param.h>
+
+#include "client/src/admin/admin_result.h"
+#include "proto/native/calls.h"
+
+#define ANSWER_MS 3000   /* for each request, so that a node that hangs does not hold up the list */
+#define PAGE_TOPICS 1000 /* the most that a node sends */
+
+/* Returns the number of nodes; 0: none has answered. */
+static size_t ask_nodes(struct cli *cli, uint16_t call, const ProtobufCMessage *request,
+                        const ProtobufCMessageDescriptor *response, struct admin_part **parts)
+{
+    uint32_t timeout_ms = MIN(ANSWER_MS, cli_left_ms(cli) / 2 + 1);
+    size_t count;
+
+    cli_limit(0); /* the list itself has arrived */
+    if (admin_ask_nodes(cli->client, call, request, response, timeout_ms, "totals", parts, &count, NULL) != 0) {
+        *parts = NULL;
+        return 0;
+    }
+    return count;
+}
+
+static json_int_t add_to(json_t *object, const char *key, json_int_t n)
+{
+    n += json_integer_value(json_object_get(object, key));
+    json_object_set_new(object, key, json_integer(n));
+    return n;
+}
+
+/* Each node measures the partitions that it leads. @sums collects them, and @totals has the topics that are whole. */
+static void add_topic(json_t *sums, json_t *totals, const Cairn__Native__TopicActivity *topic)
+{
+    if (json_object_get(sums, topic->name) == NULL) {
+        json_object_set_new(sums, topic->name, json_object());
+    }
+    json_t *sum = json_object_get(sums, topic->name);
+    json_int_t bytes = add_to(sum, "bytes", topic->bytes);
+    json_int_t remote_bytes = add_to(sum, "remote_bytes", topic->remote_bytes);
+
+    if (add_to(sum, "measured", topic->measured) == topic->partitions) {
+        json_object_set_new(totals, topic->name, json_pack("{s:I, s:I}", "bytes", bytes, "remote_bytes", remote_bytes));
+    } else {
+        json_object_del(totals, topic->name);
+    }
+}
+
+json_t *totals_of_topics(struct cli *cli)
+{
+    Cairn__Native__ActivityRequest request = CAIRN__NATIVE__ACTIVITY_REQUEST__INIT;
+    json_t *totals = json_object();
+    uint32_t topics = 1;
+
+    request.limit = PAGE_TOPICS;
+    for (; request.skip < topics && cli_left_ms(cli) > 1; request.skip += PAGE_TOPICS) {
+        struct admin_part *parts;
+        size_t count =
+            ask_nodes(cli, CALL_ACTIVITY, &request.base, &cairn__native__activity_response__descriptor, &parts);
+        json_t *sums = json_object();
+
+        for (size_t i = 0; i < count; i++) {
+            const Cairn__Native__ActivityResponse *page = (void *)parts[i].answer;
+
+            for (size_t k = 0; page != NULL && k < page->n_topics; k++) {
+                add_topic(sums, totals, page->topics[k]);
+                topics = MAX(topics, page->total);
+            }
+        }
+        json_decref(sums);
+        admin_parts_free(parts, count);
+    }
+    return totals;
+}
+
+static void add_group(json_t *totals, const Cairn__Native__GroupLag *group)
+{
+    json_int_t lag = 0;
+
+    for (size_t i = 0; i < group->n_partitions; i++) {
+        if (group->partitions[i]->error != 0 || group->partitions[i]->lag < 0) {
+            return;
+        }
+        lag += group->partitions[i]->lag;
+    }
+    if (group->error == 0 && group->n_partitions > 0) {
+        json_object_set_new_nocheck(totals, group->group, json_integer(lag)); /* the name need not be UTF-8 */
+    }
+}
+
+json_t *totals_of_groups(struct cli *cli)
+{
+    Cairn__Native__GroupLagRequest request = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
+    json_t *totals = json_object();
+    struct admin_part *parts;
+
+    request.long_answer = true;
+    size_t count =
+        ask_nodes(cli, CALL_GROUP_LAG, &request.base, &cairn__native__group_lag_response__descriptor, &parts);
+
+    for (size_t i = 0; i < count; i++) {
+        const Cairn__Native__GroupLagResponse *response = (void *)parts[i].answer;
+
+        for (size_t k = 0; response != NULL && k < response->n_groups; k++) {
+            add_group(totals, response->groups[k]);
+        }
+    }
+    admin_parts_free(parts, count);
+    return totals;
+}

@@ -1,0 +1,14 @@
+/* The sizes in `cairn topic list` and the lags in `cairn group list`. A list must not fail or wait long for these, so a
+ * figure that does not arrive in time is left out. Free the results with json_decref(). */
+#ifndef CAIRN_CLI_TOTALS_H
+#define CAIRN_CLI_TOTALS_H
+
+#include "client/cli/cli.h"
+#include "client/cli/output/json.h"
+
+/* Maps topics to {"bytes": N, "remote_bytes": N}: the size of one replica of each partition. */
+json_t *totals_of_topics(struct cli *cli);
+/* Maps groups to their lag in records, as `cairn group lag` counts it. */
+json_t *totals_of_groups(struct cli *cli);
+
+#endif

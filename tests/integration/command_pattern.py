@@ -1,0 +1,174 @@
+"""Holds every command to one pattern: its verb, its options, its help and its errors. It needs no cluster.
+
+command_pattern.py BUILD_DIR
+"""
+
+import json
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import check, say
+
+# A word that means the same as the standard one. The parser may accept it, but the help must not show it.
+VERBS = {
+    "describe": {"show", "status", "get", "info", "inspect", "view"},
+    "alter": {"update", "set", "edit", "modify", "change"},
+    "list": {"ls"},
+    "delete": {"remove", "rm", "drop"},
+}
+OPTIONS = {
+    "dry-run": {"validate-only", "validate", "execute", "preview", "check-only", "apply", "dry"},
+    "no-wait": {"detach", "async", "background", "nowait"},
+    "time": {"since", "to-datetime", "before-time", "by-duration", "at", "timestamp", "datetime", "date"},
+}
+RPK_WORKS = {
+    "topic consume": "consume",
+    "topic produce": "produce",
+    "topic alter-config": "topic alter",
+    "group offset-delete": "group delete-offsets",
+    "cluster health": "cluster check",
+    "cluster info": "cluster describe",
+    "cluster config set": "config alter",
+    "security acl list": "acl list",
+    "registry subject list": "schema list",
+}
+RPK_NAMES_OURS = {
+    "topic add-partitions t -n 2": "topic alter NAME --partitions TOTAL",
+    "topic trim-prefix t --offset 2": "topic delete-records",
+    "group seek g --to start": "group reset-offsets",
+    "security acl create": "acl allow",
+    "registry schema create s": "schema register",
+    "registry": "schema",
+}
+
+
+class Command:
+    def __init__(self, build, home):
+        self.program, self.home = f"{build}/client/cairn", home
+        self.table = json.loads(self.run("help --json").stdout)["commands"]
+
+    def run(self, line, status=0):
+        done = subprocess.run(
+            [self.program, *line.split()],
+            env={"HOME": self.home},
+            input="",
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        check(done.returncode == status, f"cairn {line}: status {done.returncode}, not {status}: {done.stderr}")
+        return done
+
+    def resolves(self, words, name):
+        check(f"Usage: cairn {name} [options]" in self.run(words + " --help").stdout, f"{words} is not {name}")
+
+    def offers(self, words):
+        return {line.split("\t")[0] for line in self.run("__complete " + words).stdout.splitlines()}
+
+
+def violations(command):
+    name, options = command["name"], {o["name"]: o for o in command["options"]}
+    text = " ".join([command["summary"], command["examples"], command["notes"], *(o["help"] for o in options.values())])
+    for standard, others in VERBS.items():
+        if name.split()[-1] in others:
+            yield f"{name}: the verb is {standard}"
+        for word in re.findall(r"cairn (?!produce|consume)[a-z]+ ([a-z-]+)", text):
+            if word in others:
+                yield f"{name}: its help says {word}, not {standard}"
+    for standard, others in OPTIONS.items():
+        for word in others & {*options, *re.findall(r"--([a-z-]+)", text)}:
+            yield f"{name}: --{word} is spelled --{standard}"
+    if ("wait" in options) != ("no-wait" in options):
+        yield f"{name}: --wait and --no-wait come together"
+
+
+def names(cairn):
+    wrong = [problem for command in cairn.table for problem in violations(command)]
+    check(not wrong, "\n".join(wrong))
+    options = [{"name": name, "help": ""} for name in ("detach", "wait")]
+    bad = {"name": "x show", "summary": "", "examples": "cairn y set --since 1h", "notes": "", "options": options}
+    check(len(list(violations(bad))) == 5, f"the rules miss something: {list(violations(bad))}")
+
+
+def other_spellings(cairn):
+    for command in cairn.table:
+        name = command["name"]
+        noun, _, verb = name.partition(" ")
+        synonyms = {"describe": ["show", "status", "get"], "alter": ["update", "set"]}.get(verb, [])
+        for words in [*command["aliases"], *(f"{noun} {synonym}" for synonym in synonyms)]:
+            cairn.resolves(words, name)
+        hidden = {f"--{a}" for o in command["options"] if o["name"] in (*OPTIONS, "no-dry-run") for a in o["aliases"]}
+        if hidden:
+            shown = set(re.findall(r"--[a-z-]+", cairn.run(name + " --help").stdout)) | cairn.offers(name + " --")
+            check(not hidden & shown, f"{name} shows {hidden & shown}")
+    check(cairn.offers("restore s") == set() and cairn.offers("restore d") == {"describe"}, "completion of verbs")
+    for line in (
+        "consume --sin 1h",
+        "consume --tim 1s",
+        "topic create --val",
+        "rebalance apply --det",
+        "group reset-offsets --exec",
+        "mirror promote --wait",
+        "mirror promote --wait 30s",
+    ):
+        cairn.run(line + " --help")
+    check("--timeout:" in cairn.run("consume t --tim never", 2).stderr, "--tim no longer means --timeout")
+    check("one mirror" in cairn.run("mirror promote old --wait never", 2).stderr, "--wait takes any word")
+    for words, name in RPK_WORKS.items():
+        cairn.resolves(words, name)
+    for line, ours in RPK_NAMES_OURS.items():
+        check(f"did you mean: cairn {ours}" in cairn.run(line, 2).stderr, f"{line} does not name {ours}")
+
+
+def help_texts(cairn):
+    overview = cairn.run("--help").stdout
+    lines = overview.splitlines()
+    check(len(lines) < 24 and max(map(len, lines)) < 80, f"the help does not fit on a screen:\n{overview}")
+    check(cairn.run("", 2).stdout == overview, "cairn without a command")
+    listed = [word for row in re.findall(r"(?m)^  (\w+(?:, \w+)*)", overview) for word in row.split(", ")]
+    nouns = {command["name"].split()[0] for command in cairn.table}
+    check(listed[:2] == ["produce", "consume"] and sorted(listed) == sorted(nouns), f"the help lists {listed}")
+    everything = cairn.run("help --all").stdout
+    for noun in nouns:
+        commands = [c["name"] for c in cairn.table if c["name"].split()[0] == noun]
+        shown = cairn.run(noun + " --help").stdout if noun in commands else cairn.run(noun, 2).stdout
+        for name in commands:
+            check(name in shown and f"\n  {name} " in everything, f"the help lacks {name}")
+
+
+def json_errors(cairn):
+    def error(line, status):
+        done = cairn.run(line, status)
+        *text, last = done.stderr.splitlines()
+        document = json.loads(last)
+        check(not done.stdout and document["status"] == status, f"cairn {line}: {done}")
+        check(document["text"].splitlines()[0] in text[0], f"cairn {line}: {done.stderr}")
+        return document["error"], text
+
+    for line in ["", "topic", "nonsense", "--nonsense", *(c["name"] + " --nonsense" for c in cairn.table)]:
+        check(error(line + " --json", 2)[0] == "USAGE", f"cairn {line}")
+    for line, status, name in ("topic list --profile none", 2, "USAGE"), ("profile use none", 1, "FAILED"):
+        wanted = name, cairn.run(line, status).stderr.splitlines()
+        check(error(line + " --json", status) == wanted, f"cairn {line}")
+    with socket.socket() as nobody:
+        nobody.bind(("127.0.0.1", 0))
+        line = f"topic list --json --timeout 200ms -b 127.0.0.1:{nobody.getsockname()[1]}"
+        check(json.loads(cairn.run(line, 3).stderr.splitlines()[-1])["error"] == "TIMEOUT", "no cluster")
+
+
+def main(build):
+    with tempfile.TemporaryDirectory() as home:
+        cairn = Command(build, home)
+        for case in names, other_spellings, help_texts, json_errors:
+            case(cairn)
+            say(case.__name__)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
