@@ -6,6 +6,7 @@ the operation records that as "skip". It may leave work behind that a finding of
 
 import contextlib
 import dataclasses
+import json
 import os
 import shutil
 import subprocess
@@ -26,6 +27,11 @@ CONFIGS = {
     "max.message.bytes": (500000, 2000000),
     "min.insync.replicas": (1, 2),
     "schema.validation.value": ("none", "id", "full"),
+}
+FAST_VERIFICATION = {
+    "backup.verify.requests.per.hour": 1000000,
+    "backup.verify.bytes.per.hour": 10000000000,
+    "backup.check.interval.ms": 2000,  # also the longest pause between two passes
 }
 
 # ---- a topic's life cycle ----
@@ -348,7 +354,8 @@ def bucket_full(admin: Admin) -> None:
     admin.wait("the bucket has no free space", lambda: admin.resize_store(shutil.disk_usage(admin.store).used))
 
     def is_full() -> bool:
-        return admin.attempt("backup", "now").returncode != 0 and admin.query("backup", "status")["bucket_full"]
+        admin.attempt("backup", "now")
+        return json.loads(admin.attempt("backup", "status", "--json").stdout or "{}").get("bucket_full", False)
 
     admin.wait("the cluster reports the full bucket", is_full)
     admin.run("backup", "reset", "--yes", done=lambda error: "bucket is full can be reset" in error)
@@ -371,11 +378,11 @@ def bucket_corrupt(admin: Admin) -> None:
 
     for path, data in intact.items():
         path.write_bytes(bytes(byte ^ 1 for byte in data))
-    admin.run("config", "set", "backup.verify.requests.per.hour=1000000", "backup.verify.bytes.per.hour=10000000000")
+    admin.run("config", "set", *(f"{key}={value}" for key, value in FAST_VERIFICATION.items()))
     admin.wait("the corrupt objects are reported", is_reported)
     for path, data in intact.items():
         path.write_bytes(data)
-    admin.run("config", "set", "backup.verify.requests.per.hour=", "backup.verify.bytes.per.hour=")
+    admin.run("config", "set", *(f"{key}=" for key in FAST_VERIFICATION))
     back_up(admin)
     bucket_tool(admin, 0, "verify")
 
