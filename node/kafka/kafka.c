@@ -10,6 +10,7 @@
 #include "node/service/service_fetch.h"
 #include "node/service/service_quota.h"
 #include "node/service/txn/service_txn.h"
+#include "proto/base/block.h"
 #include "proto/base/mutant.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/fetch.h"
@@ -153,7 +154,7 @@ static void count_request(struct kafka_session *session, enum kafka_effect effec
 static struct kafka_request *request_new(struct kafka_session *session, const struct kafka_header *header,
                                          const struct cursor *message, struct buf *buf)
 {
-    struct kafka_request *r = calloc(1, sizeof *r);
+    struct kafka_request *r = block_new_zeroed(sizeof *r);
     if (r == NULL) {
         return NULL;
     }
@@ -205,7 +206,7 @@ static void request_free(struct kafka_request *r)
     if (r->answer != NULL) {
         service_answer_release(r->answer);
     }
-    free(r);
+    block_free(r, sizeof *r);
 }
 
 /* Send the answers that are ready, up to the first request without one. */
@@ -507,7 +508,7 @@ static int weave(struct service_answer *a, size_t head_bytes, const struct kafka
         const struct partition_fetch *op = (const void *)splices->items[i].bytes.data;
         n += splices->items[i].bytes.length > 0 ? op->n : 0;
     }
-    a->iov = malloc(n * sizeof *a->iov);
+    a->iov = n == 1 ? a->iov_inline : malloc(n * sizeof *a->iov);
     if (a->iov == NULL) {
         a->iov = a->iov_inline;
         return ERR_NOMEM;
@@ -540,12 +541,12 @@ static int encode(const struct kafka_request *r, int16_t version, const void *re
     struct kafka_splices splices = {.count_max = fetch == NULL ? 0 : fetch->n};
     size_t size = header_bytes + (fetch == NULL ? kafka_size(message, version, response)
                                                 : kafka_size_spliced(message, version, response));
-    struct service_answer *a = calloc(1, sizeof *a);
+    struct service_answer *a = block_new_zeroed(sizeof *a);
     struct writer w;
     int rv = ERR_NOMEM;
 
     if (size > KAFKA_ANSWER_MAX_BYTES) {
-        free(a);
+        block_free(a, sizeof *a);
         return ERR_BUFFER_FULL;
     }
     if (fetch != NULL) {
@@ -638,11 +639,11 @@ void kafka_answer_fetch(struct kafka_request *r, const void *response, struct se
 void kafka_answer_token(struct kafka_request *r, const char *token)
 {
     size_t size = KAFKA_FRAME_PREFIX_SIZE + strlen(token);
-    struct service_answer *a = calloc(1, sizeof *a);
+    struct service_answer *a = block_new_zeroed(sizeof *a);
     struct writer w;
 
     if (a == NULL || (a->head = buf_new(r->session->pool, size)) == NULL) {
-        free(a);
+        block_free(a, sizeof *a);
         kafka_drop(r);
         return;
     }

@@ -9,6 +9,7 @@
 #include "node/service/service_fetch.h"
 #include "node/service/service_bulk.h"
 #include "node/service/service_quota.h"
+#include "proto/base/block.h"
 #include "proto/native/backup.pb-c.h"
 #include "proto/native/census.pb-c.h"
 #include "proto/native/console.pb-c.h"
@@ -235,7 +236,7 @@ static struct service_answer *response_new(const struct native_request *request,
 {
     size_t size = protobuf_c_message_get_packed_size(message);
     bool is_long = size > FRAME_MESSAGE_MAX; /* then it is the payload, which stands at the same place */
-    struct service_answer *r = calloc(1, sizeof *r);
+    struct service_answer *r = block_new_zeroed(sizeof *r);
     struct frame_header header = {
         .kind = FRAME_RESPONSE,
         .call = request->call,

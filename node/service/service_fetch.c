@@ -13,6 +13,7 @@
 #include "node/service/service_fetch_offsets.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_read_replica.h"
+#include "proto/base/block.h"
 #include "proto/record/record_filter.h"
 
 #define MANY_PARTS 32               /* with more, they take turns at the disk, ... */
@@ -432,5 +433,5 @@ void service_answer_release(struct service_answer *a)
     if (a->iov != a->iov_inline) {
         free(a->iov);
     }
-    free(a);
+    block_free(a, sizeof *a);
 }

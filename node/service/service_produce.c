@@ -7,13 +7,23 @@
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
 #include "node/shard/once/once.h"
+#include "proto/base/block.h"
+
+/* Precedes each request in its block, because the caller may use fewer parts than it has asked for. */
+union produce_block {
+    size_t size;
+    max_align_t alignment;
+};
 
 struct service_produce *service_produce_new(uint32_t parts)
 {
-    struct service_produce *p = calloc(1, sizeof *p + parts * sizeof p->parts[0]);
-    if (p == NULL) {
+    size_t size = sizeof(union produce_block) + sizeof(struct service_produce) + parts * sizeof(struct service_produce_part);
+    union produce_block *block = block_new_zeroed(size);
+    if (block == NULL) {
         return NULL;
     }
+    struct service_produce *p = (void *)(block + 1);
+    block->size = size;
     p->n = parts;
     list_init(&p->link);
     return p;
@@ -21,6 +31,8 @@ struct service_produce *service_produce_new(uint32_t parts)
 
 void service_produce_free(struct service_produce *p)
 {
+    union produce_block *block = (union produce_block *)(void *)p - 1;
+
     for (uint32_t i = 0; i < p->n; i++) {
         buf_release(p->parts[i].op.buf);
         buf_release(p->parts[i].op.inspection.recoded);
@@ -32,7 +44,7 @@ void service_produce_free(struct service_produce *p)
     }
     free(p->sender);
     free(p->transaction);
-    free(p);
+    block_free(block, block->size);
 }
 
 int service_produce_error(const struct service_produce_part *part)

@@ -3,7 +3,10 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#define CHUNK_SIZE 8192u       /* bytes after the header, at least */
+#include "proto/base/block.h"
+
+#define CHUNK_SIZE_FIRST 992u  /* bytes after the header; enough for most requests */
+#define CHUNK_SIZE 8192u       /* of the later chunks, at least */
 #define CHUNK_SIZE_MAX 262144u /* except for a single larger allocation */
 #define ALIGNMENT 16u
 
@@ -28,13 +31,16 @@ static struct arena_chunk *chunk_push(struct arena *arena, size_t size)
     size_t capacity = arena->size < CHUNK_SIZE ? CHUNK_SIZE : arena->size;
     struct arena_chunk *chunk;
 
+    if (arena->chunks == NULL && size <= CHUNK_SIZE_FIRST) {
+        capacity = CHUNK_SIZE_FIRST;
+    }
     if (capacity > CHUNK_SIZE_MAX) {
         capacity = CHUNK_SIZE_MAX;
     }
     if (capacity < size) {
         capacity = size;
     }
-    chunk = malloc(sizeof *chunk + capacity);
+    chunk = block_new(sizeof *chunk + capacity);
     if (chunk == NULL) {
         return NULL;
     }
@@ -78,7 +84,7 @@ void arena_reset(struct arena *arena)
 {
     while (arena->chunks != NULL && arena->chunks->next != NULL) {
         struct arena_chunk *next = arena->chunks->next;
-        free(arena->chunks);
+        block_free(arena->chunks, sizeof *next + arena->chunks->size);
         arena->chunks = next;
     }
     if (arena->chunks != NULL) {
@@ -94,7 +100,7 @@ void arena_close(struct arena *arena)
 {
     while (arena->chunks != NULL) {
         struct arena_chunk *next = arena->chunks->next;
-        free(arena->chunks);
+        block_free(arena->chunks, sizeof *next + arena->chunks->size);
         arena->chunks = next;
     }
     arena->size = 0;

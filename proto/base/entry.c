@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "proto/base/block.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/cursor.h"
 
@@ -27,7 +28,7 @@ struct entry *entry_new(uint8_t kind, struct buf *buf, const uint8_t *data, uint
     assert(kind >= ENTRY_BARRIER && kind <= ENTRY_COMMAND);
     assert(length <= ENTRY_PAYLOAD_MAX);
     assert(payload_in_buf(buf, data, length));
-    entry = calloc(1, sizeof(*entry));
+    entry = block_new_zeroed(sizeof(*entry));
     if (entry == NULL) {
         return NULL;
     }
@@ -63,7 +64,7 @@ void entry_release(struct entry *entry)
         return;
     }
     buf_release(entry->buf);
-    free(entry);
+    block_free(entry, sizeof(*entry));
 }
 
 void entry_encode_header(const struct entry *entry, uint8_t out[ENTRY_HEADER_SIZE])
@@ -128,7 +129,7 @@ int entry_decode_header(const uint8_t in[ENTRY_HEADER_SIZE], struct entry *out)
 
 int entry_decode(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const uint8_t *data, struct entry **out)
 {
-    struct entry *entry = calloc(1, sizeof(*entry));
+    struct entry *entry = block_new_zeroed(sizeof(*entry));
     int rv;
 
     if (entry == NULL) {
@@ -154,7 +155,7 @@ int entry_decode(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const
     return 0;
 
 err_after_alloc:
-    free(entry);
+    block_free(entry, sizeof(*entry));
     return rv;
 }
 

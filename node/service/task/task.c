@@ -2,12 +2,19 @@
 #include <stdlib.h>
 
 #include "node/service/task/task_internal.h"
+#include "proto/base/block.h"
 
 struct task_cleanup {
     struct task_cleanup *next;
     void (*release)(void *object);
     void *object;
+    size_t size; /* of @memory */
     max_align_t memory[];
+};
+
+struct task_block {
+    struct task task;
+    max_align_t state[];
 };
 
 static _Thread_local char this_thread; /* its address identifies the thread */
@@ -54,9 +61,10 @@ static void *check_memory(struct task *t, void *memory)
 static struct task_cleanup *add_cleanup(struct task *t, size_t count, size_t size)
 {
     bool fits = size == 0 || count <= SIZE_MAX / 2 / size;
-    struct task_cleanup *c = check_memory(t, fits ? calloc(1, sizeof *c + count * size) : NULL);
+    struct task_cleanup *c = check_memory(t, fits ? block_new_zeroed(sizeof *c + count * size) : NULL);
 
     if (c != NULL) {
+        c->size = count * size;
         c->next = t->cleanups;
         t->cleanups = c;
     }
@@ -155,10 +163,7 @@ void task_when_idle(struct task *t, task_hook *cb)
 
 static struct task *create(struct service *s, struct task *parent, const struct task_kind *kind, task_cb *done)
 {
-    struct {
-        struct task task;
-        max_align_t state[];
-    } *memory = calloc(1, sizeof *memory + kind->size);
+    struct task_block *memory = block_new_zeroed(sizeof *memory + kind->size);
 
     assert(s->tasks->thread == &this_thread);
     if (memory == NULL) {
@@ -245,14 +250,14 @@ static void destroy(struct task *t)
         if (c->release != NULL) {
             c->release(c->object);
         }
-        free(c);
+        block_free(c, sizeof *c + c->size);
     }
     list_remove(&t->link);
     list_remove(&t->due);
     if (t->parent != NULL) {
         mark_due(t->parent);
     }
-    free(t);
+    block_free(t, sizeof(struct task_block) + t->kind->size);
 }
 
 static void advance(struct task *t)
