@@ -5,27 +5,79 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HASH_NONFATAL_OOM 1
-#include <uthash.h>
-
+#include "proto/base/block.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
-struct item {
-    struct producer producer;
-    UT_hash_handle hh;
+#define SLOTS_MIN 8
+
+struct slot {
+    int64_t id;
+    struct producer *producer; /* NULL: the slot is free */
 };
 
+/* A hash table with linear probing. Each batch is looked up several times, and the producers have usually left the CPU
+ * cache by then. So the ids are in the slots, and a search touches no other producer. */
 struct producers {
-    struct item *table;
+    struct slot *slots; /* NULL while there are no producers */
+    uint32_t n_slots;   /* 0 or a power of two; at most three quarters are used */
+    uint32_t count;
     struct producer *oldest;
     struct producer *newest;
     struct age age;
 };
 
-static struct item *item_of(struct producer *p)
+static uint32_t first_slot(const struct producers *t, int64_t id)
 {
-    return (struct item *)(void *)((char *)p - offsetof(struct item, producer));
+    uint64_t hash = (uint64_t)id * UINT64_C(0x9e3779b97f4a7c15);
+
+    return (uint32_t)((hash ^ hash >> 29) * UINT64_C(0xbf58476d1ce4e5b9) >> 32) & (t->n_slots - 1);
+}
+
+/* The slot of @id, or the free one where it belongs. */
+static uint32_t find_slot(const struct producers *t, int64_t id)
+{
+    uint32_t i = first_slot(t, id);
+
+    while (t->slots[i].producer != NULL && t->slots[i].id != id) {
+        i = (i + 1) & (t->n_slots - 1);
+    }
+    return i;
+}
+
+/* False: out of memory, and nothing has changed. */
+static bool resize(struct producers *t, uint32_t n_slots)
+{
+    struct slot *old = t->slots;
+    uint32_t n_old = t->n_slots;
+    struct slot *slots = block_new_zeroed(n_slots * sizeof *slots);
+
+    if (slots == NULL) {
+        return false;
+    }
+    t->slots = slots;
+    t->n_slots = n_slots;
+    for (uint32_t i = 0; i < n_old; i++) {
+        if (old[i].producer != NULL) {
+            slots[find_slot(t, old[i].id)] = old[i];
+        }
+    }
+    block_free(old, n_old * sizeof *old);
+    return true;
+}
+
+/* The following producers move up, so that no search stops at the gap. */
+static void free_slot(struct producers *t, uint32_t gap)
+{
+    uint32_t mask = t->n_slots - 1;
+
+    for (uint32_t i = (gap + 1) & mask; t->slots[i].producer != NULL; i = (i + 1) & mask) {
+        if (((i - first_slot(t, t->slots[i].id)) & mask) >= ((i - gap) & mask)) {
+            t->slots[gap] = t->slots[i];
+            gap = i;
+        }
+    }
+    t->slots[gap].producer = NULL;
 }
 
 struct producers *producers_new(void)
@@ -36,14 +88,13 @@ struct producers *producers_new(void)
 void producers_clear(struct producers *t)
 {
     struct producer *p = t->oldest;
-    HASH_CLEAR(hh, t->table);
     while (p != NULL) {
         struct producer *newer = p->newer;
-        free(item_of(p));
+        block_free(p, sizeof *p);
         p = newer;
     }
-    t->oldest = NULL;
-    t->newest = NULL;
+    block_free(t->slots, t->n_slots * sizeof *t->slots);
+    *t = (struct producers){.age = t->age};
 }
 
 const struct producer *producers_oldest(const struct producers *t)
@@ -62,12 +113,7 @@ void producers_free(struct producers *t)
 
 struct producer *producers_find(const struct producers *t, int64_t id)
 {
-    struct item *item;
-    if (t->newest != NULL && t->newest->id == id) {
-        return t->newest;
-    }
-    HASH_FIND(hh, t->table, &id, sizeof id, item);
-    return item == NULL ? NULL : &item->producer;
+    return t->count == 0 ? NULL : t->slots[find_slot(t, id)].producer;
 }
 
 static void unlink_time(struct producers *t, struct producer *p)
@@ -88,18 +134,18 @@ static void link_newest(struct producers *t, struct producer *p)
 
 static struct producer *add(struct producers *t, int64_t id)
 {
-    struct item *item = calloc(1, sizeof *item);
-    if (item == NULL) {
+    if (t->count >= t->n_slots / 4 * 3 && !resize(t, t->n_slots == 0 ? SLOTS_MIN : 2 * t->n_slots)) {
         return NULL;
     }
-    item->producer.id = id;
-    HASH_ADD(hh, t->table, producer.id, sizeof item->producer.id, item);
-    if (item->hh.tbl == NULL) { /* uthash reports "out of memory" this way */
-        free(item);
+    struct producer *p = block_new_zeroed(sizeof *p);
+    if (p == NULL) {
         return NULL;
     }
-    link_newest(t, &item->producer);
-    return &item->producer;
+    p->id = id;
+    t->slots[find_slot(t, id)] = (struct slot){id, p};
+    t->count++;
+    link_newest(t, p);
+    return p;
 }
 
 int producers_copy(struct producers *t, const struct producer *from)
@@ -171,10 +217,13 @@ int producers_note(struct producers *t, const struct record_batch_header *batch,
 
 void producers_remove(struct producers *t, struct producer *p)
 {
-    struct item *item = item_of(p);
-    HASH_DELETE(hh, t->table, item);
+    free_slot(t, find_slot(t, p->id));
     unlink_time(t, p);
-    free(item);
+    block_free(p, sizeof *p);
+    t->count--;
+    if (t->count == 0) {
+        producers_clear(t);
+    }
 }
 
 struct age *producers_age(struct producers *t)
@@ -202,7 +251,7 @@ void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count
 
 uint32_t producers_count(const struct producers *t)
 {
-    return (uint32_t)HASH_COUNT(t->table);
+    return t->count;
 }
 
 uint32_t producers_digest(const struct producers *t, uint32_t crc)
