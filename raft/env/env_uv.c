@@ -2,14 +2,17 @@
 #include "raft/env/env_uv.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/block.h"
 #include "raft/env/env_bucket.h"
 #include "raft/env/env_uv_impl.h"
 
@@ -163,7 +166,7 @@ static void on_prepare(uv_prepare_t *handle)
     struct env_uv *e = container_of(handle, struct env_uv, prepare);
     bool settled = end_of_turn(e);
     arm_timer(e);
-    /* Keep this order: messages that arrive after mailbox_sleep() wake the loop through its async handle. */
+    /* Keep this order: messages that arrive after mailbox_sleep() wake the loop through its eventfd. */
     bool block = mailbox_sleep(&e->mailbox) && settled;
     if (atomic_load(&e->stop)) {
         uv_stop(&e->loop);
@@ -175,9 +178,13 @@ static void on_prepare(uv_prepare_t *handle)
     }
 }
 
-static void on_async(uv_async_t *handle)
+/* This callback only ends the poll; the end of the turn handles the messages. It is not libuv's async handle, because
+ * before 1.45 the woken thread spins until the sender, which it has often preempted, runs again. */
+static void on_wakeup(uv_poll_t *handle, int status, int events)
 {
-    /* This callback only ends the poll; the end of the turn handles the messages. */
+    eventfd_t count;
+
+    (void)eventfd_read(container_of(handle, struct env_uv, wakeup)->wakeup_fd, &count);
 }
 
 /* ---- from other threads ---- */
@@ -187,7 +194,7 @@ void env_uv_post(struct env *env, struct env_message *message)
     struct env_uv *e = env_uv_of(env);
     atomic_fetch_add(&e->posting, 1);
     if (mailbox_push(&e->mailbox, message)) {
-        uv_async_send(&e->async);
+        (void)eventfd_write(e->wakeup_fd, 1);
     }
     atomic_fetch_sub(&e->posting, 1);
 }
@@ -198,7 +205,7 @@ static void loop_stop(struct env *env)
     atomic_fetch_add(&e->posting, 1);
     atomic_store(&e->stop, true);
     if (mailbox_wake(&e->mailbox)) {
-        uv_async_send(&e->async);
+        (void)eventfd_write(e->wakeup_fd, 1);
     }
     atomic_fetch_sub(&e->posting, 1);
 }
@@ -227,8 +234,10 @@ static void finish_work(struct env_uv *e)
 void env_uv_run(struct env *env)
 {
     struct env_uv *e = env_uv_of(env);
+    block_cache_start();
     uv_run(&e->loop, UV_RUN_DEFAULT);
     finish_work(e);
+    block_cache_stop();
     atomic_store(&e->stop, false);
 }
 
@@ -272,6 +281,7 @@ static void handles_free(struct env_uv *e)
     int rv = uv_loop_close(&e->loop);
     assert(rv == 0);
     (void)rv;
+    close(e->wakeup_fd);
     env_uv_listeners_free(e);
     struct list *node;
     while ((node = list_pop_front(&e->conns)) != NULL) {
@@ -285,12 +295,17 @@ static int handles_init(struct env_uv *e)
     if (rv != 0) {
         return env_uv_err(rv);
     }
-    rv = uv_async_init(&e->loop, &e->async, on_async);
+    e->wakeup_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    rv = e->wakeup_fd < 0 ? uv_translate_sys_error(errno) : uv_poll_init(&e->loop, &e->wakeup, e->wakeup_fd);
     if (rv != 0) {
+        if (e->wakeup_fd >= 0) {
+            close(e->wakeup_fd);
+        }
         uv_loop_close(&e->loop);
         return env_uv_err(rv);
     }
-    /* These cannot fail. Only the async handle keeps the loop alive. */
+    /* These cannot fail. Only the wake-up handle keeps the loop alive. */
+    uv_poll_start(&e->wakeup, UV_READABLE, on_wakeup);
     uv_timer_init(&e->loop, &e->timer);
     uv_prepare_init(&e->loop, &e->prepare);
     uv_idle_init(&e->loop, &e->idle);

@@ -43,7 +43,8 @@ struct env_uv {
     uint64_t armed_ns;      /* when @timer fires; UINT64_MAX: never */
     uv_prepare_t prepare;   /* the end of the turn */
     uv_idle_t idle;         /* active: the loop must not block */
-    uv_async_t async;       /* wakes it from other threads */
+    int wakeup_fd;          /* an eventfd, which wakes it from other threads */
+    uv_poll_t wakeup;
     uv_signal_t signals[2]; /* SIGTERM, SIGINT; started by env_uv_on_terminate() */
     void (*terminate)(struct env *env, void *data, int signum);
     void *terminate_data;
