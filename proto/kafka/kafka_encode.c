@@ -197,7 +197,8 @@ int16_t kafka_first_error(const struct kafka_struct *s, int16_t version, const v
     for (uint32_t i = 0; i < s->fields_count && error == 0; i++) {
         const struct kafka_field *f = &s->fields[i];
         const void *value = (const uint8_t *)in + f->offset;
-        if (f->type == KAFKA_TYPE_INT16 && kafka_field_in(f, version) && strstr(f->name, "error_code") != NULL) {
+        if (f->type == KAFKA_TYPE_INT16 && kafka_field_in(f, version) && *(const int16_t *)value != 0 &&
+            strstr(f->name, "error_code") != NULL) {
             error = *(const int16_t *)value;
         } else if (f->type == KAFKA_TYPE_STRUCT && kafka_field_in(f, version) && (f->flags & KAFKA_FIELD_ARRAY) != 0) {
             int32_t count = *(const int32_t *)(const void *)((const uint8_t *)in + f->count_offset);

@@ -32,16 +32,15 @@ int kafka_header_parse(struct cursor *c, struct kafka_header *out)
     arena_init(&none, 0);
     /* Every version begins with the fields of version 0. They are enough to decode the rest, or to answer without
      * it. */
-    rv = kafka_request_header_decode(&ahead, 0, &none, &header);
-    if (rv != 0) {
+    out->key = cursor_i16_be(&ahead);
+    out->version = cursor_i16_be(&ahead);
+    out->correlation_id = cursor_i32_be(&ahead);
+    if (cursor_failed(&ahead)) {
         c->failed = true;
-        return rv;
+        return ERR_MALFORMED;
     }
-    out->api = kafka_api_find(header.request_api_key);
-    out->key = header.request_api_key;
-    out->version = header.request_api_version;
-    out->correlation_id = header.correlation_id;
-    out->client_id = header.client_id;
+    out->api = kafka_api_find(out->key);
+    out->client_id = (struct kafka_string){0};
     if (out->api == NULL) {
         return ERR_UNKNOWN_CALL;
     }

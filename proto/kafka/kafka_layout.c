@@ -100,12 +100,15 @@ static void init_value(const struct kafka_field *f, uint8_t *out)
 
 void kafka_struct_init(const struct kafka_struct *s, void *out)
 {
+    memset(out, 0, s->size);
     for (uint32_t i = 0; i < s->fields_count; i++) {
         const struct kafka_field *f = &s->fields[i];
         uint8_t *at = (uint8_t *)out + f->offset;
 
+        if (f->default_value == 0 && (f->flags & KAFKA_FIELD_DEFAULT_NULL) == 0 && f->type != KAFKA_TYPE_STRUCT) {
+            continue;
+        }
         if ((f->flags & KAFKA_FIELD_ARRAY) != 0) {
-            *(void **)(void *)at = NULL;
             *(int32_t *)(void *)((uint8_t *)out + f->count_offset) =
                 (f->flags & KAFKA_FIELD_DEFAULT_NULL) != 0 ? -1 : 0;
         } else {

@@ -20,9 +20,11 @@ int64_t group_entry_time(const struct group *g)
 {
     struct env *env = g->host->env;
     const struct group_clock *clock = g->host->params.clock;
-    int64_t now_ms = env_wall_ms(env);
+    int64_t now_ms;
 
-    if (clock != NULL && !MUTANT(STAMP_BY_OWN_CLOCK)) {
+    if (clock == NULL || MUTANT(STAMP_BY_OWN_CLOCK)) {
+        now_ms = env_wall_ms(env);
+    } else {
         bool heard = atomic_load_explicit(&clock->heard, memory_order_acquire);
 
         now_ms = atomic_load_explicit(&clock->ahead_ms, memory_order_relaxed) + (int64_t)env_now_ms(env);

@@ -173,9 +173,15 @@ const char *cluster_config_named(const struct metadata_fsm *m, enum cluster_conf
     if (star == NULL) {
         return name[0] == '\0' ? cluster_config_if_set(m, id) : NULL;
     }
-    if (snprintf(key, sizeof key, "%.*s%s%s", (int)(star - pattern), pattern, name, star + 1) >= (int)sizeof key) {
+    if (m->configs.set == NULL || strlen(pattern) + strlen(name) > sizeof key) {
         return NULL;
     }
+    /* Not with snprintf(): every request looks up the settings of its listener. */
+    size_t head = (size_t)(star - pattern);
+    size_t name_size = strlen(name);
+    memcpy(key, pattern, head);
+    memcpy(key + head, name, name_size + 1);
+    memcpy(key + head + name_size, star + 1, strlen(star + 1) + 1);
     item = find_item(&m->configs, key);
     return item != NULL ? item->setting.value : NULL;
 }
