@@ -354,6 +354,7 @@ void conn_turn(struct env_hook *hook)
         conn_flush(conn);
         woken(conn);
     }
+    io_threads_send(c->params.io);
     if (!list_empty(&c->paused) && (c->promised_bytes == 0 || !conn_over_budget(c))) {
         go_on_paused(c);
     }

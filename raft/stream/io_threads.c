@@ -14,8 +14,7 @@
 
 /* ---- moving ---- */
 
-/* By bytes, because one peer outweighs many clients. Streams that move at once have carried none yet, and are counted.
- */
+/* By cost, because one peer outweighs many clients. Streams that move at once have none yet, and are counted. */
 static uint64_t load_of(const struct io_threads *io, const struct io_thread *thread)
 {
     return io->params.threshold_bytes_per_s > 0 ? thread->recent_bytes : thread->stats.streams;
@@ -46,6 +45,7 @@ static void move(struct io_threads *io, struct stream *s)
         list_push_back(&io->allowed, &s->move_link);
         return;
     }
+    list_push_back(&io->moved, &s->move_link);
     thread->recent_bytes += s->recent_bytes;
     io->moves++;
 }
@@ -63,6 +63,28 @@ static void on_turn(struct env_hook *hook)
     while ((pos = list_pop_front(&io->ready)) != NULL) {
         proxy_ask(list_entry(pos, struct proxy, ready_link));
     }
+    if (io->reads > 0) {
+        io->reads_before = io->reads;
+        io->reads = 0;
+    }
+}
+
+void io_threads_send(struct io_threads *io)
+{
+    for (uint32_t i = 0; io != NULL && i < io->count; i++) {
+        proxy_queue_send(&io->threads[i].calls);
+    }
+}
+
+/* Runs after the writes to peers, and before a flush of the log, which may block this loop. */
+static void send_calls(struct env_hook *hook)
+{
+    io_threads_send(container_of(hook, struct io_threads, send_hook));
+}
+
+static void send_results(struct env_hook *hook)
+{
+    proxy_queue_send(&container_of(hook, struct io_thread, send_hook)->results);
 }
 
 static void choose(struct io_threads *io, struct stream *s)
@@ -78,6 +100,7 @@ void io_threads_allow(struct io_threads *io, struct stream *s, bool probed)
         return;
     }
     assert(s->state == STREAM_OPEN);
+    s->io = io;
     s->probed = probed;
     list_push_back(&io->allowed, &s->move_link);
     if (io->params.threshold_bytes_per_s == 0) {
@@ -86,6 +109,19 @@ void io_threads_allow(struct io_threads *io, struct stream *s, bool probed)
 }
 
 /* ---- choosing ---- */
+
+/* Small requests cost system calls rather than bytes. But these count only while requests wait for each other: a client
+ * that sends one at a time would only become slower on a thread. */
+void io_threads_count(struct stream *s, size_t size, bool is_read)
+{
+    struct io_threads *io = s->io;
+
+    if (io == NULL) {
+        return;
+    }
+    io->reads += is_read;
+    s->bytes += size + (MAX(io->reads, io->reads_before) > IO_THREADS_QUIET_READS ? IO_THREADS_CALL_BYTES : 0);
+}
 
 struct candidate {
     struct stream *stream;
@@ -125,6 +161,40 @@ static void choose_busiest(struct io_threads *io, size_t n, uint64_t excess)
     free(candidates);
 }
 
+static uint64_t end_interval(struct stream *s)
+{
+    s->recent_bytes = s->bytes;
+    s->bytes = 0;
+    return s->recent_bytes;
+}
+
+/* Ends the interval of the streams that have moved, and returns their cost. */
+static uint64_t count_moved(struct io_threads *io)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < io->count; i++) {
+        io->threads[i].recent_bytes = 0;
+    }
+    list_for_each (pos, &io->moved) {
+        struct stream *s = list_entry(pos, struct stream, move_link);
+        bytes += end_interval(s);
+        s->proxy->thread->recent_bytes += s->recent_bytes;
+    }
+    return bytes;
+}
+
+static void recall_if_quiet(struct io_threads *io, bool quiet)
+{
+    io->quiet_intervals = quiet ? io->quiet_intervals + 1 : 0;
+    if (io->quiet_intervals < IO_THREADS_QUIET_INTERVALS) {
+        return;
+    }
+    list_for_each (pos, &io->moved) {
+        proxy_recall(list_entry(pos, struct stream, move_link)->proxy);
+    }
+}
+
 static void on_balance(struct timer *timer)
 {
     struct io_threads *io = container_of(timer, struct io_threads, balance);
@@ -135,19 +205,12 @@ static void on_balance(struct timer *timer)
 
     io->balanced_ms = now_ms;
     env_timer_start(io->env, timer, IO_THREADS_BALANCE_MS);
-    for (uint32_t i = 0; i < io->count; i++) {
-        struct io_thread *t = &io->threads[i];
-        t->recent_bytes = t->stats.bytes - t->balanced_bytes;
-        t->balanced_bytes = t->stats.bytes;
-    }
     list_splice_back(&io->allowed, &io->chosen); /* their writes have been stuck for the whole interval */
     list_for_each (pos, &io->allowed) {
-        struct stream *s = list_entry(pos, struct stream, move_link);
-        s->recent_bytes = s->bytes;
-        s->bytes = 0;
-        bytes += s->recent_bytes;
+        bytes += end_interval(list_entry(pos, struct stream, move_link));
         n++;
     }
+    recall_if_quiet(io, bytes + count_moved(io) < limit / 2);
     if (n > 0 && io->params.threshold_bytes_per_s == 0) {
         choose_busiest(io, n, UINT64_MAX);
     } else if (n > 0 && bytes > limit) {
@@ -212,6 +275,10 @@ static int start_thread(struct io_threads *io)
         return rv;
     }
     t->io = io;
+    t->calls = (struct proxy_queue){.from = io->env, .to = t->env};
+    t->results = (struct proxy_queue){.from = t->env, .to = io->env};
+    t->send_hook.run = send_results;
+    env_hook_add(t->env, &t->send_hook);
     streams_init(&t->streams, t->env, NULL, NO_HANDSHAKES);
     io->count++;
     return env_loop_start(t->env, on_started, NULL);
@@ -231,9 +298,12 @@ int io_threads_start(struct env *env, const struct io_threads_params *params, st
     io->params.loan_min_bytes = params->loan_min_bytes != 0 ? params->loan_min_bytes : PROXY_LOAN_MIN_BYTES;
     list_init(&io->allowed);
     list_init(&io->chosen);
+    list_init(&io->moved);
     list_init(&io->ready);
     io->hook.run = on_turn;
     env_hook_add_at(env, &io->hook, ENV_PHASE_SUBMIT);
+    io->send_hook.run = send_calls;
+    env_hook_add_at(env, &io->send_hook, ENV_PHASE_FLUSH);
     io->balanced_ms = env_now_ms(env);
     timer_init(&io->balance, on_balance);
     env_timer_start(env, &io->balance, IO_THREADS_BALANCE_MS);
@@ -254,6 +324,7 @@ void io_threads_leave_loop(struct io_threads *io)
 {
     if (io != NULL) {
         env_hook_remove(&io->hook);
+        env_hook_remove(&io->send_hook);
         env_timer_stop(io->env, &io->balance);
     }
 }
@@ -263,7 +334,7 @@ void io_threads_stop(struct io_threads *io)
     if (io == NULL) {
         return;
     }
-    assert(list_empty(&io->allowed) && list_empty(&io->chosen) && list_empty(&io->ready));
+    assert(list_empty(&io->allowed) && list_empty(&io->chosen) && list_empty(&io->moved) && list_empty(&io->ready));
     io_threads_leave_loop(io);
     for (uint32_t i = 0; i < io->count; i++) {
         struct io_thread *t = &io->threads[i];

@@ -1,7 +1,7 @@
 /* I/O threads: event loops that read, write, encrypt and decrypt for the streams of another loop, the main loop.
  *
- * A busy stream *moves* to one of them, once and for good. Its owner notices nothing: all its callbacks still run on
- * the main loop, in the same order. Call everything on the main loop. */
+ * A busy stream *moves* to one of them, and back when the node has become quiet. Its owner notices nothing: all its
+ * callbacks still run on the main loop, in the same order. Call everything on the main loop. */
 #ifndef CAIRN_IO_THREADS_H
 #define CAIRN_IO_THREADS_H
 
@@ -15,7 +15,7 @@ struct io_threads;
 
 struct io_threads_params {
     uint32_t count; /* 1 to IO_THREADS_MAX */
-    /* The busiest streams move until the others together carry no more than this. 0: all move at once. */
+    /* The busiest streams move until the others together cost no more than this. 0: all move at once, and stay. */
     uint64_t threshold_bytes_per_s;
     /* For bytes that were read and wait for their owners. Above it, each stream reads one TLS record at a time. */
     uint64_t buffers_max_bytes;
@@ -49,6 +49,9 @@ void io_threads_leave_loop(struct io_threads *io);
  * @io is NULL, or if it was called for @s before.
  * A stream moves only between writes, so its owner must not always begin the next write inside `done`. */
 void io_threads_allow(struct io_threads *io, struct stream *s, bool probed);
+
+/* Pass the writes so far to the threads now, instead of in the next round of the loop's hooks. @io may be NULL. */
+void io_threads_send(struct io_threads *io);
 
 /* Call it several times a second. True: a thread with a probed stream is stalled. */
 bool io_threads_probe(struct io_threads *io);

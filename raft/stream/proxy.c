@@ -6,14 +6,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "proto/base/block.h"
 #include "proto/base/mutant.h"
 
 static_assert(sizeof(struct proxy_write) <= sizeof(((struct env_write *)0)->impl), "env_write.impl is too small");
 
-static void post(const struct proxy *p, struct env_message *message, void (*run)(struct env_message *message))
+static void post(const struct proxy *p, struct proxy_message *message, void (*run)(struct proxy_message *message))
 {
-    message->run = run;
-    env_post(p->thread->env, message);
+    proxy_queue_push(&p->thread->calls, message, run);
 }
 
 int proxy_start(struct stream *s, struct io_thread *thread)
@@ -121,7 +121,7 @@ void proxy_deliver(struct proxy *p)
         if (n == 0) {
             return;
         }
-        memcpy(base, read->buf->data + p->delivered, n);
+        memcpy(base, (read->buf != NULL ? read->buf->data : p->small) + p->delivered, n);
         p->delivered += n;
         s->ops->io.read(NULL, s->data, (ssize_t)n);
     }
@@ -141,7 +141,7 @@ void proxy_deliver(struct proxy *p)
     }
 }
 
-void proxy_read_returned(struct env_message *message)
+void proxy_read_returned(struct proxy_message *message)
 {
     struct proxy *p = container_of(message, struct proxy, read.message);
     struct stream *s = p->outer;
@@ -149,6 +149,7 @@ void proxy_read_returned(struct env_message *message)
     assert(p->state == PROXY_READING && p->read.size <= p->read.max);
     p->state = PROXY_DELIVERING;
     p->thread->stats.bytes += p->read.size;
+    io_threads_count(s, p->read.size, true);
     if (p->read.loan != NULL) {
         p->delivered = p->read.size;
         if (p->read.size > 0 && (!s->ended || MUTANT(READ_AFTER_CLOSE))) {
@@ -163,6 +164,18 @@ void proxy_read_returned(struct env_message *message)
 
 /* ---- writing ---- */
 
+static size_t copy_size(size_t n_iov)
+{
+    return sizeof(struct proxy_write_copy) + n_iov * sizeof(struct iovec);
+}
+
+static void copy_free(struct proxy_write_copy *copy)
+{
+    if (copy != NULL) {
+        block_free(copy, copy_size(copy->n_iov));
+    }
+}
+
 /* Writes end in their order. */
 static void finish_writes(struct stream *s, bool all)
 {
@@ -173,12 +186,12 @@ static void finish_writes(struct stream *s, bool all)
             return;
         }
         list_remove(&w->link);
-        free(w->copy);
+        copy_free(w->copy);
         write->done(write, w->status);
     }
 }
 
-void proxy_write_returned(struct env_message *message)
+void proxy_write_returned(struct proxy_message *message)
 {
     struct proxy_write *w = container_of(message, struct proxy_write, message);
 
@@ -186,7 +199,6 @@ void proxy_write_returned(struct env_message *message)
     finish_writes(w->proxy->outer, false);
 }
 
-/* It is posted at once, because a flush of the log may block this loop later in the turn. */
 void proxy_write(struct proxy *p, struct env_write *write, const struct iovec *iov, size_t n_iov)
 {
     struct proxy_write *w = (struct proxy_write *)(void *)write->impl;
@@ -197,12 +209,11 @@ void proxy_write(struct proxy *p, struct env_write *write, const struct iovec *i
     if (s->closing) {
         return;
     }
-    w->copy = s->broken == 0 ? malloc(sizeof *w->copy + n_iov * sizeof *iov) : NULL;
+    w->copy = s->broken == 0 ? block_new(copy_size(n_iov)) : NULL;
     if (w->copy == NULL) {
         s->broken = ERR_NOMEM;
         w->status = ERR_NOMEM;
-        w->message.run = proxy_write_returned;
-        env_post(s->all->env, &w->message);
+        post(p, &w->message, proxy_thread_write); /* which only returns it */
         return;
     }
     w->copy->original = w;
@@ -214,6 +225,53 @@ void proxy_write(struct proxy *p, struct env_write *write, const struct iovec *i
     post(p, &w->message, proxy_thread_write);
 }
 
+/* ---- moving back ---- */
+
+static void leave_thread(struct proxy *p)
+{
+    p->thread->stats.streams--;
+    p->thread->probed_streams -= p->outer->probed;
+}
+
+void proxy_recall(struct proxy *p)
+{
+    const struct stream *s = p->outer;
+
+    if (!p->recalling && p->state == PROXY_READING && p->read.loan == NULL && !s->closing && list_empty(&s->writes)) {
+        p->recalling = true;
+        post(p, &p->recall.message, proxy_thread_recall);
+    }
+}
+
+/* The thread's messages keep their order. So a write that began after the recall has not returned yet. */
+void proxy_recalled(struct proxy_message *message)
+{
+    struct proxy *p = container_of(message, struct proxy, recall.message);
+    struct stream *s = p->outer;
+    struct env_conn *socket;
+
+    p->recalling = false;
+    if (!p->recall.granted || s->closing || !list_empty(&s->writes)) {
+        return;
+    }
+    /* No message of this proxy is under way, so this loop may use all of it. */
+    int rv = env_conn_adopt(s->all->env, &p->recall.socket, &socket);
+    if (rv != 0) {
+        p->detached = false;
+        p->ended = true;
+        p->error = rv;
+        post(p, &p->read.message, proxy_thread_read); /* which reports the end */
+        return;
+    }
+    leave_thread(p);
+    proxy_free(p);
+    s->proxy = NULL;
+    s->socket = socket;
+    list_remove(&s->move_link);
+    list_push_back(&s->io->allowed, &s->move_link);
+    stream_resume(s);
+}
+
 /* ---- closing ---- */
 
 void proxy_close(struct proxy *p)
@@ -223,13 +281,12 @@ void proxy_close(struct proxy *p)
 }
 
 /* The thread no longer uses the owner's memory: neither the bytes of its writes nor a loan. */
-void proxy_closed(struct env_message *message)
+void proxy_closed(struct proxy_message *message)
 {
     struct proxy *p = container_of(message, struct proxy, close);
     struct stream *s = p->outer;
 
-    p->thread->stats.streams--;
-    p->thread->probed_streams -= s->probed;
+    leave_thread(p);
     finish_writes(s, true);
     s->closed(s->closed_data);
 }
@@ -242,7 +299,7 @@ void proxy_free(struct proxy *p)
     p->inner.tls = NULL; /* the owner may still use the names in it */
     stream_free(&p->inner);
     while ((pos = list_pop_front(&p->outer->writes)) != NULL) {
-        free(list_entry(pos, struct proxy_write, link)->copy);
+        copy_free(list_entry(pos, struct proxy_write, link)->copy);
     }
     buf_release(p->read.buf);
     free(p);

@@ -9,6 +9,26 @@
     (64U << 10) /* of the first read into a buffer; it doubles while small frames fill the buffers */
 #define PROXY_LOAN_MIN_BYTES (64U << 10) /* the default of io_threads_params.loan_min_bytes */
 #define PROXY_LOAN_MS 10                 /* a loan returns at the latest this long after its first byte */
+#define PROXY_SMALL_READ_BYTES 1024      /* a read up to this size needs no buffer */
+
+#define IO_THREADS_QUIET_READS 8          /* in one turn of the main loop; with more, requests wait for each other */
+#define IO_THREADS_CALL_BYTES (32U << 10) /* then each read and write costs as much as these bytes */
+#define IO_THREADS_QUIET_INTERVALS 10     /* with half the threshold at most; then the streams move back */
+
+/* A message between the main loop and an I/O thread. */
+struct proxy_message {
+    void (*run)(struct proxy_message *message);
+    struct proxy_message *next;
+    struct env_message carrier; /* the first message of a queue carries the others */
+};
+
+/* Messages that travel together, in their order. Waking a thread costs more than a small request does. */
+struct proxy_queue {
+    struct env *from;
+    struct env *to;
+    struct proxy_message *first;
+    struct proxy_message *last;
+};
 
 struct io_thread {
     struct io_threads *io;
@@ -17,10 +37,10 @@ struct io_thread {
     /* main loop */
     struct io_thread_stats stats;
     uint32_t probed_streams;
-    uint64_t recent_bytes;   /* in the last interval, with those of the streams that it has got since */
-    uint64_t balanced_bytes; /* stats.bytes at the end of that interval */
-    uint64_t probe_ms;       /* when @probe was posted */
+    uint64_t recent_bytes; /* the cost of its streams in the last interval, including those that it has got since */
+    uint64_t probe_ms;     /* when @probe was posted */
     bool stalled;
+    struct proxy_queue calls;
 
     struct env_message probe;
     atomic_bool probe_posted; /* the thread clears it */
@@ -28,6 +48,8 @@ struct io_thread {
     /* this thread */
     struct streams streams;
     struct buf *spare; /* for the next read of any stream, so that idle streams hold no buffer */
+    struct proxy_queue results;
+    struct env_hook send_hook;
 };
 
 struct io_threads {
@@ -36,8 +58,13 @@ struct io_threads {
     struct buf_pool *buffers; /* not the owners' pool, whose limit could stop the reads that free its memory */
     struct list allowed;      /* stream.move_link: streams that may move */
     struct list chosen;       /* stream.move_link: streams that move as soon as they have no write under way */
+    struct list moved;        /* stream.move_link: streams on the threads */
     struct list ready;        /* proxy.ready_link: proxies that ask for their next read at the end of this turn */
     struct env_hook hook;
+    struct env_hook send_hook;
+    uint32_t reads;           /* in this turn */
+    uint32_t reads_before;    /* in the last turn that had any */
+    uint32_t quiet_intervals; /* in a row */
     struct timer balance;
     uint64_t balanced_ms;
     uint64_t moves;
@@ -47,14 +74,21 @@ struct io_threads {
 
 /* The one read of a proxy. It travels to the thread and back, and belongs to the side that has it. */
 struct proxy_read {
-    struct env_message message;
-    uint8_t *loan;   /* the owner's memory to read into; NULL: the thread provides @buf */
+    struct proxy_message message;
+    uint8_t *loan;   /* the owner's memory to read into; NULL: the thread provides the memory */
     size_t min;      /* a loan returns at once when it has this many bytes: the rest of the frame */
     size_t max;      /* bytes to read at most */
-    struct buf *buf; /* NULL if @size is 0 */
+    struct buf *buf; /* NULL: the bytes are in the loan, or in proxy.small */
     size_t size;     /* bytes that were read */
     bool ended;      /* the stream ends after them, */
     int error;       /* with this error; 0: the other side has closed it */
+};
+
+/* Asks the thread for the socket, and comes back with the answer. */
+struct proxy_recall {
+    struct proxy_message message;
+    bool granted;
+    struct env_socket socket;
 };
 
 enum proxy_state {
@@ -76,15 +110,19 @@ struct proxy {
     size_t delivered;  /* of read.size */
     size_t read_bytes; /* read.max of the next read that is not a loan */
     struct list ready_link;
+    bool recalling; /* the thread has @recall */
 
     struct proxy_read read;
-    struct env_message adopt;
-    struct env_message close; /* to the thread, and back as its last message */
+    uint8_t small[PROXY_SMALL_READ_BYTES]; /* belongs to @read */
+    struct proxy_message adopt;
+    struct proxy_message close; /* to the thread, and back as its last message */
+    struct proxy_recall recall;
 
     /* I/O thread */
     struct stream inner; /* has the socket, and uses the TLS session of @outer */
     bool has_read;
-    bool ended; /* @inner has, with @error */
+    bool detached; /* the socket is in @recall; a write or a close takes it back */
+    bool ended;    /* @inner has, with @error */
     int error;
     struct timer loan_timer;
 };
@@ -100,32 +138,43 @@ struct proxy_write_copy {
 /* Stored in the owner's env_write.impl. */
 struct proxy_write {
     struct list link; /* of outer.writes */
-    struct env_message message;
+    struct proxy_message message;
     struct proxy *proxy;
     struct proxy_write_copy *copy;
     int status;
     bool returned;
 };
 
+/* proxy_queue.c, on the loop that sends */
+void proxy_queue_push(struct proxy_queue *queue, struct proxy_message *message,
+                      void (*run)(struct proxy_message *message));
+void proxy_queue_send(struct proxy_queue *queue);
+
+/* io_threads.c: add a read or a write of @size bytes to the cost of @s. */
+void io_threads_count(struct stream *s, size_t size, bool is_read);
+
 /* proxy.c, on the main loop */
 /* Move @s to @thread. Errors: ERR_BUSY a write is under way, ERR_CLOSED, ERR_NOMEM, ERR_IO; the stream then stays. */
 int proxy_start(struct stream *s, struct io_thread *thread) MUST_USE;
-void proxy_ask(struct proxy *p); /* for the next read */
+void proxy_recall(struct proxy *p); /* try to move the stream back; it stays if it is in use */
+void proxy_ask(struct proxy *p);    /* for the next read */
 void proxy_resume(struct proxy *p);
 void proxy_deliver(struct proxy *p);
 void proxy_write(struct proxy *p, struct env_write *write, const struct iovec *iov, size_t n_iov);
 void proxy_close(struct proxy *p);
 void proxy_free(struct proxy *p);
 /* messages from the thread */
-void proxy_read_returned(struct env_message *message);
-void proxy_write_returned(struct env_message *message);
-void proxy_closed(struct env_message *message);
+void proxy_read_returned(struct proxy_message *message);
+void proxy_write_returned(struct proxy_message *message);
+void proxy_recalled(struct proxy_message *message);
+void proxy_closed(struct proxy_message *message);
 
 /* proxy_thread.c: messages to the thread */
 extern const struct stream_ops proxy_thread_ops;
-void proxy_thread_adopt(struct env_message *message);
-void proxy_thread_read(struct env_message *message);
-void proxy_thread_write(struct env_message *message);
-void proxy_thread_close(struct env_message *message);
+void proxy_thread_adopt(struct proxy_message *message);
+void proxy_thread_read(struct proxy_message *message);
+void proxy_thread_write(struct proxy_message *message);
+void proxy_thread_recall(struct proxy_message *message);
+void proxy_thread_close(struct proxy_message *message);
 
 #endif

@@ -8,10 +8,9 @@
 
 #define COPY_MAX_BYTES (4U << 10) /* a read up to this size is copied, so that it does not occupy a large buffer */
 
-static void post(const struct proxy *p, struct env_message *message, void (*run)(struct env_message *message))
+static void post(const struct proxy *p, struct proxy_message *message, void (*run)(struct proxy_message *message))
 {
-    message->run = run;
-    env_post(p->thread->io->env, message);
+    proxy_queue_push(&p->thread->results, message, run);
 }
 
 /* ---- reading ---- */
@@ -95,7 +94,10 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     }
     assert(p->has_read);
     p->read.size += (size_t)n;
-    if (p->read.loan == NULL) {
+    if (p->read.loan == NULL && p->read.size <= sizeof p->small) {
+        memcpy(p->small, p->thread->spare->data, p->read.size);
+        return_read(p);
+    } else if (p->read.loan == NULL) {
         p->read.buf = take_spare(p->thread, (size_t)n);
         return_read(p);
     } else if (p->read.size >= p->read.min) {
@@ -108,24 +110,63 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
 
 const struct stream_ops proxy_thread_ops = {.io = {.alloc = on_alloc, .read = on_read}};
 
-void proxy_thread_adopt(struct env_message *message)
+static void adopt(struct proxy *p, const struct env_socket *socket)
 {
-    struct proxy *p = container_of(message, struct proxy, adopt);
-
-    timer_init(&p->loan_timer, on_loan_timer);
-    p->error = env_conn_adopt(p->thread->env, &p->socket, &p->inner.socket);
+    p->error = env_conn_adopt(p->thread->env, socket, &p->inner.socket);
     p->ended = p->error != 0;
 }
 
-void proxy_thread_read(struct env_message *message)
+static void go_on_reading(struct proxy *p)
 {
-    struct proxy *p = container_of(message, struct proxy, read.message);
-
-    p->has_read = true;
     if (p->ended) {
         return_read(p);
     } else {
         stream_go_on(&p->inner);
+    }
+}
+
+void proxy_thread_adopt(struct proxy_message *message)
+{
+    struct proxy *p = container_of(message, struct proxy, adopt);
+
+    timer_init(&p->loan_timer, on_loan_timer);
+    adopt(p, &p->socket);
+}
+
+void proxy_thread_read(struct proxy_message *message)
+{
+    struct proxy *p = container_of(message, struct proxy, read.message);
+
+    p->has_read = true;
+    go_on_reading(p);
+}
+
+/* ---- moving back ---- */
+
+void proxy_thread_recall(struct proxy_message *message)
+{
+    struct proxy *p = container_of(message, struct proxy, recall.message);
+    struct stream *s = &p->inner;
+    bool idle = p->has_read && !p->ended && !s->unread && s->broken == 0 && !s->write_busy;
+
+    p->detached = idle && env_conn_detach(p->thread->env, s->socket, &p->recall.socket) == 0;
+    p->recall.granted = p->detached;
+    if (p->detached) {
+        s->socket = NULL;
+    }
+    post(p, message, proxy_recalled);
+}
+
+/* The main loop has sent a write or a close before it got the answer to its recall, so it will not take the socket. */
+static void cancel_recall(struct proxy *p)
+{
+    if (!p->detached) {
+        return;
+    }
+    p->detached = false;
+    adopt(p, &p->recall.socket);
+    if (p->has_read) {
+        go_on_reading(p);
     }
 }
 
@@ -139,12 +180,17 @@ static void on_written(struct env_write *write, int status)
     post(w->proxy, &w->message, proxy_write_returned);
 }
 
-void proxy_thread_write(struct env_message *message)
+void proxy_thread_write(struct proxy_message *message)
 {
     struct proxy_write *w = container_of(message, struct proxy_write, message);
     struct proxy_write_copy *copy = w->copy;
     struct proxy *p = w->proxy;
 
+    cancel_recall(p);
+    if (copy == NULL) {
+        post(p, message, proxy_write_returned);
+        return;
+    }
     copy->write.done = on_written;
     if (p->inner.socket == NULL) {
         on_written(&copy->write, p->error);
@@ -161,12 +207,13 @@ static void on_closed(void *data)
 }
 
 /* A read that is still here stays unanswered: the last message ends its loan. */
-void proxy_thread_close(struct env_message *message)
+void proxy_thread_close(struct proxy_message *message)
 {
     struct proxy *p = container_of(message, struct proxy, close);
 
     env_timer_stop(p->thread->env, &p->loan_timer);
     p->has_read = false;
+    cancel_recall(p);
     if (p->inner.socket == NULL) {
         on_closed(p);
     } else {

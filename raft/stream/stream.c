@@ -61,7 +61,7 @@ size_t stream_room(struct stream *s, uint8_t **base)
 
 static void give(struct stream *s, size_t size)
 {
-    s->bytes += size;
+    io_threads_count(s, size, true);
     s->ops->io.read(s->socket, s->data, (ssize_t)size);
 }
 

@@ -83,9 +83,10 @@ struct stream {
     void *closed_data;
 
     struct proxy *proxy;   /* NULL: it has not moved to an I/O thread */
-    struct list move_link; /* of a list in struct io_threads, while it may move */
+    struct io_threads *io; /* NULL: it may not move */
+    struct list move_link; /* of a list in @io */
     bool probed;           /* see io_threads_allow() */
-    uint64_t bytes;        /* read and written in this interval of the I/O threads, until it moves */
+    uint64_t bytes;        /* its cost in this interval of the I/O threads: see io_threads_count() */
     uint64_t recent_bytes; /* in the interval before */
 };
 

@@ -66,13 +66,15 @@ void stream_flush(struct stream *s)
 void stream_write(struct stream *s, struct env_write *write, const struct iovec *iov, size_t n_iov)
 {
     struct queued_write *w = (struct queued_write *)(void *)write->impl;
+    size_t size = 0;
 
+    for (size_t i = 0; i < n_iov; i++) {
+        size += iov[i].iov_len;
+    }
+    io_threads_count(s, size, false);
     if (s->proxy != NULL) {
         proxy_write(s->proxy, write, iov, n_iov);
         return;
-    }
-    for (size_t i = 0; i < n_iov; i++) {
-        s->bytes += iov[i].iov_len;
     }
     if (s->state == STREAM_OPEN && s->tls == NULL) {
         env_conn_write(s->all->env, s->socket, write, iov, n_iov);

@@ -41,7 +41,7 @@ if(CAIRN_SANITIZE)
     set(scale 5)
 endif()
 foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance stalled_moves throttled_table
-             locks certificates safe_defaults io_threads
+             locks certificates safe_defaults io_threads io_threads_small_requests
              cross_rack_bytes follower_fails failure_detection mirror_readiness
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
              backup_directory backup_clone queues mirror_commands mirror_credentials mirror_reverse mirror_reverse_keeps_history
@@ -120,7 +120,7 @@ foreach(name hostile crowd)
 endforeach()
 
 foreach(name kill_leader_two_shards group_failover bad_input schema_limits config_errors examples exactly_once queues
-             certificates bombs wiped_disk client_addresses jwks_https io_threads)
+             certificates bombs wiped_disk client_addresses jwks_https io_threads io_threads_small_requests)
     cairn_label(sanitized integration_${name})
 endforeach()
 cairn_label(fast integration_kill_leader integration_cluster_configs integration_queues integration_group_failover)

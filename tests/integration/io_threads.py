@@ -1,8 +1,12 @@
-"""Connections of clients and peers move to I/O threads, with TLS."""
+"""Connections of clients and peers move to I/O threads, and back when the node is quiet."""
 
+import contextlib
 import pathlib
 import random
 import re
+import socket
+import struct
+import threading
 
 from cluster import check, wait_until
 from locksmith import Locksmith
@@ -61,4 +65,37 @@ def io_threads(env):
             client.close()
 
 
-TESTS = {"io_threads": io_threads}
+def request_metadata(clients):
+    """Each client has one small request in flight."""
+    for number, client in enumerate(clients):
+        client.sendall(struct.pack(">ihhihi", 14, 3, 1, number, 0, 0))  # Metadata version 1, without topics
+    for number, client in enumerate(clients):
+        with client.makefile("rb") as responses:
+            size, correlation_id = struct.unpack(">ii", responses.read(8))
+            check(correlation_id == number and len(responses.read(size - 4)) == size - 4, "a response is damaged")
+
+
+def io_threads_small_requests(env):
+    """The bytes of these requests stay below the threshold, but their system calls do not."""
+    config = {"io.threads": 2, "io.threshold.bytes.per.second": "4M"}
+    with Locksmith.of_new_cluster(env.build_dir, 1, config) as smith, contextlib.ExitStack() as stack:
+        node = smith.cluster.nodes[1]
+        clients = [stack.enter_context(socket.create_connection(("127.0.0.1", node.kafka_port), 60)) for _ in range(64)]
+
+        def on_threads():
+            return sum(samples(smith, node, "cairn_io_thread_connections"))
+
+        def most_have_moved():
+            for _ in range(5):
+                node.stop()  # so that the requests arrive together, however fast the node is
+                threading.Timer(0.02, node.cont).start()
+                request_metadata(clients)
+            return on_threads() >= len(clients) / 2
+
+        wait_until("busy connections have moved to the I/O threads", most_have_moved, 120)
+        request_metadata(clients)
+        wait_until("the connections of a quiet node have moved back", lambda: on_threads() == 0, 120, 0.5)
+        request_metadata(clients)
+
+
+TESTS = {"io_threads": io_threads, "io_threads_small_requests": io_threads_small_requests}

@@ -5,7 +5,7 @@
 #include "raft/transport/internal.h"
 #include "tests/sim/fleet/fleet_internal.h"
 
-#define MOVE_PPM 5000    /* per turn: a stream moves, whatever it has carried */
+#define MOVE_PPM 5000    /* per turn: a stream moves, whatever it has carried, and maybe one moves back */
 #define STRIKE_PPM 20000 /* per turn in which a stream is moving or has a loan out: it is closed, or the node dies */
 #define MOVE_ERROR_PPM 20000 /* detaching or adopting fails */
 #define STALL_MEAN_NS (2 * SIM_S)
@@ -105,7 +105,7 @@ static bool has_loan(const struct stream *s)
 static bool strike(struct fleet_node *n, const struct stream *s)
 {
     struct fleet *c = n->cluster;
-    bool moving = s->proxy != NULL && s->proxy->inner.socket == NULL;
+    bool moving = s->proxy != NULL && (s->proxy->inner.socket == NULL || s->proxy->recalling);
 
     if (!faults_strike(c) || s->closing || !(moving || has_loan(s)) || !sim_rng_chance(&n->io.rng, STRIKE_PPM)) {
         return false;
@@ -118,13 +118,25 @@ static bool strike(struct fleet_node *n, const struct stream *s)
     return true;
 }
 
-static void move_one(struct fleet_node *n, struct io_threads *io)
+/* NULL: the list is empty. */
+static struct list *draw_stream(struct fleet_node *n, struct list *streams)
 {
     struct list *chosen = NULL;
     uint64_t seen = 0;
 
-    list_for_each (pos, &io->allowed) {
+    list_for_each (pos, streams) {
         chosen = sim_rng_below(&n->io.rng, ++seen) == 0 ? pos : chosen;
+    }
+    return chosen;
+}
+
+static void move_one(struct fleet_node *n, struct io_threads *io)
+{
+    struct list *chosen = draw_stream(n, &io->allowed);
+    struct list *recalled = draw_stream(n, &io->moved);
+
+    if (recalled != NULL && sim_rng_below(&n->io.rng, 2) == 0) {
+        proxy_recall(list_entry(recalled, struct stream, move_link)->proxy);
     }
     if (chosen != NULL) {
         list_remove(chosen);

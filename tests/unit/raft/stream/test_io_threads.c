@@ -497,6 +497,124 @@ static void the_busiest_streams_move_to_the_least_busy_threads(void **state)
     assert_ptr_not_equal(p[1].server->stream.proxy->thread, p[3].server->stream.proxy->thread);
 }
 
+/* Clients send 100 small requests each within a second: all at the same moment, or one after the other. */
+static void send_small_requests(const struct pair *p, int n, bool together)
+{
+    for (int round = 0; round < 100; round++) {
+        if (together) {
+            sim_loop_stall(t.server_streams.env, 5 * SIM_MS);
+        }
+        for (int i = 0; i < n; i++) {
+            send_more(p[i].client, 100);
+            sim_world_run_for(t.world, together ? 0 : 10 * SIM_MS / (unsigned)n);
+        }
+        run_ms(together ? 10 : 0);
+    }
+}
+
+static void small_requests_move_only_while_they_wait_for_each_other(void **state)
+{
+    enum { PAIRS = 2 * IO_THREADS_QUIET_READS };
+    struct io_threads_stats stats;
+    struct pair p[PAIRS];
+
+    start_server(1U << 20, 1U << 20);
+    sim_world_knobs(t.world)->net.split_ppm = 0;
+    for (int i = 0; i < PAIRS; i++) {
+        p[i] = connect_pair(false);
+        io_threads_allow(t.io, &p[i].server->stream, false);
+    }
+    for (int second = 0; second < 3; second++) {
+        send_small_requests(p, PAIRS, false);
+    }
+    assert_int_equal(t.io->moves, 0);
+    for (int second = 0; second < 2 * IO_THREADS_QUIET_INTERVALS; second++) {
+        send_small_requests(p, PAIRS, true);
+    }
+    assert_int_equal(t.io->moves, PAIRS); /* and none has moved back meanwhile */
+    for (int i = 0; i < PAIRS; i++) {     /* only a stream between two frames can be recalled */
+        send_more(p[i].client, 2 * FRAME_BYTES - p[i].client->to_send);
+    }
+    run_ms((IO_THREADS_QUIET_INTERVALS + 3) * (uint64_t)IO_THREADS_BALANCE_MS);
+    io_threads_stats(t.io, &stats);
+    assert_int_equal(stats.threads[0].streams + stats.threads[1].streams, 0);
+    send_small_requests(p, PAIRS, false);
+    run_ms(100);
+    for (int i = 0; i < PAIRS; i++) {
+        assert_null(p[i].server->stream.proxy);
+        assert_int_equal(p[i].server->received, p[i].client->to_send);
+    }
+}
+
+static struct pair recallable_pair(bool tls)
+{
+    struct pair p = moved_pair(tls);
+
+    send_and_wait(p.client, FRAME_BYTES - 1);
+    return p;
+}
+
+static void bytes_keep_their_order_whenever_the_stream_moves_back(void **state)
+{
+    unsigned back = 0;
+
+    start_server(0, 1U << 20);
+    for (int round = 0; round < 24; round++) {
+        struct pair p = recallable_pair(round % 2 == 0);
+        send_more(p.client, round % 3 == 0 ? 1000 : 0);
+        sim_world_run_for(t.world, draw(500 * SIM_US));
+        proxy_recall(p.server->stream.proxy);
+        sim_world_run_for(t.world, draw(round % 4 < 2 ? 10 * SIM_US : SIM_MS));
+        send_more(p.server, 1000);
+        run_ms(5);
+        back += p.server->stream.proxy == NULL;
+        send_and_wait(p.client, 1000);
+        assert_int_equal(p.server->received, p.client->to_send);
+        assert_int_equal(p.client->received, 1000);
+        close_end(p.server);
+        run_ms(1000);
+        assert_true(p.server->closed && p.client->ended);
+    }
+    assert_in_range(back, 1, 23);
+}
+
+static void a_write_or_a_close_cancels_a_recall(void **state)
+{
+    start_server(0, 1U << 20);
+    for (int round = 0; round < 4; round++) {
+        struct pair p = recallable_pair(round % 2 == 0);
+        proxy_recall(p.server->stream.proxy);
+        if (round < 2) {
+            send_and_wait(p.server, 100);
+            assert_non_null(p.server->stream.proxy);
+            send_and_wait(p.client, 100);
+            assert_int_equal(p.client->received, 100);
+            assert_int_equal(p.server->received, FRAME_BYTES + 100);
+        }
+        close_end(p.server);
+        run_ms(1000);
+        assert_true(p.server->closed && p.client->ended);
+    }
+}
+
+static void a_stream_ends_if_the_main_loop_cannot_adopt_it(void **state)
+{
+    start_server(0, 1U << 20);
+    struct pair p = recallable_pair(true);
+
+    stall_ms(p.server, 10);
+    proxy_recall(p.server->stream.proxy);
+    io_threads_send(t.io);
+    sim_loop_stall(t.server_streams.env, 100 * SIM_MS);
+    run_ms(50);
+    sim_world_knobs(t.world)->net.move_error_ppm = 1000000;
+    run_ms(200);
+    assert_true(p.server->ended && p.client->ended);
+    close_end(p.server);
+    run_ms(10);
+    assert_true(p.server->closed);
+}
+
 static void paused_streams_hold_one_record_above_the_budget(void **state)
 {
     enum { PAIRS = 20, BUDGET_BYTES = 200000 };
@@ -595,6 +713,10 @@ int main(void)
         TEST(a_stream_stays_if_it_cannot_be_detached),
         TEST(a_stream_ends_if_it_cannot_be_adopted),
         TEST(the_busiest_streams_move_to_the_least_busy_threads),
+        TEST(small_requests_move_only_while_they_wait_for_each_other),
+        TEST(bytes_keep_their_order_whenever_the_stream_moves_back),
+        TEST(a_write_or_a_close_cancels_a_recall),
+        TEST(a_stream_ends_if_the_main_loop_cannot_adopt_it),
         TEST(paused_streams_hold_one_record_above_the_budget),
         TEST(only_a_thread_with_a_probed_stream_counts_as_stalled),
     };
