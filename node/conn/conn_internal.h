@@ -9,6 +9,11 @@
 #include "node/service/service_client.h"
 #include "proto/native/frame.h"
 
+/* Beyond its own requests under way, a connection draws on a number that all share. A longer queue inside the node would
+ * raise no throughput, but would leave the CPU's caches, and so lower it. */
+#define CONN_REQUESTS_OWN 32
+#define CONN_REQUESTS_SHARED 4096
+
 struct conn;
 
 /* What a connection needs from its protocol: a reader of frames and a session. */
@@ -68,6 +73,7 @@ struct conns {
     size_t large_bytes;    /* held by large frames that are being received */
     size_t promised_bytes; /* the sizes of the frames that have a promise of memory */
     size_t coming_bytes;   /* what of this is not used yet */
+    size_t shared_requests; /* under way beyond CONN_REQUESTS_OWN of their connections */
     uint64_t place_said_ms;
     struct conn_host hosts[CONN_HOSTS];
     struct env_hook serve; /* handles requests */
@@ -148,6 +154,7 @@ struct conn {
     size_t large_bytes;
     size_t promised_bytes;
     size_t coming_bytes;
+    size_t shared_requests;
     uint64_t last_ms;     /* time of the last bytes in or out */
     uint64_t frame_ms;    /* when the current frame began; 0: not inside a frame */
     struct service_answer *partial; /* an answer of @writing that has more iovecs than one write takes */
@@ -197,6 +204,7 @@ void conn_share_sweep(struct conns *c);
 void conn_give_memory_back(struct conns *c); /* to the operating system */
 /* Update the sums after the connection's frame has changed. */
 void conn_count_frame(struct conn *conn);
+void conn_count_requests(struct conn *conn); /* the same after requests have begun or ended */
 /* Whether more memory is used than clients may use. */
 bool conn_over_budget(const struct conns *c);
 /* Whether the connection has as many requests under way as it may. */

@@ -100,6 +100,7 @@ void conn_close(struct conn *conn, const char *reason)
     conn_gate_leave(conn);
     conn_place_leave(conn);
     conn_count_frame(conn);
+    conn_count_requests(conn);
     c->stats.open--;
     c->ending++;
     conn->session_idle = conn->door->session_close(conn);
@@ -351,6 +352,7 @@ void conn_turn(struct env_hook *hook)
     list_splice_back(&dirty, &c->dirty);
     while ((pos = list_pop_front(&dirty)) != NULL) {
         struct conn *conn = list_entry(pos, struct conn, dirty);
+        conn_count_requests(conn);
         conn_flush(conn);
         woken(conn);
     }

@@ -53,6 +53,7 @@ static uint32_t visit(struct conn *conn, uint64_t end_ns)
     }
     conn->pending = rv == 0 || *conn->held;
     conn_count_frame(conn);
+    conn_count_requests(conn);
     if (!conn->door->partial(conn)) {
         conn->frame_ms = 0;
     } else if (conn->frame_ms == 0) {

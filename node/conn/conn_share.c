@@ -114,6 +114,13 @@ void conn_count_frame(struct conn *conn)
     promise(conn, partial && conn->door->frame(conn) == conn->promised_bytes ? conn->promised_bytes : 0);
 }
 
+void conn_count_requests(struct conn *conn)
+{
+    bool shares = !conn->closed && *conn->requests > CONN_REQUESTS_OWN;
+
+    count(&conn->conns->shared_requests, &conn->shared_requests, shares ? *conn->requests - CONN_REQUESTS_OWN : 0);
+}
+
 static size_t used_bytes(const struct conns *c)
 {
     return buf_pool_bytes_out(c->params.pool) + c->coming_bytes;
@@ -130,6 +137,7 @@ bool conn_at_request_limit(const struct conn *conn)
     const struct conns *c = conn->conns;
 
     return *conn->requests >= CONN_REQUESTS_MAX ||
+           (*conn->requests >= CONN_REQUESTS_OWN && c->shared_requests >= CONN_REQUESTS_SHARED) ||
            (*conn->requests >= CONN_REQUESTS_SHORT_MAX && used_bytes(c) > c->params.memory_max_bytes / 4 * 3);
 }
 

@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/conn/conn_internal.h"
 #include "node/native/native.h"
+#include "node/service/service_meter.h"
 #include "tests/unit/node/fixture/door.h"
 
 static struct door d;
@@ -341,6 +343,30 @@ static bool has_n(void *data)
     return o->c->ended || o->c->n_answers >= o->n;
 }
 
+static void overload_waits_in_the_sockets(void **state)
+{
+    enum { CLIENTS = 10, REQUESTS = 1000 };
+    const struct conns *conns = node_conns(d.nodes[0].node);
+    struct door_fetch f = {.max_wait_ms = 2000};
+    struct door_conn *c[CLIENTS];
+
+    for (int i = 0; i < CLIENTS; i++) {
+        c[i] = door_connect(&d, 1);
+    }
+    for (int i = 0; i < CLIENTS * REQUESTS; i++) {
+        (void)door_send_fetch(c[i % CLIENTS], &topic, &f);
+    }
+    door_run(&d, 1000);
+    assert_in_range(service_meter(conns->service)->under_way, CONN_REQUESTS_SHARED,
+                    CONN_REQUESTS_SHARED + CLIENTS * CONN_REQUESTS_OWN + CONN_SERVE_VISIT_MAX);
+    serves();
+    door_disconnect(c[0]);
+    for (int i = 1; i < CLIENTS; i++) {
+        assert_true(door_until(&d, has_n, &(struct out){c[i], REQUESTS}, 30000));
+    }
+    assert_int_equal(conns->shared_requests, 0);
+}
+
 /* 400 fetches of 8 MB each. The memory for answers that are not read must be limited, and in the end all requests must
  * be answered. */
 static void a_slow_reader_gets_all_answers_and_holds_little(void **state)
@@ -516,6 +542,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(slow_clients_with_large_requests_stop_nobody, open_short, close_all),
         cmocka_unit_test_setup_teardown(small_batches_do_not_hold_large_buffers_for_good, open_short, close_all),
         cmocka_unit_test_setup_teardown(three_thousand_requests_at_once_are_answered, open_plain, close_all),
+        cmocka_unit_test_setup_teardown(overload_waits_in_the_sockets, open_plain, close_all),
         cmocka_unit_test_setup_teardown(a_slow_reader_gets_all_answers_and_holds_little, open_plain, close_all),
         cmocka_unit_test_setup_teardown(who_never_reads_is_let_go, open_impatient, close_all),
         cmocka_unit_test_setup_teardown(too_many_are_refused_and_served_again_later, open_few, close_all),
