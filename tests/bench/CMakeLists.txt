@@ -11,6 +11,10 @@ cairn_bench(once_fill LIBS cairn_shard m)
 cairn_bench(sparse_log LIBS cairn_shard)
 cairn_bench(wal_bench LIBS cairn_wal)
 cairn_bench(txn_bench LIBS cairn_client)
+cairn_bench(small_load LIBS cairn_kafka_proto cairn_record)
+cairn_bench(small_floor LIBS pthread)
+add_library(slow_sync MODULE slow_sync.c)
+target_compile_definitions(slow_sync PRIVATE _GNU_SOURCE)
 
 # The peer that run.py --kafka measures beside the native client (Debian: librdkafka-dev).
 find_package(PkgConfig REQUIRED)

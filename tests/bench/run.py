@@ -2,7 +2,7 @@
 """Measures a cluster of three nodes and its client on this machine. Each round also measures the limits of the machine
 itself. Compare the ratios, because other programs change the absolute numbers.
 
-    tests/bench/run.py                          three rounds of everything, a table
+    tests/bench/run.py                          five rounds of everything, a table
     tests/bench/run.py --rounds 1 --json        for programs
     tests/bench/run.py --versus                 beside Apache Kafka, with its Java client: one table of ratios
     tests/bench/run.py --kafka                  also librdkafka through the Kafka port, by turns with the native client
@@ -196,13 +196,14 @@ def one_round(build, args, results):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", default=os.path.join(HERE, "..", "..", "build", "release"))
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=5, help="of each measurement")
     parser.add_argument("--only", action="append", choices=list(CASES))
     parser.add_argument("--idle", type=int, default=0, metavar="GROUPS", help="also the CPU of a node with so many idle groups")
     parser.add_argument("--partitions", type=int, default=10000, help="of the work with many partitions; 0 leaves it out")
     parser.add_argument("--versus", action="store_true", help="compare with Apache Kafka (needs Maven, a JDK and root)")
-    parser.add_argument("--warm-up", type=int, default=10, metavar="SECONDS", help="of each workload of --versus")
+    parser.add_argument("--warm-up", type=int, default=3, metavar="SECONDS", help="of each workload in a warm-up pass of --versus")
+    parser.add_argument("--warm-up-limit", type=int, default=900, metavar="SECONDS", help="of all of Kafka's warm-up passes")
     parser.add_argument("--work", action="append", choices=list(versus.WORKS), help="only these workloads of --versus")
     parser.add_argument("--history", type=int, default=1500, metavar="MB", help="what the consumers of --versus read")
     parser.add_argument("--history-batch", type=int, default=131072, metavar="BYTES", help="the size of its batches")

@@ -1,7 +1,7 @@
 """Cairn beside Apache Kafka, for `run.py --versus`: three nodes each, on this machine, with Kafka's Java client.
 
-Both clusters run all the time, each node in a memory cgroup of the same size, which also bounds its page cache. They are
-warmed up with every workload, and then get each one by turns. Kafka is measured twice: as it comes
+Both clusters run all the time, each node in a memory cgroup of the same size, which also bounds its page cache. Kafka is
+warmed up with all workloads until its cost levels off, and then both get each one by turns. Kafka is measured twice: as it comes
 (acks=all, nothing is synced), and with flush.messages=1, where it promises what Cairn does."""
 import collections
 import contextlib
@@ -29,6 +29,8 @@ VERSION = "4.4.0"
 JVM = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
 SYNCED = "flush.messages=1"
 NODE_MEMORY_BYTES = 2 << 30  # half of it is Kafka's heap, and Cairn's memory.max.bytes
+WARM_UP_WINDOW = 3  # passes; Kafka is warm when their median cost ...
+WARM_UP_GAIN = 0.05  # ... is less than this much below that of the passes before
 RETENTION = ["retention.bytes=16000000", "segment.bytes=8000000"]
 
 # @command is one of kafka/Load.java, and @units names figures of its answer. The topic "history" is filled once; the others
@@ -77,31 +79,46 @@ def start(stack, command, **options):
     return process
 
 
-def memory_limits(stack):
+def warm_up_kafka(one_pass, limit_s):
+    """Repeats @one_pass, which returns its cost, until the JIT compiler gains nothing more. Returns a sentence about it."""
+    begin = time.monotonic()
+    costs = []
+    while time.monotonic() - begin < limit_s:
+        costs.append(one_pass())
+        note("Kafka warms up: pass %d costs %.2f times the first" % (len(costs), costs[-1] / costs[0]))
+        earlier, last = costs[-2 * WARM_UP_WINDOW:-WARM_UP_WINDOW], costs[-WARM_UP_WINDOW:]
+        if len(earlier) == WARM_UP_WINDOW and statistics.median(last) > (1 - WARM_UP_GAIN) * statistics.median(earlier):
+            return "Kafka's cost levelled off after %.0f s." % (time.monotonic() - begin)
+    return "KAFKA MAY NOT BE WARM: its cost had not levelled off after %.0f s; raise --warm-up-limit." % (time.monotonic() - begin)
+
+
+def memory_limits(stack, count=3):
     """One for each node. Enter them before the nodes start, so that they are removed after the nodes have ended."""
     try:
-        return [stack.enter_context(memory_cgroup(NODE_MEMORY_BYTES)) / "cgroup.procs" for _ in range(3)]
+        return [stack.enter_context(memory_cgroup(NODE_MEMORY_BYTES)) / "cgroup.procs" for _ in range(count)]
     except OSError as e:
         sys.exit("--versus gives all nodes the same memory, so it needs the right to create cgroups: %s" % e)
 
 
-def start_kafka(stack, java, smith):
-    """Three brokers that are also the controllers. They use the certificate of Cairn's first node."""
+def start_kafka(stack, java, smith, count=3, more_config=None):
+    """Brokers that are also the controllers. They use the certificate of Cairn's first node; without @smith, no TLS."""
     directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-bench-"))
-    limits = memory_limits(stack)
-    addresses = ["127.0.0.1:%d" % port for port in free_ports(9)]
-    paths = [os.path.join(directory, "%d.properties" % i) for i in range(3)]
+    limits = memory_limits(stack, count)
+    plain, voters, tls = (["127.0.0.1:%d" % port for port in free_ports(count)] for _ in range(3))
+    paths = [os.path.join(directory, "%d.properties" % i) for i in range(count)]
     keystore = pathlib.Path(directory, "keystore.pem")
-    keystore.write_text("".join((smith.certs / "node-1" / name).read_text() for name in ("node.key", "node.crt")))
+    if smith:
+        keystore.write_text("".join((smith.certs / "node-1" / name).read_text() for name in ("node.key", "node.crt")))
     for i, path in enumerate(paths):
         config = {"process.roles": "broker,controller", "node.id": i, "log.dirs": os.path.join(directory, str(i)),
-                  "listeners": "PLAINTEXT://%s,CONTROLLER://%s,SSL://%s" % tuple(addresses[i::3]),
-                  "controller.listener.names": "CONTROLLER", "min.insync.replicas": 2,
+                  "listeners": "PLAINTEXT://%s,CONTROLLER://%s" % (plain[i], voters[i]) + (",SSL://" + tls[i] if smith else ""),
+                  "controller.listener.names": "CONTROLLER", "min.insync.replicas": min(2, count),
                   "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
                   "auto.create.topics.enable": "false", "ssl.keystore.type": "PEM", "ssl.keystore.location": keystore,
                   "log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 1000,
                   "log.segment.delete.delay.ms": 100,
-                  "controller.quorum.voters": ",".join("%d@%s" % voter for voter in enumerate(addresses[3:6]))}
+                  "controller.quorum.voters": ",".join("%d@%s" % voter for voter in enumerate(voters)),
+                  **(more_config or {})}
         with open(path, "w") as f:
             f.writelines("%s=%s\n" % item for item in config.items())
         subprocess.run(java + ["kafka.tools.StorageTool", "format", "-t", "Y2Fpcm4tYmVuY2gtMDAwMQ", "-c", path],
@@ -110,8 +127,8 @@ def start_kafka(stack, java, smith):
     for path, limit in zip(paths, limits):
         pids.append(start(stack, java + JVM + ["kafka.Kafka", path], stdout=sys.stderr).pid)
         limit.write_text(str(pids[-1]))
-    tls_servers = "%s@%s" % (",".join(addresses[6:]), smith.authority)
-    side = Side("Kafka", ",".join(addresses[:3]), tls_servers, pids, directory, "", [])
+    tls_servers = "%s@%s" % (",".join(tls), smith.authority) if smith else None
+    side = Side("Kafka", ",".join(plain), tls_servers, pids, directory, "", [])
     return [side, side._replace(name="Kafka, synced", configs=[SYNCED])]
 
 
@@ -157,6 +174,7 @@ class Match:
         self.args = args
         self.works = [work for name, work in WORKS.items() if not args.work or name in args.work]
         self.topics = 0
+        self.warmth = None
         self.rows = collections.defaultdict(lambda: collections.defaultdict(list))
 
     def ask(self, side, verb, *words):
@@ -191,6 +209,11 @@ class Match:
         for key, unit in work.units.items():
             self.rows[work.title, unit][side.name].append(found[key])
 
+    def one_pass(self, side):
+        """Runs every workload without recording it. Returns their mean cost: CPU time per GB, or else the latency."""
+        results = [self.perform_on_its_topic(side, work, self.args.warm_up) for work in self.works]
+        return statistics.geometric_mean(found["cpu"] if "bytes" in found else found["p50"] for found in results)
+
     def warm_up(self):
         for side in self.sides:
             self.ask(side._replace(topic="history-%d" % len(side.configs)), "create", 6)
@@ -203,8 +226,9 @@ class Match:
                 if side.configs:
                     self.ask(history, "alter", *side.configs)
             if side.name == "Kafka":  # that warms the client too, and both of Kafka's columns have the same brokers
-                for work in self.works:
-                    self.perform_on_its_topic(side, work, self.args.warm_up)
+                self.warmth = warm_up_kafka(lambda side=side: self.one_pass(side), self.args.warm_up_limit)
+            else:
+                self.one_pass(side)
 
     def one_round(self, number):
         for work in self.works:
@@ -227,19 +251,20 @@ class Match:
         self.record(side, spread, self.perform(side, spread, self.args.seconds))
 
 
+def figure(value):
+    return "{:,.0f}".format(value) if value >= 100 else "%.1f" % value
+
+
 def table(rows):
     """Markdown. In brackets: how many times better Cairn is."""
-    def text(value):
-        return "{:,.0f}".format(value) if value >= 100 else "%.1f" % value
-
     names = list(rows[0]["median"])
     lines = ["| work | | %s |" % " | ".join(names), "|---" * (2 + len(names)) + "|"]
     for row in rows:
         ours, *others = (row["median"][name] for name in names)
-        cells = [text(ours)]
+        cells = [figure(ours)]
         for theirs in others:
             more, less = (ours, theirs) if row["unit"] == "MB/s" else (theirs, ours)
-            cells.append("%s (**%s**)" % (text(theirs), text(more / less) if less else "-"))
+            cells.append("%s (**%s**)" % (figure(theirs), figure(more / less) if less else "-"))
         lines.append("| %s | %s | %s |" % (row["work"], row["unit"], " | ".join(cells)))
     return "\n".join(lines)
 
@@ -259,6 +284,7 @@ def run(args, config):
             match.one_round(number)
         for side in sides if args.partitions else ():
             match.many(side)
+    note("Rounds: %d%s. %s" % (args.rounds, "" if args.rounds >= 5 else " (too few to publish)", match.warmth))
     return [{"work": work, "unit": unit, "rounds": values,
              "median": {name: statistics.median(each) for name, each in values.items()}}
             for (work, unit), values in match.rows.items()]
