@@ -83,6 +83,7 @@ void copier_op_free(struct copy_op *op)
     list_remove(&op->partition_link);
     partition_copy_release(&op->copy);
     buf_release(op->copy.buf);
+    free(op->copy.outcomes);
     free(op);
 }
 
@@ -298,6 +299,8 @@ static bool append(struct copy_partition *p, const struct batches *b, struct buf
     op->copy.buf = own != NULL ? own : buf_acquire(frame);
     op->copy.data = own != NULL ? memcpy(own->data, b->data, b->size) : frame->data + (b->data - frame->data);
     op->copy.size = b->size;
+    op->copy.outcomes = p->outcomes;
+    p->outcomes = NULL;
     op->copy.refuses_holes = may_miss_tombstones(p);
     op->copy.has_command = take_notes(p, end, &op->copy.command);
     op->charged = p->fetcher;
@@ -457,6 +460,12 @@ static void op_failed(struct copy_partition *p, const struct partition_copy *cop
                        "the partition was behind for longer than delete.retention.ms, so it may lack tombstones or "
                        "transaction markers: %s",
                        copy->text);
+        break;
+    case ERR_REFUSED:
+        copier_stop_without_outcomes(p, copy->text);
+        break;
+    case ERR_BUSY:
+        copier_want_outcomes(p, copy->wanted_outcomes);
         break;
     case ERR_NO_SPACE:
         copier_trouble(p, MIRROR_CAUSE_LOG_FULL, "%s", copy->text);

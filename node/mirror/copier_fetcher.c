@@ -164,6 +164,10 @@ static bool take_partition(struct copy_partition *p, const struct kafka_fetch_re
 {
     struct fetcher *f = p->fetcher;
 
+    if (p->wanted_outcomes != 0) {
+        copier_take_outcomes(p, in);
+        return false;
+    }
     if (in->error_code == KAFKA_ERROR_OFFSET_OUT_OF_RANGE) {
         p->out_of_range = true;
         copier_restart(p, 0);

@@ -96,6 +96,10 @@ struct copy_partition {
         uint64_t due_ms;     /* no Fetch before this time */
     } solo;
 
+    /* at a lost segment of the source (copier_outcomes.c) */
+    int64_t wanted_outcomes;        /* it is fetched alone, to learn them for this offset; 0: it is not */
+    struct copy_outcomes *outcomes; /* for the next op with batches; may be NULL */
+
     /* for people */
     enum mirror_cause cause;
     char *reason;
@@ -239,6 +243,12 @@ void copier_adapt_solo_fetch(const struct copy_partition *p, struct kafka_fetch_
 void copier_solo_fetched(struct copy_partition *p, const struct kafka_fetch_response_partition *in, bool got_records);
 /* False: it makes progress, or has nothing to copy. */
 bool copier_explain_stall(const struct copy_partition *p, char *reason, size_t size);
+
+/* copier_outcomes.c */
+void copier_want_outcomes(struct copy_partition *p, int64_t offset); /* restarts it; with @offset 0, that is all */
+void copier_stop_without_outcomes(struct copy_partition *p, const char *why);
+void copier_adapt_outcomes_fetch(const struct copy_partition *p, struct kafka_fetch_request *m); /* it names only @p */
+void copier_take_outcomes(struct copy_partition *p, const struct kafka_fetch_response_partition *in);
 
 /* copier_fetcher.c */
 void fetcher_add(struct copy_partition *p);

@@ -156,7 +156,9 @@ int fetcher_build_fetch(struct fetcher *f, uint32_t max_bytes)
         m->topics[m->topics_count - 1].partitions_count++;
         p->asked = true;
     }
-    if (solo != NULL) {
+    if (solo != NULL && solo->wanted_outcomes != 0) {
+        copier_adapt_outcomes_fetch(solo, m);
+    } else if (solo != NULL) {
         copier_adapt_solo_fetch(solo, m);
     }
     return 0;

@@ -87,6 +87,7 @@ static void partition_remove(struct copy_partition *p)
         copier_op_uncharge(op);
     }
     p->topic->partitions[p->index] = NULL;
+    free(p->outcomes);
     free(p->reason);
     free(p);
 }

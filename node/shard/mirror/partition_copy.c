@@ -8,6 +8,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 #include "proto/record/record_filter.h"
+#include "proto/record/record_marker.h"
 
 struct copy_proposal {
     struct group_proposal proposal;
@@ -238,6 +239,87 @@ static bool is_replaced(const struct partition *p, const uint8_t *data, const st
                              record_batch_codec(h) != CODEC_NONE);
 }
 
+/* ---- transactions whose markers the source has lost -------------------------------------------------------------- */
+
+/* Begin with NULL. It leaves out those that are ended by a marker in flight, and those that begin in flight. */
+static const struct transaction *next_open(const struct partition *p, const struct transaction *t)
+{
+    do {
+        t = transactions_next(partition_fsm_transactions(p->fsm), t);
+    } while (t != NULL && !has_transaction(p, t->producer_id));
+    return t;
+}
+
+/* Errors: ERR_BUSY, ERR_REFUSED. */
+static int check_placeholder(const struct partition *p, struct partition_copy *copy,
+                             const struct record_batch_header *h)
+{
+    int64_t end = partition_fsm_offset_next(p->fsm);
+    int64_t n_open = 0;
+
+    /* A batch in flight may begin a transaction, unless the last one is a placeholder too. */
+    if (end != partition_fsm_high_watermark(p->fsm) && copy->command.source_epoch >= 0) {
+        return ERR_BUSY;
+    }
+    for (const struct transaction *t = next_open(p, NULL); t != NULL; t = next_open(p, t)) {
+        if (t->first_offset >= h->base_offset) {
+            return refuse(copy, ERR_REFUSED, h, "stands for lost records, among which an open transaction began");
+        }
+        n_open++;
+    }
+    if (n_open > record_batch_offset_next(h) - MAX(end, h->base_offset)) {
+        return refuse(copy, ERR_REFUSED, h, "stands for lost records, and has fewer offsets than open transactions");
+    }
+    if (n_open > 0 && (copy->outcomes == NULL || copy->outcomes->offset != h->base_offset)) {
+        copy->wanted_outcomes = h->base_offset;
+        return ERR_BUSY;
+    }
+    return 0;
+}
+
+static int propose_marker(struct partition *p, struct partition_copy *copy, const struct transaction *t)
+{
+    struct record_marker marker = {
+        .producer_id = t->producer_id, .producer_epoch = t->epoch, .commit = !copy->outcomes->are_deleted};
+    struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
+    struct record_batch_header h;
+
+    if (buf == NULL) {
+        return ERR_NOMEM;
+    }
+    for (size_t i = 0; i < copy->outcomes->n_aborted; i++) {
+        marker.commit = marker.commit && copy->outcomes->aborted[i] != t->producer_id;
+    }
+    size_t size = record_marker_build(&marker, buf->data);
+    record_batch_set_base_offset(buf->data, partition_fsm_offset_next(p->fsm));
+    int rv = record_batch_peek(buf->data, size, &h);
+    if (rv == 0) {
+        rv = propose_batch(p, copy, buf, buf->data, &h);
+    }
+    buf_release(buf);
+    return rv;
+}
+
+/* Each open transaction gets a marker at one of the lost offsets. If it goes on after them, its later records form
+ * another transaction here, and the source's marker ends that one with the same outcome. */
+static int copy_placeholder(struct partition *p, struct partition_copy *copy, const struct record_batch_header *h)
+{
+    int rv = check_placeholder(p, copy, h);
+
+    if (rv == 0) {
+        rv = record_epoch(p, copy, h->leader_epoch);
+    }
+    if (rv == 0) {
+        rv = fill_to(p, copy, h->base_offset);
+    }
+    while (rv == 0 && next_open(p, NULL) != NULL) {
+        rv = propose_marker(p, copy, next_open(p, NULL));
+    }
+    return rv != 0 ? rv : fill_to(p, copy, record_batch_offset_next(h));
+}
+
+/* ---- copying ----------------------------------------------------------------------------------------------------- */
+
 static int copy_batch(struct partition *p, struct partition_copy *copy, uint8_t *data,
                       const struct record_batch_header *h)
 {
@@ -257,6 +339,9 @@ static int copy_batch(struct partition *p, struct partition_copy *copy, uint8_t 
     }
     if (record_batch_is_control(h) && h->count == 0 && has_transaction(p, h->producer_id)) {
         return refuse(copy, ERR_TORN, h, "was a transaction marker, which compaction has removed");
+    }
+    if (copy_is_placeholder(h)) {
+        return copy_placeholder(p, copy, h);
     }
     rv = record_epoch(p, copy, h->leader_epoch);
     if (rv == 0 && (replaced || !MUTANT(COPY_GAP_UNFILLED))) {

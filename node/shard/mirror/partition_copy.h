@@ -8,6 +8,21 @@
 
 #define COPY_GAP_MAX (INT64_C(1) << 40) /* offsets. The checksum does not cover a batch's base offset */
 
+/* A restored Cairn cluster sends an empty batch without a leader epoch for the offsets of a lost segment. Unlike a gap
+ * from compaction, these may have had the markers of transactions whose records are still there. */
+static inline bool copy_is_placeholder(const struct record_batch_header *h)
+{
+    return h->count == 0 && h->producer_id < 0 && h->leader_epoch < 0;
+}
+
+/* How the transactions have ended that were open at the source when the placeholder at @offset began. */
+struct copy_outcomes {
+    int64_t offset;
+    bool are_deleted; /* the source has deleted their records, so all count as aborted */
+    size_t n_aborted;
+    int64_t aborted[]; /* producer ids; the others have committed */
+};
+
 /* Proposes @command, if any, and then the batches. It ends when they are applied, so several may be under way for one
  * partition. Without either, it only reports the partition's state. Zero it first.
  *
@@ -15,7 +30,8 @@
  * Errors that pass: ERR_UNKNOWN_TOPIC, ERR_NOT_LEADER (also: @term or @offset is outdated), ERR_LEADER_NOT_READY,
  * ERR_UNKNOWN_OUTCOME, ERR_BUSY, ERR_NOMEM; ERR_READ_ONLY it takes no copies; ERR_NO_SPACE the log is nearly full.
  * Errors of a batch: ERR_CORRUPT; ERR_EXISTS it overlaps the end; ERR_TORN compaction has removed records that this
- * partition needs. @text explains these and ERR_NO_SPACE. */
+ * partition needs; ERR_REFUSED an open transaction cannot be ended at a placeholder. @text explains these and
+ * ERR_NO_SPACE. */
 struct partition_copy {
     struct shard_op op;
     uint64_t group;
@@ -27,7 +43,8 @@ struct partition_copy {
     struct buf *buf; /* borrowed; only this op may use [data, data + size) */
     uint8_t *data;   /* whole batches in format 2 */
     uint32_t size;
-    bool refuses_holes; /* the source may have removed tombstones that the partition has not got */
+    bool refuses_holes;             /* the source may have removed tombstones that the partition has not got */
+    struct copy_outcomes *outcomes; /* borrowed; may be NULL */
     /* Instead of batches: the source has none up to this offset, so empty ones stand for them. 0: nothing is filled. */
     int64_t empty_end;
     bool source_is_stable; /* with @empty_end: the transactions that are open here may have ended there */
@@ -37,9 +54,10 @@ struct partition_copy {
     char text[ERRMSG_SIZE];
     struct partition_where where;
     struct follow_state state;
-    bool in_flight;    /* other proposals may still change @where and @state */
-    bool nearly_full;  /* further batches would be refused; @text says why */
-    bool should_pause; /* compaction cannot keep up */
+    bool in_flight;          /* other proposals may still change @where and @state */
+    bool nearly_full;        /* further batches would be refused; @text says why */
+    bool should_pause;       /* compaction cannot keep up */
+    int64_t wanted_outcomes; /* with ERR_BUSY: it needs @outcomes for this offset; 0: it does not */
 
     /* the partition's */
     struct list proposals; /* under way */

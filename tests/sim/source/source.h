@@ -155,6 +155,8 @@ const struct source_record *source_record_at(const struct source_partition *p, i
 /* As Kafka's cleaner does, below the last stable offset. @expire: tombstones and unused markers go too. */
 void source_compact(struct source_partition *p, bool expire);
 void source_delete_records(struct source_partition *p, int64_t offset);
+/* As a restored Cairn cluster: a placeholder replaces the whole batches in [@begin, @end). */
+void source_lose(struct source_partition *p, int64_t begin, int64_t end);
 void source_elect(struct source_partition *p, int32_t broker); /* with a new epoch; -1: no leader */
 /* Loses the batches that reach beyond @offset, and the epochs that begin there or later. Follow it by source_elect()
  * for an unclean election, or by a restart of the leader for a lost page cache. */

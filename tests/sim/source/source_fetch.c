@@ -43,7 +43,7 @@ int16_t source_fetch_begin(struct source *s, struct source_session *session, con
     const struct kafka_fetch_request *in = call->request;
     bool full = in->session_epoch <= 0;
 
-    assert(in->isolation_level == 0 && in->forgotten_topics_data_count == 0);
+    assert(in->forgotten_topics_data_count == 0);
     s->counts.fetches++;
     if (full) {
         session->n_parts = 0;
@@ -89,6 +89,28 @@ static struct kafka_bytes read_records(const struct source_partition *p, int64_t
     return (struct kafka_bytes){bytes, (int32_t)size};
 }
 
+/* The aborted transactions that end from @offset on. */
+static void list_aborted(const struct source_partition *p, int64_t offset, struct arena *arena,
+                         struct kafka_fetch_response_partition *out)
+{
+    out->aborted_transactions = source_alloc(arena, p->n_records, sizeof *out->aborted_transactions);
+    out->aborted_transactions_count = 0;
+    for (size_t i = 0; i < p->n_records; i++) {
+        const struct source_record *marker = &p->records[i];
+        int64_t first = -1;
+        for (size_t k = i; marker->outcome == SOURCE_MARKER && marker->offset >= offset && k-- > 0;) {
+            if (p->records[k].producer == marker->producer && p->records[k].outcome != SOURCE_ABORTED) {
+                break;
+            }
+            first = p->records[k].producer == marker->producer ? p->records[k].offset : first;
+        }
+        if (first >= 0) {
+            out->aborted_transactions[out->aborted_transactions_count++] =
+                (struct kafka_fetch_response_aborted_transaction){marker->producer, first};
+        }
+    }
+}
+
 /* True: its read takes longer than the Fetch may wait. */
 static bool read_part(const struct source *s, struct session_part *part, const struct source_call *call, size_t used,
                       struct kafka_fetch_response_partition *out)
@@ -124,6 +146,10 @@ static bool read_part(const struct source *s, struct session_part *part, const s
         }
         limit = s->partition_max_bytes != 0 ? MIN(limit, s->partition_max_bytes) : limit;
         out->records = read_records(p, part->asked.fetch_offset, limit, used == 0, call->arena);
+        if (in->isolation_level != 0) {
+            assert(part->asked.fetch_offset < out->last_stable_offset);
+            list_aborted(p, part->asked.fetch_offset, call->arena, out);
+        }
     }
     return false;
 }

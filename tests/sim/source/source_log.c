@@ -272,6 +272,30 @@ void source_compact(struct source_partition *p, bool expire)
     record_filter_close(&filter);
 }
 
+void source_lose(struct source_partition *p, int64_t begin, int64_t end)
+{
+    struct buf *gap = record_filter_gap(begin, end);
+    size_t n = 0;
+
+    assert(gap != NULL);
+    for (struct source_batch *b = p->batches; b < p->batches + p->n_batches; b++) {
+        if (b->base == begin) {
+            *b = (struct source_batch){begin, end, memcpy(b->bytes, gap->data, RECORD_BATCH_HEADER_SIZE),
+                                       RECORD_BATCH_HEADER_SIZE};
+        }
+        if (b->base > begin && b->base < end) {
+            free(b->bytes);
+        } else {
+            p->batches[n++] = *b;
+        }
+    }
+    p->n_batches = n;
+    for (struct source_record *r = p->records; r < p->records + p->n_records; r++) {
+        r->compacted = r->compacted || (r->offset >= begin && r->offset < end);
+    }
+    buf_release(gap);
+}
+
 void source_delete_records(struct source_partition *p, int64_t offset)
 {
     assert(offset <= p->end);

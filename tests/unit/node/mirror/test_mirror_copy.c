@@ -398,6 +398,80 @@ static void an_emptied_marker_of_an_open_transaction_stops_it(void **state)
     expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "marker", 1);
 }
 
+static void write_transactions(int64_t first_producer, int64_t last_producer)
+{
+    for (int64_t producer = first_producer; producer <= last_producer; producer++) {
+        WRITE(p, .records = 2, .transactional = true, .producer = producer);
+    }
+}
+
+/* Odd producers commit. 1 and 2 end among the lost offsets, and then do the opposite. 3 and 4 end after them. */
+static void lose_markers(void)
+{
+    write_transactions(1, 4);
+    int64_t begin = p->end;
+    source_end_transaction(p, 1, true);
+    source_end_transaction(p, 2, false);
+    write_transactions(1, 2);
+    int64_t middle = p->end;
+    WRITE(p, .records = 1);
+    int64_t end = p->end;
+    write_transactions(1, 4);
+    for (int64_t producer = 1; producer <= 4; producer++) {
+        source_end_transaction(p, producer, producer == 2 || producer == 3);
+    }
+    source_lose(p, begin, middle);
+    source_lose(p, middle, end);
+}
+
+static void transactions_keep_their_outcomes_when_the_source_has_lost_their_markers(void **state)
+{
+    lose_markers();
+    start();
+    w.source.partition_max_bytes = 1;
+    for (uint64_t ms = 0; ms < 300; ms += 50) {
+        lose_markers();
+        door_run(&w.door, ms);
+        mirror_world_replace_leader(&w, p);
+        mirror_await_copied(&w, p);
+    }
+}
+
+static void a_lost_segment_without_room_for_the_markers_stops_it(void **state)
+{
+    write_transactions(1, 2);
+    source_end_transaction(p, 1, false);
+    source_end_transaction(p, 2, true);
+    source_lose(p, 4, 5);
+    mirror_world_save(&w);
+    expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "fewer offsets than open transactions", 4);
+}
+
+static void a_transaction_that_began_in_a_lost_segment_stops_it(void **state)
+{
+    WRITE(p, .records = 1);
+    write_transactions(1, 1);
+    start();
+    mirror_world_pause(&w, true);
+    source_end_transaction(p, 1, false);
+    source_lose(p, 1, 4);
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "among which an open transaction began", 3);
+}
+
+static void deleted_records_before_a_lost_segment_hold_no_reader_back(void **state)
+{
+    write_transactions(1, 1);
+    start();
+    mirror_world_pause(&w, true);
+    source_end_transaction(p, 1, false);
+    WRITE(p, .records = 1);
+    source_lose(p, 2, 3);
+    source_delete_records(p, 2);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+}
+
 static void a_batch_that_overlaps_the_end_stops_it(void **state)
 {
     copy_three_batches();
@@ -878,6 +952,10 @@ int main(int argc, char **argv)
         ON(three_nodes, new_topics_partitions_and_effective_configs_are_copied),
         ON(one_node, a_mirrored_topic_is_tiered_by_the_configs_of_this_cluster),
         ON(one_node, topics_that_are_not_copied_are_reported),
+        ON(three_nodes, transactions_keep_their_outcomes_when_the_source_has_lost_their_markers),
+        ON(one_node, a_lost_segment_without_room_for_the_markers_stops_it),
+        ON(one_node, a_transaction_that_began_in_a_lost_segment_stops_it),
+        ON(one_node, deleted_records_before_a_lost_segment_hold_no_reader_back),
     };
 
     if (argc > 1) {
