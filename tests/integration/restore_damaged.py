@@ -62,6 +62,21 @@ def back_up(cairn, folder):
     cairn.until("backup now")
 
 
+def dry_run_follows_the_origin(source, own, victim):
+    """@own borrows the segment @victim from @source."""
+    with Cluster.started(BUILD, nodes=1) as cluster:
+        cairn = Cairn(cluster)
+        cairn.until(f"config set bucket.url={(own.parent / 'third').as_uri()} {BACKUP}")
+        dry_run = f"restore --from {own.as_uri()} --dry-run"
+        cairn.run(dry_run)
+        victim.unlink()
+        cairn.run(dry_run, 1, says="cannot be borrowed")
+        cairn.run(f"{dry_run} --allow-partial", says="records will be lost")
+        away = source.rename(source.parent / "away")
+        cairn.run(f"{dry_run} --allow-partial", 1, says="would wait for another backup")
+        away.rename(source)
+
+
 def lose_a_segment(cairn, source, own):
     victim = sorted(source.rglob("seg-*"))[1]
     first, last = map(int, victim.name.split("-")[1:3])
@@ -87,7 +102,7 @@ def lose_a_segment(cairn, source, own):
     verify(own, 1, f"for offsets {first} to {last} are missing")
     hidden.rename(victim)
     verify(own, 0, "Borrowed:")
-    victim.unlink()
+    dry_run_follows_the_origin(source, own, victim)
     refuse_deletion(source, own, "still needs segments")
 
     cairn.run("restore accept-loss", 2, says="--yes")

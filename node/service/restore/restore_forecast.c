@@ -6,7 +6,8 @@
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/schema/registry.h"
 #include "node/service/restore/restore_internal.h"
-#include "raft/bucket/read/segment_verify.h"
+#include "node/shard/shard_bucket.h"
+#include "raft/bucket/read/origin_verify.h"
 
 /* NULL: there are no more. Begin with @previous NULL. */
 static const struct metadata_topic *next_topic(const struct restore_forecast *f, const struct metadata_topic *previous)
@@ -111,13 +112,12 @@ static void end_forecast(struct restore_forecast *f, int status, const char *err
 
 struct forecast_segments {
     struct segment_verify verify;
+    struct origin_verify borrowed; /* what the backup's own folder lacks */
     struct restore_forecast *forecast;
 };
 
-static void segment_missing(struct segment_verify *v, const char *text)
+static void note_missing(struct restore_forecast *f, const char *text)
 {
-    struct restore_forecast *f = container_of(v, struct forecast_segments, verify)->forecast;
-
     if (f->text[0] == '\0') {
         f->error = f->spec->lists_lost ? 0 : ERR_NOT_FOUND;
         (void)snprintf(f->text, sizeof f->text, "%s%s", text,
@@ -125,12 +125,61 @@ static void segment_missing(struct segment_verify *v, const char *text)
     }
 }
 
-static void segments_listed(struct segment_verify *v, int status, const char *errmsg)
+static struct restore_forecast *forecast_of(struct origin_verify *v)
 {
-    end_forecast(container_of(v, struct forecast_segments, verify)->forecast, status, errmsg);
+    return container_of(v, struct forecast_segments, borrowed)->forecast;
 }
 
-/* Segments that the point borrows may be in other folders, which only "cairnd bucket verify" looks at. */
+static int open_origin(struct origin_verify *v, struct point_origin *place, struct source *source, char *errmsg)
+{
+    Cairn__Backup__Location location = shard_origin_location(place);
+
+    return backup_source_open(forecast_of(v)->op.task, &location,
+                              (struct bucket_params){.concurrency = SOURCE_CONCURRENCY}, source, errmsg);
+}
+
+/* A restore waits for an origin that it cannot read, even with --allow-partial. */
+static void borrowed_missing(struct origin_verify *v, const char *text)
+{
+    struct restore_forecast *f = forecast_of(v);
+
+    if (v->unreadable[0] == '\0') {
+        note_missing(f, text);
+    } else if (f->error == 0) {
+        f->error = ERR_NOT_FOUND;
+        (void)snprintf(f->text, sizeof f->text,
+                       "the restore would wait for another backup, from which this point borrows segments, until "
+                       "\"cairn restore resume --without-origin\": %s",
+                       v->unreadable);
+    }
+}
+
+static void borrowed_listed(struct origin_verify *v, int status, const char *errmsg)
+{
+    end_forecast(forecast_of(v), status, errmsg);
+}
+
+static void segment_absent(struct segment_verify *v, struct offset_range *gap)
+{
+    origin_verify_want(&container_of(v, struct forecast_segments, verify)->borrowed, gap);
+}
+
+static void segment_missing(struct segment_verify *v, const char *text)
+{
+    note_missing(container_of(v, struct forecast_segments, verify)->forecast, text);
+}
+
+static void segments_listed(struct segment_verify *v, int status, const char *errmsg)
+{
+    struct forecast_segments *segments = container_of(v, struct forecast_segments, verify);
+
+    if (status != 0) {
+        end_forecast(segments->forecast, status, errmsg);
+    } else {
+        origin_verify_start(&segments->borrowed, segments->forecast->source);
+    }
+}
+
 static int want_segments(struct segment_verify *v, const struct point *point, const struct metadata_topic *t)
 {
     int rv = 0;
@@ -138,7 +187,7 @@ static int want_segments(struct segment_verify *v, const struct point *point, co
     for (uint32_t i = 0; i < t->n_partitions && rv == 0; i++) {
         const struct point_tier *tier = point_tier(point, t->partitions[i].group);
         const struct point_row *row = point_row(point, t->partitions[i].group);
-        if (tier != NULL && tier->last_id != 0 && !point_tier_borrows(tier) && row != NULL && row->index > 0) {
+        if (tier != NULL && tier->last_id != 0 && row != NULL && row->index > 0) {
             rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end});
         }
     }
@@ -147,15 +196,18 @@ static int want_segments(struct segment_verify *v, const struct point *point, co
 
 static int list_segments(struct restore_forecast *f)
 {
-    int rv = 0;
-
     f->segments = calloc(1, sizeof *f->segments);
     if (f->segments == NULL) {
         return ERR_NOMEM;
     }
     f->segments->forecast = f;
     f->segments->verify.damage = segment_missing;
+    f->segments->verify.gap = segment_absent;
     f->segments->verify.done = segments_listed;
+    f->segments->borrowed.open = open_origin;
+    f->segments->borrowed.damage = borrowed_missing;
+    f->segments->borrowed.done = borrowed_listed;
+    int rv = origin_verify_note(&f->segments->borrowed, f->saved->point, NULL);
     for (const struct metadata_topic *t = next_topic(f, NULL); t != NULL && rv == 0; t = next_topic(f, t)) {
         rv = want_segments(&f->segments->verify, f->saved->point, t);
     }
@@ -233,6 +285,8 @@ void restore_forecast_close(struct restore_forecast *f)
     f->reader = NULL;
     if (f->segments != NULL) {
         segment_verify_close(&f->segments->verify);
+        origin_verify_close(&f->segments->borrowed);
+        origin_verify_free(&f->segments->borrowed);
         free(f->segments);
         f->segments = NULL;
     }

@@ -152,15 +152,22 @@ static void on_pass_done(struct segment_verify *segments, int status, const char
     env_timer_start(v->own->env, &v->step, 0);
 }
 
+static int open_origin(struct origin_verify *v, struct verified_origin *origin)
+{
+    struct bucket_params params = {
+        .url = origin->place.url, .endpoint = origin->place.endpoint, .region = origin->place.region};
+
+    return v->open != NULL ? v->open(v, &origin->place, &origin->source, v->unreadable)
+                           : source_open(&origin->source, v->own->env, &params, v->unreadable);
+}
+
 /* False: the origin cannot be opened. */
 static bool start_pass(struct origin_verify *v)
 {
     struct verified_origin *origin = v->present;
-    struct bucket_params params = {
-        .url = origin->place.url, .endpoint = origin->place.endpoint, .region = origin->place.region};
     struct origin_pass *pass = calloc(1, sizeof *pass);
 
-    if (pass == NULL || source_open(&origin->source, v->own->env, &params, v->unreadable) != 0) {
+    if (pass == NULL || open_origin(v, origin) != 0) {
         v->error = pass == NULL ? ERR_NOMEM : v->error;
         free(pass);
         return false;

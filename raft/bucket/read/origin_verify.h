@@ -13,6 +13,8 @@ struct range_list {
 /* The caller embeds it, zeroed, and fills in the first part. */
 struct origin_verify {
     bool reads_blocks;
+    /* Optional, in place of source_open(). */
+    int (*open)(struct origin_verify *v, struct point_origin *place, struct source *source, char *errmsg);
     void (*damage)(struct origin_verify *v, const char *text);
     void (*done)(struct origin_verify *v, int status, const char *errmsg); /* damage is no error */
 
@@ -24,6 +26,7 @@ struct origin_verify {
         struct source source; /* it outlives the loop, because workers may still use it */
         struct verified_origin *next;
     } *origins;
+    char unreadable[BUCKET_ERRMSG_SIZE]; /* why an origin could not be read; empty: all could */
 
     /* private */
     const struct source *own;
@@ -33,7 +36,6 @@ struct origin_verify {
     struct range_list gaps;    /* in the present origin, by its groups */
     struct verified_origin *present;
     struct segment_verify *segments;
-    char unreadable[BUCKET_ERRMSG_SIZE]; /* why an origin could not be read */
     int error;
     struct timer step;
 };
@@ -44,6 +46,6 @@ int origin_verify_note(struct origin_verify *v, const struct point *point, const
 void origin_verify_want(struct origin_verify *v, struct offset_range *gap);
 void origin_verify_start(struct origin_verify *v, const struct source *own);
 void origin_verify_close(struct origin_verify *v); /* not inside a callback */
-void origin_verify_free(struct origin_verify *v);  /* when the loop is gone */
+void origin_verify_free(struct origin_verify *v);  /* when the loop is gone, unless it only lists */
 
 #endif
