@@ -573,6 +573,7 @@ void segment_cache_use(struct segment_cache *c, struct bucket *bucket, const str
     forget_places(c);
     c->stats = segment_cache_stats(c);
     c->borrowed_misses = 0;
+    c->first_place = 0;
     close_buckets(c);
     c->bucket = bucket;
     c->cluster = *cluster;

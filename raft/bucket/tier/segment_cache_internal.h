@@ -66,7 +66,8 @@ struct segment_cache {
     struct bucket *bucket;
     struct uuid cluster;
     struct segment_origins origins;
-    uint64_t borrowed_misses;        /* GETs that found no object and went on to an origin, which are no errors */
+    uint64_t borrowed_misses;        /* GETs that found no object and went on to another place, which are no errors */
+    size_t first_place;              /* for segments that were not found yet: an origin, while the own bucket fails */
     struct cached_segment *segments; /* by key */
     uint64_t part_bytes;             /* of the footer parts of the blocks that wait for memory */
     struct cache_area footers;

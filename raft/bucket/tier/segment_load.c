@@ -6,6 +6,7 @@
 
 #include "raft/bucket/tier/segment_cache_internal.h"
 
+#define PLACES (1 + SEGMENT_ORIGINS_MAX)
 #define DAMAGED_READS 3     /* in a row, before the object is blamed and not the transfer */
 #define UNREADABLE_MS 30000 /* any other failure is reported when it has lasted so long */
 #define WARN_EVERY_MS 10000
@@ -15,7 +16,10 @@
 struct item_load {
     struct cache_item *item;
     struct bucket_request request;
-    size_t place; /* as in struct cached_segment */
+    size_t place;    /* as in struct cached_segment */
+    size_t n_passed; /* places that have failed, or cannot have the segment */
+    int failure;     /* the most telling one of those places */
+    char failure_text[BUCKET_ERRMSG_SIZE];
     struct env_work work;
     struct buf *buf; /* the result, while a worker has it */
     int error;
@@ -68,11 +72,16 @@ void item_unload(struct cache_item *item)
     }
 }
 
+static bool means_damage(int error)
+{
+    return error == ERR_NOT_FOUND || error == ERR_TORN || error == ERR_CORRUPT || error == ERR_MALFORMED;
+}
+
 static void note_failure(struct cache_item *item, int error, const char *text)
 {
     struct segment_cache *c = item->cache;
     struct env *env = c->params.env;
-    bool is_damage = error == ERR_NOT_FOUND || error == ERR_TORN || error == ERR_CORRUPT || error == ERR_MALFORMED;
+    bool is_damage = means_damage(error);
     char quoted[2 * BUCKET_ERRMSG_SIZE];
 
     item->damaged = is_damage ? item->damaged + 1 : 0;
@@ -91,9 +100,28 @@ static void note_failure(struct cache_item *item, int error, const char *text)
     }
 }
 
-static void load_failed(struct cache_item *item, int error, const char *text)
+static bool get_from_next_place(struct item_load *load);
+
+/* The load fails when all places have. A place that could not be read may still have the object, so its error counts
+ * for most, and a missing object for least. */
+static void place_failed(struct item_load *load, int error, const char *text)
 {
-    note_failure(item, error, text);
+    struct cache_item *item = load->item;
+
+    if (load->failure == 0 || load->failure == ERR_NOT_FOUND || !means_damage(error)) {
+        load->failure = error;
+        (void)snprintf(load->failure_text, sizeof load->failure_text, "%s", text);
+    }
+    free_results(item);
+    buf_release(load->buf);
+    load->buf = NULL;
+    load->place = (load->place + 1) % PLACES;
+    load->n_passed++;
+    if (get_from_next_place(load)) {
+        item->cache->borrowed_misses += error == ERR_NOT_FOUND;
+        return;
+    }
+    note_failure(item, load->failure, load->failure_text);
     item->segment->place = 0;
     item_unload(item);
     item_loaded(item, false);
@@ -147,8 +175,12 @@ static void checked(struct env_work *work)
         c->stats.errors++;
         snprintf(text, sizeof text, "%s: the %s at byte %" PRIu64 ": %s", load->request.name,
                  item_is_footer(item) ? "footer" : "block", offset_of(item), err_text(load->error));
-        load_failed(item, load->error, text);
+        place_failed(load, load->error, text);
         return;
+    }
+    item->segment->place = load->place;
+    if (load->place == 0 || (load->failure != 0 && !means_damage(load->failure))) {
+        c->first_place = load->place;
     }
     buf_release(load->buf);
     free(load);
@@ -183,20 +215,20 @@ static uint64_t group_at(const struct cache_item *item, size_t place)
 
 static void got(struct bucket_request *request, int status);
 
-/* Reads from the first place from @place on that may have the segment. False: there is none. */
-static bool get_from(struct item_load *load, size_t place)
+/* Reads from load->place, or from the next one that may have the segment. False: all were tried. */
+static bool get_from_next_place(struct item_load *load)
 {
     const struct cache_item *item = load->item;
     const struct segment_cache *c = item->cache;
     char name[SEGMENT_NAME_SIZE];
 
-    while (place <= SEGMENT_ORIGINS_MAX && group_at(item, place) == 0) {
-        place++;
+    for (; load->n_passed < PLACES && group_at(item, load->place) == 0; load->n_passed++) {
+        load->place = (load->place + 1) % PLACES;
     }
-    if (place > SEGMENT_ORIGINS_MAX) {
+    if (load->n_passed == PLACES || c->bucket == NULL) {
         return false;
     }
-    load->place = place;
+    size_t place = load->place;
     segment_name_format(place == 0 ? &c->cluster : &c->origins.clusters[place - 1], group_at(item, place),
                         &item->segment->ref.name, name);
     bucket_get(place == 0 ? c->bucket : c->origins.buckets[place - 1], &load->request, name, offset_of(item),
@@ -209,15 +241,10 @@ static void got(struct bucket_request *request, int status)
     struct item_load *load = container_of(request, struct item_load, request);
     struct segment_cache *c = load->item->cache;
 
-    if (status == ERR_NOT_FOUND && get_from(load, load->place + 1)) {
-        c->borrowed_misses++;
-        return;
-    }
     if (status != 0) {
-        load_failed(load->item, status, request->errmsg);
+        place_failed(load, status, request->errmsg);
         return;
     }
-    load->item->segment->place = load->place;
     load->buf = request->result;
     load->work = (struct env_work){.run = check, .done = checked};
     c->checking++;
@@ -231,7 +258,8 @@ bool item_load(struct cache_item *item)
         return false;
     }
     item->load->item = item;
-    return get_from(item->load, item->segment->place) || get_from(item->load, 0);
+    item->load->place = item->segment->place != 0 ? item->segment->place : item->cache->first_place;
+    return get_from_next_place(item->load);
 }
 
 bool item_load_cancel(struct cache_item *item)

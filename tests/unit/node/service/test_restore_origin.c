@@ -351,6 +351,26 @@ static void a_point_borrows_the_segments_that_are_not_copied(void **state)
     assert_stands_alone("second", RECORDS + 5);
 }
 
+static void the_origin_is_read_when_the_own_bucket_fails(void **state)
+{
+    char key[KEY_SIZE];
+
+    sim_bucket_knobs(d.world)->full = true;
+    restore_early();
+    finish();
+    for (size_t i = 0; i < partition_fsm_tier(state_of("t"))->n; i++) {
+        const struct sim_bucket_object *original = sim_bucket_find(d.world, key_of("t", i, key));
+        sim_bucket_put(d.world, key_of("copy", i, key), original->data, original->size);
+        sim_bucket_find(d.world, key)->get_error = i == 0 ? 0 : ERR_IO;
+    }
+    sim_bucket_find(d.world, key_of("copy", 0, key))->data[100] ^= 1;
+    sim_bucket_remove(d.world, key_of("copy", 1, key));
+    sim_bucket_find(d.world, key_of("copy", 3, key))->get_error = 0;
+    sim_bucket_remove(d.world, key_of("t", 3, key));
+    assert_readable("copy", 0, RECORDS);
+    assert_non_null(job());
+}
+
 static void a_deleted_topic_is_still_filled_because_it_can_be_undeleted(void **state)
 {
     char key[KEY_SIZE];
@@ -596,6 +616,7 @@ int main(void)
         TIERED(topics_are_read_and_written_before_any_segment_is_copied),
         TIERED(the_store_copies_unless_it_refuses_or_the_operator_wants_verification),
         TIERED(a_point_borrows_the_segments_that_are_not_copied),
+        TIERED(the_origin_is_read_when_the_own_bucket_fails),
         TIERED(a_deleted_topic_is_still_filled_because_it_can_be_undeleted),
         TIERED(lost_segments_are_listed_and_skipped_only_when_that_is_accepted),
         TIERED(retention_ends_a_restore_that_waits_for_a_lost_segment),
