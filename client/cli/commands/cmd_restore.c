@@ -157,7 +157,7 @@ static const struct arg start_table[] = {
     {"open-early", 0, ARG_FLAG, offsetof(struct start_args, open_early), NULL,
      "do not wait for tiered history: read it from the backup, and copy it in the background"},
     {"verify", 0, ARG_FLAG, offsetof(struct start_args, verify), NULL,
-     "with --open-early: download and verify each segment, instead of a server-side copy"},
+     "with --open-early: upload the bytes that were verified, instead of a server-side copy"},
     {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
      "accept an incomplete point, in which some partitions are older or empty, and go on past lost segments"},
     {"skip-damaged", 0, ARG_FLAG, offsetof(struct start_args, skip_damaged), NULL,

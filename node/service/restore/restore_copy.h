@@ -15,19 +15,20 @@ struct restore_buckets {
     struct bucket *own;
     struct source origins[RESTORE_ORIGINS_MAX];
     size_t n_origins;
-    uint64_t downloads_until_ms; /* the store has refused a copy, so none is tried until then */
+    uint64_t uploads_until_ms; /* the store has refused a copy, so none is tried until then */
 };
 
 enum transfer_method {
-    TRANSFER_DOWNLOAD,   /* through this node, which verifies every block */
-    TRANSFER_IN_STORE,   /* a server-side copy, after a check of the footer */
+    TRANSFER_UPLOAD,     /* this node downloads it, verifies every block, and uploads it */
+    TRANSFER_IN_STORE,   /* likewise, but a server-side copy replaces the upload */
     TRANSFER_PLACEHOLDER /* nothing is read: the segment is a placeholder, or is replaced by one */
 };
 
 enum transfer_result {
     TRANSFER_DONE,
-    TRANSFER_LOST,  /* each origin lacks it, or has a corrupt object */
-    TRANSFER_FAILED /* it may succeed later */
+    TRANSFER_LOST,     /* each origin lacks it, or has a corrupt object */
+    TRANSFER_GIVEN_UP, /* likewise, and an origin has its placeholder: the loss was accepted there after the point */
+    TRANSFER_FAILED    /* it may succeed later */
 };
 
 /* The state of a child task. */
@@ -45,6 +46,7 @@ struct restore_transfer {
 
     /* private */
     size_t origin; /* the one that is being read */
+    bool lacks_it[RESTORE_ORIGINS_MAX];
     struct backup_read get;
     struct task_bucket_request put;
     struct buf *bytes;

@@ -84,6 +84,13 @@ static void note_failure(struct task *t, const char *problem)
     }
 }
 
+static void list_lost(struct task *t, uint64_t group, const struct tier_segment *segment)
+{
+    if (!restore_lost_add(&((struct segments *)t->state)->pass.lost, group, segment)) {
+        note_failure(t, err_text(ERR_NOMEM));
+    }
+}
+
 static void note_lost(struct task *t, uint64_t group, const struct tier_segment *segment, const char *problem)
 {
     const Cairn__Native__RestoreSpec *spec = restore_job_of(t->service)->spec;
@@ -93,8 +100,8 @@ static void note_lost(struct task *t, uint64_t group, const struct tier_segment 
         (void)snprintf(text, sizeof text, "%s%s", problem,
                        spec->resumable ? ". To go on without it: cairn restore resume --allow-partial" : "");
         restore_work_failed(t, text);
-    } else if (!restore_lost_add(&((struct segments *)t->state)->pass.lost, group, segment)) {
-        note_failure(t, err_text(ERR_NOMEM));
+    } else {
+        list_lost(t, group, segment);
     }
 }
 
@@ -116,7 +123,7 @@ static void transfer_ended(struct task *t, void *data)
         bsearch(&transfer->group, r->partitions, r->n_partitions, sizeof *partition, compare_partition);
 
     r->n_transfers--;
-    if (transfer->method == TRANSFER_DOWNLOAD) {
+    if (transfer->method != TRANSFER_PLACEHOLDER) {
         r->n_downloads--;
         r->download_bytes -= transfer->size_bytes;
     }
@@ -129,8 +136,9 @@ static void transfer_ended(struct task *t, void *data)
                     partition->missing_bytes -
                         MIN(partition->missing_bytes, (uint64_t)transfer->segment.summary.bytes));
         restore_work_note(t, r->pass.problem);
-    } else if (transfer->result == TRANSFER_LOST) {
-        r->may_copy_in_store &= transfer->method != TRANSFER_DOWNLOAD; /* which would copy its corrupt blocks */
+    } else if (transfer->result == TRANSFER_GIVEN_UP && restore_job_of(t->service)->spec->resumable) {
+        list_lost(t, transfer->group, &transfer->segment);
+    } else if (transfer->result != TRANSFER_FAILED) {
         note_lost(t, transfer->group, &transfer->segment, transfer->problem);
     } else {
         note_failure(t, transfer->problem);
@@ -147,19 +155,18 @@ static enum transfer_method choose_method(const struct task *t, const struct res
     if (segment->lost || restore_job_of(t->service)->spec->without_origin) {
         return TRANSFER_PLACEHOLDER;
     }
-    if (r->may_copy_in_store && !order->is_loss_accepted &&
-        env_now_ms(t->service->env) >= r->buckets.downloads_until_ms &&
+    if (r->may_copy_in_store && env_now_ms(t->service->env) >= r->buckets.uploads_until_ms &&
         segment_inventory_object(&r->inventory, &segment->ref.name) == NULL) {
         return TRANSFER_IN_STORE;
     }
-    return TRANSFER_DOWNLOAD;
+    return TRANSFER_UPLOAD;
 }
 
 static bool has_room(const struct task *t, const struct restore_transfer *order)
 {
     const struct segments *r = t->state;
 
-    if (order->method != TRANSFER_DOWNLOAD || r->n_downloads == 0) {
+    if (order->method == TRANSFER_PLACEHOLDER || r->n_downloads == 0) {
         return r->n_transfers < RESTORE_TRANSFERS_MAX;
     }
     return r->n_transfers < RESTORE_TRANSFERS_MAX &&
@@ -191,7 +198,7 @@ static bool begin_transfer(struct task *t, const struct tier_segment *segment)
     }
     r->n_transfers++;
     r->quota_left--;
-    if (order.method == TRANSFER_DOWNLOAD) {
+    if (order.method != TRANSFER_PLACEHOLDER) {
         r->n_downloads++;
         r->download_bytes += order.size_bytes;
     }

@@ -1,4 +1,5 @@
-/* Brings one segment into this cluster's bucket, from the first origin that has it. */
+/* Brings one segment into this cluster's bucket, from the first origin that has it intact. Every block is verified
+ * first, even for a server-side copy: once the object is here, nothing would list it as lost. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +8,7 @@
 #include "node/service/restore/restore_copy.h"
 
 #define RETRY_MS 1000u
-#define DOWNLOADS_MS 600000u /* after the store has refused a copy */
+#define UPLOADS_MS 600000u /* after the store has refused a copy */
 
 static void end_transfer(struct task *t, enum transfer_result result, const char *problem)
 {
@@ -16,6 +17,11 @@ static void end_transfer(struct task *t, enum transfer_result result, const char
     transfer->result = result;
     (void)snprintf(transfer->problem, sizeof transfer->problem, "%s", problem);
     task_finish(t);
+}
+
+static bool is_damage(int status)
+{
+    return status == ERR_NOT_FOUND || status == ERR_CORRUPT || status == ERR_VERSION;
 }
 
 static const char *own_name(const struct task *t, char name[SEGMENT_NAME_SIZE])
@@ -50,19 +56,23 @@ static void store_segment(struct task *t, void *data)
                task_bucket_cb(t, &transfer->put, segment_stored));
 }
 
-/* The credentials may allow a GET and a PUT, but no copy between the two buckets. A later pass then downloads it. */
+/* The credentials may allow a GET and a PUT, but no copy between the two buckets. */
 static void segment_copied(struct task *t, struct bucket_request *request, int status)
 {
     struct restore_transfer *transfer = t->state;
     struct env *env = t->service->env;
     char quoted[2 * BUCKET_ERRMSG_SIZE];
 
-    if (status != 0 && env_now_ms(env) >= transfer->buckets->downloads_until_ms) {
-        transfer->buckets->downloads_until_ms = env_now_ms(env) + DOWNLOADS_MS;
+    if (status == 0) {
+        end_transfer(t, TRANSFER_DONE, "");
+        return;
+    }
+    if (env_now_ms(env) >= transfer->buckets->uploads_until_ms) {
+        transfer->buckets->uploads_until_ms = env_now_ms(env) + UPLOADS_MS;
         log_event(env->logger, LOG_WARN, "restore_copy_failed", "text=%s",
                   log_quote(quoted, sizeof quoted, request->errmsg));
     }
-    end_transfer(t, status == 0 ? TRANSFER_DONE : TRANSFER_FAILED, "");
+    store_segment(t, NULL);
 }
 
 static void copy_in_store(struct task *t)
@@ -121,6 +131,51 @@ static void make_placeholder(struct task *t)
     }
 }
 
+static task_hook find_placeholder;
+
+static void placeholder_checked(struct task *t, struct source_read *read, int status)
+{
+    struct restore_transfer *transfer = t->state;
+
+    if (status == 0) {
+        transfer->result = TRANSFER_GIVEN_UP;
+        task_finish(t);
+    } else if (is_damage(status)) {
+        find_placeholder(t);
+    } else {
+        end_transfer(t, TRANSFER_FAILED, read->req.errmsg);
+    }
+}
+
+/* A point names only offsets, so for the checks of a backup a later placeholder stands in for the segment. A restore of
+ * such a point must not fail either. */
+static void find_placeholder(struct task *t)
+{
+    struct restore_transfer *transfer = t->state;
+    struct segment_name name = transfer->segment.ref.name;
+    struct buf *bytes = NULL;
+    struct segment_ref ref;
+    size_t i = 0;
+
+    while (i < transfer->buckets->n_origins && !transfer->lacks_it[i]) {
+        i++;
+    }
+    if (i == transfer->buckets->n_origins) {
+        task_finish(t);
+        return;
+    }
+    transfer->lacks_it[i] = false;
+    name.id = tier_placeholder_id(&transfer->segment);
+    int rv = segment_build_placeholder(&name, transfer->segment.summary.appended_ms, &bytes, &ref);
+    buf_release(bytes);
+    if (rv != 0) {
+        end_transfer(t, TRANSFER_FAILED, err_text(rv));
+        return;
+    }
+    source_check_segment(&transfer->buckets->origins[i], backup_read(t, &transfer->get, placeholder_checked),
+                         transfer->origin_groups[i], &ref);
+}
+
 /* ---- reading it ---- */
 
 static task_hook read_segment;
@@ -129,19 +184,19 @@ static task_hook read_segment;
 static void segment_read(struct task *t, struct source_read *read, int status)
 {
     struct restore_transfer *transfer = t->state;
-    bool is_damage = status == ERR_NOT_FOUND || status == ERR_CORRUPT || status == ERR_VERSION;
 
-    if (status == 0 && transfer->method == TRANSFER_IN_STORE) {
-        copy_in_store(t);
-        return;
-    }
     if (status == 0) {
         transfer->bytes = buf_acquire(read->bytes);
-        store_segment(t, NULL);
+        if (transfer->method == TRANSFER_IN_STORE) {
+            copy_in_store(t);
+        } else {
+            store_segment(t, NULL);
+        }
         return;
     }
-    if (transfer->problem[0] == '\0' || (!is_damage && transfer->result == TRANSFER_LOST)) {
-        transfer->result = is_damage ? TRANSFER_LOST : TRANSFER_FAILED;
+    transfer->lacks_it[transfer->origin] = is_damage(status);
+    if (transfer->problem[0] == '\0' || (!is_damage(status) && transfer->result == TRANSFER_LOST)) {
+        transfer->result = is_damage(status) ? TRANSFER_LOST : TRANSFER_FAILED;
         memcpy(transfer->problem, read->req.errmsg, sizeof transfer->problem);
     }
     transfer->origin++;
@@ -161,17 +216,12 @@ static void read_segment(struct task *t)
         if (transfer->is_loss_accepted) {
             make_placeholder(t);
         } else {
-            task_finish(t);
+            find_placeholder(t);
         }
         return;
     }
-    struct source *origin = &buckets->origins[transfer->origin];
-    struct source_read *read = backup_read(t, &transfer->get, segment_read);
-    if (transfer->method == TRANSFER_IN_STORE) {
-        source_check_segment(origin, read, transfer->origin_groups[transfer->origin], ref);
-    } else {
-        source_read_segment(origin, read, transfer->origin_groups[transfer->origin], ref, segment_size(ref));
-    }
+    source_read_segment(&buckets->origins[transfer->origin], backup_read(t, &transfer->get, segment_read),
+                        transfer->origin_groups[transfer->origin], ref, segment_size(ref));
 }
 
 /* ---- the task ---- */

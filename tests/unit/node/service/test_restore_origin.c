@@ -428,6 +428,48 @@ static void lost_segments_are_listed_and_skipped_only_when_that_is_accepted(void
     }
 }
 
+static void a_corrupt_block_is_not_copied_by_the_store(void **state)
+{
+    struct segment_name damaged = segment_of("t", 2);
+    char key[KEY_SIZE];
+
+    sim_bucket_find(d.world, key_of("t", 2, key))->data[100] ^= 1;
+    restore_early();
+    finish();
+    await(has_settled);
+    assert_true(requests(BUCKET_COPY) > 0);
+    assert_true(job() != NULL && job()->lost_segments == 1 && job()->losses[0]->begin == damaged.begin);
+    assert_int_equal(accept_loss(job()->losses_index), 0);
+    await(has_settled);
+    assert_null(job());
+    assert_int_equal(read_at("copy", damaged.begin), RECORD_BATCH_HEADER_SIZE);
+    assert_readable("copy", damaged.end, RECORDS);
+}
+
+/* Even if the origin cannot be read any more. The loss is not accepted for this restore yet (I12). */
+static void a_point_from_before_the_acceptance_is_restored_and_lists_the_loss(void **state)
+{
+    struct segment_name lost = segment_of("t", 1);
+    Request m = request();
+    char key[KEY_SIZE];
+
+    sim_bucket_find(d.world, key_of("t", 1, key))->data[100] ^= 1;
+    restore_early();
+    finish();
+    await(has_settled);
+    m.point = take_point();
+    assert_int_equal(accept_loss(job()->losses_index), 0);
+    await(has_settled);
+    for (int round = 0; round < 2; round++) {
+        restore(m, "copy", round == 0 ? "second" : "third");
+        assert_true(job()->phase == RESTORE_READY && job()->lost_segments == 1);
+        assert_true(job()->losses[0]->begin == lost.begin && job()->losses[0]->end == lost.end);
+        assert_int_equal(read_at(job()->spec->new_name, lost.begin), 0);
+        assert_int_equal(ask(request(), ACTION(CANCEL)), 0);
+        sim_bucket_find(d.world, key)->get_error = ERR_FORBIDDEN;
+    }
+}
+
 static void retention_ends_a_restore_that_waits_for_a_lost_segment(void **state)
 {
     char key[KEY_SIZE];
@@ -619,6 +661,8 @@ int main(void)
         TIERED(the_origin_is_read_when_the_own_bucket_fails),
         TIERED(a_deleted_topic_is_still_filled_because_it_can_be_undeleted),
         TIERED(lost_segments_are_listed_and_skipped_only_when_that_is_accepted),
+        TIERED(a_corrupt_block_is_not_copied_by_the_store),
+        TIERED(a_point_from_before_the_acceptance_is_restored_and_lists_the_loss),
         TIERED(retention_ends_a_restore_that_waits_for_a_lost_segment),
         TIERED(an_origin_that_is_gone_can_be_given_up),
         TIERED(a_failed_restore_goes_on_when_the_segment_is_back),
