@@ -87,6 +87,10 @@ const struct command command_restore_lost = {
     .run = run_lost,
 };
 
+#define ONCE_NOTE                                                                                                      \
+    "A topic with once.by still knows the ids of the lost records, and treats them as duplicates if they are sent "    \
+    "again. Give them new ids, or first set once.by to none and back, which discards all ids of the topic."
+
 struct accept_args {
     bool yes;
 };
@@ -147,6 +151,7 @@ static void print_accepted(const struct cli *cli, Response *status)
     } else {
         printf("\nAccepted the loss of %" PRIu64 " segment%s. Consumers skip these offsets in a moment.\n", n,
                n == 1 ? "" : "s");
+        printf("%s\n", ONCE_NOTE);
     }
 }
 
@@ -180,7 +185,7 @@ const struct command command_restore_accept_loss = {
     .examples = "  cairn restore accept-loss\n",
     .notes =
         "It accepts exactly the segments that it shows, which are those of `cairn restore lost`. All other records "
-        "keep their offsets.",
+        "keep their offsets. " ONCE_NOTE,
     .args = accept_table,
     .run = run_accept,
 };

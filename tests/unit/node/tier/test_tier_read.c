@@ -696,6 +696,7 @@ static void readers_go_on_after_a_lost_abort_marker(void **state)
     for (int64_t from = 0; from < n_written; from += 7) {
         read_to_end(&(struct reader){{from}, 1, 100, 1 << 20, 1 << 20, true, 0});
     }
+    int64_t first_lost = tier_find(partition_fsm_tier(partition(0)->fsm), marker)->ref.name.begin;
     int64_t next = tier_find(partition_fsm_tier(partition(0)->fsm), marker)->ref.name.end;
     assert_int_equal(list_offset(written[marker - 1].time_ms).offset, next);
 
@@ -706,6 +707,7 @@ static void readers_go_on_after_a_lost_abort_marker(void **state)
         assert_true(now_ms() < end_ms);
     }
     assert_int_equal(m.held[0], next);
+    assert_int_equal(queues_find(partition_fsm_queues(partition(0)->fsm), "g", QUEUE_SHARE)->lost, next - first_lost);
     member_close(&m);
 }
 
