@@ -356,6 +356,10 @@ static int trial_run(struct trial *t)
         (!t->args->no_sample_data && (rv = start_samples(t)) != EXIT_OK)) {
         return rv;
     }
+    if (t->producer == NULL) { /* an idle connection would keep the user from requiring TLS or authentication */
+        cairn_client_close(t->cli->client);
+        t->cli->client = NULL;
+    }
     welcome(t);
     while (rv == EXIT_OK && pause_for(t->cli, TURN_MS)) {
         if (t->producer != NULL) {
