@@ -96,7 +96,7 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
 def on_page_content(content: str, **_: Any) -> str:
     content = re.sub(r"<td>.*</td>", lambda cell: cell[0].replace("\\|", "|"), content)
     # Whatever may scroll sideways must be reachable with the keyboard.
-    return re.sub(r"<(pre|table)>", r'<\1 tabindex="0">', content).replace("<th></th>", "<td></td>")
+    return re.sub(r"<(pre|table|p(?=><img))>", r'<\1 tabindex="0">', content).replace("<th></th>", "<td></td>")
 
 
 def write_redirects(site: Path) -> None:

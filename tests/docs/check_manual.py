@@ -67,12 +67,16 @@ def menu(manual):
 
 
 def redirects(manual):
-    for old, new in json.loads((manual.folder / "redirects.json").read_text()).items():
+    moves = json.loads((manual.folder / "redirects.json").read_text())
+    for old, new in moves.items():
         if not manual.has(new):
             yield f"redirects.tsv: {old} leads to {new}, which does not exist"
-    for name in (ROOT / "tests/docs/released_pages.txt").read_text().partition("\n")[2].split():
-        if not (manual.folder / f"{name}.html").exists():
-            yield f"redirects.tsv lacks {name}, which a release has served"
+    released = (ROOT / "tests/docs/released_pages.txt").read_text().partition("\n")[2]
+    for page, anchors in re.findall(r"(\S+)((?:\s+#\S+)*)", released):
+        place = moves.get(page, page + ".html").partition("#")[0]
+        for anchor in ["", *anchors.split()]:
+            if page + anchor not in moves and not manual.has(place + anchor):
+                yield f"redirects.tsv lacks {page}.md{anchor}, which a release has served"
 
 
 def references_in_sources(manual):
