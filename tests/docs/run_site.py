@@ -198,6 +198,7 @@ def check_names(root, site):
     # The API takes its parameters from the fields of messages, and the audit log its calls from a table.
     known |= set(re.findall(r"(\w+) = \d+\b", protos))
     known |= set(re.findall(r"^X\(([a-z_]+),", sources, re.M))
+    known |= set(re.findall(r"# HELP (\w+)", sources))
     # Tables of metrics leave the prefix out.
     known |= {"cairn_" + name for name in known}
     known |= set(schema_names(json.loads((root / "deploy/helm/cairn/values.schema.json").read_text(encoding="utf-8"))))
