@@ -49,6 +49,8 @@ struct wal_group {
     uint64_t applied;
     uint64_t read_until_ms;  /* until then it counts as having readers */
     uint64_t consumed_end;   /* consumers have read no entry from this index on from the files */
+    uint64_t reread_end;     /* ... and none from this one on twice */
+    uint64_t last_read_end;  /* where their last such read ended */
     uint64_t shared_bytes;   /* so many more bytes of such entries go through the page cache, for other consumers */
 };
 

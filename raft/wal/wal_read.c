@@ -285,18 +285,25 @@ void wal_read_job_start(struct wal_read_job *job)
     wal_job_start(job->job.wal, &job->job, read_run_all, read_complete, read_destroy);
 }
 
-/* Filling the page cache and copying from it doubles the CPU time of a read, and is wasted on a lone consumer. Entries
- * that are read a second time show that there are several. Then the first of them fills the page cache for the others. */
+/* Filling the page cache and copying from it doubles the CPU time of a read, and is wasted unless another consumer
+ * follows. That is likely if consumers take turns, so that a read begins before the end of the last one, or if entries
+ * are read a third time. Then the first of the consumers fills the page cache for the others. */
 static bool has_other_consumers(struct wal_group *g, const struct wal_read_job *job)
 {
+    uint64_t shared_end = MAX(g->last_read_end, g->reread_end);
+    uint64_t end = job->first + job->n;
     uint64_t bytes = 0;
     uint64_t again = 0;
 
     for (uint32_t i = 0; i < job->n; i++) {
         bytes += job->items[i].length;
-        again += job->first + i < g->consumed_end ? job->items[i].length : 0;
+        again += job->first + i < shared_end ? job->items[i].length : 0;
     }
-    g->consumed_end = MAX(g->consumed_end, job->first + job->n);
+    if (job->first < g->consumed_end) {
+        g->reread_end = MAX(g->reread_end, MIN(end, g->consumed_end));
+    }
+    g->consumed_end = MAX(g->consumed_end, end);
+    g->last_read_end = end;
     uint64_t shared = MIN(g->shared_bytes + again * WAL_SHARED_READ_FACTOR, WAL_SHARED_READ_MAX);
     g->shared_bytes = shared - MIN(shared, bytes);
     return shared > 0;

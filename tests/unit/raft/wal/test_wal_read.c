@@ -137,6 +137,26 @@ static void only_a_lone_consumer_bypasses_the_page_cache(void **state)
     assert_int_equal(fx_stats(fx).direct_reads, 0);
 }
 
+/* Returns how many of the reads have bypassed the page cache. */
+static uint64_t consume_all(struct fx *fx)
+{
+    uint64_t before = fx_stats(fx).direct_reads;
+
+    for (uint64_t first = 1; first <= OLD_ENTRIES; first += READ_ENTRIES) {
+        consume(fx, first);
+    }
+    return fx_stats(fx).direct_reads - before;
+}
+
+static void of_successive_consumers_the_third_fills_the_page_cache(void **state)
+{
+    uint64_t reads = consume_all(*state);
+
+    assert_true(reads > WAL_SHARED_READ_FACTOR);
+    assert_int_equal(consume_all(*state), reads - WAL_SHARED_READ_FACTOR);
+    assert_int_equal(consume_all(*state), 0);
+}
+
 static void read_done(struct wal_read *read, int status)
 {
     assert_int_equal(status, 0);
@@ -218,6 +238,7 @@ int main(void)
         TEST(replaced_entries_are_not_served_from_read_ahead),
         TEST(unused_read_ahead_gives_its_memory_back),
         TEST(only_a_lone_consumer_bypasses_the_page_cache),
+        TEST(of_successive_consumers_the_third_fills_the_page_cache),
         TEST(small_entries_do_not_keep_the_gaps_between_them_in_memory),
         TEST(applied_entries_of_followers_leave_the_cache_first),
         TEST(a_follower_with_readers_keeps_its_share_of_the_cache),
