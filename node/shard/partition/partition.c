@@ -129,16 +129,14 @@ static void count_batch(struct partition *p, const struct entry *entry, bool own
     int64_t records = partition_fsm_high_watermark(p->fsm) - entry->base_offset;
 
     traffic_count(&p->traffic.in, age_ms > 0 ? now_ms - age_ms : now_ms, entry->length, (uint64_t)records);
+    replay_applied(p->replica.shard, own ? entry->length : 0, (uint64_t)now_ms);
 }
 
 static int on_apply(struct replica *r, const struct entry *entry, struct group_proposal *own)
 {
     struct partition *p = partition_of(r);
-    struct replay *replay = &shard_partitions(r->shard)->replay;
     int rv = partition_fsm_apply(p->fsm, entry);
 
-    replay->entries++;
-    replay->bytes += own != NULL ? entry->length : 0;
     if (rv == 0) {
         rv = batch_index_apply(&p->index, p->fsm, entry);
     }

@@ -606,49 +606,120 @@ static void old_readers_yield_only_while_producers_are_busy(void **state)
     fleet_close(&cl);
 }
 
-static uint64_t commit_us;
-static bool reads, limited;
+/* What old reads on one node do to its shard. */
+static struct {
+    struct fleet_node *node;
+    bool reads;
+    uint64_t flush_us;       /* of its disk */
+    uint64_t flush_delay_us; /* added while it reads faster than the lowest rate */
+    uint64_t commit_delay_us;
+    unsigned limited; /* in so many of the last 100 steps */
+} reader;
 
-/* A period of the shard, besides the few real commits. */
-static void commit_many(struct env *env, void *data)
+static void read_old_records(struct env *env, void *data)
 {
-    struct shards *shards = ((struct control *)data)->shards;
+    struct shards *shards = reader.node->control->shards;
     struct partition *quiet = partition_find(shards_at(shards, 0), partition + 1);
+    struct sim_disk_knobs *disk = sim_node_disk_knobs(reader.node->machine);
+    bool is_fast;
 
     shards->replay_bytes_per_s = REPLAY_AUTO;
-    for (int i = 0; i < 1000; i++) {
-        replay_committed(quiet, commit_us);
+    is_fast = reader.reads && replay_piece(quiet, 1u << 20) > (256u << 10);
+    disk->sync_min_ns = disk->sync_max_ns = (reader.flush_us + (is_fast ? reader.flush_delay_us : 0)) * SIM_US;
+    if (reader.commit_delay_us > 0) {
+        replay_committed(quiet, 1000 + (is_fast ? reader.commit_delay_us : 0));
     }
-    if (reads) {
-        (void)replay_pause_ms(quiet, 1, 0);
-    }
-    limited = replay_is_limited(quiet);
+    reader.limited += replay_is_limited(quiet);
 }
 
-static void commit_for_two_seconds(uint64_t took_us, bool while_reading)
+/* Writes 200 batches a second for three seconds. Returns for how many percent of the last second reads were limited. */
+static unsigned percent_limited(void)
 {
     struct sim_node *machine;
     struct control *c = leader_control(&machine);
 
-    commit_us = took_us;
-    reads = while_reading;
-    for (int i = 0; i < 200; i++) {
+    for (int i = 0; i < 300; i++) {
+        reader.limited = i == 200 ? 0 : reader.limited;
         assert_true(sim_node_call(machine, produce, c));
         assert_true(sim_node_call(machine, produce, c));
-        assert_true(sim_node_call(machine, commit_many, c));
+        assert_true(sim_node_call(reader.node->machine, read_old_records, NULL));
         fleet_run(&cl, 10);
+    }
+    return reader.limited;
+}
+
+static void build_reader(bool on_leader)
+{
+    uint32_t leader;
+
+    build();
+    leader = cluster_leader_of(cl.nodes[0].control->cluster, partition, NULL);
+    reader = (typeof(reader)){.node = fleet_node(&cl, on_leader ? leader : leader % 3 + 1), .flush_us = 500};
+    assert_int_equal(percent_limited(), 0);
+    reader.reads = true;
+}
+
+static void old_reads_are_limited_only_while_they_delay_flushes(void **state)
+{
+    for (int on_leader = 0; on_leader <= 1; on_leader++) {
+        build_reader(on_leader);
+        assert_int_equal(percent_limited(), 0);
+        reader.flush_delay_us = 1000; /* tolerated */
+        assert_int_equal(percent_limited(), 0);
+        reader.flush_delay_us = 8000;
+        assert_int_equal(percent_limited(), 100);
+        reader.flush_delay_us = 0;
+        assert_int_equal(percent_limited(), 0);
+        reader.flush_us = 8000; /* the disk is slow for another reason */
+        assert_int_equal(percent_limited(), 0);
+        fleet_close(&cl);
     }
 }
 
-static void the_automatic_rate_follows_the_producers_latency(void **state)
+/* Such as when they fill the network. */
+static void old_reads_are_limited_while_they_delay_commits(void **state)
 {
+    build_reader(false);
+    reader.reads = false;
+    reader.commit_delay_us = 8000;
+    assert_int_equal(percent_limited(), 0);
+    reader.reads = true;
+    assert_int_equal(percent_limited(), 100);
+    fleet_close(&cl);
+}
+
+static void barrier_done(struct group_barrier *barrier, int status)
+{
+    assert_int_equal(status, 0);
+}
+
+static void ask_for_barrier(struct env *env, void *data)
+{
+    static struct group_barrier barrier;
+
+    barrier = (struct group_barrier){.done = barrier_done};
+    assert_int_equal(group_barrier(replica(((struct control *)data)->node, partition), &barrier), 0);
+}
+
+/* ListOffsets causes them, so consumers would slow themselves down. */
+static void barriers_do_not_count_as_producers(void **state)
+{
+    struct sim_node *machine;
+    struct control *c;
+    uint64_t before;
+
     build();
-    commit_for_two_seconds(20000, false);
-    assert_true(limited);
-    commit_for_two_seconds(23000, true);
-    assert_false(limited);
-    commit_for_two_seconds(26000, true);
-    assert_true(limited);
+    c = leader_control(&machine);
+    fleet_run(&cl, 1000);
+    assert_true(sim_node_call(machine, read_twice, c));
+    before = replica(c->node, partition)->applied;
+    for (int i = 0; i < 100; i++) {
+        assert_true(sim_node_call(machine, ask_for_barrier, c));
+        fleet_run(&cl, 8);
+    }
+    assert_int_equal(replica(c->node, partition)->applied, before + 100);
+    assert_true(sim_node_call(machine, read_twice, c));
+    assert_true(piece_bytes == 1u << 20 && pause_ms == 0);
     fleet_close(&cl);
 }
 
@@ -663,7 +734,9 @@ int main(void)
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
         cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
         cmocka_unit_test(producers_leave_room_for_compaction),
-        cmocka_unit_test(the_automatic_rate_follows_the_producers_latency),
+        cmocka_unit_test(old_reads_are_limited_only_while_they_delay_flushes),
+        cmocka_unit_test(old_reads_are_limited_while_they_delay_commits),
+        cmocka_unit_test(barriers_do_not_count_as_producers),
         cmocka_unit_test(old_readers_yield_only_while_producers_are_busy),
         cmocka_unit_test(nobody_names_a_stopped_leader_without_a_successor),
     };
