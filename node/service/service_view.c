@@ -6,6 +6,7 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
 #include "node/shard/shard_map.h"
+#include "raft/env/env_progress.h"
 
 #define LISTED_MS 1500 /* outlasts a failover */
 
@@ -153,6 +154,8 @@ const char *service_address(const struct service *s, const struct service_contex
 uint32_t service_leader_of(const struct service *s, uint64_t group, uint64_t *term)
 {
     uint32_t node = cluster_leader_of(s->cluster, group, term);
+
+    env_progress(s->env); /* metadata responses, checks and metrics call this for every partition */
     return node == cluster_self(s->cluster) || cluster_node_alive(s->cluster, node) ? node : 0;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/shard/shard_internal.h"
+#include "raft/env/env_progress.h"
 
 #define KINDS_TELL(hook, ...)                                                                                          \
     for (size_t kind = 0; kind < REPLICA_KINDS; kind++) {                                                              \
@@ -291,6 +292,7 @@ static int shard_resume(const struct shards_params *params, struct shard *shard,
     }
     shard->hook.run = shard_turn;
     env_hook_add_at(shard->env, &shard->hook, ENV_PHASE_WAKE);
+    shard_watch_progress(shard);
     KINDS_TELL(shard_start, shard);
     rv = replica_resume_all(shard);
     if (rv != 0) {
@@ -354,6 +356,7 @@ static void drop_all(struct shards *set)
         }
         if (shard->host != NULL) {
             env_hook_remove(&shard->hook);
+            env_hook_remove(&shard->progress);
             KINDS_TELL(shard_stop, shard, true);
             group_host_abandon(shard->host);
         }
@@ -503,6 +506,7 @@ static void shard_stop(struct env_message *message)
     replica_close_all(shard);
     inspect_stop(&shard->inspect);
     env_hook_remove(&shard->hook);
+    env_hook_remove(&shard->progress);
     group_host_close(shard->host);
     wal_close(shard->wal, wait_for_workers, note);
 }
@@ -605,6 +609,7 @@ void shard_stats_run(struct shard *shard, struct shard_op *op)
         if (r->kind->count != NULL) {
             r->kind->count(r, &stats_op->stats);
         }
+        env_progress(shard->env);
     }
     stats_op->stats.failed += replica_count_unresumed(shard);
     shard_op_complete(op);

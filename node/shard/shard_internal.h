@@ -22,7 +22,9 @@ struct shard {
     struct replica *replicas; /* by group id */
     struct list dirty[REPLICA_KINDS]; /* struct replica: their waiting requests may be able to continue */
     void *of_kind[REPLICA_KINDS];     /* what the replicas of each kind share: struct replica_kind */
-    uint64_t asked_ms; /* the hub's: when it sent the loop what it knows of the nodes; 0: the loop has answered */
+    _Atomic uint64_t asked_ms;  /* when the hub sent the loop what it knows of the nodes; 0: the loop has got it */
+    _Atomic uint64_t worked_ms; /* since it got that last, the loop has worked without a pause until this time */
+    struct env_hook progress;
     struct env_hook hook; /* runs after the group host's: continues waiting requests */
     struct wal_recovery recovery;
     struct codec_scratch scratch; /* to read the times in batches */
@@ -77,6 +79,9 @@ int shards_recover(const struct shards_params *params, struct shards *set, char 
 
 /* Whether a group of a shard's log is a replica, and not the metadata group, a snapshot or something deleted. */
 bool replica_is_stored(const struct wal_group_info *info);
+
+/* Adds the hook shard->progress, by which the hub tells a slow loop from one that hangs. */
+void shard_watch_progress(struct shard *shard);
 
 /* Tell the hub that this shard's log is full, or has room again. */
 void shard_tell_full(struct shard *shard, bool full);

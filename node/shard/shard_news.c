@@ -1,8 +1,12 @@
 /* News of the hub for the groups of all shards. */
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/shard/shard_internal.h"
+#include "proto/base/mutant.h"
+#include "raft/env/env_progress.h"
 
 struct news {
     struct env_message message;
@@ -61,7 +65,6 @@ void shards_node_died(struct shards *set, uint32_t node, bool is_sure)
     tell_all(set, node_died, node, is_sure);
 }
 
-/* It goes to a shard's loop and comes back. */
 struct nodes_news {
     struct env_message message;
     struct shard *shard;
@@ -70,20 +73,33 @@ struct nodes_news {
     struct transport_life nodes[];
 };
 
-static void nodes_known(struct env_message *message)
+static void note_progress(struct env_hook *hook)
 {
-    struct nodes_news *news = container_of(message, struct nodes_news, message);
-    news->shard->asked_ms = 0;
-    free(news);
+    struct shard *shard = container_of(hook, struct shard, progress);
+    uint64_t now_ms = env_now_ms(shard->env);
+
+    if (now_ms < atomic_load_explicit(&shard->worked_ms, memory_order_relaxed) + SHARD_STILL_MS) {
+        atomic_store_explicit(&shard->worked_ms, now_ms, memory_order_relaxed);
+    }
+}
+
+void shard_watch_progress(struct shard *shard)
+{
+    shard->progress.run = note_progress;
+    list_init(&shard->progress.link);
+    if (!shard_is_hub(shard)) {
+        env_progress_hook_add(shard->env, &shard->progress);
+    }
 }
 
 static void nodes_told(struct env_message *message)
 {
     struct nodes_news *news = container_of(message, struct nodes_news, message);
+    news->shard->worked_ms = env_now_ms(news->shard->env);
     group_host_nodes(news->shard->host, news->nodes, news->n, news->by_nodes);
     log_space_tick(news->shard);
-    news->message.run = nodes_known;
-    env_post(news->shard->set->env, &news->message);
+    news->shard->asked_ms = 0;
+    free(news);
 }
 
 static void tell_nodes(struct shard *shard, const struct transport_life *nodes, size_t n, bool by_nodes)
@@ -106,9 +122,11 @@ bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t
     group_host_nodes(set->shards[0]->host, nodes, n, by_nodes);
     log_space_tick(set->shards[0]);
     for (uint32_t i = 1; i < set->count; i++) {
-        if (set->shards[i]->asked_ms == 0) {
+        uint64_t asked_ms = set->shards[i]->asked_ms;
+        uint64_t worked_ms = MUTANT(SLOW_SHARD_COUNTS_AS_HUNG) ? 0 : set->shards[i]->worked_ms;
+        if (asked_ms == 0) {
             tell_nodes(set->shards[i], nodes, n, by_nodes);
-        } else if (now_ms - set->shards[i]->asked_ms >= SHARD_STILL_MS) {
+        } else if (now_ms >= MAX(asked_ms, worked_ms) + SHARD_STILL_MS || now_ms >= asked_ms + ENV_PROGRESS_MAX_MS) {
             move = false;
         }
     }

@@ -186,6 +186,9 @@
     X(LOAN_BETWEEN_FRAMES, "an idle buffer is lent to an I/O thread, although its owner may free it")                  \
     X(LOAN_WITHOUT_DEADLINE, "a loan returns only when it is full, so a slow sender seems to send nothing")            \
     X(URGENT_LANE_MOVES, "pings and votes go through an I/O thread")                                                   \
+    X(SLOW_NODE_FALLS_SILENT, "a node gives no sign of life during a long turn, although it works")                    \
+    X(SLOW_SHARD_COUNTS_AS_HUNG, "a node falls silent during a long turn of one of its shards")                        \
+    X(LATE_PONG_IGNORED, "a node that answers all pings late counts as not answering")                                 \
     X(PINGS_WHILE_IO_STALLED, "a node whose data lanes are stalled goes on with its pings")                            \
     /* node/cluster: identity */                                                                                       \
     X(BOOTSTRAP_SEED_MISSING, "a cluster is founded without the pledge of one seed")                                   \

@@ -14,6 +14,7 @@
 
 #include "proto/base/block.h"
 #include "raft/env/env_bucket.h"
+#include "raft/env/env_progress.h"
 #include "raft/env/env_uv_impl.h"
 
 /* ---- clock, random ---- */
@@ -83,6 +84,7 @@ static void run_messages(struct env_uv *e)
     while (message != NULL) {
         struct env_message *next = message->next;
         message->run(message);
+        env_progress(&e->env);
         message = next;
     }
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "raft/env/env_progress.h"
 #include "raft/env/env_uv_impl.h"
 
 #define REST_ON_STACK_MAX 64 /* the rest of a partial write needs no allocation up to this many iovecs */
@@ -125,6 +126,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         conn->unanswered.name = NULL;
     }
     conn->callbacks->read(conn, conn->data, n);
+    env_progress(&conn->e->env);
 }
 
 void env_uv_conn_read_start(struct env_conn *conn, const struct env_conn_callbacks *callbacks, void *data)

@@ -1,6 +1,7 @@
 /* Runs all groups of a shard: their turns, their messages, and the close. */
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
+#include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
 
 #include <assert.h>
@@ -122,6 +123,7 @@ static void on_turn(struct env_hook *hook)
             struct group *g = list_entry(node, struct group, dirty_link);
             group_prefetch(g);
             group_turn(g, &budget);
+            env_progress(host->env);
         }
     }
     windows_turn(host);

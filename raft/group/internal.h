@@ -334,6 +334,7 @@ struct group_host {
     struct timer tick;
     bool ticking;
     bool grace; /* after a stall: handle the peers' messages before timers fire */
+    bool skipped; /* the last tick has run no timers */
     uint64_t ticked_ms;
     uint64_t wheel_tick; /* the last tick that was handled */
     struct list slots[WHEEL_SLOTS];

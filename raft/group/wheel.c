@@ -6,6 +6,7 @@
  * overload the nodes, whose late answers then cause more elections and keep all groups awake, without end. */
 #include <sys/param.h>
 
+#include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
 
 static uint64_t election_timeout_ms(const struct group_host *host)
@@ -60,6 +61,7 @@ static void host_stall(struct group_host *host)
         if (g->leading && g->core != NULL) {
             group_unconfirm(g);
         }
+        env_progress(host->env);
     }
     /* Nothing was proposed during this loop, so its own time needs no further confirmation. With 100,000 groups on a
      * slow machine, it would count as the next stall, again and again. */
@@ -84,6 +86,7 @@ static void run_timer(struct group *g)
 {
     group_prefetch(g);
     wheel_remove(g);
+    env_progress(g->host->env);
     group_timer(g);
 }
 
@@ -148,15 +151,15 @@ static void on_tick(struct timer *timer)
 
     io_try_again(host);
     adapt_pace(host);
-    if (wheel_stalled(host) || host->grace) {
-        /* Do not fire timers yet: first handle the messages that peers sent during the stall. They are still in the
-         * sockets. */
-        host->grace = false;
-        host->ticked_ms = host->now_ms;
+    /* After a stall, do not fire timers yet: first handle the messages that peers sent during it. They are still in the
+     * sockets. But on a slow machine every tick may follow a stall, and leaders must still send heartbeats. */
+    host->skipped = (wheel_stalled(host) || host->grace) && (!host->skipped || !host->by_nodes);
+    host->grace = false;
+    host->ticked_ms = host->now_ms;
+    if (host->skipped) {
         start_timer(host);
         return;
     }
-    host->ticked_ms = host->now_ms;
     last = host->now_ms / GROUP_TICK_MS;
     if (last >= first + WHEEL_SLOTS) {
         first = last - WHEEL_SLOTS + 1; /* visit every slot only once */

@@ -72,12 +72,14 @@ struct link {
     uint64_t ping_ms;   /* when the last ping was sent */
     uint64_t pings_ns[PINGS_KEPT]; /* when ping i was sent, at i % PINGS_KEPT */
     uint32_t pings;     /* number of the last ping sent */
-    uint32_t pongs;     /* number of the last ping answered */
+    uint32_t pongs;     /* number of the last ping answered; incoming: by this node */
     uint64_t heard_bytes; /* since the last tick */
 
     bool say_busy;
     struct env_write say;
     uint8_t say_bytes[SAY_SIZE];
+    struct list keepalives; /* that are being written */
+    uint32_t n_keepalives;
 
     /* outgoing only */
     struct list flush_link; /* of transport.flush */
@@ -113,8 +115,8 @@ struct life {
     uint64_t closed_ms; /* when its side last closed a link; 0: never */
     uint64_t ended_ms;  /* when the last link to it or from it ended */
     /* Time in which this loop stood still does not count in these two. */
-    uint64_t quiet_ms;    /* how old the newest ping is that it has answered */
-    uint64_t unheard_ms;  /* since its last ping on the urgent lane */
+    uint64_t quiet_ms;    /* since its last pong or keepalive on the urgent lane */
+    uint64_t unheard_ms;  /* since its last ping or keepalive there */
     uint64_t answered_ms; /* when the newest ping was sent that it has answered; 0: none */
     uint64_t links;       /* how many there were */
     uint32_t probes;      /* since its last link ended */
@@ -175,11 +177,15 @@ struct transport {
     struct env_hook hook;
     struct timer tick;
     uint64_t ticked_ms;
+    bool tick_was_late;
+    struct env_hook progress;
+    uint64_t keepalive_ms; /* when the last ones were sent */
     uint32_t silent_ms;
     struct timer pause;
     uint64_t paused_at_ms; /* since when there is no free memory; 0: there is */
     bool still;            /* another loop of this node stands still: no signals */
     bool io_stalled;       /* so does an I/O thread that carries a data lane */
+    bool io_late;          /* the last tick found a probe of such a thread unanswered */
 
     bool closing;
     void (*closed)(void *data);
@@ -203,6 +209,8 @@ void peer_changed(struct peer *peer); /* the peer's links have changed */
 /* The peer's clock showed @wall_ms at some time between @asked_ms and now. 0: it was not told. */
 void peer_clock(struct peer *peer, int64_t wall_ms, uint64_t asked_ms);
 void transport_link_gone(struct transport *t);
+/* Whether this node must give no signs of life, because it cannot replicate. Otherwise followers would stay with it. */
+bool transport_is_stalled(const struct transport *t);
 /* True if this refusal of this peer was not logged within REFUSAL_LOG_MS. */
 bool refusal_fresh(struct transport *t, uint32_t node, int err);
 
@@ -214,14 +222,19 @@ void dial_again(struct peer *peer); /* the peer is alive: do not wait for the ba
 void dial_stop(struct dial *dial);
 void attempts_forget(struct transport *t);
 
+/* keepalive.c */
+void keepalive_start(struct transport *t);
+void keepalive_drop(struct link *link); /* frees those whose writes will never end */
+
 /* life.c */
 void life_init(struct peer *peer);
 void life_stop(struct peer *peer);
 void life_met(struct peer *peer, uint64_t boot); /* a link to it or from it is up */
 void life_closed(struct peer *peer);             /* its side has closed a link */
 void life_link_ended(struct peer *peer);
-void life_answered(struct peer *peer, uint64_t asked_ms); /* the ping that was sent then */
+void life_answered(struct peer *peer, uint64_t asked_ms); /* the ping that was sent then; 0: at an unknown time */
 void life_heard(struct peer *peer);                       /* a ping on the urgent lane */
+bool life_speaks(const struct peer *peer);                /* its pings arrive, and both of its links are up */
 void life_tick(struct peer *peer, uint64_t elapsed_ms);
 
 /* link.c */

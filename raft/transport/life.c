@@ -134,11 +134,12 @@ void life_link_ended(struct peer *peer)
     env_timer_start(t->env, &life->timer, PROBE_FIRST_MS);
 }
 
+/* A late answer counts too: between overloaded nodes all answers are late, and elections would only add to the load. */
 void life_answered(struct peer *peer, uint64_t asked_ms)
 {
-    uint64_t ms = env_now_ms(peer->t->env) - asked_ms;
-
-    peer->life.quiet_ms = ms < peer->life.quiet_ms ? ms : peer->life.quiet_ms;
+    if (asked_ms == 0 || env_now_ms(peer->t->env) < asked_ms + peer->t->silent_ms || !MUTANT(LATE_PONG_IGNORED)) {
+        peer->life.quiet_ms = 0;
+    }
     peer->life.answered_ms = asked_ms > peer->life.answered_ms ? asked_ms : peer->life.answered_ms;
 }
 
@@ -153,6 +154,12 @@ void life_tick(struct peer *peer, uint64_t elapsed_ms)
     peer->life.unheard_ms += elapsed_ms;
 }
 
+bool life_speaks(const struct peer *peer)
+{
+    return peer->life.unheard_ms < peer->t->silent_ms && peer->in[TRANSPORT_URGENT] != NULL &&
+           peer->in[TRANSPORT_DATA] != NULL;
+}
+
 size_t transport_lives(const struct transport *t, struct transport_life *out, size_t max)
 {
     size_t n = 0;
@@ -160,10 +167,8 @@ size_t transport_lives(const struct transport *t, struct transport_life *out, si
     for (const struct peer *peer = t->peers; peer != NULL && n < max; peer = peer->hh.next) {
         const struct life *life = &peer->life;
         bool answers = life->quiet_ms < t->silent_ms && transport_peer_up(t, peer->node);
-        bool speaks = life->unheard_ms < t->silent_ms && peer->in[TRANSPORT_URGENT] != NULL &&
-                      peer->in[TRANSPORT_DATA] != NULL;
         out[n++] = (struct transport_life){.node = peer->node,
-                                           .lives = answers && speaks,
+                                           .lives = answers && life_speaks(peer),
                                            .silent = life->quiet_ms >= t->silent_ms && life->unheard_ms >= t->silent_ms,
                                            .answered_ms = life->answered_ms,
                                            .links = life->links};

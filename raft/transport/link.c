@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "raft/env/env_progress.h"
 
 #define HELLO_BUFFER_SIZE FRAME_READ_BUFFER_SIZE_MIN
 
@@ -26,8 +27,7 @@ static size_t on_missing(void *data)
 static const struct stream_ops link_ops = {
     .io = {.alloc = on_alloc, .read = on_read}, .context = on_tls, .missing = on_missing};
 
-/* Whether this node must give no signs of life, because it cannot replicate. Otherwise followers would stay with it. */
-static bool is_stalled(const struct transport *t)
+bool transport_is_stalled(const struct transport *t)
 {
     return t->still || (t->io_stalled && !MUTANT(PINGS_WHILE_IO_STALLED));
 }
@@ -62,6 +62,7 @@ struct link *link_new(struct transport *t, struct env_conn *conn, bool outgoing,
                 TRANSPORT_FRAME_MAX_BYTES);
     frame_reader_init(&link->reader, t->pool, &limits, HELLO_BUFFER_SIZE);
     list_init(&link->flush_link);
+    list_init(&link->keepalives);
     list_push_back(&t->links, &link->link);
     if (outgoing) {
         stream_connect(&link->stream, &t->streams, conn, secure_context(peer), &link_ops, link);
@@ -75,6 +76,7 @@ void link_free(struct link *link)
 {
     list_remove(&link->link);
     list_remove(&link->flush_link);
+    keepalive_drop(link);
     stream_free(&link->stream);
     frame_reader_close(&link->reader);
     outbox_close(&link->outbox);
@@ -229,12 +231,15 @@ static void answer_ping(struct link *link, const struct frame *frame)
     if (link->lane == TRANSPORT_URGENT && link->peer != NULL) {
         life_heard(link->peer);
     }
-    if (link->lane == TRANSPORT_URGENT && is_stalled(link->t)) {
+    if (link->lane == TRANSPORT_URGENT && transport_is_stalled(link->t)) {
         return;
     }
     if (frame->header.message_length > 0) {
         ping = (struct ping){.wall_ms = env_wall_ms(link->t->env)};
         h.message_length = (uint32_t)ping_encode(&ping, message);
+    }
+    if (!link->say_busy) {
+        link->pongs = h.correlation;
     }
     link_say(link, &h, message);
 }
@@ -257,6 +262,7 @@ static int deliver_raft(struct link *link, const struct frame *frame)
         for (uint32_t i = 0; i < m.n; i++) {
             entry_release(t->entries[i]);
         }
+        env_progress(t->env);
     }
     return 0;
 }
@@ -295,20 +301,27 @@ static void deliver(struct link *link, const struct frame *frame)
 static void hear_pong(struct link *link, const struct frame *frame)
 {
     const struct frame_header *h = &frame->header;
+    bool is_keepalive = link->lane == TRANSPORT_URGENT && h->correlation == link->pongs;
     struct ping pong = {0};
+    uint64_t asked_ms = 0;
 
     if (h->message_length > 0 && ping_decode(frame->message, h->message_length, &pong) != 0) {
         link_close(link, "an answer to a ping that cannot be read", ERR_MALFORMED);
         return;
     }
     link->pongs = h->correlation;
-    if (link->pings - link->pongs < PINGS_KEPT && link->peer != NULL) {
+    if (link->peer == NULL) {
+        return;
+    }
+    if (is_keepalive) {
+        life_heard(link->peer);
+    } else if (link->pings - link->pongs < PINGS_KEPT) {
         uint64_t asked_ns = link->pings_ns[link->pongs % PINGS_KEPT];
-        uint64_t asked_ms = asked_ns / 1000000;
+        asked_ms = asked_ns / 1000000;
         latency_add(&link->t->stats.round_trip, env_now_ns(link->t->env) - asked_ns);
         peer_clock(link->peer, pong.wall_ms, asked_ms);
-        life_answered(link->peer, asked_ms);
     }
+    life_answered(link->peer, asked_ms);
 }
 
 /* An outgoing link receives only pongs, and maybe a late refusal. */
@@ -489,7 +502,7 @@ void link_ping(struct link *link, uint64_t now_ms)
     uint8_t message[PING_MESSAGE_MAX];
     size_t size;
 
-    if (link->lane == TRANSPORT_DATA ? now_ms - link->ping_ms < PING_MS : is_stalled(t)) {
+    if (link->lane == TRANSPORT_DATA ? now_ms - link->ping_ms < PING_MS : transport_is_stalled(t)) {
         return;
     }
     /* On one lane only, so that the peer gets the values in order. */

@@ -432,11 +432,15 @@ static void on_tick(struct timer *timer)
     uint64_t now_ms = env_now_ms(t->env);
     uint64_t elapsed_ms = now_ms - t->ticked_ms;
     bool stalled = elapsed_ms > STALL_MS;
+    bool io_late = t->io != NULL && io_threads_probe(t->io);
     struct peer *peer;
     struct peer *next;
 
     t->ticked_ms = now_ms;
-    t->io_stalled = t->io != NULL && io_threads_probe(t->io);
+    t->tick_was_late = elapsed_ms >= 2 * TICK_MS;
+    /* After a long turn, the answer to a probe may still be in this loop's mailbox. */
+    t->io_stalled = io_late && (t->io_late || !t->tick_was_late);
+    t->io_late = io_late;
     if (t->vetting_ticks == 1) {
         handshake_end_vetting(t);
     } else if (t->vetting_ticks > 0) {
@@ -517,6 +521,7 @@ int transport_open(const struct transport_params *params, struct transport **out
     t->ticked_ms = env_now_ms(t->env);
     t->hook.run = on_turn;
     env_hook_add_at(t->env, &t->hook, ENV_PHASE_SEND);
+    keepalive_start(t);
     env_timer_start(t->env, &t->tick, TICK_MS);
     *out = t;
     return 0;
@@ -569,6 +574,7 @@ void transport_close(struct transport *t, void (*closed)(void *data), void *data
     env_timer_stop(t->env, &t->tick);
     env_timer_stop(t->env, &t->pause);
     env_hook_remove(&t->hook);
+    env_hook_remove(&t->progress);
     env_listener_close(t->env, t->listener);
     attempts_forget(t);
     peers_drop(t);

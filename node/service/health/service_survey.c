@@ -9,6 +9,7 @@
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
 #include "node/shard/queue/queue_op.h"
+#include "raft/env/env_progress.h"
 
 #define FRESH_TIMEOUT_MS 3000
 #define THROTTLED_MS 3000 /* a copy that comes no closer for so long is stalled if the throttle explains it, ... */
@@ -231,6 +232,7 @@ static void judge_replicas(const struct service *s, const struct group_health *h
 
 void survey_partition(const struct service_survey *v, const struct metadata_partition *p, struct survey_partition *out)
 {
+    env_progress(v->service->env);
     *out = (struct survey_partition){.p = p, .size = survey_led(v, p->group)};
     if (out->size != NULL) {
         judge_replicas(v->service, &out->size->health, out);

@@ -5,6 +5,7 @@
 
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "raft/env/env_progress.h"
 
 #define ROUGH_READ_MS 50     /* rough lags may read once in this time, ... */
 #define ROUGH_BURST_MS 10000 /* ... and may save that up for so long */
@@ -311,6 +312,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
         if (sizes == NULL || !r->leading) {
             continue;
         }
+        env_progress(shard->env);
         size = &sizes[(*n)++];
         size->group = r->id;
         group_health(r->group, &size->health);

@@ -5,6 +5,7 @@
 
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "raft/env/env_progress.h"
 
 /* A segment is much larger than a window, so its offsets are divided evenly. Returns how many hold about @bytes. */
 static int64_t offsets_for(const struct partition_span *span, int64_t bytes)
@@ -88,6 +89,7 @@ static void run(struct shard *shard, struct shard_op *op)
     for (struct partition_look *item = l->items; item < l->items + l->n; item++) {
         struct partition *p = partition_find(shard, item->group);
 
+        env_progress(shard->env);
         if (p == NULL) {
             continue;
         }

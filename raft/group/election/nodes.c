@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
 
 const struct transport_life *nodes_life(const struct group_host *host, uint32_t node)
@@ -88,6 +89,7 @@ static void unconfirm_after_silence(struct group_host *host, const struct transp
             !majority_answered(g, TRANSPORT_SILENT_MS)) {
             group_unconfirm(g);
         }
+        env_progress(host->env);
     }
 }
 
@@ -183,5 +185,6 @@ void group_host_nodes(struct group_host *host, const struct transport_life *node
         for (size_t i = 0; i < n_changes; i++) {
             follow_change(list_entry(pos, struct group, link), &changes[i]);
         }
+        env_progress(host->env);
     }
 }

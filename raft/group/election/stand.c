@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "proto/base/mutant.h"
+#include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
 
 static uint64_t place(uint64_t group, uint64_t replica)
@@ -135,6 +136,7 @@ void group_host_node_died(struct group_host *host, uint32_t node, bool is_sure)
     list_for_each (pos, &host->groups) {
         struct group *g = list_entry(pos, struct group, link);
         const struct core_member *leader;
+        env_progress(host->env);
         if (g->state != GROUP_OPEN || g->fail_err != 0 || core_role(g->core) != CORE_FOLLOWER) {
             continue;
         }
@@ -278,6 +280,7 @@ void stand_turn(struct group_host *host)
         host->voted_ms = g->stand_ms != 0 ? host->now_ms : host->voted_ms;
         stand_due(g);
         group_after(g);
+        env_progress(host->env);
     }
     if (!list_empty(&host->standing)) {
         env_wake(host->env);

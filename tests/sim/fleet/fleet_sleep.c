@@ -1,4 +1,5 @@
-/* Groups without work sleep. Links that end then, and a node that starts again, cost no other leader its place. */
+/* Groups without work sleep. Links that end then, and a node that starts again, cost no other leader its place. A node
+ * that is slow but works keeps its own, too. */
 #include <inttypes.h>
 
 #include "node/cluster/cluster_internal.h"
@@ -10,6 +11,8 @@
 #define LOOK_EVERY_NS (100 * SIM_MS)
 #define RESET_NS (4 * SIM_S)   /* longer than any election timeout */
 #define RESTART_NS (8 * SIM_S) /* after 10 s it may get leaderships back */
+#define STARVED_NS (8 * SIM_S)
+#define STARVED_TURN_NS (1500 * SIM_MS)
 #define LED_MAX 256
 
 struct look {
@@ -117,5 +120,12 @@ void fleet_sleeps(struct fleet *c)
     fleet_node_start(n);
     sim_world_run_for(c->world, RESTART_NS);
     check_led(&look, n->i, "another node had started again");
+    wait_asleep(c, &look);
+    oracle_trace(c->oracle, "cluster: n%u has too little CPU time", other->i + 1);
+    sim_node_starve(other->machine, STARVED_TURN_NS);
+    sim_world_run_for(c->world, STARVED_NS);
+    sim_node_starve(other->machine, 0);
+    sim_world_run_for(c->world, RESET_NS);
+    check_led(&look, c->n, "a node had been slow");
     wait_asleep(c, &look);
 }

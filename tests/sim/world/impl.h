@@ -100,6 +100,7 @@ struct sim_node {
     bool powered;
     bool running;
     bool paused;
+    uint64_t starved_max_ns; /* see sim_node_starve() */
     enum sim_end dying; /* its program ends as soon as no code of it runs */
     bool dead;          /* `ended` is running */
     enum sim_end end;

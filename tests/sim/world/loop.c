@@ -1,4 +1,5 @@
 /* Event loops: turns, hooks, messages, clocks, and how loops begin and end. Also the table env_ops. */
+#include "raft/env/env_progress.h"
 #include "tests/sim/world/bucket.h"
 #include "tests/sim/world/impl.h"
 
@@ -7,6 +8,7 @@
 #include <string.h>
 
 #define HOOK_ROUNDS_MAX 8 /* in one turn, while they wake each other */
+#define STARVED_STEP_MAX_NS (250 * SIM_MS) /* a cgroup that has overdrawn its quota stops for a few periods */
 #define WALL_START_MS 1700000000000ll
 
 #if defined(__has_feature)
@@ -240,10 +242,33 @@ static void run_ready(struct sim_loop *loop)
         world->events++;
         event->deliver(loop, event);
         sim_event_free(world, event);
+        if (turn_goes_on(loop)) {
+            env_progress(&loop->env);
+        }
         if (at_end) {
             break;
         }
     }
+}
+
+static void run_starved(struct sim_loop *loop)
+{
+    struct sim_world *world = loop->world;
+
+    if (loop->node->starved_max_ns == 0 || sim_rng_next(&world->rng) % 2 == 0) {
+        return;
+    }
+    uint64_t end_ns = sim_loop_now(loop) + sim_rng_next(&world->rng) % loop->node->starved_max_ns;
+
+    while (sim_loop_now(loop) < end_ns && turn_goes_on(loop)) {
+        sim_charge(loop, sim_rng_next(&world->rng) % STARVED_STEP_MAX_NS);
+        env_progress(&loop->env);
+    }
+}
+
+void sim_node_starve(struct sim_node *node, uint64_t turn_max_ns)
+{
+    node->starved_max_ns = turn_max_ns;
 }
 
 static void turn_body(void *arg)
@@ -266,6 +291,7 @@ static void turn_body(void *arg)
         size_t fired = timers_run(&loop->env.timers, mono_ns(loop, sim_loop_now(loop)));
         sim_charge(loop, fired * world->params.loop.event_ns);
     }
+    run_starved(loop);
     run_ready(loop);
     for (int round = 0; round < HOOK_ROUNDS_MAX && turn_goes_on(loop); round++) {
         loop->woken = false;

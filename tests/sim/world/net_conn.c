@@ -229,8 +229,9 @@ void sim_conn_write(struct env_conn *conn, struct env_write *write, const struct
         write_finish(point, write, status);
         return;
     }
+    /* Some writes wait for the next turn although there is room. On a starved node that would take seconds. */
     if (list_empty(&point->writes) && size <= sim_stream_room(point) &&
-        !sim_rng_chance(&world->rng, world->params.net.split_ppm / 8)) {
+        (point->node->starved_max_ns > 0 || !sim_rng_chance(&world->rng, world->params.net.split_ppm / 8))) {
         sim_stream_put(point, iov, n_iov, 0, size);
         write_finish(point, write, 0);
         return;

@@ -204,6 +204,9 @@ void sim_world_power_fails(struct sim_world *world, uint64_t mask, uint64_t with
 
 void sim_node_pause(struct sim_node *node); /* like SIGSTOP: the program stops, but its kernel continues */
 void sim_node_resume(struct sim_node *node);
+/* The machine has too little CPU time: half of the turns of each loop take up to @turn_max_ns longer, in steps of at
+ * most a quarter of a second. 0 ends it. */
+void sim_node_starve(struct sim_node *node, uint64_t turn_max_ns);
 void sim_loop_stall(struct env *env, uint64_t ns); /* this one thread does not run for so long */
 
 int64_t sim_world_wall_ms(const struct sim_world *world); /* what a right clock shows */

@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "raft/env/env_progress.h"
+#include "tests/sim/world/impl.h"
 #include "tests/unit/node/fixture/node_fleet.h"
 
 #define LIMIT_MS 60000
@@ -241,6 +243,95 @@ static void the_failure_detection_time_delays_only_failovers_after_silence(void 
     fleet_close(&cl);
 }
 
+static void starve(struct fleet *cl, uint32_t first, uint64_t turn_max_ms)
+{
+    for (uint32_t id = first; id <= 3; id++) {
+        sim_node_starve(fleet_node(cl, id)->machine, turn_max_ms * SIM_MS);
+    }
+}
+
+/* First one node is slow, then all are. */
+static void slow_nodes_keep_their_leaderships(void **state)
+{
+    for (uint32_t shards = 1; shards <= 2; shards++) {
+        struct fleet cl;
+
+        fleet_init(&cl, 58, 3);
+        for (uint32_t id = 1; id <= 3; id++) {
+            fleet_node(&cl, id)->shards = shards;
+            fleet_start(&cl, id);
+        }
+        assert_true(fleet_run_until(&cl, fleet_settled, NULL, LIMIT_MS));
+        assert_int_equal(fleet_create_topic(&cl, 1, "t", PARTITIONS, 3), 0);
+        assert_true(fleet_run_until(&cl, fleet_matches, NULL, LIMIT_MS));
+        assert_true(fleet_run_until(&cl, preferred_nodes_lead, NULL, LIMIT_MS));
+        uint64_t before = elections(&cl);
+
+        starve(&cl, 3, 2000);
+        fleet_run(&cl, 30000);
+        starve(&cl, 1, 1500);
+        fleet_run(&cl, 30000);
+        starve(&cl, 1, 0);
+        fleet_run(&cl, 10000);
+        assert_true(host_stats(&cl, 3).stalls > 10);
+        assert_int_equal(elections(&cl), before);
+        assert_true(preferred_nodes_lead(&cl, NULL));
+        fleet_close(&cl);
+    }
+}
+
+static bool third_is_between_turns(struct fleet *cl, void *data)
+{
+    return sim_loop_of(sim_node_env(fleet_node(cl, 3)->machine))->local_ns <= sim_world_now(cl->world);
+}
+
+/* I5 */
+static void a_slow_node_that_hangs_loses_its_leaderships_in_time(void **state)
+{
+    struct fleet cl;
+
+    form(&cl, 59, 3);
+    starve(&cl, 3, 2000);
+    fleet_run(&cl, 10000);
+    assert_true(fleet_run_until(&cl, third_is_between_turns, NULL, LIMIT_MS));
+    assert_true(preferred_nodes_lead(&cl, NULL));
+    sim_loop_stall(sim_node_env(fleet_node(&cl, 3)->machine), 5 * SIM_S);
+    assert_true(fleet_run_until(&cl, third_leads_nothing, NULL, 2000));
+    fleet_close(&cl);
+}
+
+static void a_turn_that_never_ends_counts_as_hung(void **state)
+{
+    struct fleet cl;
+
+    form(&cl, 60, 3);
+    starve(&cl, 3, 3600000);
+    assert_false(fleet_run_until(&cl, third_leads_nothing, NULL, 4000));
+    assert_true(fleet_run_until(&cl, third_leads_nothing, NULL, ENV_PROGRESS_MAX_MS));
+    fleet_close(&cl);
+}
+
+static bool first_misses_a_peer(struct fleet *cl, void *data)
+{
+    struct transport_life lives[2];
+
+    assert_int_equal(transport_lives(cluster_transport(cluster_of(cl, 1)), lives, 2), 2);
+    return !lives[0].lives || !lives[1].lives;
+}
+
+/* As when messages queue up between overloaded nodes. */
+static void a_node_whose_pongs_are_all_late_still_lives(void **state)
+{
+    struct fleet cl;
+
+    form(&cl, 61, 3);
+    for (uint64_t delay_ms = 300; delay_ms <= 1500; delay_ms += 300) {
+        sim_net_slow(cl.world, fleet_node(&cl, 1)->machine, fleet_node(&cl, 2)->machine, delay_ms * SIM_MS);
+        assert_false(fleet_run_until(&cl, first_misses_a_peer, NULL, 3000));
+    }
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -250,6 +341,10 @@ int main(void)
         cmocka_unit_test(a_pause_within_the_failure_detection_time_causes_no_election),
         cmocka_unit_test(nodes_may_differ_in_their_failure_detection_time),
         cmocka_unit_test(the_failure_detection_time_delays_only_failovers_after_silence),
+        cmocka_unit_test(slow_nodes_keep_their_leaderships),
+        cmocka_unit_test(a_slow_node_that_hangs_loses_its_leaderships_in_time),
+        cmocka_unit_test(a_turn_that_never_ends_counts_as_hung),
+        cmocka_unit_test(a_node_whose_pongs_are_all_late_still_lives),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
