@@ -342,13 +342,15 @@ struct leader {
     uint32_t node;
     struct list announce; /* link in leaders.announce */
     struct list led;      /* link in leaders.led */
+    uint64_t gain;        /* leaders.gains when it was added there */
     UT_hash_handle hh;
 };
 
 struct leaders {
     struct leader *table;
     struct list announce; /* new leaders on this node, to be sent to all peers at the end of the turn */
-    struct list led;      /* the groups that this node leads */
+    struct list led;      /* the groups that this node leads, in the order in which it gained them */
+    uint64_t gains;       /* how often a group was added to them */
     uint64_t next_all_ms;
     uint32_t own;         /* how many groups this node leads */
     uint32_t full_shards; /* one bit for each local shard whose log is full */

@@ -75,6 +75,7 @@ void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t nod
     l->node = node;
     list_remove(&l->led);
     if (node == c->node) {
+        l->gain = ++c->leaders.gains;
         list_push_back(&c->leaders.led, &l->led);
     }
     list_remove(&l->announce);
@@ -127,6 +128,22 @@ bool cluster_led_next(const struct cluster *c, const struct leader **at, uint64_
     *at = l;
     *group = l == NULL ? 0 : l->group;
     return l != NULL;
+}
+
+uint64_t cluster_led_gains(const struct cluster *c)
+{
+    return c->leaders.gains;
+}
+
+const struct leader *cluster_led_since(const struct cluster *c, uint64_t gains)
+{
+    for (struct list *pos = c->leaders.led.prev; gains > 0 && pos != &c->leaders.led; pos = pos->prev) {
+        const struct leader *l = list_entry(pos, struct leader, led);
+        if (l->gain <= gains) {
+            return l;
+        }
+    }
+    return NULL;
 }
 
 uint32_t cluster_led(const struct cluster *c)

@@ -14,6 +14,7 @@ static void on_changed(void *data)
     bool replaced = c->metadata != cluster_metadata(c->cluster); /* a snapshot was restored */
 
     c->metadata = cluster_metadata(c->cluster);
+    c->moves.settled_gains = 0;
     reconcile_metadata_changed(c, replaced);
 }
 

@@ -155,6 +155,7 @@ struct moves {
     uint32_t under_way;             /* how many */
     uint32_t rotor;                 /* the next round begins with this one of the groups that wait */
     bool stepped;                   /* a group has changed: look again soon */
+    uint64_t settled_gains;         /* so many of cluster_led_gains() need no step, until the metadata changes */
 };
 
 /* Take a step that changes the members of @g, or its leader. False: not now, or it is another kind of step. */

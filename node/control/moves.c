@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
 
@@ -399,6 +400,7 @@ static void choose_round(struct control *c)
 {
     int64_t most = cluster_config_number(c->metadata, CLUSTER_CONFIG_MOVES_CONCURRENCY);
     int64_t places[] = {[GROUP_COPY_REPAIR] = most, [GROUP_COPY_MOVE] = most, [GROUP_COPY_PAUSED] = 0};
+    const struct leader *first = cluster_led_since(c->cluster, c->moves.settled_gains);
     const struct metadata_partition *p;
     uint64_t rate = UINT64_MAX;
     int64_t successors = shards_throttle(c->shards)->spares_repairs ? CONTROL_SUCCESSORS_BATCH : 0;
@@ -406,11 +408,12 @@ static void choose_round(struct control *c)
     bool any = false;
     struct local *l;
 
-    for (const struct leader *at = NULL; (p = next_unsettled(c, &at, &l)) != NULL;) {
+    for (const struct leader *at = first; (p = next_unsettled(c, &at, &l)) != NULL;) {
         places[copy_kind(c, p)] -= l->changing && !l->blocked && targets_work(c, p);
         any = true;
     }
-    for (const struct leader *at = NULL; any && (p = next_unsettled(c, &at, &l)) != NULL;) {
+    c->moves.settled_gains = any ? c->moves.settled_gains : cluster_led_gains(c->cluster);
+    for (const struct leader *at = first; any && (p = next_unsettled(c, &at, &l)) != NULL;) {
         if (l->changing || (!p->moves && successors-- > 0) || places[copy_kind(c, p)]-- > 0) {
             rate = throttle_of_targets(c, p, rate);
             look_at(c, p, true);
