@@ -6,6 +6,7 @@
 
 #include "node/control/control_internal.h"
 #include "node/control/placement.h"
+#include "node/control/recover.h"
 #include "node/fsm/metadata/cluster_config.h"
 
 /* The nodes as one round sees them. A node counts as alive only if it can take replicas. */
@@ -303,12 +304,13 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
 {
     const struct metadata_replica *target = stuck_target(r, p);
     const struct metadata_replica *goes = own->removing ? target : own; /* is still part of the goal */
+    bool is_offline = !is_led(r->control, p) && !control_majority_runs(r->control, p);
     struct control_move move;
 
     if (!is_led(r->control, p)) {
-        snprintf(why, ERRMSG_SIZE,
-                 "%.150s/%u has no leader: start the nodes of its replicas, or see cairn partition recover",
-                 p->topic->name, p->partition);
+        snprintf(why, ERRMSG_SIZE, "%.150s/%u has no leader: %s", p->topic->name, p->partition,
+                 is_offline ? "start the nodes of its replicas, or see cairn partition recover"
+                            : "wait for its election");
         snprintf(help, ERRMSG_SIZE, "cairn partition list --leaderless");
     } else if (goes != NULL && !goal_without(r, p, goes->node, &move)) {
         snprintf(why, ERRMSG_SIZE, "no live node with enough disk space is left for %.150s/%u: start or add a node",
@@ -328,7 +330,7 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
     }
     if (p->topic->deleted_ms != 0) {
         snprintf(why, ERRMSG_SIZE, "the deleted topic %.120s is still restorable, and cannot be moved%s", p->topic->name,
-                 is_led(r->control, p) ? "" : "; to keep it, undelete it and see cairn partition recover");
+                 is_offline ? "; to keep it, undelete it and see cairn partition recover" : "");
         snprintf(help, ERRMSG_SIZE, "cairn topic purge %.200s", p->topic->name);
     }
     return true;

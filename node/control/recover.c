@@ -377,3 +377,41 @@ void control_recover(struct control *c, struct control_recover *r)
         cluster_barrier(c->cluster, &r->barrier);
     }
 }
+
+/* ---- whether to advise it --------------------------------------------------------------------------------------- */
+
+bool control_replica_damaged(const struct control *c, uint64_t group)
+{
+    const struct local *l = reconcile_find(c, group);
+
+    return l != NULL && l->state == LOCAL_FAILED && l->corrupt;
+}
+
+bool control_majority_runs(const struct control *c, const struct metadata_partition *p)
+{
+    int before = 0; /* those that run, less the others */
+    int after = 0;
+
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        bool runs = r->node == c->node ? !control_replica_damaged(c, p->group)
+                                       : cluster_node_presumed_alive(c->cluster, r->node);
+        int vote = runs ? 1 : -1;
+
+        before += r->adding ? 0 : vote;
+        after += r->removing ? 0 : vote;
+    }
+    return before > 0 && after > 0 && !p->lost;
+}
+
+bool control_metadata_majority_runs(const struct control *c)
+{
+    const struct group *g = cluster_metadata_group(c->cluster);
+    const struct core_config *config = g == NULL ? NULL : group_config(g);
+    size_t running = 0;
+
+    for (uint32_t i = 0; config != NULL && i < config->n; i++) {
+        const struct core_member *m = &config->members[i];
+        running += m->role == CORE_VOTER && cluster_node_presumed_alive(c->cluster, group_address_node(m->address));
+    }
+    return config != NULL && running > core_config_voters(config) / 2;
+}

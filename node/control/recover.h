@@ -53,4 +53,11 @@ struct control_recover {
  * majority, the metadata has none, or the wish cannot be met), ERR_BUSY, those of cluster_propose(). */
 void control_recover(struct control *c, struct control_recover *r);
 
+/* A recovery can lose data, so nothing may advise it for a group that is only slow or in an election. These tell the
+ * cases apart, as far as this node can: it does not know of damage on other nodes. */
+bool control_replica_damaged(const struct control *c, uint64_t group); /* the one on this node */
+/* Whether most replicas of @p are on running nodes and not known to be damaged, before and after any move. */
+bool control_majority_runs(const struct control *c, const struct metadata_partition *p);
+bool control_metadata_majority_runs(const struct control *c); /* false also if this node has no usable replica */
+
 #endif

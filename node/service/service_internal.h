@@ -42,7 +42,13 @@ struct service {
     struct list electing;  /* struct service_parts */
     struct list changing;  /* struct service_change */
     struct list waiting;   /* struct service_wait */
-    struct timer wait_timer;
+    struct {
+        struct env_hook hook; /* added while any request waits */
+        struct timer timer;
+        uint64_t checked_ms;
+        uint64_t deadline_ms; /* no request has an earlier one */
+        bool has_conditions;  /* false: all wait only for their deadlines */
+    } waits;
     bool ending;
     uint32_t bulk_requests; /* under way; see service_bulk.h */
     uint32_t fetch_rotor;

@@ -1,14 +1,33 @@
-/* Requests that cannot be answered yet wait here. */
+/* Requests that cannot be answered yet wait here. What they wait for can change only in a turn of the loop. So their
+ * conditions are checked when a turn ends, after all other hooks, and whoever changes something need not wake them. */
+#include <sys/param.h>
+
 #include "node/service/service_bulk.h"
 #include "node/service/service_internal.h"
 
-#define POLL_MS 5
+#define CHECK_GAP_MS 5 /* at least, between two checks */
+
+static void keep_waiting(struct service *s, struct service_wait *w)
+{
+    s->waits.deadline_ms = MIN(s->waits.deadline_ms, w->deadline_ms);
+    s->waits.has_conditions |= w->holds != service_never;
+    list_push_back(&s->waiting, &w->link);
+}
+
+static void end_wait(struct service *s, struct service_wait *w, int error)
+{
+    w->done(w, error);
+    env_wake(s->env); /* for the hooks that send the response */
+}
 
 static void end_waits(struct service *s, uint64_t now_ms, int error)
 {
     struct list waiting;
     struct list *pos;
 
+    s->waits.checked_ms = now_ms;
+    s->waits.deadline_ms = UINT64_MAX;
+    s->waits.has_conditions = false;
     list_init(&waiting);
     list_splice_back(&waiting, &s->waiting);
     while ((pos = list_pop_front(&waiting)) != NULL) {
@@ -16,34 +35,64 @@ static void end_waits(struct service *s, uint64_t now_ms, int error)
         if (error != 0) {
             w->done(w, error);
         } else if (w->holds(s, w)) {
-            w->done(w, 0);
+            end_wait(s, w, 0);
         } else if (now_ms >= w->deadline_ms) {
-            w->done(w, ERR_LEADER_NOT_READY);
+            end_wait(s, w, ERR_LEADER_NOT_READY);
         } else {
-            list_push_back(&s->waiting, &w->link);
+            keep_waiting(s, w);
         }
     }
 }
 
-static void look(struct timer *timer)
+static void stop_checking(struct service *s)
 {
-    struct service *s = container_of(timer, struct service, wait_timer);
-    end_waits(s, env_now_ms(s->env), 0);
-    if (!list_empty(&s->waiting)) {
-        env_timer_start(s->env, timer, POLL_MS);
+    env_timer_stop(s->env, &s->waits.timer);
+    env_hook_remove(&s->waits.hook);
+}
+
+/* @changed: something has happened since the last check. */
+static uint64_t next_check_ms(const struct service *s, bool changed)
+{
+    uint64_t earliest_ms = s->waits.checked_ms + CHECK_GAP_MS;
+
+    return changed && s->waits.has_conditions ? earliest_ms : MAX(earliest_ms, s->waits.deadline_ms);
+}
+
+static void waits_turn(struct env_hook *hook)
+{
+    struct service *s = container_of(hook, struct service, waits.hook);
+    uint64_t now_ms = env_now_ms(s->env);
+    bool is_due = now_ms >= next_check_ms(s, true);
+
+    if (is_due) {
+        end_waits(s, now_ms, 0);
     }
+    if (list_empty(&s->waiting)) {
+        stop_checking(s);
+    } else {
+        env_timer_start(s->env, &s->waits.timer, next_check_ms(s, !is_due) - now_ms);
+    }
+}
+
+static void waits_due(struct timer *timer)
+{
+    env_wake(container_of(timer, struct service, waits.timer)->env);
 }
 
 bool service_await(struct service *s, struct service_wait *w, uint32_t timeout_ms)
 {
+    uint64_t now_ms = env_now_ms(s->env);
+
     if (s->ending) {
         return false;
     }
-    w->deadline_ms = env_now_ms(s->env) + timeout_ms;
-    if (list_empty(&s->waiting)) {
-        env_timer_start(s->env, &s->wait_timer, POLL_MS);
+    if (list_empty(&s->waits.hook.link)) {
+        s->waits.checked_ms = now_ms;
+        env_hook_add_at(s->env, &s->waits.hook, ENV_PHASE_LAST + 1);
     }
-    list_push_back(&s->waiting, &w->link);
+    w->deadline_ms = now_ms + timeout_ms;
+    keep_waiting(s, w);
+    env_wake(s->env);
     return true;
 }
 
@@ -61,18 +110,20 @@ bool service_has_started(struct service *s, struct service_wait *w)
 void service_init_waits(struct service *s)
 {
     list_init(&s->waiting);
-    timer_init(&s->wait_timer, look);
+    timer_init(&s->waits.timer, waits_due);
+    s->waits.hook.run = waits_turn;
+    list_init(&s->waits.hook.link);
 }
 
 void service_end_waits(struct service *s)
 {
-    env_timer_stop(s->env, &s->wait_timer);
+    stop_checking(s);
     end_waits(s, 0, ERR_SHUTDOWN);
 }
 
 void service_abandon_waits(struct service *s)
 {
-    env_timer_stop(s->env, &s->wait_timer);
+    stop_checking(s);
     while (list_pop_front(&s->waiting) != NULL) {
     }
 }

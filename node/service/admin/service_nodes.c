@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/control/recover.h"
 #include "node/service/admin/service_drain.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
@@ -159,6 +160,10 @@ static void current(struct cluster_barrier *barrier, int error)
     if (n->change == 0) {
         n->stale = error != 0;
         finish(n, 0, "");
+    } else if (error != 0 && control_metadata_majority_runs(n->service->control)) {
+        finish(n, error,
+               "the metadata group has no leader, although most of its voters are running: try again, and if this "
+               "lasts, run \"cairn cluster check\"");
     } else if (error != 0) {
         finish(n, error,
                "the metadata group has no leader: start a majority of its voters (\"cairn node list\"); if they are "

@@ -44,8 +44,13 @@ void check_damage(struct check *c)
                                  rotten));
     }
     if (failed > 0) {
-        check_add(c, CHECK_WARNING, "replicas_damaged", "if this lasts: cairn partition recover --all --dry-run",
+        check_add(c, CHECK_WARNING, "replicas_damaged",
+                  "wait for their replacement; if most replicas of a partition are damaged or lost: cairn partition "
+                  "recover --all --dry-run",
                   "Node %u has damaged replicas (%u) that are not replaced yet", self, failed);
+    }
+    if (failed > 0 && !c->whole) {
+        check_damaged_partitions(c);
     }
     if (files > 0) {
         check_add(c, CHECK_WARNING, "disk_damages_data", "check the disk; for a new one: cairn node replace --help",

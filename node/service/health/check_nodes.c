@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/control/recover.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
@@ -92,7 +93,10 @@ static void advise_node_down(const struct check *c, uint32_t node, uint32_t lack
     char first[48] = "";
 
     if (c->survey->stale) {
-        snprintf(fix, ERRMSG_SIZE, "start it; if most nodes are gone for good: " RECOVER_ALL);
+        snprintf(fix, ERRMSG_SIZE, "start it%s",
+                 control_metadata_majority_runs(c->service->control)
+                     ? ""
+                     : "; if most nodes are gone for good: " RECOVER_ALL);
         return;
     }
     if (lacking > 0) {
@@ -243,6 +247,19 @@ static void check_settings(struct check *c, const struct metadata_fsm *m)
     }
 }
 
+/* Only a node itself knows this. To the others, it looks like a slow voter. */
+void check_metadata_copy(struct check *c)
+{
+    uint32_t voters[CORE_MEMBERS_MAX];
+
+    if (c->survey->stale && service_metadata_voters(c->service, voters) == 0) {
+        check_add(c, CHECK_ERROR, "metadata_no_quorum", "if most nodes have no usable copy: " RECOVER_ALL,
+                  "The metadata group does not answer, so topics and nodes cannot change: node %u has no usable copy "
+                  "of it",
+                  service_self(c->service));
+    }
+}
+
 void check_metadata(struct check *c)
 {
     static const char fix[] = "start the nodes that are down: cairn cluster status";
@@ -253,11 +270,12 @@ void check_metadata(struct check *c)
     for (uint32_t i = 0; i < n; i++) {
         alive += service_node_presumed_alive(c->service, voters[i]);
     }
-    if (c->survey->stale && alive == n) {
-        check_add(c, CHECK_ERROR, "metadata_no_quorum", "if this lasts while all nodes run: " RECOVER_ALL,
-                  "The metadata group does not answer, so topics and nodes cannot change: %s",
-                  n == 0 ? "this node has no usable copy of it" : "its voters are alive, but may be damaged");
-    } else if (c->survey->stale) {
+    if (c->survey->stale && alive > n / 2) {
+        check_add(c, CHECK_ERROR, "metadata_no_quorum", CHECK_AWAIT_ELECTION,
+                  "The metadata group does not answer, so topics and nodes cannot change, although %u of its %u "
+                  "voters are alive",
+                  alive, n);
+    } else if (c->survey->stale && n > 0) {
         check_add(
             c, CHECK_ERROR, "metadata_no_quorum",
             "start the nodes that are down; if they are gone for good: " RECOVER_ALL,

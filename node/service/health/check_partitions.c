@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/control/recover.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
@@ -18,6 +19,36 @@ static void check_move(struct check *c, const struct survey_partition *part)
         check_concerns(check_add(c, CHECK_WARNING, "move_stalled", fix, "Moves are stalled, because %s", why), part->p);
     } else if (part->move != SURVEY_MOVE_NONE) {
         check_concerns(check_add(c, CHECK_NOTE, "moving", "cairn rebalance status", "Partitions are moving"), part->p);
+    }
+}
+
+static void check_leaderless(struct check *c, const struct metadata_partition *p)
+{
+    static const char fix[] = "start their nodes: cairn partition list --leaderless; if replicas are lost or "
+                              "damaged: cairn partition recover --all --dry-run";
+    uint32_t self = service_self(c->service);
+    struct check_finding *f;
+
+    if (control_majority_runs(c->service->control, p)) {
+        f = check_add(c, CHECK_ERROR, "leaderless", CHECK_AWAIT_ELECTION,
+                      "Partitions have no leader reachable from node %u, although most of their nodes are running",
+                      self);
+    } else {
+        f = check_add(c, CHECK_ERROR, "leaderless", fix, "Partitions have no leader reachable from node %u", self);
+    }
+    check_concerns(f, p);
+}
+
+/* The node that checks the whole cluster cannot tell these from partitions that are in an election. */
+void check_damaged_partitions(struct check *c)
+{
+    const struct control *control = c->service->control;
+
+    metadata_for_each_partition (p, service_metadata(c->service)) {
+        if (control_replica_damaged(control, p->group) && service_leader_of(c->service, p->group, NULL) == 0 &&
+            !p->lost && !control_majority_runs(control, p)) {
+            check_leaderless(c, p);
+        }
     }
 }
 
@@ -122,12 +153,7 @@ void check_partitions(struct check *c)
                                      "Partitions have lost their majority with a disk that was replaced"),
                            p);
         } else if (service_leader_of(c->service, p->group, NULL) == 0) {
-            check_concerns(check_add(c, CHECK_ERROR, "leaderless",
-                                     "start their nodes: cairn partition list --leaderless; if replicas are lost or "
-                                     "damaged: cairn partition recover --all --dry-run",
-                                     "Partitions have no leader reachable from node %u",
-                                     service_self(c->service)),
-                           p);
+            check_leaderless(c, p);
             survey_partition(c->survey, p, &part);
             check_move(c, &part);
         }

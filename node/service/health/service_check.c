@@ -11,6 +11,7 @@
 
 /* These run on every node, ... */
 static void (*const local_checks[])(struct check *c) = {
+    check_metadata_copy,
     check_once_refusals,
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
     check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup, check_tier,
@@ -75,6 +76,7 @@ void service_check(const struct service_survey *survey, bool whole, struct check
 {
     c->service = survey->service;
     c->survey = survey;
+    c->whole = whole;
     c->n = 0;
     /* Findings of equal severity keep their order, and a cause such as a full file system belongs before its effects. */
     for (struct check_hook *hook = c->service->health->check_hooks; hook != NULL; hook = hook->next) {

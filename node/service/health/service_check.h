@@ -6,6 +6,9 @@
 #include "node/service/health/service_survey.h"
 
 #define CHECK_FINDINGS_MAX 64 /* of one node; beyond that, the mildest are left out */
+/* The fix for a Raft group without a leader whose replicas are running. */
+#define CHECK_AWAIT_ELECTION                                                                                           \
+    "wait for the election; if this lasts, check the CPU, disks and network of the nodes: cairn node list"
 
 /* Wire values. */
 enum check_severity {
@@ -26,6 +29,7 @@ struct check_finding {
 
 struct check {
     struct service *service;
+    bool whole;                          /* this node also checks the whole cluster */
     const struct service_survey *survey; /* has the statistics of this node's shards */
     uint32_t n;
     struct check_finding findings[CHECK_FINDINGS_MAX + 1]; /* the last one takes what is left out */
@@ -73,6 +77,7 @@ void check_logs(struct check *c);
 void check_programs(struct check *c);
 void check_nodes(struct check *c);
 void check_metadata(struct check *c);
+void check_metadata_copy(struct check *c);
 /* check_ports.c */
 void check_oauth_keys(struct check *c);
 void check_ports(struct check *c);
@@ -83,6 +88,7 @@ void check_tier(struct check *c);
 /* check_queues.c */
 void check_queues(struct check *c);
 /* check_partitions.c */
+void check_damaged_partitions(struct check *c);
 void check_led_partitions(struct check *c);
 void check_partitions(struct check *c);
 void check_evenness(struct check *c);
