@@ -17,6 +17,7 @@
 
 #include "node/bucket_tool.h"
 #include "node/config/config.h"
+#include "node/cpu_throttling.h"
 #include "node/disk_check.h"
 #include "node/fsck.h"
 #include "node/http/files.h"
@@ -62,6 +63,7 @@ struct program {
     struct report report;
     struct check_hook replaced;
     struct disk_check disk_check;
+    struct cpu_throttling cpu_throttling;
     struct timer stuck;
     char errmsg[CONFIG_ERRMSG_SIZE];
     bool stopping;
@@ -371,6 +373,7 @@ static int run_node(struct program *p)
     p->replaced.run = replaced_check;
     service_on_check(node_service(p->node), &p->replaced);
     disk_check_register(&p->disk_check, node_service(p->node), &p->config);
+    cpu_throttling_start(&p->cpu_throttling, p->env, node_service(p->node));
     /* From here on, SIGTERM and SIGINT stop the node in order. Before this, they end the process at once, however long
      * recovery takes. */
     rv = env_uv_on_terminate(p->env, on_terminate, p);

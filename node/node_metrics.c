@@ -6,6 +6,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "node/config/machine.h"
 #include "node/conn/conn.h"
 #include "node/http/metrics.h"
 
@@ -37,11 +38,29 @@ static void process_metrics(struct metrics_text *text)
     cpu_metric(text, RUSAGE_SELF, "process_cpu_seconds_total", "CPU time of all threads.");
 }
 
+static void throttling_metrics(struct metrics_text *text)
+{
+    struct machine_throttling t;
+
+    machine_read_throttling(&t, "");
+    metrics_value(text, "cairn_cpu_limit_millicores", METRICS_GAUGE,
+                  "The CPU limit of the node's cgroup, in thousandths of a core; 0: none.", (int64_t)t.limit_millicores);
+    metrics_value(text, "cairn_cpu_periods_total", METRICS_COUNTER,
+                  "Scheduler periods in which the cgroup has run under its CPU limit.", (int64_t)t.periods);
+    metrics_value(text, "cairn_cpu_throttled_periods_total", METRICS_COUNTER,
+                  "Scheduler periods in which the cgroup has reached its CPU limit and was stopped.",
+                  (int64_t)t.throttled_periods);
+    metrics_family(text, "cairn_cpu_throttled_seconds_total", METRICS_COUNTER,
+                   "Time for which the CPU limit has stopped the cgroup, summed over all cores.");
+    metrics_sample_seconds(text, "cairn_cpu_throttled_seconds_total", NULL, 0, t.throttled_us, 1000000);
+}
+
 void node_metrics(void *conns, struct metrics_text *text)
 {
     struct conns_stats s;
     conns_stats(conns, &s);
     process_metrics(text);
+    throttling_metrics(text);
     cpu_metric(text, RUSAGE_THREAD, "cairn_main_thread_cpu_seconds_total",
                "CPU time of the main thread, which handles all requests.");
     metrics_value(text, "cairn_memory_buffers_bytes", METRICS_GAUGE, "Buffers in use for clients, peers and caches.",

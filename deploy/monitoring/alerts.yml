@@ -116,6 +116,14 @@ groups:
           summary: "{{ $labels.instance }} stands still again and again"
           description: "It has too little CPU, or its machine is paused."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLoopStalls"
+      - alert: CairnCpuThrottled
+        expr: rate(cairn_cpu_throttled_periods_total[5m]) / rate(cairn_cpu_periods_total[5m]) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is slowed down by its CPU limit"
+          description: "Raise or remove the CPU limit of its container or cgroup."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnCpuThrottled"
       - alert: CairnGroupRetentionRisk
         expr: max by (job, group) (cairn_group_alarm{code="group_retention_risk"})
         for: 1m
@@ -184,7 +192,7 @@ groups:
           description: "To see the cause: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTieredTopicUnavailable"
       - alert: CairnOtherFinding
-        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|group_.*|backup_.*|bucket_unclaimed|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|log_full|log_filling|node_down|move_stalled|cpu_throttled|group_.*|backup_.*|bucket_unclaimed|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -27,6 +27,12 @@ struct mount {
     char *options; /* for cgroup v1, they include its controllers */
 };
 
+/* What to do with the directory of each of the process's cgroups. */
+struct visitor {
+    void (*visit)(void *data, const char *dir);
+    void *data;
+};
+
 static FILE *open_in(const char *dir, const char *name)
 {
     char path[PATH_MAX];
@@ -57,38 +63,36 @@ static void limit_memory(struct machine *m, uint64_t bytes)
     }
 }
 
-static void limit_cores(struct machine *m, uint64_t quota_us, uint64_t period_us)
+/* False: the cgroup in @dir has no CPU limit. */
+static bool read_cpu_limit(const char *dir, uint64_t *quota_us, uint64_t *period_us)
 {
-    if (quota_us == 0 || period_us == 0) {
-        return;
-    }
-    uint64_t cores = (quota_us - 1) / period_us + 1;
-    if (cores < m->cores) {
-        m->cores = (uint32_t)cores;
-    }
+    bool found =
+        (read_number(dir, "cpu.max", 0, quota_us) && read_number(dir, "cpu.max", 1, period_us)) ||
+        (read_number(dir, "cpu.cfs_quota_us", 0, quota_us) && read_number(dir, "cpu.cfs_period_us", 0, period_us));
+    return found && *quota_us > 0 && *period_us > 0;
 }
 
-/* Cgroup v1 also reports the limit of ancestors that a container cannot see. */
-static void apply_inherited_memory(struct machine *m, const char *dir)
+/* The number after @wanted in a file of "key value" lines. False: there is none. */
+static bool read_key(const char *dir, const char *name, const char *wanted, uint64_t *number)
 {
     char key[WORD_SIZE];
     char value[WORD_SIZE];
-    uint64_t bytes;
-    FILE *file = open_in(dir, "memory.stat");
+    bool found = false;
+    FILE *file = open_in(dir, name);
     if (file == NULL) {
-        return;
+        return false;
     }
-    while (fscanf(file, "%63s %63s", key, value) == 2) {
-        if (strcmp(key, "hierarchical_memory_limit") == 0 && units_number(value, &bytes)) {
-            limit_memory(m, bytes);
-        }
+    while (!found && fscanf(file, "%63s %63s", key, value) == 2) {
+        found = strcmp(key, wanted) == 0 && units_number(value, number);
     }
     fclose(file);
+    return found;
 }
 
 /* The files of v1 and v2 have different names, so it does no harm to try all of them. */
-static void apply_cgroup(struct machine *m, const char *dir)
+static void apply_cgroup(void *data, const char *dir)
 {
+    struct machine *m = data;
     /* Above memory.high the kernel does not kill a process, but all but stops it. */
     static const char *const memory_files[] = {"memory.max", "memory.high", "memory.limit_in_bytes"};
     uint64_t bytes;
@@ -100,17 +104,40 @@ static void apply_cgroup(struct machine *m, const char *dir)
             limit_memory(m, bytes);
         }
     }
-    apply_inherited_memory(m, dir);
-    if (read_number(dir, "cpu.max", 0, &quota_us) && read_number(dir, "cpu.max", 1, &period_us)) {
-        limit_cores(m, quota_us, period_us);
+    /* Cgroup v1 also reports the limit of ancestors that a container cannot see. */
+    if (read_key(dir, "memory.stat", "hierarchical_memory_limit", &bytes)) {
+        limit_memory(m, bytes);
     }
-    if (read_number(dir, "cpu.cfs_quota_us", 0, &quota_us) && read_number(dir, "cpu.cfs_period_us", 0, &period_us)) {
-        limit_cores(m, quota_us, period_us);
+    if (read_cpu_limit(dir, &quota_us, &period_us) && (quota_us - 1) / period_us + 1 < m->cores) {
+        m->cores = (uint32_t)((quota_us - 1) / period_us + 1);
+    }
+}
+
+/* Of equal limits the innermost counts, which is visited first. */
+static void note_throttling(void *data, const char *dir)
+{
+    struct machine_throttling *tightest = data;
+    struct machine_throttling t = {0};
+    uint64_t quota_us;
+    uint64_t period_us;
+    uint64_t throttled_ns;
+
+    if (!read_cpu_limit(dir, &quota_us, &period_us) || !read_key(dir, "cpu.stat", "nr_periods", &t.periods) ||
+        !read_key(dir, "cpu.stat", "nr_throttled", &t.throttled_periods)) {
+        return;
+    }
+    if (!read_key(dir, "cpu.stat", "throttled_usec", &t.throttled_us) &&
+        read_key(dir, "cpu.stat", "throttled_time", &throttled_ns)) {
+        t.throttled_us = throttled_ns / 1000;
+    }
+    t.limit_millicores = (quota_us * 1000 - 1) / period_us + 1;
+    if (tightest->limit_millicores == 0 || t.limit_millicores < tightest->limit_millicores) {
+        *tightest = t;
     }
 }
 
 /* Apply @cgroup and those of its ancestors that @mount shows. */
-static void apply_mount(struct machine *m, const char *root, const struct mount *mount, const char *cgroup)
+static void apply_mount(const struct visitor *v, const char *root, const struct mount *mount, const char *cgroup)
 {
     char dir[PATH_MAX];
     size_t hidden = strcmp(mount->root, "/") == 0 ? 0 : strlen(mount->root);
@@ -125,10 +152,10 @@ static void apply_mount(struct machine *m, const char *root, const struct mount 
         snprintf(dir, sizeof dir, "%s%s%s", root, mount->point, below) >= (int)sizeof dir) {
         return;
     }
-    apply_cgroup(m, dir);
+    v->visit(v->data, dir);
     for (char *slash = strrchr(dir + top, '/'); slash != NULL; slash = strrchr(dir + top, '/')) {
         *slash = '\0';
-        apply_cgroup(m, dir);
+        v->visit(v->data, dir);
     }
 }
 
@@ -194,7 +221,7 @@ static bool mount_matches(const struct mount *mount, const char *controllers)
             (list_has(controllers, "memory") && list_has(mount->options, "memory")));
 }
 
-static void apply_hierarchy(struct machine *m, const char *root, const char *controllers, const char *cgroup)
+static void apply_hierarchy(const struct visitor *v, const char *root, const char *controllers, const char *cgroup)
 {
     char *line = NULL;
     size_t size = 0;
@@ -205,14 +232,14 @@ static void apply_hierarchy(struct machine *m, const char *root, const char *con
     }
     while (getline(&line, &size, file) > 0) {
         if (mount_parse(line, &mount) && mount_matches(&mount, controllers)) {
-            apply_mount(m, root, &mount, cgroup);
+            apply_mount(v, root, &mount, cgroup);
         }
     }
     free(line);
     fclose(file);
 }
 
-void machine_apply_cgroups(struct machine *m, const char *root)
+static void visit_cgroups(const struct visitor *v, const char *root)
 {
     char *line = NULL;
     size_t size = 0;
@@ -226,11 +253,22 @@ void machine_apply_cgroups(struct machine *m, const char *root)
         const char *controllers = strsep(&rest, ":");
         const char *cgroup = strsep(&rest, "\n");
         if (cgroup != NULL) {
-            apply_hierarchy(m, root, controllers, cgroup);
+            apply_hierarchy(v, root, controllers, cgroup);
         }
     }
     free(line);
     fclose(file);
+}
+
+void machine_apply_cgroups(struct machine *m, const char *root)
+{
+    visit_cgroups(&(struct visitor){.visit = apply_cgroup, .data = m}, root);
+}
+
+void machine_read_throttling(struct machine_throttling *t, const char *root)
+{
+    *t = (struct machine_throttling){0};
+    visit_cgroups(&(struct visitor){.visit = note_throttling, .data = t}, root);
 }
 
 static uint32_t affinity_cores(void)

@@ -96,6 +96,9 @@ foreach(name old_copy_of_one_disk majority_lost)
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/repair_advice.py ${CMAKE_BINARY_DIR} ${name})
     set_tests_properties(integration_repair_advice_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 600)
 endforeach()
+add_test(NAME integration_cpu_limit
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/cpu_limit.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_cpu_limit PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
 add_test(NAME integration_many_partitions
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/many_partitions.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_many_partitions PROPERTIES LABELS "integration;slow;full" TIMEOUT 3600 RUN_SERIAL ON)

@@ -1,4 +1,4 @@
-"""A memory cgroup below that of this process, as a container would have. It limits the page cache too."""
+"""A cgroup below that of this process, as a container would have. A memory limit counts the page cache too."""
 
 import contextlib
 import itertools
@@ -10,18 +10,25 @@ numbers = itertools.count()
 
 
 @contextlib.contextmanager
-def memory_cgroup(limit_bytes):
+def child_cgroup(controller):
     """Yields its directory; a process joins by writing its pid to cgroup.procs there. End the processes before leaving.
     Raises OSError without the right to make one."""
-    own = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
+    lines = (line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
+    own = {name: path.lstrip("/") for names, path in lines for name in names.split(",")}
     name = f"cairn-test-{os.getpid()}-{next(numbers)}"
-    if "memory" in own:
-        home, limit = ROOT / "memory" / own["memory"].lstrip("/") / name, "memory.limit_in_bytes"
-    else:  # in version 2, only a cgroup without processes can pass a controller on
-        home, limit = ROOT / Path(own[""].lstrip("/")).parent / name, "memory.max"
+    # In version 2, only a cgroup without processes can pass a controller on.
+    parent = ROOT / controller / own[controller] if controller in own else ROOT / Path(own[""]).parent
+    home = parent / name
     home.mkdir()
     try:
-        (home / limit).write_text(str(limit_bytes))
         yield home
     finally:
         home.rmdir()
+
+
+@contextlib.contextmanager
+def memory_cgroup(limit_bytes):
+    with child_cgroup("memory") as home:
+        v1 = home / "memory.limit_in_bytes"
+        (v1 if v1.exists() else home / "memory.max").write_text(str(limit_bytes))
+        yield home

@@ -121,6 +121,40 @@ static void v1_in_a_container_without_a_cgroup_namespace(void **state)
     assert_limits(*state, 4, 512 * MIB);
 }
 
+static void assert_throttling(const char *root, const struct machine_throttling *expected)
+{
+    struct machine_throttling t;
+
+    machine_read_throttling(&t, root);
+    assert_memory_equal(&t, expected, sizeof t);
+}
+
+static void throttling_is_that_of_the_lowest_v2_limit(void **state)
+{
+    put(*state, "proc/self/cgroup", "0::/pod/node\n");
+    put(*state, "proc/self/mountinfo", V2_MOUNT);
+    put(*state, "sys/fs/cgroup/pod/node/cpu.max", "max 100000\n");
+    put(*state, "sys/fs/cgroup/pod/node/cpu.stat", "usage_usec 9\nnr_periods 4\nnr_throttled 3\nthrottled_usec 2\n");
+    assert_throttling(*state, &(struct machine_throttling){0});
+    put(*state, "sys/fs/cgroup/pod/cpu.max", "25000 50000\n");
+    put(*state, "sys/fs/cgroup/pod/cpu.stat", "usage_usec 9\nnr_periods 40\nnr_throttled 30\nthrottled_usec 20\n");
+    assert_throttling(*state, &(struct machine_throttling){500, 40, 30, 20});
+    put(*state, "sys/fs/cgroup/pod/node/cpu.max", "50000 100000\n");
+    assert_throttling(*state, &(struct machine_throttling){500, 4, 3, 2});
+    put(*state, "sys/fs/cgroup/pod/node/cpu.stat", "nr_periods x\nnr_throttled");
+    assert_throttling(*state, &(struct machine_throttling){500, 40, 30, 20});
+}
+
+static void v1_counts_throttled_time_in_nanoseconds(void **state)
+{
+    put(*state, "proc/self/cgroup", "3:cpu,cpuacct:/a\n0::/\n");
+    put(*state, "proc/self/mountinfo", "42 36 0:38 / /cpu ro - cgroup cgroup rw,cpu,cpuacct\n");
+    put(*state, "cpu/a/cpu.cfs_quota_us", "5000\n");
+    put(*state, "cpu/a/cpu.cfs_period_us", "100000\n");
+    put(*state, "cpu/a/cpu.stat", "nr_periods 100\nnr_throttled 90\nthrottled_time 7000000\n");
+    assert_throttling(*state, &(struct machine_throttling){50, 100, 90, 7000});
+}
+
 static void the_limits_of_another_cgroup_do_not_count(void **state)
 {
     put(*state, "sys/fs/cgroup/memory.max", "536870912\n");
@@ -167,6 +201,8 @@ int main(void)
         TEST(limits_above_the_machine_change_nothing),
         TEST(the_smallest_limit_of_nested_cgroups_counts),
         TEST(v1_in_a_container_without_a_cgroup_namespace),
+        TEST(throttling_is_that_of_the_lowest_v2_limit),
+        TEST(v1_counts_throttled_time_in_nanoseconds),
         TEST(the_limits_of_another_cgroup_do_not_count),
         TEST(missing_and_malformed_files_mean_no_limit),
         TEST(the_cpu_affinity_limits_the_cores),
