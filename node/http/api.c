@@ -5,6 +5,7 @@
 #include <microhttpd.h>
 
 #include "node/http/api_internal.h"
+#include "proto/api/search_outcome.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
 #include "proto/api/record_json.h"
@@ -364,6 +365,9 @@ static struct api_answer answer_lines(struct api_call *c)
         api_fail(c, ERR_LEADER_NOT_READY,
                  "the search is not complete: %zu of the partitions cannot be read, such as partition %u",
                  p->n_unreachable, p->unreachable[0]);
+    } else if (!a.more && !m->progress && search_is_incomplete(m, p)) {
+        a.more = true;
+        api_fail(c, ERR_INVALID_RECORD, "the search is not complete: %.200s", p->warnings[0]);
     }
     failed = ferror(out);
     if (fclose(out) != 0 || failed) {

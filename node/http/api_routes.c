@@ -8,7 +8,7 @@
 #define NATIVE(NAME, name) .call = CALL_##NAME, .request = KIND(name##_request), .response = KIND(name##_response)
 #define LONG "long_answer=true"
 #define PATIENT "timeout_ms=10000"
-#define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run"
+#define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run schema"
 #define ACL_FIELDS "user permission operation resource name prefixed host"
 #define SEARCH_FIELDS                                                                                                  \
     "key key_contains value_contains header field since_ms until_ms partition from_offset before_offset oldest_first " \

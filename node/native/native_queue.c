@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/queue/letters_decode.h"
 #include "node/service/queue/service_queue.h"
 
 #define FETCH_MAX_BYTES (512u << 10)
@@ -159,10 +160,15 @@ static void searched(void *request, int error, const char *text, const Cairn__Na
 int native_dead_letters(struct native_session *session, struct native_call *call)
 {
     struct native_request *request = native_request_new(session, call, sizeof *request);
+    const Cairn__Native__DeadLettersRequest *m = native_message(call);
 
     if (request == NULL) {
         return ERR_NOMEM;
     }
-    service_dead_letters(session->service, &request->ctx, native_message(call), searched, request);
+    if (m->schema) {
+        service_decoded_dead_letters(session->service, &request->ctx, m, searched, request);
+    } else {
+        service_dead_letters(session->service, &request->ctx, m, searched, request);
+    }
     return 0;
 }

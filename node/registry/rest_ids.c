@@ -31,39 +31,6 @@ static bool may_read_schema(struct rest *r, const struct registry_schema *schema
 
 /* ---- by id ------------------------------------------------------------------------------------------------------ */
 
-/* Whether the schema is a version of @subject in one of its contexts. */
-static bool has_subject(const struct registry_schema *schema, const char *subject)
-{
-    for (const struct registry_use *use = schema->users; use != NULL; use = use->next) {
-        const char *name = use->subject->name;
-        if (strcmp(name + registry_context_size(name), subject) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* For a client that names no context, its subject chooses among the schemas with the id. If none has that subject, the
- * default context's schema @usual is the answer, as in Confluent's registry, and without one the oldest. */
-static const struct registry_schema *find_in_any_context(const struct rest *r, uint32_t id,
-                                                         const struct registry_schema *usual)
-{
-    const struct registry_link *first = registry_with_id(service_registry(r->service), id);
-
-    if (first == NULL || first->next == NULL) {
-        return first != NULL ? first->schema : NULL;
-    }
-    if (usual != NULL && has_subject(usual, r->query.subject)) {
-        return usual;
-    }
-    for (const struct registry_link *link = first; link != NULL; link = link->next) {
-        if (has_subject(link->schema, r->query.subject)) {
-            return link->schema;
-        }
-    }
-    return usual != NULL ? usual : first->schema;
-}
-
 /* The schema whose id is in the address. NULL: the request has been answered. */
 static const struct registry_schema *find_schema(struct rest *r)
 {
@@ -74,7 +41,7 @@ static const struct registry_schema *find_schema(struct rest *r)
 
     /* Only a current state shows that the default context lacks the id. */
     if ((s != NULL || r->confirmed) && registry_context_size(r->query.subject) == 0) {
-        s = find_in_any_context(r, id, s);
+        s = schema_find_in_any_context(service_registry(r->service), id, r->query.subject);
     }
     if (s == NULL || !may_read_schema(r, s)) {
         rest_fail(r, REST_NO_SCHEMA, "Schema %.40s not found.", r->args[0]);

@@ -351,7 +351,7 @@ const pb::Descriptor *read_path(const pb::FileDescriptor *file, pb::io::CodedInp
     return message;
 }
 
-int decode(const struct protobuf *p, const void *bytes, size_t size, std::string *out)
+int decode(const struct protobuf *p, const void *bytes, size_t size, bool with_defaults, std::string *out)
 {
     pb::LogSilencer silence;
     pb::io::CodedInputStream in(static_cast<const uint8_t *>(bytes), static_cast<int>(size));
@@ -363,6 +363,7 @@ int decode(const struct protobuf *p, const void *bytes, size_t size, std::string
     }
     std::unique_ptr<pb::Message> message(factory.GetPrototype(type)->New());
     options.preserve_proto_field_names = true;
+    options.always_print_primitive_fields = with_defaults;
     return message->ParseFromCodedStream(&in) && in.ConsumedEntireMessage() &&
                    pb::util::MessageToJsonString(*message, out, options).ok()
                ? 0
@@ -463,11 +464,12 @@ int protobuf_serialize(const char *text, size_t size, char **out, size_t *out_si
     }
 }
 
-int protobuf_decode(const struct protobuf *p, const void *bytes, size_t size, char **out, size_t *out_size)
+int protobuf_decode(const struct protobuf *p, const void *bytes, size_t size, bool with_defaults, char **out,
+                    size_t *out_size)
 {
     try {
         std::string text;
-        int rv = decode(p, bytes, size, &text);
+        int rv = decode(p, bytes, size, with_defaults, &text);
         return rv == 0 ? copy_out(text, out, out_size) : rv;
     } catch (const std::bad_alloc &) {
         return ERR_NOMEM;

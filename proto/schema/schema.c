@@ -187,11 +187,10 @@ int schema_decode_as(struct schema *s, enum schema_view view, const void *bytes,
     if (s->format == SCHEMA_AVRO) {
         return avro_decode(s->avro, bytes, size, view, out, out_size);
     }
-    if (view == SCHEMA_VIEW_SEARCH) {
-        return ERR_NOT_FOUND;
+    if (s->format == SCHEMA_PROTOBUF) {
+        return protobuf_decode(s->protobuf, bytes, size, view == SCHEMA_VIEW_SEARCH, out, out_size);
     }
-    return s->format == SCHEMA_PROTOBUF ? protobuf_decode(s->protobuf, bytes, size, out, out_size)
-                                        : copy_json(bytes, size, out, out_size);
+    return copy_json(bytes, size, out, out_size);
 }
 
 int schema_encode(struct schema *s, const char *text, size_t size, char **out, size_t *out_size, char *errmsg)

@@ -67,16 +67,17 @@ int schema_decode(struct schema *s, const void *bytes, size_t size, char **out, 
  * of a JSON Schema that cannot be checked. */
 int schema_encode(struct schema *s, const char *text, size_t size, char **out, size_t *out_size, char *errmsg) MUST_USE;
 
-/* How Avro values appear in JSON. The other formats have only one view. */
+/* How Avro values appear in JSON. The other formats look the same in the first two views. */
 enum schema_view {
     SCHEMA_VIEW_READABLE, /* that of schema_decode(): logical types as dates, decimals and so on */
     SCHEMA_VIEW_RAW,      /* logical types as their underlying types, and no value of a union is wrapped */
     /* For conditions on fields; it cannot be encoded again. No value of a union is wrapped, decimals are numbers, and a
-     * date or time is its number directly followed by its text, as in 19000"2022-01-08". */
+     * date or time is its number directly followed by its text, as in 19000"2022-01-08". Protobuf includes the
+     * fields that have their default value. */
     SCHEMA_VIEW_SEARCH
 };
 
-/* Errors: ERR_NOT_FOUND the view is for a search, and the format is not Avro; those of schema_decode(). */
+/* Errors: those of schema_decode(). */
 int schema_decode_as(struct schema *s, enum schema_view view, const void *bytes, size_t size, char **out,
                      size_t *out_size) MUST_USE;
 int schema_encode_as(struct schema *s, enum schema_view view, const char *text, size_t size, char **out,

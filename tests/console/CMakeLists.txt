@@ -1,4 +1,6 @@
 add_test(NAME console_api COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/api.py ${CMAKE_BINARY_DIR})
+add_test(NAME console_decoding COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/decoding.py ${CMAKE_BINARY_DIR})
+set_tests_properties(console_decoding PROPERTIES LABELS "integration;slow" TIMEOUT 900)
 # Debian's selenium is for Debian's Python.
 add_test(NAME console_pages COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
          --without create_with_configs schemas resend transactions mirrors access)

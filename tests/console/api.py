@@ -137,7 +137,7 @@ def bad_requests(s):
     for path in ("nodes?change=1&node=3", "nodes/1/drain?change=1", "nodes/x/drain", "topics?limit=-1", "topics?limit=1&limit=2",
                  "activity/topics?contains", "topics/a%00b",
                  "history?" + "topic=a&" * 101, "topics/hostile/records?cursor=" + cursor,
-                 *("topics/orders/records?" + q for q in ("field==1", "field=a==1", "field=a%20>1", "key=a&cursor=" + cursor,
+                 *("topics/orders/records?" + q for q in ("field==1", "field=(a=1", "field=a>>1", "key=a&cursor=" + cursor,
                                                           "oldest_first&cursor=" + cursor, "partition=6", "cursor=%FF", "%FF=1", "key=a&" * 17))):
         check(s.api(path, status=400)["text"], path)
     for path in "nothing", "topics/none", "topics/none/records", "topics/none/offsets", "groups/none":

@@ -23,7 +23,8 @@ static void search(const SearchRequest *s, const uint8_t *bytes, size_t size)
 
     found.key = found.value = found.headers = (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)bytes};
     r = record_of_found(&found);
-    (void)(search_matches_frame(s, &r) + search_matches_key(s, &r) + search_matches_value(s, &r, NULL));
+    (void)(search_matches_frame(s, &r) + search_matches_key(s, r.key, r.key_length, true) +
+           search_key_contains(s, &r) + search_value_contains(s, &r));
     record_json(out, s->topic, &found);
     fclose(out);
     json = json_loadb(line, length, JSON_ALLOW_NUL, NULL);

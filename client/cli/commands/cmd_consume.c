@@ -60,8 +60,8 @@ static const struct arg consume_table[] = {
      "only records whose value contains this"},
     {"header", 0, ARG_LIST, offsetof(struct consume_args, search.headers), "NAME[=VALUE]",
      "only records with this header"},
-    {"field", 0, ARG_LIST, offsetof(struct consume_args, search.fields), "PATH[=VALUE]",
-     "only JSON values with this field, such as items.0.price=5; also with !=, <, <=, > or >="},
+    {"field", 0, ARG_LIST, offsetof(struct consume_args, search.fields), "FILTER",
+     "only records whose fields match, such as 'items[0].price>5 and (status=PAID or name=~^A)'"},
     {"time", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME",
      "only records of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: 90s, 15m, 12h, 7d"},
     {"since", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME", NULL},
@@ -265,10 +265,6 @@ static bool print_one(void *data, int32_t partition, struct cairn_record *record
     struct consume *c = data;
     const char *format = c->args->format != NULL ? c->args->format : "%v\\n";
 
-    if (c->coded != NULL) {
-        coded_read(c->coded, CODED_KEY, &record->key, &record->key_size);
-        coded_read(c->coded, CODED_VALUE, &record->value, &record->value_size);
-    }
     if (c->cli->json) {
         record_print_json(c->out.stream, c->topic, partition, record);
     } else {
@@ -292,7 +288,13 @@ static bool records_print(struct consume *c, struct cairn_records *records)
         if (ends && end >= 0 && record.offset >= end) {
             continue; /* it is newer than the end that was found */
         }
+        if (c->coded != NULL) {
+            coded_read(c->coded, c->topic, partition, &record, (bool[]){false, false});
+        }
         ok = print_one(c, partition, &record);
+    }
+    if (c->coded != NULL && c->args->follow) {
+        coded_report(c->coded, false);
     }
     if (ok && (c->args->follow || c->args->group != NULL)) {
         ok = record_out_flush(&c->out); /* these records must be written before the next poll commits them */
@@ -554,6 +556,7 @@ static int search_topic(struct consume *c, size_t topic, int64_t from)
     s.request.uncommitted = a->uncommitted;
     s.request.schema = a->schema;
     s.request.raw_avro = a->raw_avro;
+    s.names_topic = c->topics.count > 1;
     return search_run(&s);
 }
 
@@ -624,6 +627,9 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
         rv = rv == EXIT_OK ? consume_loop(&c) : rv;
     }
     (void)record_out_flush(&c.out);
+    if (c.coded != NULL) {
+        coded_report(c.coded, true);
+    }
     (void)cairn_client_on_event(cli->client, NULL, NULL);
     cairn_consumer_close(c.consumer);
     record_out_close(&c.out);

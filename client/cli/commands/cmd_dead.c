@@ -1,5 +1,6 @@
 /* cairn dead list, describe, redrive and discard */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -7,6 +8,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/parser/times.h"
+#include "proto/schema/schema_id.h"
 
 #define VALUE_MAX_BYTES (512u << 10)
 #define POLL_MS 50
@@ -16,7 +18,7 @@ enum { LIST, REDRIVE, DISCARD }; /* DeadLettersRequest.action */
 struct dead_args {
     char *reason, *key, *topic, *since, *until, *letter;
     uint64_t limit;
-    bool dry_run, yes;
+    bool dry_run, yes, schema;
 };
 
 /* Each command takes the options from some row on. */
@@ -33,6 +35,8 @@ static const struct arg args[] = {
     {"letter", 0, ARG_TEXT, offsetof(struct dead_args, letter), "P/OFFSET",
      "only this dead letter, as shown by dead list"},
     {"limit", 0, ARG_U64, offsetof(struct dead_args, limit), "N", "at most this many, oldest first"},
+    {"schema", 's', ARG_FLAG, offsetof(struct dead_args, schema), NULL,
+     "show keys and values that were written with a schema as JSON, and let --key match that form"},
     {0},
 };
 
@@ -43,6 +47,9 @@ struct search {
     struct table *table; /* one of these two, or neither */
     json_t *json;
     uint64_t count;
+    uint64_t undecoded;
+    char first_undecoded[ERRMSG_SIZE];
+    bool has_schemas; /* a letter that was printed as it is stored names one */
 };
 
 static int parse_filter(const struct command *command, struct search *s)
@@ -66,30 +73,59 @@ static int parse_filter(const struct command *command, struct search *s)
     s->request.until_ms = a->until != NULL && s->request.until_ms <= 0 ? 1 : s->request.until_ms;
     s->from.end_offset = a->letter != NULL ? s->from.offset + 1 : 0;
     s->request.from = &s->from;
+    s->request.schema = a->schema;
     s->request.reason = a->reason;
     s->request.topic = a->topic;
     s->request.key = (ProtobufCBinaryData){a->key != NULL ? strlen(a->key) : 0, (uint8_t *)a->key};
     return EXIT_OK;
 }
 
-static void print_whole(const Cairn__Native__DeadLetter *l)
+/* With @as_text, UTF-8 stays readable. */
+static void print_bytes(ProtobufCBinaryData bytes, bool as_text)
+{
+    char *text = as_text && bytes.len > 0 ? strndup((const char *)bytes.data, bytes.len) : NULL;
+    char byte[PRINTABLE_SIZE];
+
+    if (text != NULL && strlen(text) == bytes.len) {
+        fputs(escaped(text), stdout);
+    } else {
+        for (size_t i = 0; i < bytes.len; i++) {
+            fputs(printable(bytes.data + i, 1, byte), stdout);
+        }
+    }
+    free(text);
+}
+
+static bool names_schema(const Cairn__Native__DeadLetter *l)
+{
+    struct schema_payload p;
+    bool named = (schema_payload_read(l->key.data, l->key.len, NULL, 0, true, &p) && !p.may_be_plain) ||
+                 schema_payload_read(l->value.data, l->value.len, NULL, 0, false, &p);
+
+    for (size_t i = 0; i < l->n_headers; i++) {
+        named |= schema_id_is_header(l->headers[i]->name.data, l->headers[i]->name.len, false);
+    }
+    return named;
+}
+
+static void print_whole(const Cairn__Native__DeadLetter *l, bool schema)
 {
     char name[PRINTABLE_SIZE];
     char text[PRINTABLE_SIZE];
 
-    printf("Letter %u/%" PRId64 "\n  key: %s\n", l->partition, l->offset, printable(l->key.data, l->key.len, text));
+    printf("Letter %u/%" PRId64 "\n  key: ", l->partition, l->offset);
+    if (schema) {
+        print_bytes(l->key, true);
+    }
+    puts(schema ? "" : printable(l->key.data, l->key.len, text));
     for (size_t i = 0; i < l->n_headers; i++) {
         const Cairn__Native__DeadLetterHeader *h = l->headers[i];
         printf("  %s: ", printable(h->name.data, h->name.len, name));
-        for (size_t k = 0; k < h->value.len; k++) {
-            fputs(printable(h->value.data + k, 1, text), stdout);
-        }
+        print_bytes(h->value, false);
         putchar('\n');
     }
     fputs(l->value_size < 0 ? "  no value" : "  value: ", stdout);
-    for (size_t k = 0; k < l->value.len; k++) {
-        fputs(printable(l->value.data + k, 1, text), stdout);
-    }
+    print_bytes(l->value, schema);
     puts(l->value_size > (int32_t)l->value.len ? "... (cairn consume shows all of it)" : "");
 }
 
@@ -111,6 +147,8 @@ static void add_row(struct table *t, const Cairn__Native__DeadLetter *l)
 
 static int go_through(struct cli *cli, struct search *s)
 {
+    int rv = EXIT_OK;
+
     for (bool more = true; more && s->count < s->args.limit && !cli_interrupted(cli);) {
         Cairn__Native__DeadLettersResponse *m;
         struct cairn_error error;
@@ -120,16 +158,26 @@ static int go_through(struct cli *cli, struct search *s)
         if (admin_dead_letters(cli->client, &s->request, cli_left_ms(cli), &m, &error) != 0) {
             return cli_fail(&error);
         }
+        if (s->args.schema && !m->schema && (s->request.key.len > 0 || s->request.action == LIST || s->args.dry_run)) {
+            fprintf(stderr, "cairn: --schema needs release 0.3.0 on the node that answers. Until it is upgraded, "
+                            "use cairn consume --schema on the dead-letter topic\n");
+            rv = EXIT_FAILED;
+        }
+        if (m->undecoded > 0 && s->undecoded == 0) {
+            snprintf(s->first_undecoded, sizeof s->first_undecoded, "%s", m->first_undecoded);
+        }
+        s->undecoded += m->undecoded;
         for (size_t i = 0; i < m->n_letters; i++, s->count++) {
+            s->has_schemas |= !s->args.schema && s->json == NULL && names_schema(m->letters[i]);
             if (s->json != NULL) {
                 json_array_append_new(s->json, message_json(m->letters[i]));
             } else if (s->table != NULL) {
                 add_row(s->table, m->letters[i]);
             } else if (s->request.action == LIST) {
-                print_whole(m->letters[i]);
+                print_whole(m->letters[i], s->args.schema);
             }
         }
-        more = m->next != NULL && s->args.letter == NULL;
+        more = rv == EXIT_OK && m->next != NULL && s->args.letter == NULL;
         if (more) {
             s->from.partition = m->next->partition;
             s->from.offset = m->next->offset;
@@ -137,7 +185,19 @@ static int go_through(struct cli *cli, struct search *s)
         }
         cairn__native__dead_letters_response__free_unpacked(m, NULL);
     }
-    return EXIT_OK;
+    return rv;
+}
+
+static void tell_schemas(const struct search *s)
+{
+    (void)fflush(stdout);
+    if (s->undecoded > 0) {
+        fprintf(stderr, "cairn: warning: %" PRIu64 " dead letter%s could not be decoded, such as %s\n", s->undecoded,
+                s->undecoded == 1 ? "" : "s", escaped(s->first_undecoded));
+    }
+    if (s->has_schemas && s->request.action == LIST) {
+        fprintf(stderr, "Some keys or values were written with a schema. To show them as JSON, add --schema.\n");
+    }
 }
 
 /* How many redriven letters have not arrived yet. False: @error says why that is not known. */
@@ -215,6 +275,7 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
         printf("%" PRIu64 " dead letter%s %s%s.\n", s->count, s->count == 1 ? "" : "s",
                s->args.dry_run ? "would be " : "", results[action]);
     }
+    tell_schemas(s);
     return rv;
 }
 

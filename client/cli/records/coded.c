@@ -1,17 +1,21 @@
 #include "client/cli/records/coded.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/schemas/registry.h"
-#include "proto/schema/schema.h"
+#include "proto/schema/schema_id.h"
 
 #define PREFIX_SIZE 5 /* zero byte, id in network order */
+#define SUBJECT_SIZE 264
 
 struct known {
-    uint32_t id;
-    struct schema *schema; /* NULL: the registry does not have it */
+    struct schema_id id;
+    char subject[SUBJECT_SIZE]; /* it chooses among contexts that have the same id */
+    struct schema *schema;
+    int error; /* why there is no @schema */
     struct known *next;
 };
 
@@ -22,6 +26,9 @@ struct coded {
     char *texts[2]; /* by part */
     struct known *used[2];
     bool warned; /* that a schema cannot be checked completely */
+    uint64_t undecoded;
+    uint64_t undecoded_told;
+    char first_undecoded[2 * ERRMSG_SIZE];
 };
 
 /* Texts of the schemas that another one refers to, each after those that it needs. */
@@ -113,53 +120,113 @@ static struct schema *parse(struct cli *cli, const json_t *version)
 }
 
 /* Remember it, also if there is none, so that nobody asks for each record. */
-static struct known *remember(struct coded *c, uint32_t id, const json_t *version)
+static struct known *remember(struct coded *c, struct schema_id id, const json_t *version)
 {
     struct known *k = calloc(1, sizeof *k);
     if (k != NULL) {
         k->id = id;
         k->schema = version == NULL ? NULL : parse(c->cli, version);
+        k->error = k->schema == NULL ? ERR_INVALID : 0;
         k->next = c->known;
         c->known = k;
     }
     return k;
 }
 
-static struct schema *find(struct coded *c, uint32_t id)
+/* A consumer may meet a new schema at any time, so each lookup has its own --timeout. NULL: out of memory. */
+static struct known *find(struct coded *c, const struct schema_id *id, const char *subject)
 {
-    struct known *k = c->known;
+    char name[SCHEMA_ID_TEXT_SIZE];
     json_t *version = NULL;
-    while (k != NULL && k->id != id) {
-        k = k->next;
+    struct known *k;
+    int rv;
+
+    for (k = c->known; k != NULL; k = k->next) {
+        if (memcmp(&k->id, id, sizeof *id) == 0 && strcmp(k->subject, subject) == 0) {
+            return k;
+        }
     }
-    if (k == NULL) {
-        (void)registry_ask(c->cli, "GET", NULL, false, &version, "/schemas/ids/%u", id);
-        k = remember(c, id, version);
-        json_decref(version);
+    cli_answered(c->cli);
+    rv = id->number != 0
+             ? registry_ask(c->cli, "GET", NULL, true, &version, "/schemas/ids/%u?subject=%s", id->number, subject)
+             : registry_ask(c->cli, "GET", NULL, true, &version, "/schemas/guids/%s", schema_id_format(id, name));
+    k = remember(c, *id, version);
+    cli_limit(0);
+    if (k != NULL) {
+        snprintf(k->subject, sizeof k->subject, "%s", subject);
+        k->error = rv == EXIT_OK && version == NULL ? ERR_NOT_FOUND : k->error;
     }
-    return k == NULL ? NULL : k->schema;
+    json_decref(version);
+    return k;
 }
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
-void coded_read(struct coded *c, enum coded_part part, const void **bytes, size_t *size)
+static bool read_payload(struct cairn_record record, bool key, struct schema_payload *out)
 {
-    const uint8_t *from = *bytes;
-    struct schema *schema;
-    char *text;
-    size_t text_size;
-    if (*size < PREFIX_SIZE || from[0] != 0) {
-        return;
+    struct cairn_record_header named = {0};
+    struct cairn_record_header h;
+
+    while (cairn_record_header(&record, &h)) {
+        if (schema_id_is_header(h.key, h.key_size, key) && h.value != NULL) {
+            named = h;
+        }
     }
-    schema = find(c, (uint32_t)from[1] << 24 | (uint32_t)from[2] << 16 | (uint32_t)from[3] << 8 | from[4]);
-    if (schema == NULL ||
-        schema_decode_as(schema, c->view, from + PREFIX_SIZE, *size - PREFIX_SIZE, &text, &text_size) != 0) {
-        return;
+    return schema_payload_read(key ? record.key : record.value, key ? record.key_size : record.value_size, named.value,
+                               named.value_size, key, out);
+}
+
+/* False, with @why: it names a schema, and cannot be decoded. */
+static bool read_part(struct coded *c, enum coded_part part, const char *topic, struct cairn_record *record, char *why)
+{
+    bool key = part == CODED_KEY;
+    struct schema_payload payload;
+    char subject[SUBJECT_SIZE];
+    const struct known *k;
+    char *text;
+    size_t size;
+    int rv;
+
+    if (!read_payload(*record, key, &payload)) {
+        return true;
+    }
+    stpcpy(stpncpy(subject, topic, strnlen(topic, sizeof subject - sizeof "-value")), key ? "-key" : "-value");
+    k = find(c, &payload.id, subject);
+    rv = k != NULL ? k->error : ERR_NOMEM;
+    if (rv == 0) {
+        rv = schema_payload_decode(k->schema, c->view, &payload, &text, &size);
+    }
+    if (rv != 0) {
+        schema_id_explain(&payload.id, key, rv, why);
+        return rv == ERR_NOT_FOUND && payload.may_be_plain;
     }
     free(c->texts[part]);
     c->texts[part] = text;
-    *bytes = text;
-    *size = text_size;
+    *(key ? &record->key : &record->value) = text;
+    *(key ? &record->key_size : &record->value_size) = size;
+    return true;
+}
+
+void coded_read(struct coded *c, const char *topic, int32_t partition, struct cairn_record *record,
+                const bool decoded[2])
+{
+    char why[2][ERRMSG_SIZE];
+    bool key_ok = decoded[CODED_KEY] || read_part(c, CODED_KEY, topic, record, why[CODED_KEY]);
+    bool value_ok = decoded[CODED_VALUE] || read_part(c, CODED_VALUE, topic, record, why[CODED_VALUE]);
+
+    if (!(key_ok && value_ok) && c->undecoded++ == 0) {
+        snprintf(c->first_undecoded, sizeof c->first_undecoded, "%.200s partition %d, offset %" PRId64 ": %s", topic,
+                 partition, record->offset, why[key_ok ? CODED_VALUE : CODED_KEY]);
+    }
+}
+
+void coded_report(struct coded *c, bool final)
+{
+    if (c->undecoded > c->undecoded_told && (final || c->undecoded_told == 0)) {
+        fprintf(stderr, "cairn: warning: %" PRIu64 " record%s could not be decoded, such as %s\n", c->undecoded,
+                c->undecoded == 1 ? "" : "s", c->first_undecoded);
+        c->undecoded_told = c->undecoded;
+    }
 }
 
 int coded_use(struct coded *c, enum coded_part part, const char *subject)
@@ -169,7 +236,8 @@ int coded_use(struct coded *c, enum coded_part part, const char *subject)
     if (rv != EXIT_OK) {
         return rv;
     }
-    c->used[part] = remember(c, (uint32_t)json_integer_value(json_object_get(version, "id")), version);
+    c->used[part] = remember(
+        c, (struct schema_id){.number = (uint32_t)json_integer_value(json_object_get(version, "id"))}, version);
     json_decref(version);
     return c->used[part] != NULL && c->used[part]->schema != NULL ? EXIT_OK : EXIT_FAILED;
 }
@@ -187,18 +255,18 @@ bool coded_write(struct coded *c, enum coded_part part, const void **bytes, size
     }
     if (schema_encode_as(used->schema, c->view, *bytes, *size, &encoded, &encoded_size, errmsg) != 0) {
         snprintf(why, CODED_WHY_SIZE, "the %s does not fit schema %u: %s", part == CODED_KEY ? "key" : "value",
-                 used->id, escaped(errmsg));
+                 used->id.number, escaped(errmsg));
         return false;
     }
     if (errmsg[0] != '\0' && !c->warned) {
-        fprintf(stderr, "cairn: warning: schema %u is only partly checked: %s\n", used->id, escaped(errmsg));
+        fprintf(stderr, "cairn: warning: schema %u is only partly checked: %s\n", used->id.number, escaped(errmsg));
         c->warned = true;
     }
     whole = malloc(PREFIX_SIZE + encoded_size);
     if (whole == NULL) {
         snprintf(why, CODED_WHY_SIZE, "out of memory");
     } else {
-        uint32_t id = htonl(used->id);
+        uint32_t id = htonl(used->id.number);
         whole[0] = 0;
         memcpy(whole + 1, &id, sizeof id);
         memcpy(whole + PREFIX_SIZE, encoded, encoded_size);

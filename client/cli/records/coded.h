@@ -1,10 +1,12 @@
-/* Records whose keys or values are written with a schema: a zero byte, the schema's id, and the encoded value. */
+/* Records whose keys or values are written with a schema; see proto/schema/schema_id.h. */
 #ifndef CAIRN_CLI_CODED_H
 #define CAIRN_CLI_CODED_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
+struct cairn_record;
 struct cli;
 struct coded;
 
@@ -14,9 +16,12 @@ void coded_free(struct coded *c);
 
 enum coded_part { CODED_KEY, CODED_VALUE };
 
-/* Replace *bytes by JSON, which is valid until the next call for the same part. Other bytes, and those whose schema is
- * not known, stay as they are. */
-void coded_read(struct coded *c, enum coded_part part, const void **bytes, size_t *size);
+/* Replace the key and the value of @record by JSON, which is valid until the next call. A part stays as it is if it is
+ * @decoded already, names no schema, or cannot be decoded. */
+void coded_read(struct coded *c, const char *topic, int32_t partition, struct cairn_record *record,
+                const bool decoded[2]);
+/* Print how many records could not be decoded, if any. Unless it is @final, only the first time. */
+void coded_report(struct coded *c, bool final);
 
 #define CODED_WHY_SIZE 320
 

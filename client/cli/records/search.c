@@ -8,10 +8,13 @@
 
 #include "client/cli/output/output.h"
 #include "client/cli/parser/times.h"
+#include "client/cli/records/coded.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/api/record_json.h"
+#include "proto/api/search_outcome.h"
 #include "proto/base/text.h"
 #include "proto/native/merge.h"
+#include "proto/schema/field_filter.h"
 
 #define CURSOR_MAX_BYTES (1u << 20) /* as much as a request takes */
 #define RAW_AVRO_CLUSTER_VERSION 9
@@ -114,6 +117,11 @@ static bool print_found(struct search *s, const Cairn__Native__SearchResponse *a
                                       .headers = r.headers,
                                       .headers_end = r.headers_end};
 
+        s->found = true;
+        if (s->coded != NULL) {
+            coded_read(s->coded, s->request.topic, (int32_t)answer->records[i]->partition, &record,
+                       (bool[]){answer->records[i]->key_decoded, answer->records[i]->value_decoded});
+        }
         if (!s->print(s->data, (int32_t)answer->records[i]->partition, &record)) {
             return false;
         }
@@ -124,6 +132,47 @@ static bool print_found(struct search *s, const Cairn__Native__SearchResponse *a
 static void tell_progress(const Cairn__Native__SearchProgress *p, const char *end)
 {
     fprintf(stderr, "Looked through %" PRIu64 " of %" PRIu64 " records.%s", p->looked, p->total, end);
+}
+
+static void warn(const struct search *s, const char *text)
+{
+    fprintf(stderr, "cairn: warning: %s%s%s\n", s->names_topic ? s->request.topic : "", s->names_topic ? ": " : "",
+            escaped(text));
+}
+
+static void tell_warnings(struct search *s, const Cairn__Native__SearchProgress *p)
+{
+    bool old_nodes_told = false;
+
+    for (size_t i = 0; i < p->n_warnings; i++) {
+        warn(s, p->warnings[i]);
+        old_nodes_told |= strcmp(p->warnings[i], SEARCH_OLD_NODES_WARNING) == 0;
+        s->warned = true;
+    }
+    if (s->has_old_nodes && !old_nodes_told && search_needs_decoding(&s->request)) {
+        warn(s, SEARCH_OLD_NODES_WARNING);
+        s->warned = true;
+    }
+    if (s->has_old_nodes && s->coded != NULL && p->undecoded == 0) {
+        coded_report(s->coded, true);
+    }
+}
+
+/* An older node takes any filter for one condition, and refuses none after the search. */
+static int check_old_nodes(struct search *s, const Cairn__Native__SearchResponse *answer)
+{
+    const char *error = field_filter_late_error(s->filter, 0);
+
+    s->has_old_nodes |= !answer->progress->counted;
+    if (s->has_old_nodes && field_filter_is_extended(s->filter)) {
+        fprintf(stderr, "cairn: this field filter needs release 0.3.0 on all nodes. " FIELD_FILTER_UNTIL_UPGRADED "\n");
+        return EXIT_FAILED;
+    }
+    if (s->has_old_nodes && error != NULL && answer->progress->done && !s->found && answer->n_records == 0) {
+        fprintf(stderr, "cairn: %s\n", escaped(error));
+        return EXIT_USAGE;
+    }
+    return EXIT_OK;
 }
 
 /* Partitions get the time of --timeout to find a leader. With --follow the search waits on. A search that has found
@@ -176,7 +225,8 @@ static int take_steps(struct search *s)
             rv = cli_fail(&error);
             break;
         }
-        if (!print_found(s, answer)) {
+        rv = check_old_nodes(s, answer);
+        if (rv != EXIT_OK || !print_found(s, answer)) {
             message_free(answer);
             break;
         }
@@ -189,12 +239,20 @@ static int take_steps(struct search *s)
         rv = s->args->cursor_file != NULL ? save_cursor(s->args->cursor_file, s->request.cursor) : EXIT_OK;
         rv = rv != EXIT_OK ? rv : judge_progress(s, last->progress, &good_ns);
         rv = rv != EXIT_OK ? rv : judge_movement(s, last->progress, moved_ns);
+        /* The end may never come, or come late with a syntax error. */
+        if (!s->warned && !last->progress->done &&
+            (s->request.follow || field_filter_late_error(s->filter, 0) != NULL)) {
+            tell_warnings(s, last->progress);
+        }
         if (s->cli->terminal_err) {
             tell_progress(last->progress, "\r");
         }
     }
     if (last != NULL) {
         tell_progress(last->progress, "\n");
+        if (rv != EXIT_USAGE) {
+            tell_warnings(s, last->progress);
+        }
     }
     message_free(last);
     return rv;
@@ -218,6 +276,19 @@ static int check_raw_avro(struct cli *cli)
     return supported ? EXIT_OK : EXIT_FAILED;
 }
 
+/* As the nodes do, but older ones have no parser. */
+static int parse_filter(struct search *s)
+{
+    char errmsg[ERRMSG_SIZE] = "out of memory";
+    int rv = field_filter_parse(s->args->fields.items, s->args->fields.count, &s->filter, errmsg);
+
+    if (rv != 0) {
+        fprintf(stderr, "cairn: %s\n", escaped(errmsg));
+        return rv == ERR_INVALID ? EXIT_USAGE : EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
 int search_run(struct search *s)
 {
     Cairn__Native__SearchRequest *m = &s->request;
@@ -225,6 +296,13 @@ int search_run(struct search *s)
     char *cursor = NULL;
     int rv = read_bounds(s);
 
+    if (rv == EXIT_OK) {
+        rv = parse_filter(s);
+    }
+    if (rv == EXIT_OK && m->schema) {
+        s->coded = coded_new(s->cli, m->raw_avro);
+        rv = s->coded != NULL ? EXIT_OK : EXIT_FAILED;
+    }
     if (rv == EXIT_OK && m->raw_avro) {
         rv = check_raw_avro(s->cli);
     }
@@ -238,6 +316,8 @@ int search_run(struct search *s)
     rv = rv != EXIT_OK ? rv : load_cursor(a->cursor_file, &cursor);
     m->cursor = cursor != NULL ? cursor : m->cursor;
     rv = rv != EXIT_OK ? rv : take_steps(s);
+    field_filter_free(s->filter);
+    coded_free(s->coded);
     free(cursor);
     return rv;
 }

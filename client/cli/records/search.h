@@ -24,10 +24,16 @@ struct search {
     const struct search_args *args;
     Cairn__Native__SearchRequest request; /* with all that is not in @args */
     uint64_t count;                       /* records that are still wanted */
+    bool names_topic;                     /* in warnings, because several are searched */
     struct record_out *out;
     bool (*print)(void *data, int32_t partition, struct cairn_record *record); /* to @out. False: stop */
     void *data;
     ProtobufCBinaryData texts[4][ARG_LIST_MAX]; /* private: the request points here */
+    struct field_filter *filter;
+    struct coded *coded; /* for what the nodes have not decoded; NULL: records are shown as they are */
+    bool has_old_nodes;
+    bool found;
+    bool warned;
 };
 
 bool search_wanted(const struct search_args *a);

@@ -5,8 +5,8 @@ import {brief} from './record.js'
 
 const PREFIX = 'dlq.' // of the topics that have them, unless a group names another
 
-const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more})
-const command = (verb, {group, ...filter}) => [`cairn dead ${verb} ${word(group)}`,
+const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more, schema: true})
+const command = (verb, {group, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
   ...Object.entries(filter).map(([name, value]) => value && `--${name} ${word(value)}`)].filter(Boolean).join(' ')
 
 // The letters that match now, as one range for each partition. Those that come after the preview are left alone.
@@ -58,18 +58,20 @@ class Letters {
   }
 
   async ask(from = {}) {
-    const run = this.run = {}, found = []
+    const run = this.run = {}, found = [], undecoded = {count: 0}
     Object.assign(this, {loading: true, error: null})
     try {
       while (from && found.length < PAGE && run === this.run) {
-        const {letters, next} = await ask(this.filter, 'list', {from, max_letters: PAGE - found.length, max_value_bytes: 200})
-        found.push(...letters)
-        from = next
+        const page = await ask(this.filter, 'list', {from, max_letters: PAGE - found.length, max_value_bytes: 200})
+        found.push(...page.letters)
+        undecoded.count += page.undecoded
+        undecoded.first ||= page.first_undecoded
+        from = page.next
       }
     } catch (error) {
       this.error = error.code !== 'NOT_FOUND' && error
     }
-    if (run === this.run) Object.assign(this, {found, next: from, loading: false})
+    if (run === this.run) Object.assign(this, {found, undecoded, next: from, loading: false})
     redraw()
   }
 
@@ -77,10 +79,12 @@ class Letters {
 }
 
 function list(filter) {
-  const state = keep('dead ' + JSON.stringify(filter), () => new Letters(filter)), {found, next, error} = state
+  const state = keep('dead ' + JSON.stringify(filter), () => new Letters(filter)), {found, undecoded, next, error} = state
   if (error) return note(error.message + '.', 'bad')
-  if (!found?.length) return state.loading ? bones : empty('No dead letters', `Group "${filter.group}" has none from this topic.`)
-  return html`<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, oldest first.${next && ' More may follow.'}</p>
+  const warning = note(undecoded?.count > 0 && `${many(undecoded.count, 'dead letter')} could not be decoded, such as ${undecoded.first}.`)
+  const cause = filter.key || filter.reason ? 'None matches the filter.' : `Group "${filter.group}" has none from this topic.`
+  if (!found?.length) return state.loading ? bones : html`${warning}${empty('No dead letters', cause)}`
+  return html`${warning}<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, oldest first.${next && ' More may follow.'}</p>
     ${next && button('Next', () => state.ask(next))}${button('Redrive all…', () => settle('Redrive', filter), 'sp go')}
     ${button('Discard all…', () => settle('Discard', filter))}</div>${table('Dead letters', [
       column(`Last failure, ${zone}`, 'mono wide', 'last_failure_ms', time),

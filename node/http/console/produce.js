@@ -36,6 +36,8 @@ function open(first, raw) {
         headers: isKept('headers') ? raw.headers : v.headers.split('\n').filter(Boolean).map(header)}
       for (const side of SIDES) {
         Object.assign(record, isKept(side) ? {[side]: raw[side], [side + '_base64']: raw[side + '_base64']} : await encode(v, side))
+        // An edited key or value has its schema id in front. Consumers would prefer the old one in the header.
+        if (raw && !isKept(side)) record.headers = record.headers?.filter(h => h.key !== `__${side}_schema_id`)
       }
       return {
         facts: raw && [['Copied unchanged', [...SIDES, 'headers'].filter(isKept).join(', ') || 'nothing']],

@@ -12,10 +12,13 @@ export const brief = (item, name) => item[name] === null ? none('null') : item[n
   : item[name]?.replaceAll('\n', '↵') ?? html`${none('not UTF-8')} ${Array.from(bytesOf(item, name).slice(0, 64), hex).join(' ')}`
 
 async function read({topic, partition, offset}, how) {
-  let line
-  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, ...how}, null, lines => { line ??= lines[0] })
+  let line, warnings
+  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, ...how}, null, (lines, progress) => {
+    line ??= lines[0]
+    warnings = progress.warnings
+  })
   if (!line) throw new Error('This record has been deleted')
-  return JSON.parse(line)
+  return {...JSON.parse(line), warnings}
 }
 
 function dump(all) {
@@ -66,6 +69,6 @@ export function record(row, close) {
     <p class="soft">${exactTime(row.timestamp_ms)} ${zone}</p>
     <div class="row apart">${button('Copy value', attempt(copy))}${button('Download', attempt(download))}
     ${button('Resend…', attempt(again))}${button('Close', close, 'sp')}</div>
-    ${note(state.error?.message, 'bad')}
+    ${note(state.error?.message, 'bad')}${note(state.readable?.warnings[0]?.replace(/^.*?offset \d+:/, 'Not decoded:').concat('.'))}
     ${state.raw ? [side('Key', 'key', state), headers(state.raw), side('Value', 'value', state)] : state.loading && bones}</section>`
 }

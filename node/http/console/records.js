@@ -6,8 +6,8 @@ import {Export, Search} from './search.js'
 
 // [field of the request, label, option of the command, attributes]. The first three are always in sight.
 const CONDITIONS = [['key', 'Key', 'key'], ['value_contains', 'Value contains', 'value-contains'],
-  ['field', 'JSON field', 'field', html`placeholder="amount&gt;100"`], ['key_contains', 'Key contains', 'key-contains'],
-  ['header', 'Header', 'header', html`placeholder="name=value"`], ['since_ms', `Since, ${zone}`, 'since', TIME],
+  ['field', 'JSON field', 'field', html`placeholder="amount&gt;100 and status=PAID"`], ['key_contains', 'Key contains', 'key-contains'],
+  ['header', 'Header', 'header', html`placeholder="name=value"`], ['since_ms', `Since, ${zone}`, 'time', TIME],
   ['until_ms', `Until, ${zone}`, 'until', TIME], ['partition', 'Partition', 'partition', NUMBER],
   ['from_offset', 'From offset', 'from', NUMBER], ['before_offset', 'Before offset', 'before', html`type="number" min="1"`]]
 let round = 0 // pressing Search begins anew, also with the same conditions
@@ -46,7 +46,8 @@ function status(run, verb) {
   const lost = run.progress?.unreachable ?? []
   return html`<div class="row apart progress"><p role="status" aria-busy="${String(!!run.running)}">${howFar(run, verb)}</p>${goOn(run)}</div>
     ${note(lost.length ? `Skipped, because no leader is reachable: ${many(lost.length, 'partition')} (${lost.slice(0, 12).join(', ')}).`
-      : run.error && run.error.message + '.', 'bad')}`
+      : run.error && run.error.message + '.', 'bad')}
+    <div>${run.progress?.warnings.map(text => note(`${text[0].toUpperCase()}${text.slice(1)}.`))}</div>`
 }
 
 function choose(search, row) {
@@ -59,7 +60,8 @@ function choose(search, row) {
 function results(search, name) {
   const {shown, chosen, progress} = search
   if (!shown.length) {
-    return search.loading ? bones : progress?.done && (search.hasConditions ? empty('No matching records', 'The search is complete.')
+    return search.loading ? bones : progress?.done && (search.hasConditions
+      ? empty('No matching records', progress.warnings.length ? 'Matches may be missing; see above.' : 'The search is complete.')
       : empty('No records yet', 'To produce one:', `echo hello | cairn produce --topic ${word(name)}`))
   }
   return html`<div class="${chosen && 'two'}">${table('Records', [

@@ -31,7 +31,6 @@ struct scanner {
     uint64_t produces;   /* requests of producers so far, ... */
     uint64_t produce_ns; /* ... and when that number grew last */
     uint64_t read_bytes;
-    struct contract *contracts[2]; /* of keys and values, for the scanner alone */
 };
 
 /* A consumer group that this node coordinates, at the last sample. */

@@ -1,5 +1,7 @@
 #include "node/service/console/scan_records.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,6 +21,8 @@ void scan_records_init(struct scan_records *s)
 void scan_records_close(struct scan_records *s)
 {
     codec_scratch_close(&s->scratch);
+    record_decoder_close(&s->decoder);
+    field_filter_free(s->filter);
     free(s->ring);
 }
 
@@ -51,36 +55,161 @@ static int open_batch(struct scan_records *s, bool forwards)
     return rv;
 }
 
-/* Returns the text that @r then points to, which the caller frees. NULL: nothing has changed. */
-static char *decode(struct scan_records *s, struct record *r, bool key, enum schema_view view)
-{
-    struct contract *c = s->contracts[key ? 0 : 1];
-    char *text = NULL;
-    size_t size = 0;
-    int rv = c != NULL ? contract_decode(c, r, key, view, &text, &size) : ERR_NOT_FOUND;
+/* ---- decoding ---- */
 
-    s->work_bytes += rv == 0 ? DECODE_COST * size : rv != ERR_NOT_FOUND ? SCAN_SLICE_BYTES : 0;
-    if (rv != 0 || size > CODEC_DECOMPRESSED_MAX / 4) {
-        free(rv == 0 ? text : NULL);
-        return NULL;
-    }
-    *(key ? &r->key : &r->value) = (const uint8_t *)text;
-    *(key ? &r->key_length : &r->value_length) = (int32_t)size;
-    return text;
-}
+enum { KEY, VALUE };
 
-/* The value of @r, which has a schema, for conditions on fields. The caller frees it. NULL: there is no such form. */
-static char *decode_typed(struct scan_records *s, const struct record *r)
-{
-    char *text;
+struct json {
+    char *text; /* NULL: not decoded */
     size_t size;
+};
 
-    if (contract_decode(s->contracts[1], r, false, SCHEMA_VIEW_SEARCH, &text, &size) != 0) {
-        return NULL;
-    }
-    s->work_bytes += DECODE_COST * size;
-    return text;
+/* A record that is being matched. */
+struct candidate {
+    struct record shown; /* as the client gets it */
+    struct record_part parts[2];
+    struct json json[2];
+    int errors[2]; /* of decoding */
+    bool not_json;
+};
+
+static bool shows_json(const SearchRequest *search)
+{
+    return search->schema || search->raw_avro;
 }
+
+/* Keys and fields are compared in their decoded form even if the client wants the stored bytes. */
+static struct record_part part_of(const SearchRequest *search, struct record r, bool is_key)
+{
+    int32_t length = is_key ? r.key_length : r.value_length;
+    struct record_part part = {.is_key = is_key};
+    struct record_header named = {0};
+    struct record_header h;
+
+    if (length < 0 || !(shows_json(search) || (is_key ? search->n_key : search->n_field) > 0)) {
+        return part;
+    }
+    while (record_header_next(&r, &h)) {
+        if (schema_id_is_header(h.key, (size_t)h.key_length, is_key) && h.value_length >= 0) {
+            named = h;
+        }
+    }
+    part.has_schema = schema_payload_read(is_key ? r.key : r.value, (size_t)length, named.value,
+                                          (size_t)named.value_length, is_key, &part.payload);
+    return part;
+}
+
+/* The caller frees out->text. */
+static int decode_as(struct scan_records *s, const struct record_part *part, enum schema_view view, struct json *out)
+{
+    int rv = record_decoder_decode(&s->decoder, part, view, &out->text, &out->size);
+
+    if (rv == 0) {
+        s->work_bytes += DECODE_COST * out->size;
+    } else {
+        out->text = NULL;
+        s->work_bytes += rv != ERR_NOT_FOUND ? SCAN_SLICE_BYTES : 0; /* it may have taken any time */
+    }
+    return rv;
+}
+
+static void decode(struct scan_records *s, struct candidate *c, unsigned side)
+{
+    const SearchRequest *search = s->request->search;
+    struct json *json = &c->json[side];
+
+    if (c->parts[side].has_schema) {
+        c->errors[side] = decode_as(s, &c->parts[side], search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE, json);
+    }
+    if (json->text != NULL && shows_json(search)) {
+        *(side == KEY ? &c->shown.key : &c->shown.value) = (const uint8_t *)json->text;
+        *(side == KEY ? &c->shown.key_length : &c->shown.value_length) = (int32_t)json->size;
+    }
+}
+
+/* A key matters only if it is searched or shown. */
+static void count_unread(struct scan_records *s, const struct candidate *c, bool kept)
+{
+    const SearchRequest *search = s->request->search;
+    bool key_matters = kept || search->n_key + search->n_key_contains > 0;
+    unsigned side = key_matters && record_part_failed(&c->parts[KEY], c->errors[KEY]) ? KEY : VALUE;
+    char why[ERRMSG_SIZE];
+
+    if (!record_part_failed(&c->parts[side], c->errors[side])) {
+        s->answer->not_json += c->not_json;
+    } else if (s->answer->undecoded++ == 0) {
+        schema_id_explain(&c->parts[side].payload.id, side == KEY, c->errors[side], why);
+        if (asprintf(&s->answer->first_undecoded, "partition %u, offset %" PRId64 ": %s", s->request->range->partition,
+                     c->shown.offset, why) < 0) {
+            s->answer->first_undecoded = NULL;
+        }
+    }
+}
+
+/* ---- matching ---- */
+
+static bool matches_key(struct scan_records *s, struct candidate *c)
+{
+    const SearchRequest *search = s->request->search;
+    bool ok = search_matches_key(search, c->shown.key, c->shown.key_length, false);
+    const struct json *json = &c->json[KEY];
+    struct json raw = {0};
+
+    decode(s, c, KEY);
+    if (!ok && json->text != NULL) {
+        ok = search_matches_key(search, (const uint8_t *)json->text, (int32_t)json->size, true);
+    }
+    /* An Avro date or time may be asked for by its number. */
+    if (!ok && json->text != NULL && decode_as(s, &c->parts[KEY], SCHEMA_VIEW_RAW, &raw) == 0) {
+        ok = search_matches_key(search, (const uint8_t *)raw.text, (int32_t)raw.size, false);
+    }
+    free(raw.text);
+    return ok && search_key_contains(search, &c->shown);
+}
+
+static bool matches_json(struct scan_records *s, struct field_value *v)
+{
+    s->work_bytes += field_filter_has_regex(s->filter) ? DECODE_COST * v->size : 0;
+    return field_filter_matches(s->filter, v, &s->answer->fields_seen);
+}
+
+/* Protobuf's JSON leaves out fields that have their default, so those are added only if a condition needs one. */
+static bool matches_decoded(struct scan_records *s, const struct candidate *c)
+{
+    enum schema_format format = record_decoder_format(&s->decoder, &c->parts[VALUE]);
+    struct field_value v = {
+        .json = c->json[VALUE].text, .size = c->json[VALUE].size, .typed_is_padded = format == SCHEMA_PROTOBUF};
+    bool ok = format != SCHEMA_AVRO && matches_json(s, &v);
+    struct json typed;
+
+    if (format == SCHEMA_JSON || (format == SCHEMA_PROTOBUF && !v.lacks_field)) {
+        return ok;
+    }
+    (void)decode_as(s, &c->parts[VALUE], SCHEMA_VIEW_SEARCH, &typed);
+    v.typed = typed.text;
+    ok = matches_json(s, &v);
+    free(typed.text);
+    return ok;
+}
+
+static bool matches_fields(struct scan_records *s, struct candidate *c)
+{
+    struct field_value v = {.json = (const char *)c->shown.value, .size = (size_t)c->shown.value_length};
+
+    if (c->json[VALUE].text != NULL) {
+        return matches_decoded(s, c);
+    }
+    if (c->parts[VALUE].has_schema || c->shown.value_length <= 0) {
+        return false;
+    }
+    if (matches_json(s, &v)) {
+        return true;
+    }
+    c->not_json = v.is_not_json;
+    return false;
+}
+
+/* ---- the answer ---- */
 
 /* Never inside a character, so that text stays text. */
 static bool cut(ProtobufCBinaryData *bytes, size_t size)
@@ -104,10 +233,10 @@ static void own(struct scan_records *s, ProtobufCBinaryData *bytes)
 }
 
 /* False: it does not fit into this answer. */
-static bool keep(struct scan_records *s, const struct record *r)
+static bool keep(struct scan_records *s, const struct candidate *c)
 {
     const SearchRequest *search = s->request->search;
-    Cairn__Native__FoundRecord found = record_found(s->request->range->partition, r);
+    Cairn__Native__FoundRecord found = record_found(s->request->range->partition, &c->shown);
     Cairn__Native__FoundRecord *kept;
 
     if (search->cut_bytes > 0) {
@@ -127,6 +256,10 @@ static bool keep(struct scan_records *s, const struct record *r)
         return false;
     }
     *kept = found;
+    kept->key_decoded = shows_json(search) && c->json[KEY].text != NULL;
+    kept->value_decoded = shows_json(search) && c->json[VALUE].text != NULL;
+    kept->undecoded_before = s->answer->undecoded;
+    kept->not_json_before = s->answer->not_json;
     own(s, &kept->key);
     own(s, &kept->value);
     own(s, &kept->headers);
@@ -134,37 +267,49 @@ static bool keep(struct scan_records *s, const struct record *r)
     return true;
 }
 
-/* Whether a key that is an Avro date or time was asked for by its number. */
-static bool matches_raw_key(struct scan_records *s, struct record stored)
-{
-    char *key = decode(s, &stored, true, SCHEMA_VIEW_RAW);
-    bool matches = key != NULL && search_matches_key(s->request->search, &stored);
-
-    free(key);
-    return matches;
-}
-
-/* False: the next scan must begin with this record. */
-static bool look_at(struct scan_records *s, struct record r)
+/* False: the scan must go on with this record, after the hub has looked up its schemas or in another answer. */
+static bool look_at(struct scan_records *s, const struct record *r)
 {
     const SearchRequest *search = s->request->search;
-    const struct record stored = r;
-    enum schema_view view = search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE;
-    bool ok = search_matches_frame(search, &r);
-    char *key = ok ? decode(s, &r, true, view) : NULL;
-    char *value;
-    char *typed;
+    struct candidate c = {.shown = *r};
+    bool ok = search_matches_frame(search, r);
+    bool passed;
 
-    ok = ok && (search_matches_key(search, &r) || (key != NULL && search->n_key > 0 && matches_raw_key(s, stored)));
-    value = ok ? decode(s, &r, false, view) : NULL;
-    typed = value != NULL && search->n_field > 0 ? decode_typed(s, &stored) : NULL;
-    ok = !ok || !search_matches_value(search, &r, typed) || keep(s, &r);
-    s->work_bytes += (size_t)(RECORD_COST_BYTES + r.key_length + r.value_length + (r.headers_end - r.headers));
-    s->answer->time_ms = r.timestamp;
-    free(key);
-    free(value);
-    free(typed);
-    return ok;
+    if (ok) {
+        c.parts[KEY] = part_of(search, *r, true);
+        c.parts[VALUE] = part_of(search, *r, false);
+        if (!record_decoder_is_ready(&s->decoder, c.parts)) {
+            return false;
+        }
+        ok = matches_key(s, &c);
+    }
+    if (ok) {
+        decode(s, &c, VALUE);
+        ok = search_value_contains(search, &c.shown) && (search->n_field == 0 || matches_fields(s, &c));
+    }
+    passed = !ok || keep(s, &c);
+    if (passed) {
+        count_unread(s, &c, ok);
+    }
+    s->work_bytes += (size_t)(RECORD_COST_BYTES + r->key_length + r->value_length + (r->headers_end - r->headers));
+    s->answer->time_ms = r->timestamp;
+    free(c.json[KEY].text);
+    free(c.json[VALUE].text);
+    return passed;
+}
+
+static int prepare(struct scan_records *s)
+{
+    const SearchRequest *search = s->request->search;
+    char errmsg[ERRMSG_SIZE];
+    int rv;
+
+    s->ring = malloc(RING_RECORDS * sizeof *s->ring);
+    if (s->ring == NULL) {
+        return ERR_NOMEM;
+    }
+    rv = field_filter_parse((const char *const *)search->field, search->n_field, &s->filter, errmsg);
+    return rv == 0 ? field_filter_compile(s->filter, errmsg) : rv;
 }
 
 void scan_records_slice(struct scan_records *s)
@@ -172,18 +317,18 @@ void scan_records_slice(struct scan_records *s)
     bool forwards = s->request->search->oldest_first;
     int64_t *position = forwards ? &s->begin : &s->end;
 
-    s->ring = s->ring != NULL ? s->ring : malloc(RING_RECORDS * sizeof *s->ring);
-    s->error = s->ring == NULL ? ERR_NOMEM : 0;
+    s->error = s->ring == NULL ? prepare(s) : 0;
     s->work_bytes = 0;
     while (s->error == 0 && !s->full && s->begin < s->end && s->work_bytes < SCAN_SLICE_BYTES) {
         if (s->count > 0) {
-            const struct record *r;
+            const struct record *r = &s->ring[(forwards ? s->first : s->first + s->count - 1) % RING_RECORDS];
 
-            s->count--;
-            r = &s->ring[(forwards ? s->first++ : s->first + s->count) % RING_RECORDS];
-            if (look_at(s, *r)) {
-                *position = r->offset + forwards;
+            if (!look_at(s, r)) {
+                return;
             }
+            s->count--;
+            s->first += forwards;
+            *position = r->offset + forwards;
         } else if (s->n_entries > 0) {
             s->error = open_batch(s, forwards);
         } else {

@@ -5,9 +5,10 @@
 #ifndef CAIRN_SERVICE_SCAN_RECORDS_H
 #define CAIRN_SERVICE_SCAN_RECORDS_H
 
-#include "node/service/schema/contract.h"
 #include "node/service/console/search_match.h"
+#include "node/service/schema/record_decoder.h"
 #include "proto/base/entry.h"
+#include "proto/schema/field_filter.h"
 
 #define SCAN_SLICE_BYTES (256u << 10) /* read, or looked through, without a pause */
 #define SCAN_FOUND_BYTES (256u << 10) /* in an answer, except for one large record */
@@ -15,8 +16,7 @@
 struct scan_records {
     /* borrowed */
     const Cairn__Native__ScanRequest *request;
-    Cairn__Native__ScanResponse *answer; /* gets the records, and the time of the last one that was seen */
-    struct contract *contracts[2];       /* to decode keys and values; NULL: they stay as they are */
+    Cairn__Native__ScanResponse *answer; /* gets the records, the counts, and the time of the last record seen */
     struct entry **entries;              /* all batches from @begin to @end, in order */
     uint32_t n_entries;
     /* What is left. One side moves towards the other. */
@@ -24,8 +24,10 @@ struct scan_records {
     int64_t end;
     /* results */
     bool full; /* the answer takes no more */
-    int error; /* that of record_iter_init(), ERR_NOMEM */
+    int error; /* that of record_iter_init(), ERR_NOMEM, ERR_INVALID for a filter */
+    struct record_decoder decoder; /* after each slice, the hub loads the schemas that it lacks */
     /* private */
+    struct field_filter *filter;
     size_t found_bytes;
     size_t work_bytes;
     struct codec_scratch scratch;

@@ -49,6 +49,7 @@ static int begin(SearchCursor *c, const SearchRequest *s, const struct uuid *top
         return ERR_NOMEM;
     }
     memcpy(c->topic_id.data, topic, sizeof *topic);
+    c->counted = true;
     for (uint32_t i = 0; i < (s->n_partition > 0 ? s->n_partition : partitions); i++) {
         if (s->n_partition > 0 && (s->partition[i] >= partitions || i > UINT16_MAX)) {
             return ERR_INVALID_PARTITIONS;

@@ -14,12 +14,13 @@
 typedef Cairn__Native__SearchRequest SearchRequest;
 
 size_t search_conditions(const SearchRequest *s); /* how many it has on keys, values and headers */
-const char *search_fault(const SearchRequest *s); /* what is wrong with it, in static storage; NULL: nothing */
+/* What is wrong with it, apart from the syntax of its field filters, in static storage. NULL: nothing. */
+const char *search_fault(const SearchRequest *s);
 
-/* In three parts, so that keys and values are decoded only where the record can still match. */
+/* In parts, so that keys and values are decoded only where the record can still match. For fields, see field_filter.h. */
 bool search_matches_frame(const SearchRequest *s, const struct record *r); /* its time and its headers */
-bool search_matches_key(const SearchRequest *s, const struct record *r);
-/* @typed: the value in SCHEMA_VIEW_SEARCH, or NULL. A field is looked up there first, and then in @r. */
-bool search_matches_value(const SearchRequest *s, const struct record *r, const char *typed);
+bool search_matches_key(const SearchRequest *s, const uint8_t *key, int32_t length, bool decoded);
+bool search_key_contains(const SearchRequest *s, const struct record *r);
+bool search_value_contains(const SearchRequest *s, const struct record *r);
 
 #endif

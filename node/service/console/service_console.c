@@ -39,8 +39,6 @@ void service_free_console(struct service *s)
 
     sampler_close(c);
     history_close(&c->history);
-    contract_release(c->scanner.contracts[0]);
-    contract_release(c->scanner.contracts[1]);
 }
 
 bool question_begin(struct service_question *q)

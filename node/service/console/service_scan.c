@@ -1,7 +1,6 @@
 /* The leader's part of a search. A scan reads a window of a partition as a fetch does, and a worker looks through it.
  * Both happen in slices. The pauses between them keep the node within its budget of bytes, and leave most of the time
  * to producers. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -104,9 +103,15 @@ static void match(struct env_work *work)
 static void matched(struct env_work *work)
 {
     struct scan *s = container_of(work, struct scan, work);
-    const struct scan_records *r = &s->records;
+    struct scan_records *r = &s->records;
     bool overdue = r->end - r->begin < s->offsets && env_now_ms(s->q->service->env) - s->since_ms > RUN_MAX_MS;
 
+    if (r->error == 0 && !s->q->service->ending) {
+        const struct metadata_partition *p =
+            metadata_fsm_partition_of_group(service_metadata(s->q->service), s->fetch.group);
+
+        r->error = record_decoder_load(&r->decoder, s->q->service, s->q->ctx, p != NULL ? p->topic->name : "");
+    }
     slice_done(s, 0, r->error, r->full || r->begin == r->end || overdue);
 }
 
@@ -160,28 +165,6 @@ static void window_found(struct partition_looks *l)
     slice_done(s, 0, at.leads && at.end == range->end ? 0 : ERR_NOT_LEADER, s->offsets == 0);
 }
 
-/* The names of fields are part of a schema, so only who may read the subject gets them. */
-static void take_contracts(struct scan *s)
-{
-    const struct metadata_fsm *m = service_metadata(s->q->service);
-    const struct metadata_partition *p = metadata_fsm_partition_of_group(m, s->fetch.group);
-    char subject[METADATA_NAME_MAX + sizeof "-value"];
-    bool decodes = s->records.request->search->schema || s->records.request->search->raw_avro;
-
-    for (unsigned i = 0; i < 2 && p != NULL && decodes; i++) {
-        struct contract **c = &s->console->scanner.contracts[i];
-
-        snprintf(subject, sizeof subject, "%s-%s", p->topic->name, i == 0 ? "key" : "value");
-        if (*c == NULL || strcmp((*c)->subject, subject) != 0 || !contract_is_current(*c, metadata_fsm_registry(m))) {
-            contract_release(*c);
-            *c = contract_new(metadata_fsm_registry(m), subject);
-        }
-        if (*c != NULL && (*c)->n > 0 && service_may(s->q->service, s->q->ctx, ACL_READ, ACL_SUBJECT, subject)) {
-            s->records.contracts[i] = *c;
-        }
-    }
-}
-
 static void find_window(struct scan *s)
 {
     struct partition_looks *l = partition_looks_new(1);
@@ -190,7 +173,6 @@ static void find_window(struct scan *s)
         slice_done(s, 0, ERR_NOMEM, true);
         return;
     }
-    take_contracts(s);
     l->items[l->n++].group = s->fetch.group;
     l->begin = s->records.request->range->begin;
     l->end = s->records.request->range->end;
@@ -373,6 +355,7 @@ void service_scan(struct service_question *q)
     if (!question_begin(q)) {
         return;
     }
+    ((Cairn__Native__ScanResponse *)q->answer)->counted = true;
     rv = m->topic_id.len == sizeof *topic ? service_authorize_id(q->service, q->ctx, topic) : ERR_INVALID;
     if (rv == 0 && (m->search == NULL || search_fault(m->search) != NULL || m->n_locate > METADATA_PARTITIONS_MAX)) {
         rv = ERR_INVALID;

@@ -7,6 +7,7 @@
 
 #include "node/service/console/console_internal.h"
 #include "node/service/console/search_cursor.h"
+#include "node/service/console/search_warnings.h"
 
 #define STEPS_MAX 32 /* under way on this node */
 #define STEPS_OF_CLIENT_MAX 8
@@ -25,6 +26,7 @@ struct step {
     struct service_question *q;
     struct list link;
     SearchRequest search; /* borrows from the request */
+    struct field_filter *filter;
     SearchCursor *cursor;
     struct place {
         uint32_t leader;       /* 0: the partition cannot be read now */
@@ -55,6 +57,7 @@ static void finish(struct step *s, int error)
     drop_parts(s);
     list_remove(&s->link);
     message_free(s->cursor);
+    field_filter_free(s->filter);
     free(s->places);
     free(s);
     q->done(q, error);
@@ -78,8 +81,16 @@ static void release(struct step *s)
 static void part_done(struct service_pass *p)
 {
     struct step *s = p->data;
+    const Cairn__Native__ScanResponse *answer = p->answer;
+    /* This node has checked the request, so only an older one can find it invalid. */
+    bool is_old = p->error == ERR_INVALID || (p->error == 0 && !answer->counted);
 
-    if (service_is_refusal(p->error) || p->error == ERR_VERSION || p->error == ERR_INVALID) {
+    s->cursor->counted &= !is_old;
+    if (is_old && field_filter_is_extended(s->filter)) {
+        s->error = ERR_REFUSED;
+        snprintf(s->q->text, sizeof s->q->text, "this field filter needs release 0.3.0 on node %u. %s", p->node,
+                 FIELD_FILTER_UNTIL_UPGRADED);
+    } else if (service_is_refusal(p->error) || p->error == ERR_VERSION || p->error == ERR_INVALID) {
         s->error = p->error;
         snprintf(s->q->text, sizeof s->q->text, "%s", p->text);
     }
@@ -167,8 +178,11 @@ static void answer(struct step *s)
     }
     tell_ranges(s, p);
     s->wait = (struct service_wait){.holds = service_never, .done = waited};
-    if (!search_cursor_tell(s->cursor, &s->search, p)) {
+    if (!search_cursor_tell(s->cursor, &s->search, p) || !search_warnings_tell(s->cursor, &s->search, s->filter, p)) {
         finish(s, ERR_NOMEM);
+    } else if (p->done && field_filter_late_error(s->filter, s->cursor->fields_seen) != NULL) {
+        snprintf(s->q->text, sizeof s->q->text, "%s", field_filter_late_error(s->filter, s->cursor->fields_seen));
+        finish(s, ERR_INVALID);
     } else if (s->moved || p->done || s->search.cursor[0] == '\0' || !service_await(s->q->service, &s->wait, IDLE_MS)) {
         finish(s, 0);
     }
@@ -236,6 +250,11 @@ static void scanned(struct step *s)
         out->records[out->n_records++] = next_of(p);
         ((Cairn__Native__ScanResponse *)p->pass.answer)->records[p->given++] = NULL;
         advance(s, p);
+    }
+    for (p = s->parts; p < s->parts + s->n_parts; p++) {
+        if (p->pass.error == 0) {
+            search_warnings_add(s->cursor, p->pass.answer, next_of(p));
+        }
     }
     answer(s);
 }
@@ -351,6 +370,14 @@ static bool has_place(const struct service_question *q)
     return all < STEPS_MAX && own < STEPS_OF_CLIENT_MAX;
 }
 
+/* The leaders compile the regular expressions. Here that is done only in the first step, to refuse invalid ones. */
+static int parse_filter(struct step *s)
+{
+    int rv = field_filter_parse((const char *const *)s->search.field, s->search.n_field, &s->filter, s->q->text);
+
+    return rv == 0 && s->search.cursor[0] == '\0' ? field_filter_compile(s->filter, s->q->text) : rv;
+}
+
 static void begin(struct service_question *q, const struct metadata_topic *t)
 {
     struct step *s = calloc(1, sizeof *s);
@@ -372,6 +399,8 @@ static void begin(struct service_question *q, const struct metadata_topic *t)
         snprintf(q->text, sizeof q->text, "the cursor is damaged, or belongs to another search: begin without it");
     } else if (rv == ERR_INVALID_PARTITIONS) {
         snprintf(q->text, sizeof q->text, "the topic has only the partitions 0 to %u", t->n_partitions - 1);
+    } else if (rv == 0) {
+        rv = parse_filter(s);
     }
     if (rv != 0) {
         finish(s, rv);

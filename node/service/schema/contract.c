@@ -6,6 +6,7 @@
 
 #include "node/service/schema/schema_sources.h"
 #include "proto/base/cursor.h"
+#include "proto/schema/schema_id.h"
 
 /* A record names its schema with one of these bytes, followed by the id or the GUID. */
 #define MAGIC_ID 0
@@ -84,12 +85,11 @@ bool contract_is_current(const struct contract *c, const struct registry *r)
  * such headers differ. Some readers take the first and some the last. */
 static bool find_header(struct record record, bool key, struct record_header *out)
 {
-    const char *name = key ? "__key_schema_id" : "__value_schema_id";
     struct record_header h;
 
     *out = (struct record_header){.value_length = -1};
     while (record_header_next(&record, &h)) {
-        if ((size_t)h.key_length != strlen(name) || memcmp(h.key, name, strlen(name)) != 0) {
+        if (!schema_id_is_header(h.key, (size_t)h.key_length, key)) {
             continue;
         }
         if (out->key != NULL && (h.value_length != out->value_length ||
@@ -145,29 +145,6 @@ static int check_bytes(struct contract_term *term, const struct schema_record *r
         return rv;
     }
     return schema_check(term->parsed, record, fault);
-}
-
-int contract_decode(struct contract *c, const struct record *record, bool key, enum schema_view view, char **out,
-                    size_t *size)
-{
-    int32_t length = key ? record->key_length : record->value_length;
-    struct contract_term *term;
-    struct cursor payload;
-    size_t left;
-    uint32_t id;
-    int rv;
-
-    if (length <= 0) {
-        return ERR_NOT_FOUND;
-    }
-    cursor_init(&payload, key ? record->key : record->value, (size_t)length);
-    term = read_term(c, &payload, &id);
-    left = cursor_left(&payload);
-    rv = term == NULL || cursor_failed(&payload) ? ERR_NOT_FOUND : parse_term(term);
-    if (rv != 0) {
-        return rv;
-    }
-    return schema_decode_as(term->parsed, view, cursor_bytes(&payload, left), left, out, size);
 }
 
 int contract_check(struct contract *c, const struct record *record, bool key, bool full, char *text, size_t size)

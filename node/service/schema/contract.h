@@ -27,9 +27,5 @@ bool contract_is_current(const struct contract *c, const struct registry *r);
  * reason. Errors: ERR_NOT_FOUND it names another schema; ERR_INVALID_RECORD; ERR_NOMEM. */
 int contract_check(struct contract *c, const struct record *record, bool key, bool full, char *text,
                    size_t size) MUST_USE;
-/* The key or the value of @record as JSON, which the caller frees. On a worker, and only on one at a time.
- * Errors: ERR_NOT_FOUND it names none of the schemas; those of schema_parse() and schema_decode_as(). */
-int contract_decode(struct contract *c, const struct record *record, bool key, enum schema_view view, char **out,
-                    size_t *size) MUST_USE;
 
 #endif

@@ -3,6 +3,37 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Whether the schema is a version of @subject in one of its contexts. */
+static bool has_subject(const struct registry_schema *schema, const char *subject)
+{
+    for (const struct registry_use *use = schema->users; use != NULL; use = use->next) {
+        const char *name = use->subject->name;
+        if (strcmp(name + registry_context_size(name), subject) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct registry_schema *schema_find_in_any_context(const struct registry *all, uint32_t id, const char *subject)
+{
+    const struct registry_link *first = registry_with_id(all, id);
+    const struct registry_schema *usual = registry_schema_of(all, id, subject);
+
+    if (first == NULL || first->next == NULL) {
+        return first != NULL ? first->schema : NULL;
+    }
+    if (usual != NULL && has_subject(usual, subject)) {
+        return usual;
+    }
+    for (const struct registry_link *link = first; link != NULL; link = link->next) {
+        if (has_subject(link->schema, subject)) {
+            return link->schema;
+        }
+    }
+    return usual != NULL ? usual : first->schema;
+}
+
 static bool has_source(const struct schema_sources *s, const struct registry_schema *schema)
 {
     for (uint32_t i = 0; i < s->n; i++) {

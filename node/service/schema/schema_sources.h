@@ -15,6 +15,10 @@ struct schema_sources {
     uint32_t n;
 };
 
+/* Hub. For a client that names no context, its @subject chooses among the schemas with the id. If none has that subject,
+ * the default context's schema is the answer, as in Confluent's registry, and without one the oldest. NULL: none. */
+const struct registry_schema *schema_find_in_any_context(const struct registry *all, uint32_t id, const char *subject);
+
 /* Hub. Add @schema with all that it refers to, or only the latter. Errors: ERR_NOMEM, ERR_TOO_BIG, ERR_NOT_FOUND. */
 int schema_sources_add(struct schema_sources *to, const struct registry *all, const char *name,
                        const struct registry_schema *schema) MUST_USE;

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "node/service/console/history.h"
-#include "node/service/console/search_match.h"
 #include "proto/api/json_bytes.h"
 #include "proto/api/record_json.h"
+#include "proto/schema/field_filter.h"
 #include "proto/schema/schema.h"
 #include "tests/unit/proto/base/check.h"
 
@@ -71,13 +71,17 @@ static void the_busiest_stay_and_the_others_are_not_zero(void **state)
 
 static bool holds_typed(const char *condition, const char *json, const char *typed)
 {
-    const struct record r = {.value = (const uint8_t *)json, .value_length = (int32_t)strlen(json)};
-    SearchRequest s = CAIRN__NATIVE__SEARCH_REQUEST__INIT;
+    struct field_value value = {.json = json, .size = strlen(json), .typed = typed};
+    char errmsg[ERRMSG_SIZE];
+    struct field_filter *f;
+    uint64_t seen = 0;
+    bool matches;
 
-    s.field = (char **)(uintptr_t)&condition;
-    s.n_field = 1;
-    assert_null(search_fault(&s));
-    return search_matches_value(&s, &r, typed);
+    assert_int_equal(field_filter_parse(&condition, 1, &f, errmsg), 0);
+    assert_false(field_filter_is_extended(f));
+    matches = field_filter_matches(f, &value, &seen);
+    field_filter_free(f);
+    return matches;
 }
 
 static bool holds(const char *condition, const char *json)

@@ -1,0 +1,69 @@
+#include "node/service/console/search_warnings.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/api/search_outcome.h"
+
+#define WARNINGS_MAX (3 + FIELD_FILTER_CONDITIONS_MAX)
+
+void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
+                         const Cairn__Native__FoundRecord *next)
+{
+    uint64_t undecoded = next != NULL ? next->undecoded_before : scan->undecoded;
+
+    if (undecoded > 0 && c->first_undecoded == protobuf_c_empty_string) {
+        char *copy = strdup(scan->first_undecoded);
+
+        c->first_undecoded = copy != NULL ? copy : c->first_undecoded;
+    }
+    c->undecoded += undecoded;
+    c->not_json += next != NULL ? next->not_json_before : scan->not_json;
+    /* A record that an older node has found has all the fields. */
+    c->fields_seen |= !scan->counted && scan->n_records > 0 ? UINT64_MAX : scan->fields_seen;
+}
+
+static bool add(Cairn__Native__SearchProgress *p, const char *text)
+{
+    char *copy = strdup(text);
+
+    if (copy != NULL) {
+        p->warnings[p->n_warnings++] = copy;
+    }
+    return copy != NULL;
+}
+
+bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const struct field_filter *filter,
+                          Cairn__Native__SearchProgress *out)
+{
+    char text[ERRMSG_SIZE];
+    bool ok;
+
+    out->undecoded = c->undecoded;
+    out->not_json = c->not_json;
+    out->counted = c->counted;
+    out->warnings = (char **)calloc(WARNINGS_MAX, sizeof *out->warnings);
+    ok = out->warnings != NULL;
+    if (ok && c->undecoded > 0) {
+        snprintf(text, sizeof text, "%" PRIu64 " record%s could not be decoded, such as %.190s", c->undecoded,
+                 c->undecoded == 1 ? "" : "s", c->first_undecoded);
+        ok = add(out, text);
+    }
+    if (ok && c->not_json > 0) {
+        snprintf(text, sizeof text,
+                 "%" PRIu64 " record%s could not be searched by field: the value is not JSON and names no schema",
+                 c->not_json, c->not_json == 1 ? "" : "s");
+        ok = add(out, text);
+    }
+    if (ok && !c->counted && search_needs_decoding(s)) {
+        ok = add(out, SEARCH_OLD_NODES_WARNING);
+    }
+    for (unsigned i = 0; ok && c->counted && i < FIELD_FILTER_CONDITIONS_MAX; i++) {
+        if (field_filter_warning(filter, c->fields_seen, i, text)) {
+            ok = add(out, text);
+        }
+    }
+    return ok;
+}

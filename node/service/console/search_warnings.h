@@ -1,0 +1,16 @@
+/* What a search could not look into, and which of its fields it never saw. The cursor carries the sums from step to
+ * step. The node words the warnings, so that the command and the console say the same. Pure. */
+#ifndef CAIRN_SERVICE_SEARCH_WARNINGS_H
+#define CAIRN_SERVICE_SEARCH_WARNINGS_H
+
+#include "node/service/console/search_cursor.h"
+#include "proto/schema/field_filter.h"
+
+/* Add a scan up to its record @next, with which a later step begins again. NULL: all of it. */
+void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
+                         const Cairn__Native__FoundRecord *next);
+/* False: out of memory. */
+bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const struct field_filter *filter,
+                          Cairn__Native__SearchProgress *out);
+
+#endif

@@ -1,0 +1,25 @@
+/* When a search that has scanned all records may still have missed matches, for the nodes and for cairn consume. */
+#ifndef CAIRN_API_SEARCH_OUTCOME_H
+#define CAIRN_API_SEARCH_OUTCOME_H
+
+#include <stdbool.h>
+
+#include "proto/native/console.pb-c.h"
+
+#define SEARCH_OLD_NODES_WARNING                                                                                       \
+    "matches may be missing, because some nodes run a release before 0.3.0. They decode only with the subjects "       \
+    "TOPIC-key and TOPIC-value, and do not report what they cannot read"
+
+/* Whether the result depends on decoding. */
+static inline bool search_needs_decoding(const Cairn__Native__SearchRequest *s)
+{
+    return s->n_field > 0 || ((s->schema || s->raw_avro) && s->n_key + s->n_key_contains + s->n_value_contains > 0);
+}
+
+/* Whether records that name a schema could not be searched. The first warning of @p says more. */
+static inline bool search_is_incomplete(const Cairn__Native__SearchRequest *s, const Cairn__Native__SearchProgress *p)
+{
+    return p->undecoded > 0 && p->n_warnings > 0 && search_needs_decoding(s);
+}
+
+#endif

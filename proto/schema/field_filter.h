@@ -1,0 +1,58 @@
+/* Filters on the fields of JSON values, such as: amount>100 and (status=PAID or $.items[*].sku=~^A)
+ *
+ * Releases before 0.3.0 took a filter for one dotted path, an operator, and the rest of the text as the value. That
+ * *literal reading* still decides for a record that has exactly this field and value, and it is the only reading of
+ * some filters that cannot be parsed. deploy/site/reference/formats.md describes the syntax.
+ *
+ * Pure; any thread. The time of a match is linear in the size of the value. */
+#ifndef CAIRN_SCHEMA_FIELD_FILTER_H
+#define CAIRN_SCHEMA_FIELD_FILTER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "proto/base/err.h"
+
+#define FIELD_FILTER_CONDITIONS_MAX 63
+#define FIELD_FILTER_DEPTH_MAX 32 /* of parentheses and negations */
+#define FIELD_FILTER_WILDCARDS_MAX 8
+#define FIELD_FILTER_REGEXES_MAX 8
+#define FIELD_FILTER_REGEX_MAX_BYTES 512
+#define FIELD_FILTER_UNTIL_UPGRADED                                                                                    \
+    "Until all nodes are upgraded, give each condition as a filter of its own, without quotes, as in items.0.price>5"
+
+struct field_filter;
+
+/* A value must match all of the @n @texts, which are borrowed.
+ * Errors: ERR_INVALID with @errmsg, which has the position and the cause; ERR_NOMEM. */
+int field_filter_parse(const char *const *texts, size_t n, struct field_filter **out, char *errmsg) MUST_USE;
+/* Compile the regular expressions, which may take milliseconds. Required before matching. Errors: as above. */
+int field_filter_compile(struct field_filter *f, char *errmsg) MUST_USE;
+void field_filter_free(struct field_filter *f); /* NULL is allowed */
+
+/* Whether a release before 0.3.0 would misread it. */
+bool field_filter_is_extended(const struct field_filter *f);
+bool field_filter_has_regex(const struct field_filter *f);
+
+struct field_value {
+    const char *json;
+    size_t size;
+    const char *typed;    /* the same in SCHEMA_VIEW_SEARCH, where fields are looked up first; or NULL */
+    bool typed_is_padded; /* with defaults, which can be compared but do not count as present */
+    bool lacks_field;     /* result: a field of the filter is missing, ... */
+    bool is_not_json;     /* ... and this is why */
+};
+
+/* Adds to *@seen, which begins as 0, what the next two functions need. The masks of several runs are merged with |. */
+bool field_filter_matches(const struct field_filter *f, struct field_value *value, uint64_t *seen);
+/* Whether condition @i, below FIELD_FILTER_CONDITIONS_MAX, looks like a mistake: no value had its field, for example.
+ * @text has ERRMSG_SIZE bytes. */
+bool field_filter_warning(const struct field_filter *f, uint64_t seen, unsigned i, char *text);
+/* The syntax error of a filter that has only its literal reading, if that has not matched either. Otherwise NULL. */
+const char *field_filter_late_error(const struct field_filter *f, uint64_t seen);
+
+/* Whether @json is a string with these bytes. */
+bool field_value_is_string(const char *json, size_t size, const void *wanted, size_t wanted_size);
+
+#endif

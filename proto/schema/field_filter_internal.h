@@ -1,0 +1,73 @@
+/* A parsed filter, shared by the files behind field_filter.h. */
+#ifndef CAIRN_SCHEMA_FIELD_FILTER_INTERNAL_H
+#define CAIRN_SCHEMA_FIELD_FILTER_INTERNAL_H
+
+#include "proto/base/arena.h"
+#include "proto/schema/field_filter.h"
+
+#define FILTER_SEEN_ANY (1ull << FIELD_FILTER_CONDITIONS_MAX) /* a value was checked */
+
+enum filter_op {
+    FILTER_EXISTS,
+    FILTER_EQUAL,
+    FILTER_NOT_EQUAL,
+    FILTER_MATCHES,
+    FILTER_NOT_MATCHES,
+    FILTER_LESS, /* the ranges are last */
+    FILTER_LESS_OR_EQUAL,
+    FILTER_GREATER,
+    FILTER_GREATER_OR_EQUAL
+};
+
+/* A path is a list of steps. NULL is the whole value. */
+struct filter_step {
+    const char *name; /* of a member, or an array index. NULL: any element of an array */
+    struct filter_step *next;
+};
+
+struct filter_condition {
+    const char *field; /* the path as it was written */
+    struct filter_step *path;
+    struct filter_step *dotted; /* @field split at its dots, if that differs from @path. It is tried first */
+    enum filter_op op;
+    const char *value;
+    bool doubtful; /* the value has no quotes, and looks like several values or conditions */
+    struct field_regex *regex;
+    const char *text; /* of the whole filter, and the value's place in it */
+    const char *value_at;
+    uint64_t bit; /* in masks of what was seen */
+};
+
+enum filter_kind { FILTER_CONDITION, FILTER_AND, FILTER_OR, FILTER_NOT };
+
+struct filter_node {
+    enum filter_kind kind;
+    struct filter_condition *condition;
+    struct filter_node *left;
+    struct filter_node *right;
+};
+
+/* One of the texts. */
+struct filter_clause {
+    struct filter_node *root;         /* NULL: it has only its literal reading */
+    struct filter_condition *literal; /* NULL: there is none, or it is the same as @root */
+    bool literal_has_own_path;        /* so it decides for every value that has this field */
+    uint64_t bits;                    /* of its conditions */
+    char error[ERRMSG_SIZE];          /* why there is no @root */
+};
+
+struct field_filter {
+    struct arena arena;
+    struct filter_condition *conditions[FIELD_FILTER_CONDITIONS_MAX];
+    unsigned n_conditions;
+    unsigned n_regexes;
+    bool extended;
+    bool has_negation;
+    size_t n_clauses;
+    struct filter_clause clauses[];
+};
+
+/* @errmsg gets the syntax error at @at in @text. */
+void filter_describe_error(char *errmsg, const char *text, const char *at, const char *cause);
+
+#endif

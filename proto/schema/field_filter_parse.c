@@ -1,0 +1,638 @@
+/* Parses field filters by recursive descent:
+ *
+ *   any       = all { ("or" | "||") all }
+ *   all       = term { ("and" | "&&") term }
+ *   term      = ("not" | "!") term | "(" any ")" | "exists(" path ")" | condition
+ *   condition = path [ operator value ]
+ *
+ * Names and values need no quotes and may contain spaces, so where they end depends on what follows them. */
+#include <ctype.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "proto/schema/field_filter_internal.h"
+
+#define SPACES " \t\r\n"
+#define LITERAL_SIGNS "=!<>"
+
+struct parser {
+    struct field_filter *filter;
+    const char *text;
+    const char *at;
+    unsigned depth;  /* of terms */
+    unsigned groups; /* open parentheses */
+    unsigned conditions;
+    const char *first_path_end; /* if the text begins with a path */
+    bool is_literal;            /* the text is one condition, which means what its literal reading does */
+    const char *cause;          /* of the error at @at */
+    bool final;                 /* the literal reading cannot make up for this error */
+    bool out_of_memory;
+};
+
+/* Longer spellings come first. */
+static const struct {
+    const char *text;
+    enum filter_op op;
+} operators[] = {{"===", FILTER_EQUAL},    {"!==", FILTER_NOT_EQUAL},  {"==", FILTER_EQUAL},
+                 {"!=", FILTER_NOT_EQUAL}, {"<>", FILTER_NOT_EQUAL},   {"=~", FILTER_MATCHES},
+                 {"~=", FILTER_MATCHES},   {"!~", FILTER_NOT_MATCHES}, {"<=", FILTER_LESS_OR_EQUAL},
+                 {"=", FILTER_EQUAL},      {"~", FILTER_MATCHES},      {">=", FILTER_GREATER_OR_EQUAL},
+                 {"<", FILTER_LESS},       {">", FILTER_GREATER}};
+
+/* ---- memory and errors ---- */
+
+static bool fail(struct parser *p, const char *at, const char *cause)
+{
+    p->at = at;
+    p->cause = cause;
+    return false;
+}
+
+static bool fail_finally(struct parser *p, const char *at, const char *cause)
+{
+    p->final = true;
+    return fail(p, at, cause);
+}
+
+static void *allocate(struct parser *p, size_t size)
+{
+    void *memory;
+
+    if (arena_alloc(&p->filter->arena, 1, size, &memory) != 0) {
+        p->out_of_memory = true;
+        return NULL;
+    }
+    return memset(memory, 0, size);
+}
+
+static char *copy(struct parser *p, const char *begin, const char *end)
+{
+    char *text = allocate(p, (size_t)(end - begin) + 1);
+
+    return text != NULL ? memcpy(text, begin, (size_t)(end - begin)) : NULL;
+}
+
+/* ---- words ---- */
+
+static bool is_one_of(char c, const char *set)
+{
+    return c != '\0' && strchr(set, c) != NULL;
+}
+
+static const char *after_spaces(const char *at)
+{
+    return at + strspn(at, SPACES);
+}
+
+static bool has_prefix(const char *at, const char *prefix)
+{
+    return strncasecmp(at, prefix, strlen(prefix)) == 0;
+}
+
+/* The end of the keyword @word at @at. NULL: it is not there, or an operator shows that it is a field's name. */
+static const char *keyword(const char *at, const char *word)
+{
+    const char *end = has_prefix(at, word) ? at + strlen(word) : NULL;
+
+    if (end == NULL || (*end != '\0' && !is_one_of(*end, SPACES "("))) {
+        return NULL;
+    }
+    return is_one_of(*after_spaces(end), "=<>~") || has_prefix(after_spaces(end), "!=") ? NULL : end;
+}
+
+/* The end of "and" or "or", in any spelling, that follows @at. A word must stand apart from an unquoted text. */
+static const char *connective(const char *at, enum filter_kind kind, bool apart)
+{
+    const char *next = after_spaces(at);
+
+    if (has_prefix(next, kind == FILTER_AND ? "&&" : "||")) {
+        return next + 2;
+    }
+    return next > at || !apart ? keyword(next, kind == FILTER_AND ? "and" : "or") : NULL;
+}
+
+static const char *any_connective(const char *at, bool apart)
+{
+    const char *end = connective(at, FILTER_AND, apart);
+
+    return end != NULL ? end : connective(at, FILTER_OR, apart);
+}
+
+/* The end of the operator that follows @at, or NULL. */
+static const char *find_operator(const char *at, enum filter_op *op)
+{
+    const char *next = after_spaces(at);
+    const char *word = next > at ? keyword(next, "matches") : NULL;
+
+    for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
+        if (has_prefix(next, operators[i].text)) {
+            *op = operators[i].op;
+            return next + strlen(operators[i].text);
+        }
+    }
+    if (word != NULL && *word != '\0') {
+        *op = FILTER_MATCHES;
+        return word;
+    }
+    return NULL;
+}
+
+/* A backslash escapes the quote and itself, and between double quotes what it does in JSON. In a regular expression,
+ * other escapes are left to RE2. */
+static const char *take_quoted(struct parser *p, bool regex)
+{
+    const char *begin = p->at;
+    const char *end = begin + 1;
+    json_t *json;
+    char *text;
+
+    for (; *end != *begin; end += *end == '\\' && end[1] != '\0' ? 2 : 1) {
+        if (*end == '\0') {
+            fail(p, begin, "the closing quote is missing");
+            return NULL;
+        }
+    }
+    p->at = end + 1;
+    json = regex ? NULL : json_loadb(begin, (size_t)(p->at - begin), JSON_DECODE_ANY, NULL);
+    if (json != NULL) {
+        text = copy(p, json_string_value(json), json_string_value(json) + json_string_length(json));
+        json_decref(json);
+        return text;
+    }
+    text = allocate(p, (size_t)(end - begin));
+    for (size_t i = 1, n = 0; text != NULL && begin + i < end; i++) {
+        i += begin[i] == '\\' && (begin[i + 1] == *begin || begin[i + 1] == '\\');
+        text[n++] = begin[i];
+    }
+    return text;
+}
+
+/* ---- paths ---- */
+
+static const char *take_name(struct parser *p)
+{
+    const char *begin = p->at;
+    const char *end = begin;
+    unsigned open = 0;
+    enum filter_op op;
+
+    if (is_one_of(*begin, "\"'")) {
+        return take_quoted(p, false);
+    }
+    while (*end != '\0' && !is_one_of(*end, ".[!")) {
+        const char *next = after_spaces(end);
+
+        if (*next == '\0' || (*next == ')' && open == 0) || find_operator(end, &op) != NULL ||
+            any_connective(end, true) != NULL) {
+            break;
+        }
+        open += (*next == '(') - (*next == ')');
+        end = next > end && is_one_of(*next, ".[!") ? next : next + 1;
+    }
+    if (end == begin || open > 0) {
+        fail(p, end, end == begin ? "expected the name of a field" : "expected \")\"");
+        return NULL;
+    }
+    p->at = end;
+    return copy(p, begin, end);
+}
+
+/* After "[". *@name stays NULL for any element. */
+static bool take_index(struct parser *p, const char **name)
+{
+    const char *begin = p->at = after_spaces(p->at);
+
+    if (is_one_of(*begin, "\"'") || isdigit((uint8_t)*begin)) {
+        p->at += strspn(begin, "0123456789");
+        *name = p->at > begin ? copy(p, begin, p->at) : take_quoted(p, false);
+        if (*name == NULL) {
+            return false;
+        }
+    } else {
+        p->at += *begin == '*';
+    }
+    p->at = after_spaces(p->at);
+    if (*p->at != ']') {
+        return fail(p, p->at, "expected \"]\" after an index from 0 on, \"*\", or a name in quotes");
+    }
+    p->at++;
+    return true;
+}
+
+static bool take_step(struct parser *p, struct filter_step *step)
+{
+    bool is_wildcard;
+
+    p->at += *p->at == '.';
+    if (*p->at == '[') {
+        p->at++;
+        return take_index(p, &step->name);
+    }
+    is_wildcard = *p->at == '*';
+    step->name = take_name(p);
+    if (step->name != NULL && is_wildcard && step->name[1] == '\0') {
+        step->name = NULL;
+        return true;
+    }
+    return step->name != NULL;
+}
+
+static bool split_at_dots(struct parser *p, const char *field, struct filter_step **path)
+{
+    while (*field != '\0') {
+        const char *end = field + strcspn(field, ".");
+
+        *path = allocate(p, sizeof **path);
+        if (*path == NULL) {
+            return false;
+        }
+        (*path)->name = copy(p, field, end);
+        path = &(*path)->next;
+        field = end + (*end == '.');
+    }
+    return !p->out_of_memory;
+}
+
+static bool is_same_path(const struct filter_step *a, const struct filter_step *dotted)
+{
+    for (; a != NULL && dotted != NULL && a->name != NULL && strcmp(a->name, dotted->name) == 0; a = a->next) {
+        dotted = dotted->next;
+    }
+    return a == NULL && dotted == NULL;
+}
+
+static bool take_path(struct parser *p, struct filter_condition *c)
+{
+    const char *begin = p->at;
+    bool has_root = *begin == '$' && (begin[1] == '\0' || is_one_of(begin[1], SPACES LITERAL_SIGNS "~.["));
+    struct filter_step **last = &c->path;
+    unsigned wildcards = 0;
+
+    p->at += has_root;
+    while (is_one_of(*p->at, ".[") || p->at == begin) {
+        *last = allocate(p, sizeof **last);
+        if (*last == NULL || !take_step(p, *last)) {
+            return false;
+        }
+        wildcards += (*last)->name == NULL;
+        last = &(*last)->next;
+    }
+    if (wildcards > FIELD_FILTER_WILDCARDS_MAX) {
+        return fail(p, begin, "a path may have at most 8 wildcards");
+    }
+    c->field = copy(p, begin, p->at);
+    if (c->field == NULL || !split_at_dots(p, c->field, &c->dotted)) {
+        return false;
+    }
+    c->dotted = is_same_path(c->path, c->dotted) ? NULL : c->dotted;
+    p->first_path_end = begin == p->text ? p->at : p->first_path_end;
+    return true;
+}
+
+/* ---- values ---- */
+
+static bool is_regex(enum filter_op op)
+{
+    return op == FILTER_MATCHES || op == FILTER_NOT_MATCHES;
+}
+
+/* Whether the text after a connective is meant as a term, and not as more words of a value. */
+static bool begins_term(const char *at)
+{
+    enum filter_op op;
+
+    at = after_spaces(at);
+    if (*at == '\0' || is_one_of(*at, "()!.") || has_prefix(at, "$.") || has_prefix(at, "exists(") ||
+        has_prefix(at, "not exists(") || any_connective(at, false) != NULL) {
+        return true;
+    }
+    for (; *at != '\0' && any_connective(at, true) == NULL; at = after_spaces(at) > at ? after_spaces(at) : at + 1) {
+        if (find_operator(at, &op) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A number, a time or a boolean. */
+static bool is_scalar(const char *begin, const char *end)
+{
+    size_t size = (size_t)(end - begin);
+
+    return (size == 4 && has_prefix(begin, "true")) || (size == 5 && has_prefix(begin, "false")) ||
+           (is_one_of(*begin, "0123456789-") && strspn(begin, "0123456789-+.:TZe") >= size);
+}
+
+/* "war and peace" is one value, but "100 and paid" and "PAID and amount>100" are not. */
+static const char *find_value_end(const struct parser *p, struct filter_condition *c)
+{
+    const char *end = p->at;
+    unsigned open = 0;
+
+    for (const char *next = end; *next != '\0'; next = after_spaces(end)) {
+        const char *more = any_connective(end, true);
+        bool may_be_prose = c->op < FILTER_LESS && connective(end, FILTER_OR, true) != NULL;
+
+        if (more != NULL && (begins_term(more) || (is_scalar(p->at, end) && !may_be_prose))) {
+            break;
+        }
+        if (*next == ')' && open == 0 && (p->groups > 0 || p->conditions > 1 || c->op == FILTER_EQUAL)) {
+            break;
+        }
+        c->doubtful |= more != NULL || (!is_regex(c->op) && is_one_of(*next, "=<>&|*,"));
+        open += (*next == '(') - (*next == ')' && open > 0);
+        end = next + (is_regex(c->op) && *next == '\\' && next[1] != '\0' ? 2 : 1);
+    }
+    return end;
+}
+
+static bool take_bare_value(struct parser *p, struct filter_condition *c)
+{
+    const char *begin = p->at;
+    const char *more = any_connective(begin, false);
+    /* "a= and b=1" lacks a value, but "state=OR" and "state=OR and b=1" have one. */
+    bool is_missing = more != NULL && !is_one_of(*after_spaces(more), ")") && *after_spaces(more) != '\0' &&
+                      any_connective(more, true) == NULL && begins_term(more);
+    const char *end = is_missing ? begin : find_value_end(p, c);
+    const char *stray = begin + strcspn(begin, "=<>&|),");
+
+    if (end == begin) {
+        return fail(p, begin, "expected a value");
+    }
+    if (c->op >= FILTER_LESS && stray < end && !isalpha((uint8_t)*begin)) {
+        return fail(p, stray, "unexpected character in the value; join conditions with \"and\" or \"or\"");
+    }
+    if (c->op == FILTER_EQUAL && is_one_of(*begin, "=<>") && isdigit((uint8_t)*after_spaces(begin + 1))) {
+        return fail(p, begin, "unknown operator; use =, !=, <, <=, >, >=, =~ or !~");
+    }
+    c->value = copy(p, begin, end);
+    p->at = end;
+    return c->value != NULL;
+}
+
+/* /PATTERN/, or /PATTERN/i to ignore case. */
+static bool take_slashed(struct parser *p, struct filter_condition *c)
+{
+    const char *begin = p->at + 1;
+
+    for (const char *end = begin; *end != '\0'; end += *end == '\\' && end[1] != '\0' ? 2 : 1) {
+        bool ignores_case = end[1] == 'i';
+        const char *next = end + 1 + ignores_case;
+
+        if (*end == '/' && (*next == '\0' || is_one_of(*next, SPACES ")") || any_connective(next, true) != NULL)) {
+            size_t size = (size_t)(end - begin) + sizeof "(?i)";
+            char *pattern = allocate(p, size);
+
+            if (pattern != NULL) {
+                snprintf(pattern, size, "%s%.*s", ignores_case ? "(?i)" : "", (int)(end - begin), begin);
+            }
+            c->value = pattern;
+            p->at = next;
+            return pattern != NULL;
+        }
+    }
+    return fail(p, p->at, "the closing \"/\" is missing; if the pattern begins with a slash, put it in quotes");
+}
+
+static bool take_value(struct parser *p, struct filter_condition *c)
+{
+    c->value_at = p->at = after_spaces(p->at);
+    if (is_one_of(*p->at, "\"'")) {
+        c->value = take_quoted(p, is_regex(c->op));
+        return c->value != NULL;
+    }
+    return is_regex(c->op) && *p->at == '/' ? take_slashed(p, c) : take_bare_value(p, c);
+}
+
+/* ---- terms ---- */
+
+static struct filter_node *new_node(struct parser *p, struct filter_node node)
+{
+    struct filter_node *out = allocate(p, sizeof *out);
+
+    if (out != NULL) {
+        *out = node;
+    }
+    return out;
+}
+
+static bool count_condition(struct parser *p, struct filter_condition *c)
+{
+    struct field_filter *f = p->filter;
+
+    if (f->n_conditions == FIELD_FILTER_CONDITIONS_MAX) {
+        return fail_finally(p, p->at, "a search may have at most 63 conditions on fields");
+    }
+    c->text = p->text;
+    c->bit = 1ull << f->n_conditions;
+    f->conditions[f->n_conditions++] = c;
+    return true;
+}
+
+static bool take_comparison(struct parser *p, struct filter_condition *c)
+{
+    const char *sign = p->at;
+    const char *rest = find_operator(sign, &c->op);
+    bool may_be_literal = p->first_path_end == sign && c->dotted == NULL;
+
+    if (rest == NULL) {
+        p->is_literal = may_be_literal && *sign == '\0';
+        if (c->dotted == NULL && strpbrk(c->field, SPACES) != NULL) {
+            return fail(p, after_spaces(sign - strlen(strpbrk(c->field, SPACES))),
+                        "expected =, !=, <, <=, >, >=, =~, !~, \"and\" or \"or\"");
+        }
+        return true;
+    }
+    may_be_literal &=
+        !is_regex(c->op) && is_one_of(*sign, LITERAL_SIGNS) && rest - sign == (*sign != '=' && sign[1] == '=' ? 2 : 1);
+    p->at = rest;
+    if (p->first_path_end == sign && *after_spaces(rest) == '\0' && !is_regex(c->op) && c->op < FILTER_LESS &&
+        rest - sign == (c->op == FILTER_EQUAL ? 1 : 2)) { /* the empty string, or only spaces */
+        c->value = rest;
+        p->at = after_spaces(rest);
+        p->is_literal = may_be_literal;
+        return true;
+    }
+    if (!take_value(p, c)) {
+        return false;
+    }
+    if (may_be_literal && !is_one_of(*rest, SPACES "\"'") && *after_spaces(p->at) == '\0') {
+        c->doubtful |= *p->at != '\0';
+        c->value = rest; /* with any spaces at its end */
+        p->is_literal = true;
+    }
+    p->filter->n_regexes += is_regex(c->op);
+    if (is_regex(c->op) &&
+        (p->filter->n_regexes > FIELD_FILTER_REGEXES_MAX || strlen(c->value) > FIELD_FILTER_REGEX_MAX_BYTES)) {
+        return fail_finally(p, c->value_at, "a search may have at most 8 regular expressions, of 512 bytes each");
+    }
+    return true;
+}
+
+static bool take_closing(struct parser *p)
+{
+    p->at = after_spaces(p->at);
+    if (*p->at != ')') {
+        return fail(p, p->at, "expected \")\"");
+    }
+    p->at++;
+    return true;
+}
+
+static struct filter_node *take_condition(struct parser *p)
+{
+    struct filter_condition *c = allocate(p, sizeof *c);
+    bool ok = c != NULL && count_condition(p, c);
+
+    if (ok &&
+        (*p->at == '\0' || (any_connective(p->at, false) != NULL && p->at[strcspn(p->at, SPACES "&|")] != '\0'))) {
+        ok = fail(p, p->at, "expected a condition");
+    } else if (ok && has_prefix(p->at, "exists(")) {
+        p->conditions++;
+        p->at = after_spaces(p->at + strlen("exists("));
+        ok = take_path(p, c) && take_closing(p);
+    } else if (ok) {
+        p->conditions++;
+        ok = take_path(p, c) && take_comparison(p, c);
+    }
+    return ok ? new_node(p, (struct filter_node){.kind = FILTER_CONDITION, .condition = c}) : NULL;
+}
+
+static struct filter_node *take_list(struct parser *p, enum filter_kind kind);
+
+static struct filter_node *take_term(struct parser *p)
+{
+    const char *begin = p->at = after_spaces(p->at);
+    const char *negated = *begin == '!' ? begin + 1 : keyword(begin, "not");
+    struct filter_node *node;
+
+    if (++p->depth > FIELD_FILTER_DEPTH_MAX) {
+        fail_finally(p, begin, "the conditions are nested too deeply");
+        return NULL;
+    }
+    if (negated != NULL) {
+        p->at = negated;
+        p->filter->has_negation = true;
+        node = take_term(p);
+        node = node != NULL ? new_node(p, (struct filter_node){.kind = FILTER_NOT, .left = node}) : NULL;
+    } else if (*begin == '(') {
+        p->at++;
+        p->groups++;
+        node = take_list(p, FILTER_OR);
+        node = node != NULL && take_closing(p) ? node : NULL;
+        p->groups--;
+    } else {
+        node = take_condition(p);
+    }
+    p->depth--;
+    return node;
+}
+
+static struct filter_node *take_list(struct parser *p, enum filter_kind kind)
+{
+    struct filter_node *list = NULL;
+
+    for (const char *next = p->at; next != NULL; next = connective(p->at, kind, false)) {
+        struct filter_node *item;
+
+        p->at = next;
+        item = kind == FILTER_OR ? take_list(p, FILTER_AND) : take_term(p);
+        if (item != NULL && list != NULL) {
+            item = new_node(p, (struct filter_node){.kind = kind, .left = list, .right = item});
+        }
+        if (item == NULL) {
+            return NULL;
+        }
+        list = item;
+    }
+    return list;
+}
+
+/* ---- filters ---- */
+
+/* NULL: the earlier releases refused the text. */
+static struct filter_condition *read_literally(struct parser *p)
+{
+    const char *sign = p->text + strcspn(p->text, LITERAL_SIGNS);
+    bool has_equal = *sign != '\0' && *sign != '=' && sign[1] == '=';
+    struct filter_condition *c;
+
+    if (sign == p->text || sign[-1] == ' ' || (*sign == '!' && !has_equal) || has_prefix(sign, "==")) {
+        return NULL;
+    }
+    c = allocate(p, sizeof *c);
+    if (c == NULL) {
+        return NULL;
+    }
+    c->field = copy(p, p->text, sign);
+    c->value = sign + (*sign != '\0') + has_equal;
+    for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
+        if (strlen(operators[i].text) == (size_t)(c->value - sign) && has_prefix(sign, operators[i].text)) {
+            c->op = operators[i].op;
+        }
+    }
+    return c->field != NULL && split_at_dots(p, c->field, &c->path) ? c : NULL;
+}
+
+/* Whether a text that cannot be parsed may still be searched for, as in mood=:) or name='tis. It must be a test that
+ * matches nothing if the text was a mistake. */
+static bool may_stay_literal(const struct parser *p, const struct filter_condition *literal)
+{
+    if (literal == NULL || p->final || p->conditions > 1 || has_prefix(p->text, "$.") ||
+        (*p->text == '(' && strchr(literal->field, ')') == NULL)) {
+        return false;
+    }
+    return literal->op == FILTER_EXISTS || literal->op == FILTER_EQUAL || literal->value[0] == '\0';
+}
+
+static int parse_clause(struct field_filter *f, const char *text, struct filter_clause *clause)
+{
+    struct parser p = {.filter = f, .text = text, .at = text};
+    const unsigned first = f->n_conditions;
+
+    clause->root = take_list(&p, FILTER_OR);
+    if (clause->root != NULL && *after_spaces(p.at) != '\0') {
+        p.at = after_spaces(p.at);
+        p.cause = *p.at == ')' ? "this \")\" closes nothing" : "expected an operator, \"and\" or \"or\"";
+        clause->root = NULL;
+    }
+    clause->literal = clause->root != NULL && p.is_literal ? NULL : read_literally(&p);
+    if (p.out_of_memory) {
+        return ERR_NOMEM;
+    }
+    if (clause->root == NULL) {
+        filter_describe_error(clause->error, text, p.at, p.cause);
+        f->n_conditions = first;
+        if (!may_stay_literal(&p, clause->literal) || !count_condition(&p, clause->literal)) {
+            return ERR_INVALID;
+        }
+    }
+    f->extended |= clause->root != NULL && !p.is_literal;
+    clause->literal_has_own_path = p.first_path_end != text + strcspn(text, LITERAL_SIGNS);
+    clause->bits = (1ull << f->n_conditions) - (1ull << first);
+    return 0;
+}
+
+int field_filter_parse(const char *const *texts, size_t n, struct field_filter **out, char *errmsg)
+{
+    struct field_filter *f = calloc(1, sizeof *f + n * sizeof f->clauses[0]);
+
+    if (f == NULL) {
+        return ERR_NOMEM;
+    }
+    arena_init(&f->arena, SIZE_MAX / 2);
+    for (; f->n_clauses < n; f->n_clauses++) {
+        int rv = parse_clause(f, texts[f->n_clauses], &f->clauses[f->n_clauses]);
+
+        if (rv != 0) {
+            memcpy(errmsg, f->clauses[f->n_clauses].error, ERRMSG_SIZE);
+            field_filter_free(f);
+            return rv;
+        }
+    }
+    *out = f;
+    return 0;
+}

@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""Records are decoded by their own schema ids, and searches say what they could not read: decoding.py BUILD_DIR"""
+
+import json
+import shlex
+import struct
+import sys
+import uuid
+
+from scene import PASSWORD, Scene, b64, check, same, say, wait_until
+
+UNKNOWN = 4_000_000
+ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "string"}]}
+MONEY = 'syntax = "proto3"; message Money { int32 cents = 1; }'
+EVENTS = (
+    'syntax = "proto3"; import "money.proto"; message A {} message B { string id = 1; Money sum = 2; int32 n = 3; }'
+)
+EVENT = b"\x0a\x02p1\x12\x02\x08\x05"  # a B
+
+
+def send(s, path, method, body=None):
+    """Returns the status and the last line's JSON. A request that meets an election is repeated."""
+
+    def attempt():
+        with s.open(path, method, body) as answer:
+            return answer.status < 500 and (answer.status, json.loads(answer.read().splitlines()[-1]))
+
+    return wait_until(path + " answers", attempt, 60, 0.2)
+
+
+def register(s, subject, schema, **more):
+    text = schema if isinstance(schema, str) else json.dumps(schema)
+    return send(s, f"registry/subjects/{subject}/versions", "POST", {"schema": text, **more})[1]["id"]
+
+
+def prefix(schema_id):
+    return struct.pack(">bi", 0, schema_id)
+
+
+def avro(text):
+    return bytes([2 * len(text)]) + text.encode()
+
+
+def record(value, key=None, **headers):
+    return {
+        "value_base64": b64(value),
+        **({"key_base64": b64(key)} if key else {}),
+        "headers": [{"key": name, "value_base64": b64(data)} for name, data in headers.items()],
+    }
+
+
+def fill(s):
+    """Returns records of each kind, none of whose subjects is named after a topic."""
+    order = register(s, "shop.Order", ORDER)
+    key = register(s, "shop.Key", '"string"')
+    gone = register(s, "mixed-shop.Gone", {**ORDER, "name": "Gone"})
+    register(s, "money", MONEY, schemaType="PROTOBUF")
+    references = [{"name": "money.proto", "subject": "money", "version": 1}]
+    events = register(s, "shop.Events", EVENTS, schemaType="PROTOBUF", references=references)
+    plain = register(s, "shop.Json", {"type": "object"}, schemaType="JSON")
+    guid = uuid.UUID(s.api("registry/subjects/shop.Events/versions/1")["guid"]).bytes
+    send(s, "registry/subjects/mixed-shop.Gone", "DELETE")
+    s.api("registry/subjects/mixed-shop.Gone/versions", status=404)
+    for node in s.nodes:
+        s.api(f"registry/schemas/ids/{plain}", node=node)
+    return [
+        record(prefix(order) + avro("a1"), prefix(key) + avro("k1")),
+        record(prefix(gone) + avro("a2"), prefix(key) + avro("k2")),
+        record(prefix(events) + b"\x02\x02" + EVENT, struct.pack(">q", 1772366400000)),
+        record(prefix(plain) + b'{"id":"j1"}'),
+        record(avro("a3"), avro("k1"), __value_schema_id=prefix(order), __key_schema_id=prefix(key)),
+        record(EVENT, __value_schema_id=b"\x01" + guid + b"\x02\x02"),
+        record(prefix(UNKNOWN) + b"?"),
+        record(prefix(order) + b"\x7f"),
+        record(b"plain text"),
+    ]
+
+
+def values(records):
+    return [json.loads(r["value"]) for r in records[:6]]
+
+
+DECODED = [{"id": "a1"}, {"id": "a2"}, {"id": "p1", "sum": {"cents": 5}}, {"id": "j1"}, {"id": "a3"}]
+DECODED.append(DECODED[2])
+
+
+def every_kind_is_decoded(s, records):
+    s.run("topic create mixed --partitions 1")
+    s.write("mixed", records)
+    consumed = s.read("mixed", "--schema")
+    same("consumed", values(consumed), DECODED)
+    same("searched", s.read("mixed", "--schema --time 1d"), consumed)
+    s.run(
+        "consume mixed --schema --json",
+        says=f"2 records could not be decoded, such as mixed partition 0, offset 6: the value names schema {UNKNOWN}",
+    )
+    for node in s.nodes:
+        found, steps = s.search("mixed", node, schema="true", oldest_first="true")
+        same("through the API", (found, steps[-1]["undecoded"]), (consumed, 2))
+
+
+def filters_agree(s, _):
+    stored = s.read("mixed")
+    for field, offsets in [
+        ("id=a1 or $.id=~'^(a3|j)'", [0, 3, 4]),
+        ("value.sum.cents > 4 && id == 'p1'", [2, 5]),
+        ("n=0", [2, 5]),  # Protobuf's default
+        ("n", []),
+        ("not id=~^[ap]", [3]),
+    ]:
+        found, steps = s.search("mixed", field=field, oldest_first="true")
+        same(field, found, [stored[i] for i in offsets])
+        same("what was not read", (steps[-1]["undecoded"], steps[-1]["not_json"]), (2, 1))
+        says = "".join(f"cairn: warning: {text}\n" for text in steps[-1]["warnings"])
+        lines = s.run(f"consume mixed --json --field {shlex.quote(field)}", says=says)
+        same("the command", [json.loads(line) for line in lines.splitlines()], found)
+    same("a decoded key", [r["offset"] for r in s.read("mixed", "--schema --key k1")], [0, 4])
+    s.run("consume mixed --field 'id=a1 and idd=1'", says='no record that was checked has the field "idd"')
+    check("not complete: 2 records" in s.text("topics/mixed/records?field=id=x"), "the API hides what it skipped")
+    for field in "(id=a1", "id=a1 and", "id=~[":
+        _, error = send(s, "topics/mixed/search", "POST", {"field": [field]})
+        check(error["error"] == "INVALID" and "at position" in error["text"], str(error))
+        s.run(f"consume mixed --field '{field}'", status=2, says=error["text"])
+
+
+def counts_are_exact(s, records):
+    """A step scans further than it returns records, and there are more ids than a node keeps."""
+    s.run("topic create spread --partitions 3")
+    for partition in range(3):
+        batch = [records[0] if i % 60 == 0 else record(prefix(UNKNOWN + i) + b"?") for i in range(300)]
+        s.write("spread", batch, f"--partition {partition}")
+    for oldest_first in "false", "true":
+        found, last = [], {"cursor": "", "done": False}
+        while not last["done"]:
+            request = {"field": "id=a1", "limit": 2, "oldest_first": oldest_first, "cursor": last["cursor"]}
+            more, (*_, last) = s.search("spread", 1 + len(found) % 3, **request)
+            found += more
+        same("the counts", (len(found), last["undecoded"]), (15, 885))
+
+
+def dead_letters(s, records):
+    def letters(command):
+        return json.loads(s.run(f"dead {command} --json"))["letters"]
+
+    s.run("group retries billing on")
+    for i, r in enumerate(records):
+        r["headers"] += [{"key": "failed_at", "value": f"mixed/0/{i}"}, {"key": "failure_final", "value": "1"}]
+    s.write("billing.failed", records, "--partition 0")
+    wait_until("they are dead", lambda: len(letters("list billing")) == len(records), 90, 0.5)
+    decoded = letters("describe billing --schema")
+    same("dead letters", values(sorted(decoded, key=lambda r: r["original_offset"])), DECODED)
+    s.run("dead describe billing --schema", says='value: {"id":"a1"}')
+    s.run("dead describe billing --schema", says="2 dead letters could not be decoded")
+    s.run("dead describe billing", says="add --schema")
+    same("in their topic", len(s.read("dlq.billing", "--schema --field id=p1")), 2)
+    listed, start = [], {}
+    while start is not None:
+        request = {"from": start, "schema": True, "key": "k1", "max_letters": 1, "max_value_bytes": 9}
+        _, page = send(s, "groups/billing/dead/list", "POST", request)
+        listed, start = listed + page["letters"], page["next"]
+    same(
+        "by key",
+        [(r["key"], r["value"], r["value_size"]) for r in listed],
+        [('"k1"', '{"id":"a1', 11), ('"k1"', '{"id":"a3', 11)],
+    )
+    s.run("dead discard billing --schema --key k1 --yes")
+    same("left", sorted(r["original_offset"] for r in letters("list billing --schema")), [1, 2, 3, 5, 6, 7, 8])
+
+
+def only_readable_schemas(s, _):
+    s.cairn("user create root --admin")
+    s.cairn("user create ann")
+    s.cairn("config set authentication=optional authorization=enforce --force")
+    s.cairn("acl allow ann --read mixed --read dlq.billing --read group:billing --read subject:shop.Json")
+    s.user = "ann"
+    for node in s.nodes:
+        wait_until(
+            "the node has the rules",
+            lambda n=node: s.open("registry/subjects/shop.Json/versions", node=n).status == 200,
+        )
+    found, steps = s.search("mixed", schema="true", field="id")
+    same("her records", ([r["value"] for r in found], steps[-1]["undecoded"]), (['{"id":"j1"}'], 7))
+    profile = {"user": "ann", "password": PASSWORD}
+    for command in "consume mixed --schema --json", "dead describe billing --schema --json":
+        shown = s.cairn(command, profile=profile, says="which you may not read")
+        check("j1" in shown and "cents" not in shown, f"{command} shows {shown}")
+
+
+def main():
+    with Scene(sys.argv[1]) as s:
+        s.begin()
+        records = fill(s)
+        for test in every_kind_is_decoded, filters_agree, counts_are_exact, dead_letters, only_readable_schemas:
+            say(test.__name__)
+            test(s, records)
+        same("exit codes", [node.term() for node in s.nodes.values()], [0, 0, 0])
+    say("ok")
+
+
+if __name__ == "__main__":
+    main()
