@@ -62,12 +62,16 @@ static bool deserves_early_copy(const struct point *point, const struct point_ro
            bytes / EARLY_COPY_BYTES_PER_POINT <= points;
 }
 
-/* Every restore reads the metadata, which is the first row. Of the others, those with the oldest packs go first. */
+/* Every restore reads the metadata, which is the first row. It gets its first copy at once, so that no restore depends
+ * on the first pack alone. Of the others, those with the oldest packs go first. */
 void backup_choose_early_copies(const struct point *point, const uint32_t *owners,
                                 const struct point_row *out[BACKUP_EARLY_COPIES])
 {
+    const struct point_row *metadata = &point->rows[0];
+    bool has_only_packs = metadata->first_pack != 0 && metadata->copy.last_part.name.kind == OBJECT_NONE;
+
     memset((void *)out, 0, BACKUP_EARLY_COPIES * sizeof *out);
-    out[0] = deserves_early_copy(point, &point->rows[0]) ? &point->rows[0] : NULL;
+    out[0] = has_only_packs || deserves_early_copy(point, metadata) ? metadata : NULL;
     for (size_t i = 1; i < point->n_rows; i++) {
         const struct point_row *row =
             owners[i] != 0 && deserves_early_copy(point, &point->rows[i]) ? &point->rows[i] : NULL;

@@ -91,8 +91,10 @@ static void idle_partitions_share_packs_and_go_on_sleeping(void **state)
     door_run(&d, 10000);
     before = sleeping_state();
     switch_on();
-    assert_int_equal(count_objects("/groups/"), 0);
     assert_true(newest->n_packs <= (size_t)d.n * d.shards);
+    take_complete_point();
+    assert_int_equal(count_objects("/groups/"), 1);
+    assert_int_equal(point_row(newest, METADATA_GROUP)->copy.last_part.name.kind, OBJECT_FULL);
     puts = sim_bucket_counts(d.world)->requests[BUCKET_PUT];
     take_complete_point();
     assert_int_equal(sim_bucket_counts(d.world)->requests[BUCKET_PUT] - puts, 2); /* the metadata's pack, the point */
