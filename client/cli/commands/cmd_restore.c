@@ -161,7 +161,7 @@ static const struct arg start_table[] = {
     {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
      "accept an incomplete point, in which some partitions are older or empty, and go on past lost segments"},
     {"skip-damaged", 0, ARG_FLAG, offsetof(struct start_args, skip_damaged), NULL,
-     "end each partition before the first damaged object that it needs; implies --allow-partial"},
+     "restore what is intact, which can end partitions early; implies --allow-partial"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
      "only list restore points and sizes, and check that the restore would succeed"},
     {"list", 0, ARG_U32, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},

@@ -14,6 +14,26 @@ static const char *state_of(const Loss *loss)
     return loss->accepted ? "accepted" : "unreadable";
 }
 
+/* Whether a partition ends before segments that it had. */
+static bool leaves_segments(const Loss *loss)
+{
+    return loss->segments == 0 && loss->end > 0 && loss->begin < loss->end;
+}
+
+static void warn_of_segments_left(const Cairn__Native__RestoreJob *job)
+{
+    for (size_t i = 0; i < job->n_losses; i++) {
+        const Loss *loss = job->losses[i];
+        if (leaves_segments(loss)) {
+            printf("Left behind: the segments of %s/%u with offsets %" PRId64 " to %" PRId64 ", ", escaped(loss->topic),
+                   loss->partition, loss->begin, loss->end - 1);
+            printf("because only the damaged object says which are the right ones. They may be the only copy of these "
+                   "records, so do not delete %s, or a folder that it borrows from.\n",
+                   escaped(job->spec->url));
+        }
+    }
+}
+
 static void add_row(struct table *t, const Loss *loss)
 {
     char times[2][HUMAN_SIZE];
@@ -51,7 +71,8 @@ void restore_print_losses(const struct cli *cli, const Cairn__Native__RestoreRes
     table_print(t, cli);
     table_free(t);
     if (status->loss_count > job->n_losses) {
-        printf("... and %zu more; \"cairn restore lost\" lists them.\n", status->loss_count - job->n_losses);
+        printf("... and %zu more%s.\n", status->loss_count - job->n_losses,
+               job->id != 0 ? "; \"cairn restore lost\" lists them" : "");
     } else if (job->lost_segments > n_listed) {
         printf("... and %" PRIu64 " more segments, which are listed once these are accepted.\n",
                job->lost_segments - n_listed);
@@ -60,6 +81,7 @@ void restore_print_losses(const struct cli *cli, const Cairn__Native__RestoreRes
         printf("A partition ends where its records were skipped, and uses these offsets again. Metadata and group "
                "offsets are as old as FROM.\n");
     }
+    warn_of_segments_left(job);
     if (job->lost_segments > 0) {
         printf("Consumers wait at the unreadable offsets until you decide:\n"
                "  cairn restore resume         reads the objects again, once they are back in %s\n"
@@ -94,6 +116,7 @@ void restore_add_losses(json_t *document, const Cairn__Native__RestoreResponse *
                       number_or_null(loss->end - 1, loss->segments > 0), "from_ms",
                       number_or_null(loss->first_ms, loss->first_ms != 0), "to_ms", (json_int_t)loss->last_ms, "state",
                       state_of(loss), "segments", (json_int_t)loss->segments);
+        json_object_set_new(item, "last_offset_left_behind", number_or_null(loss->end - 1, leaves_segments(loss)));
         json_text_set(item, "topic", loss->topic);
         json_text_set(item, "object", loss->object);
         json_array_append_new(losses, item);

@@ -232,6 +232,7 @@ void restore_print_plan(const struct cli *cli, const Cairn__Native__RestoreRespo
     if (plan->n_gaps > 0) {
         print_gaps(cli, plan);
     }
+    restore_print_losses(cli, plan);
 }
 
 static void print_next_steps(const Cairn__Native__RestoreResponse *status)
@@ -276,7 +277,8 @@ void restore_print_status(const struct cli *cli, const Cairn__Native__RestoreRes
     } else if (job->phase == PHASE_FAILED && job->spec->resumable) {
         printf("\nWhat was restored so far stays until you decide:\n"
                "  cairn restore resume    goes on, once you have removed the cause\n"
-               "  cairn restore cancel    deletes it. If a pack or full copy is damaged, then restore with "
+               "  cairn restore cancel    deletes it. If a pack, a full copy or an older point is damaged, then "
+               "restore with "
                "--skip-damaged\n");
     } else if (job->phase == PHASE_FAILED) {
         printf("\nRun \"cairn restore cancel\" to delete what was restored so far.\n");

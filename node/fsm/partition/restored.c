@@ -116,3 +116,49 @@ int restored_hold_marks(const struct partition_fsm *p, struct entry **entry)
     *entry = held;
     return 0;
 }
+
+/* Segments end before the last stable offset, so their footers have the outcome of every transaction in them. */
+static int replace_transactions(struct partition_fsm *p, const struct segment_footer *last)
+{
+    struct transactions *transactions = transactions_new();
+    int rv = 0;
+
+    if (transactions == NULL) {
+        return ERR_NOMEM;
+    }
+    transactions_free(p->transactions);
+    p->transactions = transactions;
+    for (size_t i = 0; last != NULL && i < last->n_aborted && rv == 0; i++) {
+        struct transaction open = {last->aborted[i].producer_id, .number = -1, .first_offset = p->high_watermark};
+        if (last->aborted[i].marker_offset >= p->high_watermark) {
+            rv = transactions_begin(transactions, &open);
+        }
+    }
+    return rv;
+}
+
+int restored_add_history(struct partition_fsm *p, const struct restored_history *history)
+{
+    p->high_watermark = p->offset_next = history->segments[history->n - 1].ref.name.end;
+    if (p->tier.epoch != history->epoch) {
+        tier_state_close(&p->tier);
+        p->tier.epoch = history->epoch;
+    }
+    partition_move_log_start(p, history->log_start);
+    p->bytes = p->tier.n > 0 ? p->tier.segments[p->tier.n - 1].bytes_end : p->bytes;
+    for (size_t i = 0; i < history->n; i++) {
+        struct tier_segment segment = history->segments[i];
+        p->bytes += segment.summary.bytes;
+        segment.bytes_end = p->bytes;
+        int rv = tier_continues(&p->tier, &segment, p->log_start) ? tier_add(&p->tier, &segment) : ERR_MALFORMED;
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    p->tier.local_start = p->high_watermark;
+    p->marks = (struct compaction_marks){0}; /* no segment has records that were compacted */
+    producers_clear(p->applied);
+    once_state_free(p->once);
+    p->once = NULL;
+    return replace_transactions(p, history->last_footer);
+}

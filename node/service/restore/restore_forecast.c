@@ -90,6 +90,9 @@ static int choose_groups(void *data, struct point_reader *reader, const struct p
     if (f->spec->skips_damaged) {
         point_reader_skip_damage(reader, allow_cut);
     }
+    if (f->spec->skips_damaged && point_row(point, METADATA_GROUP) != NULL) { /* its chain may be the longest */
+        point_reader_want(reader, point_row(point, METADATA_GROUP), reader);
+    }
     want_topic(reader, point, metadata_fsm_coordinators(f->saved->metadata));
     for (const struct metadata_topic *t = next_topic(f, NULL); t != NULL; t = next_topic(f, t)) {
         want_topic(reader, point, t);
@@ -226,6 +229,7 @@ static void footers_read(void *data, int status, const char *errmsg)
         return;
     }
     (void)snprintf(f->text, sizeof f->text, "%s", point_reader_damage(f->reader));
+    (void)snprintf(f->chain_damage, sizeof f->chain_damage, "%s", point_reader_chain_damage(f->reader));
     if (list_segments(f) != 0) {
         end_forecast(f, ERR_NOMEM, err_text(ERR_NOMEM));
     }

@@ -7,6 +7,7 @@
 #include <assert.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/fsm/partition/restored.h"
 #include "node/service/backup/backup_bucket.h"
 #include "node/service/backup/space_plan.h"
 #include "node/service/restore/service_restore.h"
@@ -94,7 +95,9 @@ struct restore_saved {
     restore_saved_cb *done;
     bool skips_damaged;
     bool with_coordinators;
+    struct source *source;
     struct point_reader *reader;
+    struct older_metadata *older;
     struct block_replay replays[1 + METADATA_COORDINATORS_MAX];
 };
 
@@ -134,8 +137,9 @@ struct restore_forecast {
     Cairn__Native__RestoreSpec *spec; /* gets the nodes' space */
     struct source *source;            /* NULL: do not look for missing objects */
     void (*done)(struct task *t, struct restore_forecast *forecast);
-    int error;                    /* 0: no failure is foreseen */
-    char text[RESTORE_TEXT_SIZE]; /* without an error: a damaged object that would be skipped, or empty */
+    int error;                             /* 0: no failure is foreseen */
+    char text[RESTORE_TEXT_SIZE];          /* without an error: a damaged object that would be skipped, or empty */
+    char chain_damage[BUCKET_ERRMSG_SIZE]; /* point_reader_chain_damage() */
 
     /* private */
     struct space_reports reports;
@@ -175,6 +179,40 @@ int64_t restore_skip_before(const struct point *point, const struct point_row *r
 
 /* An operation of the round of "restore_prepare". Unless it fails the restore, the job then has all its cuts. */
 void restore_find_cuts(struct task *t, const struct restore_saved *saved);
+
+struct restore_cuts {
+    int status;
+    char errmsg[RESTORE_TEXT_SIZE];
+    Cairn__Native__RestoreLoss **items; /* in the memory of the task that has asked for them */
+    size_t n;
+};
+/* The same for a dry run, which stores nothing. @done gets a struct restore_cuts. */
+void restore_predict_cuts(struct task *t, const struct restore_saved *saved, struct source *source,
+                          const Cairn__Native__RestoreSpec *spec, task_cb *done);
+
+/* Whether segments have brought the partition as far as it goes. Its skip_before is then the checksum of their list. */
+static inline bool restore_cut_has_history(const Cairn__Native__RestoreLoss *cut)
+{
+    return cut->end > 0 && cut->begin == cut->end;
+}
+
+/* ---- restore_history.c: the segments of a tiered partition beyond its cut ---- */
+
+struct restore_history {
+    int status;
+    char errmsg[BUCKET_ERRMSG_SIZE];
+    enum restore_history_outcome {
+        HISTORY_NONE,       /* no such segment can be read */
+        HISTORY_FOUND,      /* @list is valid */
+        HISTORY_LEFT_BEHIND /* the folder does not tell which segments are the right ones */
+    } outcome;
+    struct restored_history list; /* it points into the memory of the task that has asked for it */
+    uint32_t checksum;            /* of @list */
+};
+bool restore_history_exists(const struct point *point, uint64_t group, int64_t cut); /* according to @point */
+/* If so. @fsm is the state at the cut; NULL: there is none. @done gets a struct restore_history. */
+void restore_history_find(struct task *t, struct source *source, const struct point *point, uint64_t group,
+                          const struct partition_fsm *fsm, task_cb *done);
 
 /* ---- restore_leaders.c ---- */
 

@@ -15,6 +15,7 @@
 struct load_replica {
     struct partition_import import;
     struct partition_import_op start; /* start.import NULL: it was not submitted */
+    uint32_t checksum;                /* of the segments that the leader has found beyond its cut */
     bool handed_back;                 /* to node/control */
 };
 
@@ -24,6 +25,8 @@ struct load {
     struct import_job shared;
     struct load_replica *replicas;
     size_t n_replicas;
+    struct point *point; /* once all blocks are read */
+    size_t n_searched;   /* of the replicas: for these segments */
 };
 
 /* A child of the round, for each block that a shard is writing. */
@@ -143,13 +146,17 @@ static void choose_group(struct point_reader *reader, const struct point *point,
     const Cairn__Native__RestoreLoss *cut = restore_job_cut(job, import->source_group);
     const struct point_row *row = point_row(point, import->source_group);
 
+    if (cut != NULL && restore_cut_has_history(cut)) {
+        import->has_history = true;
+        container_of(import, struct load_replica, import)->checksum = (uint32_t)cut->skip_before;
+    }
     if (row == NULL || (cut != NULL && cut->index == 0)) {
         return;
     }
     import->skip_before = restore_skip_before(point, row);
     point_reader_want(reader, row, import);
     if (cut != NULL) {
-        import->skip_before = cut->skip_before;
+        import->skip_before = import->has_history ? 0 : cut->skip_before;
         import->log_start = row->log_start;
         point_reader_end_at(reader, row, cut->index);
     }
@@ -222,10 +229,14 @@ static int write_block(void *task, const struct point_reader_block *block)
 
 static void reading_ended(void *task, int status, const char *errmsg)
 {
+    struct load *load = ((struct task *)task)->state;
+
     if (status != 0) {
         restore_work_failed(task, errmsg);
+    } else if (load->reader != NULL) {
+        load->point = point_reader_take_point(load->reader);
     }
-    stop_reading(((struct task *)task)->state);
+    stop_reading(load);
 }
 
 static void write_blocks(struct task *t)
@@ -239,6 +250,48 @@ static void write_blocks(struct task *t)
         restore_work_failed(t, err_text(ERR_NOMEM));
     } else {
         task_op_begin(t, &load->reading, close_reader);
+    }
+}
+
+/* ---- segments beyond the cuts ---- */
+
+static void search_next_history(struct task *t);
+
+/* The list can be too long for the metadata. So each node makes it again, and must get the leader's. */
+static void history_found(struct task *t, void *data)
+{
+    const struct restore_history *history = data;
+    struct load *load = t->state;
+    struct load_replica *replica = &load->replicas[load->n_searched++];
+    char prefix[SEGMENT_NAME_SIZE];
+    char text[RESTORE_TEXT_SIZE];
+
+    if (history->status != 0) {
+        restore_work_failed(t, history->errmsg);
+    } else if (history->outcome != HISTORY_FOUND || history->checksum != replica->checksum) {
+        const struct source *source = &((struct restore_work *)job_state(t))->source;
+        (void)snprintf(
+            text, sizeof text, "the segments %s/%s* have changed since the restore began: cancel it, and restore again",
+            bucket_url(source->bucket), segment_prefix_format(&source->cluster, replica->import.source_group, prefix));
+        restore_work_failed(t, text);
+    } else {
+        replica->import.history = history->list;
+        search_next_history(t);
+    }
+}
+
+/* No shard is using the scratch states now. */
+static void search_next_history(struct task *t)
+{
+    struct load *load = t->state;
+
+    for (; load->n_searched < load->n_replicas && load->point != NULL; load->n_searched++) {
+        const struct partition_import *import = &load->replicas[load->n_searched].import;
+        if (import->has_history) {
+            restore_history_find(t, &((struct restore_work *)job_state(t))->source, load->point, import->source_group,
+                                 import->replay.fsm, history_found);
+            return;
+        }
     }
 }
 
@@ -296,6 +349,7 @@ static void load_free(struct task *t)
     for (size_t i = 0; i < load->n_replicas; i++) {
         partition_import_close(&load->replicas[i].import);
     }
+    point_free(load->point);
 }
 
 static void load_check(const struct task *t)
@@ -322,6 +376,7 @@ const struct job_kind restore_load_job = {
     .steps = (const struct job_step[]){{"choose the replicas", choose_replicas},
                                        {"open the backup", restore_open_backup},
                                        {"write the records", write_blocks},
+                                       {"list the segments beyond the cuts", search_next_history},
                                        {"start the replicas", start_replicas},
                                        {"finish", restore_work_done},
                                        {0}},

@@ -341,7 +341,13 @@ static void warn_about_old_metadata(struct restore_preview *p)
 static void warn_about_damage(struct restore_preview *p, const struct restore_forecast *forecast)
 {
     if (forecast->error == 0 && forecast->text[0] != '\0') {
-        restore_warn(&p->notes, &p->response, "the backup is damaged, so records will be lost: %s", forecast->text);
+        restore_warn(&p->notes, &p->response, "the backup is damaged, so records may be lost: %s", forecast->text);
+    }
+    if (forecast->chain_damage[0] != '\0') {
+        restore_warn(&p->notes, &p->response,
+                     "an older restore point cannot be read, so its packs and earlier ones are found by listing, and "
+                     "are checked only by their own checksums: %s",
+                     forecast->chain_damage);
     }
     if (p->saved.damaged[0].kind != OBJECT_NONE) {
         warn_about_old_metadata(p);
@@ -399,6 +405,36 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     p->done = true;
 }
 
+static void start_forecast(struct restore_preview *p)
+{
+    p->forecast.saved = &p->saved;
+    p->forecast.spec = &p->spec;
+    p->forecast.source = is_dry_run(p) || p->spec.skips_damaged ? &p->source : NULL;
+    p->forecast.done = complete_plan;
+    restore_forecast_run(p->task, &p->forecast);
+}
+
+static void cuts_predicted(struct task *t, void *data)
+{
+    const struct restore_cuts *cuts = data;
+    struct restore_preview *p = t->state;
+
+    if (cuts->status != 0) {
+        fail(p, cuts->status, cuts->errmsg);
+        return;
+    }
+    p->job.losses = cuts->items;
+    p->job.n_losses = MIN(cuts->n, RESTORE_LOSSES_MAX);
+    p->response.loss_count = (uint32_t)cuts->n;
+    start_forecast(p);
+}
+
+/* Only reading all blocks shows which partitions damage cuts short. */
+static bool predicts_cuts(const struct restore_preview *p)
+{
+    return is_dry_run(p) && p->spec.skips_damaged;
+}
+
 static void metadata_replayed(struct task *t, int status, const char *errmsg)
 {
     struct restore_preview *p = t->state;
@@ -407,12 +443,12 @@ static void metadata_replayed(struct task *t, int status, const char *errmsg)
         fail(p, status, errmsg);
     } else if (!allocate_plan(p) || !restore_list_omitted(t, p->saved.metadata, &p->spec)) {
         fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
-    } else if (has_named_topics(p)) {
-        p->forecast.saved = &p->saved;
-        p->forecast.spec = &p->spec;
-        p->forecast.source = is_dry_run(p) ? &p->source : NULL;
-        p->forecast.done = complete_plan;
-        restore_forecast_run(t, &p->forecast);
+    } else if (!has_named_topics(p)) {
+        return;
+    } else if (predicts_cuts(p)) {
+        restore_predict_cuts(t, &p->saved, &p->source, &p->spec, cuts_predicted);
+    } else {
+        start_forecast(p);
     }
 }
 
@@ -426,7 +462,7 @@ static void point_found(struct point_search *search, int status)
     }
     p->spec.cluster = (ProtobufCBinaryData){sizeof p->source.cluster.bytes, p->source.cluster.bytes};
     p->spec.point = object_ref_encode(&search->found, &p->point);
-    restore_saved_read(p->task, &p->saved, &p->source, &p->spec, false, metadata_replayed);
+    restore_saved_read(p->task, &p->saved, &p->source, &p->spec, predicts_cuts(p), metadata_replayed);
 }
 
 /* The restore may outlast a change of the cluster's endpoint or region, so it keeps those that it begins with. */

@@ -173,6 +173,19 @@ static int add_entries(struct partition_import *import, struct partition_import_
     return rv != 0 ? rv : add_snapshot_if_due(import, false);
 }
 
+/* Segments have all these batches, so only the state counts. */
+static int skip_block(struct partition_import *import, enum block_kind kind, const struct block_entries *entries)
+{
+    struct import_piece piece = {
+        .log = kind == BLOCK_STATE ? IMPORT_STATE : IMPORT_ENTRIES, .entries = entries->items, .n = entries->n};
+    int rv = kind == BLOCK_STATE || kind == BLOCK_ENTRIES ? import_skip(&import->log, &piece) : 0;
+
+    for (uint32_t i = 0; kind == BLOCK_ENTRIES && i < entries->n && rv == 0; i++) {
+        rv = restored_apply_without_once(import->replay.fsm, entries->items[i]);
+    }
+    return rv == 0 && kind == BLOCK_STATE ? block_replay_add(&import->replay, kind, entries) : rv;
+}
+
 static int add_block(struct partition_import *import, struct partition_import_op *op)
 {
     struct block_entries entries;
@@ -182,7 +195,8 @@ static int add_block(struct partition_import *import, struct partition_import_op
     }
     int rv = block_entries_decode(&op->block, op->buf, op->bytes, &entries);
     if (rv == 0) {
-        rv = add_entries(import, op, entries);
+        rv = import->has_history ? skip_block(import, (enum block_kind)op->block.kind, &entries)
+                                 : add_entries(import, op, entries);
         block_entries_free(&entries);
     }
     return rv;
@@ -283,12 +297,31 @@ static int add_local_start(struct partition_import *import, uint64_t term)
     return add_own(import, term, partition_fsm_stored_entry(partition_fsm_tier(fsm)->epoch, NULL, import->local_start));
 }
 
+/* The log begins with a snapshot at the end of the segments. Clients ignore a leader whose epoch is below a batch's. */
+static int add_history(struct partition_import *import)
+{
+    int rv = restored_add_history(import->replay.fsm, &import->history);
+
+    import->log.index = MAX(import->log.index, 2); /* an empty replica never gets a snapshot of only entry 1 */
+    import->log.term = MAX(import->log.term, import->history.term);
+    import->log.time_ms = MAX(import->log.time_ms, import->job->time_ms);
+    return rv != 0 ? rv : end_skipping(import);
+}
+
+static int end_source_entries(struct partition_import *import)
+{
+    if (import->has_history) {
+        return add_history(import);
+    }
+    return import->skip_before > 0 ? end_skipping(import) : add_snapshot_if_due(import, true);
+}
+
 static int add_ending(struct partition_import *import)
 {
-    const struct transactions *transactions = partition_fsm_transactions(import->replay.fsm);
     const struct follow_command frozen = {.source_epoch = -1, .frozen = !MUTANT(RESTORED_NOT_FROZEN)};
     const struct transaction *open;
-    int rv = import->skip_before > 0 ? end_skipping(import) : add_snapshot_if_due(import, true);
+    int rv = end_source_entries(import);
+    const struct transactions *transactions = partition_fsm_transactions(import->replay.fsm);
 
     if (import->log.index == 0) { /* the backup has nothing of it; import_add() makes entry 1 name the founders */
         rv = add_own(import, 1, entry_new(ENTRY_CHANGE, NULL, NULL, 0));

@@ -11,6 +11,7 @@
 #define CAIRN_SHARD_PARTITION_IMPORT_H
 
 #include "node/fsm/partition/batch_index.h"
+#include "node/fsm/partition/restored.h"
 #include "node/shard/restore/block_replay.h"
 #include "node/shard/shard.h"
 #include "proto/bucket/point.h"
@@ -34,13 +35,16 @@ struct import_job {
 };
 int import_pair_compare(const void *a, const void *b);
 
-/* The hub fills in @job, @source_group, @skip_before, @log_start and the first part of @log, and zeroes the rest. */
+/* The hub fills in @job, @source_group, @skip_before, @log_start, @has_history and the first part of @log, and zeroes
+ * the rest. */
 struct partition_import {
     const struct import_job *job;
     uint64_t source_group;
     int64_t skip_before; /* the batches before this offset need not be written. 0: nothing is skipped any more */
     int64_t log_start;   /* if damage cuts it short: the source has deleted the records before this offset since */
-    int64_t local_start; /* the offset before which batches were skipped */
+    bool has_history;    /* likewise: its segments reach further, so no batch is written. */
+    struct restored_history history; /* ... The hub sets them before the last op */
+    int64_t local_start;             /* the offset before which batches were skipped */
     struct group_import log;
     struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */
     struct batch_index index;   /* of the batches that were written */

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "raft/bucket/read/folder_scan.h"
 #include "raft/bucket/read/point_chain.h"
 
 #define RANGE_BYTES (2u << 20)
@@ -68,6 +70,9 @@ struct point_reader {
     struct object_name *damaged_packs; /* whose footers cannot be read, in the order of the chain */
     size_t n_damaged_packs;
     char damage[BUCKET_ERRMSG_SIZE];
+    struct object_name damaged_point; /* the packs up to its number were found by @scan. Zeroed: the chain is intact */
+    char chain_damage[BUCKET_ERRMSG_SIZE];
+    struct folder_scan scan;
     enum { READER_PREPARING, READER_STREAMING, READER_ENDED } state;
     int status;
     char errmsg[BUCKET_ERRMSG_SIZE];
@@ -104,17 +109,31 @@ static void fail_object(struct point_reader *r, int status, const struct object_
 
 /* ---- damage ---- */
 
-/* Whether the reading goes on after a read has ended with @status. */
-static bool tolerates(struct point_reader *r, const struct source_read *read, int status)
+/* Whether the reading goes on after a read has ended with @status. Then @first keeps the first @errmsg. */
+static bool tolerates(struct point_reader *r, int status, const char *errmsg, char first[BUCKET_ERRMSG_SIZE])
 {
-    if (r->cut == NULL || (status != ERR_NOT_FOUND && status != ERR_CORRUPT)) {
-        fail(r, status, read->req.errmsg);
+    char text[BUCKET_ERRMSG_SIZE];
+
+    if (status != ERR_NOT_FOUND && status != ERR_CORRUPT) {
+        fail(r, status, errmsg);
         return false;
     }
-    if (r->damage[0] == '\0') {
-        memcpy(r->damage, read->req.errmsg, sizeof r->damage);
+    if (r->cut == NULL) {
+        (void)snprintf(text, sizeof text, "%.900s. Put it back, or restore what is intact with --skip-damaged", errmsg);
+        fail(r, status, text);
+        return false;
+    }
+    if (first[0] == '\0') {
+        (void)snprintf(first, BUCKET_ERRMSG_SIZE, "%s", errmsg);
     }
     return true;
+}
+
+/* Such a pack may be a leftover of a failed point. Its entries are right (I11), but may overlap others or leave a gap.
+ */
+static bool is_unreferenced(const struct point_reader *r, const struct object_name *object)
+{
+    return object->kind == OBJECT_PACK && object->point <= r->damaged_point.point;
 }
 
 static uint64_t last_index(const struct point_reader *r, const struct wanted_group *group)
@@ -131,7 +150,12 @@ static void cut_group(struct point_reader *r, struct wanted_group *group, const 
     group->is_cut = true;
     int rv = r->cut(r->data, group->owner, object->kind == OBJECT_FULL ? 0 : last_index(r, group), object);
     if (rv != 0) {
-        fail_object(r, rv, object, r->point->rows[group - r->groups].group, "the object is missing or damaged");
+        char errmsg[BUCKET_ERRMSG_SIZE];
+        source_describe(r->source, object,
+                        "is missing or damaged, which it was not when the restore began. Put it back and resume the "
+                        "restore, or cancel it and restore again",
+                        errmsg);
+        fail(r, rv, errmsg);
     }
 }
 
@@ -147,7 +171,10 @@ static bool cut_at_gap(struct point_reader *r, struct wanted_group *group)
             return true;
         }
     }
-    return false;
+    if (first_pack != 0 && r->damaged_point.point >= first_pack) { /* one of its packs is not in the listing */
+        cut_group(r, group, &r->damaged_point);
+    }
+    return group->is_cut;
 }
 
 /* All blocks of earlier objects were delivered. */
@@ -186,6 +213,33 @@ static struct wanted_group *group_of(const struct object *o, const Cairn__Bucket
     return superseded || (o->ref.name.kind == OBJECT_PACK && block->first > group->end) ? NULL : group;
 }
 
+/* Shortens @info to the entries that @group needs next. Returns where they begin in @bytes; NULL: it has none. */
+static const uint8_t *trim_block(const struct point_reader *r, const struct wanted_group *group,
+                                 Cairn__Bucket__Block *info, const uint8_t *bytes)
+{
+    uint64_t first = last_index(r, group) + 1;
+    uint64_t end = MIN(info->first + info->entries, group->end + 1);
+    size_t begin = 0;
+    size_t at = 0;
+
+    if (info->first > first || end <= first) {
+        return NULL;
+    }
+    for (uint64_t index = info->first; index < end; index++) {
+        struct entry header;
+        if (info->size - at < ENTRY_HEADER_SIZE || entry_decode_header(bytes + at, &header) != 0 ||
+            header.length > info->size - at - ENTRY_HEADER_SIZE) {
+            return NULL;
+        }
+        begin = index == first ? at : begin;
+        at += ENTRY_HEADER_SIZE + header.length;
+    }
+    info->first = first;
+    info->entries = (uint32_t)(end - first);
+    info->size = (uint32_t)(at - begin);
+    return bytes + begin;
+}
+
 static void deliver_block(struct range *range, const Cairn__Bucket__Block *info, struct wanted_group *group)
 {
     const struct object *o = range->object;
@@ -193,7 +247,16 @@ static void deliver_block(struct range *range, const Cairn__Bucket__Block *info,
     struct buf *buf = range->read.bytes;
     const uint8_t *bytes = buf->data + (info->offset - o->read.footer->blocks[range->first]->offset);
     struct point_reader_block block = {group->owner, info, buf, bytes, &o->ref.name};
+    Cairn__Bucket__Block trimmed = *info;
 
+    if (r->damaged_point.point != 0 && o->ref.name.kind == OBJECT_PACK &&
+        (is_unreferenced(r, &o->ref.name) || info->first <= last_index(r, group) + 1)) {
+        block.bytes = trim_block(r, group, &trimmed, bytes);
+        block.info = info = &trimmed;
+        if (block.bytes == NULL) {
+            return;
+        }
+    }
     if (info->kind == BLOCK_STATE) {
         group->next = 0;
     } else if (info->kind == BLOCK_ENTRIES) {
@@ -249,7 +312,9 @@ static void deliver_ranges(struct point_reader *r)
         for (size_t i = range->first; i < range->end && r->status == 0; i++) {
             const Cairn__Bucket__Block *info = range->object->read.footer->blocks[i];
             struct wanted_group *group = group_of(range->object, info);
-            if (group != NULL && range->is_damaged) {
+            if (group != NULL && range->is_damaged && is_unreferenced(r, &range->object->ref.name)) {
+                pass_damaged(r, &range->object->ref.name);
+            } else if (group != NULL && range->is_damaged) {
                 cut_group(r, group, &range->object->ref.name);
             } else if (group != NULL) {
                 deliver_block(range, info, group);
@@ -293,7 +358,7 @@ static void on_range(struct source_read *read, int status)
     size_t middle = range->first + (range->end - range->first) / 2;
 
     range->ready = true;
-    range->is_damaged = status != 0 && tolerates(r, read, status);
+    range->is_damaged = status != 0 && tolerates(r, status, read->req.errmsg, r->damage);
     if (range->is_damaged && middle > range->first) {
         range_add(range->object, range->first, middle, &range->link);
         range_add(range->object, middle, range->end, &range->link);
@@ -353,8 +418,9 @@ static void object_dequeue(struct point_reader *r, struct object *o)
 static void on_footer(struct source_read *read, int status)
 {
     struct object *o = container_of(read, struct object, read);
+    bool is_damaged = status != 0 && tolerates(o->reader, status, read->req.errmsg, o->reader->damage);
 
-    o->state = status != 0 && tolerates(o->reader, read, status) ? FOOTER_DAMAGED : FOOTER_READ;
+    o->state = is_damaged ? FOOTER_DAMAGED : FOOTER_READ;
     for (size_t i = 0; status == 0 && o->names_parts && i < read->footer->n_references; i++) {
         struct object_ref part;
         (void)object_ref_decode(read->footer->references[i], OBJECT_FULL, &part); /* the footer was checked */
@@ -468,7 +534,8 @@ static void start_streaming(struct point_reader *r)
 {
     point_chain_close(&r->chain);
     for (size_t i = r->point->n_rows; i-- > 0;) {
-        if (r->groups[i].owner != NULL && r->point->rows[i].copy.last_part.name.kind != OBJECT_NONE) {
+        if (r->groups[i].owner != NULL && r->groups[i].next == 1 &&
+            r->point->rows[i].copy.last_part.name.kind != OBJECT_NONE) {
             push(r, &r->point->rows[i].copy.last_part);
         }
     }
@@ -492,12 +559,35 @@ static void take_packs(struct point_reader *r, const struct point *point)
     }
 }
 
+static void on_packs_scanned(struct folder_scan *scan, int status, const char *errmsg)
+{
+    struct point_reader *r = container_of(scan, struct point_reader, scan);
+
+    if (status != 0) {
+        fail(r, status, errmsg);
+        return;
+    }
+    for (size_t i = scan->n_objects; i-- > 0;) {
+        if (scan->objects[i].is_intact) {
+            push(r, &scan->objects[i].pack);
+        }
+    }
+    folder_scan_close(scan);
+    start_streaming(r);
+}
+
 static void on_older_point(struct point_chain *chain, struct point *point, int status)
 {
     struct point_reader *r = container_of(chain, struct point_reader, chain);
 
     if (status != 0) {
-        fail(r, status, chain->errmsg);
+        if (tolerates(r, status, chain->errmsg, r->chain_damage)) {
+            r->damaged_point = chain->wanted.name;
+            r->scan.first = r->first_pack;
+            r->scan.last = r->damaged_point.point;
+            r->scan.done = on_packs_scanned;
+            folder_scan_start(&r->scan, r->source);
+        }
         return;
     }
     take_packs(r, point);
@@ -535,6 +625,12 @@ void point_reader_end_at(struct point_reader *r, const struct point_row *row, ui
     r->groups[row - r->point->rows].end = index;
 }
 
+void point_reader_skip_copy(struct point_reader *r, const struct point_row *row)
+{
+    assert(r->state == READER_PREPARING && r->groups[row - r->point->rows].owner != NULL);
+    r->groups[row - r->point->rows].next = row->copy.index + 1;
+}
+
 void point_reader_skip_damage(struct point_reader *r, point_reader_cut_cb *cut)
 {
     r->cut = cut;
@@ -543,6 +639,11 @@ void point_reader_skip_damage(struct point_reader *r, point_reader_cut_cb *cut)
 const char *point_reader_damage(const struct point_reader *r)
 {
     return r->damage;
+}
+
+const char *point_reader_chain_damage(const struct point_reader *r)
+{
+    return r->chain_damage;
 }
 
 static void on_point(struct source_read *read, int status)
@@ -593,6 +694,14 @@ struct point_reader *point_reader_open(struct source *source, struct buf_pool *p
     return r;
 }
 
+struct point *point_reader_take_point(struct point_reader *r)
+{
+    struct point *point = r->read.point;
+
+    r->read.point = NULL;
+    return point;
+}
+
 void point_reader_hold(struct point_reader *r, int64_t bytes)
 {
     r->bytes += bytes;
@@ -614,6 +723,7 @@ void point_reader_close(struct point_reader *r)
         object_dequeue(r, list_entry(link, struct object, link));
     }
     point_chain_close(&r->chain);
+    folder_scan_close(&r->scan);
     source_cancel(&r->read);
     free(r->damaged_packs);
     free(r->stack);

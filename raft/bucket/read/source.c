@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define MISMATCHES_MAX 5 /* then the stored object is damaged, and not just its transfer */
 #define PAUSE_MS 1000
+#define TAIL_BYTES (16u << 10) /* enough for most footers */
 
 /* Verifies what was read, on a worker. It has copies of all that it needs, so the read can be cancelled at any time. */
 struct source_hashing {
@@ -95,6 +97,8 @@ static void drop_results(struct source_read *read)
     buf_release(read->bytes);
     object_footer_free(read->footer);
     point_free(read->point);
+    free(read->segment_footer);
+    read->segment_footer = NULL;
     read->bytes = NULL;
     read->footer = NULL;
     read->point = NULL;
@@ -284,6 +288,40 @@ static void check_object(struct source_read *read)
     start_hashing(read, hash_blocks);
 }
 
+/* The end of the object was read. If that has only a part of the footer, more is read. */
+static void find_footer(struct source_read *read)
+{
+    struct object_name name = read->ref.name;
+    struct segment_name segment = read->segment.name;
+    uint64_t size = read->offset + read->size;
+    struct object_ref ref;
+    int rv = ERR_MALFORMED;
+
+    if (read->size < OBJECT_TRAILER_SIZE) {
+        checked(read, rv);
+        return;
+    }
+    const uint8_t *trailer = read->bytes->data + read->size - OBJECT_TRAILER_SIZE;
+    rv = object_trailer_read(trailer, size, &name, &ref);
+    if (rv == 0 && ref.footer_offset < read->offset) {
+        read->offset = ref.footer_offset;
+        read->size = (size_t)(size - read->offset);
+        send_request(read);
+        return;
+    }
+    if (rv == 0 && read->kind == READ_SEGMENT) {
+        rv = segment_trailer_read(trailer, size, &segment, &read->segment);
+        read->segment.name = segment;
+    }
+    if (rv == 0) {
+        const uint8_t *footer = read->bytes->data + (ref.footer_offset - read->offset);
+        read->ref = ref;
+        rv = read->kind == READ_SEGMENT ? segment_footer_read(&read->segment, footer, &read->segment_footer)
+                                        : object_footer_read(&read->source->cluster, &ref, footer, &read->footer);
+    }
+    checked(read, rv == ERR_VERSION ? ERR_MALFORMED : rv); /* a later point of the same backup could be read */
+}
+
 static void on_error(struct source_read *read, int status)
 {
     struct source *s = read->source;
@@ -309,6 +347,8 @@ static void on_response(struct bucket_request *req, int status)
     read->bytes = req->result;
     if (status != 0) {
         on_error(read, status);
+    } else if (read->finds_footer) {
+        find_footer(read);
     } else if (read->kind == READ_FOOTER) {
         checked(read, object_footer_read(cluster, &read->ref, read->bytes->data, &read->footer));
     } else if (read->kind == READ_POINT) {
@@ -331,6 +371,7 @@ static void begin(struct source *s, struct source_read *read)
     source_cancel(read);
     read->source = s;
     read->mismatches = 0;
+    read->finds_footer = false;
     timer_init(&read->pause, on_pause_over);
 }
 
@@ -364,6 +405,13 @@ void source_read_footer(struct source *s, struct source_read *read, const struct
     read->kind = READ_FOOTER;
     read->ref = *ref;
     get(s, read, &ref->name, ref->footer_offset, ref->footer_size);
+}
+
+void source_find_footer(struct source *s, struct source_read *read, const struct object_name *name, uint64_t size)
+{
+    read->kind = READ_FOOTER;
+    get(s, read, name, size - MIN(size, TAIL_BYTES), MIN(size, TAIL_BYTES));
+    read->finds_footer = true;
 }
 
 void source_read_point(struct source *s, struct source_read *read, const struct object_name *name, uint64_t size)
@@ -402,6 +450,14 @@ void source_read_segment(struct source *s, struct source_read *read, uint64_t gr
                          uint64_t size)
 {
     get_segment(s, read, group, ref, 0, size);
+}
+
+void source_find_segment_footer(struct source *s, struct source_read *read, uint64_t group,
+                                const struct segment_name *name, uint64_t size)
+{
+    get_segment(s, read, group, &(struct segment_ref){.name = *name}, size - MIN(size, TAIL_BYTES),
+                MIN(size, TAIL_BYTES));
+    read->finds_footer = true;
 }
 
 void source_check_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref)

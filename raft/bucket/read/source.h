@@ -33,18 +33,20 @@ struct source_read {
     struct buf *bytes;
     Cairn__Bucket__Footer *footer;
     struct point *point;
+    struct segment_footer *segment_footer;
+    struct object_ref ref;      /* these two are results only of source_find_footer(), ... */
+    struct segment_ref segment; /* ... and of source_find_segment_footer() */
     struct bucket_request req;
 
     /* private */
     struct source *source;
     enum { READ_LIST, READ_TAIL, READ_FOOTER, READ_POINT, READ_BLOCKS, READ_OBJECT, READ_SEGMENT } kind;
-    struct object_ref ref;
-    uint64_t group; /* READ_SEGMENT: these two instead of @ref */
-    struct segment_ref segment;
+    uint64_t group; /* READ_SEGMENT: this and @segment instead of @ref */
     uint64_t offset;
     size_t size;
     bool folders;
     bool expects_footer; /* @segment came with its hash */
+    bool finds_footer;   /* by the object's trailer */
     unsigned mismatches;
     bool troubled; /* it has set source.problem */
     Cairn__Bucket__Block *const *blocks;
@@ -65,6 +67,10 @@ void source_list(struct source *s, struct source_read *read, const char *prefix,
 void source_read_tail(struct source *s, struct source_read *read, const struct object_name *name, uint64_t object_size,
                       size_t size);
 void source_read_footer(struct source *s, struct source_read *read, const struct object_ref *ref);
+/* The footer of an object of @size bytes whose reference is not known. It is verified against the object's trailer. */
+void source_find_footer(struct source *s, struct source_read *read, const struct object_name *name, uint64_t size);
+void source_find_segment_footer(struct source *s, struct source_read *read, uint64_t group,
+                                const struct segment_name *name, uint64_t size);
 /* A whole point, which has @size bytes. */
 void source_read_point(struct source *s, struct source_read *read, const struct object_name *name, uint64_t size);
 /* @bytes gets @n neighbouring @blocks of an object's footer, which is borrowed until @done. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -287,7 +288,15 @@ static void check(struct trial *t)
     for (size_t i = 0; i < n; i++) {
         all[i] = (struct restored_partition){.point = t->point, .source_group = job_of(t)->source_groups[i]};
         const Cairn__Native__RestoreLoss *cut = restore_job_cut(job_of(t), all[i].source_group);
-        all[i].index = cut != NULL ? cut->index : point_row(t->point, all[i].source_group)->index;
+        const struct point_row *row = point_row(t->point, all[i].source_group);
+        const struct point_tier *tier = point_tier(t->point, all[i].source_group);
+        if (cut != NULL && tier != NULL && tier->last_id != 0 && cut->end == 0 &&
+            tier->stored_end > MAX(cut->begin, row->log_start)) {
+            oracle_violation(t->drill.source->oracle, "restore: %s/%u drops its segments from offset %" PRId64 " on",
+                             cut->topic, cut->partition, cut->begin);
+        }
+        all[i].segments_end = cut != NULL && cut->begin == cut->end ? cut->end : 0;
+        all[i].index = cut != NULL && all[i].segments_end == 0 ? cut->index : row->index;
         drill_read(&t->drill, job_of(t)->groups[i], &all[i]);
         oracle_check_restored(t->drill.source->oracle, &all[i]);
     }
@@ -422,12 +431,14 @@ static void fill_bucket(struct drill *d, const struct drill_point *p)
     sim_bucket_knobs(d->world)->latency_max_ns = SIM_MS << sim_rng_below(&d->rng, 6);
 }
 
-/* Removes a pack, a part of a full copy or a segment, or flips one of its bits. Points are left alone. */
+/* Removes an object other than the restored point itself, or flips one of its bits. */
 static const struct sim_bucket_object *damage_object(struct drill *d, const struct drill_point *p)
 {
     const struct sim_bucket_object *object = &p->objects[sim_rng_below(&d->rng, p->n_objects)];
+    char self[OBJECT_NAME_SIZE];
 
-    if (strstr(object->key, "/points/") != NULL || object->size == 0) {
+    (void)snprintf(self, sizeof self, "/points/%020" PRIu64, p->point->self.name.point);
+    if (strstr(object->key, self) != NULL || object->size == 0) {
         return NULL;
     }
     if (sim_rng_below(&d->rng, 2) == 0) {

@@ -316,13 +316,21 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
     }
     /* What the source had deleted at the point stays deleted, even if the partition ends earlier. */
     int64_t log_start = MAX(partition_fsm_log_start(fsm), MIN(row->log_start, partition_fsm_high_watermark(fsm)));
+    if (p->segments_end != 0) { /* the entries that have deleted records last may be among the lost ones */
+        log_start = MAX(row->log_start, MIN(log_start, partition_fsm_log_start(p->fsm)));
+        while (source.n > 0 && source.items[source.n - 1].offset >= p->segments_end) {
+            source.n--;
+        }
+    }
     if (!follow_state_of(p->fsm)->frozen || partition_fsm_log_start(p->fsm) != log_start ||
         partition_fsm_last_stable(p->fsm) != partition_fsm_high_watermark(p->fsm)) {
         violation(o, p, "it is not frozen at offset %" PRId64 " with all transactions ended", log_start);
     }
     compare_records(o, p, &source);
-    check_deleted_records(o, p, row, fsm);
-    if (p->index > 0 && !p->is_cut) {
+    if (p->segments_end == 0) {
+        check_deleted_records(o, p, row, fsm);
+    }
+    if (p->index > 0 && !p->is_cut && p->segments_end == 0) {
         o->counts.restored_digests++;
         compare_digests(o, p, fsm);
     }

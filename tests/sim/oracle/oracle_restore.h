@@ -21,6 +21,7 @@ struct restored_partition {
     const struct point *point;
     uint64_t source_group;
     uint64_t index;                  /* of the source's last entry that it has: the row's, unless damage ends it */
+    int64_t segments_end;            /* not 0: damage ends it, but its segments reach further, up to this offset */
     const struct partition_fsm *fsm; /* of its leader */
     uint64_t first_index;            /* of its log */
     struct entry_list ending;        /* the applied entries after the source's */

@@ -198,6 +198,22 @@ static void aborted_transactions_outlive_the_sources_compaction(void **state)
     assert_int_equal(n, 1);
 }
 
+static void an_abort_beyond_the_last_segment_gets_a_new_marker(void **state)
+{
+    struct segment_aborted aborted[] = {{7, 2, 9}, {8, 5, 10}};
+    struct segment_footer footer = {.n_aborted = 2, .aborted = aborted};
+    struct tier_segment segment = {.ref = {{0, 10, 1}, 1, 1, {0}}, .summary.bytes = 100};
+    struct restored_history history = {.epoch = 1, .segments = &segment, .n = 1, .last_footer = &footer};
+
+    apply(&t.source, partition_fsm_begin_entry(&(struct transaction){.producer_id = 6}));
+    assert_int_equal(restored_add_history(t.source, &history), 0);
+    assert_null(partition_fsm_check(t.source));
+    const struct transaction *open = transactions_next(t.source->transactions, NULL);
+    assert_true(open->producer_id == 8 && transactions_next(t.source->transactions, open) == NULL);
+    append_abort(&t.source, 8);
+    assert_true(partition_fsm_local_start(t.source) == 10 && partition_fsm_last_stable(t.source) == 11);
+}
+
 /* ---- the job ---- */
 
 /* Returns the error of the reply. */
@@ -574,6 +590,7 @@ int main(void)
         T(a_renamed_topic_has_no_queues),
         T(the_rule_of_once_by_can_change_again),
         T(aborted_transactions_outlive_the_sources_compaction),
+        T(an_abort_beyond_the_last_segment_gets_a_new_marker),
         T(a_job_goes_through_its_phases),
         T(cuts_are_replaced_by_a_new_leader_until_they_are_complete),
         T(a_resumed_job_refuses_the_results_of_its_earlier_attempt),

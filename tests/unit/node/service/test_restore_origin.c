@@ -650,6 +650,240 @@ static void damaged_metadata_loses_no_tiering_and_reports_later_topics(void **st
     assert_stands_alone("copy", RECORDS);
 }
 
+/* Removes the objects whose keys contain @text, and returns how many there were. */
+static size_t remove_objects(const char *text)
+{
+    size_t n = 0;
+
+    for (size_t i = sim_bucket_size(d.world); i-- > 0;) {
+        if (strstr(sim_bucket_at(d.world, i)->key, text) != NULL) {
+            sim_bucket_remove(d.world, sim_bucket_at(d.world, i)->key);
+            n++;
+        }
+    }
+    return n;
+}
+
+static size_t remove_of_point(const char *folder, uint64_t number)
+{
+    char text[64];
+
+    (void)snprintf(text, sizeof text, "/%s/%020llu-", folder, (unsigned long long)number);
+    return remove_objects(text);
+}
+
+/* The caller frees the response. */
+static Cairn__Native__RestoreResponse *dry_run(bool skips_damaged)
+{
+    Cairn__Native__RestoreResponse *response = NULL;
+    char *topics[] = {TEXT("t")};
+    Request m = request();
+
+    m.action = ACTION(PLAN);
+    m.request_id = sim_world_now(d.world);
+    m.url = TEXT(URL);
+    m.topics = topics;
+    m.n_topics = 1;
+    m.new_name = TEXT("copy");
+    m.skips_damaged = skips_damaged;
+    do {
+        message_free(response);
+        response = ask_node(1, CALL_RESTORE, &m, &cairn__native__restore_response__descriptor);
+    } while (response->pending);
+    return response;
+}
+
+static void restore_damaged(void)
+{
+    Request m = request();
+
+    m.skips_damaged = true;
+    restore(m, "t", "copy");
+    assert_int_equal(job()->phase, RESTORE_READY);
+}
+
+static void the_packs_of_a_missing_point_are_found_by_listing(void **state)
+{
+    set_config("backup.object.bytes", "65536");
+    (void)take_point();
+    fill("t", 200);
+    uint64_t number = take_point();
+    fill("t", 10);
+    (void)take_point();
+    assert_int_equal(remove_of_point("points", number), 1);
+
+    Cairn__Native__RestoreResponse *plan = dry_run(false);
+    assert_non_null(strstr(plan->refusal, "is missing. Put it back, or restore what is intact with --skip-damaged"));
+    message_free(plan);
+    plan = dry_run(true);
+    assert_true(plan->error == 0 && plan->loss_count == 0 && plan->n_warnings == 1);
+    assert_non_null(strstr(plan->warnings[0], "found by listing"));
+    message_free(plan);
+    restore_damaged();
+    assert_int_equal(job()->n_losses, 0);
+    finish();
+    assert_stands_alone("copy", 210);
+
+    assert_true(remove_of_point("packs", number) > 4);
+    assert_int_equal(door_purge_topic(&d, "copy"), 0);
+    plan = dry_run(true);
+    assert_non_null(strstr(plan->error != 0 ? "" : plan->job->losses[plan->loss_count - 1]->object, "/points/"));
+    message_free(plan);
+}
+
+static void no_single_object_of_a_young_backup_has_the_only_metadata(void **state)
+{
+    char pack[KEY_SIZE] = "";
+    char copies[64];
+
+    for (unsigned i = 0; i < 3; i++) {
+        fill("t", 1);
+        (void)take_point();
+    }
+    (void)snprintf(copies, sizeof copies, "/groups/%020d/full-", METADATA_GROUP);
+    for (size_t i = 0; i < sim_bucket_size(d.world) && pack[0] == '\0'; i++) {
+        const struct sim_bucket_object *object = sim_bucket_at(d.world, i);
+        if (strstr(object->key, "/packs/") != NULL && memmem(object->data, object->size, URL, strlen(URL)) != NULL) {
+            (void)snprintf(pack, sizeof pack, "%s", object->key);
+        }
+    }
+    move_object(pack, true);
+    Cairn__Native__RestoreResponse *plan = dry_run(true);
+    assert_true(plan->error == 0 && (plan->loss_count == 0 || plan->job->losses[0]->group != METADATA_GROUP));
+    message_free(plan);
+    move_object(pack, false);
+
+    assert_true(remove_objects(copies) > 0);
+    restore_damaged();
+    assert_int_equal(job()->n_losses, 0);
+    finish();
+    assert_stands_alone("copy", 3);
+
+    assert_int_equal(door_purge_topic(&d, "copy"), 0);
+    move_object(pack, true);
+    plan = dry_run(true);
+    assert_non_null(strstr(plan->refusal, "no other copy of the metadata"));
+    message_free(plan);
+}
+
+/* ---- segments beyond a cut ---- */
+
+/* Loses the entries that list the later half of the segments. Returns the end of the last one. */
+static int64_t lose_pack_of_tiered(void)
+{
+    (void)take_point();
+    fill("t", RECORDS);
+    door_run(&d, 4000);
+    uint64_t before = metadata_fsm_index(metadata());
+    (void)take_point();
+    for (size_t i = sim_bucket_size(d.world); i-- > 0;) {
+        const struct sim_bucket_object *object = sim_bucket_at(d.world, i);
+        struct object_name name;
+        struct uuid cluster;
+        if (object_name_parse(object->key + strlen(KEY_PREFIX), &cluster, &name) && name.kind == OBJECT_PACK &&
+            name.point > before && object->size > RECORDS * BATCH_BYTES) {
+            sim_bucket_remove(d.world, object->key);
+        }
+    }
+    return partition_fsm_stored_end(state_of("t"));
+}
+
+/* Stores the batches of a segment of "t" again, as if they had been appended @later_ms later. */
+static void upload_again(size_t i, int64_t later_ms)
+{
+    const struct segment_ref *ref = &partition_fsm_tier(state_of("t"))->segments[i].ref;
+    struct entry entries[RECORDS];
+    struct entry *batches[RECORDS];
+    struct segment_input in = {.id = 7 + (uint64_t)later_ms, .begin = ref->name.begin, .batches = batches};
+    struct segment_footer *footer;
+    struct segment_summary summary;
+    struct segment_ref built;
+    struct buf *object;
+    char key[KEY_SIZE];
+    const uint8_t *bytes = sim_bucket_find(d.world, key_of("t", i, key))->data;
+
+    assert_int_equal(segment_footer_read(ref, bytes + ref->footer_offset, &footer), 0);
+    for (const struct segment_block *b = footer->blocks; b < footer->blocks + footer->n_blocks; b++) {
+        for (uint32_t at = 0; segment_block_next(b, bytes + b->offset, &at, &entries[in.n_batches]); in.n_batches++) {
+            entries[in.n_batches].time_ms += later_ms;
+            batches[in.n_batches] = &entries[in.n_batches];
+        }
+    }
+    assert_int_equal(segment_build(&in, &object, &built, &summary), 0);
+    segment_name_format(metadata_fsm_cluster_id(metadata()), named("t")->partitions[0].group, &built.name,
+                        key + strlen(KEY_PREFIX));
+    sim_bucket_put(d.world, key, object->data, segment_size(&built));
+    buf_release(object);
+    free(footer);
+}
+
+static void segments_beyond_a_missing_pack_are_restored_up_to_the_point(void **state)
+{
+    int64_t end = lose_pack_of_tiered();
+
+    upload_again(partition_fsm_tier(state_of("t"))->n - 2, 0);
+    fill("t", RECORDS); /* its segments are newer than the point */
+    door_run(&d, 4000);
+    Cairn__Native__RestoreResponse *plan = dry_run(true);
+    const Cairn__Native__RestoreLoss *cut = plan->job->losses[plan->loss_count - 1];
+    assert_true(end > RECORDS && cut->begin == end && strcmp(cut->topic, "copy") == 0);
+    message_free(plan);
+    restore_damaged();
+    finish();
+    assert_int_equal(partition_fsm_high_watermark(state_of("copy")), end);
+    fill("copy", RECORDS);
+    for (unsigned i = 1; i <= d.n; i++) {
+        door_kill(&d, i);
+        door_start(&d, i);
+    }
+    door_run(&d, 8000);
+    admin = door_connect_admin(&d, 1);
+    assert_true(partition_fsm_stored_end(state_of("copy")) > end);
+    assert_stands_alone("copy", end + RECORDS);
+}
+
+static void without_its_full_copy_a_partition_has_its_intact_segments(void **state)
+{
+    struct segment_name missing = segment_of("t", 1);
+    struct segment_name corrupt = segment_of("t", 3);
+    int64_t end = partition_fsm_stored_end(state_of("t"));
+    char key[KEY_SIZE];
+
+    set_config("backup.full.after.bytes", "65536");
+    for (unsigned i = 0; i < 3; i++) {
+        (void)take_point();
+    }
+    (void)snprintf(key, sizeof key, "/groups/%020llu/full-", (unsigned long long)named("t")->partitions[0].group);
+    assert_true(remove_objects(key) > 0);
+    sim_bucket_remove(d.world, key_of("t", 1, key));
+    struct sim_bucket_object *object = sim_bucket_find(d.world, key_of("t", 3, key));
+    object->data[object->size - OBJECT_TRAILER_SIZE - 1] ^= 1;
+    restore_damaged();
+    finish();
+    await(has_settled);
+    assert_true(job()->n_cuts == 1 && job()->losses[0]->index == 0 && job()->lost_segments == 2);
+    assert_string_equal(job()->losses[2]->object, key + strlen(KEY_PREFIX));
+    assert_int_equal(read_at("copy", missing.begin), 0);
+    assert_int_equal(accept_loss(job()->losses_index), 0);
+    await(has_settled);
+    assert_readable("copy", 0, missing.begin);
+    assert_int_equal(read_at("copy", missing.begin), RECORD_BATCH_HEADER_SIZE);
+    assert_readable("copy", missing.end, corrupt.begin);
+    assert_readable("copy", corrupt.end, end);
+}
+
+static void segments_that_disagree_are_left_behind(void **state)
+{
+    int64_t end = lose_pack_of_tiered();
+
+    upload_again(partition_fsm_tier(state_of("t"))->n - 2, 1);
+    restore_damaged();
+    const Cairn__Native__RestoreLoss *cut = restore_job_cut(job(), named("t")->partitions[0].group);
+    assert_true(cut->begin == RECORDS && cut->end == end);
+    finish();
+    assert_int_equal(partition_fsm_high_watermark(state_of("copy")), RECORDS);
+}
+
 #define TIERED(name) cmocka_unit_test_setup_teardown(name, setup_tiered, teardown)
 
 int main(void)
@@ -666,6 +900,12 @@ int main(void)
         TIERED(retention_ends_a_restore_that_waits_for_a_lost_segment),
         TIERED(an_origin_that_is_gone_can_be_given_up),
         TIERED(a_failed_restore_goes_on_when_the_segment_is_back),
+        TIERED(segments_beyond_a_missing_pack_are_restored_up_to_the_point),
+        TIERED(without_its_full_copy_a_partition_has_its_intact_segments),
+        TIERED(segments_that_disagree_are_left_behind),
+        cmocka_unit_test_setup_teardown(the_packs_of_a_missing_point_are_found_by_listing, setup_backup, teardown),
+        cmocka_unit_test_setup_teardown(no_single_object_of_a_young_backup_has_the_only_metadata, setup_backup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_missing_pack_ends_its_partitions, setup_backup, teardown),
         cmocka_unit_test_setup_teardown(a_corrupt_block_fails_a_restore_until_it_is_repaired_or_skipped, setup_backup,
                                         teardown),
