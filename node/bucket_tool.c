@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/bucket_delete.h"
 #include "raft/bucket/read/backup_verify.h"
@@ -42,6 +43,7 @@ struct tool {
     const char *credentials_file;
     bool as_json;
     json_t *points;
+    json_t *first_packs; /* for each of @points: the oldest point whose packs it needs */
     json_t *damage;
     size_t complete_points;
     int status;
@@ -56,14 +58,15 @@ static int refuse(const char *text)
 static void on_point(struct backup_verify *v, const struct point *point)
 {
     struct tool *t = container_of(v, struct tool, verify);
-    char time[POINT_TIME_SIZE];
     char name[OBJECT_NAME_SIZE];
     char hash[2 * SHA256_SIZE + 1];
     uint64_t bytes = 0;
     uint64_t remote_bytes = 0;
+    uint64_t first_pack = point->self.name.point;
 
     for (size_t i = 0; i < point->n_rows; i++) {
         bytes += point->rows[i].copy.bytes + point->rows[i].pack_bytes;
+        first_pack = point->rows[i].first_pack != 0 ? MIN(first_pack, point->rows[i].first_pack) : first_pack;
     }
     for (size_t i = 0; i < point->n_tiers; i++) {
         remote_bytes += point->tiers[i].remote_bytes;
@@ -77,12 +80,44 @@ static void on_point(struct backup_verify *v, const struct point *point)
                                     "time_ms", (json_int_t)point->time_ms, "complete", point->complete, "bytes",
                                     (json_int_t)bytes, "remote_bytes", (json_int_t)remote_bytes, "name",
                                     object_name_format(&v->source->cluster, &point->self.name, name), "sha256", hash));
-    if (!t->as_json && v->depth == VERIFY_POINTS) {
-        if (json_array_size(t->points) == 1) {
+    json_object_set_new(json_array_get(t->points, json_array_size(t->points) - 1), "needs_damaged_point", json_false());
+    json_array_append_new(t->first_packs, json_integer((json_int_t)first_pack));
+}
+
+static json_int_t number_of(const json_t *point, const char *key)
+{
+    return json_integer_value(json_object_get(point, key));
+}
+
+/* Only newer points can need the packs that the point @number names, and these were visited before it. */
+static void mark_dependent_points(struct tool *t, uint64_t number)
+{
+    for (size_t i = 0; i < json_array_size(t->points); i++) {
+        if ((uint64_t)json_integer_value(json_array_get(t->first_packs, i)) <= number) {
+            json_object_set_new(json_array_get(t->points, i), "needs_damaged_point", json_true());
+        }
+    }
+}
+
+static void print_points(const struct tool *t)
+{
+    bool has_damaged = false;
+    char time[POINT_TIME_SIZE];
+
+    for (size_t i = 0; i < json_array_size(t->points); i++) {
+        const json_t *point = json_array_get(t->points, i);
+        const char *complete = json_is_true(json_object_get(point, "complete")) ? "yes" : "no";
+        bool is_damaged = json_is_true(json_object_get(point, "needs_damaged_point"));
+        if (i == 0) {
             printf("%12s  %-23s  %-8s  %15s  %17s\n", "POINT", "TIME", "COMPLETE", "BYTES", "TIERED-BYTES");
         }
-        printf("%12" PRIu64 "  %s  %-8s  %15" PRIu64 "  %17" PRIu64 "\n", point->self.name.point,
-               point_time_format(point->time_ms, time), point->complete ? "yes" : "no", bytes, remote_bytes);
+        printf("%12lld  %s  %-8s  %15lld  %17lld\n", number_of(point, "point"),
+               point_time_format(number_of(point, "time_ms"), time), is_damaged ? "damaged" : complete,
+               number_of(point, "bytes"), number_of(point, "remote_bytes"));
+        has_damaged = has_damaged || is_damaged;
+    }
+    if (has_damaged) {
+        printf("The points marked \"damaged\" need that object. To restore one of them, add --skip-damaged.\n");
     }
 }
 
@@ -92,6 +127,7 @@ static void on_damage(struct backup_verify *v, const char *text)
     json_t *item = json_string(text);
 
     t->status = DAMAGED;
+    mark_dependent_points(t, v->damaged_point);
     json_array_append_new(t->damage, item != NULL ? item : json_string("an object whose URL is not UTF-8"));
     if (!t->as_json) {
         printf("Damage: %s\n", text);
@@ -141,6 +177,7 @@ static void print_summary(const struct tool *t)
         printf(v->depth == VERIFY_BLOCKS ? "The backup is intact.\n" : "No object is missing.\n");
     } else {
         printf("The backup is damaged. Missing or corrupt objects: %zu\n", json_array_size(t->damage));
+        printf("To see what a restore would lose, run \"cairn restore --from URL --skip-damaged --dry-run\".\n");
     }
 }
 
@@ -161,17 +198,21 @@ static void on_done(struct backup_verify *v, int status, const char *errmsg)
         json_decref(out);
     } else if (v->depth != VERIFY_POINTS) {
         print_summary(t);
+    } else {
+        print_points(t);
     }
 }
 
 static void verify(struct tool *t, struct source *source)
 {
     t->points = json_array();
+    t->first_packs = json_array();
     t->damage = json_array();
     backup_verify_start(&t->verify, source);
     env_uv_run(t->env);
     backup_verify_close(&t->verify);
     json_decref(t->points);
+    json_decref(t->first_packs);
     json_decref(t->damage);
 }
 

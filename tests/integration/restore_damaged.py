@@ -121,6 +121,10 @@ def skip_a_block(cairn, source):
     cairn.run("topic delete orders --purge --yes")
     cairn.run(restore, 1, says="--skip-damaged")
     cairn.run("restore cancel --yes")
+    cairn.run(f"{restore} --skip-damaged --dry-run", says="1 and later")
+    sorted(source.glob("*/points/*"))[-3].unlink()
+    bucket(1, " damaged ", "ls", source.as_uri())
+    cairn.run(f"{restore} --skip-damaged --dry-run", says="found by listing")
     (lost,) = cairn.json(f"{restore} --skip-damaged")["lost"]
     check((lost["topic"], lost["first_offset"], lost["last_offset"]) == ("orders", 1, None), lost)
     cairn.run("restore finish", says="1 and later")

@@ -299,7 +299,9 @@ static void take_point(struct backup_verify *v, struct source_read *read, int st
         status = ERR_CORRUPT;
     }
     if (status != 0) {
+        v->damaged_point = v->wanted.name.point;
         failed(v, status, read->req.errmsg);
+        v->damaged_point = 0;
         if (!v->ended) {
             read_listed_before(v, v->wanted.name.point);
         }

@@ -43,6 +43,7 @@ struct backup_verify {
 
     uint64_t objects; /* that are intact */
     uint64_t bytes;
+    uint64_t damaged_point;        /* inside @damage: the number of the object, if it is a point; otherwise 0 */
     struct origin_verify borrowed; /* call origin_verify_free() at the very end */
 
     /* private */
