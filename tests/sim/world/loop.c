@@ -229,7 +229,8 @@ static void run_ready(struct sim_loop *loop)
     struct sim_world *world = loop->world;
     uint64_t n = UINT64_MAX;
 
-    if (sim_rng_chance(&world->rng, world->params.loop.batch_cut_ppm)) {
+    /* On a starved node, a few such turns in a row would leave the sockets unread for seconds. */
+    if (loop->node->starved_max_ns == 0 && sim_rng_chance(&world->rng, world->params.loop.batch_cut_ppm)) {
         n = 1 + sim_rng_skewed(&world->rng, 8);
     }
     /* events that become ready meanwhile wait for the next turn */

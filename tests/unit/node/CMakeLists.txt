@@ -23,6 +23,7 @@ if(CAIRN_MUTANTS) # tests/sim/mutants/run
     foreach(part copy mismatch stranger)
         target_sources(test_cluster_${part} PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     endforeach()
+    target_sources(test_control_leaders PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_control_members PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_control_disks PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_log_dirs PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
