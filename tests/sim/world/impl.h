@@ -60,6 +60,7 @@ struct sim_loop {
     struct sim_fifo ready;
     struct sim_fifo writer; /* waiting work */
     bool writer_busy;
+    bool is_io; /* from env_io_loop_new() */
     void (*entry)(struct env *loop, void *data);
     void *entry_data;
 };

@@ -259,6 +259,10 @@ static void run_starved(struct sim_loop *loop)
     if (loop->node->starved_max_ns == 0 || sim_rng_next(&world->rng) % 2 == 0) {
         return;
     }
+    if (loop->is_io) { /* it never loops over groups or partitions */
+        sim_charge(loop, sim_rng_next(&world->rng) % STARVED_STEP_MAX_NS);
+        return;
+    }
     uint64_t end_ns = sim_loop_now(loop) + sim_rng_next(&world->rng) % loop->node->starved_max_ns;
 
     while (sim_loop_now(loop) < end_ns && turn_goes_on(loop)) {
@@ -465,7 +469,12 @@ static int op_loop_new(struct env *env, struct env **out)
 
 static int op_io_loop_new(struct env *env, const char *name, struct env **out)
 {
-    return op_loop_new(env, out);
+    int rv = op_loop_new(env, out);
+
+    if (rv == 0) {
+        sim_loop_of(*out)->is_io = true;
+    }
+    return rv;
 }
 
 static uint64_t op_loop_cpu_ns(struct env *env)
