@@ -211,9 +211,11 @@ const char *human_utc(int64_t time_ms, char out[HUMAN_SIZE])
 
 const char *human_time(double seconds, char out[HUMAN_SIZE])
 {
-    unsigned s = seconds < 0 ? 0 : seconds > 359999 ? 359999 : (unsigned)(seconds + 0.5);
+    unsigned s = seconds < 0 ? 0 : seconds > 1e9 ? 1000000000 : (unsigned)(seconds + 0.5);
 
-    if (s >= 3600) {
+    if (s >= 100 * 3600) {
+        snprintf(out, HUMAN_SIZE, "%.1f days", s / 86400.0);
+    } else if (s >= 3600) {
         snprintf(out, HUMAN_SIZE, "%u:%02u:%02u", s / 3600, s / 60 % 60, s % 60);
     } else {
         snprintf(out, HUMAN_SIZE, "%u:%02u", s / 60, s % 60);

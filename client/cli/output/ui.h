@@ -26,7 +26,7 @@ const char *coloured(const struct cli *cli, enum colour colour, const char *text
 #define HUMAN_SIZE 32
 const char *human_bytes(double bytes, char out[HUMAN_SIZE]);  /* 1.2 MB: powers of 1000 */
 const char *human_count(double count, char out[HUMAN_SIZE]);  /* 1.2 M */
-const char *human_time(double seconds, char out[HUMAN_SIZE]); /* 01:02:03 */
+const char *human_time(double seconds, char out[HUMAN_SIZE]); /* 1:02:03; from 100 hours on: 4.2 days */
 const char *human_utc(int64_t time_ms, char out[HUMAN_SIZE]); /* 2026-12-24 18:00:00 UTC */
 void id_text(const uint8_t id[CAIRN_ID_SIZE], char out[37]);
 

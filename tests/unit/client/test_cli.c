@@ -415,6 +415,29 @@ static void a_stopped_consume_names_what_was_read(void **state)
     world_group_close(&group);
 }
 
+/* The server reports one second of lag for each record. */
+static void a_lag_of_days_is_not_capped(void **state)
+{
+    struct world_group group;
+    struct server s;
+    struct run r;
+
+    server_start(&s, 1, 4);
+    world_group_serve(&group, &s);
+    pthread_mutex_lock(&s.mutex);
+    world_append(&s.world, 0, 1, CODEC_NONE);
+    pthread_mutex_unlock(&s.mutex);
+    run(&r, &s, CAIRN_CLI " consume -t " WORLD_TOPIC " --group late --from earliest -n 1");
+    expect(&r, 0, "");
+    pthread_mutex_lock(&s.mutex);
+    s.world.partitions[0].next_offset += (int64_t)7 * 86400;
+    pthread_mutex_unlock(&s.mutex);
+    run(&r, &s, CAIRN_CLI " group lag late");
+    expect(&r, 0, "7.0 days");
+    server_stop(&s);
+    world_group_close(&group);
+}
+
 /* If the result is not complete, the exit status is not 0. */
 static void what_is_missing_is_no_success(void **state)
 {
@@ -582,6 +605,7 @@ int main(void)
         cmocka_unit_test(old_nodes_are_named),
         cmocka_unit_test(a_stopped_consume_names_what_was_read),
         cmocka_unit_test(what_is_missing_is_no_success),
+        cmocka_unit_test(a_lag_of_days_is_not_capped),
         cmocka_unit_test(a_cluster_that_answers_is_not_given_up),
         cmocka_unit_test(json_lines_are_checked),
         cmocka_unit_test(a_member_hears_that_its_topic_is_gone),
