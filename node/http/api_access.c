@@ -12,7 +12,7 @@
 
 #define MECHANISMS 2 /* SCRAM_SHA_256 and SCRAM_SHA_512 */
 
-static void alter(struct api_call *c, AccessItems *remove, AccessItems *put)
+void api_alter_access(struct api_call *c, AccessItems *remove, AccessItems *put)
 {
     Cairn__Native__AlterAccessRequest m = CAIRN__NATIVE__ALTER_ACCESS_REQUEST__INIT;
 
@@ -31,7 +31,7 @@ json_t *api_access_removed(struct api_call *c)
 {
     const Cairn__Native__AlterAccessResponse *response = c->parts[0].answer;
 
-    return response->removed > 0 ? message_json(response) : api_fail(c, ERR_NOT_FOUND, "no such user or ACL");
+    return response->removed > 0 ? message_json(response) : api_fail(c, ERR_NOT_FOUND, "no such user, ACL or quota");
 }
 
 /* ---- users ---- */
@@ -94,7 +94,7 @@ static void put_user(struct api_call *c, struct scram_verifier *verifiers)
     put.admins = remove.admins = &admins;
     put.n_admins = m->admin ? 1 : 0;
     remove.n_admins = !m->admin && api_is_given(c, "admin") ? 1 : 0;
-    alter(c, &remove, &put);
+    api_alter_access(c, &remove, &put);
 }
 
 /* Hashing a password takes milliseconds, so a worker does it. */
@@ -198,7 +198,7 @@ void api_ask_delete_user(struct api_call *c)
     remove.n_credentials = MECHANISMS;
     remove.admins = &admins;
     remove.n_admins = 1;
-    alter(c, &remove, NULL);
+    api_alter_access(c, &remove, NULL);
     free((void *)remove.acls);
 }
 
@@ -281,7 +281,7 @@ void api_ask_add_acl(struct api_call *c)
     } else {
         put.acls = &acls;
         put.n_acls = 1;
-        alter(c, NULL, &put);
+        api_alter_access(c, NULL, &put);
     }
 }
 
@@ -294,7 +294,7 @@ void api_ask_delete_acl(struct api_call *c)
     if (read_acl(c, &acl)) {
         remove.acls = &acls;
         remove.n_acls = 1;
-        alter(c, &remove, NULL);
+        api_alter_access(c, &remove, NULL);
     }
 }
 

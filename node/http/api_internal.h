@@ -5,6 +5,7 @@
 #include "node/http/api.h"
 #include "node/service/console/service_console.h"
 #include "proto/api/documents.h"
+#include "proto/native/access.pb-c.h"
 #include "proto/native/api.pb-c.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
@@ -107,7 +108,17 @@ void api_ask_transactions(struct api_call *c);
 void api_ask_abort(struct api_call *c);
 json_t *api_transactions(struct api_call *c);
 
+/* api_backup.c */
+void api_ask_restore_points(struct api_call *c);
+
+/* api_settings.c */
+json_t *api_configs(struct api_call *c);
+json_t *api_quotas(struct api_call *c);
+void api_ask_put_quota(struct api_call *c);
+void api_ask_delete_quota(struct api_call *c);
+
 /* api_access.c */
+void api_alter_access(struct api_call *c, Cairn__Native__AccessItems *remove, Cairn__Native__AccessItems *put);
 void api_ask_put_user(struct api_call *c);
 void api_ask_delete_user(struct api_call *c);
 void api_ask_add_acl(struct api_call *c);

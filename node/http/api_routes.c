@@ -9,7 +9,9 @@
 #define LONG "long_answer=true"
 #define PATIENT "timeout_ms=10000"
 #define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run schema"
+#define BRIEF "timeout_ms=3000" /* a page says in time that there is no quorum */
 #define ACL_FIELDS "user permission operation resource name prefixed host"
+#define QUOTA_FIELDS "quota value user client address"
 #define SEARCH_FIELDS                                                                                                  \
     "key key_contains value_contains header field since_ms until_ms partition from_offset before_offset oldest_first " \
     "follow uncommitted schema raw_avro cut_bytes limit cursor progress"
@@ -19,7 +21,7 @@ const struct api_route api_routes[] = {
     {"GET", "openapi.json", "This description", NATIVE(HELLO, hello), .answer = api_describe, .shown = KIND(any_document)},
 
     {"GET", "status", "The cluster as this node sees it", NATIVE(CLUSTER_STATUS, cluster_status),
-     .command = "cluster status", .ask = api_ask_all, .answer = api_status, .shown = KIND(status_document)},
+     .command = "cluster describe", .ask = api_ask_all, .answer = api_status, .shown = KIND(status_document)},
     {"GET", "check", "Health findings with suggested fixes", NATIVE(SURVEY, survey), .fixed = "findings=true",
      .command = "cluster check", .ask = api_ask_survey, .answer = api_check, .shown = KIND(check_document)},
     {"GET", "survey", "Disks, findings, and partitions with their moves", NATIVE(SURVEY, survey),
@@ -40,7 +42,7 @@ const struct api_route api_routes[] = {
     {"DELETE", "topics/{name}", "Delete a topic with its records", NATIVE(DELETE_TOPIC, delete_topic), .fixed = PATIENT,
      .takes = "purge"},
     {"GET", "deleted-topics", "Deleted topics that can still be undeleted", NATIVE(DELETED_TOPICS, deleted_topics),
-     .fixed = LONG, .command = "topic list --deleted"},
+     .fixed = LONG "&" BRIEF, .command = "topic list --deleted"},
     {"POST", "deleted-topics/{name}/undelete", "Undelete a topic", NATIVE(DELETED_TOPICS, deleted_topics),
      .fixed = "action=1", .takes = "id new_name"},
     {"POST", "deleted-topics/{name}/purge", "Purge a deleted topic", NATIVE(DELETED_TOPICS, deleted_topics),
@@ -83,9 +85,9 @@ const struct api_route api_routes[] = {
     {"POST", "groups/{group}/dead/discard", "Discard dead letters", NATIVE(DEAD_LETTERS, dead_letters), .fixed = "action=2",
      .takes = LETTER_FIELDS},
 
-    {"GET", "nodes", "The nodes", NATIVE(CHANGE_NODE, change_node), .fixed = "timeout_ms=3000", .command = "node list"},
+    {"GET", "nodes", "The nodes", NATIVE(CHANGE_NODE, change_node), .fixed = BRIEF, .command = "node list"},
     {"GET", "nodes/{node}/drain", "What would happen if the node stopped", NATIVE(DRAIN_NODE, drain_node),
-     .fixed = "timeout_ms=3000"},
+     .fixed = BRIEF},
     {"POST", "nodes/{node}/drain", "Drain the node", NATIVE(DRAIN_NODE, drain_node), .fixed = "change=1"},
     {"DELETE", "nodes/{node}/drain", "Undrain the node", NATIVE(DRAIN_NODE, drain_node), .fixed = "change=2"},
     {"GET", "rebalance", "A plan that balances the replicas", NATIVE(SURVEY, survey), .fixed = "partitions=true",
@@ -93,11 +95,24 @@ const struct api_route api_routes[] = {
     {"POST", "moves", "Start or validate reassignments", NATIVE(MOVE_PARTITIONS, move_partitions), .fixed = PATIENT,
      .takes = "goals trials"},
 
-    {"GET", "backup", "The newest restore point, uploads and errors", NATIVE(BACKUP, backup), .command = "backup status"},
+    {"GET", "configs", "The cluster configs", NATIVE(CLUSTER_CONFIG, cluster_config), .fixed = LONG "&" BRIEF,
+     .command = "config describe", .paged = true, .answer = api_configs, .shown = KIND(config_list)},
+    {"POST", "configs", "Change cluster configs; an empty value resets one", NATIVE(CLUSTER_CONFIG, cluster_config),
+     .fixed = PATIENT, .takes = "changes validate_only force", .answer = api_done, .shown = KIND(any_document)},
+    {"GET", "quotas", "The quotas", NATIVE(DESCRIBE_ACCESS, describe_access), .fixed = "tables=8&" BRIEF, .command = "quota list",
+     .paged = true, .answer = api_quotas, .shown = KIND(quota_list)},
+    {"POST", "quotas", "Set a quota", CALL_ALTER_ACCESS, KIND(quota_document), KIND(alter_access_response),
+     .takes = QUOTA_FIELDS, .ask = api_ask_put_quota},
+    {"POST", "quotas/delete", "Delete a quota", CALL_ALTER_ACCESS, KIND(quota_document), KIND(alter_access_response),
+     .takes = QUOTA_FIELDS, .ask = api_ask_delete_quota, .answer = api_access_removed},
+
+    {"GET", "backup/points", "The restore points in the bucket, the newest first", .request = KIND(restore_point_query),
+     .response = KIND(restore_point_list), .takes = "time_ms limit", .ask = api_ask_restore_points},
+    {"GET", "backup", "The newest restore point, uploads and errors", NATIVE(BACKUP, backup), .command = "backup describe"},
     {"GET", "mirrors", "The mirrors, without their topics", NATIVE(DESCRIBE_MIRRORS, describe_mirrors),
      .command = "mirror list", .ask = api_ask_all, .answer = api_mirrors},
     {"GET", "mirrors/{name}", "A mirror with its topics and partitions", NATIVE(DESCRIBE_MIRRORS, describe_mirrors),
-     .command = "mirror status NAME", .paged = true, .ask = api_ask_all, .answer = api_mirror,
+     .command = "mirror describe NAME", .paged = true, .ask = api_ask_all, .answer = api_mirror,
      .shown = KIND(mirror_status)},
     {"POST", "mirrors/{name}/pause", "Pause a mirror", NATIVE(CHANGE_MIRROR, change_mirror),
      .fixed = "action=pause&" PATIENT},
@@ -111,13 +126,13 @@ const struct api_route api_routes[] = {
      KIND(transaction_query), KIND(list_transactions_response), .ask = api_ask_abort, .answer = api_done,
      .shown = KIND(any_document)},
 
-    {"GET", "users", "The users", NATIVE(DESCRIBE_ACCESS, describe_access), .fixed = "tables=6", .command = "user list",
+    {"GET", "users", "The users", NATIVE(DESCRIBE_ACCESS, describe_access), .fixed = "tables=6&" BRIEF, .command = "user list",
      .paged = true, .answer = api_users, .shown = KIND(user_list)},
     {"POST", "users/{name}", "Create a user, or change its password or role", CALL_ALTER_ACCESS, KIND(user_change),
      KIND(alter_access_response), .takes = "password admin", .ask = api_ask_put_user},
     {"DELETE", "users/{name}", "Delete a user and its allow ACLs", CALL_ALTER_ACCESS, KIND(user_change),
      KIND(alter_access_response), .ask = api_ask_delete_user, .answer = api_access_removed},
-    {"GET", "acls", "The ACLs", NATIVE(DESCRIBE_ACCESS, describe_access), .fixed = "tables=1", .command = "acl list",
+    {"GET", "acls", "The ACLs", NATIVE(DESCRIBE_ACCESS, describe_access), .fixed = "tables=1&" BRIEF, .command = "acl list",
      .paged = true, .answer = api_acls, .shown = KIND(acl_list)},
     {"POST", "acls", "Create an ACL", CALL_ALTER_ACCESS, KIND(acl_document), KIND(alter_access_response),
      .takes = ACL_FIELDS, .ask = api_ask_add_acl},

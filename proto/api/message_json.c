@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base/uuid.h"
+#include "proto/native/api.pb-c.h"
 #include "proto/native/backup.pb-c.h"
 #include "proto/kafka/kafka_consumer.h"
 #include "proto/native/console.pb-c.h"
@@ -65,6 +66,8 @@ static const struct shape shapes[] = {
     {OF(log_dir), "log", NULL, INLINE},
     {OF(finding), "severity", "severity", SEVERITY},
     {OF(finding), "names", "examples", PLAIN},
+    {OF(config_list), "configs", "configs", ONLY},
+    {OF(config_document), "value_default", "default", PLAIN},
     {OF(group_summary), "group", "name", PLAIN},
     {OF(group_summary), "managed", "group_protocol", PROTOCOL},
     {OF(group_document), "group", NULL, INLINE},
@@ -171,6 +174,8 @@ static json_t *item_json(const ProtobufCFieldDescriptor *f, const void *at)
         return json_boolean(*(const protobuf_c_boolean *)at);
     case PROTOBUF_C_TYPE_FLOAT:
         return isfinite(*(const float *)at) ? json_real(round(*(const float *)at * 1000.0) / 1000) : json_null();
+    case PROTOBUF_C_TYPE_DOUBLE:
+        return isfinite(*(const double *)at) ? json_real(*(const double *)at) : json_null();
     case PROTOBUF_C_TYPE_INT64:
         return *(const int64_t *)at < 0 ? json_null() : json_integer(*(const int64_t *)at);
     case PROTOBUF_C_TYPE_UINT32:
@@ -297,6 +302,7 @@ static json_t *item_schema(const ProtobufCFieldDescriptor *f, bool request)
     case PROTOBUF_C_TYPE_BOOL:
         return type_schema("boolean", false);
     case PROTOBUF_C_TYPE_FLOAT:
+    case PROTOBUF_C_TYPE_DOUBLE:
         return type_schema("number", true);
     default:
         return type_schema("integer", f->type == PROTOBUF_C_TYPE_INT64 && !request);

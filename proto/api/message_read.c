@@ -1,6 +1,7 @@
 /* From JSON, or from the parameters of an address, to a request. */
 #include <ctype.h>
 #include <errno.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +9,7 @@
 #include "proto/base/uuid.h"
 #include "proto/native/merge.h"
 
-#define NUMBER_SIZE 24
+#define NUMBER_SIZE 32
 
 static int refuse(const char *name, const char *why, char *errmsg)
 {
@@ -73,6 +74,10 @@ static const char *read_number(const ProtobufCFieldDescriptor *f, const char *te
     if (f->type == PROTOBUF_C_TYPE_BOOL) {
         *(protobuf_c_boolean *)at = strcmp(text, "true") == 0;
         return strcmp(text, "true") == 0 || strcmp(text, "false") == 0 ? NULL : "must be true or false";
+    }
+    if (f->type == PROTOBUF_C_TYPE_DOUBLE) {
+        *(double *)at = strtod(text, &end);
+        return end != text && *end == '\0' && isfinite(*(double *)at) ? NULL : "must be a number";
     }
     errno = 0;
     n = strtoll(text, &end, 10);
@@ -152,6 +157,8 @@ static int read_item(void *message, const char *name, const json_t *value, char 
     }
     if (json_is_integer(value)) {
         snprintf(text, sizeof text, "%lld", (long long)json_integer_value(value));
+    } else if (json_is_real(value) && f->type == PROTOBUF_C_TYPE_DOUBLE) {
+        snprintf(text, sizeof text, "%.17g", json_real_value(value));
     } else if (json_is_boolean(value)) {
         snprintf(text, sizeof text, "%s", json_is_true(value) ? "true" : "false");
     } else {

@@ -44,6 +44,8 @@ def without_totals(command, document):
 
 def described_and_like_the_command(s):
     compared = 0
+    s.run("quota set --client * --produce 1e12 --partitions 0.5")
+    s.run("config set group.billing.lag.objective.seconds=86400")
     for path, methods in s.api("openapi.json")["paths"].items():
         operation = methods.get("get")
         content = operation and operation["responses"]["200"]["content"].get("application/json")
@@ -57,7 +59,8 @@ def described_and_like_the_command(s):
             wait_until("%s is like: %s" % (path, command), lambda: timeless(without_totals(command, json.loads(s.run(command, status=None)))) in
                        [timeless(s.api(path, node=node)) for node in s.nodes], 60, 0.5)
             compared += 1
-    same("commands that were compared", compared, 15)
+    s.run("quota set --client * --produce none --partitions none")
+    same("commands that were compared", compared, 17)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")
@@ -216,7 +219,7 @@ def who_may(s):
         wait_until("her groups", lambda: [g.get("name") for g in s.api("activity/groups", node=node)["groups"]] == ["billing"])
         same("her records", len(s.search("orders", node, value_contains="stray")[0]), 6)
         for path in ("topics/hostile/records", "topics/none/offsets", "history", "history?topic=hostile", "groups/:..", "check",
-                     "nodes", "registry/subjects/payments-value/versions/1"):
+                     "nodes", "configs", "quotas", "backup/points", "registry/subjects/payments-value/versions/1"):
             s.api(path, node=node, status=403)
     s.api("topics/orders", "DELETE", status=403)
     status = s.api("status")

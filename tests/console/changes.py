@@ -199,7 +199,29 @@ def sessions(s):
     s.api("topics", headers=newest[0], status=401)
 
 
+def configs_and_quotas(s):
+    def value():
+        return next(c["value"] for c in s.api("configs") if c["name"] == "moves.concurrency")
+
+    before = value()
+    s.api("configs", "POST", {"changes": {"moves.concurrency": "many"}}, status=400)
+    s.api("configs", "POST", {"changes": {"moves.concurrency": "77"}, "validate_only": True})
+    same("after a preview", value(), before)
+    s.api("configs", "POST", {"changes": {"moves.concurrency": "77"}})
+    same("after the change", value(), "77")
+    quota = {"quota": "new-connections", "value": 0.25, "user": "", "client": "", "address": "192.0.2.7"}
+    for wrong in {"quota": "speed"}, {"value": 0}, {"value": "nan"}, {"value": "1x"}, {"address": ""}:
+        s.api("quotas", "POST", {**quota, **wrong}, status=400)
+    s.api("quotas", "POST", quota)
+    same("the quotas", s.api("quotas")["quotas"], [quota])
+    s.api("quotas/delete", "POST", quota)
+    s.api("quotas/delete", "POST", quota, status=404)
+    for query in "time_ms=-1", "limit=101":
+        s.api("backup/points?" + query, status=400)
+
+
 TESTS = (
+    configs_and_quotas,
     produce_keeps_bytes_through_any_node,
     produce_partitions_like_the_command,
     produce_rejects_bad_records,
