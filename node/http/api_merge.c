@@ -193,6 +193,35 @@ static void add_topics(Cairn__Native__ActivityResponse *all, const Cairn__Native
     }
 }
 
+/* The sums of a topic are known only if all its partitions are measured. False: out of memory. */
+static bool mark_partial(Cairn__Native__TopicActivity *t)
+{
+    if (t->measured > 0 && t->measured < t->partitions) {
+        t->partial = message_new(&cairn__native__partial_activity__descriptor);
+        if (t->partial == NULL) {
+            return false;
+        }
+        t->partial->bytes = t->bytes;
+        t->partial->remote_bytes = t->remote_bytes;
+        t->partial->records = t->records;
+        t->partial->bytes_per_s = t->bytes_per_s;
+        t->partial->records_per_s = t->records_per_s;
+    }
+    if (t->measured != t->partitions) {
+        t->bytes = t->remote_bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
+        t->records_per_s = NAN;
+    }
+    return true;
+}
+
+/* An older node has only the sums over all topics of a group. */
+static void forget_other_topics(Cairn__Native__GroupActivity *g)
+{
+    if (!g->of_topic && g->n_topics > 1) {
+        g->lag = g->lag_ms = g->lost_records = -1;
+    }
+}
+
 json_t *api_activity(struct api_call *c)
 {
     const Cairn__Native__ActivityRequest *m = c->request;
@@ -212,11 +241,12 @@ json_t *api_activity(struct api_call *c)
         }
     }
     for (size_t i = 0; i < all->n_topics; i++) {
-        Cairn__Native__TopicActivity *t = all->topics[i];
-        if (t->measured != t->partitions) {
-            t->bytes = t->remote_bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
-            t->records_per_s = NAN;
+        if (!mark_partial(all->topics[i])) {
+            return NULL;
         }
+    }
+    for (size_t i = 0; m->reads[0] != '\0' && i < all->n_groups; i++) {
+        forget_other_topics(all->groups[i]);
     }
     message_sort(all, "groups", service_by_lag, true);
     message_page(all, "groups", m->skip, service_page_size(m));

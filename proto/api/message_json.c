@@ -105,6 +105,8 @@ static const struct shape shapes[] = {
     {OF(mirror_readiness), "age_ms", "age_seconds", SECONDS},
     {OF(mirror_note), "severity", "severity", SEVERITY},
     {OF(group_activity), "lag_ms", "lag_seconds", SECONDS},
+    {OF(group_activity), "partial_lag_ms", "partial_lag_seconds", SECONDS},
+    {OF(group_activity), "of_topic", NULL, HIDDEN},
 };
 
 static struct shape shape_of(const ProtobufCMessageDescriptor *kind, const ProtobufCFieldDescriptor *f)

@@ -33,14 +33,31 @@ struct scanner {
     uint64_t read_bytes;
 };
 
+/* The lag of several partitions together. */
+struct lag_sum {
+    int64_t lag; /* these two cover only the measured partitions */
+    int64_t lag_ms;
+    uint32_t measured;
+    uint32_t unmeasured; /* their leader has not answered */
+    struct lag_verdict verdict;
+};
+
+static inline bool lag_sum_is_complete(const struct lag_sum *sum)
+{
+    return sum->measured > 0 && sum->unmeasured == 0;
+}
+
+struct topic_sample {
+    struct uuid id;
+    struct lag_sum sum;
+};
+
 /* A consumer group that this node coordinates, at the last sample. */
 struct group_sample {
     int64_t tick;
-    int64_t lag; /* -1: not known */
-    int64_t lag_ms;
+    struct lag_sum sum;
     uint64_t committed; /* the sum of its offsets */
-    struct lag_verdict verdict;
-    struct uuid *topics;
+    struct topic_sample *topics;
     uint32_t n_topics;
     UT_hash_handle hh;
     char name[];

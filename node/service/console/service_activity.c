@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/console/console_internal.h"
 
 #define TOPICS_NAMED_MAX 8
@@ -55,6 +56,7 @@ static void measured(struct partition_looks *l)
 static bool add_topic(struct service_question *q, const struct metadata_topic *from, struct partition_looks *l)
 {
     Cairn__Native__TopicActivity *t = message_add(q->answer, "topics");
+    bool is_mirrored = topic_follows(&from->mirroring) || from->mirroring.state == MIRROR_REVERSING;
 
     if (t == NULL || (t->name = strdup(from->name)) == NULL || (t->id.data = malloc(sizeof from->id)) == NULL) {
         return false;
@@ -73,7 +75,11 @@ static bool add_topic(struct service_question *q, const struct metadata_topic *f
     for (uint32_t i = 0; i < from->n_partitions; i++) {
         l->items[l->n++].group = from->partitions[i].group;
     }
-    return true;
+    t->read_only = is_mirrored || restore_job_has_topic(service_metadata(q->service), from);
+    if (is_mirrored && from->mirroring.mirror != NULL) {
+        t->mirror = strdup(from->mirroring.mirror->spec->name);
+    }
+    return t->mirror != NULL;
 }
 
 static int measure(struct service_question *q, const struct metadata_topic **topics, uint32_t n)
@@ -148,7 +154,7 @@ static bool sees_figures(const struct service_question *q, const struct group_sa
         return true; /* as in the metrics */
     }
     for (uint32_t i = 0; sees && i < g->n_topics; i++) {
-        const char *name = topic_name(q, &g->topics[i]);
+        const char *name = topic_name(q, &g->topics[i].id);
         sees = name == NULL || service_sees_topic(q->service, q->ctx, name);
     }
     return sees;
@@ -162,15 +168,33 @@ static const struct group_sample *sample_of(const struct service_question *q, co
     return g;
 }
 
-static bool reads(const struct service_question *q, const struct group_sample *g, const char *topic)
+/* NULL: the group does not read @topic, or the client may not see that. */
+static const struct lag_sum *sum_of_topic(const struct service_question *q, const struct group_sample *g,
+                                          const char *topic)
 {
     for (uint32_t i = 0; g != NULL && i < g->n_topics; i++) {
-        const char *name = topic_name(q, &g->topics[i]);
+        const char *name = topic_name(q, &g->topics[i].id);
         if (name != NULL && strcmp(name, topic) == 0) {
-            return service_sees_topic(q->service, q->ctx, topic);
+            return service_sees_topic(q->service, q->ctx, topic) ? &g->topics[i].sum : NULL;
         }
     }
-    return false;
+    return NULL;
+}
+
+/* @sum NULL: nothing is known. False: out of memory. */
+static bool set_figures(Cairn__Native__GroupActivity *g, const struct lag_sum *sum)
+{
+    g->lag = g->lag_ms = -1;
+    if (sum != NULL && lag_sum_is_complete(sum)) {
+        g->lag = sum->lag;
+        g->lag_ms = sum->lag_ms;
+    } else if (sum != NULL) {
+        g->partial_lag = sum->lag;
+        g->partial_lag_ms = sum->lag_ms;
+    }
+    g->lost_records = sum != NULL ? sum->verdict.lost : -1;
+    g->status = strdup(lag_status_words[sum != NULL ? sum->verdict.status : LAG_UNKNOWN]);
+    return g->status != NULL;
 }
 
 /* False: out of memory. */
@@ -178,28 +202,27 @@ static bool add_group(struct service_question *q, const struct coordinator_liste
 {
     const Cairn__Native__ActivityRequest *m = q->request;
     const struct group_sample *sample = sample_of(q, from->id->data);
+    bool of_topic = m->reads[0] != '\0';
+    const struct lag_sum *sum = of_topic ? sum_of_topic(q, sample, m->reads) : NULL;
     Cairn__Native__GroupActivity *g;
 
-    if (!is_wanted(m, from->id->data) || (m->reads[0] != '\0' && !reads(q, sample, m->reads))) {
+    if (!is_wanted(m, from->id->data) || (of_topic && sum == NULL)) {
         return true;
+    }
+    if (!of_topic && sample != NULL && sees_figures(q, sample)) {
+        sum = &sample->sum;
     }
     g = message_add(q->answer, "groups");
     if (g == NULL || (g->name = strdup(from->id->data)) == NULL ||
         (g->state = strdup(coordinator_state_name(from->state))) == NULL ||
-        (g->topics = calloc(TOPICS_NAMED_MAX, sizeof *g->topics)) == NULL) {
+        (g->topics = calloc(TOPICS_NAMED_MAX, sizeof *g->topics)) == NULL || !set_figures(g, sum)) {
         return false;
     }
+    g->of_topic = of_topic;
+    g->needs_attention = sum != NULL && (sum->verdict.alarms & sample->sum.verdict.alarms) != 0;
     sample = sees_figures(q, sample) ? sample : NULL;
-    g->lag = sample != NULL ? sample->lag : -1;
-    g->lag_ms = sample != NULL ? sample->lag_ms : -1;
-    g->lost_records = sample != NULL ? sample->verdict.lost : -1;
-    g->needs_attention = sample != NULL && sample->verdict.alarms != 0;
-    g->status = strdup(lag_status_words[sample != NULL ? sample->verdict.status : LAG_UNKNOWN]);
-    if (g->status == NULL) {
-        return false;
-    }
     for (uint32_t i = 0; sample != NULL && i < MIN(sample->n_topics, TOPICS_NAMED_MAX); i++) {
-        const char *name = topic_name(q, &sample->topics[i]);
+        const char *name = topic_name(q, &sample->topics[i].id);
         if (name != NULL && (g->topics[g->n_topics++] = strdup(name)) == NULL) {
             return false;
         }
@@ -211,7 +234,8 @@ int service_by_lag(const void *a, const void *b)
 {
     const Cairn__Native__GroupActivity *x = a, *y = b;
     /* Whole seconds, so that rows do not change places all the time. What is not known comes last. */
-    int64_t x_s = (x->lag_ms + 1000) / 1000, y_s = (y->lag_ms + 1000) / 1000;
+    int64_t x_s = ((x->partial_lag_ms > 0 ? x->partial_lag_ms : x->lag_ms) + 1000) / 1000;
+    int64_t y_s = ((y->partial_lag_ms > 0 ? y->partial_lag_ms : y->lag_ms) + 1000) / 1000;
 
     return x_s != y_s ? (x_s < y_s ? 1 : -1) : strcmp(x->name, y->name);
 }

@@ -310,7 +310,7 @@ void service_pass(struct service *s, const struct service_context *ctx, struct s
                                           text)) != 0) {
         complete(p, rv, text);
     } else if (p->node == 0 || !service_node_alive(s, p->node)) {
-        complete(p, ERR_LEADER_NOT_READY, "no node that can answer this is in reach: cairn cluster check");
+        complete(p, ERR_LEADER_NOT_READY, "the node that has the answer is not reachable: run \"cairn cluster check\"");
     } else {
         forward(s, ctx, p, message);
     }

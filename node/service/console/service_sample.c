@@ -43,29 +43,40 @@ static int by_topic(const void *a, const void *b)
                   sizeof(struct uuid));
 }
 
-/* False: the lag is not known. */
-static bool add_up(struct group_sample *g, const struct service_lag_group *from)
+static void add_part(struct lag_sum *sum, const struct service_lag_part *p)
 {
-    bool known = from->n_parts > 0;
+    lag_verdict_add(&sum->verdict, &p->verdict);
+    if (p->error != 0) {
+        sum->unmeasured++;
+        return;
+    }
+    sum->measured++;
+    sum->lag += p->lag;
+    sum->lag_ms = MAX(sum->lag_ms, p->lag_ms);
+}
 
-    g->lag = g->lag_ms = 0;
+static void add_up(struct group_sample *g, const struct service_lag_group *from)
+{
+    const struct lag_sum zero = {.verdict = LAG_VERDICT_NONE};
+
+    g->sum = zero;
     g->committed = g->n_topics = 0;
     qsort(from->parts, from->n_parts, sizeof *from->parts, by_topic);
     for (const struct service_lag_part *p = from->parts; p < from->parts + from->n_parts; p++) {
         if (p == from->parts || by_topic(p, p - 1) != 0) {
-            struct uuid *grown = realloc(g->topics, (g->n_topics + 1) * sizeof *grown);
+            struct topic_sample *grown = realloc(g->topics, (g->n_topics + 1) * sizeof *grown);
             if (grown == NULL) {
-                return false;
+                g->sum.unmeasured++;
+                break;
             }
             g->topics = grown;
-            g->topics[g->n_topics++] = p->topic;
+            g->topics[g->n_topics++] = (struct topic_sample){p->topic, zero};
         }
-        known &= p->error == 0;
-        g->lag += p->lag;
-        g->lag_ms = MAX(g->lag_ms, p->lag_ms);
+        add_part(&g->sum, p);
+        add_part(&g->topics[g->n_topics - 1].sum, p);
         g->committed += (uint64_t)MAX(MIN(p->offset, p->end_offset), 0);
     }
-    return known;
+    g->sum.verdict = from->verdict; /* without the alarms of a muted group */
 }
 
 /* A group is busy if it reads much, or falls behind fast. One that merely is behind counts a little. */
@@ -81,17 +92,16 @@ static void take_group(struct lag_observer *o, const struct service_lag_group *f
     }
     old = *g;
     g->tick = c->sampler.lag_tick;
-    g->verdict = from->verdict;
-    if (!add_up(g, from)) {
-        g->lag = g->lag_ms = -1;
+    add_up(g, from);
+    if (!lag_sum_is_complete(&g->sum)) {
         return;
     }
-    busy = log1pf((float)g->lag) / RECORD_BYTES;
-    if (old.tick != 0 && old.lag >= 0) {
-        busy += (float)(fabs((double)g->committed - (double)old.committed) + fabs((double)(g->lag - old.lag)));
+    busy = log1pf((float)g->sum.lag) / RECORD_BYTES;
+    if (lag_sum_is_complete(&old.sum)) {
+        busy += (float)(fabs((double)g->committed - (double)old.committed) + fabs((double)(g->sum.lag - old.sum.lag)));
     }
-    history_put(&c->history, HISTORY_LAG, g->name, (float)g->lag, busy);
-    history_put(&c->history, HISTORY_LAG_SECONDS, g->name, (float)g->lag_ms / 1000, busy);
+    history_put(&c->history, HISTORY_LAG, g->name, (float)g->sum.lag, busy);
+    history_put(&c->history, HISTORY_LAG_SECONDS, g->name, (float)g->sum.lag_ms / 1000, busy);
 }
 
 static void groups_done(struct lag_observer *o, bool known)
@@ -105,8 +115,8 @@ static void groups_done(struct lag_observer *o, bool known)
         if (g->tick != m->lag_tick) {
             forget_group(m, g);
         } else {
-            most_ms = MAX(most_ms, g->lag_ms);
-            known &= g->lag >= 0 || g->n_topics == 0;
+            most_ms = MAX(most_ms, g->sum.lag_ms);
+            known &= g->sum.unmeasured == 0;
         }
     }
     history_put(&c->history, HISTORY_LAG_SECONDS, "", known ? (float)most_ms / 1000 : NAN, 0);
