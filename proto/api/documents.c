@@ -2,17 +2,24 @@
 
 #include <string.h>
 
+#include "proto/api/problems.h"
+#include "proto/native/merge.h"
+
 #define SEVERITY_NOTE 1
 #define LOG_GROWS_S (365 * 86400) /* slower growth is not shown */
 
 json_t *document_check(const Cairn__Native__SurveyResponse *survey)
 {
     Cairn__Native__CheckDocument check = CAIRN__NATIVE__CHECK_DOCUMENT__INIT;
+    json_t *out;
 
     check.healthy = survey->n_findings == 0 || survey->findings[0]->severity <= SEVERITY_NOTE;
     check.findings = survey->findings;
     check.n_findings = survey->n_findings;
-    return message_json(&check);
+    check.problems = problems_find(survey);
+    out = check.problems != NULL ? message_json(&check) : NULL;
+    message_free(check.problems);
+    return out;
 }
 
 /* Of the shards in @dir; NULL: of all. */

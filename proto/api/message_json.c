@@ -66,6 +66,8 @@ static const struct shape shapes[] = {
     {OF(log_dir), "log", NULL, INLINE},
     {OF(finding), "severity", "severity", SEVERITY},
     {OF(finding), "names", "examples", PLAIN},
+    {OF(check_document), "problems", NULL, INLINE},
+    {OF(problem), "severity", "severity", SEVERITY},
     {OF(config_list), "configs", "configs", ONLY},
     {OF(config_document), "value_default", "default", PLAIN},
     {OF(group_summary), "group", "name", PLAIN},

@@ -56,9 +56,9 @@ static int report(const struct cli *cli, const Status *status)
         return EXIT_OK;
     }
     (void)fprintf(stderr,
-                  "cairn: restore point %" PRIu64 " is incomplete: %" PRIu32 " of %" PRIu32
-                  " Raft groups have no leader, or their upload has not ended\n",
-                  point->number, status->stale_groups, status->groups);
+                  "cairn: restore point %" PRIu64 " is incomplete: partitions have no leader, or their upload has not "
+                  "ended (%" PRIu32 "). To list them: cairn backup describe\n",
+                  point->number, status->stale_groups);
     return EXIT_FAILED;
 }
 

@@ -40,8 +40,7 @@ static void print_point(const Status *s, const char *title, const Cairn__Native_
 
 static void print_stale(const Status *s)
 {
-    printf("\n%" PRIu32 " of %" PRIu32 " Raft groups have no leader, or their upload has not ended:\n", s->stale_groups,
-           s->groups);
+    printf("\nPartitions that have no leader, or whose upload has not ended: %" PRIu32 "\n", s->stale_groups);
     for (size_t i = 0; i < s->n_stale && i < STALE_SHOWN; i++) {
         const Cairn__Native__BackupStaleGroup *g = s->stale[i];
 

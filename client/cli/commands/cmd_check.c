@@ -3,6 +3,8 @@
 
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
+#include "proto/api/problems.h"
+#include "proto/native/merge.h"
 
 #define SAME_KIND_SHOWN_MAX 3 /* in a large cluster */
 
@@ -19,8 +21,10 @@ static const struct arg check_table[] = {
     {0},
 };
 
-static void print_finding(const struct cli *cli, const struct cairn_finding *f)
+static void print_finding(const struct cli *cli, const struct cairn_survey *s, size_t index)
 {
+    const Cairn__Native__SurveyResponse *answer = admin_answer_of(s);
+    const struct cairn_finding *f = &s->findings[index];
     char word[128];
     uint32_t named = 1;
 
@@ -30,7 +34,10 @@ static void print_finding(const struct cli *cli, const struct cairn_finding *f)
     for (const char *c = f->partitions; *c != '\0'; c++) {
         named += *c == ' ';
     }
-    if (f->partition_count > named) {
+    if (f->partition_count > named && answer->findings[index]->internal_partitions > 0) {
+        printf("  Which: %s and %u more (internal partitions: %u of these %u)\n", f->partitions,
+               f->partition_count - named, answer->findings[index]->internal_partitions, f->partition_count);
+    } else if (f->partition_count > named) {
         printf("  Which: %s and %u more\n", f->partitions, f->partition_count - named);
     } else if (f->partition_count > 0) {
         printf("  Which: %s\n", f->partitions);
@@ -39,29 +46,59 @@ static void print_finding(const struct cli *cli, const struct cairn_finding *f)
     printf("  More:  /docs/findings/%s on the HTTP port of any node\n\n", f->code);
 }
 
-/* How many of the findings in [begin, end) are of the same kind as @f. */
-static size_t count_like(const struct cairn_survey *s, const struct cairn_finding *f, size_t begin, size_t end)
+/* How many of @n findings are of the same kind as @f. */
+static size_t count_like(const struct cairn_survey *s, const struct cairn_finding *f, const uint32_t *indexes, size_t n)
 {
-    size_t n = 0;
+    size_t count = 0;
 
-    for (size_t i = begin; i < end; i++) {
-        n += s->findings[i].severity == f->severity && strcmp(s->findings[i].code, f->code) == 0;
+    for (size_t i = 0; i < n; i++) {
+        count += s->findings[indexes[i]].severity == f->severity && strcmp(s->findings[indexes[i]].code, f->code) == 0;
     }
-    return n;
+    return count;
 }
 
-/* Many nodes may have the same problem. Only the first findings of a kind are printed, and the others counted. */
-static void print_folded(const struct cli *cli, const struct cairn_survey *s, size_t i)
+/* Many nodes may have the same problem. With @fold, only the first findings of a kind are printed. */
+static void print_findings(const struct cli *cli, const struct cairn_survey *s, const uint32_t *indexes, size_t n,
+                           bool fold)
 {
-    const struct cairn_finding *f = &s->findings[i];
-    size_t before = count_like(s, f, 0, i);
+    for (size_t i = 0; i < n; i++) {
+        const struct cairn_finding *f = &s->findings[indexes[i]];
+        size_t before = fold ? count_like(s, f, indexes, i) : 0;
 
-    if (before < SAME_KIND_SHOWN_MAX) {
-        print_finding(cli, f);
-    } else if (before == SAME_KIND_SHOWN_MAX) {
-        printf("... and %zu more of the kind %s. To list them: cairn cluster check --all\n\n",
-               count_like(s, f, i, s->finding_count), escaped(f->code));
+        if (before < SAME_KIND_SHOWN_MAX) {
+            print_finding(cli, s, indexes[i]);
+        } else if (before == SAME_KIND_SHOWN_MAX) {
+            printf("... and %zu more of the kind %s. To list them: cairn cluster check --all\n\n",
+                   count_like(s, f, indexes + i, n - i), escaped(f->code));
+        }
     }
+}
+
+/* Scripts look for lines that begin with "error" or "warning", so consequences get a heading, and no indentation. */
+static void print_problems(const struct cli *cli, const struct cairn_survey *s, bool fold)
+{
+    Cairn__Native__ProblemList *list = problems_find(admin_answer_of(s));
+    bool after_consequences = false;
+
+    for (size_t i = 0; list == NULL && i < s->finding_count; i++) {
+        print_finding(cli, s, i);
+    }
+    for (size_t i = 0; list != NULL && i < list->n_problems; i++) {
+        const Cairn__Native__Problem *p = list->problems[i];
+
+        if (p->n_consequences > 0) {
+            printf("== %s ==\n\n", escaped(p->title));
+        } else if (after_consequences) {
+            printf("== Other findings ==\n\n");
+        }
+        print_findings(cli, s, p->causes, p->n_causes, fold);
+        after_consequences = p->n_consequences > 0;
+        if (after_consequences) {
+            printf("Likely consequences:\n\n");
+            print_findings(cli, s, p->consequences, p->n_consequences, fold);
+        }
+    }
+    message_free(list);
 }
 
 static int run_check(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -78,11 +115,9 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
     for (size_t i = 0; i < s->finding_count; i++) {
         errors += s->findings[i].severity == CAIRN_SEVERITY_ERROR;
         warnings += s->findings[i].severity == CAIRN_SEVERITY_WARNING;
-        if (!cli->json && (a.all || s->node_count <= CLI_SMALL_CLUSTER_NODES)) {
-            print_finding(cli, &s->findings[i]);
-        } else if (!cli->json) {
-            print_folded(cli, s, i);
-        }
+    }
+    if (!cli->json) {
+        print_problems(cli, s, !a.all && s->node_count > CLI_SMALL_CLUSTER_NODES);
     }
     if (cli->json) {
         json_print(document_check(admin_answer_of(s)));
@@ -97,7 +132,7 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
 
 const struct command command_cluster_check = {
     .name = "cluster check",
-    .summary = "Check the cluster's health, and list problems by severity with their fixes",
+    .summary = "Check the cluster's health, and list the worst cause first, with consequences and fixes",
     .examples = "  cairn cluster check\n  cairn cluster check --errors-only --json\n",
     .notes =
         "An error affects clients now. A warning needs attention soon. A note is informational. The command exits with "

@@ -1,14 +1,21 @@
 /* cairn cluster describe, upgrade */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cairn/operate.h"
 #include "client/cli/cli.h"
 #include "client/cli/cluster/racks.h"
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "proto/api/problems.h"
+#include "proto/native/merge.h"
 
 #define NODE_TIMEOUT_MS 2000 /* for the answer of each other node about its log */
+#define CHECK_TIMEOUT_MS 5000 /* without a quorum, the findings take 3 s */
+#define PROBLEMS_SHOWN_MAX 5
+#define CONSEQUENCES_SHOWN_MAX 5
 #define LOG_WARN_PERCENT 80
 #define LOG_WARN_S (7 * 86400) /* a log that is full so soon */
 #define TROUBLED_SHOWN_MAX 10  /* nodes in the summary of a large cluster */
@@ -107,34 +114,58 @@ static const char *full_in_text(struct cli *cli, const struct node_log *log, cha
     return coloured(cli, log->is.log_full_in_s < LOG_WARN_S ? COLOUR_BAD : COLOUR_GOOD, text, out);
 }
 
-/* The status does not say why a log is full, but the findings do. Prints nothing if they cannot be had. */
-static void full_disks_text(struct cli *cli)
+static void problem_text(const struct cli *cli, const struct cairn_survey *s, const Cairn__Native__Problem *p)
 {
-    struct cairn_survey *survey;
-    struct cairn_error ignored;
+    char word[128];
 
-    cli_limit(0); /* each node has a time limit of its own */
-    if (cairn_admin_survey(cli->client, CAIRN_SURVEY_FINDINGS, NODE_TIMEOUT_MS, &survey, &ignored) != 0) {
-        return;
-    }
-    for (size_t i = 0; i < survey->finding_count; i++) {
-        const struct cairn_finding *f = &survey->findings[i];
-        if (strcmp(f->code, "disk_full") == 0) {
-            printf("\nerror: %s.\n  To fix it, %s.\n", escaped(f->text), escaped(f->fix));
+    printf("%s: %s.\n", coloured(cli, COLOUR_BAD, severity_text((enum cairn_severity)p->severity), word),
+           escaped(p->title));
+    for (size_t i = 0; i < p->n_causes; i++) {
+        const struct cairn_finding *f = &s->findings[p->causes[i]];
+        if (strcmp(f->code, "disk_full") == 0) { /* the table shows only that the log is full, and not why */
+            printf("  %s.\n  To fix it, %s.\n", escaped(f->text), escaped(f->fix));
         }
     }
+    for (size_t i = 0; i < p->n_consequences && i < CONSEQUENCES_SHOWN_MAX; i++) {
+        printf("  - %s.\n", escaped(s->findings[p->consequences[i]].text));
+    }
+    if (p->n_consequences > CONSEQUENCES_SHOWN_MAX) {
+        printf("  - and %zu more\n", p->n_consequences - CONSEQUENCES_SHOWN_MAX);
+    }
+}
+
+/* The errors and warnings of "cairn cluster check", in short. Prints nothing if there are none. */
+static void health_text(struct cli *cli)
+{
+    struct cairn_survey *survey;
+    struct cairn_error error;
+    size_t n = 0;
+
+    cli_limit(0); /* each node has a time limit of its own */
+    if (cairn_admin_survey(cli->client, CAIRN_SURVEY_FINDINGS, MIN(cli->timeout_ms, CHECK_TIMEOUT_MS), &survey,
+                           &error) != 0) {
+        printf("The health check did not answer in time. Run: cairn cluster check\n\n");
+        return;
+    }
+    Cairn__Native__ProblemList *list = problems_find(admin_answer_of(survey));
+    for (; list != NULL && n < list->n_problems && list->problems[n]->severity > CAIRN_SEVERITY_NOTE; n++) {
+        if (n < PROBLEMS_SHOWN_MAX) {
+            problem_text(cli, survey, list->problems[n]);
+        }
+    }
+    if (n > PROBLEMS_SHOWN_MAX) {
+        printf("... and %zu more.\n", n - PROBLEMS_SHOWN_MAX);
+    }
+    if (n > 0) {
+        printf("For details and fixes: cairn cluster check\n\n");
+    }
+    message_free(list);
     cairn_survey_free(survey);
 }
 
 /* Prints problems that an operator must solve. */
-static void logs_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs)
+static void logs_text(const struct cairn_cluster_status *s, const struct node_log *logs)
 {
-    for (size_t i = 0; i < s->node_count; i++) {
-        if (logs[i].is.log_full) {
-            full_disks_text(cli);
-            break;
-        }
-    }
     for (size_t i = 0; i < s->node_count; i++) {
         if (logs[i].is.log_full) {
             printf("\nThe log of node %u is full: the node refuses new records. For what to do: cairn cluster check\n",
@@ -147,7 +178,7 @@ static void logs_text(struct cli *cli, const struct cairn_cluster_status *s, con
 }
 
 /* Returns how many nodes pass @wanted (NULL: all do). Only the first @max of them are listed. */
-static size_t nodes_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs,
+static size_t node_table_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs,
                          bool (*wanted)(const struct cairn_node_info *n, const struct node_log *log), size_t max)
 {
     static const char *const titles[] = {"NODE", "ADDRESS", "RACK", "STATE",   "METADATA",
@@ -244,7 +275,7 @@ static void summary_text(struct cli *cli, const struct cairn_cluster_status *s, 
     }
     free(rows);
     printf("\n");
-    troubled = nodes_text(cli, s, logs, needs_attention, TROUBLED_SHOWN_MAX);
+    troubled = node_table_text(cli, s, logs, needs_attention, TROUBLED_SHOWN_MAX);
     if (troubled > TROUBLED_SHOWN_MAX) {
         printf("... and %zu more that are down or low on space.\n", troubled - TROUBLED_SHOWN_MAX);
     } else if (troubled == 0) {
@@ -328,10 +359,13 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
         printf("\nThe metadata group has %s.", coloured(cli, COLOUR_BAD, "no leader that this node knows", cell));
     }
     printf("\nAs node %u sees it, up for %s.\n\n", s->node, human_time((double)s->uptime_ms / 1000, up));
+    if (s->shard_count > 0 && s->node_count > 0) {
+        health_text(cli);
+    }
     if (all || s->node_count <= CLI_SMALL_CLUSTER_NODES) {
-        nodes_text(cli, s, logs, NULL, SIZE_MAX);
+        node_table_text(cli, s, logs, NULL, SIZE_MAX);
         log_dirs_text(cli, s, logs);
-        logs_text(cli, s, logs);
+        logs_text(s, logs);
     } else {
         summary_text(cli, s, logs);
     }
@@ -341,6 +375,8 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
     clocks_text(cli, s);
     if (s->shard_count > 0) {
         shards_text(cli, s);
+        printf("\nOF is the room for records: log.max.bytes minus log.reserve.bytes for each shard, or what the disk "
+               "has left.\n");
     }
 }
 

@@ -33,11 +33,11 @@ static void check_points(struct check *c, const Status *status)
     const char *error = upload_error(status, complete_ms);
 
     if (status->stale_groups > 0 && error != NULL) {
-        check_add(c, CHECK_WARNING, "backup_failing", "cairn backup status", "Uploads to the bucket fail: %.400s",
+        check_add(c, CHECK_WARNING, "backup_failing", "cairn backup describe", "Uploads to the bucket fail: %.400s",
                   error);
     } else if (complete_ms != 0 && status->now_ms - complete_ms > late_ms) {
         struct check_finding *f =
-            check_add(c, CHECK_WARNING, "backup_behind", "cairn backup status",
+            check_add(c, CHECK_WARNING, "backup_behind", "cairn backup describe",
                       "The newest complete restore point is %" PRId64 " s old", (status->now_ms - complete_ms) / 1000);
         for (size_t i = 0; i < status->n_stale; i++) {
             const struct metadata_partition *p = metadata_fsm_partition_of_group(m, status->stale[i]->group);
@@ -46,7 +46,7 @@ static void check_points(struct check *c, const Status *status)
             }
         }
     } else if (complete_ms == 0 && status->newest != NULL) {
-        check_add(c, CHECK_WARNING, "backup_behind", "cairn backup status",
+        check_add(c, CHECK_WARNING, "backup_behind", "cairn backup describe",
                   "The backup has no complete restore point yet");
     }
 }
@@ -64,7 +64,7 @@ void check_backup(struct check *c)
         check_add(c, CHECK_WARNING, "bucket_unclaimed", "if no other cluster uses the bucket: cairn bucket claim",
                   "Backups have stopped: %.400s", status->last_error);
     } else if (status->state == CAIRN__NATIVE__BACKUP_STATE__BACKUP_FAILING) {
-        check_add(c, CHECK_WARNING, "backup_failing", "cairn backup status", "No restore point can be taken: %.400s",
+        check_add(c, CHECK_WARNING, "backup_failing", "cairn backup describe", "No restore point can be taken: %.400s",
                   status->last_error);
     } else {
         check_points(c, status);
@@ -90,7 +90,7 @@ void check_backup(struct check *c)
                   "The bucket is full. Older restore points are deleted as they expire");
     }
     if (status->too_large[0] != '\0') {
-        check_add(c, CHECK_WARNING, "backup_too_large", "cairn backup status",
+        check_add(c, CHECK_WARNING, "backup_too_large", "cairn backup describe",
                   "The backup could not be restored into a cluster of this size: %s", status->too_large);
     }
     if (status->n_missing > 0) {
@@ -100,7 +100,7 @@ void check_backup(struct check *c)
                   status->missing_objects, status->missing[0]);
     }
     if (status->n_unreadable > 0) {
-        check_add(c, CHECK_WARNING, "backup_objects_unreadable", "cairn backup status",
+        check_add(c, CHECK_WARNING, "backup_objects_unreadable", "cairn backup describe",
                   "Objects of the backup cannot be read (%" PRIu64 "), such as: %.400s", status->unreadable_objects,
                   status->unreadable[0]);
     }
@@ -119,7 +119,7 @@ static void check_origin(struct check *c, const struct restore_job *job)
     }
     if (job->copy_state == RESTORE_COPY_PENDING && job->phase != RESTORE_COPYING) {
         check_add(c, job->problem[0] != '\0' ? CHECK_WARNING : CHECK_NOTE, "restore_needs_origin",
-                  "cairn restore status", "Restored topics have %" PRIu64 " bytes that are only in %.200s%s%.300s",
+                  "cairn restore describe", "Restored topics have %" PRIu64 " bytes that are only in %.200s%s%.300s",
                   left_bytes, spec->url, job->problem[0] != '\0' ? ", and copying them fails: " : "", job->problem);
     }
 }
@@ -137,7 +137,7 @@ void check_restore(struct check *c)
                   "A restore has failed: %.400s", job->problem);
     } else if (job != NULL && job->phase != RESTORE_FILLING) {
         check_add(c, CHECK_NOTE, "restore_unfinished",
-                  job->phase == RESTORE_READY ? "cairn restore finish" : "cairn restore status",
+                  job->phase == RESTORE_READY ? "cairn restore finish" : "cairn restore describe",
                   job->phase == RESTORE_READY ? "Restored topics are read-only until the restore is finished"
                                               : "A restore is in progress");
     }

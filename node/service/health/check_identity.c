@@ -38,7 +38,7 @@ void check_identity(struct check *c)
     }
     if (caller != NULL) {
         check_add(c, CHECK_ERROR, "cluster_mismatch",
-                  "find out which cluster has your data (cairn cluster status on both), and stop the other one",
+                  "find out which cluster has your data (cairn cluster describe on both), and stop the other one",
                   "Node %u at %s belongs to another cluster, %s, and expects node %u to be a member of it",
                   caller->node, caller->address, uuid_format(&caller->cluster_id, cluster_id), self);
     }

@@ -114,7 +114,7 @@ static struct check_finding *add_note_finding(struct check *c, const Mirror *m, 
         return check_add(c, CHECK_ERROR, "mirror_source_written", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
                          note->text);
     }
-    snprintf(fix, sizeof fix, "cairn mirror status %s", m->name);
+    snprintf(fix, sizeof fix, "cairn mirror describe %s", m->name);
     return check_add(c, CHECK_WARNING, "mirror_incomplete", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
                      note->text);
 }

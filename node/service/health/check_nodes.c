@@ -262,7 +262,7 @@ void check_metadata_copy(struct check *c)
 
 void check_metadata(struct check *c)
 {
-    static const char fix[] = "start the nodes that are down: cairn cluster status";
+    static const char fix[] = "start the nodes that are down: cairn cluster describe";
     uint32_t voters[CORE_MEMBERS_MAX];
     uint32_t n = service_metadata_voters(c->service, voters);
     uint32_t alive = 0;

@@ -18,7 +18,7 @@ static void check_move(struct check *c, const struct survey_partition *part)
         survey_explain(c->survey, part, why, fix);
         check_concerns(check_add(c, CHECK_WARNING, "move_stalled", fix, "Moves are stalled, because %s", why), part->p);
     } else if (part->move != SURVEY_MOVE_NONE) {
-        check_concerns(check_add(c, CHECK_NOTE, "moving", "cairn rebalance status", "Partitions are moving"), part->p);
+        check_concerns(check_add(c, CHECK_NOTE, "moving", "cairn rebalance describe", "Partitions are moving"), part->p);
     }
 }
 

@@ -40,7 +40,7 @@ static void check_links(struct check *c)
     for (uint32_t i = 0; cluster_port(cluster, PORT_PEERS)->mode == TLS_PREFERRED && i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
         if (transport_peer_up(links, node) && !transport_peer_encrypted(links, node)) {
-            check_add(c, CHECK_WARNING, "link_plain", "cairn config set peers.tls=required --dry-run",
+            check_add(c, CHECK_WARNING, "link_plain", "cairn config alter peers.tls=required --dry-run",
                       "Node %u prefers TLS, but speaks plaintext to node %u", cluster_self(cluster), node);
         }
     }
@@ -53,7 +53,7 @@ static void check_rules(struct check *c)
         const struct cluster_port *port = cluster_port(c->service->cluster, i);
         if (port->exposed && guard_authentication(c->service, port->name) == AUTHENTICATION_REQUIRED &&
             guard_authorization(c->service, port->name) != AUTHORIZATION_ENFORCE) {
-            check_add(c, CHECK_NOTE, "rules_off", "cairn config set authorization=enforce --dry-run",
+            check_add(c, CHECK_NOTE, "rules_off", "cairn config alter authorization=enforce --dry-run",
                       "Every user who can log in at node %u may do everything, like an administrator",
                       cluster_self(c->service->cluster));
             return;

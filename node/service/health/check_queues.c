@@ -15,7 +15,7 @@ static void report_expiring(struct check *c, const struct queue_expiring *e)
     /* Clients choose the name, and operators paste the command into a shell. */
     bool plain_name = metadata_check_topic_name(e->group, quoted) == 0;
 
-    snprintf(fix, sizeof fix, "cairn config set group.%s.share.record.lock.duration.ms=%lld",
+    snprintf(fix, sizeof fix, "cairn config alter group.%s.share.record.lock.duration.ms=%lld",
              plain_name ? e->group : "NAME", (long long)MIN(4 * (int64_t)e->lock_ms, longest_ms));
     if (p != NULL) {
         check_concerns(check_add(c, CHECK_WARNING, "share_locks_expire", fix,

@@ -277,7 +277,7 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
         snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn rebalance cancel --stalled", part->target);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM) {
         snprintf(why, ERRMSG_SIZE, "there is no quorum: too few nodes of the partition or of the metadata are alive");
-        snprintf(fix, ERRMSG_SIZE, "start the nodes that are down: cairn cluster status");
+        snprintf(fix, ERRMSG_SIZE, "start the nodes that are down: cairn cluster describe");
     } else {
         explain_rate(v, part, why, fix);
     }
