@@ -103,14 +103,20 @@ static unsigned status_of(const struct http_file *file, struct MHD_Connection *c
 struct MHD_Response *http_file_response(const struct http_file *file, struct MHD_Connection *connection,
                                         unsigned *status)
 {
+    bool sends_packed = header_contains(connection, MHD_HTTP_HEADER_ACCEPT_ENCODING, "deflate") &&
+                        !header_contains(connection, MHD_HTTP_HEADER_ACCEPT_ENCODING, "deflate;"); /* perhaps q=0 */
     const char *const headers[][2] = {
         {"Referrer-Policy", "same-origin"},
         {MHD_HTTP_HEADER_CACHE_CONTROL, "no-cache"}, /* browsers ask each time, and so notice an upgrade */
-        {MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ACCEPT},
+        {MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ACCEPT ", " MHD_HTTP_HEADER_ACCEPT_ENCODING},
+        {MHD_HTTP_HEADER_CONTENT_ENCODING, sends_packed ? "deflate" : NULL},
         {MHD_HTTP_HEADER_ETAG, file->etag},
         {MHD_HTTP_HEADER_LOCATION, file->location},
     };
-    struct MHD_Response *response = unpacking_response(file);
+    struct MHD_Response *response =
+        sends_packed ? MHD_create_response_from_buffer(file->packed_size, (void *)(uintptr_t)file->packed,
+                                                       MHD_RESPMEM_PERSISTENT)
+                     : unpacking_response(file);
 
     *status = status_of(file, connection);
     for (size_t i = 0; response != NULL && i < sizeof headers / sizeof headers[0]; i++) {

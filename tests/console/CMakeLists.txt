@@ -1,11 +1,12 @@
 add_test(NAME console_api COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/api.py ${CMAKE_BINARY_DIR})
 add_test(NAME console_decoding COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/decoding.py ${CMAKE_BINARY_DIR})
 set_tests_properties(console_decoding PROPERTIES LABELS "integration;slow" TIMEOUT 900)
+add_test(NAME console_views COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/views.py ${CMAKE_BINARY_DIR})
 # Debian's selenium is for Debian's Python.
 add_test(NAME console_pages COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
-         --without create_with_configs schemas resend transactions mirrors access)
+         --without create_with_configs schemas resend transactions mirrors access settings undelete backup)
 add_test(NAME console_dialogs COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
          --without full loading search hostile_records hostile_page no_majority)
 add_test(NAME console_large COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/large.py ${CMAKE_BINARY_DIR})
 set_tests_properties(console_dialogs console_large PROPERTIES LABELS full TIMEOUT 900)
-set_tests_properties(console_api console_pages PROPERTIES LABELS "integration;slow" TIMEOUT 900 COST 100)
+set_tests_properties(console_api console_views console_pages PROPERTIES LABELS "integration;slow" TIMEOUT 900 COST 100)

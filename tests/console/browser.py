@@ -13,6 +13,31 @@ AXE = "axe-core@4.14.1"
 FLAGS = ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-component-update",
          "disable-sync", "disable-software-rasterizer", "disable-dev-shm-usage", "no-proxy-server", "host-resolver-rules=MAP evil.test 127.0.0.1")
 
+PHONE_WIDTH = 360
+# Texts and controls that are hidden, outside the window, or reach past the side of a table cell or of an element that clips them.
+CUT_OFF = """(() => {
+    const faults = [], texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), range = document.createRange()
+    const look = (element, box, what) => {
+        if (element.closest('.unseen, noscript, option, details:not([open]) > :not(summary), th:not(:has(a))')) return
+        if (!element.checkVisibility()) return faults.push('hidden: ' + what)
+        for (let around = element; around; around = around.parentElement) {
+            const isRoot = around === document.documentElement, {left, right} = around.getBoundingClientRect()
+            if ((isRoot || around.matches('td') || getComputedStyle(around).overflowX !== 'visible') &&
+                (box.left < left - 1 || box.right > right + 1))
+                return faults.push('cut off: ' + what)
+        }
+    }
+    while (texts.nextNode()) {
+        const text = texts.currentNode
+        range.selectNode(text)
+        if (text.data.trim() && !text.parentElement.matches('textarea, dialog:not([open]) *'))
+            look(text.parentElement, range.getBoundingClientRect(), text.data.slice(0, 60))
+    }
+    for (const control of document.querySelectorAll(':is(button, input, select, textarea):not(dialog:not([open]) *)'))
+        look(control, control.getBoundingClientRect(), control.outerHTML.slice(0, 60))
+    return faults.slice(0, 3)
+})()"""
+
 
 def axe_source(build_dir):
     home = os.path.join(build_dir, "tests/console")
@@ -45,6 +70,10 @@ class Browser(webdriver.Chrome):
         self.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
         self.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
                              {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False})
+
+    def cut_off_on_phone(self):
+        self.dress("light", PHONE_WIDTH)
+        return self.js(CUT_OFF)
 
     def visit(self, page, wait=True):
         """Returns the milliseconds until the page has all its answers, and is drawn."""

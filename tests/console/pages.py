@@ -9,6 +9,7 @@ import os
 import pathlib
 import runpy
 import threading
+import zlib
 
 from browser import Browser, Keys, axe_source
 from scene import AVRO, HOSTILE, LARGE, MARKUP, PASSWORD, Scene, b64, check, same, say, wait_until
@@ -16,10 +17,11 @@ from scene import AVRO, HOSTILE, LARGE, MARKUP, PASSWORD, Scene, b64, check, sam
 LOOKS = [("light", 1280), ("dark", 1280), ("dark", 400), ("light", 400)]
 LISTS = {"": "All partitions are online", "topics": "30 days", "groups": MARKUP, "nodes": "3 of 3 nodes up", "schemas": "payments-value",
          "transactions": "No transactions", "users": "No users", "acls": "No ACLs", "mirrors": "No mirrors",
-         "backup": "No backups"}
+         "backup": "No backups", "quotas": "No quotas", "configs": "authentication off cluster"}
 TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
         "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/settings": "retention.ms"}
 PAGES = {**LISTS, **TABS, "groups/billing": "Lag: 2,400 records", "schemas/payments-value": '"Payment"'}
+INTERNAL_TERMS = ("Raft", "survey", "are level")
 ATTACK = """(async home => {
     const read = [], note = r => r.ok && read.push(r.url), ignore = () => {}
     for (const mode of ['cors', 'no-cors']) {
@@ -65,6 +67,8 @@ class Tour:
             if self.args.screenshots:
                 shot = b.execute_cdp_cmd("Page.captureScreenshot", {"optimizeForSpeed": True})["data"]
                 (self.args.screenshots / ("%s-%s-%d.png" % (name.replace("/", "-"), *look))).write_bytes(base64.b64decode(shot))
+        self.faults += ["%s on a phone: %s" % (name, fault) for fault in b.cut_off_on_phone()]
+        self.faults += ["%s says %r" % (name, term) for term in INTERNAL_TERMS if term in b.text() and "configs" not in name]
         b.dress(*LOOKS[0])
         b.check_log()
 
@@ -207,6 +211,77 @@ class Tour:
         self.confirm("payments", 'Deleted "payments"')
         s.api("topics/payments", status=404)
 
+    def undelete(self):
+        b, s = self.b, self.s
+        for value in "first", "second":
+            s.run("topic create gone --partitions 1")
+            s.write("gone", [{"value": value}])
+            s.run("topic delete gone")
+        b.visit("topics/gone")
+        b.shows("Topic not found", "Deleted topics")
+        self.judge("deleted")
+        b.press("Undelete gone")
+        b.shows("cairn topic undelete gone --id")
+        self.judge("undelete")
+        b.submit()
+        b.shows('Undeleted "gone"')
+        same("the newest one", [r["value"] for r in s.read("gone")], ["second"])
+        b.visit("topics?find=gone")
+        b.press("Undelete gone")
+        b.shows("A topic has this name now")
+        b.keys(Keys.ESCAPE)
+        b.press("Purge gone")
+        b.shows("To confirm")
+        self.confirm("gone", 'Purged "gone"')
+        same("what is left", [t for t in s.api("deleted-topics")["topics"] if t["name"] == "gone"], [])
+
+    def settings(self):
+        b, s = self.b, self.s
+        b.visit("configs?find=moves.concurrency")
+        b.press("Edit moves.concurrency")
+        b.fill("Value", "many")
+        b.shows("many", where="dialog .note")
+        b.replace("Value", "7")
+        b.shows("cairn config alter moves.concurrency=7")
+        self.judge("edit-config")
+        b.submit()
+        b.shows("moves.concurrency 7 cluster")
+        b.visit("quotas")
+        b.press("Create")
+        b.fill("Client ID", MARKUP)
+        b.fill("Limit", "2000000")
+        self.judge("create-quota")
+        b.submit()
+        b.shows("any " + MARKUP + " any Produce, bytes/s 2 MB/s")
+        self.judge("quotas")
+        same("the quotas", [(q["client"], q["value"]) for q in json.loads(s.run("quota list --json"))["quotas"]], [(MARKUP, 2e6)])
+        b.press("Delete")
+        b.submit()
+        b.shows("No quotas")
+
+    def share_group(self):
+        b, s = self.b, self.s
+        s.share_some()
+        b.visit("groups/printers")
+        b.shows("Share group", "Delayed 1", "Dead 1")
+        wait_until("it shows the locked records", lambda: "Locked %d " % s.api("groups/printers")["queues"][0]["locked"] in b.text(), 90, 0.2)
+        check("Reset offsets" not in b.text(), "a share group has no offsets to reset")
+        self.judge("share-group")
+        b.press("the dead letters of jobs")
+        b.shows("paper jam")
+
+    def backup(self):
+        b, s = self.b, self.s
+        os.mkdir(os.path.join(s.dir, "bucket"))
+        s.run("config set bucket.url=file://%s/bucket" % s.dir)
+        wait_until("there is a complete point", lambda: "Took" in s.run("backup now", status=None), 120, 0.5)
+        number = s.api("backup")["newest_complete"]["number"]
+        b.visit("backup")
+        b.shows("Restore points", "--point N --dry-run")
+        check(str(number) in self.column(0), "point %d is not among %s" % (number, self.column(0)))
+        self.judge("backup")
+        s.run("config set --force bucket.url=")
+
     def column(self, index):
         return self.b.js("[...document.querySelectorAll('tbody tr')].map(row => row.cells[arguments[0]].innerText)", index)
 
@@ -332,6 +407,14 @@ class Tour:
             b.visit("mirrors/old")
             b.shows("copied 1 following", "already has a topic")
             self.judge("mirror")
+            b.visit("topics")
+            b.shows("copied mirrored")
+            for tab in "", "settings":
+                b.visit("topics/copied/" + tab)
+                b.shows("The mirror old copies this topic", "CLI: cairn")
+                check(not any(offer in b.text() for offer in ("Produce…", "cairn produce", "Empty topic")), b.text())
+            self.judge("mirrored-topic")
+            b.visit("mirrors/old")
             b.press("Pause")
             b.shows("cairn mirror pause old")
             b.submit()
@@ -377,15 +460,21 @@ class Tour:
         b.visit("")
         total = self.s.api("status")["partitions"]
         b.shows("cairn node decommission 3", "with %d partitions" % total, " %d partitions and 16 internal partitions" % total)
+        b.shows("Node 3 is down: ", where="h1")
+        b.shows("One more failure", where=".consequences")
+        wait_until("five tiles have the figures of the live nodes", lambda: b.text(".figures").count("partial") == 5, 90, 0.2)
         self.judge("down-overview")
+        if self.args.all:
+            self.walk("down", dict.fromkeys(PAGES, "CLI: cairn"))
 
     def commands_in_findings(self):
         b = self.b
         fixes = {"cairn a --b (--c lists more)": ["cairn a --b"], "see (cairn a on both), or: cairn b X=1,2. Then": ["cairn a", "cairn b X=1,2"],
                  "cairn a, and copy; in cairnd.conf or /var/lib/cairn now": ["cairn a"], "run: cairn-rolling-restart --help": ["cairn-rolling-restart --help"]}
         b.visit("topics/none")
-        b.js("""(fixes => { const real = fetch; window.fetch = (path, how) => !path.includes('survey') ? real(path, how) : Promise.resolve(
-            Response.json({nodes: [], partitions: [], findings: fixes.map(fix => ({severity: 'note', text: 'Example', fix}))})) })(arguments[0])""", list(fixes))
+        b.js("""(fixes => { const real = fetch; window.fetch = (path, how) => !path.endsWith('check') ? real(path, how) : Promise.resolve(
+            Response.json({healthy: true, problems: fixes.map((_, i) => ({causes: [i], consequences: []})),
+                findings: fixes.map(fix => ({severity: 'note', text: 'Example', fix}))})) })(arguments[0])""", list(fixes))
         b.visit("")
         same("the commands", b.js("[...document.querySelectorAll('.todo')].map(f => [...f.querySelectorAll('code')].map(c => c.textContent))"),
              list(fixes.values()))
@@ -461,13 +550,25 @@ class Tour:
         for node in 2, 3:
             if self.s.nodes[node].alive():
                 self.s.nodes[node].kill()
-        self.walk("minority", {**dict.fromkeys(PAGES, "unknown"), "": "No metadata quorum", "nodes": "No metadata quorum",
+        self.walk("minority", {**dict.fromkeys(PAGES, "unknown"), "": "Nodes 2 and 3 are down or unreachable from node 1", "nodes": "No metadata quorum",
+                               "configs": "No metadata quorum",
                                **dict.fromkeys(TABS, "have a reachable leader")})
+
+
+def served_bytes(s, files):
+    """What a browser downloads. A client that takes no compression gets the same content."""
+    total = 0
+    for path in files:
+        with s.open(path, headers={"Accept-Encoding": "gzip, deflate"}) as answer:
+            packed = answer.read()
+            same(path, (answer.headers["Content-Encoding"], zlib.decompress(packed).decode()), ("deflate", s.text(path)))
+        total += len(packed)
+    return total
 
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting create_with_configs schemas changes commands_in_findings
-               produce resend transactions mirrors nodes log_dirs dead_letters login access one_node_down no_majority""".split()
+               undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters login access one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")
     parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")
@@ -475,13 +576,13 @@ def main():
     parser.add_argument("--without", nargs="*", choices=steps[2:], default=[])
     args = parser.parse_args()
     embed = runpy.run_path(str(pathlib.Path(__file__).resolve().parents[2] / "node/http/embed.py"))
-    size = sum(map(len, embed["console_files"]().values()))
-    check(size < 100000, "the console has %d bytes" % size)
     axe = axe_source(args.build_dir)
     if args.screenshots:
         os.makedirs(args.screenshots, exist_ok=True)
     with Scene(args.build_dir) as s:
         s.begin()
+        size = served_bytes(s, embed["console_files"]())
+        check(size < 100000, "the console has %d bytes" % size)
         with Browser(s) as b:
             tour = Tour(s, b, args, axe)
             for step in steps:

@@ -144,6 +144,32 @@ class Scene(Locked):
     def await_samples(self):
         wait_until("the nodes have sampled the groups", lambda: self.api("activity/groups?reads=orders")["total"] >= 4, 90, 0.5)
 
+    def share_some(self):
+        """The share group "printers" has two locked records of "jobs", one that is delayed, and one that is dead."""
+        self.run("topic create jobs --partitions 1")
+        self.run("config set group.printers.share.auto.offset.reset=earliest group.printers.share.record.lock.duration.ms=3600000 "
+                 "group.printers.share.session.timeout.ms=1800000")
+        self.run("group retries printers on")
+        self.write("jobs", [{"value": "job %d" % i} for i in range(4)])
+        who = {"group": "printers", "member": "m1"}
+        place = {"topic_id": bytes.fromhex(self.api("topics/jobs")["id"].replace("-", "")), "partition": 0}
+
+        def join():
+            for node in self.running():
+                with Native(node) as door:
+                    if not door.ask("consumer_heartbeat", topics="jobs", share=1, rebalance_timeout_ms=60000, **who).errors():
+                        return True
+            return False
+
+        def settle():
+            self.worker = Native(self.leader("jobs", 0)[0])  # its locks end with the connection
+            self.worker.ask("queue_fetch", max_records=4, max_wait_ms=1000, acks=[], **who, **place)
+            acks = [{"offset": 0, "type": 3, "reason": "paper jam"}, {"offset": 1, "type": 2, "delay_ms": 3600000}]
+            self.worker.ask("queue_fetch", acks=acks, **who, **place)
+            return [q["delayed"] for q in self.api("groups/printers").get("queues", []) if q["topic"] == "jobs"] == [1]
+        wait_until("the member has joined", join, 90, 0.2)
+        wait_until("the member has its records", settle, 90, 0.2)
+
     def fail_some(self):
         """Dead letters of billing: three from orders, one from payments."""
         self.run("group retries billing on")

@@ -29,9 +29,9 @@ export function users() {
   const answer = use('users'), all = answer.data?.users
   return listPage('user', answer, all, ['Name', u => u.name], button('Create…', () => editUser(null, all?.length === 0)), [
     column('Name', '', 'name'), column('Administrator', '', 'admin', is => is ? 'yes' : 'no'),
-    ['Password', 'wide', u => [256, 512].filter(n => u['scram_sha_' + n]).map(n => 'SCRAM-SHA-' + n).join(', ')],
+    ['Password', '', u => [256, 512].filter(n => u['scram_sha_' + n]).map(n => 'SCRAM-SHA-' + n).join(', ')],
     actions(u => [action('Edit', u.name, () => editUser(u)), ' ', action('Delete', u.name, () => deleteUser(u.name))]),
-  ], 'user')
+  ], 'user list')
 }
 
 const resourceOf = a => a.resource === 'cluster' ? 'cluster' : `${a.resource}:${a.name}${a.prefixed ? '*' : ''}`
@@ -66,5 +66,5 @@ export function acls() {
   return listPage('ACL', answer, answer.data?.acls, ['User or resource', a => `${a.user} ${resourceOf(a)}`], button('Create…', addAcl), [
     column('User', '', 'user'), column('Permission', '', 'permission'), column('Operation', '', 'operation'),
     ['Resource', 'mono', resourceOf, resourceOf], column('Host', 'mono', 'host'), actions(a => action('Delete', options(a), () => deleteAcl(a))),
-  ], 'acl')
+  ], 'acl list')
 }

@@ -3,10 +3,12 @@ import {button, closeChange, field, html, isLoading, note, on, paintChange, plac
   from './common.js'
 import {acls, users} from './access.js'
 import {backup} from './backup.js'
+import {configs} from './configs.js'
 import {group, groups} from './groups.js'
 import {mirror, mirrors} from './mirrors.js'
 import {nodes} from './nodes.js'
 import {overview} from './overview.js'
+import {quotas} from './quotas.js'
 import {schemas, subjectPage} from './schemas.js'
 import {topic} from './topic.js'
 import {topics} from './topics.js'
@@ -15,7 +17,8 @@ import {transactions} from './transactions.js'
 // [address, title, the list, one of its items]
 const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
   ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes],
-  ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users], ['acls', 'ACLs', acls]]
+  ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users], ['acls', 'ACLs', acls],
+  ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
 const main = document.querySelector('main')
 let shown, isChecking
 
@@ -49,7 +52,7 @@ const frame = current => html`<a class="logo" href="#/"><img src="icon.svg" widt
   <nav aria-label="Main">${PAGES.map(([address, title]) =>
     html`<a href="#/${address}" ${title === current && html`aria-current="page"`}>${title}</a>`)}</nav>
   <a class="sp soft" href="docs" target="_blank">Docs</a>
-  ${session.user && !session.refused && button(html`Log out <span class="wide">${session.user}</span>`, logOut)}`
+  ${session.user && !session.refused && button('Log out ' + session.user, logOut)}`
 
 function paint() {
   const {path, q} = place(), [address, escaped = '', tab] = path.split('/')

@@ -1,7 +1,7 @@
 // Charts of the history. Where a value is not known, the line has a hatched gap. What some of the nodes have counted is dotted.
-import {clock, unknown} from './format.js'
+import {clock} from './format.js'
 import {html} from './html.js'
-import {toggle} from './parts.js'
+import {tile, toggle} from './parts.js'
 import {go, place, use} from './view.js'
 
 const HEIGHT = 100
@@ -26,7 +26,7 @@ export const chart = (series, label) => html`<svg class="chart" role="img" aria-
   viewBox="0 0 ${series.values.length - 1} ${HEIGHT}"><path class="gap" d="${gaps(series.values)}"/>
   <path class="partial" d="${line(series.partial, peak(series) || 1)}"/><path d="${line(series.values, peak(series) || 1)}"/></svg>`
 
-// One figure: its newest value, or `now` instead, and its past.
+// One figure with its past. `now` is {value, isPartial}, and replaces its newest value.
 export function figure(title, {data}, name, format, now) {
   const all = data?.series.find(s => s.figure === name) ?? {values: [null, null], partial: []}
   const first = all.values.findIndex((v, i) => (v ?? all.partial[i]) != null)
@@ -35,10 +35,9 @@ export function figure(title, {data}, name, format, now) {
   const last = series.values.at(-1), least = series.partial.at(-1)
   const begin = data?.end_ms - (series.values.length - 1) * data?.step_ms
   const most = first >= 0 && peak(series) > 0 && `peak ${format(peak(series))}`
-  return html`<div><p class="soft">${title}</p>
-    <p class="big">${now ?? (last != null ? format(last) : least ? html`<small>at least</small> ${format(least)}` : unknown)}</p>
-    ${chart(series, `${title} over time, ${most || 'no peak'}`)}
-    <p class="axis"><span>${data ? clock(begin) : '…'}</span><span class="wide">${most}</span><span>${data && clock(data.end_ms)}</span></p></div>`
+  const {value, isPartial} = now ?? {value: format(last ?? least), isPartial: last == null && least != null}
+  return tile(title, value, isPartial, html`${chart(series, `${title} over time, ${most || 'no peak'}`)}
+    <p class="axis"><span>${data ? clock(begin) : '…'}</span><span>${most}</span><span>${data && clock(data.end_ms)}</span></p>`)
 }
 
 export const bar = (share, warns) => html`<svg class="bar" aria-hidden="true">

@@ -87,13 +87,13 @@ function list(filter) {
   return html`${warning}<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, oldest first.${next && ' More may follow.'}</p>
     ${next && button('Next', () => state.ask(next))}${button('Redrive all…', () => settle('Redrive', filter), 'sp go')}
     ${button('Discard all…', () => settle('Discard', filter))}</div>${table('Dead letters', [
-      column(`Last failure, ${zone}`, 'mono wide', 'last_failure_ms', time),
+      column(`Last failure, ${zone}`, 'mono', 'last_failure_ms', time),
       ['Original', 'mono', l => html`<a href="#/topics/${encodeURIComponent(filter.topic)}?partition=${l.original_partition}&from_offset=${
         l.original_offset}&oldest_first=true">${l.original_partition}/${l.original_offset}</a>`],
-      column('Attempts', 'n wide', 'attempts', count),
+      column('Attempts', 'n', 'attempts', count),
       ['Reason', '', l => textOf(l, 'reason'), 'reason'],
-      ['Key', 'mono key wide', l => brief(l, 'key')],
-      ['Value', 'mono rest wide', l => brief(l.value_size < 0 ? {value: null} : l, 'value')],
+      ['Key', 'mono key', l => brief(l, 'key')],
+      ['Value', 'mono rest', l => brief(l.value_size < 0 ? {value: null} : l, 'value')],
       actions(l => button('Redrive…', () => settle('Redrive', filter, l))),
     ], found)}`
 }

@@ -1,24 +1,26 @@
 // Consumer groups: the list, one group, and the changes to it.
-import {NUMBER, TIME, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded, many, none,
-  paged, paging, period, post, query, same, seconds, select, silent, sum, textOf, topicLink, use, useActivity, useHistory, word,
+import {NUMBER, TIME, atLeast, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded,
+  many, none, paged, paging, period, post, query, same, seconds, select, silent, sum, textOf, topicLink, use, useActivity, useHistory, word,
   zone} from './common.js'
 import {LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
+import {queues} from './queues.js'
 
 const OFFSETS_AT_ONCE = 2000
 
-const LAG = [column('Lag', 'n', 'lag', count), column('Time lag', 'n', 'lag_seconds', seconds)]
+const lagColumn = (title, key, format) => [title, 'n', g => atLeast(format, g[key], g['partial_' + key]), g => g[key] ?? g['partial_' + key]]
+const lagColumns = (where = '') => [lagColumn('Lag' + where, 'lag', count), lagColumn('Time lag', 'lag_seconds', seconds)]
 
 export const groupLink = g => html`<a href="#/groups/${idOf(g)}">${textOf(g, 'name')}</a>`
 
-export const groupList = (answer, topic = 'orders') => html`
+export const groupList = (answer, topic) => html`
   ${silent(answer)}
   ${loaded(answer, ({groups, total, nodes_silent}) => total ? paged('Groups', [
     ['Name', '', g => html`<b>${groupLink(g)}</b>`, 'name'],
-    column('State', 'wide', 'state'),
-    ['Topics', 'wide rest', g => commas(g.topics.map(topicLink))],
-    STATUS, ...LAG, LOST,
+    column('State', '', 'state'),
+    ['Topics', 'rest', g => commas(g.topics.map(topicLink))],
+    STATUS, ...lagColumns(topic && ' on this topic'), LOST,
   ], groups, total) : !nodes_silent &&
-    empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic)} --group billing`))}
+    empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`))}
   ${same('cairn group list')}`
 
 export function groups({q}) {
@@ -37,7 +39,7 @@ export async function offsetsAt(topic, ms) {
 
 // [the choice, its title, its input, the option of the command]
 const TARGETS = [['earliest', 'Earliest', null, '--to-earliest'], ['latest', 'Latest', null, '--to-latest'],
-  ['time', 'Timestamp', [`Time, ${zone}`, TIME], '--to-datetime'],
+  ['time', 'Timestamp', [`Time, ${zone}`, TIME], '--time'],
   ['offset', 'Offset', ['Offset', NUMBER], '--to-offset'],
   ['shift', 'Shift by', ['Records (negative to rewind)', html`type="number"`], '--shift-by']]
 
@@ -80,7 +82,7 @@ const reset = ({id, name}) => change({
       obstacle: g.protocol_type === 'share' ? 'A share group has no committed offsets.' : running(g) || (!items.length && 'No offset would change.'),
       confirm: skips > 0 && name,
       command: `cairn group reset-offsets ${word(name)} ${topic ? '--topic ' + word(topic) : '--all-topics'} ${option}${
-        input ? ' ' + (to === 'time' ? new Date(value).toJSON() : +value) : ''} --execute`,
+        input ? ' ' + (to === 'time' ? new Date(value).toJSON() : +value) : ''} --no-dry-run`,
       async run() {
         if (committed(await get('groups/:' + id)) !== committed(g)) throw new Error('The group has committed new offsets, so nothing was changed')
         while (items.length) {
@@ -93,30 +95,37 @@ const reset = ({id, name}) => change({
   },
 })
 
+// In the form of activity/groups.
+function sums(offsets) {
+  const lag = sum(offsets, p => p.lag), lag_seconds = Math.max(0, ...offsets.map(p => p.lag_seconds))
+  return offsets.every(p => p.lag != null) ? {lag, lag_seconds} : {partial_lag: lag, partial_lag_seconds: lag_seconds}
+}
+
 const deleteGroup = ({id, name}) => erase('group', name, 'groups/:' + id, 'group', async () => {
   const g = await get('groups/:' + id)
   return {
     facts: [['Committed offsets', count(g.offsets.filter(p => p.committed != null).length)],
-      ['Lag', count(g.offsets.some(p => p.lag == null) ? null : sum(g.offsets, p => p.lag))],
+      ['Lag', atLeast(count, sums(g.offsets).lag, sums(g.offsets).partial_lag)],
       ['Not counted', 'Topics that you cannot describe'], ['If it rejoins', 'It starts according to auto.offset.reset']],
     obstacle: running(g),
   }
 }, '#/groups')
 
-function details({members, offsets}, total) {
+function details({members, offsets, protocol_type}, total) {
+  const isShare = protocol_type === 'share'
   const owners = new Map(members.flatMap(m => m.partitions.map(p => [`${p.topic}/${p.partition}`, textOf(m, 'client_id')])))
   const owner = p => owners.get(`${p.topic}/${p.partition}`)
   return html`<h2>Offsets</h2>${paged('Offsets', [
     ['Partition', '', p => html`<a href="#/topics/${p.topic}?${query({partition: p.partition, from_offset: p.committed, oldest_first: true})}">${p.topic}/${p.partition}</a>`,
       p => `${p.topic}/${p.partition}`],
-    ['Consumer', 'wide', p => owner(p) ?? none('none'), owner],
-    ['Committed offset', 'n mono wide', p => p.committed ?? none('none'), 'committed'],
-    column('End offset', 'n mono wide', 'end'),
-    STATUS, ...LAG, LOSS_IN, LOST,
+    ...isShare ? [] : [['Consumer', '', p => owner(p) ?? none('none'), owner]],
+    [isShare ? 'First unfinished offset' : 'Committed offset', 'n mono', p => p.committed ?? none('none'), 'committed'],
+    column('End offset', 'n mono', 'end'),
+    STATUS, ...lagColumns(), LOSS_IN, LOST,
   ], offsets, total)}<div>${members.length > 0 && html`<h2>Members</h2>${capped('Members', [
     ['Client ID', '', m => textOf(m, 'client_id'), 'client_id'],
     ['Host', 'mono', m => m.host.replace('/', ''), 'host'],
-    ['Member ID', 'mono wide', m => textOf(m, 'instance') || textOf(m, 'id')],
+    ['Member ID', 'mono', m => textOf(m, 'instance') || textOf(m, 'id')],
     ['Partitions', 'n', m => count(m.partitions.length), m => m.partitions.length],
   ], members)}`}</div>`
 }
@@ -124,16 +133,17 @@ function details({members, offsets}, total) {
 // The sums over all partitions: from the page if it has them all, and else from the last sample.
 function totals({data, total}, id) {
   if (!data) return {}
-  if (total > data.offsets.length || !total) return use('activity/groups?name=' + id).data?.groups[0] ?? {}
-  if (data.offsets.some(p => p.lag == null)) return {}
-  return {lag: sum(data.offsets, p => p.lag), lag_seconds: Math.max(...data.offsets.map(p => p.lag_seconds))}
+  return total > data.offsets.length || !total ? use('activity/groups?name=' + id).data?.groups[0] ?? {} : sums(data.offsets)
 }
 
 export function group(at) {
-  const answer = use(`groups/:${at.id}?${paging()}`), past = useHistory('group=' + at.id), {lag, lag_seconds} = totals(answer, at.id)
-  const sentence = g => `${g.state}, ${many(g.members.length, 'member')}. Lag: ${lag == null ? 'unknown' : many(lag, 'record')}.`
-  return html`${head(at.name, answer, sentence, [period(), button('Reset offsets…', () => reset(at)), button('Delete…', () => deleteGroup(at))])}
-    <div class="panel tiles apart">${figure('Lag', past, 'lag', count, count(lag))}
-      ${figure('Time lag', past, 'lag_seconds', seconds, seconds(lag_seconds))}</div>
-    ${loaded(answer, g => [groupStatus(at, g), details(g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
+  const answer = use(`groups/:${at.id}?${paging()}`), past = useHistory('group=' + at.id), all = totals(answer, at.id)
+  const isPartial = all.lag == null && all.partial_lag > 0, isShare = answer.data?.protocol_type === 'share'
+  const [lag, age] = isPartial ? [all.partial_lag, all.partial_lag_seconds] : [all.lag, all.lag_seconds]
+  const sentence = g => `${isShare ? 'Share group. ' : ''}${g.state}, ${many(g.members.length, 'member')}. Lag: ${
+    isPartial ? 'at least ' : ''}${lag == null ? 'unknown' : many(lag, 'record')}.`
+  return html`${head(at.name, answer, sentence, [period(), !isShare && button('Reset offsets…', () => reset(at)), button('Delete…', () => deleteGroup(at))])}
+    <div class="panel tiles apart">${figure('Lag', past, 'lag', count, {value: count(lag), isPartial})}
+      ${figure('Time lag', past, 'lag_seconds', seconds, {value: seconds(age), isPartial})}</div>
+    ${loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
 }

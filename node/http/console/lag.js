@@ -18,8 +18,8 @@ function statusOf({status, catch_up_seconds, needs_attention}) {
 }
 
 export const STATUS = ['Status', '', statusOf, 'status']
-export const LOST = column('Lost', 'n wide', 'lost_records', count)
-export const LOSS_IN = column('Loss in', 'n wide', 'loss_in_seconds', s => s == null ? none('none') : seconds(s))
+export const LOST = column('Lost', 'n', 'lost_records', count)
+export const LOSS_IN = column('Deleted unread in', 'n', 'loss_in_seconds', s => s == null ? none('none') : seconds(s))
 
 const acknowledge = ({id, name}, lost) => change({
   title: `Acknowledge the lost records of group "${name}"`,

@@ -6,14 +6,14 @@ const NOTES_SHOWN = 5
 const KINDS = {stopped: 'error', waiting: 'warning', unknown: 'warning', paused: 'warning'}
 const stateOf = ({state}) => dot(KINDS[state] ?? 'ok', state.replace('_', ' '))
 const FIGURES = [['State', '', stateOf, 'state'], column('Lag', 'n', 'lag_records', count), column('Lag time', 'n', 'lag_seconds', seconds),
-  column('Rate', 'n wide', 'bytes_per_s', rate)]
+  column('Rate', 'n', 'bytes_per_s', rate)]
 
 export function mirrors() {
   const answer = use('mirrors')
   return listPage('mirror', answer, answer.data, ['Name', m => m.name], '', [
-    ['Mirror', '', m => html`<a href="#/mirrors/${m.name}">${m.name}</a>`, 'name'], ['Source', 'mono wide', m => m.source[0]],
-    column('Topics', 'n wide', 'topic_count', count), ...FIGURES,
-  ], 'mirror')
+    ['Mirror', '', m => html`<a href="#/mirrors/${m.name}">${m.name}</a>`, 'name'], ['Source', 'mono', m => m.source[0]],
+    column('Topics', 'n', 'topic_count', count), ...FIGURES,
+  ], 'mirror list')
 }
 
 function pause({name, paused}) {
@@ -36,11 +36,11 @@ function details(m) {
       ['Rate', [rate(m.bytes_per_s), m.rate_limit > 0 && ', limited to ' + rate(m.rate_limit)]],
       m.time_left_seconds !== 0 && ['Time left', seconds(m.time_left_seconds)], ['Age of group offsets', seconds(m.offsets_age_seconds)]])}</div>
     <div class="apart">${all.length ? paged('Partitions', [['Topic', '', p => topicLink(p.topic), 'topic'], column('Partition', 'n', 'partition'),
-      ...FIGURES, ['Problem', 'rest', p => html`<span title="${p.reason}">${p.reason}</span>`]], all) : empty('No topics yet')}</div>`
+      ...FIGURES, ['Problem', 'rest', p => p.reason]], all) : empty('No topics yet')}</div>`
 }
 
 export function mirror({id, name}) {
   const answer = use(`mirrors/${id}?limit=0`), m = answer.data
   return html`${head(name, answer, () => `${many(m.topic_count, 'topic')}, ${many(m.partition_count, 'partition')}.`,
-    m && button(m.paused ? 'Resume…' : 'Pause…', () => pause(m)))}${loaded(answer, details)}${same('cairn mirror status ' + word(name))}`
+    m && button(m.paused ? 'Resume…' : 'Pause…', () => pause(m)))}${loaded(answer, details)}${same('cairn mirror describe ' + word(name))}`
 }

@@ -2,20 +2,27 @@
 import {action, actions, bar, button, bytes, capped, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note, paged,
   paging, post, remove, same, seconds, table, unknown, use} from './common.js'
 
-const DISK_WARNS = 0.8
+const LOG_WARNS_PERCENT = 80
 const MOVES_AT_ONCE = 500
 const SMALL_CLUSTER_NODES = 16
 const CHANGES_SHOWN = 8
 
 export const isLarge = nodes => nodes.length > SMALL_CLUSTER_NODES
-export const useSurvey = (more = '') => use(`survey?moving=true&${paging()}&${more}`)
+export const useMoves = () => use(`survey?moving=true&${paging()}`)
 export const stateOf = n => !n.alive ? dot('error', 'down') : n.leaving ? dot('warning', 'decommissioning')
   : n.drained ? dot('warning', 'drained') : dot('ok', 'up')
 
-export function diskOf(survey, {node}) {
-  const n = survey.data?.nodes.find(n => n.node === node), share = n?.log_bytes / n?.log_bytes_max
-  return {share, warns: share >= DISK_WARNS, text: n?.answered ? `${bytes(n.log_bytes)} of ${bytes(n.log_bytes_max)}` : unknown}
+// As in "cairn cluster describe", the share is that of the fullest shard, because it refuses records first.
+function usage({log_percent: percent, log_full, log_bytes, log_bytes_max} = {}) {
+  if (percent == null) return {text: unknown}
+  const text = `${bytes(log_bytes)} of ${bytes(log_bytes_max)}`
+  return {share: Math.min(1, percent / 100), warns: percent >= LOG_WARNS_PERCENT, text: log_full ? dot('error', 'full, ' + text) : text}
 }
+export const diskOf = (status, {node}) => usage(status.data?.nodes.find(n => n.node === node))
+const logColumn = of => ['Log', 'n', item => [of(item).text, bar(of(item).share, of(item).warns)], item => of(item).share]
+
+export const capacity = html`<p class="soft apart">A log's capacity is its room for records: <code>log.max.bytes</code> minus
+  <code>log.reserve.bytes</code> for each shard, or what the disk has left. For example, 1 GiB minus the default reserve of 512 MiB is 537 MB.</p>`
 
 export const moves = ({data, total}) => html`<div>${total > 0 && html`<h2>Reassignments</h2>${paged('Reassignments', [
   ['Partition', '', p => `${p.topic}/${p.partition}`, 'topic'],
@@ -23,7 +30,7 @@ export const moves = ({data, total}) => html`<div>${total > 0 && html`<h2>Reassi
   ['To', '', p => p.replicas.join(', ')],
   ['State', 'rest', p => p.why ? dot('warning', p.why) : p.move],
   ['Remaining', 'n', p => bytes(p.led ? p.left_bytes : null), 'left_bytes'],
-  ['Time left', 'n wide', p => seconds(p.bytes_per_s ? p.left_bytes / p.bytes_per_s : null)],
+  ['Time left', 'n', p => seconds(p.bytes_per_s ? p.left_bytes / p.bytes_per_s : null)],
 ], data.partitions, total)}`}</div>`
 
 const drain = ({node, drained}) => change({
@@ -92,13 +99,12 @@ function logDirs(nodes) {
   return html`<div>${dirs.length > 0 && html`<h2>Disks</h2>${capped('Disks', [
     ['Node', '', d => d.node, 'node'],
     ['Directory', 'mono rest', d => d.path, 'path'],
-    ['Disk', 'n', d => d.log_full ? dot('error', 'full') : `${bytes(d.log_bytes)} of ${bytes(d.log_bytes_max)}`, 'log_percent'],
-    ['Used', 'wide', d => bar(d.log_percent / 100, d.log_percent / 100 >= DISK_WARNS)],
+    logColumn(usage),
   ], dirs)}`}</div>`
 }
 
 export function nodes({q}) {
-  const list = use('nodes'), survey = useSurvey(), status = use('status').data
+  const list = use('nodes'), survey = useMoves(), answer = use('status'), status = answer.data
   const own = ({node}) => status?.nodes.find(n => n.node === node && n.node_version)
   const sentence = all => `${all.filter(n => n.alive).length} of ${many(all.length, 'node')} up.` +
     (survey.data ? ` ${many(survey.total, 'reassignment')} in progress.` : '') + (status ? ` Cluster version ${status.cluster_version}.` : '')
@@ -108,14 +114,14 @@ export function nodes({q}) {
     <div class="apart">${loaded(list, all => q.find && !matching(all, q.find).length ? empty('No matching nodes') : table('Nodes', [
       ['Node', '', n => html`<b>${n.node}</b>`, 'node'],
       ['State', '', stateOf, 'alive'],
-      ['Kafka address', 'mono wide', n => own(n)?.kafka_addresses.join(', ') || unknown],
-      ['Native address', 'mono wide', n => n.address],
-      ['Rack', 'wide', n => n.rack || none('none'), 'rack'],
+      ['Kafka address', 'mono', n => own(n)?.kafka_addresses.join(', ') || unknown],
+      ['Native address', 'mono', n => n.address],
+      ['Rack', '', n => n.rack || none('none'), 'rack'],
       column('Leaders', 'n', 'leaders', count),
-      column('Replicas', 'n wide', 'replicas', count),
-      ['Disk', 'n', n => diskOf(survey, n).text, n => diskOf(survey, n).share || 0],
-      ['Used', 'wide', n => bar(diskOf(survey, n).share, diskOf(survey, n).warns)],
-      ['Release', 'wide', n => own(n)?.node_version ?? unknown],
+      column('Replicas', 'n', 'replicas', count),
+      logColumn(n => diskOf(answer, n)),
+      ['Release', '', n => own(n)?.node_version ?? unknown],
       actions(n => action(n.drained ? 'Undrain' : 'Drain', 'node ' + n.node, () => drain(n))),
-    ], matching(all, q.find)))}</div>${logDirs(matching(list.data ?? [], q.find).map(own))}${moves(survey)}${same('cairn node list')}`
+    ], matching(all, q.find)))}</div><p class="soft apart">Leaders and replicas include the internal partitions, which store consumer offsets and transactions.</p>
+    ${capacity}${logDirs(matching(list.data ?? [], q.find).map(own))}${moves(survey)}${same('cairn node list')}`
 }

@@ -1,27 +1,28 @@
 // The cluster's findings, throughput and replica placement.
-import {bar, dot, figure, head, html, loaded, many, none, perSecond, period, query, rate, same, seconds, textOf, unknown, use, useHistory}
-  from './common.js'
+import {bar, count, dot, figure, head, html, loaded, many, none, note, perSecond, period, query, rate, same, seconds, textOf, unknown, use,
+  useHistory} from './common.js'
 import {groupLink} from './groups.js'
-import {diskOf, isLarge, moves, stateOf, useSurvey} from './nodes.js'
+import {capacity, diskOf, isLarge, moves, stateOf, useMoves} from './nodes.js'
 
 const CELLS_MAX = 96
 const SAME_KIND_SHOWN = 3
-const latency = ms => ms === 0 ? 'no writes' : `${+ms.toPrecision(2)} ms`
+const latency = ms => ms == null ? unknown : ms === 0 ? 'no writes' : `${+ms.toPrecision(2)} ms`
 
-function verdict(status, survey) {
+// The node orders the problems and gives them their titles, as it does for the CLI.
+function headline(status, check) {
   if (status.error) return 'Cluster status unknown'
-  if (!status.data) return 'Overview'
-  const {metadata_leader: leader, partitions_without_leader: stopped, partitions} = status.data
-  if (survey.data?.stale || (!leader && status.data.metadata_voters.length)) return 'No metadata quorum'
-  if (stopped) return `${many(stopped, 'partition')} offline`
-  if (!survey.data || survey.error) return 'Overview'
-  if (survey.data.findings[0]?.severity === 'error') return 'The cluster needs attention'
-  return partitions ? 'All partitions are online' : 'The cluster is ready for its first topic'
+  if (!status.data || !check.data || check.error) return 'Overview'
+  const [worst] = check.data.problems
+  if (!check.data.healthy) return dot(worst.severity, textOf(worst, 'title'))
+  return status.data.partitions ? dot('ok', 'The cluster is healthy') : 'The cluster is ready for its first topic'
 }
 
 // Users without the right to describe the cluster get only its nodes.
-const summary = s => `${s.nodes.filter(n => n.alive).length} of ${many(s.nodes.length, 'node')} up, as seen from node ${s.node}.` +
-  (s.shards.length ? ` ${many(s.topics, 'topic')} with ${many(s.partitions, 'partition')}.` : '')
+function summary({nodes, node, shards, topics, partitions, partitions_without_leader: offline}) {
+  const online = offline ? ` ${count(offline)} of them offline.` : partitions ? ' All partitions are online.' : ''
+  return `${nodes.filter(n => n.alive).length} of ${many(nodes.length, 'node')} up, as seen from node ${node}.` +
+    (shards.length ? ` ${many(topics, 'topic')} with ${many(partitions, 'partition')}.${online}` : '')
+}
 
 // A command ends at punctuation, or at a word that continues the sentence.
 const COMMAND = /((?<![^ (])(?:cairn|kafka-)[a-z-]*(?: (?!(?:and|or|on|in|for|if|then|with) )[^\s()]*[^\s(),;.])+)/
@@ -33,7 +34,7 @@ const affected = ({partitions: all, internal_partitions: internal}) =>
 
 const finding = f => html`<div class="todo">${dot(f.severity === 'note' ? '' : f.severity)}<div>
   <p><span class="unseen">${f.severity}: </span>${textOf(f, 'text')}.
-    ${f.partitions > 0 && none(`${affected(f)}, such as ${f.examples.split(' ').join(', ')}.`)}</p>
+    ${f.partitions > 0 && none(`${affected(f)}${f.examples.split(' ').length < f.partitions ? ', such as' : ':'} ${f.examples.replaceAll(' ', ', ')}.`)}</p>
   <p class="soft">Fix: ${withCommands(textOf(f, 'fix'))} ·
     <a href="docs/findings/${encodeURIComponent(f.code)}" target="_blank">Details</a></p></div></div>`
 
@@ -45,61 +46,68 @@ function folded(all) {
     html`<details class="more"><summary>${list.length - SAME_KIND_SHOWN} more of this kind</summary>${list.slice(SAME_KIND_SHOWN).map(finding)}</details>`])
 }
 
-const findings = ({findings, nodes}) => html`<div class="panel">${
-  findings.length ? isLarge(nodes) ? folded(findings) : findings.map(finding) : html`<p class="todo">${dot('ok', 'No problems found.')}</p>`}</div>`
-
-function furthest({data}) {
-  const first = data?.groups[0]
-  if (!data || data.nodes_silent) return null
-  if (!first) return none('no groups')
-  return first.lag_seconds == null ? unknown : html`${seconds(first.lag_seconds)} <small>${first.lag > 0 && groupLink(first)}</small>`
+function problems({problems, findings}, nodes) {
+  const list = indexes => (isLarge(nodes) ? folded : all => all.map(finding))(indexes.map(i => findings[i]))
+  const problem = ({causes, consequences}) => html`<div class="problem">${list(causes)}${consequences.length > 0 &&
+    html`<div class="consequences"><p class="soft">Likely consequences</p>${list(consequences)}</div>`}</div>`
+  return html`<div class="panel">${problems.length ? problems.map(problem) : html`<p class="todo">${dot('ok', 'No problems found.')}</p>`}</div>`
 }
 
-function node(n, survey, each) {
-  const disk = diskOf(survey, n)
+function furthest({data}) {
+  const first = data?.groups[0], isPartial = data?.nodes_silent > 0 || first?.partial_lag > 0
+  const lag = first?.lag_seconds ?? (first?.partial_lag > 0 ? first.partial_lag_seconds : null)
+  if (!first) return {value: data && !isPartial ? none('no groups') : unknown}
+  return lag == null ? {value: unknown} : {isPartial, value: html`${seconds(lag)} <small>${lag > 0 && groupLink(first)}</small>`}
+}
+
+function node(n, status, survey, each) {
+  const disk = diskOf(status, n)
   const coming = survey.data?.partitions.filter(p => p.replicas.includes(n.node) && !p.origin.includes(n.node)).length ?? 0
   const kind = at => !n.alive ? 'missing' : at + each > n.replicas - coming && coming ? 'moves' : at < n.leaders && 'leads'
   return html`<div class="node"><p class="row"><b>Node ${n.node}</b><span>${stateOf(n)}</span>
     <span class="sp soft">${many(n.replicas, 'replica')}, ${many(n.leaders, 'leader')}</span></p>
     <div class="cells">${Array.from({length: Math.ceil(n.replicas / each)}, (_, i) => html`<i class="cell ${kind(i * each)}"></i>`)}</div>
-    ${bar(disk.share, disk.warns)}<p class="soft">Disk: ${disk.text}</p></div>`
+    ${bar(disk.share, disk.warns)}<p class="soft">Log: ${disk.text}</p></div>`
 }
 
 // In a large cluster, a tile is a rack and a square is a node.
-function rack(name, nodes, survey) {
+function rack(name, nodes, status) {
   const total = key => nodes.reduce((sum, n) => sum + n[key], 0), up = total('alive')
-  const [fullest] = nodes.map(n => ({...diskOf(survey, n), node: n.node})).filter(d => d.share >= 0).sort((a, b) => b.share - a.share)
+  const [fullest] = nodes.map(n => ({...diskOf(status, n), node: n.node})).filter(d => d.share >= 0).sort((a, b) => b.share - a.share)
   const kind = n => !n.alive ? 'missing' : n.drained || n.leaving ? 'moves' : 'leads'
   return html`<div><p class="row"><b><a href="#/nodes?${query({find: name})}">${name ? 'Rack ' + name : 'No rack'}</a></b>
     <span class="sp">${dot(up < nodes.length ? 'error' : 'ok', `${up} of ${many(nodes.length, 'node')} up`)}</span></p>
     <p class="soft">${many(total('replicas'), 'replica')}, ${many(total('leaders'), 'leader')}</p>
     <div class="cells">${nodes.map(n => html`<i class="cell ${kind(n)}" title="Node ${n.node}"></i>`)}</div>
-    ${bar(fullest?.share, fullest?.warns)}<p class="soft">Fullest disk: ${fullest ? `${fullest.text}, on node ${fullest.node}` : unknown}</p></div>`
+    ${bar(fullest?.share, fullest?.warns)}<p class="soft">Fullest log: ${fullest ? [fullest.text, ', on node ', fullest.node] : unknown}</p></div>`
 }
 
-const rackMap = (nodes, survey) => html`<div class="panel tiles">${[...new Set(nodes.map(n => n.rack))].sort().map(
-  name => rack(name, nodes.filter(n => n.rack === name), survey))}</div>
+const rackMap = (nodes, status) => html`<div class="panel tiles">${[...new Set(nodes.map(n => n.rack))].sort().map(
+  name => rack(name, nodes.filter(n => n.rack === name), status))}</div>
   <p class="row soft apart"><i class="cell leads"></i>up <i class="cell moves"></i>drained or decommissioning
   <i class="cell missing"></i>down <span class="sp">1 node per square</span></p>`
 
-function map(nodes, survey) {
+function map(nodes, status, survey) {
   const each = Math.ceil(Math.max(1, ...nodes.map(n => n.replicas)) / CELLS_MAX)
   const racks = [...new Set(nodes.map(n => n.rack))].filter(Boolean).sort()
   return html`<div class="panel tiles">${racks.map(rack =>
-    html`<div><p class="soft">Rack ${rack}</p>${nodes.filter(n => n.rack === rack).map(n => node(n, survey, each))}</div>`)}
-    ${nodes.filter(n => !n.rack).map(n => html`<div>${node(n, survey, each)}</div>`)}</div>
+    html`<div><p class="soft">Rack ${rack}</p>${nodes.filter(n => n.rack === rack).map(n => node(n, status, survey, each))}</div>`)}
+    ${nodes.filter(n => !n.rack).map(n => html`<div>${node(n, status, survey, each)}</div>`)}</div>
     <p class="row soft apart"><i class="cell leads"></i>leader <i class="cell"></i>follower <i class="cell moves"></i>being added
     <i class="cell missing"></i>offline <span class="sp">${many(each, 'replica')} per square, including internal partitions</span></p>`
 }
 
 export function overview() {
-  const status = use('status'), survey = useSurvey('findings=true'), past = useHistory('')
-  return html`${head(verdict(status, survey), status, summary, period())}
+  const status = use('status'), check = use('check'), past = useHistory(''), all = status.data?.nodes ?? []
+  const survey = check.data?.findings.some(f => /^mov(ing|e_)/.test(f.code)) ? useMoves() : {}, up = all.filter(n => n.alive).length
+  return html`${head(headline(status, check), status, summary, period())}
     <div class="panel tiles figures apart">${figure('Records in per second', past, 'written_records_per_s', perSecond)}
       ${figure('Bytes in', past, 'written_bytes_per_s', rate)}
       ${figure('Bytes out', past, 'read_bytes_per_s', rate)}${figure('Produce latency, p99', past, 'produce_p99_ms', latency)}
       ${figure('Highest consumer lag', past, 'lag_seconds', seconds, furthest(use('activity/groups?limit=1')))}</div>
-    <h2>Needs attention</h2>${loaded(survey, findings)}
-    <h2>Replica placement</h2>${loaded(use('nodes'), nodes => (isLarge(nodes) ? rackMap : map)(nodes, survey))}
+    ${note(up < all.length && `Figures marked as partial come from the ${many(up, 'node')} that ${up === 1 ? 'is' : 'are'} up.`)}
+    <h2>Needs attention</h2>${loaded(check, data => problems(data, all))}
+    <h2>Replica placement</h2>${loaded(use('nodes'), nodes => (isLarge(nodes) ? rackMap : map)(nodes, status, survey))}
+    <details><summary>Why a log holds less than log.max.bytes</summary>${capacity}</details>
     ${moves(survey)}${same('cairn cluster check')}`
 }

@@ -34,6 +34,8 @@ export const dot = (state, text) => html`<i class="dot ${state}"></i>${text}`
 export const none = text => html`<span class="soft">${text}</span>`
 export const note = (text, kind) => html`<div>${text && html`<p class="note ${kind}">${text}</p>`}</div>`
 export const silent = ({data}) => note(data?.nodes_silent > 0 && `${many(data.nodes_silent, 'node')} did not respond, so this list may be incomplete.`)
+export const tile = (title, value, isPartial, more) => html`<div><p class="soft">${title}</p>
+  <p class="big">${value}${isPartial && html` <small class="tag warning">partial</small>`}</p>${more}</div>`
 export const facts = pairs => html`<dl>${pairs.filter(Boolean).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`
 export const same = command => html`<p class="same">CLI: <code>${command}</code></p>`
 export const topicLink = name => html`<a href="#/topics/${encodeURIComponent(name)}">${name}</a>`
@@ -77,9 +79,10 @@ function heading([title, kind, , key]) {
     key ? html`<a href="${linkWith({sort: title, desc: descends || null, skip: null})}">${title}</a>` : title}</th>`
 }
 
+// On a phone, each row is a card, and its cells show their own titles.
 export const table = (label, columns, items, attributes) => html`<div class="panel scroll" role="group" tabindex="0" aria-label="${label}">
   <table><thead><tr>${columns.map(heading)}</tr></thead><tbody>${sorted(columns, items).map(item => html`<tr ${attributes?.(item)}>${
-    columns.map(([, kind, cell]) => html`<td class="${kind}">${cell(item)}</td>`)}</tr>`)}</tbody></table></div>`
+    columns.map(([title, kind, cell]) => html`<td class="${kind}" ${typeof title === 'string' && html`data-title="${title}"`}>${cell(item)}</td>`)}</tr>`)}</tbody></table></div>`
 
 // `items` is one page of a list of `total` items, or the whole list.
 export const onPage = (columns, items) => items.length > PAGE ? sorted(columns, items).slice(skipped(), skipped() + PAGE) : items
@@ -87,7 +90,7 @@ export const paged = (label, columns, items, total = items.length) => [table(lab
 // For a long list beside a paged one.
 export const capped = (label, columns, items) => [table(label, columns, sorted(columns, items).slice(0, ROWS_MAX)),
   items.length > ROWS_MAX && html`<p class="soft apart">${count(items.length - ROWS_MAX)} more are not shown. The CLI lists all.</p>`]
-export const actions = cell => [html`<span class="unseen">Actions</span>`, 'n', cell]
+export const actions = cell => [html`<span class="unseen">Actions</span>`, 'n actions', cell]
 
 export function pager(total) {
   const skip = skipped(), end = Math.min(total, skip + PAGE)
@@ -107,5 +110,5 @@ export function filter(label) {
 export function listPage(noun, answer, all, [label, text], buttons, columns, command) {
   const title = noun[0].toUpperCase() + noun.slice(1) + 's', items = all?.filter(item => text(item).includes(place().q.find ?? ''))
   return html`${head(title, answer, () => many(items.length, noun) + '.', buttons)}${filter(label + ' contains')}${silent(answer)}
-    ${loaded(answer, () => items.length ? paged(title, columns, items) : empty(`No ${noun}s`))}${same(`cairn ${command} list`)}`
+    ${loaded(answer, () => items.length ? paged(title, columns, items) : empty(`No ${noun}s`))}${same('cairn ' + command)}`
 }

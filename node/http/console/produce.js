@@ -31,6 +31,9 @@ function open(first, raw) {
       'headers' in first && textarea('Headers, one NAME=VALUE per line', 'headers', v.headers, 2)],
     async preview(v) {
       if (v.valueAs === 'schema' && !v.value) return {}
+      if (v.topic && (await get('activity/topics?name=' + encodeURIComponent(v.topic))).topics[0]?.read_only) {
+        return {obstacle: 'This topic is read-only, because it is mirrored or being restored. Choose another one.'}
+      }
       const isKept = name => raw && v[name] === first[name] && v[name + 'As'] === first[name + 'As']
       const record = {partition: v.partition === '' ? undefined : +v.partition,
         headers: isKept('headers') ? raw.headers : v.headers.split('\n').filter(Boolean).map(header)}

@@ -57,25 +57,24 @@ function choose(search, row) {
   ;(row ? document.querySelector('.two > section') : from)?.focus()
 }
 
-function results(search, name) {
+function results(search, name, readOnly) {
   const {shown, chosen, progress} = search
   if (!shown.length) {
     return search.loading ? bones : progress?.done && (search.hasConditions
       ? empty('No matching records', progress.warnings.length ? 'Matches may be missing; see above.' : 'The search is complete.')
-      : empty('No records yet', 'To produce one:', `echo hello | cairn produce --topic ${word(name)}`))
+      : readOnly ? empty('No records yet') : empty('No records yet', 'To produce one:', `echo hello | cairn produce --topic ${word(name)}`))
   }
   return html`<div class="${chosen && 'two'}">${table('Records', [
-    [`Timestamp, ${zone}`, 'mono', r => html`<button type="button" class="plain"><span class="wide">${
-      exactTime(r.timestamp_ms).slice(0, -12)}</span>${exactTime(r.timestamp_ms).slice(-12)}</button>`, 'timestamp_ms'],
-    column('Partition', 'n mono wide', 'partition'),
-    column('Offset', 'n mono wide', 'offset'),
+    [`Timestamp, ${zone}`, 'mono', r => html`<button type="button" class="plain">${exactTime(r.timestamp_ms)}</button>`, 'timestamp_ms'],
+    column('Partition', 'n mono', 'partition'),
+    column('Offset', 'n mono', 'offset'),
     ['Key', 'mono key', r => brief(r, 'key'), 'key'],
     ['Value', 'mono rest', r => brief(r, 'value')],
   ], shown, r => html`class="${r === chosen && 'on'}" data-click="${on(() => choose(search, r))}"`)}
   ${chosen && record(chosen, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
 }
 
-export function records({id, name, q}) {
+export function records({id, name, q, readOnly}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
   const request = {...Object.fromEntries(given), schema: true, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null})} ${round}`
   const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow), {hasConditions: given.length > 0}))
@@ -85,5 +84,5 @@ export function records({id, name, q}) {
     return run
   })
   return html`${form(q, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
-    ${status(search, 'found')}<div>${results(search, name)}</div>${same(command(name, q))}`
+    ${status(search, 'found')}<div>${results(search, name, readOnly)}</div>${same(command(name, q))}`
 }

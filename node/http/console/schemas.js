@@ -43,7 +43,7 @@ export function schemas() {
   return listPage('schema subject', answer, answer.data, ['Subject', String], button('Register…', () => register('')), [
     ['Subject', '', link, String],
     ['Topic', '', name => /^[\w.-]+-(key|value)$/.test(name) && topicLink(name.replace(/-\w+$/, ''))],
-  ], 'schema')
+  ], 'schema list')
 }
 
 function version(at, versions) {
@@ -62,7 +62,7 @@ function version(at, versions) {
 export function subject(at) {
   const answer = useVersions(at.id)
   return html`${answer.error?.code === 404 ? empty('No schemas', button('Register…', () => register(at.name)))
-    : loaded(answer, versions => version(at, versions))}${same('cairn schema show ' + word(at.name))}`
+    : loaded(answer, versions => version(at, versions))}${same('cairn schema describe ' + word(at.name))}`
 }
 
 export const subjectPage = at =>

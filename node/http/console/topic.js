@@ -1,13 +1,14 @@
 // One topic: its tabs, and the changes to it.
-import {action, actions, button, bytes, bytesOf, change, column, commas, count, dot, empty, erase, field, figure, get, head, hex, html,
-  loaded, many, none, paged, paging, perSecond, period, post, rate, same, seconds, sum, table, textOf, time, use, useActivity,
+import {action, actions, button, bytes, bytesOf, change, column, commas, configValue, count, dot, empty, erase, field, figure, get, head, hex, html,
+  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, sum, table, textOf, time, use, useActivity,
   useHistory, word, zone} from './common.js'
 import {deadLetters} from './dead.js'
+import {deletedTopics} from './deleted.js'
 import {groupList, offsetsAt} from './groups.js'
 import {produce} from './produce.js'
 import {records} from './records.js'
 import {subject} from './schemas.js'
-import {retention, size} from './topics.js'
+import {retention, size, tag, total} from './topics.js'
 
 const figuresOf = async id => (await get('activity/topics?name=' + id)).topics[0] ?? Promise.reject(new Error('The topic does not exist'))
 
@@ -19,7 +20,7 @@ async function readers(id) {
 
 const deleteTopic = ({id, name}) => erase('topic', name, 'topics/' + id, 'topic', async () => {
   const t = await figuresOf(id)
-  return {facts: [['Records', count(t.records)], ['Size', size(t)], ['Bytes in', rate(t.bytes_per_s)], await readers(id)]}
+  return {facts: [['Records', total(t, 'records', count)], ['Size', size(t)], ['Bytes in', total(t, 'bytes_per_s', rate)], await readers(id)]}
 }, '#/topics')
 
 // Records that arrive after the preview stay.
@@ -107,26 +108,26 @@ function partitions({id, name}) {
       ['Partition', '', p => html`<a href="#/topics/${id}?partition=${p.partition}">${name}/${p.partition}</a>`, 'partition'],
       ['Leader', '', p => p.leader ? `Node ${p.leader}` : dot('error', 'none'), 'leader'],
       ['Replicas', '', p => commas(p.replicas.map(id => replica(p, id)))],
-      column('Start offset', 'n mono wide', 'log_start'),
-      column('End offset', 'n mono wide', 'high_watermark'),
+      column('Start offset', 'n mono', 'log_start'),
+      column('End offset', 'n mono', 'high_watermark'),
       ...t.partitions.some(p => p.tiered) ? TIERED : [column('Size', 'n', 'bytes', bytes)],
       ['Share of bytes in', 'n', p => p.traffic?.bytes_in_per_s ? percent(p.share) : none(p.traffic ? 'idle' : 'unknown'), 'share'],
-      ['Heaviest keys', 'mono wide', p => commas(p.traffic?.keys.map(heavyKey) ?? [])],
-      [`Oldest record, ${zone}`, 'wide', p => (p.tiered?.total_bytes ?? p.bytes) === 0 ? none('no records') : time(p.oldest_ms), 'oldest_ms'],
+      ['Heaviest keys', 'mono', p => commas(p.traffic?.keys.map(heavyKey) ?? [])],
+      [`Oldest record, ${zone}`, '', p => (p.tiered?.total_bytes ?? p.bytes) === 0 ? none('no records') : time(p.oldest_ms), 'oldest_ms'],
     ], t.partitions.map(p => ({...p, share: p.traffic?.share})), answer.total))}${same('cairn topic describe ' + word(name))}`
 }
 
 // Configs that differ from the built-in default come first, then retention and cleanup.
 const rank = c => c.source !== 'default' ? 0 : /^(retention|cleanup)/.test(c.key) ? 1 : 2
-const readable = ({key, value}) => value >= 1000 && value < 2 ** 53 && (/\.ms$/.test(key) ? seconds(value / 1000) : /\.bytes$/.test(key) && bytes(+value))
 
 function settings(at) {
   const answer = use(`topics/${at.id}?limit=1`)
-  return html`${loaded(answer, ({effective_configs: configs}) => html`<div class="row apart">${button('Add partitions…', () => grow(at, answer.total))}
-    ${button('Empty topic…', () => purge(at), 'sp')}${button('Delete topic…', () => deleteTopic(at))}</div>${configs.length ? table('Configs', [
+  return html`${loaded(answer, ({effective_configs: configs}) => html`<div class="row apart">${!at.readOnly && [
+    button('Add partitions…', () => grow(at, answer.total)), button('Empty topic…', () => purge(at))]}
+    ${button('Delete topic…', () => deleteTopic(at), 'sp')}</div>${configs.length ? table('Configs', [
       column('Config', 'mono', 'key'),
-      ['Value', 'mono', c => [c.value, ' ', none(readable(c))]],
-      ['Source', 'wide', c => c.source === 'default' ? none(c.source) : c.source, 'source'],
+      ['Value', 'mono', c => configValue(c.key, c.value)],
+      ['Source', '', c => c.source === 'default' ? none(c.source) : c.source, 'source'],
       actions(c => action('Edit', c.key, () => configure(at, c))),
     ], [...configs].sort((a, b) => rank(a) - rank(b))) : empty('Configs are hidden', 'They require the ACL operation describe-configs.')}`)}
     ${same('cairn topic describe ' + word(at.name))}`
@@ -139,14 +140,22 @@ const TABS = [['', 'Records', records], ['partitions', 'Partitions', partitions]
 
 function sentence({topics: [t]}) {
   if (!t) return 'This topic does not exist, or you are not authorized to describe it.'
-  if (t.records == null) return dot('error', `${count(t.measured)} of ${many(t.partitions, 'partition')} have a reachable leader.`)
-  return html`${t.compacted && 'Up to '}${many(t.records, 'record')} (${size(t)}) in ${many(t.partitions, 'partition')}.
-    In: ${perSecond(t.records_per_s)} records/s, ${rate(t.bytes_per_s)}. Retention: ${retention(t)}.`
+  const leaders = t.records == null && dot('error', `${count(t.measured)} of ${many(t.partitions, 'partition')} have a reachable leader. `)
+  const sums = t.partial ?? t
+  return [leaders, sums.records != null && html`${t.partial && 'These have: '}${t.compacted && 'Up to '}${many(sums.records, 'record')}
+    (${size(sums)})${!t.partial && ' in ' + many(t.partitions, 'partition')}.
+    In: ${perSecond(sums.records_per_s)} records/s, ${rate(sums.bytes_per_s)}. Retention: ${retention(t)}.`]
 }
+
+const whyReadOnly = ({mirror}) => mirror ? html`The mirror <a href="#/mirrors/${mirror}">${mirror}</a> copies this topic from another cluster.
+  Produce to that cluster until the mirror is promoted.` : html`This topic is read-only until <code>cairn restore finish</code> ends its restore.`
 
 export function topic(at) {
   const answer = use('activity/topics?name=' + at.id), [current, , content] = TABS.find(([tab]) => tab === at.tab) ?? TABS[0]
-  return html`${head(at.name, answer, sentence, button('Produce…', () => produce(at)))}<nav class="tabs" aria-label="Topic">${TABS.map(([tab, title]) =>
+  const t = answer.data?.topics[0], readOnly = t?.read_only
+  return html`${head([at.name, tag(t)], answer, sentence, t && !readOnly && button('Produce…', () => produce(at)))}${note(readOnly && whyReadOnly(t), 'info')}
+    <nav class="tabs" aria-label="Topic">${TABS.map(([tab, title]) =>
     html`<a href="#/topics/${at.id}/${tab}" ${tab === current && html`aria-current="page"`}>${title}</a>`)}</nav>
-    ${answer.data?.total === 0 ? empty('Topic not found', 'To create it:', 'cairn topic create ' + word(at.name)) : content(at)}`
+    ${answer.data?.total === 0 ? [empty('Topic not found', 'To create it:', 'cairn topic create ' + word(at.name)), deletedTopics(name => name === at.name)]
+      : content({...at, readOnly})}`
 }

@@ -1,11 +1,15 @@
 // The list of topics.
-import {button, bytes, change, chart, column, count, empty, field, filter, head, html, loaded, many, none, note, onPage, pager, perSecond,
-  post, query, rate, same, seconds, select, table, time, topicLink, unknown, use, useActivity, word, zone} from './common.js'
+import {atLeast, button, bytes, change, chart, column, count, empty, field, filter, head, html, loaded, many, none, note, onPage, pager,
+  perSecond, post, query, rate, same, seconds, select, table, time, topicLink, unknown, use, useActivity, word, zone} from './common.js'
+import {deletedTopics} from './deleted.js'
 
 export const retention = t => t.configs_hidden ? unknown : [t.compacted && 'compacted', t.retention_ms != null && seconds(t.retention_ms / 1000),
   t.retention_bytes != null && `${bytes(t.retention_bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited'
 
-export const size = t => t.remote_bytes ? `${bytes(t.bytes)} local, ${bytes(t.remote_bytes)} remote` : bytes(t.bytes)
+export const total = (t, key, format) => atLeast(format, t[key], t.partial?.[key])
+export const size = t => (t.partial ?? t).remote_bytes ? [total(t, 'bytes', bytes), ' local, ', total(t, 'remote_bytes', bytes), ' remote']
+  : total(t, 'bytes', bytes)
+export const tag = t => t?.read_only && html` <small class="tag">${t.mirror ? 'mirrored' : 'read-only'}</small>`
 
 const DEFAULT = html`type="number" placeholder="default"`, LIMIT = html`${DEFAULT} min="-1" step="any"`
 const scale = (text, unit) => text && String(+text === -1 ? -1 : Math.round(text * unit))
@@ -33,29 +37,29 @@ const create = () => change({
   },
 })
 
-function list({topics, total}) {
+function list({topics, total: matching}) {
   const columns = [
-    ['Name', '', t => html`<b>${topicLink(t.name)}</b>`, 'name'],
-    column('Partitions', 'n wide', 'partitions', count),
-    ['Last hour', 'wide', t => past && chart(past.series[names.indexOf(t.name)], 'Bytes in over the last hour')],
-    column('Records/s', 'n wide', 'records_per_s', perSecond),
-    column('Bytes in', 'n', 'bytes_per_s', rate),
+    ['Name', '', t => html`<b>${topicLink(t.name)}</b>${tag(t)}`, 'name'],
+    column('Partitions', 'n', 'partitions', count),
+    ['Last hour', '', t => past && chart(past.series[names.indexOf(t.name)], 'Bytes in over the last hour')],
+    ['Records/s', 'n', t => total(t, 'records_per_s', perSecond), 'records_per_s'],
+    ['Bytes in', 'n', t => total(t, 'bytes_per_s', rate), 'bytes_per_s'],
     ['Size', 'n', size, 'bytes'],
-    ['Retention', 'wide', retention, t => t.retention_ms ?? Number.MAX_VALUE],
-    [`Latest record, ${zone}`, 'wide', t => t.records === 0 ? none('no records') : time(t.newest_ms), 'newest_ms'],
+    ['Retention', '', retention, t => t.retention_ms ?? Number.MAX_VALUE],
+    [`Latest record, ${zone}`, '', t => t.records === 0 ? none('no records') : time(t.newest_ms), 'newest_ms'],
   ]
   const rows = onPage(columns, topics), names = rows.map(t => t.name).sort()
   const past = use('history?day=true&points=60' + names.map(name => '&topic=' + name).join(''), 30000).data
-  return [table('Topics', columns, rows), pager(total)]
+  return [table('Topics', columns, rows), pager(matching)]
 }
 
 export function topics({q}) {
   const answer = useActivity('topics', query({contains: q.find}))
   const offline = answer.data?.topics.filter(t => t.measured < t.partitions).length
-  return html`${head('Topics', answer, ({total}) => many(total, q.find ? 'matching topic' : 'topic') + '.', button('Create…', create))}
+  return html`${head('Topics', answer, data => many(data.total, q.find ? 'matching topic' : 'topic') + '.', button('Create…', create))}
     ${filter('Name contains')}
     ${note(offline > 0 && html`Partitions of ${many(offline, 'topic')} have no reachable leader. See the <a href="#/">overview</a>.`, 'bad')}
     ${loaded(answer, data => data.total ? list(data) : q.find ? empty('No matching topics')
       : empty('No topics yet', 'Create one here, or with the CLI:', 'cairn topic create orders --partitions 6'))}
-    ${same('cairn topic list')}`
+    ${deletedTopics(name => name.toLowerCase().includes(q.find?.toLowerCase() ?? ''))}${same('cairn topic list')}`
 }

@@ -16,7 +16,7 @@ export function transactions({q}) {
   const answer = use('transactions?all=' + !!q.all), id = t => textOf(t, 'id'), duration = ms => ms != null && seconds(ms / 1000)
   return listPage('transaction', answer, answer.data?.transactions, ['ID', id], toggle('Show completed', q.all, () => go({all: q.all ? null : 1})), [
     ['Transactional ID', '', id, id], column('State', '', 'state'), column('Open for', 'n', 'open_ms', duration),
-    column('Timeout', 'n wide', 'timeout_ms', duration), column('Producer ID', 'n wide', 'producer_id'),
-    ['Partitions', 'rest wide', t => t.partitions.join(', ')], actions(t => t.state === 'Ongoing' && action('Abort', id(t), () => abort(t))),
-  ], 'txn')
+    column('Timeout', 'n', 'timeout_ms', duration), column('Producer ID', 'n', 'producer_id'),
+    ['Partitions', 'rest', t => t.partitions.join(', ')], actions(t => t.state === 'Ongoing' && action('Abort', id(t), () => abort(t))),
+  ], 'txn list')
 }
