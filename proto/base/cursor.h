@@ -48,7 +48,8 @@ static inline const uint8_t *cursor_bytes(struct cursor *c, size_t length)
 }
 
 /* Fixed-width integers, little-endian (our own formats) and big-endian (_be: Kafka's). Generated below:
- * cursor_u8, cursor_u16, cursor_u32, cursor_u64, cursor_i32, cursor_i64, ..._be. */
+ * cursor_u8, cursor_u16, cursor_u32, cursor_u64, cursor_i32, cursor_i64, ..._be.
+ * gcc turns their loops into single loads and stores only if it unrolls them, which -O2 alone does not do. */
 #define CURSOR_READ(name, type, bytes, expr)                                                                           \
     static inline type name(struct cursor *c)                                                                          \
     {                                                                                                                  \
@@ -57,6 +58,7 @@ static inline const uint8_t *cursor_bytes(struct cursor *c, size_t length)
         if (p == NULL) {                                                                                               \
             return 0;                                                                                                  \
         }                                                                                                              \
+        _Pragma("GCC unroll 8")                                                                                        \
         for (size_t i = 0; i < (bytes); i++) {                                                                         \
             v |= (uint64_t)p[i] << (8 * (expr));                                                                       \
         }                                                                                                              \
@@ -125,6 +127,7 @@ static inline void writer_bytes(struct writer *w, const void *bytes, size_t leng
         if (p == NULL) {                                                                                               \
             return;                                                                                                    \
         }                                                                                                              \
+        _Pragma("GCC unroll 8")                                                                                        \
         for (size_t i = 0; i < (bytes); i++) {                                                                         \
             p[i] = (uint8_t)((uint64_t)value >> (8 * (expr)));                                                         \
         }                                                                                                              \
