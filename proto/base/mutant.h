@@ -185,6 +185,7 @@
     X(READ_AFTER_CLOSE, "a loan that returns after the close is delivered")                                            \
     X(LOAN_BETWEEN_FRAMES, "an idle buffer is lent to an I/O thread, although its owner may free it")                  \
     X(LOAN_WITHOUT_DEADLINE, "a loan returns only when it is full, so a slow sender seems to send nothing")            \
+    X(RECALL_OVERTAKES_WRITE, "a stream moves back although its I/O thread has got another write")                     \
     X(URGENT_LANE_MOVES, "pings and votes go through an I/O thread")                                                   \
     X(SLOW_NODE_FALLS_SILENT, "a node gives no sign of life during a long turn, although it works")                    \
     X(SLOW_SHARD_COUNTS_AS_HUNG, "a node falls silent during a long turn of one of its shards")                        \

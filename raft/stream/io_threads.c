@@ -10,6 +10,7 @@
 #include "raft/stream/proxy.h"
 
 #define BUFFERS_KEPT_BYTES (4U << 20) /* freed buffers that are kept for reuse, per thread */
+#define BUSY_CALL_FACTOR 8            /* see io_threads_count() */
 #define NO_HANDSHAKES 1               /* as a rate: the streams of a thread are open when they arrive */
 
 /* ---- moving ---- */
@@ -111,7 +112,8 @@ void io_threads_allow(struct io_threads *io, struct stream *s, bool probed)
 /* ---- choosing ---- */
 
 /* Small requests cost system calls rather than bytes. But these count only while requests wait for each other: a client
- * that sends one at a time would only become slower on a thread. */
+ * that sends one at a time would only become slower on a thread. Once the threads are in use, a further stream adds no
+ * wake-ups, so its calls count for more: otherwise a slow main thread would keep a large part of the requests. */
 void io_threads_count(struct stream *s, size_t size, bool is_read)
 {
     struct io_threads *io = s->io;
@@ -120,7 +122,10 @@ void io_threads_count(struct stream *s, size_t size, bool is_read)
         return;
     }
     io->reads += is_read;
-    s->bytes += size + (MAX(io->reads, io->reads_before) > IO_THREADS_QUIET_READS ? IO_THREADS_CALL_BYTES : 0);
+    s->bytes += size;
+    if (MAX(io->reads, io->reads_before) > IO_THREADS_QUIET_READS) {
+        s->bytes += list_empty(&io->moved) ? IO_THREADS_CALL_BYTES : BUSY_CALL_FACTOR * IO_THREADS_CALL_BYTES;
+    }
 }
 
 struct candidate {

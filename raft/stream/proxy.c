@@ -251,7 +251,7 @@ void proxy_recalled(struct proxy_message *message)
     struct env_conn *socket;
 
     p->recalling = false;
-    if (!p->recall.granted || s->closing || !list_empty(&s->writes)) {
+    if (!p->recall.granted || s->closing || (!list_empty(&s->writes) && !MUTANT(RECALL_OVERTAKES_WRITE))) {
         return;
     }
     /* No message of this proxy is under way, so this loop may use all of it. */
