@@ -136,7 +136,6 @@ struct start_args {
     const char *endpoint;
     const char *region;
     bool open_early;
-    bool verify;
     bool allow_partial;
     bool skip_damaged;
     bool dry_run;
@@ -156,8 +155,6 @@ static const struct arg start_table[] = {
     {"as", 0, ARG_TEXT, offsetof(struct start_args, as), "NEW", "another name for the one topic"},
     {"open-early", 0, ARG_FLAG, offsetof(struct start_args, open_early), NULL,
      "do not wait for tiered history: read it from the backup, and copy it in the background"},
-    {"verify", 0, ARG_FLAG, offsetof(struct start_args, verify), NULL,
-     "with --open-early: upload the bytes that were verified, instead of a server-side copy"},
     {"allow-partial", 0, ARG_FLAG, offsetof(struct start_args, allow_partial), NULL,
      "accept an incomplete point, in which some partitions are older or empty, and go on past lost segments"},
     {"skip-damaged", 0, ARG_FLAG, offsetof(struct start_args, skip_damaged), NULL,
@@ -232,7 +229,6 @@ static int make_request(const struct command *command, const struct start_args *
     request->point = args->point;
     request->allow_partial = request->lists_lost = args->allow_partial;
     request->open_early = args->open_early;
-    request->verifies = args->verify;
     request->skips_damaged = args->skip_damaged;
     if (args->dry_run) {
         request->list_points = args->list != 0 ? args->list : POINTS_DEFAULT;

@@ -116,7 +116,7 @@ static void history_found(struct task *t, void *data)
     }
     if (history->outcome == HISTORY_FOUND) {
         cut->begin = cut->end;
-        cut->skip_before = history->checksum;
+        cut->history_checksum = history->checksum;
         cut->first_ms = history->list.segments[history->list.n - 1].summary.last_ms;
     }
     search_next_history(t);

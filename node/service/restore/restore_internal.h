@@ -107,6 +107,8 @@ void restore_saved_read(struct task *t, struct restore_saved *saved, struct sour
 void restore_saved_close(struct restore_saved *saved);
 const struct consumer_groups *restore_saved_coordinator(const struct restore_saved *saved, uint32_t i); /* NULL: none */
 bool restore_saved_has(const struct restore_saved *saved, const struct metadata_topic *t); /* it was backed up */
+/* The point lacks @t, although the metadata has it in the backup, because damage has cut the metadata short. */
+bool restore_saved_dropped(const struct restore_saved *saved, const struct metadata_topic *t);
 /* Whether @spec restores @t, a topic of the saved metadata. */
 bool restore_selects(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
                      const struct metadata_topic *t);
@@ -167,6 +169,9 @@ struct restore_notes {
 /* Adds to @response the configs of @spec that this cluster lacks, and warnings. */
 void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
                           Cairn__Native__RestoreResponse *response);
+/* Adds warnings about the topics that damage or --exclude leaves out. */
+void restore_note_left_out(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                           struct restore_notes *notes, Cairn__Native__RestoreResponse *response);
 __attribute__((format(printf, 3, 4))) void
 restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *response, const char *format, ...);
 
@@ -190,7 +195,7 @@ struct restore_cuts {
 void restore_predict_cuts(struct task *t, const struct restore_saved *saved, struct source *source,
                           const Cairn__Native__RestoreSpec *spec, task_cb *done);
 
-/* Whether segments have brought the partition as far as it goes. Its skip_before is then the checksum of their list. */
+/* Whether segments have brought the partition as far as it goes. */
 static inline bool restore_cut_has_history(const Cairn__Native__RestoreLoss *cut)
 {
     return cut->end > 0 && cut->begin == cut->end;

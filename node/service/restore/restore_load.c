@@ -148,7 +148,7 @@ static void choose_group(struct point_reader *reader, const struct point *point,
 
     if (cut != NULL && restore_cut_has_history(cut)) {
         import->has_history = true;
-        container_of(import, struct load_replica, import)->checksum = (uint32_t)cut->skip_before;
+        container_of(import, struct load_replica, import)->checksum = cut->history_checksum;
     }
     if (row == NULL || (cut != NULL && cut->index == 0)) {
         return;

@@ -5,8 +5,11 @@
 #include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/service/restore/restore_internal.h"
+#include "raft/bucket/read/point_search.h"
 
 /* The configs that protect the restored records. */
 static const struct protection {
@@ -101,15 +104,21 @@ lacking_protection(const struct metadata_fsm *m, const Cairn__Native__RestoreSpe
     return NULL;
 }
 
+static void append_name(char names[RESTORE_TEXT_SIZE], const char *name)
+{
+    size_t at = strlen(names);
+
+    (void)snprintf(names + at, RESTORE_TEXT_SIZE - at, "%s%s", at > 0 ? ", " : "", name);
+}
+
 static void warn_about_mirrors(const struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec,
                                struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
 {
     char names[RESTORE_TEXT_SIZE] = "";
 
     for (size_t i = 0; i < spec->n_source_mirrors; i++) {
-        size_t at = strlen(names);
         if (metadata_fsm_mirror_named(m, spec->source_mirrors[i]) == NULL) {
-            (void)snprintf(names + at, sizeof names - at, "%s%s", at > 0 ? ", " : "", spec->source_mirrors[i]);
+            append_name(names, spec->source_mirrors[i]);
         }
     }
     if (names[0] != '\0') {
@@ -142,4 +151,67 @@ void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreS
         }
     }
     warn_about_mirrors(m, spec, notes, response);
+}
+
+/* ---- topics that are left out ---- */
+
+static void warn_about_old_metadata(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                                    struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
+{
+    char names[RESTORE_TEXT_SIZE] = "";
+    char time[POINT_TIME_SIZE];
+    size_t n_later = 0;
+
+    restore_warn(notes, response,
+                 "the backup of the metadata is damaged, so topics, configs, schemas, users and ACLs come back as they "
+                 "were at %s. If the source required authentication only later, this command cannot warn of that",
+                 point_time_format(saved->times_ms[0], time));
+    for (size_t i = 0; i < saved->point->n_rows; i++) {
+        n_later += saved->point->rows[i].group >= metadata_fsm_group_next(saved->metadata);
+    }
+    if (n_later > 0) {
+        restore_warn(notes, response,
+                     "partitions that were created after that time are not restored, because their topics' names are "
+                     "lost: %zu in all",
+                     n_later);
+    }
+    list_for_each (pos, metadata_fsm_topics(saved->metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (restore_is_whole(spec) && restore_saved_dropped(saved, t)) {
+            append_name(names, t->name);
+        }
+    }
+    if (names[0] != '\0') {
+        restore_warn(notes, response,
+                     "these topics are not restored, because they were purged or left out of the backup after that "
+                     "time: %s",
+                     names);
+    }
+}
+
+static void warn_about_excluded_queues(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                                       struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
+{
+    char names[RESTORE_TEXT_SIZE] = "";
+
+    for (size_t i = 0; i < spec->n_excluded; i++) {
+        if (queue_usable_topic(saved->metadata, spec->excluded[i]) != NULL) {
+            append_name(names, spec->excluded[i]);
+        }
+    }
+    if (names[0] != '\0') {
+        restore_warn(notes, response,
+                     "retries or dead letters wait until you create these excluded topics again, with "
+                     "errors.deadletterqueue.group.enable=true: %s",
+                     names);
+    }
+}
+
+void restore_note_left_out(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                           struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
+{
+    if (saved->damaged[0].kind != OBJECT_NONE) {
+        warn_about_old_metadata(saved, spec, notes, response);
+    }
+    warn_about_excluded_queues(saved, spec, notes, response);
 }

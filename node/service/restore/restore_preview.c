@@ -7,9 +7,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
-#include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/offsets_topic.h"
-#include "node/fsm/metadata/queue_rules.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/service/service_audit.h"
@@ -142,13 +140,6 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
     p->spec.disk_bytes += topic->bytes * topic->replicas;
 }
 
-/* The point lacks @t, although the metadata has it in the backup. So damage has cut the metadata short. */
-static bool was_dropped_later(const struct restore_preview *p, const struct metadata_topic *t)
-{
-    return p->saved.damaged[0].kind != OBJECT_NONE && !restore_saved_has(&p->saved, t) &&
-           strcmp(metadata_topic_config(t, "backup.enable"), "false") != 0;
-}
-
 static void note_contents(struct restore_preview *p)
 {
     const struct metadata_topic *coordinators = metadata_fsm_coordinators(p->saved.metadata);
@@ -157,7 +148,8 @@ static void note_contents(struct restore_preview *p)
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         if (restore_selects(&p->saved, &p->spec, t)) {
             note_topic(p, t);
-        } else if (restore_is_whole(&p->spec) && !restore_saved_has(&p->saved, t) && !was_dropped_later(p, t)) {
+        } else if (restore_is_whole(&p->spec) && !restore_saved_has(&p->saved, t) &&
+                   !restore_saved_dropped(&p->saved, t)) {
             p->response.left_out[p->response.n_left_out++] = (char *)(uintptr_t)t->name;
         }
     }
@@ -278,7 +270,7 @@ static bool has_named_topics(struct restore_preview *p)
         const struct metadata_topic *t = metadata_fsm_topic_named(p->saved.metadata, p->spec.topics[i]);
         if (t == NULL || !restore_saved_has(&p->saved, t)) {
             const char *why = t == NULL ? "did not exist" : "was not backed up (backup.enable=false)";
-            if (t == NULL ? p->saved.damaged[0].kind != OBJECT_NONE : was_dropped_later(p, t)) {
+            if (t == NULL ? p->saved.damaged[0].kind != OBJECT_NONE : restore_saved_dropped(&p->saved, t)) {
                 why = "cannot be found, because the backup of the metadata is damaged";
             }
             refuse(p, ERR_NOT_FOUND, "topic \"%.249s\" %s at %s; --time chooses another restore point",
@@ -298,46 +290,6 @@ static bool has_named_topics(struct restore_preview *p)
     return true;
 }
 
-static void append_name(char names[RESTORE_TEXT_SIZE], const char *name)
-{
-    size_t at = strlen(names);
-
-    (void)snprintf(names + at, RESTORE_TEXT_SIZE - at, "%s%s", at > 0 ? ", " : "", name);
-}
-
-static void warn_about_old_metadata(struct restore_preview *p)
-{
-    char names[RESTORE_TEXT_SIZE] = "";
-    char time[POINT_TIME_SIZE];
-    size_t n_later = 0;
-
-    restore_warn(&p->notes, &p->response,
-                 "the backup of the metadata is damaged, so topics, configs, schemas, users and ACLs come back as they "
-                 "were at %s. If the source required authentication only later, this command cannot warn of that",
-                 point_time_format(p->saved.times_ms[0], time));
-    for (size_t i = 0; i < p->saved.point->n_rows; i++) {
-        n_later += p->saved.point->rows[i].group >= metadata_fsm_group_next(p->saved.metadata);
-    }
-    if (n_later > 0) {
-        restore_warn(&p->notes, &p->response,
-                     "partitions that were created after that time are not restored, because their topics' names are "
-                     "lost: %zu in all",
-                     n_later);
-    }
-    list_for_each (pos, metadata_fsm_topics(p->saved.metadata)) {
-        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        if (restore_is_whole(&p->spec) && was_dropped_later(p, t)) {
-            append_name(names, t->name);
-        }
-    }
-    if (names[0] != '\0') {
-        restore_warn(&p->notes, &p->response,
-                     "these topics are not restored, because they were purged or left out of the backup after that "
-                     "time: %s",
-                     names);
-    }
-}
-
 static void warn_about_damage(struct restore_preview *p, const struct restore_forecast *forecast)
 {
     if (forecast->error == 0 && forecast->text[0] != '\0') {
@@ -348,26 +300,6 @@ static void warn_about_damage(struct restore_preview *p, const struct restore_fo
                      "an older restore point cannot be read, so its packs and earlier ones are found by listing, and "
                      "are checked only by their own checksums: %s",
                      forecast->chain_damage);
-    }
-    if (p->saved.damaged[0].kind != OBJECT_NONE) {
-        warn_about_old_metadata(p);
-    }
-}
-
-static void warn_about_excluded_queues(struct restore_preview *p)
-{
-    char names[RESTORE_TEXT_SIZE] = "";
-
-    for (size_t i = 0; i < p->spec.n_excluded; i++) {
-        if (queue_usable_topic(p->saved.metadata, p->spec.excluded[i]) != NULL) {
-            append_name(names, p->spec.excluded[i]);
-        }
-    }
-    if (names[0] != '\0') {
-        restore_warn(&p->notes, &p->response,
-                     "retries or dead letters wait until you create these excluded topics again, with "
-                     "errors.deadletterqueue.group.enable=true: %s",
-                     names);
     }
 }
 
@@ -392,7 +324,7 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     check_cluster(p);
     check_gaps(p);
     warn_about_damage(p, forecast);
-    warn_about_excluded_queues(p);
+    restore_note_left_out(&p->saved, &p->spec, &p->notes, &p->response);
     if (p->spec.topic_count == 0) {
         restore_warn(&p->notes, &p->response, "no topic is restored: check --from, --cluster and --time");
     }
@@ -482,7 +414,6 @@ static bool init_options(struct restore_preview *p)
     p->spec.region = request->region[0] != '\0' ? request->region : location.region;
     p->spec.open_early = request->open_early;
     p->spec.lists_lost = request->lists_lost || request->open_early || request->skips_damaged;
-    p->spec.verifies = request->verifies;
     p->spec.skips_damaged = request->skips_damaged;
     p->spec.excluded = request->excluded;
     p->spec.n_excluded = request->n_excluded;

@@ -291,6 +291,12 @@ bool restore_saved_has(const struct restore_saved *saved, const struct metadata_
     return point_row(saved->point, t->partitions[0].group) != NULL;
 }
 
+bool restore_saved_dropped(const struct restore_saved *saved, const struct metadata_topic *t)
+{
+    return saved->damaged[0].kind != OBJECT_NONE && !restore_saved_has(saved, t) &&
+           strcmp(metadata_topic_config(t, "backup.enable"), "false") != 0;
+}
+
 /* This cluster keeps its own audit log. */
 bool restore_selects(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
                      const struct metadata_topic *t)

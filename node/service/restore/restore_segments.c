@@ -340,7 +340,7 @@ static int open_buckets(struct task *t, char *errmsg)
     int rv = backup_bucket_open(t->service, &location, limits, &b->own, errmsg);
 
     b->n_origins = restore_job_origins(job, origins);
-    r->may_copy_in_store = job->spec->open_early && !job->spec->verifies;
+    r->may_copy_in_store = job->spec->open_early;
     limits.pool = shards_pool(cluster_shards(t->service->cluster));
     for (size_t i = 0; i < b->n_origins && rv == 0; i++) {
         location = shard_origin_location(&origins[i]);

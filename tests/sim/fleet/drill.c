@@ -142,7 +142,7 @@ static void start(struct trial *t)
     request.point = t->point->self.name.point;
     request.allow_partial = !t->point->complete;
     request.open_early = t->opens_early;
-    request.skips_damaged = request.verifies = t->damaged != NULL;
+    request.skips_damaged = t->damaged != NULL;
     for (unsigned i = 0; drill_request(&t->drill, &request, text) != 0; i++) {
         if (i == START_ATTEMPTS) { /* the bucket has faults, and a preview does not wait for it */
             oracle_violation(t->drill.source->oracle, "restore: point %" PRIu64 " does not start: %s", request.point,

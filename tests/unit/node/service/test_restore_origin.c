@@ -300,18 +300,11 @@ static void topics_are_read_and_written_before_any_segment_is_copied(void **stat
     assert_false(cluster_reports("restore_needs_origin", ""));
 }
 
-static void the_store_copies_unless_it_refuses_or_the_operator_wants_verification(void **state)
+static void the_store_copies_unless_it_refuses(void **state)
 {
     size_t n = partition_fsm_tier(state_of("t"))->n;
-    Request m = request();
 
     restore_early();
-    await(has_settled);
-    assert_int_equal(requests(BUCKET_COPY), n);
-    assert_int_equal(ask(request(), ACTION(CANCEL)), 0);
-
-    m.open_early = m.verifies = true;
-    restore(m, "t", "verified");
     await(has_settled);
     assert_int_equal(requests(BUCKET_COPY), n);
     assert_int_equal(ask(request(), ACTION(CANCEL)), 0);
@@ -890,7 +883,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TIERED(topics_are_read_and_written_before_any_segment_is_copied),
-        TIERED(the_store_copies_unless_it_refuses_or_the_operator_wants_verification),
+        TIERED(the_store_copies_unless_it_refuses),
         TIERED(a_point_borrows_the_segments_that_are_not_copied),
         TIERED(the_origin_is_read_when_the_own_bucket_fails),
         TIERED(a_deleted_topic_is_still_filled_because_it_can_be_undeleted),
