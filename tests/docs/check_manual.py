@@ -84,7 +84,6 @@ def references_in_sources(manual):
     pattern = r"(^|[^a-z.])(docs|site)/[A-Za-z0-9_/#.%-]+|deploy/site/[A-Za-z0-9_/#.-]+"
     folders = ["proto", "raft", "node", "client", "deploy", "jepsen", "tests", *(p.name for p in ROOT.glob("*.md"))]
     skipped = ["--exclude-dir=docs", "--exclude-dir=manual", "--exclude=*.tsv", "--exclude-dir=node_modules"]
-    skipped += ["--exclude=native.proto", "--exclude=lag_rules.h"]  # Each has a comment with the old path of lag.md.
     found = subprocess.check_output(
         ["grep", "-rIoE", *skipped, pattern, *folders], cwd=ROOT, text=True, env={"LC_ALL": "C"}
     )

@@ -1,5 +1,5 @@
 /* Decides the status of a consumer group in each partition, and which alarms it raises. Pure: the caller passes in
- * samples and the time. deploy/site/lag.md explains the rules to users.
+ * samples and the time. deploy/site/run/lag.md explains the rules to users.
  *
  * The rules go by the age of the oldest unread record, and by how long it has waited for the running group. They do not
  * go by a window of commits, which fails on topics with little traffic (Burrow's issues 303 and 745). */
