@@ -89,7 +89,7 @@ def every_kind_is_decoded(s, records):
     s.write("mixed", records)
     consumed = s.read("mixed", "--schema")
     same("consumed", values(consumed), DECODED)
-    same("searched", s.read("mixed", "--schema --time 1d"), consumed)
+    same("searched", s.read("mixed", "--schema --time -1d"), consumed)
     s.run(
         "consume mixed --schema --json",
         says=f"2 records could not be decoded, such as mixed partition 0, offset 6: the value names schema {UNKNOWN}",

@@ -160,7 +160,10 @@ def chosen_spellings(u):
     u.run("topic produce timed --input json", stdin=lines)
     time = "--time 2020-03-01T12:00:01Z"
     check(u.run(f"topic consume timed {time}") == "1\n2\n", "consume --time")
-    for option, offset, executed in (time + " --no-dry-run", 1, True), ("--time 1h --yes", 3, False):
+    check(u.run("consume timed --time -1h") == "", "an age does not filter")
+    check(u.run("consume timed --time 90s") == "0\n1\n2\n", "--time no longer abbreviates --timeout")
+    u.run("dead discard timer --time 2h --yes", "minus sign", code=2)
+    for option, offset, executed in (time + " --no-dry-run", 1, True), ("--time -1h --yes", 3, False):
         reset = json.loads(u.run(f"group reset-offsets timer --topic timed {option} --json"))
         check((reset["offsets"][0]["new"], reset["executed"]) == (offset, executed), f"{option}: {reset}")
     u.run("group lag timer", "2 records behind")

@@ -63,7 +63,7 @@ static const struct arg consume_table[] = {
     {"field", 0, ARG_LIST, offsetof(struct consume_args, search.fields), "FILTER",
      "only records whose fields match, such as 'items[0].price>5 and (status=PAID or name=~^A)'"},
     {"time", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME",
-     "only records of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: 90s, 15m, 12h, 7d"},
+     "only records of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: -90s, -15m, -12h, -7d"},
     {"since", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME", NULL},
     {"until", 0, ARG_TEXT, offsetof(struct consume_args, search.until), "TIME", "only records of this time or earlier"},
     {"before", 0, ARG_TEXT, offsetof(struct consume_args, search.before), "OFFSET", "only records before this offset"},
@@ -650,7 +650,7 @@ const struct command command_consume = {
                 "  cairn consume --topic orders --group billing --option group_protocol=consumer\n"
                 "  cairn consume orders 'payments-*' --format '%T %v\\n'\n"
                 "  cairn consume --topic orders --schema\n"
-                "  cairn consume --topic orders --key cus_8 --field 'amount>100' --time 2h --newest-first\n"
+                "  cairn consume --topic orders --key cus_8 --field 'amount>100' --time -2h --newest-first\n"
                 "  cairn consume --topic orders --partition 2 --from 1000 --count 10 --json\n",
     .notes = "A batch of records that is damaged is skipped: an error names it, and the command exits with 1. With -X "
              "on_damaged=retry, the command stops at this batch. Filters run on the nodes, which send only the records "

@@ -29,7 +29,7 @@ static const struct arg args[] = {
     {"key", 0, ARG_TEXT, offsetof(struct dead_args, key), "KEY", "only those with this key"},
     {"topic", 0, ARG_TEXT, offsetof(struct dead_args, topic), "NAME", "only those that came from this topic"},
     {"time", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME",
-     "last failure at this time or later: 2026-03-01T12:00:00Z, or an age: 15m, 2h, 7d"},
+     "last failure at this time or later: 2026-03-01T12:00:00Z, or an age: -15m, -2h, -7d"},
     {"since", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME", NULL},
     {"until", 0, ARG_TEXT, offsetof(struct dead_args, until), "TIME", "last failure before this time"},
     {"letter", 0, ARG_TEXT, offsetof(struct dead_args, letter), "P/OFFSET",
@@ -304,7 +304,7 @@ const struct command command_dead_list = {
     .name = "dead list",
     .summary = "List a group's dead letters that were neither redriven nor discarded",
     .operands = "GROUP",
-    .examples = "  cairn dead list billing\n  cairn dead list billing --reason timeout --time 2h\n",
+    .examples = "  cairn dead list billing\n  cairn dead list billing --reason timeout --time -2h\n",
     .args = args + 2,
     .run = run,
 };

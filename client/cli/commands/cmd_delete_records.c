@@ -20,7 +20,7 @@ static const struct arg records_table[] = {
     {"before-offset", 0, ARG_TEXT, offsetof(struct records_args, before_offset), "N",
      "delete the records with lower offsets"},
     {"time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME",
-     "delete the records before the first one of this time or later: 2026-01-31T12:00:00Z, or an age such as 7d"},
+     "delete the records before the first one of this time or later: 2026-01-31T12:00:00Z, or an age such as -7d"},
     {"before-time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME", NULL},
     {"all", 0, ARG_FLAG, offsetof(struct records_args, all), NULL, "delete all records that are there now"},
     {"partition", 'p', ARG_LIST, offsetof(struct records_args, partitions), "N",
@@ -204,7 +204,7 @@ const struct command command_topic_delete_records = {
     .name = "topic delete-records",
     .summary = "Delete a topic's oldest records, or all of them, and keep the topic",
     .operands = "NAME",
-    .examples = "  cairn topic delete-records orders --time 7d\n"
+    .examples = "  cairn topic delete-records orders --time -7d\n"
                 "  cairn topic delete-records orders --partition 0 --before-offset 1000\n"
                 "  cairn topic delete-records orders --all\n",
     .notes = "The remaining records keep their offsets. The topic's cleanup.policy must include delete.",

@@ -33,7 +33,7 @@ static const struct arg reset_table[] = {
     {"to-latest", 0, ARG_FLAG, offsetof(struct reset_args, to_latest), NULL,
      "reset to the latest offset: only new records are read"},
     {"time", 0, ARG_TEXT, offsetof(struct reset_args, time), "TIME",
-     "reset to the first record of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: 90s, 15m, 12h, 7d"},
+     "reset to the first record of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: -90s, -15m, -12h, -7d"},
     {"to-datetime", 0, ARG_TEXT, offsetof(struct reset_args, to_datetime), "TIME", NULL},
     {"by-duration", 0, ARG_TEXT, offsetof(struct reset_args, by_duration), "TIME", NULL},
     {"shift-by", 0, ARG_TEXT, offsetof(struct reset_args, shift_by), "N",
@@ -315,7 +315,7 @@ const struct command command_group_reset_offsets = {
     .operands = "NAME",
     .examples = "  cairn group reset-offsets billing --topic orders --to-earliest\n"
                 "  cairn group reset-offsets billing --topic orders:0,3 --to-offset 1000 --no-dry-run\n"
-                "  cairn group reset-offsets billing --all-topics --time 12h --no-dry-run\n"
+                "  cairn group reset-offsets billing --all-topics --time -12h --no-dry-run\n"
                 "  cairn group reset-offsets billing --all-topics --time 2026-01-31T12:00:00Z\n"
                 "  cairn group reset-offsets billing --topic orders --shift-by -100\n",
     .notes = "The command only shows the new offsets; --no-dry-run sets them. If an offset is before the first "

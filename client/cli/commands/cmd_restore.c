@@ -147,7 +147,7 @@ static const struct arg start_table[] = {
     {"from", 0, ARG_TEXT, offsetof(struct start_args, from), "URL",
      "the backup: s3://BUCKET/PREFIX, or file:///PATH on every node"},
     {"time", 0, ARG_TEXT, offsetof(struct start_args, time), "TIME",
-     "the newest point at or before this time (UTC by default), or this long ago, as in 2h"},
+     "the newest point at or before this time (UTC by default), or this long ago, as in -2h"},
     {"point", 0, ARG_U64, offsetof(struct start_args, point), "N", "the point with this number, instead of --time"},
     {"topic", 't', ARG_LIST, offsetof(struct start_args, topics), "NAME", "only this topic; may be repeated"},
     {"exclude", 0, ARG_LIST, offsetof(struct start_args, excluded), "NAME",
@@ -300,7 +300,7 @@ const struct command command_restore = {
     .summary = "Restore a whole cluster, or some topics, from a backup",
     .examples = "  cairn restore --from file:///mnt/backup --topic orders --as orders-before --dry-run\n"
                 "  cairn restore --from s3://backups/prod --time '2026-12-24 18:00' --open-early\n"
-                "  cairn restore --from s3://backups/prod --time 2h --topic orders --as orders-before\n",
+                "  cairn restore --from s3://backups/prod --time -2h --topic orders --as orders-before\n",
     .notes = "A whole backup needs a cluster without topics. The nodes read the backup, and never change it. The "
              "restore goes on if this command is interrupted. Its topics stay read-only until `cairn restore finish`.",
     .args = start_table,

@@ -164,12 +164,36 @@ static void aliases_add(struct slot *slots, size_t *count, int argc, char **argv
     }
 }
 
-/* --ti and --tim have always meant --timeout, so --time cannot be abbreviated. */
+/* The value of --time, if it is a duration that --timeout accepts. Otherwise NULL. */
+static const char *time_as_timeout(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        const char *value = strncmp(argv[i], "--time=", strlen("--time=")) == 0 ? strchr(argv[i], '=') + 1 : NULL;
+        int64_t ms;
+
+        value = strcmp(argv[i], "--time") == 0 && i + 1 < argc ? argv[i + 1] : value;
+        if (value != NULL && units_duration(value, 1000, &ms) && ms <= INT32_MAX) {
+            return value;
+        }
+    }
+    return NULL;
+}
+
+/* Abbreviations of --timeout keep their meaning: --ti, --tim, and --time with a duration in the commands that were
+ * released with another spelling for a time, which is the next row of their table. */
 static void time_hide(struct slot *slots, size_t *count, int argc, char **argv)
 {
     const struct slot *time = slot_named(slots, *count, "time");
 
-    if (time != NULL && !is_given("time", argc, argv) && (is_given("ti", argc, argv) || is_given("tim", argc, argv))) {
+    if (time == NULL) {
+        return;
+    }
+    const char *timeout = time->arg[1].help == NULL ? time_as_timeout(argc, argv) : NULL;
+    if (timeout != NULL) {
+        (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s\n",
+                      timeout, timeout, timeout);
+    }
+    if (timeout != NULL || (!is_given("time", argc, argv) && (is_given("ti", argc, argv) || is_given("tim", argc, argv)))) {
         --*count;
         slots[time - slots] = slots[*count];
     }
@@ -294,6 +318,11 @@ static enum args_result slots_parse(const struct command *command, struct slot *
         letters[begin++] = '+'; /* stop at the first word that is not an option */
     }
     letters[begin++] = ':'; /* getopt then returns a code of its own for a missing value */
+    /* Read as a timeout, an age without its minus sign would discard letters of every age. */
+    if (command != NULL && strcmp(command->name, "dead discard") == 0 && time_as_timeout(argc, argv) != NULL) {
+        (void)cli_usage(command, "--time needs a minus sign for an age, as in -2h; for a timeout, write --timeout");
+        return ARGS_ERROR;
+    }
     time_hide(slots, &count, argc, argv);
     aliases_add(slots, &count, argc, argv);
     tables_make(slots, count, longs, letters + begin);

@@ -76,12 +76,13 @@ int cli_time_or_age(const struct command *command, const char *option, const cha
 {
     uint64_t number;
     bool bare = units_number(text, &number);
+    bool is_ago = text[0] == '-' && !units_number(text + 1, &(uint64_t){0}); /* to Kafka's tools, -1 is the end */
 
     if (time_read(option, text, ms)) {
         return EXIT_OK;
     }
-    if ((bare && number > BARE_SECONDS_MAX) || !units_duration(text, 1000, ms)) {
-        return time_refused(command, option, text, ", nor an age like 1h30m");
+    if ((bare && number > BARE_SECONDS_MAX) || !units_duration(is_ago ? text + 1 : text, 1000, ms)) {
+        return time_refused(command, option, text, ", nor an age like -1h30m");
     }
     if (bare && number >= 1970 && number <= 2100) {
         fprintf(stderr, "cairn: warning: --%s %s means %s seconds ago; for the year, write %s-01-01\n", option, text,

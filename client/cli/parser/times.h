@@ -9,7 +9,7 @@
 int cli_duration(const struct command *command, const char *option, const char *text, int64_t max_ms, int64_t *ms);
 /* Milliseconds since 1970. */
 int cli_time(const struct command *command, const char *option, const char *text, int64_t *ms);
-/* The same, or a duration for so long ago. */
+/* The same, or a duration for so long ago, with or without a minus sign. */
 int cli_time_or_age(const struct command *command, const char *option, const char *text, int64_t *ms);
 
 #endif
