@@ -1,5 +1,6 @@
 """The librdkafka clients of the workload, one thread each. ../clients.py describes the commands and the output."""
 
+import contextlib
 import json
 import os
 import queue
@@ -91,7 +92,10 @@ class Client(threading.Thread):
                     # With any broker, librdkafka would look for a missing topic only every five minutes.
                     producer.list_topics(topic, METADATA_S)
         finally:
-            producer.flush()
+            while producer.flush(METADATA_S) > 0:  # likewise for a record that was queued when its topic vanished
+                for topic in {record.split(",")[0] for record in records}:
+                    with contextlib.suppress(KafkaException):
+                        producer.list_topics(topic, METADATA_S)
 
     def transact(self, producer: Producer, outcome: str, records: list[str]) -> None:
         producer.begin_transaction()
