@@ -329,7 +329,7 @@ static bool add_not_asked(Cairn__Native__SurveyResponse *whole, const char *why)
     f->severity = SEVERITY_WARNING;
     f->code = strdup("node_not_asked");
     f->text = strdup(why);
-    f->fix = strdup("check its address and its version: cairn node list");
+    f->fix = strdup("check its CPU limit, its log, and its address and version: cairn node list");
     return f->code != NULL && f->text != NULL && f->fix != NULL;
 }
 
