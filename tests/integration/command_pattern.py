@@ -46,6 +46,7 @@ RPK_NAMES_OURS = {
     "registry schema create s": "schema register",
     "registry": "schema",
 }
+RPK_OPTIONS = {"consume t -o 1": "--from", "consume t --offset=1": "--from", "produce t -k a": "--key-delimiter"}
 
 
 class Command:
@@ -124,6 +125,42 @@ def other_spellings(cairn):
         cairn.resolves(words, name)
     for line, ours in RPK_NAMES_OURS.items():
         check(f"did you mean: cairn {ours}" in cairn.run(line, 2).stderr, f"{line} does not name {ours}")
+    for line, ours in RPK_OPTIONS.items():
+        check(f"did you mean {ours}" in cairn.run("topic " + line, 2).stderr, f"{line} does not name {ours}")
+
+
+def released_abbreviations():
+    """Yields the command, an abbreviation that a release accepted, its option, and whether that takes a value."""
+    for path in Path(__file__).resolve().parents[1].glob("compat/releases/*/interface.txt"):
+        text, released = path.read_text(), {}
+        for name, option in re.findall(r"(?m)^\tflag (.*) --([\w-]+)$", text):
+            released.setdefault(name, set()).add(option)
+        for name, options in released.items():
+            for option in options:
+                takes_value = f"\tflag {name} --{option} takes a value\n" in text
+                for short in (option[:n] for n in range(1, len(option))):
+                    if sum(other.startswith(short) for other in options) == 1:
+                        yield name, short, option, takes_value
+
+
+def abbreviations(cairn):
+    """Tries only those with which another option now begins. The error for a wrong value names the chosen option."""
+    common = {"help", *(o["name"] for o in json.loads(cairn.run("help --json").stdout)["options"])}
+    options = {
+        name: common | {spelling for o in c["options"] for spelling in (o["name"], *o["aliases"])}
+        for c in cairn.table
+        for name in (c["name"], *c["aliases"])
+    }
+    contested = {c for c in released_abbreviations() if sum(o.startswith(c[1]) for o in options[c[0]]) > 1}
+    check(("mirror create", "excl", "exclude", True) in contested, f"the releases were not read: {contested}")
+    for name, short, option, takes_value in sorted(contested):
+        if option == "help":
+            cairn.run(f"{name} --{short}")
+        elif short != "time":  # Its value decides; command_habits.py tests that.
+            said = cairn.run(f"{name} --{short}{'' if takes_value else '=1'}", 2).stderr
+            wanted = rf"--{option} (needs a|takes no) value"
+            check(re.search(wanted, said), f"{name} --{short} was --{option}; see later_options in args.c: {said}")
+    cairn.run("mirror create m --excl a --exclude-groups b --excl=c --help")
 
 
 def help_texts(cairn):
@@ -165,7 +202,7 @@ def json_errors(cairn):
 def main(build):
     with tempfile.TemporaryDirectory() as home:
         cairn = Command(build, home)
-        for case in names, other_spellings, help_texts, json_errors:
+        for case in names, other_spellings, abbreviations, help_texts, json_errors:
             case(cairn)
             say(case.__name__)
 

@@ -1,6 +1,7 @@
 #include "client/cli/parser/args.h"
 
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "proto/base/units.h"
 
 #define LONG_ONLY 256 /* for options without a letter, getopt returns this plus their index */
+#define NAME_SIZE 64
 
 const struct arg_alias arg_aliases[] = {
     {"bootstrap-server", "bootstrap", NULL},
@@ -49,6 +51,35 @@ static const struct arg operand_args[][2] = {{{"topic", 0, ARG_TEXT, 0, "NAME", 
 
 /* Commands whose preview is another command. */
 static const char *const previews[][2] = {{"mirror create", "mirror check"}, {"schema register", "schema check"}};
+
+/* Options that share their first letters with an option of an earlier release, which keeps its abbreviations.
+ * tests/integration/command_pattern.py names the rows that are missing. */
+static const struct {
+    const char *command; /* the beginning of its name */
+    unsigned release;    /* the option's first: 1 is the second release of tests/compat, and so on */
+    const char *options;
+} later_options[] = {
+    {"", 1, " profile "},
+    {"consume", 1, " before cursor header "},
+    {"produce", 1, " key-optional key-schema "},
+    {"topic create", 1, " partitioner "},
+    {"partition list", 2, " topic "},
+    {"produce", 2, " header "},
+    {"topic delete", 2, " purge "},
+    {"", 3, " time "},
+    {"dead", 3, " schema "},
+    {"mirror", 3, " exclude-groups no-quotas no-registry sync-acls sync-quotas "},
+    {"restore", 3, " exclude "},
+};
+
+/* Options of rpk that we spell differently: the command, rpk's letter and name, and ours. */
+static const char *const rpk_options[][4] = {
+    {"consume", "o", "offset", "--from"},
+    {"consume", "", "num", "--count"},
+    {"consume", "r", "regex", "--include"},
+    {"produce", "k", "", "--key-delimiter (each line then begins with its key)"},
+    {"produce", "f", "format", "--input"},
+};
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)
 {
@@ -139,6 +170,11 @@ static const struct slot *slot_named(const struct slot *slots, size_t count, con
     return NULL;
 }
 
+static bool begins(const char *text, const char *word)
+{
+    return text != NULL && strncmp(text, word, strlen(word)) == 0;
+}
+
 static bool is_given(const char *name, int argc, char **argv)
 {
     size_t length = strlen(name);
@@ -179,8 +215,8 @@ static const char *time_as_timeout(int argc, char **argv)
     return NULL;
 }
 
-/* Abbreviations of --timeout keep their meaning: --ti, --tim, and --time with a duration in the commands that were
- * released with another spelling for a time, which is the next row of their table. */
+/* --time with a duration remains an abbreviation of --timeout in the commands that were released with another spelling
+ * for a time, which is the next row of their table. */
 static void time_hide(struct slot *slots, size_t *count, int argc, char **argv)
 {
     const struct slot *time = slot_named(slots, *count, "time");
@@ -192,8 +228,6 @@ static void time_hide(struct slot *slots, size_t *count, int argc, char **argv)
     if (timeout != NULL) {
         (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s\n",
                       timeout, timeout, timeout);
-    }
-    if (timeout != NULL || (!is_given("time", argc, argv) && (is_given("ti", argc, argv) || is_given("tim", argc, argv)))) {
         --*count;
         slots[time - slots] = slots[*count];
     }
@@ -245,9 +279,68 @@ static void tables_make(const struct slot *slots, size_t count, struct option *l
         }
     }
     longs[count] = (struct option){.name = "help", .val = 'h'};
-    longs[count + 1] = (struct option){0};
     *letters++ = 'h';
     *letters = '\0';
+}
+
+static unsigned option_release(const struct command *command, const char *name)
+{
+    char word[NAME_SIZE + 2];
+
+    (void)snprintf(word, sizeof word, " %s ", name);
+    for (size_t i = 0; command != NULL && i < sizeof later_options / sizeof later_options[0]; i++) {
+        if (begins(command->name, later_options[i].command) && strstr(later_options[i].options, word) != NULL) {
+            return later_options[i].release;
+        }
+    }
+    return 0;
+}
+
+/* Gives getopt a row for each abbreviation in @argv that would be ambiguous only because of later options. @longs has
+ * @count rows, and room for ARGS_MAX more. */
+static void abbreviations_add(const struct command *command, struct option *longs, size_t count,
+                              char (*names)[NAME_SIZE], int argc, char **argv)
+{
+    size_t added = 0;
+
+    for (int i = 1; i < argc && added < ARGS_MAX; i++) {
+        const struct option *oldest = NULL;
+        unsigned first = UINT_MAX;
+        bool known = false;
+
+        if (!begins(argv[i], "--")) {
+            continue;
+        }
+        (void)snprintf(names[added], NAME_SIZE, "%.*s", (int)strcspn(argv[i] + 2, "="), argv[i] + 2);
+        for (size_t k = 0; k < count + added; k++) {
+            known = known || strcmp(longs[k].name, names[added]) == 0;
+            if (k < count && begins(longs[k].name, names[added]) && option_release(command, longs[k].name) <= first) {
+                unsigned release = option_release(command, longs[k].name);
+
+                oldest = release < first ? &longs[k] : NULL;
+                first = release;
+            }
+        }
+        if (!known && oldest != NULL) {
+            longs[count + added] = (struct option){names[added], oldest->has_arg, NULL, oldest->val};
+            added++;
+        }
+    }
+    longs[count + added] = (struct option){0};
+}
+
+/* If @given is rpk's letter or name for an option, prints the error with ours. */
+static bool rpk_refused(const struct command *command, const char *dashes, const char *given)
+{
+    for (size_t i = 0; command != NULL && i < sizeof rpk_options / sizeof rpk_options[0]; i++) {
+        const char *const *row = rpk_options[i];
+
+        if (given[0] != '\0' && strcmp(command->name, row[0]) == 0 && strcmp(given, row[strlen(dashes)]) == 0) {
+            (void)cli_usage(command, "%s%s is not an option of this command; did you mean %s?", dashes, given, row[3]);
+            return true;
+        }
+    }
+    return false;
 }
 
 static const char *shown_name(const struct arg *arg)
@@ -265,6 +358,9 @@ static void option_unknown(const struct command *command, const struct slot *slo
     char typed[64];
 
     snprintf(typed, sizeof typed, "%.*s", (int)strcspn(given + 2, "="), given + 2);
+    if (rpk_refused(command, "--", typed)) {
+        return;
+    }
     for (size_t i = 0; i < sizeof previews / sizeof previews[0] && strcmp(typed, "dry-run") == 0; i++) {
         if (command != NULL && strcmp(command->name, previews[i][0]) == 0) {
             (void)cli_usage(command, "--dry-run is not an option of this command; did you mean cairn %s?",
@@ -296,7 +392,9 @@ static void option_refused(const struct command *command, const struct slot *slo
     const struct slot *slot = optopt != 0 ? slot_find(slots, count, optopt) : NULL;
 
     if (slot == NULL && optopt != 0 && optopt != 'h') {
-        (void)cli_usage(command, "-%c is not an option of this command", optopt);
+        if (!rpk_refused(command, "-", (char[]){(char)optopt, '\0'})) {
+            (void)cli_usage(command, "-%c is not an option of this command", optopt);
+        }
     } else if (slot == NULL) {
         option_unknown(command, slots, count, argv[optind - 1]);
     } else if (value == ':') {
@@ -309,7 +407,8 @@ static void option_refused(const struct command *command, const struct slot *slo
 static enum args_result slots_parse(const struct command *command, struct slot *slots, size_t count, int argc,
                                     char **argv, bool first)
 {
-    struct option longs[ARGS_MAX + 1];
+    struct option longs[2 * ARGS_MAX + 1];
+    char abbreviations[ARGS_MAX][NAME_SIZE];
     char letters[2 * ARGS_MAX + 4];
     size_t begin = 0;
     int value;
@@ -326,6 +425,7 @@ static enum args_result slots_parse(const struct command *command, struct slot *
     time_hide(slots, &count, argc, argv);
     aliases_add(slots, &count, argc, argv);
     tables_make(slots, count, longs, letters + begin);
+    abbreviations_add(command, longs, count + 1, abbreviations, argc, argv); /* with --help */
     optind = 0; /* glibc: start from the beginning, because the way of parsing may have changed */
     opterr = 0;
     while ((value = getopt_long(argc, argv, letters, longs, NULL)) != -1) {
@@ -350,11 +450,6 @@ static enum args_result slots_parse(const struct command *command, struct slot *
         }
     }
     return ARGS_OK;
-}
-
-static bool begins(const char *text, const char *word)
-{
-    return text != NULL && strncmp(text, word, strlen(word)) == 0;
 }
 
 /* Takes the first operands as the values of --topic, if that is missing. Returns false after an error. */
