@@ -233,11 +233,51 @@ static void described(struct service_access *a)
     }
 }
 
+/* A check without user and host is about the caller, and needs no right: dry runs use it. The caller is reported as an
+ * administrator if no rule limits it. */
+static int check_own_right(struct native_session *session, struct native_call *call, const Acl *asked)
+{
+    Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
+    struct native_request *r = native_request_new(session, call, sizeof *r);
+    AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    Admin admin = CAIRN__NATIVE__ADMIN__INIT;
+    Admin *admins = &admin;
+    struct service *s = session->service;
+    char text[ERRMSG_SIZE];
+    Acl own = *asked;
+
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    own.user = own.host = (char *)(uintptr_t)ACL_EVERY;
+    if (access_check(ACCESS_ACLS, &own.base, text) != 0) {
+        native_fail(r, ERR_INVALID, text);
+        return 0;
+    }
+    /* A lack of Describe only hides something, so it is no refusal to log. */
+    int rv = own.operation == ACL_DESCRIBE ? 0 : service_authorize_as(s, &r->ctx, own.operation, own.resource, own.name);
+
+    if (rv != 0) {
+        native_fail(r, rv, NULL);
+        return 0;
+    }
+    response.allowed = service_may(s, &r->ctx, own.operation, own.resource, own.name);
+    response.items = &items;
+    items.admins = &admins;
+    items.n_admins = !service_checks_rights(s, &r->ctx) || r->ctx.who->first_admin ||
+                     access_admin(service_access_state(s), r->ctx.who->principal) != NULL;
+    native_answer(r, 0, &response.base, NULL);
+    return 0;
+}
+
 int native_describe_access(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__DescribeAccessRequest *m = native_message(call);
     uint32_t rules = m->missing || m->check != NULL ? 1u << ACCESS_ACLS : 0;
 
+    if (m->tables == 0 && !m->missing && m->check != NULL && m->check->user[0] == '\0' && m->check->host[0] == '\0') {
+        return check_own_right(session, call, m->check);
+    }
     return begin(session, call, m->timeout_ms,
                  &(struct service_access){.tables = m->tables | rules, .done = described});
 }

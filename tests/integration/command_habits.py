@@ -215,6 +215,8 @@ def totals_and_offsets(u):
     with subprocess.Popen(words, env=u.environment, stderr=subprocess.DEVNULL) as member:
         try:
             wait_until("the member has joined", lambda: "Stable" in u.run("group list"), LIMIT_S, 0.2)
+            u.run("group delete-offsets reader -t busy --dry-run", "1 of 1 offsets could not be deleted", 1)
+            u.run("group delete-offsets reader -t big --dry-run", "would be deleted")
             offsets = json.loads(u.run("group delete-offsets reader --all-topics --json", "1 of 2", 1))["offsets"]
         finally:
             member.terminate()
@@ -388,6 +390,34 @@ def kafka_port_with_certificate(build):
         check(any(c["listener"] == "kafka" and "CN=ann" in c.values() for c in clients), f"clients: {clients}")
 
 
+def limited_user(build):
+    with Locksmith.of_new_cluster(build, 1) as smith:
+
+        def lags():
+            return {g["name"]: g["lag"] for g in json.loads(smith.run("group list --json", "low"))["groups"]}
+
+        for topic in ("seen", "hidden"):
+            smith.run("topic create -p 1 " + topic)
+            smith.run("produce " + topic, stdin="a\nb\n")
+        smith.run("group reset-offsets both -t seen -t hidden --to-earliest --no-dry-run")
+        smith.run("group reset-offsets one -t seen --to-earliest --no-dry-run")
+        smith.run("user create root --admin", stdin="a-long-password\n")
+        smith.run("user create low", stdin="a-long-password\n")
+        smith.profile("low", user="low", password="a-long-password")
+        smith.run("acl allow low --read seen --describe group:both --describe group:one")
+        smith.set("authentication=optional authorization=enforce --force")
+        wait_until("only the whole lag is shown", lambda: lags() == {"both": None, "one": 2}, LIMIT_S, 0.5)
+        lines = ("group delete-offsets one -t seen", "topic delete seen")
+        for line in lines:
+            smith.run(line + " --dry-run", "low", 1, "may not delete")
+        smith.run("acl allow low --delete seen --delete group:one")
+        smith.run("topic delete seen --dry-run", "low", 1, "describe-configs")
+        smith.run("acl allow low --describe-configs seen")
+        for line in lines:
+            smith.run(line + " --dry-run", "low", says="be deleted")
+            smith.run(line, "low")
+
+
 def lagging_replica(u):
     def last_columns():
         done = u.spawn(["cairn", "topic", "describe", "t", "-b", u.cluster.nodes[1].address], capture_output=True)
@@ -434,6 +464,7 @@ def main(build):
         cluster.wait_formed()
         lagging_replica(User(build, cluster, None))
     kafka_port_with_certificate(build)
+    limited_user(build)
 
 
 if __name__ == "__main__":

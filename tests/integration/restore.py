@@ -96,6 +96,7 @@ def one_topic(cairn, url, point, records):
     check([(t["name"], t["records"]) for t in status["topics"]] == [("before", len(records))], f"{status}")
     check(cairn.read("before") == records, "the restored topic differs from the original at that time")
     cairn.fails("cairn restore finish", "produce", "before", stdin="x\n")
+    cairn.fails("is being restored", "topic", "delete", "before", "--dry-run")
     cairn.fails("cairn restore cancel", "topic", "delete", "before")
     cairn.fails("another restore", "restore", "--from", url, "--topic", "orders", "--as", "again")
     cairn("restore", "finish")

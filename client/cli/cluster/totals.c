@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "client/cli/cluster/own_rights.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/calls.h"
 
@@ -89,8 +90,37 @@ static void add_group(json_t *totals, const Cairn__Native__GroupLag *group)
     }
 }
 
+/* The figures of the HTTP API, which are up to 10 s old. They are unknown if a topic of the group is hidden, whereas
+ * CALL_GROUP_LAG leaves such a topic out silently. */
+static json_t *sampled_lags(struct cli *cli)
+{
+    Cairn__Native__ActivityRequest request = CAIRN__NATIVE__ACTIVITY_REQUEST__INIT;
+    json_t *totals = json_object();
+    struct admin_part *parts;
+
+    request.of_groups = true;
+    request.skip = INT32_MAX; /* a node sends the groups before the page too, so these are all */
+    size_t count = ask_nodes(cli, CALL_ACTIVITY, &request.base, &cairn__native__activity_response__descriptor, &parts);
+
+    for (size_t i = 0; i < count; i++) {
+        const Cairn__Native__ActivityResponse *response = (void *)parts[i].answer;
+
+        for (size_t k = 0; response != NULL && k < response->n_groups; k++) {
+            if (response->groups[k]->lag >= 0) {
+                json_object_set_new_nocheck(totals, response->groups[k]->name, json_integer(response->groups[k]->lag));
+            }
+        }
+    }
+    admin_parts_free(parts, count);
+    return totals;
+}
+
 json_t *totals_of_groups(struct cli *cli)
 {
+    cli_limit(0); /* the list itself has arrived */
+    if (!own_rights_unlimited(cli, MIN(ANSWER_MS, cli_left_ms(cli) / 4 + 1))) {
+        return sampled_lags(cli);
+    }
     Cairn__Native__GroupLagRequest request = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
     json_t *totals = json_object();
     struct admin_part *parts;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/partition_map.h"
 #include "client/cli/output/json.h"
@@ -17,7 +18,7 @@ static const struct arg offsets_table[] = {
     {"topic", 't', ARG_LIST, offsetof(struct offsets_args, topics), "NAME[:N,N..]",
      "the topic, or only these of its partitions; can be given more than once"},
     {"all-topics", 0, ARG_FLAG, offsetof(struct offsets_args, all_topics), NULL, "all offsets of the group"},
-    {"dry-run", 0, ARG_FLAG, offsetof(struct offsets_args, dry_run), NULL, "only show the offsets"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct offsets_args, dry_run), NULL, "only check which could be deleted"},
     {0},
 };
 
@@ -54,6 +55,18 @@ static size_t choose(struct deletion *d, const char *topic, int64_t partition)
 
 static int refuse_missing(const struct deletion *d, const char *where)
 {
+    struct cairn_group_description *group = NULL;
+    bool share = cairn_admin_describe_group(d->cli->client, d->group, cli_left_ms(d->cli), &group, NULL) == 0 &&
+                 strcmp(group->protocol_type, "share") == 0;
+
+    cairn_group_description_free(group);
+    if (share) {
+        (void)fprintf(stderr,
+                      "cairn: \"%s\" is a share group, so nothing was deleted. Use kafka-share-groups.sh "
+                      "--delete-offsets for one topic, or \"cairn group delete\" for all.\n",
+                      escaped(d->group));
+        return EXIT_FAILED;
+    }
     (void)fprintf(stderr, "cairn: group \"%s\" has no committed offset in %s. Nothing was deleted.\n",
                   escaped(d->group), escaped(where));
     return EXIT_FAILED;
@@ -108,12 +121,56 @@ static int choose_all(struct deletion *d)
     return rv;
 }
 
+/* The coordinator decides by subscriptions. In a stable group, the assignments show them. */
+static int predict_members(const struct cairn_group_description *group, const char *topic)
+{
+    if (group->member_count > 0 && strcmp(group->protocol_type, "consumer") != 0) {
+        return CAIRN_ERR_NON_EMPTY_GROUP;
+    }
+    for (size_t i = 0; i < group->member_count; i++) {
+        for (size_t k = 0; k < group->members[i].partition_count; k++) {
+            if (strcmp(group->members[i].partitions[k].topic, topic) == 0) {
+                return CAIRN_ERR_SUBSCRIBED;
+            }
+        }
+    }
+    return group->member_count == 0 || strcmp(group->state, "Stable") == 0 ? 0 : CAIRN_ERR_REBALANCE;
+}
+
+/* Fills in the results of a dry run. */
+static int predict(struct deletion *d)
+{
+    struct cairn_group_description *group;
+    struct cairn_error error;
+
+    if (own_right_check(d->cli, "delete", "group", d->group, &error) != 0 ||
+        cairn_admin_describe_group(d->cli->client, d->group, cli_left_ms(d->cli), &group, &error) != 0) {
+        return cli_fail(&error);
+    }
+    cli_limit(0); /* each request has a time limit of its own */
+    for (size_t i = 0; i < d->count; i++) {
+        const char *topic = d->chosen[i].topic;
+
+        if (i > 0 && strcmp(topic, d->chosen[i - 1].topic) == 0) {
+            d->codes[i] = d->codes[i - 1];
+            continue;
+        }
+        d->codes[i] = own_right_check(d->cli, "read", "topic", topic, &error);
+        if (d->codes[i] == 0) {
+            d->codes[i] = predict_members(group, topic);
+        }
+    }
+    cairn_group_description_free(group);
+    return EXIT_OK;
+}
+
 static int print_results(const struct deletion *d)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "COMMITTED", "RESULT"};
     const char *success = d->args.dry_run ? "would be deleted" : "deleted";
     struct table *t = table_new(titles, "lrrl");
     json_t *offsets = json_array();
+    const char *advice = "";
     size_t refused = 0;
 
     for (size_t i = 0; i < d->count; i++) {
@@ -129,6 +186,11 @@ static int print_results(const struct deletion *d)
                                         "committed", (json_int_t)p->offset, "deleted", code == 0 && !d->args.dry_run,
                                         "error", code == 0 ? NULL : cairn_error_name(code)));
         refused += code != 0;
+        if (code == CAIRN_ERR_SUBSCRIBED || code == CAIRN_ERR_NON_EMPTY_GROUP) {
+            advice = " Stop the members that read their topics.";
+        } else if (code == CAIRN_ERR_REBALANCE) {
+            advice = " The group's subscriptions are not known while it rebalances; try again.";
+        }
     }
     if (d->cli->json) {
         json_t *document = json_object();
@@ -143,8 +205,8 @@ static int print_results(const struct deletion *d)
     table_free(t);
     if (refused > 0) {
         (void)fflush(stdout);
-        (void)fprintf(stderr, "cairn: %zu of %zu offsets were not deleted. Stop the members that read their topics.\n",
-                      refused, d->count);
+        (void)fprintf(stderr, "cairn: %zu of %zu offsets %s deleted.%s\n", refused, d->count,
+                      d->args.dry_run ? "could not be" : "were not", advice);
     }
     return refused > 0 ? EXIT_FAILED : EXIT_OK;
 }
@@ -186,8 +248,8 @@ static int run_delete_offsets(struct cli *cli, const struct command *command, in
         cli_answered(cli); /* starts the time limit */
         rv = choose_all(&d);
     }
-    if (rv == EXIT_OK && !d.args.dry_run) {
-        rv = delete_chosen(&d);
+    if (rv == EXIT_OK) {
+        rv = d.args.dry_run ? predict(&d) : delete_chosen(&d);
     }
     if (rv == EXIT_OK) {
         rv = print_results(&d);

@@ -217,7 +217,8 @@ const struct command command_group_list = {
     .examples = "  cairn group list\n  cairn group list --json\n",
     .notes = "The groups of a node that does not answer are missing. The command then exits with 1, and in the JSON "
              "nodes_silent is the number of these nodes. LAG is a dash if it is not known; "
-             "\"cairn group lag\" says why.",
+             "\"cairn group lag\" says why. For a user whom ACLs limit, LAG is up to 10 s old, and a dash if the group "
+             "reads a topic that the user may not describe.",
     .run = run_list,
 };
 

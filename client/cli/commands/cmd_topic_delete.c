@@ -3,8 +3,11 @@
 #include <strings.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "client/src/admin/admin_result.h"
+#include "proto/native/calls.h"
 #include "proto/native/merge.h"
 
 #define HINT_TIMEOUT_MS 10000
@@ -17,7 +20,7 @@ struct delete_args {
 static const struct arg delete_table[] = {
     {"purge", 0, ARG_FLAG, offsetof(struct delete_args, purge), NULL, "free its space at once; it cannot be undeleted"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct delete_args, dry_run), NULL,
-     "only check that each topic exists and is not protected"},
+     "only check whether each topic could be deleted"},
     {0},
 };
 
@@ -48,6 +51,43 @@ static void hint_undelete(struct cli *cli, const char *name)
     }
 }
 
+static int check_state(struct cli *cli, const char *name, struct cairn_error *error)
+{
+    Cairn__Native__ActivityRequest request = CAIRN__NATIVE__ACTIVITY_REQUEST__INIT;
+    const char *obstacle = "is not known to the nodes that answered";
+    struct admin_part *parts;
+    size_t count;
+
+    request.name = (char *)(uintptr_t)name;
+    int rv = admin_ask_nodes(cli->client, CALL_ACTIVITY, &request.base, &cairn__native__activity_response__descriptor,
+                             cli->timeout_ms / 2 + 1, "check topic", &parts, &count, error);
+
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const Cairn__Native__ActivityResponse *answer = (void *)parts[i].answer;
+
+        if (answer == NULL || answer->n_topics == 0) {
+            continue;
+        }
+        if (answer->topics[0]->read_only && answer->topics[0]->mirror[0] == '\0') {
+            obstacle = "is being restored: run \"cairn restore finish\" or \"cairn restore cancel\" first";
+            break;
+        }
+        obstacle = answer->topics[0]->configs_hidden
+                       ? "may have deletion.protection=true: to check that, you need describe-configs on it"
+                       : NULL;
+    }
+    admin_parts_free(parts, count);
+    if (obstacle == NULL) {
+        return 0;
+    }
+    (void)snprintf(error->text, sizeof error->text, "topic \"%s\" %s", name, obstacle);
+    error->code = CAIRN_ERR_REFUSED;
+    return error->code;
+}
+
 static int check_topic(struct cli *cli, const char *name, struct cairn_error *error)
 {
     struct cairn_topic_info *info;
@@ -67,7 +107,10 @@ static int check_topic(struct cli *cli, const char *name, struct cairn_error *er
         }
     }
     cairn_topic_info_free(info);
-    return rv;
+    if (rv == 0) {
+        rv = own_right_check(cli, "delete", "topic", name, error);
+    }
+    return rv != 0 ? rv : check_state(cli, name, error);
 }
 
 /* Prints the error, or without --json the result. Appends the result to @results. */

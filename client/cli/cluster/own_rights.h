@@ -1,0 +1,13 @@
+/* Asks the cluster what the user of this command may do. */
+#ifndef CAIRN_CLI_OWN_RIGHTS_H
+#define CAIRN_CLI_OWN_RIGHTS_H
+
+#include "client/cli/cli.h"
+
+/* For a dry run. Errors: the refusal that the operation would get; CAIRN_ERR_VERSION: the node is too old to tell. */
+int own_right_check(struct cli *cli, const char *operation, const char *resource, const char *name,
+                    struct cairn_error *error);
+/* False if ACLs may hide topics from the user. */
+bool own_rights_unlimited(struct cli *cli, uint32_t timeout_ms);
+
+#endif
