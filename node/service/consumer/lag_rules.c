@@ -157,8 +157,10 @@ static void track_runs(const struct lag_group_history *g, const struct lag_group
                        bool in_run, bool progressed)
 {
     bool ended = (h->in_run && !in_run) || (g->members_came_and_left && h->begun);
+    /* Progress before a stall does not count, or a rebalance would end the stall. */
+    bool stalled = lag_waited_ms(h, gs->now_ms) >= g->allowed_ms;
 
-    h->run_progressed = progressed || (h->in_run && h->run_progressed);
+    h->run_progressed = progressed || (h->in_run && h->run_progressed && !stalled);
     if (progressed) {
         h->failed_runs.count = 0;
     } else if (ended && !h->run_progressed) {
@@ -237,6 +239,14 @@ static int64_t no_progress_ms(const struct lag_group_history *g, const struct la
     return ms;
 }
 
+/* Whether the offset should have moved by now if the group were catching up. */
+static bool progress_is_overdue(const struct lag_group_history *g, const struct lag_group_sample *gs,
+                                const struct lag_history *h)
+{
+    return h->failed_runs.count > 0 ||
+           lag_waited_ms(h, gs->now_ms) + h->inherited_ms >= MAX(LAG_TREND_MS, 2 * commit_interval_ms(g));
+}
+
 static enum lag_status status_of(const struct lag_group_history *g, const struct lag_group_sample *gs,
                                  const struct lag_history *h, int64_t age_ms)
 {
@@ -249,8 +259,11 @@ static enum lag_status status_of(const struct lag_group_history *g, const struct
     if (age_ms <= g->allowed_ms) {
         return LAG_KEEPING_UP;
     }
-    if (h->trend == LAG_UNKNOWN) { /* it has not moved yet: it has just started, or it is about to stall */
-        return h->was_caught_up && h->mark.age_ms <= g->allowed_ms ? LAG_KEEPING_UP : LAG_CATCHING_UP;
+    if (h->trend == LAG_UNKNOWN && h->was_caught_up && h->mark.age_ms <= g->allowed_ms) {
+        return LAG_KEEPING_UP; /* it may be about to stall */
+    }
+    if (h->trend == LAG_UNKNOWN || h->trend == LAG_CATCHING_UP) { /* without a trend, it has just started */
+        return progress_is_overdue(g, gs, h) ? LAG_FALLING_BEHIND : LAG_CATCHING_UP;
     }
     return h->trend == LAG_KEEPING_UP && gs->objective_ms > 0 ? LAG_FALLING_BEHIND : h->trend;
 }
@@ -271,7 +284,8 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
     if (v->status == LAG_STALLED && v->stalled_ms >= stall_ms) {
         alarms |= 1u << LAG_ALARM_STALLED;
     }
-    if (v->status == LAG_FALLING_BEHIND && h->trend_settled && gs->objective_ms == 0 && v->behind_ms >= stall_ms) {
+    if (v->status == LAG_FALLING_BEHIND && h->trend == LAG_FALLING_BEHIND && h->trend_settled &&
+        gs->objective_ms == 0 && v->behind_ms >= stall_ms) {
         alarms |= 1u << LAG_ALARM_FALLING_BEHIND;
     }
     if (v->status == LAG_STOPPED && was_service && MIN(v->behind_ms, gs->inactive_ms) >= alarm_ms) {

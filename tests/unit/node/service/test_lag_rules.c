@@ -467,6 +467,35 @@ static void frequent_batch_job_is_no_alarm(void **state)
     }
 }
 
+static void stall_outlasts_a_rebalance(void **state)
+{
+    w.produces = 100;
+    run(10 * MINUTE);
+    (void)crash(1, 6 * MINUTE, STEP);
+    w.members = true;
+    run(2 * MINUTE);
+    expect(STATUS(STALLED), ALARM(STALLED));
+    (void)crash(1, 0, HOUR);
+    w.members = true;
+    run(2 * MINUTE);
+    assert_int_equal(w.statuses & STATUS(CATCHING_UP), 0);
+}
+
+static void group_that_pauses_is_not_catching_up(void **state)
+{
+    w.produces = 100;
+    w.members = false;
+    run(HOUR);
+    w.members = true;
+    w.reads = 150;
+    run(10 * MINUTE);
+    expect(STATUS(CATCHING_UP), 0);
+    w.reads = 0;
+    run(5 * STEP);
+    assert_int_equal(w.last.status, LAG_FALLING_BEHIND);
+    assert_int_equal(w.alarms, 0);
+}
+
 static void rewind_to(int64_t offset)
 {
     w.position = w.committed = offset;
@@ -513,6 +542,7 @@ static void new_coordinator_counts_a_stall_from_the_last_commit(void **state)
         assert_int_equal(w.last.alarms & ALARM(STALLED), 0); /* after an outage, its members need time to come back */
         lag_judge_group(&w.group, &group, lag_waited_ms(&w.partition, group.now_ms));
         w.last = lag_judge(&w.group, &group, &w.partition, &partition);
+        assert_int_not_equal(w.last.status, LAG_CATCHING_UP);
     }
     assert_true((w.last.alarms & ALARM(STALLED)) != 0);
     assert_int_equal(w.last.stalled_ms, 2 * HOUR + MINUTE);
@@ -546,6 +576,8 @@ int main(void)
         cmocka_unit_test_setup(crash_loop_beside_members_of_other_topics_is_a_stall, setup),
         cmocka_unit_test_setup(frequent_batch_job_is_no_alarm, setup),
         cmocka_unit_test_setup(commits_that_go_back_and_forth_are_a_stall, setup),
+        cmocka_unit_test_setup(stall_outlasts_a_rebalance, setup),
+        cmocka_unit_test_setup(group_that_pauses_is_not_catching_up, setup),
         cmocka_unit_test_setup(two_replays_are_no_alarm, setup),
         cmocka_unit_test_setup(new_coordinator_counts_a_stall_from_the_last_commit, setup),
     };
