@@ -20,6 +20,15 @@ LISTS = {"": "All partitions are online", "topics": "30 days", "groups": MARKUP,
          "backup": "No backups", "quotas": "No quotas", "configs": "authentication off cluster"}
 TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
         "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/settings": "retention.ms"}
+OLD_SAMPLES = """const real = fetch
+window.fetch = async (url, options) => {
+  const response = await real(url, options)
+  if (!response.ok || !/history|activity.groups/.test(url)) return response
+  const body = await response.json()
+  body.series?.forEach(series => series.values.fill(4))
+  body.groups?.forEach(group => { group.lag = 4 })
+  return new Response(JSON.stringify(body), response)
+}"""
 PAGES = {**LISTS, **TABS, "groups/billing": "Lag: 2,400 records", "schemas/payments-value": '"Payment"'}
 INTERNAL_TERMS = ("Raft", "survey", "are level")
 ATTACK = """(async home => {
@@ -184,6 +193,17 @@ class Tour:
         self.b.shows("Cluster %s at 127.0.0.1:%d" % (self.s.api("status")["cluster_id"], self.s.port()), where="dialog")
         self.b.fill("To confirm", name, enter=True)
         self.b.shows(done)
+
+    def lag_between_samples(self):
+        """The node samples the lag every 10 s. Here its samples are replaced by older, lower ones."""
+        b = self.b
+        b.visit("nodes")
+        b.execute_script(OLD_SAMPLES)
+        b.visit("groups/billing")
+        wait_until("the peak includes the current lag", lambda: "peak 2,400" in b.text(".tiles"), 90, 0.2)
+        b.visit("groups?find=billing")
+        b.shows("2,400")
+        b.refresh()
 
     def changes(self):
         b, s = self.b, self.s
@@ -567,8 +587,9 @@ def served_bytes(s, files):
 
 
 def main():
-    steps = """empty fill full loading search hostile_records hostile_page sorting create_with_configs schemas changes commands_in_findings
-               undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters login access one_node_down no_majority""".split()
+    steps = """empty fill full loading search hostile_records hostile_page sorting create_with_configs schemas lag_between_samples changes
+               commands_in_findings undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters
+               login access one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")
     parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")

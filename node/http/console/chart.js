@@ -2,7 +2,7 @@
 import {clock} from './format.js'
 import {html} from './html.js'
 import {tile, toggle} from './parts.js'
-import {go, place, use} from './view.js'
+import {go, keep, place, use} from './view.js'
 
 const HEIGHT = 100
 const POINTS_MIN = 30 // a young cluster's chart is shorter than an hour, but has so many
@@ -26,7 +26,8 @@ export const chart = (series, label) => html`<svg class="chart" role="img" aria-
   viewBox="0 0 ${series.values.length - 1} ${HEIGHT}"><path class="gap" d="${gaps(series.values)}"/>
   <path class="partial" d="${line(series.partial, peak(series) || 1)}"/><path d="${line(series.values, peak(series) || 1)}"/></svg>`
 
-// One figure with its past. `now` is {value, isPartial}, and replaces its newest value.
+// One figure with its past. `now` is {value, number, isPartial}, and replaces its newest value.
+// The history has a sample every 10 s, so the peak also counts the values that the tile has shown in between.
 export function figure(title, {data}, name, format, now) {
   const all = data?.series.find(s => s.figure === name) ?? {values: [null, null], partial: []}
   const first = all.values.findIndex((v, i) => (v ?? all.partial[i]) != null)
@@ -34,7 +35,9 @@ export function figure(title, {data}, name, format, now) {
   const series = {values: all.values.slice(from), partial: all.partial.slice(from)}
   const last = series.values.at(-1), least = series.partial.at(-1)
   const begin = data?.end_ms - (series.values.length - 1) * data?.step_ms
-  const most = first >= 0 && peak(series) > 0 && `peak ${format(peak(series))}`
+  const shown = keep(`peak ${place().path} ${name}`, () => ({peak: 0}))
+  shown.peak = Math.max(shown.peak, now?.number ?? 0)
+  const highest = Math.max(peak(series), shown.peak), most = highest > 0 && `peak ${format(highest)}`
   const {value, isPartial} = now ?? {value: format(last ?? least), isPartial: last == null && least != null}
   return tile(title, value, isPartial, html`${chart(series, `${title} over time, ${most || 'no peak'}`)}
     <p class="axis"><span>${data ? clock(begin) : '…'}</span><span>${most}</span><span>${data && clock(data.end_ms)}</span></p>`)

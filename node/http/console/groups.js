@@ -1,25 +1,34 @@
 // Consumer groups: the list, one group, and the changes to it.
-import {NUMBER, TIME, atLeast, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded,
+import {NUMBER, PAGE, TIME, atLeast, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded,
   many, none, paged, paging, period, post, query, same, seconds, select, silent, sum, textOf, topicLink, use, useActivity, useHistory, word,
   zone} from './common.js'
 import {LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
 import {queues} from './queues.js'
 
 const OFFSETS_AT_ONCE = 2000
+const MEASURED_GROUPS_MAX = 10 // each costs a request
 
 const lagColumn = (title, key, format) => [title, 'n', g => atLeast(format, g[key], g['partial_' + key]), g => g[key] ?? g['partial_' + key]]
 const lagColumns = (where = '') => [lagColumn('Lag' + where, 'lag', count), lagColumn('Time lag', 'lag_seconds', seconds)]
 
 export const groupLink = g => html`<a href="#/groups/${idOf(g)}">${textOf(g, 'name')}</a>`
 
+// The list has the lag of the last sample. Replace it with the current lag, as on the group's page.
+function withCurrentLag(group, topic) {
+  const {data, total, error} = use(`groups/:${idOf(group)}?limit=${PAGE}`)
+  const offsets = data?.offsets.filter(p => !topic || p.topic === topic)
+  return error || !offsets?.length || total > data.offsets.length ? group : {...group, lag: null, lag_seconds: null, ...sums(offsets)}
+}
+
 export const groupList = (answer, topic) => html`
   ${silent(answer)}
-  ${loaded(answer, ({groups, total, nodes_silent}) => total ? paged('Groups', [
+  ${loaded(answer, ({groups, total, nodes_silent}) => total ? [paged('Groups', [
     ['Name', '', g => html`<b>${groupLink(g)}</b>`, 'name'],
     column('State', '', 'state'),
     ['Topics', 'rest', g => commas(g.topics.map(topicLink))],
     STATUS, ...lagColumns(topic && ' on this topic'), LOST,
-  ], groups, total) : !nodes_silent &&
+  ], total > MEASURED_GROUPS_MAX ? groups : groups.map(g => withCurrentLag(g, topic)), total),
+  total > MEASURED_GROUPS_MAX && html`<p class="soft apart">Lag is sampled every 10 s. Open a group for its current lag.</p>`] : !nodes_silent &&
     empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`))}
   ${same('cairn group list')}`
 
@@ -143,7 +152,7 @@ export function group(at) {
   const sentence = g => `${isShare ? 'Share group. ' : ''}${g.state}, ${many(g.members.length, 'member')}. Lag: ${
     isPartial ? 'at least ' : ''}${lag == null ? 'unknown' : many(lag, 'record')}.`
   return html`${head(at.name, answer, sentence, [period(), !isShare && button('Reset offsets…', () => reset(at)), button('Delete…', () => deleteGroup(at))])}
-    <div class="panel tiles apart">${figure('Lag', past, 'lag', count, {value: count(lag), isPartial})}
-      ${figure('Time lag', past, 'lag_seconds', seconds, {value: seconds(age), isPartial})}</div>
+    <div class="panel tiles apart">${figure('Lag', past, 'lag', count, {value: count(lag), number: lag, isPartial})}
+      ${figure('Time lag', past, 'lag_seconds', seconds, {value: seconds(age), number: age, isPartial})}</div>
     ${loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
 }

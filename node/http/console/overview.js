@@ -57,7 +57,7 @@ function furthest({data}) {
   const first = data?.groups[0], isPartial = data?.nodes_silent > 0 || first?.partial_lag > 0
   const lag = first?.lag_seconds ?? (first?.partial_lag > 0 ? first.partial_lag_seconds : null)
   if (!first) return {value: data && !isPartial ? none('no groups') : unknown}
-  return lag == null ? {value: unknown} : {isPartial, value: html`${seconds(lag)} <small>${lag > 0 && groupLink(first)}</small>`}
+  return lag == null ? {value: unknown} : {isPartial, number: lag, value: html`${seconds(lag)} <small>${lag > 0 && groupLink(first)}</small>`}
 }
 
 function node(n, status, survey, each) {
