@@ -42,6 +42,8 @@ RPK_NAMES_OURS = {
     "topic add-partitions t -n 2": "topic alter NAME --partitions TOTAL",
     "topic trim-prefix t --offset 2": "topic delete-records",
     "group seek g --to start": "group reset-offsets",
+    "partition describe t/0": "topic describe NAME",
+    **{f"{noun} describe x": f"{noun} list" for noun in ("acl", "client", "node", "profile", "quota", "user")},
     "security acl create": "acl allow",
     "registry schema create s": "schema register",
     "registry": "schema",

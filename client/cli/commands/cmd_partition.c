@@ -158,7 +158,7 @@ static bool nodes_wanted(const struct list_args *a, struct cairn_nodes replicas)
 /* Only leaders know which replicas are level, so this asks every node. It needs no leader of the metadata. */
 static int list_troubled(struct cli *cli, const struct list_args *a)
 {
-    static const char *const titles[] = {"TOPIC", "PARTITION", "LEADER", "REPLICAS", "LEVEL"};
+    static const char *const titles[] = {"TOPIC", "PARTITION", "LEADER", "REPLICAS", "IN-SYNC"};
     struct cairn_survey *s;
     struct table *t;
     json_t *out;

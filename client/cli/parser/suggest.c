@@ -9,11 +9,14 @@
 #define WORD_MAX 48
 #define PREFIX_DISTANCE 3 /* if one is the start of the other */
 
-/* Commands of rpk whose arguments or defaults differ from ours, so they must not run. The first match wins. */
+/* Likely guesses, and commands of rpk, whose arguments or defaults differ from ours, so they must not run. The first
+ * match wins. */
 static const struct command_alias equivalents[] = {
     {"acl create", "acl allow"},
     {"acl delete", "acl revoke"},
+    {"acl describe", "acl list"},
     {"acl user", "user"},
+    {"client describe", "client list"},
     {"cluster brokers", "node"},
     {"cluster config", "config"},
     {"cluster connections", "client list"},
@@ -33,6 +36,10 @@ static const struct command_alias equivalents[] = {
     {"debug", "cluster report"},
     {"generate shell-completion", "completion SHELL"},
     {"group seek", "group reset-offsets"},
+    {"node describe", "node list"},
+    {"partition describe", "topic describe NAME"},
+    {"profile describe", "profile list"},
+    {"quota describe", "quota list"},
     {"redpanda admin", "node"},
     {"registry schema check-compatibility", "schema check SUBJECT --file FILE"},
     {"registry schema create", "schema register SUBJECT --file FILE"},
@@ -49,6 +56,7 @@ static const struct command_alias equivalents[] = {
     {"topic analyze", "topic describe NAME"},
     {"topic describe-storage", "topic describe NAME"},
     {"topic trim-prefix", "topic delete-records NAME --before-offset N"},
+    {"user describe", "user list"},
     {"version", "--version"},
     {0},
 };
