@@ -31,6 +31,16 @@ TASKS = {
     "remove a broker": "cairn node decommission",
     "how long are records kept": "retention.ms",
 }
+# The first result must be the section that is written for the task.
+SECTIONS = {
+    "replay from yesterday": "build/groups.html#replay-records-from-a-point-in-time",
+    "find one customer's payment": "start/console.html#search-records",
+    "skip a poison message": "build/groups.html#skip-a-poison-message",
+    "add partitions": "start/command.html#add-partitions-to-a-topic",
+    "bucket is gone": "protect/backup.html#when-the-bucket-is-lost",
+    "replace a dead node": "run/nodes.html#replace-a-dead-node",
+    "undele": "protect/undelete.html",
+}
 # A name that is typed in full leads straight to its entry.
 NAMES = {
     "heal.after.ms": "reference/cluster-configs.html#healafterms",
@@ -77,7 +87,7 @@ def answers_tasks(scene, browser):
         if not any(answer in scene.text("/docs/" + page) for page in pages[:2]):
             unanswered.append(query)
     same("the tasks without an answer", unanswered, [])
-    for name, address in NAMES.items():
+    for name, address in (SECTIONS | NAMES).items():
         same(f"the first result for {name}", search(browser, name)[0], address)
     browser.keys(Keys.ENTER)
     arrives_at(browser, f"{browser.home}/docs/{address}")

@@ -5,22 +5,42 @@ const input = form.querySelector("input");
 const results = form.querySelector("#results");
 const RESULTS_MAX = 12;
 const RESULTS_PER_PAGE_MAX = 3;
-const STOP_WORDS = new Set("a an and are can do does for from how i in is it my of on the to what when why with".split(" "));
+const STOP_WORDS = new Set(
+    `a an and are be by can do does for from get has have how i in into is it me my need of on one or our should
+    that the this to we what when where which why with`.split(/\s+/),
+);
 // Words that readers use for the same thing.
 const SYNONYMS = [
     ["node", "broker"],
-    ["record", "message"],
+    ["record", "message", "event"],
     ["limit", "maximum", "largest"],
     ["enable", "turn on", "turn it on", "set up"],
     ["tls", "ssl"],
     ["stalled", "stuck"],
     ["dead letter", "dlq"],
     ["config", "setting"],
+    ["replay", "rewind", "reprocess", "reread", "re-read"],
+    ["find", "search", "look up", "lookup"],
+    ["add", "increase", "expand"],
+    ["delete", "remove", "erase"],
+    ["change", "alter", "modify"],
+    ["rotate", "renew"],
+    ["lost", "gone", "missing"],
+    ["failed", "dead", "died", "broken", "crashed"],
+    ["replace", "swap"],
+    ["keep", "kept", "retain"],
+    ["accidentally", "by mistake"],
+    ["duplicate", "deduplication", "twice"],
 ];
+const PHRASES = SYNONYMS.flat().filter((words) => words.includes(" "));
+const WORD = new RegExp(`(?:${PHRASES.join("|")})\\b|\\w+(?:[.-]\\w+)*`, "g");
 let index;
 
-// "deleting", "deleted" and "deletes" all become "delet".
-const stem = (word) => word.replace(/(?<=\w{3})(ies|ied|ing|ed|es|e|(?<!s)s|y)$/, "");
+// "deleting", "deleted" and "deletion" all become "delet", and "skipped" becomes "skip".
+const stem = (word) =>
+    word.replace(/(?<=\w{3})(ies|ied|ing|ed|es|e|(?<=\w{3}t)ions?|(?<!s)s|(?<![aeou])y)$/, "").replace(/([gnpt])\1$/, "$1");
+const DOUBLED = "(?:[gnpt](?<=gg|nn|pp|tt))?";
+const ENDINGS = `(?:${DOUBLED}(?:ing|ed|er)s?|ies|ied|es|ions?|ments?|ly|[esy])?(?![a-z0-9])`;
 const escaped = (text) => text.replace(/[^\w ]/g, "\\$&");
 const count = (text, pattern) => text.match(pattern)?.length ?? 0;
 
@@ -39,36 +59,42 @@ async function load() {
     );
 }
 
-// Each pattern matches the words that begin with a term of the query. Names like log.max.bytes stay whole.
-function patternsOf(query) {
-    const words = query.toLowerCase().match(/\w+([.-]\w+)*/g) ?? [];
+// Each pattern matches the forms of a word of the query, and of its synonyms. Names like log.max.bytes stay whole.
+// A word that the manual lacks may be half typed, so it matches the words that begin with it.
+function patternsOf(query, sections) {
+    const words = query.toLowerCase().replace(/['’]\w+/g, "").match(WORD) ?? [];
     const terms = words.filter((word) => !STOP_WORDS.has(word));
-    return (terms.length ? terms : words).map(stem).map((term) => {
+    return (terms.length ? terms : words).map((word) => {
+        const term = stem(word);
         const same = SYNONYMS.map((group) => group.map(stem)).find((group) => group.includes(term)) ?? [term];
-        return new RegExp(`(?<![a-z0-9])(?:${same.map(escaped).join("|")})`, "gi");
+        const forms = new RegExp(`(?<![a-z0-9])(?:${[word, ...same].map(escaped).join("|")})${ENDINGS}`, "gi");
+        const isKnown = sections.some(({ heading, text }) => count(heading, forms) || count(text, forms));
+        return isKnown ? forms : new RegExp(`(?<![a-z0-9])${escaped(word)}`, "gi");
     });
 }
 
-// BM25, in which headings count more than text. Sections that lack a term count less.
+// BM25, in which headings count more than text. Sections that lack a term count less, the more so if it is rare.
 function rank(sections, query, patterns) {
     const meanLength = sections.reduce((sum, section) => sum + section.text.length, 0) / sections.length;
-    const hits = sections.map((section) => ({ section, score: 0, terms: 0 }));
+    const hits = sections.map((section) => ({ section, score: 0, matched: 0 }));
+    let wanted = 0;
     for (const pattern of patterns) {
         const found = hits
             .map((hit) => [hit, ...["text", "heading", "title"].map((field) => count(hit.section[field], pattern))])
             .filter(([, ...counts]) => counts.some(Boolean));
         const rarity = Math.log(1 + sections.length / found.length);
+        wanted += found.length ? rarity : 0;
         for (const [hit, inText, inHeading, inTitle] of found) {
             const saturation = 1.2 * (0.5 + (0.5 * hit.section.text.length) / meanLength);
-            hit.score += rarity * (inText / (inText + saturation) + (inHeading ? 0.8 : 0) + (inTitle ? 0.8 : 0));
-            hit.terms += 1;
+            hit.score += rarity * (inText / (inText + saturation) + (inHeading ? 1.2 : 0) + (inTitle ? 0.4 : 0));
+            hit.matched += rarity;
         }
     }
     const phrase = query.trim().toLowerCase();
     for (const hit of hits) {
         const heading = hit.section.heading.toLowerCase();
         const exact = [phrase, `cairn ${phrase}`].includes(heading) || hit.section.url.endsWith(`/${phrase}.html`);
-        hit.score *= (exact ? 2 : hit.section.weight) * (hit.terms / patterns.length) ** 1.5;
+        hit.score *= (exact ? 2 : hit.section.weight) * (hit.matched / wanted);
     }
     const shown = {};
     return hits
@@ -97,11 +123,13 @@ function result({ url, title, heading, text }, patterns) {
 
 async function search() {
     const query = input.value;
-    const patterns = patternsOf(query);
+    let patterns = [];
     let found = [];
     let status;
     try {
-        found = rank(await (index ??= load()), query, patterns);
+        const sections = await (index ??= load());
+        patterns = patternsOf(query, sections);
+        found = rank(sections, query, patterns);
         status = found.length ? "" : `Nothing matches "${query}".`;
     } catch {
         index = undefined;
@@ -110,7 +138,7 @@ async function search() {
     if (query === input.value) {
         results.querySelector("p").textContent = status;
         results.querySelector("ol").replaceChildren(...found.map((section) => result(section, patterns)));
-        results.hidden = patterns.length === 0;
+        results.hidden = !/\w/.test(query);
     }
 }
 
