@@ -369,6 +369,12 @@ static struct api_answer answer_lines(struct api_call *c)
         a.more = true;
         api_fail(c, ERR_INVALID_RECORD, "the search is not complete: %.200s", p->warnings[0]);
     }
+    if (!m->progress && p->n_warnings > 0 && (!a.more || c->error != 0)) {
+        json_t *progress = message_json(p);
+
+        a.warnings = json_dumps(json_object_get(progress, "warnings"), JSON_COMPACT | JSON_ENSURE_ASCII);
+        json_decref(progress);
+    }
     failed = ferror(out);
     if (fclose(out) != 0 || failed) {
         free(a.text);

@@ -20,6 +20,7 @@ struct api_answer {
     size_t size;
     int64_t total; /* items on all pages; -1: it is no page */
     bool more;     /* run the call again for the next lines */
+    char *warnings; /* of a search that has ended, as a JSON array in ASCII; or NULL. The caller frees it */
 };
 
 /* @target begins with API_PREFIX. A wrong request shows in the answer. NULL: out of memory. */

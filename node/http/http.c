@@ -113,12 +113,18 @@ static enum MHD_Result begin(struct http_request *r)
     return send_to_hub(r) ? MHD_YES : respond_text(r->connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
 }
 
+#define WARNINGS_HEADER "X-Search-Warnings"
+
 /* False: out of memory. One large record may exceed the limit, but then nothing else is added. */
 static bool take_piece(struct http_request *r)
 {
+    free(r->piece.warnings);
     r->piece = r->http->body_bytes < HTTP_BODIES_MAX_BYTES
                    ? api_answer(r->api)
                    : api_refusal(ERR_BUSY, "other clients do not take their answers, and a change may have been made");
+    if (r->stream != NULL && r->piece.warnings != NULL) { /* the headers have been sent */
+        (void)MHD_add_response_footer(r->stream, WARNINGS_HEADER, r->piece.warnings);
+    }
     r->piece_sent = 0;
     r->answer_bytes = r->piece.size;
     r->http->body_bytes += r->answer_bytes;
@@ -162,6 +168,10 @@ static enum MHD_Result respond_api(struct http_request *r)
     }
     response = MHD_create_response_from_callback(r->piece.more ? MHD_SIZE_UNKNOWN : r->piece.size, RELAY_BUFFER_BYTES,
                                                  read_api, r, NULL);
+    r->stream = response;
+    if (response != NULL && r->piece.warnings != NULL) {
+        (void)MHD_add_response_header(response, WARNINGS_HEADER, r->piece.warnings);
+    }
     if (response != NULL && r->piece.total >= 0) {
         snprintf(total, sizeof total, "%" PRId64, r->piece.total);
         (void)MHD_add_response_header(response, "X-Total-Count", total);
@@ -330,6 +340,7 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **co
         r->http->body_bytes -= r->body_capacity + r->answer_bytes;
         api_free(r->api);
         free(r->piece.text);
+        free(r->piece.warnings);
         free(r->call.answer);
         free(r->body);
         free(r->target);

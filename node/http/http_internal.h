@@ -62,6 +62,7 @@ struct http_request {
     struct api_call *api;
     struct api_answer piece;
     size_t piece_sent;
+    struct MHD_Response *stream; /* that sends the pieces */
     bool streams;          /* its first lines are on their way */
     struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
 };

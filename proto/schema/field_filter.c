@@ -71,6 +71,12 @@ bool field_filter_is_extended(const struct field_filter *f)
     return f->extended;
 }
 
+unsigned field_filter_ambiguous_words(const struct field_filter *f, const char *const **paths)
+{
+    *paths = f->words;
+    return f->n_words;
+}
+
 bool field_filter_has_regex(const struct field_filter *f)
 {
     return f->n_regexes > 0;
@@ -82,8 +88,18 @@ bool field_filter_warning(const struct field_filter *f, uint64_t seen, unsigned 
     char field[EXCERPT_SIZE];
     char value[EXCERPT_SIZE];
 
-    if (c == NULL || (seen & FILTER_SEEN_ANY) == 0 || (seen & c->bit) != 0) {
+    if (c == NULL || (seen & FILTER_SEEN_ANY) == 0) {
         return false;
+    }
+    if ((seen & c->bit) != 0) {
+        if (c->value == NULL || (seen & c->comparable_bit) == c->comparable_bit) {
+            return false;
+        }
+        snprintf(text, ERRMSG_SIZE,
+                 "in no record that was checked does the field \"%s\" have the type of \"%s\". Write a number "
+                 "without a unit, as in 1000, and a time as in 2026-01-31T12:00:00Z",
+                 excerpt(c->field, field), excerpt(c->value, value));
+        return true;
     }
     for (size_t k = 0; k < f->n_clauses; k++) {
         if (f->clauses[k].literal == c) {

@@ -18,6 +18,7 @@
 #define FIELD_FILTER_DEPTH_MAX 32 /* of parentheses and negations */
 #define FIELD_FILTER_WILDCARDS_MAX 8
 #define FIELD_FILTER_REGEXES_MAX 8
+#define FIELD_FILTER_WORDS_MAX 15
 #define FIELD_FILTER_REGEX_MAX_BYTES 512
 #define FIELD_FILTER_UNTIL_UPGRADED                                                                                    \
     "Until all nodes are upgraded, give each condition as a filter of its own, without quotes, as in items.0.price>5"
@@ -27,6 +28,11 @@ struct field_filter;
 /* A value must match all of the @n @texts, which are borrowed.
  * Errors: ERR_INVALID with @errmsg, which has the position and the cause; ERR_NOMEM. */
 int field_filter_parse(const char *const *texts, size_t n, struct field_filter **out, char *errmsg) MUST_USE;
+/* The last word of "title=war and peace" is part of a value, and that of "status=PAID and coupon" is a field. Only the
+ * records can tell. Returns how many such words there are, and sets *@paths to a presence filter for each. */
+unsigned field_filter_ambiguous_words(const struct field_filter *f, const char *const **paths);
+/* Parse *@f again, with word i as a field if bit i of @present is set. Errors: ERR_NOMEM. */
+int field_filter_resolve(struct field_filter **f, uint64_t present) MUST_USE;
 /* Compile the regular expressions, which may take milliseconds. Required before matching. Errors: as above. */
 int field_filter_compile(struct field_filter *f, char *errmsg) MUST_USE;
 void field_filter_free(struct field_filter *f); /* NULL is allowed */

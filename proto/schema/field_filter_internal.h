@@ -35,7 +35,8 @@ struct filter_condition {
     struct field_regex *regex;
     const char *text; /* of the whole filter, and the value's place in it */
     const char *value_at;
-    uint64_t bit; /* in masks of what was seen */
+    uint64_t bit;            /* in masks of what was seen */
+    uint64_t comparable_bit; /* the same for a field of a type that fits @value; 0: there are not enough bits */
 };
 
 enum filter_kind { FILTER_CONDITION, FILTER_AND, FILTER_OR, FILTER_NOT };
@@ -58,6 +59,10 @@ struct filter_clause {
 
 struct field_filter {
     struct arena arena;
+    const char *const *texts;
+    const char *words[FIELD_FILTER_WORDS_MAX]; /* that may be fields, each after a dot */
+    unsigned n_words;
+    uint64_t present; /* the words that are */
     struct filter_condition *conditions[FIELD_FILTER_CONDITIONS_MAX];
     unsigned n_conditions;
     unsigned n_regexes;

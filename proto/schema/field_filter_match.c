@@ -185,6 +185,37 @@ static bool compare(struct text value, const char *wanted, bool is_range, int *o
     return false;
 }
 
+static bool begins_like_number(const char *text)
+{
+    return isdigit((uint8_t)text[*text == '-' || *text == '+']);
+}
+
+/* Whether a comparison with @wanted is meaningful. Text can be equal to anything, but has no order with a number. */
+static bool is_comparable(struct text value, const char *wanted, bool is_range)
+{
+    int order;
+
+    if (is_string(value)) {
+        const struct text content = {value.at + 1, value.end - 1};
+
+        if (!is_range || *wanted == '\0') {
+            return true;
+        }
+        return compare_numbers(content, "0", &order) ? compare_numbers(content, wanted, &order)
+                                                     : begins_like_number(content.at) == begins_like_number(wanted);
+    }
+    if (compare_numbers(value, wanted, &order)) {
+        return true;
+    }
+    if (is_range || strcmp(wanted, "null") == 0 || *wanted == '\0') {
+        return !is_range;
+    }
+    if (*value.at == 't' || *value.at == 'f') {
+        return strcmp(wanted, "true") == 0 || strcmp(wanted, "false") == 0;
+    }
+    return (*value.at == '{' || *value.at == '[') && *wanted == *value.at;
+}
+
 /* In the content of a string, or in the JSON of any other value. */
 static bool finds(const struct field_regex *regex, struct text value)
 {
@@ -204,24 +235,27 @@ static bool finds(const struct field_regex *regex, struct text value)
 }
 
 /* The result of a condition is a set of these. */
-enum { FOUND = 1, EQUAL = 2, HOLDS = 4 };
+enum { FOUND = 1, EQUAL = 2, HOLDS = 4, COMPARABLE = 8 };
 
 static unsigned test_field(const struct filter_condition *c, struct text value, bool typed)
 {
     bool is_range = c->op >= FILTER_LESS;
+    unsigned result = FOUND;
     bool holds;
     int order;
 
     if (c->op == FILTER_EXISTS) {
-        return FOUND | EQUAL | HOLDS;
+        return FOUND | COMPARABLE | EQUAL | HOLDS;
     }
     if (c->regex != NULL) {
         bool found = finds(c->regex, typed ? choose_form(value, "") : value);
 
-        return FOUND | (found ? EQUAL : 0) | (found == (c->op == FILTER_MATCHES) ? HOLDS : 0);
+        return FOUND | COMPARABLE | (found ? EQUAL : 0) | (found == (c->op == FILTER_MATCHES) ? HOLDS : 0);
     }
-    if (!compare(typed ? choose_form(value, c->value) : value, c->value, is_range, &order) && is_range) {
-        return FOUND;
+    value = typed ? choose_form(value, c->value) : value;
+    result |= is_comparable(value, c->value, is_range) ? COMPARABLE : 0;
+    if (!compare(value, c->value, is_range, &order) && is_range) {
+        return result;
     }
     if (order == 0) {
         holds = c->op == FILTER_EQUAL || c->op == FILTER_LESS_OR_EQUAL || c->op == FILTER_GREATER_OR_EQUAL;
@@ -230,7 +264,7 @@ static unsigned test_field(const struct filter_condition *c, struct text value, 
     } else {
         holds = c->op == FILTER_NOT_EQUAL || c->op == FILTER_GREATER || c->op == FILTER_GREATER_OR_EQUAL;
     }
-    return FOUND | (order == 0 ? EQUAL : 0) | (holds ? HOLDS : 0);
+    return result | (order == 0 ? EQUAL | COMPARABLE : 0) | (holds ? HOLDS : 0);
 }
 
 /* ---- paths ---- */
@@ -317,6 +351,7 @@ static bool test_node(const struct filter_node *node, uint64_t bits, struct fiel
         unsigned result = test_condition(c, v);
 
         *seen |= (result & (c->doubtful ? EQUAL : FOUND)) != 0 ? c->bit : 0;
+        *seen |= (result & COMPARABLE) != 0 ? c->comparable_bit : 0;
         v->lacks_field |= result == 0;
         return (result & HOLDS) != 0;
     }

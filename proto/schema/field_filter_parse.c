@@ -299,14 +299,49 @@ static bool is_regex(enum filter_op op)
     return op == FILTER_MATCHES || op == FILTER_NOT_MATCHES;
 }
 
+/* A "not" at the end of the text is a word like any other. */
+static const char *after_negations(const char *at)
+{
+    at = after_spaces(at);
+    while (keyword(at, "not") != NULL && *after_spaces(keyword(at, "not")) != '\0') {
+        at = after_spaces(keyword(at, "not"));
+    }
+    return at;
+}
+
+/* Whether the text after a connective is one word, and records have a field of this name. Notes new words. */
+static bool names_field(struct parser *p, const char *at)
+{
+    struct field_filter *f = p->filter;
+    const char *word = after_negations(at);
+    size_t size = strcspn(word, SPACES "()&|");
+    const char *next = after_spaces(word + size);
+    char *path;
+
+    if (size == 0 || (*next != '\0' && *next != ')' && any_connective(word + size, true) == NULL)) {
+        return false;
+    }
+    for (unsigned i = 0; i < f->n_words; i++) {
+        if (strlen(f->words[i]) == size + 1 && memcmp(f->words[i] + 1, word, size) == 0) {
+            return (f->present >> i & 1) != 0;
+        }
+    }
+    path = f->n_words < FIELD_FILTER_WORDS_MAX ? copy(p, word - 1, word + size) : NULL;
+    if (path != NULL) {
+        path[0] = '.';
+        f->words[f->n_words++] = path;
+    }
+    return false;
+}
+
 /* Whether the text after a connective is meant as a term, and not as more words of a value. */
 static bool begins_term(const char *at)
 {
     enum filter_op op;
 
-    at = after_spaces(at);
+    at = after_negations(at);
     if (*at == '\0' || is_one_of(*at, "()!.") || has_prefix(at, "$.") || has_prefix(at, "exists(") ||
-        has_prefix(at, "not exists(") || any_connective(at, false) != NULL) {
+        any_connective(at, false) != NULL) {
         return true;
     }
     for (; *at != '\0' && any_connective(at, true) == NULL; at = after_spaces(at) > at ? after_spaces(at) : at + 1) {
@@ -327,7 +362,7 @@ static bool is_scalar(const char *begin, const char *end)
 }
 
 /* "war and peace" is one value, but "100 and paid" and "PAID and amount>100" are not. */
-static const char *find_value_end(const struct parser *p, struct filter_condition *c)
+static const char *find_value_end(struct parser *p, struct filter_condition *c)
 {
     const char *end = p->at;
     unsigned open = 0;
@@ -336,7 +371,7 @@ static const char *find_value_end(const struct parser *p, struct filter_conditio
         const char *more = any_connective(end, true);
         bool may_be_prose = c->op < FILTER_LESS && connective(end, FILTER_OR, true) != NULL;
 
-        if (more != NULL && (begins_term(more) || (is_scalar(p->at, end) && !may_be_prose))) {
+        if (more != NULL && (begins_term(more) || (is_scalar(p->at, end) && !may_be_prose) || names_field(p, more))) {
             break;
         }
         if (*next == ')' && open == 0 && (p->groups > 0 || p->conditions > 1 || c->op == FILTER_EQUAL)) {
@@ -616,7 +651,22 @@ static int parse_clause(struct field_filter *f, const char *text, struct filter_
     return 0;
 }
 
-int field_filter_parse(const char *const *texts, size_t n, struct field_filter **out, char *errmsg)
+/* They are taken from the other end of the mask, as far as the conditions leave room. */
+static void assign_comparable_bits(struct field_filter *f)
+{
+    for (unsigned i = 0; i < f->n_conditions && f->n_conditions + i < FIELD_FILTER_CONDITIONS_MAX; i++) {
+        struct filter_condition *c = f->conditions[i];
+
+        c->comparable_bit = FILTER_SEEN_ANY >> (i + 1);
+        for (struct filter_clause *clause = f->clauses; clause < f->clauses + f->n_clauses; clause++) {
+            clause->bits |= (clause->bits & c->bit) != 0 ? c->comparable_bit : 0;
+        }
+    }
+}
+
+/* @first: an earlier parse of the same texts, whose words @present refers to; or NULL. */
+static int parse(const char *const *texts, size_t n, const struct field_filter *first, uint64_t present,
+                 struct field_filter **out, char *errmsg)
 {
     struct field_filter *f = calloc(1, sizeof *f + n * sizeof f->clauses[0]);
 
@@ -624,6 +674,17 @@ int field_filter_parse(const char *const *texts, size_t n, struct field_filter *
         return ERR_NOMEM;
     }
     arena_init(&f->arena, SIZE_MAX / 2);
+    f->texts = texts;
+    f->present = present;
+    for (; first != NULL && f->n_words < first->n_words; f->n_words++) {
+        const char *word = first->words[f->n_words];
+
+        f->words[f->n_words] = copy(&(struct parser){.filter = f}, word, word + strlen(word));
+        if (f->words[f->n_words] == NULL) {
+            field_filter_free(f);
+            return ERR_NOMEM;
+        }
+    }
     for (; f->n_clauses < n; f->n_clauses++) {
         int rv = parse_clause(f, texts[f->n_clauses], &f->clauses[f->n_clauses]);
 
@@ -633,6 +694,25 @@ int field_filter_parse(const char *const *texts, size_t n, struct field_filter *
             return rv;
         }
     }
+    assign_comparable_bits(f);
     *out = f;
     return 0;
+}
+
+int field_filter_parse(const char *const *texts, size_t n, struct field_filter **out, char *errmsg)
+{
+    return parse(texts, n, NULL, 0, out, errmsg);
+}
+
+int field_filter_resolve(struct field_filter **f, uint64_t present)
+{
+    struct field_filter *resolved = NULL;
+    char errmsg[ERRMSG_SIZE];
+    int rv = present != 0 ? parse((*f)->texts, (*f)->n_clauses, *f, present, &resolved, errmsg) : 0;
+
+    if (resolved != NULL) {
+        field_filter_free(*f);
+        *f = resolved;
+    }
+    return rv == ERR_INVALID ? 0 : rv; /* then the words were not meant as conditions */
 }

@@ -5,9 +5,13 @@ import json
 import shlex
 import struct
 import sys
+import types
 import uuid
 
 from scene import PASSWORD, Scene, b64, check, same, say, wait_until
+
+# isort: split
+from mirror_reverse import Producer  # scene has added its folder to the path
 
 UNKNOWN = 4_000_000
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "string"}]}
@@ -123,6 +127,57 @@ def filters_agree(s, _):
         s.run(f"consume mixed --field '{field}'", status=2, says=error["text"])
 
 
+def words_are_fields_if_records_have_them(s, _):
+    s.run("topic create words --partitions 1")
+    rows = [{"s": "paid"}, {"s": "paid", "coupon": 1}, {"s": "new"}, {"s": "new", "coupon": 1}]
+    rows += [{"s": "all"}, {"s": "all or nothing"}, {"s": "tea and coupon"}]
+    s.write("words", [{"value": json.dumps(row)} for row in rows])
+    for field, offsets in [
+        ("s!=paid and coupon", [3]),
+        ("s=paid and not coupon", [0]),
+        ("s=paid or coupon", [0, 1, 3]),
+        ("(s=~^n && coupon) or s=all", [3, 4]),
+        ("s=tea and coupon", [6]),
+        ("s=all or nothing", [5]),
+        ("s!=all or nothing", [0, 1, 2, 3, 4, 6]),
+    ]:
+        found, last = [], {"cursor": "", "done": False}
+        while not last["done"]:
+            more, (*_, last) = s.search("words", field=field, limit=1, oldest_first="true", cursor=last["cursor"])
+            found += more
+        same(field, [r["offset"] for r in found], offsets)
+
+
+def omissions_get_a_warning(s, _):
+    s.run("consume mixed --field 'sum.cents<1k'", says='the field "sum.cents" have the type of "1k"')
+    s.run("consume mixed --value-contains cents", says="add --schema")
+    same("plain records", s.search("words", value_contains="x")[1][-1]["warnings"], [])
+
+
+def mirror_and_transaction(s, _):
+    """The source has one node, and its first schema has the id of another schema here."""
+    with Scene(sys.argv[1], 1) as source:
+        source.begin()
+        source.run("topic create copied --partitions 1")
+        source.write("copied", [record(prefix(register(source, "names", '"string"')) + avro("x"))])
+        s.run("mirror create east --topics copied --from " + source.kafka_bootstrap())
+        wait_until("it is copied", lambda: s.run("consume copied -F %o", status=None) == "0", 120, 0.5)
+        for options in "--schema", "--field id=x":
+            s.run("consume copied " + options, says="cairn mirror alter east --registry")
+        same("stored bytes", s.search("copied")[1][-1]["warnings"], [])
+
+        source.run("topic create held --partitions 1")
+        source.open_transaction("first", "held")  # creates the coordinators
+        Producer(types.SimpleNamespace(cluster=source), "open").send("held", 0, '{"id":0}')
+        source.write("held", [{"value": '{"id":1}'}])
+        source.run("consume held --field id=1", says="hide up to 2 records")
+        found, steps = source.search("held", field="id=1", uncommitted="true")
+        same("uncommitted", (len(found), steps[-1]["warnings"]), (1, []))
+        with source.open("topics/held/records?field=id=1") as answer:
+            same("the stream", answer.read(), b"")
+            check("--uncommitted" in json.loads(answer.headers["X-Search-Warnings"])[0], "the header lacks the warning")
+
+
 def counts_are_exact(s, records):
     """A step scans further than it returns records, and there are more ids than a node keeps."""
     s.run("topic create spread --partitions 3")
@@ -165,6 +220,11 @@ def dead_letters(s, records):
     )
     s.run("dead discard billing --schema --key k1 --yes")
     same("left", sorted(r["original_offset"] for r in letters("list billing --schema")), [1, 2, 3, 5, 6, 7, 8])
+    records[0]["headers"][-2]["value"] = "copied/0/0"
+    s.run("group retries audit on")
+    s.write("audit.failed", records[:1], "--partition 0")
+    wait_until("it is dead", lambda: letters("list audit"), 90, 0.5)
+    s.run("dead describe audit --schema", says="does not copy schemas")
 
 
 def only_readable_schemas(s, _):
@@ -190,7 +250,16 @@ def main():
     with Scene(sys.argv[1]) as s:
         s.begin()
         records = fill(s)
-        for test in every_kind_is_decoded, filters_agree, counts_are_exact, dead_letters, only_readable_schemas:
+        for test in (
+            every_kind_is_decoded,
+            filters_agree,
+            words_are_fields_if_records_have_them,
+            omissions_get_a_warning,
+            mirror_and_transaction,
+            counts_are_exact,
+            dead_letters,
+            only_readable_schemas,
+        ):
             say(test.__name__)
             test(s, records)
         same("exit codes", [node.term() for node in s.nodes.values()], [0, 0, 0])

@@ -6,6 +6,9 @@
 #include <string.h>
 
 #include "client/cli/schemas/registry.h"
+#include "client/src/admin/admin_answer.h"
+#include "proto/api/search_outcome.h"
+#include "proto/native/merge.h"
 #include "proto/schema/schema_id.h"
 
 #define PREFIX_SIZE 5 /* zero byte, id in network order */
@@ -16,6 +19,7 @@ struct known {
     char subject[SUBJECT_SIZE]; /* it chooses among contexts that have the same id */
     struct schema *schema;
     int error; /* why there is no @schema */
+    bool mirror_checked;
     struct known *next;
 };
 
@@ -26,6 +30,7 @@ struct coded {
     char *texts[2]; /* by part */
     struct known *used[2];
     bool warned; /* that a schema cannot be checked completely */
+    char mirrored[SUBJECT_SIZE]; /* the last topic that got SEARCH_MIRROR_WARNING */
     uint64_t undecoded;
     uint64_t undecoded_told;
     char first_undecoded[2 * ERRMSG_SIZE];
@@ -176,13 +181,39 @@ static bool read_payload(struct cairn_record record, bool key, struct schema_pay
                                named.value_size, key, out);
 }
 
+/* Warn if the id of this record comes from another registry. A search tells that to anyone who may read the topic. */
+static void check_mirror(struct coded *c, const char *topic, uint32_t partition, int64_t offset)
+{
+    Cairn__Native__SearchRequest m = CAIRN__NATIVE__SEARCH_REQUEST__INIT;
+    Cairn__Native__SearchResponse *answer;
+    struct cairn_error error;
+
+    m.topic = (char *)(uintptr_t)topic;
+    m.partition = &partition;
+    m.n_partition = m.cut_bytes = 1;
+    m.from_offset = offset;
+    m.before_offset = offset + 1;
+    m.schema = m.uncommitted = true;
+    if (strcmp(c->mirrored, topic) == 0 || admin_search(c->cli->client, &m, c->cli->timeout_ms, &answer, &error) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < answer->progress->n_warnings; i++) {
+        if (strstr(answer->progress->warnings[i], SEARCH_MIRROR_WARNING) != NULL) {
+            fprintf(stderr, "cairn: warning: %s: %s\n", topic, escaped(answer->progress->warnings[i]));
+            snprintf(c->mirrored, sizeof c->mirrored, "%s", topic);
+        }
+    }
+    message_free(answer);
+}
+
 /* False, with @why: it names a schema, and cannot be decoded. */
-static bool read_part(struct coded *c, enum coded_part part, const char *topic, struct cairn_record *record, char *why)
+static bool read_part(struct coded *c, enum coded_part part, const char *topic, int32_t partition,
+                      struct cairn_record *record, char *why)
 {
     bool key = part == CODED_KEY;
     struct schema_payload payload;
     char subject[SUBJECT_SIZE];
-    const struct known *k;
+    struct known *k;
     char *text;
     size_t size;
     int rv;
@@ -200,6 +231,10 @@ static bool read_part(struct coded *c, enum coded_part part, const char *topic, 
         schema_id_explain(&payload.id, key, rv, why);
         return rv == ERR_NOT_FOUND && payload.may_be_plain;
     }
+    if (!k->mirror_checked) {
+        k->mirror_checked = true;
+        check_mirror(c, topic, (uint32_t)partition, record->offset);
+    }
     free(c->texts[part]);
     c->texts[part] = text;
     *(key ? &record->key : &record->value) = text;
@@ -211,8 +246,8 @@ void coded_read(struct coded *c, const char *topic, int32_t partition, struct ca
                 const bool decoded[2])
 {
     char why[2][ERRMSG_SIZE];
-    bool key_ok = decoded[CODED_KEY] || read_part(c, CODED_KEY, topic, record, why[CODED_KEY]);
-    bool value_ok = decoded[CODED_VALUE] || read_part(c, CODED_VALUE, topic, record, why[CODED_VALUE]);
+    bool key_ok = decoded[CODED_KEY] || read_part(c, CODED_KEY, topic, partition, record, why[CODED_KEY]);
+    bool value_ok = decoded[CODED_VALUE] || read_part(c, CODED_VALUE, topic, partition, record, why[CODED_VALUE]);
 
     if (!(key_ok && value_ok) && c->undecoded++ == 0) {
         snprintf(c->first_undecoded, sizeof c->first_undecoded, "%.200s partition %d, offset %" PRId64 ": %s", topic,

@@ -14,7 +14,7 @@ let round = 0 // pressing Search begins anew, also with the same conditions
 
 const command = (name, q) => [`cairn consume --topic ${word(name)} --schema`,
   ...CONDITIONS.map(([key, , option, kind]) => q[key] && `--${option} ${word(kind === TIME ? new Date(+q[key]).toJSON() : q[key])}`),
-  q.follow ? '--follow' : !q.oldest_first && '--newest-first'].filter(Boolean).join(' ')
+  q.uncommitted && '--uncommitted', q.follow ? '--follow' : !q.oldest_first && '--newest-first'].filter(Boolean).join(' ')
 
 function submit(values) {
   for (const key of ['since_ms', 'until_ms']) values[key] &&= Math.max(1, +new Date(values[key]))
@@ -22,13 +22,14 @@ function submit(values) {
   go(values)
 }
 
-function form(q, exportAll) {
+function form(q, hasHidden, exportAll) {
   const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? time(+q[key]).replace(' ', 'T') : q[key], kind)
   const flip = (text, key) => toggle(text, q[key], () => go({follow: null, oldest_first: null, [key]: q[key] ? null : true}))
   const more = CONDITIONS.slice(3)
   return html`<form role="search" data-submit="${on(submit)}"><div class="fields">${CONDITIONS.slice(0, 3).map(input)}</div>
     <details ${more.some(([key]) => q[key]) && 'open'}><summary>Header, time, partition, offset</summary><div class="fields">${more.map(input)}</div></details>
     <div class="row apart"><button class="go">Search</button>${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
+      ${(hasHidden || q.uncommitted) && toggle('Uncommitted', q.uncommitted, () => go({uncommitted: q.uncommitted ? null : true}))}
       ${button('Export', exportAll, 'sp')}</div></form>`
 }
 
@@ -60,7 +61,7 @@ function choose(search, row) {
 function results(search, name, readOnly) {
   const {shown, chosen, progress} = search
   if (!shown.length) {
-    return search.loading ? bones : progress?.done && (search.hasConditions
+    return search.loading ? bones : progress?.done && (search.hasConditions || progress.warnings.length
       ? empty('No matching records', progress.warnings.length ? 'Matches may be missing; see above.' : 'The search is complete.')
       : readOnly ? empty('No records yet') : empty('No records yet', 'To produce one:', `echo hello | cairn produce --topic ${word(name)}`))
   }
@@ -76,13 +77,14 @@ function results(search, name, readOnly) {
 
 export function records({id, name, q, readOnly}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
-  const request = {...Object.fromEntries(given), schema: true, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null})} ${round}`
+  const request = {...Object.fromEntries(given), schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null})} ${round}`
   const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow), {hasConditions: given.length > 0}))
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)
     run.go()
     return run
   })
-  return html`${form(q, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
+  const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
+  return html`${form(q, hasHidden, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
     ${status(search, 'found')}<div>${results(search, name, readOnly)}</div>${same(command(name, q))}`
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/service/console/search_extension.h"
 #include "proto/api/record_json.h"
 #include "proto/native/merge.h"
 
@@ -78,15 +79,14 @@ static bool shows_json(const SearchRequest *search)
     return search->schema || search->raw_avro;
 }
 
-/* Keys and fields are compared in their decoded form even if the client wants the stored bytes. */
-static struct record_part part_of(const SearchRequest *search, struct record r, bool is_key)
+static struct record_part read_part(struct record r, bool is_key)
 {
     int32_t length = is_key ? r.key_length : r.value_length;
     struct record_part part = {.is_key = is_key};
     struct record_header named = {0};
     struct record_header h;
 
-    if (length < 0 || !(shows_json(search) || (is_key ? search->n_key : search->n_field) > 0)) {
+    if (length < 0) {
         return part;
     }
     while (record_header_next(&r, &h)) {
@@ -99,6 +99,23 @@ static struct record_part part_of(const SearchRequest *search, struct record r, 
     return part;
 }
 
+/* Keys and fields are compared in their decoded form even if the client wants the stored bytes. */
+static struct record_part part_of(const SearchRequest *search, struct record r, bool is_key)
+{
+    bool is_decoded = shows_json(search) || (is_key ? search->n_key : search->n_field) > 0;
+
+    return is_decoded ? read_part(r, is_key) : (struct record_part){.is_key = is_key};
+}
+
+static void note_schema_use(struct scan_records *s, uint64_t use)
+{
+    ProtobufCMessage *m = &s->answer->base;
+
+    if (!search_extension_set(m, SEARCH_SCHEMA_USE, search_extension_get(m, SEARCH_SCHEMA_USE) | use)) {
+        s->error = ERR_NOMEM;
+    }
+}
+
 /* The caller frees out->text. */
 static int decode_as(struct scan_records *s, const struct record_part *part, enum schema_view view, struct json *out)
 {
@@ -106,6 +123,7 @@ static int decode_as(struct scan_records *s, const struct record_part *part, enu
 
     if (rv == 0) {
         s->work_bytes += DECODE_COST * out->size;
+        note_schema_use(s, part->payload.id.number != 0 ? SEARCH_DECODED : 0);
     } else {
         out->text = NULL;
         s->work_bytes += rv != ERR_NOT_FOUND ? SCAN_SLICE_BYTES : 0; /* it may have taken any time */
@@ -148,6 +166,24 @@ static void count_unread(struct scan_records *s, const struct candidate *c, bool
 
 /* ---- matching ---- */
 
+/* Without the option "schema", texts are searched for in the stored bytes. */
+static bool contains_texts(struct scan_records *s, const struct candidate *c, bool is_key)
+{
+    const SearchRequest *search = s->request->search;
+
+    if (is_key ? search_key_contains(search, &c->shown) : search_value_contains(search, &c->shown)) {
+        return true;
+    }
+    if (!shows_json(search)) {
+        const struct record_part part = read_part(c->shown, is_key);
+        const struct schema_record *r = &part.payload.record;
+        bool is_binary = part.has_schema && !part.payload.may_be_plain && r->size > 0 && *(const char *)r->bytes != '{';
+
+        note_schema_use(s, is_binary ? SEARCH_COMPARED_ENCODED : 0);
+    }
+    return false;
+}
+
 static bool matches_key(struct scan_records *s, struct candidate *c)
 {
     const SearchRequest *search = s->request->search;
@@ -164,7 +200,7 @@ static bool matches_key(struct scan_records *s, struct candidate *c)
         ok = search_matches_key(search, (const uint8_t *)raw.text, (int32_t)raw.size, false);
     }
     free(raw.text);
-    return ok && search_key_contains(search, &c->shown);
+    return ok && contains_texts(s, c, true);
 }
 
 static bool matches_json(struct scan_records *s, struct field_value *v)
@@ -285,7 +321,7 @@ static bool look_at(struct scan_records *s, const struct record *r)
     }
     if (ok) {
         decode(s, &c, VALUE);
-        ok = search_value_contains(search, &c.shown) && (search->n_field == 0 || matches_fields(s, &c));
+        ok = contains_texts(s, &c, false) && (search->n_field == 0 || matches_fields(s, &c));
     }
     passed = !ok || keep(s, &c);
     if (passed) {
@@ -309,6 +345,9 @@ static int prepare(struct scan_records *s)
         return ERR_NOMEM;
     }
     rv = field_filter_parse((const char *const *)search->field, search->n_field, &s->filter, errmsg);
+    if (rv == 0) {
+        rv = field_filter_resolve(&s->filter, search_extension_get(&s->request->base, SEARCH_PRESENT_WORDS));
+    }
     return rv == 0 ? field_filter_compile(s->filter, errmsg) : rv;
 }
 

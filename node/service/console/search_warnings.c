@@ -5,14 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/service/console/search_extension.h"
 #include "proto/api/search_outcome.h"
 
-#define WARNINGS_MAX (3 + FIELD_FILTER_CONDITIONS_MAX)
+#define WARNINGS_MAX (6 + FIELD_FILTER_CONDITIONS_MAX)
 
-void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
+bool search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
                          const Cairn__Native__FoundRecord *next)
 {
     uint64_t undecoded = next != NULL ? next->undecoded_before : scan->undecoded;
+    uint64_t hidden = search_extension_get(&c->base, SEARCH_HIDDEN_RECORDS);
+    uint64_t use = search_extension_get(&c->base, SEARCH_SCHEMA_USE);
 
     if (undecoded > 0 && c->first_undecoded == protobuf_c_empty_string) {
         char *copy = strdup(scan->first_undecoded);
@@ -23,6 +26,10 @@ void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *sca
     c->not_json += next != NULL ? next->not_json_before : scan->not_json;
     /* A record that an older node has found has all the fields. */
     c->fields_seen |= !scan->counted && scan->n_records > 0 ? UINT64_MAX : scan->fields_seen;
+    hidden += search_extension_get(&scan->base, SEARCH_HIDDEN_RECORDS);
+    use |= search_extension_get(&scan->base, SEARCH_SCHEMA_USE);
+    return search_extension_set(&c->base, SEARCH_HIDDEN_RECORDS, hidden) &&
+           search_extension_set(&c->base, SEARCH_SCHEMA_USE, use);
 }
 
 static bool add(Cairn__Native__SearchProgress *p, const char *text)
@@ -36,8 +43,10 @@ static bool add(Cairn__Native__SearchProgress *p, const char *text)
 }
 
 bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const struct field_filter *filter,
-                          Cairn__Native__SearchProgress *out)
+                          const char *mirror, Cairn__Native__SearchProgress *out)
 {
+    uint64_t hidden = search_extension_get(&c->base, SEARCH_HIDDEN_RECORDS);
+    uint64_t use = search_extension_get(&c->base, SEARCH_SCHEMA_USE);
     char text[ERRMSG_SIZE];
     bool ok;
 
@@ -56,6 +65,22 @@ bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const s
                  "%" PRIu64 " record%s could not be searched by field: the value is not JSON and names no schema",
                  c->not_json, c->not_json == 1 ? "" : "s");
         ok = add(out, text);
+    }
+    if (ok && hidden > 0) {
+        snprintf(text, sizeof text,
+                 "open transactions hide up to %" PRIu64 " record%s, including any written after them. To search "
+                 "these too, add --uncommitted (API: uncommitted=true)",
+                 hidden, hidden == 1 ? "" : "s");
+        ok = add(out, text);
+    }
+    if (ok && (use & SEARCH_DECODED) != 0 && mirror != NULL) {
+        snprintf(text, sizeof text, SEARCH_MIRROR_WARNING ". To copy them: cairn mirror alter %.64s --registry URL",
+                 mirror);
+        ok = add(out, text);
+    }
+    if (ok && (use & SEARCH_COMPARED_ENCODED) != 0) {
+        ok = add(out, "records that were written with a schema were searched as stored bytes. To search their decoded "
+                      "text, add --schema (API: schema=true)");
     }
     if (ok && !c->counted && search_needs_decoding(s)) {
         ok = add(out, SEARCH_OLD_NODES_WARNING);

@@ -6,11 +6,11 @@
 #include "node/service/console/search_cursor.h"
 #include "proto/schema/field_filter.h"
 
-/* Add a scan up to its record @next, with which a later step begins again. NULL: all of it. */
-void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
+/* Add a scan up to its record @next, with which a later step begins again. NULL: all of it. False: out of memory. */
+bool search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
                          const Cairn__Native__FoundRecord *next);
-/* False: out of memory. */
+/* @mirror: see record_decoder_mirror_without_schemas(). False: out of memory. */
 bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const struct field_filter *filter,
-                          Cairn__Native__SearchProgress *out);
+                          const char *mirror, Cairn__Native__SearchProgress *out);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/console/console_internal.h"
+#include "node/service/console/search_extension.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define FIRST_READ_BYTES (16u << 10) /* where a few records may be enough */
@@ -306,6 +307,7 @@ static void located(struct partition_looks *l)
 {
     struct service_question *q = l->data;
     const Cairn__Native__ScanRequest *m = q->request;
+    uint64_t hidden = 0;
 
     for (uint32_t i = 0; i < l->n; i++) {
         Cairn__Native__LocatedPartition *out = l->items[i].leads ? message_add(q->answer, "located") : NULL;
@@ -316,10 +318,11 @@ static void located(struct partition_looks *l)
             out->end = l->items[i].end;
             out->late = l->items[i].late;
             out->time_ms = l->items[i].time_ms;
+            hidden += out->late == out->end ? (uint64_t)l->items[i].unstable : 0; /* otherwise they are too new */
         }
     }
     free(l);
-    q->done(q, 0);
+    q->done(q, search_extension_set(q->answer, SEARCH_HIDDEN_RECORDS, hidden) ? 0 : ERR_NOMEM);
 }
 
 static int locate(struct service_question *q, const struct uuid *topic)

@@ -7,6 +7,7 @@
 
 #include "node/service/console/console_internal.h"
 #include "node/service/console/search_cursor.h"
+#include "node/service/console/search_extension.h"
 #include "node/service/console/search_warnings.h"
 
 #define STEPS_MAX 32 /* under way on this node */
@@ -35,6 +36,7 @@ struct step {
     uint32_t n_places;
     const SearchRange *horizon; /* the first range that this step does not scan; NULL: none of the same rank */
     bool moved;
+    bool samples; /* the parts look for the ambiguous words of the filter */
     int error;
     void (*then)(struct step *s); /* when all parts have answered */
     uint32_t pending;
@@ -85,6 +87,10 @@ static void part_done(struct service_pass *p)
     /* This node has checked the request, so only an older one can find it invalid. */
     bool is_old = p->error == ERR_INVALID || (p->error == 0 && !answer->counted);
 
+    if (s->samples) { /* the scans that follow report any error */
+        release(s);
+        return;
+    }
     s->cursor->counted &= !is_old;
     if (is_old && field_filter_is_extended(s->filter)) {
         s->error = ERR_REFUSED;
@@ -100,7 +106,8 @@ static void part_done(struct service_pass *p)
 static void ask(struct step *s, uint32_t node, Cairn__Native__ScanRequest *m, uint32_t limit)
 {
     struct step_part *part = &s->parts[s->n_parts++];
-    SearchRequest search = s->search;
+    SearchRequest search = m->search != NULL ? *m->search : s->search;
+    SearchRequest *given = m->search;
 
     search.cursor = NULL;
     search.n_partition = 0;
@@ -115,7 +122,7 @@ static void ask(struct step *s, uint32_t node, Cairn__Native__ScanRequest *m, ui
                                        .data = s};
     s->pending++;
     service_pass(s->q->service, s->q->ctx, &part->pass, m);
-    m->search = NULL;
+    m->search = given;
 }
 
 static bool is_ready(const struct step *s, const SearchRange *r)
@@ -171,6 +178,7 @@ static void answer(struct step *s)
 {
     Cairn__Native__SearchResponse *out = s->q->answer;
     Cairn__Native__SearchProgress *p = out->progress = message_new(&cairn__native__search_progress__descriptor);
+    const char *mirror = record_decoder_mirror_without_schemas(s->q->service, s->search.topic);
 
     if (p == NULL || (p->unreachable = calloc(s->n_places, sizeof *p->unreachable)) == NULL) {
         finish(s, ERR_NOMEM);
@@ -178,7 +186,8 @@ static void answer(struct step *s)
     }
     tell_ranges(s, p);
     s->wait = (struct service_wait){.holds = service_never, .done = waited};
-    if (!search_cursor_tell(s->cursor, &s->search, p) || !search_warnings_tell(s->cursor, &s->search, s->filter, p)) {
+    if (!search_cursor_tell(s->cursor, &s->search, p) ||
+        !search_warnings_tell(s->cursor, &s->search, s->filter, mirror, p)) {
         finish(s, ERR_NOMEM);
     } else if (p->done && field_filter_late_error(s->filter, s->cursor->fields_seen) != NULL) {
         snprintf(s->q->text, sizeof s->q->text, "%s", field_filter_late_error(s->filter, s->cursor->fields_seen));
@@ -252,8 +261,9 @@ static void scanned(struct step *s)
         advance(s, p);
     }
     for (p = s->parts; p < s->parts + s->n_parts; p++) {
-        if (p->pass.error == 0) {
-            search_warnings_add(s->cursor, p->pass.answer, next_of(p));
+        if (p->pass.error == 0 && !search_warnings_add(s->cursor, p->pass.answer, next_of(p))) {
+            finish(s, ERR_NOMEM);
+            return;
         }
     }
     answer(s);
@@ -262,6 +272,7 @@ static void scanned(struct step *s)
 static void scan(struct step *s)
 {
     Cairn__Native__ScanRequest m = CAIRN__NATIVE__SCAN_REQUEST__INIT;
+    uint64_t present = search_extension_get(&s->cursor->base, SEARCH_PRESENT_WORDS);
     SearchRange **ranges = s->cursor->ranges;
     int64_t offsets = 0;
     uint32_t n = 0;
@@ -278,11 +289,69 @@ static void scan(struct step *s)
             offsets += MIN(ranges[n]->end - ranges[n]->begin, LARGE_OFFSETS);
         }
     }
+    if (!search_extension_set(&m.base, SEARCH_PRESENT_WORDS, present)) {
+        s->error = ERR_NOMEM;
+        n = 0;
+    }
     s->then = scanned;
     for (uint32_t i = 0; i < n; i++) { /* The first range may have all the next records. The others get a share. */
         m.range = ranges[i];
         m.large = i == 0;
         ask(s, s->places[ranges[i]->partition].leader, &m, i == 0 ? s->search.limit : 2 * s->search.limit / n + 1);
+    }
+    search_extension_clear(&m.base);
+    release(s);
+}
+
+/* ---- ambiguous words in the filter ---- */
+
+static void sampled(struct step *s)
+{
+    const char *const *words;
+    uint64_t present = 0;
+
+    for (const struct step_part *p = s->parts; p < s->parts + s->n_parts; p++) {
+        present |= p->pass.error == 0 ? ((Cairn__Native__ScanResponse *)p->pass.answer)->fields_seen : 0;
+    }
+    present &= (1u << field_filter_ambiguous_words(s->filter, &words)) - 1;
+    drop_parts(s);
+    s->samples = false;
+    if (field_filter_resolve(&s->filter, present) != 0 || field_filter_compile(s->filter, s->q->text) != 0 ||
+        !search_extension_set(&s->cursor->base, SEARCH_PRESENT_WORDS, present)) {
+        finish(s, s->q->text[0] != '\0' ? ERR_INVALID : ERR_NOMEM);
+    } else {
+        scan(s);
+    }
+}
+
+/* Find out which of the words are fields of the newest records. This is done once, and without regard to the order
+ * or the other conditions of the search, so that all records are judged by one reading of the filter. */
+static void sample(struct step *s, const char *const *words, unsigned n)
+{
+    const char *fields[FIELD_FILTER_WORDS_MAX + 1];
+    SearchRequest search = CAIRN__NATIVE__SEARCH_REQUEST__INIT;
+    Cairn__Native__ScanRequest m = CAIRN__NATIVE__SCAN_REQUEST__INIT;
+    int64_t offsets = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        fields[i] = words[i];
+    }
+    fields[n] = "!$"; /* no record matches, so the whole window is scanned */
+    search.field = (char **)(uintptr_t)fields;
+    search.n_field = n + 1;
+    search.uncommitted = s->search.uncommitted;
+    m.search = &search;
+    s->samples = true;
+    s->then = sampled;
+    for (size_t i = 0; i < s->cursor->n_ranges && s->n_parts < PARTS_MAX; i++) {
+        SearchRange range = *s->cursor->ranges[i];
+
+        range.begin = 0;
+        m.range = &range;
+        if (is_ready(s, &range) && offsets < LARGE_PARTS_MAX * LARGE_OFFSETS) {
+            offsets += MIN(range.end, LARGE_OFFSETS);
+            ask(s, s->places[range.partition].leader, &m, 1);
+        }
     }
     release(s);
 }
@@ -291,9 +360,17 @@ static void scan(struct step *s)
 
 static void located(struct step *s)
 {
+    const char *const *words;
+    unsigned n_words = field_filter_ambiguous_words(s->filter, &words);
+    bool has_end = !s->search.follow && s->search.from_offset >= 0; /* so it never reaches what transactions hide */
+
     for (const struct step_part *p = s->parts; p < s->parts + s->n_parts; p++) {
         const Cairn__Native__ScanResponse *told = p->pass.answer;
 
+        if (told != NULL && has_end && !search_warnings_add(s->cursor, told, NULL)) {
+            finish(s, ERR_NOMEM);
+            return;
+        }
         for (size_t i = 0; told != NULL && i < told->n_located; i++) {
             uint32_t partition = told->located[i]->partition;
 
@@ -321,7 +398,11 @@ static void located(struct step *s)
         }
     }
     drop_parts(s);
-    scan(s);
+    if (n_words > 0 && s->search.cursor[0] == '\0') {
+        sample(s, words, n_words);
+    } else {
+        scan(s);
+    }
 }
 
 /* A search that follows asks for the new ends when it has reached the old ones. */
@@ -375,6 +456,9 @@ static int parse_filter(struct step *s)
 {
     int rv = field_filter_parse((const char *const *)s->search.field, s->search.n_field, &s->filter, s->q->text);
 
+    if (rv == 0) {
+        rv = field_filter_resolve(&s->filter, search_extension_get(&s->cursor->base, SEARCH_PRESENT_WORDS));
+    }
     return rv == 0 && s->search.cursor[0] == '\0' ? field_filter_compile(s->filter, s->q->text) : rv;
 }
 

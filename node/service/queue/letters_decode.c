@@ -29,6 +29,7 @@ struct decoding {
     bool changes;
     struct task_op op;
     Cairn__Native__DeadLettersResponse *listed;
+    bool *has_foreign_ids; /* for each listed letter: its topic was mirrored without its schemas */
     struct record_decoder decoder;
     Cairn__Native__DeadLettersResponse response; /* borrows from @listed */
     size_t response_bytes;
@@ -84,6 +85,15 @@ static bool decode(struct decoding *d, const Letter *l, const struct record_part
 
     if (!part->has_schema) {
         return true;
+    }
+    if (d->has_foreign_ids[d->seen] && part->payload.id.number != 0) {
+        if (!part->payload.may_be_plain && d->response.undecoded == 0) {
+            snprintf(d->first_undecoded, sizeof d->first_undecoded,
+                     "%u/%" PRId64 ": the mirror of its topic does not copy schemas, so id %u may name another schema "
+                     "here. To copy them: cairn mirror alter NAME --registry URL",
+                     l->partition, l->offset, part->payload.id.number);
+        }
+        return part->payload.may_be_plain;
     }
     rv = is_cut ? ERR_TOO_BIG : record_decoder_decode(&d->decoder, part, SCHEMA_VIEW_READABLE, &text, &size);
     if (rv == 0) {
@@ -257,7 +267,12 @@ static void was_listed(void *data, int error, const char *text, const Cairn__Nat
     }
     d->listed = task_own(t, copy_message(&response->base), message_free);
     d->response.letters = (Letter **)task_alloc(t, response->n_letters + 1, sizeof(Letter *));
-    if (d->listed != NULL && d->response.letters != NULL) {
+    d->has_foreign_ids = task_alloc(t, response->n_letters + 1, sizeof(bool));
+    if (d->listed != NULL && d->response.letters != NULL && d->has_foreign_ids != NULL) {
+        for (size_t i = 0; i < response->n_letters; i++) {
+            d->has_foreign_ids[i] =
+                record_decoder_mirror_without_schemas(t->service, response->letters[i]->original_topic) != NULL;
+        }
         task_on_worker(t, select_letters, selected, d);
     }
 }

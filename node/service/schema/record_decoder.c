@@ -133,6 +133,14 @@ int record_decoder_load(struct record_decoder *d, const struct service *s, const
     return rv;
 }
 
+const char *record_decoder_mirror_without_schemas(const struct service *s, const char *topic)
+{
+    const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(s), topic);
+    const struct metadata_mirror *mirror = t != NULL ? t->mirroring.mirror : NULL;
+
+    return mirror != NULL && mirror->spec->registry == NULL ? mirror->spec->name : NULL;
+}
+
 /* ---- on a worker ---- */
 
 int record_decoder_decode(struct record_decoder *d, const struct record_part *part, enum schema_view view, char **out,

@@ -46,6 +46,9 @@ bool record_decoder_is_ready(struct record_decoder *d, const struct record_part 
  * id. Errors: ERR_NOMEM. */
 int record_decoder_load(struct record_decoder *d, const struct service *s, const struct service_context *ctx,
                         const char *topic) MUST_USE;
+/* Hub. The name of the mirror that has copied @topic without its schemas, so that its records have the schema ids of
+ * another registry. NULL: there is none. */
+const char *record_decoder_mirror_without_schemas(const struct service *s, const char *topic);
 
 /* @part has a schema, and the decoder is ready for it. The caller frees *@out. Errors: see schema_id_explain(). */
 int record_decoder_decode(struct record_decoder *d, const struct record_part *part, enum schema_view view, char **out,

@@ -14,6 +14,7 @@ struct partition_look {
     int64_t newest_ms; /* when the newest batch was appended; -1: there is none */
     int64_t begin;     /* the offsets that were asked for, as far as the partition has them */
     int64_t end;
+    int64_t unstable;     /* with @stable: how many more it has from the last stable offset on */
     int64_t late;         /* from here on, only records that came late are as old as @until_ms */
     int64_t time_ms;      /* no record just before @late is newer */
     int64_t window_begin; /* from here to @end are about @window_bytes, ... */

@@ -201,6 +201,24 @@ static void mistakes_get_a_warning(void **state)
     assert_non_null(strstr(run("status=PA*", order).warning, "If you did not mean one value"));
 }
 
+static void comparisons_of_other_types_get_a_warning(void **state)
+{
+    static const char *const odd[] = {"amount>$100", "amount<1k", "amount>abc", "amount=1k", "amount!=$9", "paid=yes",
+                                      "paid>0",      "o>1",       "status>100", "items=A1",  "o.n<1"};
+    static const char *const sound[] = {"amount>1e9", "amount=null", "status=5", "status>A", "paid=false", "o=~x"};
+
+    for (size_t i = 0; i < COUNT(odd); i++) {
+        assert_non_null(strstr(run(odd[i], order).warning, "have the type of"));
+    }
+    for (size_t i = 0; i < COUNT(sound); i++) {
+        assert_string_equal(run(sound[i], order).warning, "");
+    }
+    assert_non_null(strstr(run("status=NEW and amount<1k", order).warning, "have the type of \"1k\""));
+    assert_non_null(strstr(run("n<1k", "{\"n\":\"500\"}").warning, "have the type of"));
+    assert_non_null(strstr(run("t>today", "{\"t\":\"2026-03-01\"}").warning, "have the type of"));
+    assert_string_equal(run("t>2026", "{\"t\":\"2026-03-01\"}").warning, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +227,7 @@ int main(void)
         cmocka_unit_test(released_filters_keep_their_results),
         cmocka_unit_test(errors_have_a_position_and_a_cause),
         cmocka_unit_test(mistakes_get_a_warning),
+        cmocka_unit_test(comparisons_of_other_types_get_a_warning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
