@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/service/console/search_extension.h"
+#include "node/service/console/search_warnings.h"
 #include "proto/api/record_json.h"
 #include "proto/native/merge.h"
 
@@ -107,15 +107,6 @@ static struct record_part part_of(const SearchRequest *search, struct record r, 
     return is_decoded ? read_part(r, is_key) : (struct record_part){.is_key = is_key};
 }
 
-static void note_schema_use(struct scan_records *s, uint64_t use)
-{
-    ProtobufCMessage *m = &s->answer->base;
-
-    if (!search_extension_set(m, SEARCH_SCHEMA_USE, search_extension_get(m, SEARCH_SCHEMA_USE) | use)) {
-        s->error = ERR_NOMEM;
-    }
-}
-
 /* The caller frees out->text. */
 static int decode_as(struct scan_records *s, const struct record_part *part, enum schema_view view, struct json *out)
 {
@@ -123,7 +114,7 @@ static int decode_as(struct scan_records *s, const struct record_part *part, enu
 
     if (rv == 0) {
         s->work_bytes += DECODE_COST * out->size;
-        note_schema_use(s, part->payload.id.number != 0 ? SEARCH_DECODED : 0);
+        s->answer->schema_use |= part->payload.id.number != 0 ? SEARCH_DECODED : 0;
     } else {
         out->text = NULL;
         s->work_bytes += rv != ERR_NOT_FOUND ? SCAN_SLICE_BYTES : 0; /* it may have taken any time */
@@ -137,7 +128,8 @@ static void decode(struct scan_records *s, struct candidate *c, unsigned side)
     struct json *json = &c->json[side];
 
     if (c->parts[side].has_schema) {
-        c->errors[side] = decode_as(s, &c->parts[side], search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE, json);
+        c->errors[side] =
+            decode_as(s, &c->parts[side], search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE, json);
     }
     if (json->text != NULL && shows_json(search)) {
         *(side == KEY ? &c->shown.key : &c->shown.value) = (const uint8_t *)json->text;
@@ -179,7 +171,7 @@ static bool contains_texts(struct scan_records *s, const struct candidate *c, bo
         const struct schema_record *r = &part.payload.record;
         bool is_binary = part.has_schema && !part.payload.may_be_plain && r->size > 0 && *(const char *)r->bytes != '{';
 
-        note_schema_use(s, is_binary ? SEARCH_COMPARED_ENCODED : 0);
+        s->answer->schema_use |= is_binary ? SEARCH_COMPARED_ENCODED : 0;
     }
     return false;
 }
@@ -346,7 +338,7 @@ static int prepare(struct scan_records *s)
     }
     rv = field_filter_parse((const char *const *)search->field, search->n_field, &s->filter, errmsg);
     if (rv == 0) {
-        rv = field_filter_resolve(&s->filter, search_extension_get(&s->request->base, SEARCH_PRESENT_WORDS));
+        rv = field_filter_resolve(&s->filter, s->request->present_words);
     }
     return rv == 0 ? field_filter_compile(s->filter, errmsg) : rv;
 }

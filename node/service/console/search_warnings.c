@@ -5,17 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/service/console/search_extension.h"
 #include "proto/api/search_outcome.h"
 
 #define WARNINGS_MAX (6 + FIELD_FILTER_CONDITIONS_MAX)
 
-bool search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
+void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
                          const Cairn__Native__FoundRecord *next)
 {
     uint64_t undecoded = next != NULL ? next->undecoded_before : scan->undecoded;
-    uint64_t hidden = search_extension_get(&c->base, SEARCH_HIDDEN_RECORDS);
-    uint64_t use = search_extension_get(&c->base, SEARCH_SCHEMA_USE);
 
     if (undecoded > 0 && c->first_undecoded == protobuf_c_empty_string) {
         char *copy = strdup(scan->first_undecoded);
@@ -26,10 +23,8 @@ bool search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *sca
     c->not_json += next != NULL ? next->not_json_before : scan->not_json;
     /* A record that an older node has found has all the fields. */
     c->fields_seen |= !scan->counted && scan->n_records > 0 ? UINT64_MAX : scan->fields_seen;
-    hidden += search_extension_get(&scan->base, SEARCH_HIDDEN_RECORDS);
-    use |= search_extension_get(&scan->base, SEARCH_SCHEMA_USE);
-    return search_extension_set(&c->base, SEARCH_HIDDEN_RECORDS, hidden) &&
-           search_extension_set(&c->base, SEARCH_SCHEMA_USE, use);
+    c->hidden_records += scan->hidden_records;
+    c->schema_use |= scan->schema_use;
 }
 
 static bool add(Cairn__Native__SearchProgress *p, const char *text)
@@ -45,8 +40,8 @@ static bool add(Cairn__Native__SearchProgress *p, const char *text)
 bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const struct field_filter *filter,
                           const char *mirror, Cairn__Native__SearchProgress *out)
 {
-    uint64_t hidden = search_extension_get(&c->base, SEARCH_HIDDEN_RECORDS);
-    uint64_t use = search_extension_get(&c->base, SEARCH_SCHEMA_USE);
+    uint64_t hidden = c->hidden_records;
+    uint32_t use = c->schema_use;
     char text[ERRMSG_SIZE];
     bool ok;
 

@@ -7,7 +7,6 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/console/console_internal.h"
-#include "node/service/console/search_extension.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define FIRST_READ_BYTES (16u << 10) /* where a few records may be enough */
@@ -322,7 +321,8 @@ static void located(struct partition_looks *l)
         }
     }
     free(l);
-    q->done(q, search_extension_set(q->answer, SEARCH_HIDDEN_RECORDS, hidden) ? 0 : ERR_NOMEM);
+    ((Cairn__Native__ScanResponse *)q->answer)->hidden_records = hidden;
+    q->done(q, 0);
 }
 
 static int locate(struct service_question *q, const struct uuid *topic)

@@ -7,7 +7,6 @@
 
 #include "node/service/console/console_internal.h"
 #include "node/service/console/search_cursor.h"
-#include "node/service/console/search_extension.h"
 #include "node/service/console/search_warnings.h"
 
 #define STEPS_MAX 32 /* under way on this node */
@@ -261,9 +260,8 @@ static void scanned(struct step *s)
         advance(s, p);
     }
     for (p = s->parts; p < s->parts + s->n_parts; p++) {
-        if (p->pass.error == 0 && !search_warnings_add(s->cursor, p->pass.answer, next_of(p))) {
-            finish(s, ERR_NOMEM);
-            return;
+        if (p->pass.error == 0) {
+            search_warnings_add(s->cursor, p->pass.answer, next_of(p));
         }
     }
     answer(s);
@@ -272,7 +270,6 @@ static void scanned(struct step *s)
 static void scan(struct step *s)
 {
     Cairn__Native__ScanRequest m = CAIRN__NATIVE__SCAN_REQUEST__INIT;
-    uint64_t present = search_extension_get(&s->cursor->base, SEARCH_PRESENT_WORDS);
     SearchRange **ranges = s->cursor->ranges;
     int64_t offsets = 0;
     uint32_t n = 0;
@@ -289,17 +286,13 @@ static void scan(struct step *s)
             offsets += MIN(ranges[n]->end - ranges[n]->begin, LARGE_OFFSETS);
         }
     }
-    if (!search_extension_set(&m.base, SEARCH_PRESENT_WORDS, present)) {
-        s->error = ERR_NOMEM;
-        n = 0;
-    }
+    m.present_words = s->cursor->present_words;
     s->then = scanned;
     for (uint32_t i = 0; i < n; i++) { /* The first range may have all the next records. The others get a share. */
         m.range = ranges[i];
         m.large = i == 0;
         ask(s, s->places[ranges[i]->partition].leader, &m, i == 0 ? s->search.limit : 2 * s->search.limit / n + 1);
     }
-    search_extension_clear(&m.base);
     release(s);
 }
 
@@ -316,8 +309,8 @@ static void sampled(struct step *s)
     present &= (1u << field_filter_ambiguous_words(s->filter, &words)) - 1;
     drop_parts(s);
     s->samples = false;
-    if (field_filter_resolve(&s->filter, present) != 0 || field_filter_compile(s->filter, s->q->text) != 0 ||
-        !search_extension_set(&s->cursor->base, SEARCH_PRESENT_WORDS, present)) {
+    s->cursor->present_words = present;
+    if (field_filter_resolve(&s->filter, present) != 0 || field_filter_compile(s->filter, s->q->text) != 0) {
         finish(s, s->q->text[0] != '\0' ? ERR_INVALID : ERR_NOMEM);
     } else {
         scan(s);
@@ -367,9 +360,8 @@ static void located(struct step *s)
     for (const struct step_part *p = s->parts; p < s->parts + s->n_parts; p++) {
         const Cairn__Native__ScanResponse *told = p->pass.answer;
 
-        if (told != NULL && has_end && !search_warnings_add(s->cursor, told, NULL)) {
-            finish(s, ERR_NOMEM);
-            return;
+        if (told != NULL && has_end) {
+            search_warnings_add(s->cursor, told, NULL);
         }
         for (size_t i = 0; told != NULL && i < told->n_located; i++) {
             uint32_t partition = told->located[i]->partition;
@@ -457,7 +449,7 @@ static int parse_filter(struct step *s)
     int rv = field_filter_parse((const char *const *)s->search.field, s->search.n_field, &s->filter, s->q->text);
 
     if (rv == 0) {
-        rv = field_filter_resolve(&s->filter, search_extension_get(&s->cursor->base, SEARCH_PRESENT_WORDS));
+        rv = field_filter_resolve(&s->filter, s->cursor->present_words);
     }
     return rv == 0 && s->search.cursor[0] == '\0' ? field_filter_compile(s->filter, s->q->text) : rv;
 }
