@@ -82,6 +82,9 @@ void group_health(struct group *g, struct group_health *out)
         bool known = peer != NULL && core_match(g->core, m->id, &match) == 0;
 
         out->voters += m->role == CORE_VOTER;
+        if (m->role == CORE_VOTER && m->id > out->newest_voter) {
+            out->newest_voter = m->id;
+        }
         if (m->role != CORE_VOTER && known) {
             add_learner(out, peer, match);
         } else if (out->n_level < GROUP_VOTERS_MAX && (m->id == g->replica || (known && keeps_up(peer, match)))) {

@@ -204,6 +204,17 @@ static enum survey_move judge_move(const struct service_survey *v, struct survey
     return h->waits || out->left_bytes > h->left_bytes ? SURVEY_MOVE_QUEUED : SURVEY_MOVE_COPYING;
 }
 
+/* The voter on @node may be a replica that was lost with its disk. In an idle group, it still seems to keep up. */
+static bool is_being_replaced(const struct metadata_partition *p, const struct group_health *h, uint32_t node)
+{
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        if (r->node == node) {
+            return r->replica > h->newest_voter;
+        }
+    }
+    return false;
+}
+
 static void judge_replicas(const struct service *s, const struct group_health *h, struct survey_partition *out)
 {
     const struct metadata_partition *p = out->p;
@@ -212,7 +223,7 @@ static void judge_replicas(const struct service *s, const struct group_health *h
     uint32_t lacking = 0; /* new replicas that are no voters yet */
 
     for (uint32_t i = 0; i < h->n_level; i++) {
-        if (service_node_presumed_alive(s, h->level[i])) {
+        if (service_node_presumed_alive(s, h->level[i]) && !is_being_replaced(p, h, h->level[i])) {
             out->level[out->n_level++] = h->level[i];
         }
     }

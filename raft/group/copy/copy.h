@@ -28,6 +28,7 @@ struct group_health {
     uint32_t n_level;
     uint32_t voters;
     uint32_t members;
+    uint64_t newest_voter; /* the highest replica id. A listed replica with a higher one is not a voter yet */
     uint64_t log_bytes;   /* what a new replica has to copy */
     uint64_t left_bytes;  /* what the learners lack, all together; an estimate */
     uint64_t bytes_per_s; /* sent to them */
