@@ -320,6 +320,7 @@ def mirror_reverse_keeps_history(env):
 
 
 def diverged_records_are_gone(primary, standby):
+    wait_copied(standby, "west", "pay", 0, primary.json("topic describe pay")["partitions"][0]["high_watermark"])
     standby.run("mirror promote west --force")
     primary.run("produce calm", stdin="deleted\nsaved\n")
     primary.run("topic delete-records calm --before-offset 4 --yes")
