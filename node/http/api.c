@@ -5,6 +5,7 @@
 #include <microhttpd.h>
 
 #include "node/http/api_internal.h"
+#include "node/service/service_joined.h"
 #include "proto/api/search_outcome.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
@@ -274,6 +275,9 @@ void api_run(struct api_call *c, struct service *s, const struct service_context
     c->done = done;
     c->data = data;
     c->pending = 1; /* answers may come inside the calls */
+    if (c->error == 0 && !service_has_joined(s)) {
+        api_fail(c, ERR_LEADER_NOT_READY, SERVICE_NOT_JOINED_TEXT);
+    }
     if (c->error == 0 && c->route->ask != NULL) {
         c->route->ask(c);
     } else if (c->error == 0) {

@@ -6,6 +6,7 @@
 
 #include "node/service/console/service_console.h"
 #include "node/service/access/service_session.h"
+#include "node/service/service_joined.h"
 #include "proto/auth/host.h"
 
 #define SESSION_SCHEME "Session "
@@ -68,7 +69,9 @@ static void started(struct service_wait *start, int error)
     const char *names[SERVICE_MECHANISMS_MAX];
     const char *why;
 
-    if (error != 0) {
+    if (error != 0 && !service_has_joined(gate->service)) {
+        finish(gate, error, SERVICE_NOT_JOINED_TEXT);
+    } else if (error != 0) {
         finish(gate, error, "this node cannot reach the majority of the cluster, try again");
     } else if (gate->console && (why = console_refuses(gate)) != NULL) {
         finish(gate, ERR_FORBIDDEN, why);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/service_joined.h"
 #include "node/service/service_quota.h"
 #include "proto/native/backup.pb-c.h"
 #include "proto/native/operate.pb-c.h"
@@ -136,6 +137,25 @@ static bool awaits_start(const struct native_session *session, uint16_t call)
            !service_can_judge(session->service, &session->ctx);
 }
 
+/* Whether the answer speaks for the cluster, and not only for this node or for single partitions. */
+static bool needs_cluster(const struct native_handler *handler, const void *message)
+{
+    const Cairn__Native__SurveyRequest *survey = message;
+
+    switch (handler->call) {
+    case CALL_CLUSTER_STATUS: /* tells how far the node is with joining */
+    case CALL_REPORT:
+    case CALL_PRODUCE:
+    case CALL_FETCH:
+    case CALL_LIST_OFFSETS:
+        return false;
+    case CALL_SURVEY:
+        return survey->whole;
+    default:
+        return (handler->row->flags & SERVICE_OPEN) == 0;
+    }
+}
+
 static int pass(struct native_session *session, const struct native_handler *handler, struct native_call *call,
                 bool may_wait, char *errmsg)
 {
@@ -143,11 +163,16 @@ static int pass(struct native_session *session, const struct native_handler *han
     int rv;
 
     session->ctx.call = row_of(handler, call->message);
+    if (may_wait && awaits_start(session, handler->call)) {
+        return park(session, handler, call->frame, service_has_started, SERVICE_START_TIMEOUT_MS);
+    }
+    if (needs_cluster(handler, call->message) && !service_has_joined(session->service)) {
+        return refuse(session, call->frame, ERR_LEADER_NOT_READY, SERVICE_NOT_JOINED_TEXT);
+    }
     if (awaits_start(session, handler->call)) {
-        return may_wait ? park(session, handler, call->frame, service_has_started, SERVICE_START_TIMEOUT_MS)
-                        : refuse(session, call->frame, ERR_LEADER_NOT_READY,
-                                 "this node has had no contact with the metadata leader since it started; "
-                                 "its admin.sock still answers: --bootstrap unix:DATA_DIR/admin.sock");
+        return refuse(session, call->frame, ERR_LEADER_NOT_READY,
+                      "this node has had no contact with the metadata leader since it started; "
+                      "its admin.sock still answers: --bootstrap unix:DATA_DIR/admin.sock");
     }
     rv = service_admit(session->service, &session->ctx, &session->who, errmsg);
     if (rv == 0) {

@@ -370,7 +370,9 @@ static bool check_marker(int root, struct env_bucket_call *call)
     if (errno != ENOENT) {
         fail_errno(call, "examine " BUCKET_FILES_MARKER, errno);
     } else if (!reads || is_empty(root)) {
-        env_bucket_call_fail(call, ERR_IO, false, "the directory has no file " BUCKET_FILES_MARKER "; is it mounted?");
+        env_bucket_call_fail(call, ERR_IO, false,
+                             "the directory has no file " BUCKET_FILES_MARKER " (is it mounted?); if it was emptied, "
+                             "set bucket.url again to the same value to start a new backup");
     }
     return call->status == 0;
 }

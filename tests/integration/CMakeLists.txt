@@ -91,7 +91,7 @@ foreach(name one_node identity_on_a_disk full_data_dir failed_disk)
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/log_dirs.py ${CMAKE_BINARY_DIR} ${name})
     set_tests_properties(integration_log_dirs_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
 endforeach()
-foreach(name old_copy_of_one_disk majority_lost)
+foreach(name old_copy_of_one_disk majority_lost lost_certificate emptied_bucket)
     add_test(NAME integration_repair_advice_${name}
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/repair_advice.py ${CMAKE_BINARY_DIR} ${name})
     set_tests_properties(integration_repair_advice_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 600)

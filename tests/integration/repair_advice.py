@@ -2,13 +2,17 @@
 """What Cairn tells an operator to do after a failure works: repair_advice.py BUILD_DIR SCENARIO"""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
+import urllib.error
+import urllib.request
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from cairntest import Cairn, Cluster, check, wait_until
+from cairntest.cluster import free_ports
 
 HOOK = Path(__file__).resolve().parents[2] / "deploy" / "node-hook"
 RECORDS = "".join(f"{i}\n" for i in range(100))
@@ -99,5 +103,78 @@ def majority_lost(build_dir):
         cairn.until("cluster check")
 
 
+def expect_not_joined(cluster, node, http_port):
+    alone = Cairn(cluster, bootstrap=node.address, timeout="1s")
+    local = Cairn(cluster, bootstrap=f"unix:{node.data_dir}/admin.sock", timeout="1s")
+    questions = [(alone, line) for line in ("group list", "node list", "cluster check", "cluster describe")]
+    for cairn, line in [*questions, (alone, "topic list"), (local, "topic list")]:
+        printed = cairn.until(line, None, "has not joined a cluster yet")
+        check("recover" not in printed and "No consumer groups" not in printed, printed)
+    alone.run("group list", 1)
+    try:
+        urllib.request.urlopen(f"http://127.0.0.1:{http_port}/api/v1/groups", timeout=60).close()
+        check(False, "the HTTP API has listed the groups")
+    except urllib.error.HTTPError as e:
+        check(e.code == 503 and b"has not joined a cluster yet" in e.read(), str(e))
+
+
+def lost_certificate(build_dir):
+    with Cluster.started(build_dir) as cluster:
+        cairn = Cairn(cluster)
+        node = cluster.nodes[2]
+
+        def install_certificate(n):
+            shutil.copytree(Path(cluster.dir, "certs", f"node-{n.id}"), Path(n.data_dir, "tls"), dirs_exist_ok=True)
+
+        cairn.run("cluster cert --dir certs")
+        for each in cluster.nodes.values():
+            install_certificate(each)
+        for mode in ("preferred", "required"):
+            cairn.until(f"config alter peers.tls={mode}")
+        cairn.run("topic create t --partitions 1")
+        cairn.run("produce --topic t", stdin=RECORDS)
+        cairn.run("consume --topic t --group billing --from-beginning --count 100")
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        cairn.until("node replace 2 --yes")
+        (http_port,) = free_ports(1)
+        node.start([f"--http.listen=127.0.0.1:{http_port}"])
+        expect_not_joined(cluster, node, http_port)
+        for _ in range(8):  # the first node to be asked is chosen at random
+            done = cairn.attempt("group list --timeout 3s")
+            check(done.returncode != 0 or "billing" in done.stdout, str(done))
+        check("recover" not in cairn.until("cluster check", 1, "with its certificate"), "advice to recover")
+        install_certificate(node)
+        Cairn(cluster, bootstrap=node.address).until("group list", says="billing")
+
+
+def emptied_bucket(build_dir):
+    with Cluster.started(build_dir) as cluster:
+        cairn = Cairn(cluster)
+        bucket = Path(cluster.dir, "backup")
+        turn_on = f"config alter bucket.url=file://{bucket}"
+        cairn.run("topic create t --partitions 3")
+        cairn.run("produce --topic t", stdin=RECORDS)
+        cairn.until(turn_on)
+        cairn.until("backup now")
+        bucket.rename(Path(cluster.dir, "gone"))
+        bucket.mkdir()
+        cairn.attempt("backup now --timeout 2s")
+        cairn.until("cluster check", 1, "set bucket.url again to the same value to start a new backup.")
+        cairn.until(turn_on)
+        cairn.until("backup now")
+        cairn.until("backup describe", says="running")
+
+        member = cairn.start("consume --topic t --group g --from-beginning --follow", stdout=subprocess.PIPE)
+        member.stdout.readline()
+        cairn.until("group reset-offsets g --topic t --to-earliest --execute", 1, "group g: the group has members")
+        member.kill()
+        cluster.nodes[3].kill()
+        wait_until("node 3 is unknown", lambda: re.search(r"3 +unknown", cairn.attempt("backup describe").stdout), 120)
+        cluster.nodes[2].kill()
+        cairn.until("group lag g --timeout 3s", None, "coordinator")
+
+
 if __name__ == "__main__":
-    {"old_copy_of_one_disk": old_copy_of_one_disk, "majority_lost": majority_lost}[sys.argv[2]](sys.argv[1])
+    SCENARIOS = (old_copy_of_one_disk, majority_lost, lost_certificate, emptied_bucket)
+    {scenario.__name__: scenario for scenario in SCENARIOS}[sys.argv[2]](sys.argv[1])

@@ -7,6 +7,10 @@
 #include "client/src/admin/admin_backup.h"
 #include "proto/native/merge.h"
 
+/* The Raft groups of __consumer_offsets have fixed ids: see METADATA_COORDINATOR_GROUP_FIRST. */
+#define OFFSETS_GROUP_FIRST 64
+#define OFFSETS_GROUPS 64
+#define NODES_TIMEOUT_MS 2000
 #define STALE_SHOWN 10
 
 typedef Cairn__Native__BackupResponse Status;
@@ -46,8 +50,12 @@ static void print_stale(const Status *s)
 
         if (g->topic[0] != '\0') {
             printf("  %s/%" PRIu32 ": ", escaped(g->topic), g->partition);
+        } else if (g->group == 0) {
+            printf("  cluster metadata: ");
+        } else if (g->group >= OFFSETS_GROUP_FIRST && g->group < OFFSETS_GROUP_FIRST + OFFSETS_GROUPS) {
+            printf("  __consumer_offsets/%" PRIu64 ": ", g->group - OFFSETS_GROUP_FIRST);
         } else {
-            printf("  %s (group %" PRIu64 "): ", g->group == 0 ? "the metadata" : "a coordinator", g->group);
+            printf("  a partition of a deleted topic: ");
         }
         if (g->has_data && g->fresh_ms != 0) {
             printf("backed up until ");
@@ -59,16 +67,36 @@ static void print_stale(const Status *s)
     }
 }
 
+/* @cluster may be NULL. */
+static bool is_down(const struct cairn_cluster_status *cluster, uint32_t node)
+{
+    for (size_t i = 0; cluster != NULL && i < cluster->node_count; i++) {
+        if (cluster->nodes[i].node == node) {
+            return !cluster->nodes[i].alive;
+        }
+    }
+    return false;
+}
+
 static void print_nodes(const struct cli *cli, const Status *s)
 {
     static const char *const titles[] = {"NODE", "UPLOADED", "WAITING", "PUTS", "OTHER-REQUESTS", "ERRORS"};
     struct table *t = table_new(titles, "rrrrrr");
+    struct cairn_cluster_status *cluster = NULL;
+    struct cairn_error error;
 
+    if (cairn_admin_cluster_status(cli->client, NODES_TIMEOUT_MS, &cluster, &error) != 0) {
+        (void)fprintf(stderr, "cairn: cannot tell which nodes are down, so their figures may be out of date\n");
+    }
     for (size_t i = 0; i < s->n_nodes; i++) {
         const Cairn__Native__BackupNode *n = s->nodes[i];
         char cells[6][HUMAN_SIZE];
 
         (void)snprintf(cells[0], HUMAN_SIZE, "%" PRIu32, n->node);
+        if (is_down(cluster, n->node)) {
+            table_add(t, cells[0], "unknown", "unknown", "unknown", "unknown", "unknown");
+            continue;
+        }
         (void)snprintf(cells[3], HUMAN_SIZE, "%" PRIu64, n->puts);
         (void)snprintf(cells[4], HUMAN_SIZE, "%" PRIu64, n->other_requests);
         (void)snprintf(cells[5], HUMAN_SIZE, "%" PRIu64, n->errors);
@@ -78,6 +106,7 @@ static void print_nodes(const struct cli *cli, const Status *s)
     printf("\n");
     table_print(t, cli);
     table_free(t);
+    cairn_cluster_status_free(cluster);
     for (size_t i = 0; i < s->n_nodes; i++) {
         if (s->nodes[i]->last_error[0] != '\0') {
             printf("Last error of node %" PRIu32 ", ", s->nodes[i]->node);

@@ -26,11 +26,13 @@ static void print_finding(const struct cli *cli, const struct cairn_survey *s, s
     const Cairn__Native__SurveyResponse *answer = admin_answer_of(s);
     const struct cairn_finding *f = &s->findings[index];
     char word[128];
+    size_t size = strlen(f->text);
+    bool is_sentence = size > 0 && strchr(".?!", f->text[size - 1]) != NULL; /* it may end with a quoted error */
     uint32_t named = 1;
 
-    printf("%s: %s.\n",
+    printf("%s: %s%s\n",
            coloured(cli, f->severity > CAIRN_SEVERITY_NOTE ? COLOUR_BAD : COLOUR_DIM, severity_text(f->severity), word),
-           escaped(f->text));
+           escaped(f->text), is_sentence ? "" : ".");
     for (const char *c = f->partitions; *c != '\0'; c++) {
         named += *c == ' ';
     }
@@ -78,22 +80,24 @@ static void print_findings(const struct cli *cli, const struct cairn_survey *s, 
 static void print_problems(const struct cli *cli, const struct cairn_survey *s, bool fold)
 {
     Cairn__Native__ProblemList *list = problems_find(admin_answer_of(s));
-    bool after_consequences = false;
+    size_t titled = 0; /* all problems up to the last one with consequences */
 
+    for (size_t i = 0; list != NULL && i < list->n_problems; i++) {
+        titled = list->problems[i]->n_consequences > 0 ? i + 1 : titled;
+    }
     for (size_t i = 0; list == NULL && i < s->finding_count; i++) {
         print_finding(cli, s, i);
     }
     for (size_t i = 0; list != NULL && i < list->n_problems; i++) {
         const Cairn__Native__Problem *p = list->problems[i];
 
-        if (p->n_consequences > 0) {
+        if (i < titled) {
             printf("== %s ==\n\n", escaped(p->title));
-        } else if (after_consequences) {
+        } else if (i == titled && titled > 0) {
             printf("== Other findings ==\n\n");
         }
         print_findings(cli, s, p->causes, p->n_causes, fold);
-        after_consequences = p->n_consequences > 0;
-        if (after_consequences) {
+        if (p->n_consequences > 0) {
             printf("Likely consequences:\n\n");
             print_findings(cli, s, p->consequences, p->n_consequences, fold);
         }

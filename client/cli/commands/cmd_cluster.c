@@ -410,7 +410,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     free(logs);
     rv = EXIT_OK;
     if (status->node_count == 0) {
-        fprintf(stderr, "cairn: node %u knows no nodes yet: the cluster is not formed\n", status->node);
+        fprintf(stderr, "cairn: node %u has not joined a cluster yet, or the cluster is not formed\n", status->node);
         rv = EXIT_FAILED;
     }
     cairn_cluster_status_free(status);

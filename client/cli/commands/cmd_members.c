@@ -76,6 +76,11 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (cairn_admin_list_nodes(cli->client, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);
     }
+    if (list->count == 0) {
+        fprintf(stderr, "cairn: the node has not joined a cluster yet, or has lost its metadata: ask another node\n");
+        cairn_node_list_free(list);
+        return EXIT_FAILED;
+    }
     if (list->stale) {
         fprintf(stderr, "cairn: the metadata group does not answer, so this list may be stale\n");
     }

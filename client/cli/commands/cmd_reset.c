@@ -272,9 +272,6 @@ static int plan_execute(struct reset *r)
         rv = cairn_admin_commit_group(r->cli->client, r->group, offsets, r->count, cli_left_ms(r->cli), &r->error) == 0
                  ? EXIT_OK
                  : cli_fail(&r->error);
-        if (r->error.code == CAIRN_ERR_UNKNOWN_MEMBER && rv != EXIT_OK) {
-            fprintf(stderr, "  The group has members: stop them, then try again.\n");
-        }
     }
     free(offsets);
     return rv;

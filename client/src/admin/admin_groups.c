@@ -520,6 +520,9 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
     m.offsets = pointers;
     m.n_offsets = count;
     rv = rv == 0 ? group_run(&a, &m.base, what, commit_read, NULL, error) : rv;
+    if (rv == ERR_UNKNOWN_MEMBER) {
+        error_set(error, rv, "%s: the group has members: stop them, then try again", what);
+    }
     free(items);
     free(pointers);
     free(ids);

@@ -57,6 +57,12 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCM
     if (rv != 0) {
         return rv;
     }
+    if (status->node_count == 0) {
+        rv = error_set(error, ERR_NOT_FORMED, "%s: node %u has not joined a cluster yet, or has lost its metadata: ask another node",
+                       what, status->node);
+        cairn_cluster_status_free(status);
+        return rv;
+    }
     *count = status->node_count;
     *parts = calloc(status->node_count + 1, sizeof **parts);
     calls = *parts != NULL ? admin_calls_begin(&model, m, status->nodes, status->node_count) : NULL;

@@ -146,6 +146,26 @@ static void call_found(struct engine_call *c, const struct frame *frame)
     }
 }
 
+/* A node that has not joined a cluster reports a status without nodes. That is the result only if no other bootstrap
+ * node has a better one in time. */
+static bool call_skips_status(const struct engine_call *c, const struct frame *frame)
+{
+    Cairn__Native__ClusterStatusResponse *m;
+    bool is_empty;
+
+    if (c->call != CALL_CLUSTER_STATUS || c->pinned || c->engine->config.bootstrap_count < 2 ||
+        c->engine->now_ns + CALL_ATTEMPT_TIMEOUT_MS * NS_PER_MS >= c->deadline_ns) {
+        return false;
+    }
+    m = cairn__native__cluster_status_response__unpack(NULL, frame->header.message_length, frame->message);
+    if (m == NULL) {
+        return false;
+    }
+    is_empty = m->n_nodes == 0;
+    cairn__native__cluster_status_response__free_unpacked(m, NULL);
+    return is_empty;
+}
+
 static void call_answer(struct request *r, int status, const struct frame *frame)
 {
     struct engine_call *c = r->owner;
@@ -166,6 +186,10 @@ static void call_answer(struct request *r, int status, const struct frame *frame
     }
     if (status == 0 && c->finding) {
         call_found(c, frame);
+        return;
+    }
+    if (status == 0 && call_skips_status(c, frame)) {
+        call_again(c);
         return;
     }
     if (status == 0) {
@@ -193,6 +217,13 @@ static void call_answer(struct request *r, int status, const struct frame *frame
     call_again(c);
 }
 
+/* Whether @c->group is a transactional id. */
+static bool call_is_transactional(const struct engine_call *c)
+{
+    return c->call == CALL_INIT_TRANSACTIONS || c->call == CALL_ADD_TO_TRANSACTION ||
+           c->call == CALL_COMMIT_TRANSACTION || c->call == CALL_LIST_TRANSACTIONS;
+}
+
 static struct request *find_request(struct engine_call *c)
 {
     Cairn__Native__FindCoordinatorRequest m = CAIRN__NATIVE__FIND_COORDINATOR_REQUEST__INIT;
@@ -200,8 +231,7 @@ static struct request *find_request(struct engine_call *c)
 
     m.groups = &c->group;
     m.n_groups = 1;
-    m.transactional = c->call == CALL_INIT_TRANSACTIONS || c->call == CALL_ADD_TO_TRANSACTION ||
-                      c->call == CALL_COMMIT_TRANSACTION || c->call == CALL_LIST_TRANSACTIONS;
+    m.transactional = call_is_transactional(c);
     r = request_new(CALL_FIND_COORDINATOR, cairn__native__find_coordinator_request__get_packed_size(&m), 0, 0);
     if (r != NULL) {
         cairn__native__find_coordinator_request__pack(&m, request_message(r));
@@ -263,6 +293,30 @@ static bool call_has_better_node(struct engine_call *c)
     return other != NULL && !other->suspect;
 }
 
+/* The call has timed out without any error from a node. A node that accepted a connection may have held it back. */
+static void call_explain_timeout(struct engine_call *c)
+{
+    const struct engine *engine = c->engine;
+    const struct conn *ready = NULL;
+
+    list_for_each (pos, &engine->conns) {
+        const struct conn *conn = list_entry(pos, struct conn, link);
+        ready = conn_ready(conn) ? conn : ready;
+    }
+    if (ready != NULL && !engine->cluster_known) {
+        snprintf(c->text, sizeof c->text,
+                 "the node at %.100s has not joined a cluster yet: ask another node, and read this node's log",
+                 ready->address);
+    } else if (ready != NULL && c->group != NULL) {
+        snprintf(c->text, sizeof c->text,
+                 "the %s's coordinator is offline or did not answer in time: run \"cairn cluster check\"",
+                 call_is_transactional(c) ? "transaction" : "group");
+    } else {
+        snprintf(c->text, sizeof c->text, "no node answered%s%.200s", engine->trouble[0] != '\0' ? ": " : "",
+                 engine->trouble);
+    }
+}
+
 static void call_turn(struct engine_call *c)
 {
     struct engine *engine = c->engine;
@@ -278,8 +332,7 @@ static void call_turn(struct engine_call *c)
             c->ambiguous = true;
         }
         if (c->text[0] == '\0') {
-            snprintf(c->text, sizeof c->text, "no node answered%s%.200s", engine->trouble[0] != '\0' ? ": " : "",
-                     engine->trouble);
+            call_explain_timeout(c);
         }
         call_end(c, ERR_TIMEOUT, NULL);
         return;

@@ -32,6 +32,8 @@ function stale({stale, stale_groups: total}) {
 function details(b, q) {
   if (b.state === 'off') return empty('No backups', 'Choose a bucket to turn them on.', 'cairn config alter bucket.url=URL')
   const point = b.newest_complete, isBad = /failing|unclaimed/.test(b.state), isBehind = !isBad && b.stale_groups > 0
+  const down = use('nodes').data?.filter(n => !n.alive).map(n => n.node) ?? []
+  const uploads = b.nodes.map(n => down.includes(n.node) ? {node: n.node, last_error: 'The node is down.'} : n)
   return html`${note(isBad && b.last_error, 'bad')}<div class="panel pad apart">${facts([
     ['State', isBehind ? dot('warning', b.state + ', but the newest point is incomplete') : dot(isBad ? 'error' : 'ok', b.state)], ['Bucket', b.url],
     ['Newest complete point', point ? [time(point.time_ms), ', ', seconds(Math.max(0, b.now_ms - point.time_ms) / 1000), ' ago'] : 'None yet'],
@@ -39,7 +41,7 @@ function details(b, q) {
     ['Missing objects', count(b.missing_objects)], ['Unreadable objects', count(b.unreadable_objects)],
     ['Last verified', b.verified_ms ? time(b.verified_ms) : 'Not yet']])}</div>
     <div class="apart">${table('Uploads', [column('Node', '', 'node'), column('Uploaded', 'n', 'bytes_written', bytes),
-    column('Waiting', 'n', 'bytes_waiting', bytes), column('Errors', 'n', 'errors'), column('Last error', 'rest', 'last_error')], b.nodes)}</div>
+    column('Waiting', 'n', 'bytes_waiting', bytes), column('Errors', 'n', 'errors', count), column('Last error', 'rest', 'last_error')], uploads)}</div>
     <div>${(b.newest || isBad) && points(b, q)}</div>`
 }
 

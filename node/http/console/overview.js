@@ -33,7 +33,7 @@ const affected = ({partitions: all, internal_partitions: internal}) =>
   [all > internal && many(all - internal, 'partition'), internal && many(internal, 'internal partition')].filter(Boolean).join(' and ')
 
 const finding = f => html`<div class="todo">${dot(f.severity === 'note' ? '' : f.severity)}<div>
-  <p><span class="unseen">${f.severity}: </span>${textOf(f, 'text')}.
+  <p><span class="unseen">${f.severity}: </span>${textOf(f, 'text').replace(/[^.?!]$/, '$&.')}
     ${f.partitions > 0 && none(`${affected(f)}${f.examples.split(' ').length < f.partitions ? ', such as' : ':'} ${f.examples.replaceAll(' ', ', ')}.`)}</p>
   <p class="soft">Fix: ${withCommands(textOf(f, 'fix'))} ·
     <a href="docs/findings/${encodeURIComponent(f.code)}" target="_blank">Details</a></p></div></div>`

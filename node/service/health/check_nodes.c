@@ -13,6 +13,7 @@
 
 #define FULL_SOON_S (7 * 86400)
 #define NODES_NAMED_MAX 12 /* in a finding about many */
+#define START_NODE "start it; if it is running, it hangs (restart it) or is refused (see its log and certificate)"
 #define RECOVER_ALL "cairn partition recover --all --dry-run"
 
 /* @shards: one bit for each of those in @dir. */
@@ -93,7 +94,7 @@ static void advise_node_down(const struct check *c, uint32_t node, uint32_t lack
     char first[48] = "";
 
     if (c->survey->stale) {
-        snprintf(fix, ERRMSG_SIZE, "start it%s",
+        snprintf(fix, ERRMSG_SIZE, START_NODE "%s",
                  control_metadata_majority_runs(c->service->control)
                      ? ""
                      : "; if most nodes are gone for good: " RECOVER_ALL);
@@ -103,8 +104,8 @@ static void advise_node_down(const struct check *c, uint32_t node, uint32_t lack
         snprintf(first, sizeof first, ", add %u new node%s, and then", lacking, lacking == 1 ? "" : "s");
     }
     snprintf(fix, ERRMSG_SIZE,
-             "start it; if only its disk is lost: cairn node replace %u; if it is gone for good%s: cairn node "
-             "decommission %u",
+             START_NODE "; if only its disk is lost: cairn node replace %u; if it is gone for good%s: cairn node "
+                        "decommission %u",
              node, first, node);
 }
 
@@ -178,7 +179,7 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
         check_add(c, CHECK_NOTE, "node_leaving", "cairn node list", "Node %u is being decommissioned", n->node);
     }
     if (n->replacing) {
-        snprintf(fix, sizeof fix, "start it, or: cairn node replace %u --cancel", n->node);
+        snprintf(fix, sizeof fix, "start it, with its certificate if the nodes use TLS, or: cairn node replace %u --cancel", n->node);
         check_add(c, CHECK_WARNING, "node_awaits_disk", fix, "Node %u may come back with an empty disk", n->node);
     }
     if (n->drained && !n->leaving) {

@@ -1,0 +1,20 @@
+/* A node that has not joined a cluster has empty metadata. It must not answer as if that were the cluster's. */
+#ifndef CAIRN_SERVICE_JOINED_H
+#define CAIRN_SERVICE_JOINED_H
+
+#include "node/service/service_view.h"
+
+#define SERVICE_NOT_JOINED_TEXT                                                                                        \
+    "this node has not joined a cluster yet: ask another node, and read this node's log (are its cluster.seeds "       \
+    "running, and is its certificate installed?)"
+
+/* Also false while the node waits for its first metadata from a leader. A member whose copy of the metadata is corrupt,
+ * and that knows no leader, has joined: it may be needed for a recovery. Hub thread only. */
+static inline bool service_has_joined(const struct service *s)
+{
+    struct uuid id = service_cluster_id(s);
+
+    return !uuid_is_nil(&id) && (metadata_fsm_nodes(service_metadata(s)) > 0 || service_controller(s, NULL) == 0);
+}
+
+#endif
