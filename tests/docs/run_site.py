@@ -38,7 +38,7 @@ NUMBER = re.compile(r"-?\d[\d.:]*( ?([kMG]?B|[mu]?s|k)\b)?")
 NAME = re.compile(r"`([a-z]+(?:[._][a-z]+)+)(?:=[^`]*)?`")
 FILES = (".md", ".conf", ".service", ".logrotate", ".crt", ".key", ".sock", ".yml")
 KAFKAS = {"registry_url",  # of the pytest fixture
-          "at_least_once", "bootstrap.servers", "enable.idempotence", "exactly.once.source.support",
+          "at_least_once", "max.poll.interval.ms", "bootstrap.servers", "enable.idempotence", "exactly.once.source.support",
           "group.instance.id", "group.protocol", "group.remote.assignor", "isolation.level", "processing.guarantee",
           "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",

@@ -14,10 +14,19 @@ static void check_message(const char *text)
     assert(text[0] != '\0' && utf8_is_valid((const uint8_t *)text, strlen(text)));
 }
 
+/* Not strndup(): with strict_string_checks, AddressSanitizer wants its input to be terminated. */
+static char *terminated_copy(const void *bytes, size_t size)
+{
+    char *copy = calloc(1, size + 1);
+
+    assert(copy != NULL);
+    return memcpy(copy, bytes, size);
+}
+
 static void match(const struct field_filter *f, const char *json, size_t size)
 {
     struct field_value value = {.json = json, .size = size};
-    char *typed = strndup(json, size);
+    char *typed = terminated_copy(json, size);
     char text[ERRMSG_SIZE];
     uint64_t all = UINT64_MAX;
     uint64_t seen = 0;
@@ -41,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const uint8_t *end = memchr(data, '\n', size);
     size_t length = end != NULL ? (size_t)(end - data) : size;
     size_t begin = length + (end != NULL);
-    char *text = strndup((const char *)data, length);
+    char *text = terminated_copy(data, length);
     struct field_filter *f = NULL;
     struct schema_payload payload;
     char errmsg[ERRMSG_SIZE] = "";

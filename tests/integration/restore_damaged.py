@@ -71,7 +71,7 @@ def dry_run_follows_the_origin(source, own, victim):
         cairn.run(dry_run)
         victim.unlink()
         cairn.run(dry_run, 1, says="cannot be borrowed")
-        cairn.run(f"{dry_run} --allow-partial", says="records will be lost")
+        cairn.run(f"{dry_run} --allow-partial", says="records may be lost")
         away = source.rename(source.parent / "away")
         cairn.run(f"{dry_run} --allow-partial", 1, says="would wait for another backup")
         away.rename(source)
