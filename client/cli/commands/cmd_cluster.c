@@ -144,7 +144,7 @@ static void health_text(struct cli *cli)
     cli_limit(0); /* each node has a time limit of its own */
     if (cairn_admin_survey(cli->client, CAIRN_SURVEY_FINDINGS, MIN(cli->timeout_ms, CHECK_TIMEOUT_MS), &survey,
                            &error) != 0) {
-        printf("The health check did not answer in time. Run: cairn cluster check\n\n");
+        printf("The health check failed: %s. Run: cairn cluster check\n\n", escaped(error.text));
         return;
     }
     Cairn__Native__ProblemList *list = problems_find(admin_answer_of(survey));
