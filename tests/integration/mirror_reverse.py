@@ -321,6 +321,7 @@ def mirror_reverse_keeps_history(env):
 
 def diverged_records_are_gone(primary, standby):
     wait_copied(standby, "west", "pay", 0, primary.json("topic describe pay")["partitions"][0]["high_watermark"])
+    wait_equal(primary, standby, "gone")  # The mirror creates it, and its records would count as diverged.
     standby.run("mirror promote west --force")
     primary.run("produce calm", stdin="deleted\nsaved\n")
     primary.run("topic delete-records calm --before-offset 4 --yes")

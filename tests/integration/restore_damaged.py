@@ -49,12 +49,14 @@ def back_up(cairn, folder):
     cairn.until(f"config set bucket.url={folder.as_uri()} {BACKUP}")
     cairn.run("user create app", stdin="a long password\n")
     cairn.run(f"topic create history -p 1 {TIERED}")
-    for topic in ("orders", "scratch"):
-        cairn.run(f"topic create {topic} -p 1")
+    cairn.run("topic create scratch -p 1")
     cairn.until("backup now")
-    for _ in range(4):
-        cairn.run("produce history", stdin=f"{'x' * 500}\n" * (RECORDS // 4))
+    for _ in range(4):  # Each record fills a segment, so that no rest waits for its upload, however they are batched.
+        cairn.run("produce history", stdin=f"{'x' * 8000}\n" * (RECORDS // 4))
     cairn.until("topic describe history", says=": 0 B local")
+    # Only now: after a long wait, an older topic would get a full copy, and no longer need the pack that is damaged.
+    cairn.run("topic create orders -p 1")
+    cairn.until("backup now")
     for value in ("first", "the-damaged-value", "third"):
         cairn.run("produce orders", stdin=f"{value}\n")
         cairn.until("backup now")

@@ -42,8 +42,8 @@ def main():
         check(server.curl("PUT", "second") == 200, "the second bucket cannot be created")
         with new_cluster(server, SOURCE) as cairn:
             cairn.run(f"topic create history -p 1 {TIERED}")
-            for _ in range(ROUNDS):
-                cairn.run("produce history", stdin=f"{'x' * 500}\n" * ROUND_RECORDS)
+            for _ in range(ROUNDS):  # Each record fills a segment, so that none waits for its upload.
+                cairn.run("produce history", stdin=f"{'x' * 8000}\n" * ROUND_RECORDS)
             cairn.until("topic describe history", says=": 0 B local")
             cairn.until("backup now")
         victim = first_segment(server, "old prod/")
