@@ -211,8 +211,9 @@ static bool build_settings(struct kafka_alteration *a, const struct metadata_top
         }
     }
     for (uint32_t i = 0; a->whole && i < t->n_configs; i++) {
-        /* A tool that does not know the protection must not remove it. */
-        if (!is_named(a, t->configs[i].key) && strcmp(t->configs[i].key, "deletion.protection") != 0) {
+        /* A tool that does not know the protection or the owner must not remove them. */
+        if (!is_named(a, t->configs[i].key) && strcmp(t->configs[i].key, "deletion.protection") != 0 &&
+            strcmp(t->configs[i].key, "managed.by") != 0) {
             settings[n++] = (struct metadata_setting){kafka_text(r, kafka_string(t->configs[i].key)),
                                                       kafka_text(r, kafka_string(""))};
             if (settings[n - 1].key == NULL || settings[n - 1].value == NULL) {

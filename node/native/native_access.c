@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/native/native_group.h"
 #include "node/service/access/service_access.h"
 
@@ -157,8 +158,8 @@ static void add_missing(void *data, Acl *asked, uint64_t count)
     out->count = count;
 }
 
-/* Replace the credentials by copies without salt and keys, in *@block. */
-static bool hide_keys(AccessItems *items, void **block)
+/* Replace the credentials by copies without keys, in *@block. */
+static bool hide_keys(AccessItems *items, bool salts, void **block)
 {
     Credential **copies = (Credential **)group_messages_new(items->n_credentials, sizeof(Credential), block);
 
@@ -167,9 +168,41 @@ static bool hide_keys(AccessItems *items, void **block)
         copies[i]->user = items->credentials[i]->user;
         copies[i]->mechanism = items->credentials[i]->mechanism;
         copies[i]->iterations = items->credentials[i]->iterations;
+        copies[i]->managed_by = items->credentials[i]->managed_by;
+        copies[i]->salt = salts ? items->credentials[i]->salt : copies[i]->salt;
     }
     items->credentials = copies;
     return copies != NULL;
+}
+
+/* NULL: out of memory. */
+static protobuf_c_boolean *compare_keys(const struct service *s, const Cairn__Native__DescribeAccessRequest *m)
+{
+    protobuf_c_boolean *equal = calloc(m->n_compare + 1, sizeof *equal);
+
+    for (size_t i = 0; equal != NULL && i < m->n_compare; i++) {
+        const Credential *sent = m->compare[i];
+        const Credential *stored = access_credential(service_access_state(s), sent->user, sent->mechanism);
+        equal[i] = stored != NULL && stored->stored_key.len == sent->stored_key.len &&
+                   memcmp(stored->stored_key.data, sent->stored_key.data, sent->stored_key.len) == 0;
+    }
+    return equal;
+}
+
+static Cairn__Native__Caller caller_of(const struct service *s, const struct service_context *ctx)
+{
+    Cairn__Native__Caller caller = CAIRN__NATIVE__CALLER__INIT;
+
+    caller.user = (char *)(uintptr_t)ctx->who->principal;
+    caller.alias = (char *)(uintptr_t)ctx->who->alias;
+    caller.exempt = ctx->who->proof == SERVICE_PROOF_LOCAL || ctx->who->first_admin;
+    if (!caller.exempt) {
+        caller.address = (char *)(uintptr_t)ctx->address;
+        caller.listener = (char *)(uintptr_t)ctx->listener;
+        caller.authorization = (char *)(uintptr_t)cluster_config_of(
+            service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHORIZATION, ctx->listener, CLUSTER_CONFIG_AUTHORIZATION);
+    }
+    return caller;
 }
 
 static void answer_lists(struct native_request *request, const Cairn__Native__DescribeAccessRequest *m)
@@ -177,6 +210,7 @@ static void answer_lists(struct native_request *request, const Cairn__Native__De
     struct service *s = request->session->service;
     Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
     AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    Cairn__Native__Caller caller = caller_of(s, &request->ctx);
     void *blocks[2] = {NULL, NULL};
 
     for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
@@ -186,12 +220,16 @@ static void answer_lists(struct native_request *request, const Cairn__Native__De
     response.items = &items;
     response.missing = (Cairn__Native__MissingAcl **)group_messages_new(m->missing ? SERVICE_MISSING_MAX : 0,
                                                                         sizeof **response.missing, &blocks[0]);
-    if (response.missing != NULL && hide_keys(&items, &blocks[1])) {
+    response.caller = &caller;
+    response.equal = compare_keys(s, m);
+    response.n_equal = m->salts ? m->n_compare : 0;
+    if (response.missing != NULL && response.equal != NULL && hide_keys(&items, m->salts, &blocks[1])) {
         response.missing_incomplete = m->missing && !service_missing(s, add_missing, &response);
         native_answer(request, 0, &response.base, NULL);
     } else {
         native_fail(request, ERR_NOMEM, NULL);
     }
+    free(response.equal);
     free(blocks[0]);
     free(blocks[1]);
 }
@@ -223,9 +261,14 @@ static void answer_check(struct native_request *request, const Acl *asked)
 static void described(struct service_access *a)
 {
     const Cairn__Native__DescribeAccessRequest *m = (const void *)request_of(a)->message;
+    int rv = a->error;
 
-    if (a->error != 0) {
-        native_fail(request_of(a), a->error, a->text);
+    /* Whoever can compare passwords can also guess them, so it takes the right to replace them. */
+    if (rv == 0 && m->salts) {
+        rv = service_authorize_as(a->service, &request_of(a)->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    }
+    if (rv != 0) {
+        native_fail(request_of(a), rv, a->error != 0 ? a->text : NULL);
     } else if (m->check != NULL) {
         answer_check(request_of(a), m->check);
     } else {

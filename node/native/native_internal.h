@@ -81,6 +81,9 @@ void native_answer(struct native_request *request, int status, const ProtobufCMe
 /* Answer with a Failure. @text NULL or empty: use the general text for @error. */
 void native_fail(struct native_request *request, int error, const char *text);
 
+/* Answers with the TopicDefinitions of the present metadata. */
+void native_answer_definitions(struct native_request *request);
+
 /* A topic's description. Free it with native_topic_info_free(). NULL: out of memory. */
 Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct service_context *ctx,
                                             const struct metadata_topic *t) MUST_USE;

@@ -187,6 +187,10 @@ static void listed(struct service_topic *topic)
         native_fail(&r->request, topic->error, topic->text);
         return;
     }
+    if (((const Cairn__Native__ListTopicsRequest *)r->request.message)->definitions) {
+        native_answer_definitions(&r->request);
+        return;
+    }
     summaries = calloc(n + 1, sizeof *summaries);
     pointers = calloc(n + 1, sizeof *pointers);
     if (summaries == NULL || pointers == NULL) {

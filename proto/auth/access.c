@@ -169,6 +169,26 @@ bool access_has_long_client(const AccessItems *items)
     return false;
 }
 
+char **access_manager(const ProtobufCMessage *item)
+{
+    return (char **)((uintptr_t)item +
+                     protobuf_c_message_descriptor_get_field_by_name(item->descriptor, "managed_by")->offset);
+}
+
+bool access_has_manager(const AccessItems *items)
+{
+    for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
+        size_t n;
+        ProtobufCMessage **list = access_items(items, table, &n);
+        for (size_t i = 0; i < n; i++) {
+            if (**access_manager(list[i]) != '\0') {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static const char *check_acl(const void *item)
 {
     const Acl *a = item;
@@ -243,6 +263,9 @@ int access_check(enum access_table table, const ProtobufCMessage *item, char *te
     static const char *(*const checks[])(const void *) = {check_acl, check_credential, check_admin, check_quota};
     const char *wrong =
         item->n_unknown_fields > 0 ? "the item has fields that this node does not know" : checks[table](item);
+    if (wrong == NULL && strlen(*access_manager(item)) > ACCESS_MANAGER_MAX) {
+        wrong = "managed_by has at most 63 bytes";
+    }
     if (wrong == NULL) {
         return 0;
     }

@@ -20,6 +20,7 @@ typedef Cairn__Native__AccessItems AccessItems;
 #define ACCESS_ANONYMOUS "ANONYMOUS"
 #define ACCESS_LOCAL "LOCAL" /* whoever comes through admin.sock */
 #define ACL_NAME_MAX 1024    /* bytes */
+#define ACCESS_MANAGER_MAX 63 /* bytes of managed_by */
 #define ACL_EVERY "*"
 #define ACL_CLUSTER_NAME "kafka-cluster"
 #define QUOTA_DEFAULT "<default>"
@@ -89,6 +90,10 @@ bool access_principal_valid(const char *user);
 bool access_has_long_user(const AccessItems *items);
 /* Whether a quota of @items has a client id that does not fit into QUOTA_OLD_CLIENT_SIZE. */
 bool access_has_long_client(const AccessItems *items);
+
+/* The field managed_by, which every kind of item has. */
+char **access_manager(const ProtobufCMessage *item);
+bool access_has_manager(const AccessItems *items);
 
 /* One of the lists of @items, which may be NULL. */
 ProtobufCMessage **access_items(const AccessItems *items, enum access_table table, size_t *n);

@@ -11,6 +11,7 @@ FURTHER_CONFIGS = (
     "once.*",
     "retention.hold.*",
     "deletion.protection",
+    "managed.by",
     "message.downconversion.*",
     "*.difference.max.ms",
 )

@@ -152,6 +152,12 @@ static int put(struct access *a, enum access_table table, const ProtobufCMessage
     if (copy == NULL) {
         return ERR_NOMEM;
     }
+    const ProtobufCMessage *old = find(a, table, item);
+    if (old != NULL) { /* it keeps its creator. Swapped, because each message frees its own text */
+        char *creator = *access_manager(old);
+        *access_manager(old) = *access_manager(copy);
+        *access_manager(copy) = creator;
+    }
     (void)drop(a, table, item);
     at = access_seek(a, table, item);
     memmove(&list->items[at + 1], &list->items[at], (list->n - at) * sizeof list->items[0]);

@@ -297,6 +297,12 @@ int metadata_apply_change_access(struct metadata_fsm *m, const Cairn__Command__M
             return 0;
         }
     }
+    if (access_has_manager(command->change_access->put)) {
+        reply->error = metadata_fsm_require(m, APPLY_VERSION, "cairn apply", reply->text);
+        if (reply->error != 0) {
+            return 0;
+        }
+    }
     reply->error = access_apply(&m->access, command->change_access, &reply->value, reply->text);
     return reply->error == ERR_NOMEM ? ERR_NOMEM : 0;
 }

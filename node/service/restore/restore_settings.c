@@ -179,11 +179,14 @@ static void add_setting(struct settings *settings, const char *key, const char *
     settings->pointers[settings->n++] = item;
 }
 
-/* Those of consumer groups. The others describe the source's nodes, listeners and buckets. */
+/* Those of consumer groups, and the owners of what a restore brings. The others describe the source's nodes, listeners
+ * and buckets. */
 bool restore_brings_config(const char *key)
 {
-    return (strncmp(key, "group.", strlen("group.")) == 0 ||
-            strcmp(key, "errors.deadletterqueue.topic.name.prefix") == 0) &&
+    const char *owned = strncmp(key, "managed.by.", strlen("managed.by.")) == 0 ? key + strlen("managed.by.") : key;
+
+    return (strncmp(owned, "group.", strlen("group.")) == 0 || strncmp(owned, "subject.", strlen("subject.")) == 0 ||
+            strcmp(owned, "errors.deadletterqueue.topic.name.prefix") == 0) &&
            cluster_config_find(key, NULL) != CLUSTER_CONFIGS;
 }
 
