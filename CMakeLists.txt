@@ -86,6 +86,7 @@ if(NOT CAIRN_CLIENT_ONLY)
     pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
     pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
     pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+    pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 endif()
 
 add_library(cairn_flags INTERFACE)

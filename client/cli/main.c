@@ -25,6 +25,8 @@ static const struct command *const commands[] = {
     &command_client_list,
     &command_config_describe,
     &command_config_alter,
+    &command_export,
+    &command_apply,
     &command_backup_describe,
     &command_backup_now,
     &command_backup_reset,

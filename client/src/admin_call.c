@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <cairn/admin.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -171,6 +172,21 @@ struct admin_call *admin_calls_begin(const struct admin_call *model, const Proto
         }
     }
     return calls;
+}
+
+void admin_call_begin(struct admin_call *a, const ProtobufCMessage *m)
+{
+    uint8_t *packed = message_pack(m, &a->message_size);
+
+    assert(!is_forwarded(a)); /* finish() might send the message again */
+    a->message = packed;
+    if (packed != NULL) {
+        begin(a, false);
+    } else {
+        set_out_of_memory(a);
+    }
+    a->message = NULL;
+    free(packed);
 }
 
 /* Decodes and releases the answer. */

@@ -49,6 +49,8 @@ int admin_ask(struct admin_call *a, const struct ProtobufCMessage *m, const stru
  * array. NULL: out of memory. */
 struct admin_call *admin_calls_begin(const struct admin_call *model, const struct ProtobufCMessage *m,
                                      const struct cairn_node_info *nodes, size_t count) MUST_USE;
+/* Start one call with @m, so that several can be under way. It must not be pinned. */
+void admin_call_begin(struct admin_call *a, const struct ProtobufCMessage *m);
 /* Wait for one of them. Like admin_ask(), but *@answer is NULL after an error. ERR_CLOSED: its node was not asked. */
 int admin_call_end(struct admin_call *a, const struct ProtobufCMessageDescriptor *kind, const char *what,
                    struct ProtobufCMessage **answer, struct cairn_error *error);

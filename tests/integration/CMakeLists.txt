@@ -96,6 +96,12 @@ foreach(name old_copy_of_one_disk majority_lost lost_certificate emptied_bucket)
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/repair_advice.py ${CMAKE_BINARY_DIR} ${name})
     set_tests_properties(integration_repair_advice_${name} PROPERTIES LABELS "integration;slow" TIMEOUT 600)
 endforeach()
+foreach(name one_node three_nodes)
+    add_test(NAME integration_apply_${name}
+             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/apply.py ${CMAKE_BINARY_DIR} ${name})
+    set_tests_properties(integration_apply_${name} PROPERTIES LABELS integration TIMEOUT 900)
+endforeach()
+cairn_label(sanitized integration_apply_one_node)
 add_test(NAME integration_cpu_limit
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/cpu_limit.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_cpu_limit PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)

@@ -27,6 +27,7 @@ EXPORTED = json.dumps({
     "value": json.dumps({"schema": '"long"', "subject": "imported", "version": 1, "id": 1000, "deleted": False}),
 }).encode()
 INPUTS = {"produce": LINES, "schema register": SCHEMA, "schema check": SCHEMA, "schema import": EXPORTED}
+INPUTS["apply"] = b"topics: [{name: applied}]"
 INPUTS.update(dict.fromkeys(("user create", "user alter", "user verifier"), b"secret\n"))
 # Commands that must run before each run of an example. They fail if there is nothing to do.
 BEFORE = {"user create": "user delete billing", "user alter": "user create billing", "user delete": "user create billing",
@@ -44,6 +45,7 @@ NEED_BACKUP = ("backup now", "backup reset", "bucket claim", "restore", "restore
                "restore resume", "restore accept-loss")
 NEED_PROMOTED = ("mirror reverse",)  # mirror_reverse.py runs it against a cluster that has promoted a copy of this one
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
+ONE_NODE["cluster.yaml"] = "-"
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
 
 

@@ -13,6 +13,8 @@ extern const struct command command_cluster_cert;
 extern const struct command command_client_list;
 extern const struct command command_config_describe;
 extern const struct command command_config_alter;
+extern const struct command command_export;
+extern const struct command command_apply;
 extern const struct command command_backup_describe;
 extern const struct command command_backup_now;
 extern const struct command command_backup_reset;

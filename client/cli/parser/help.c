@@ -16,8 +16,7 @@
 /* `cairn --help`. It names the first word of every command, and fits on 24 lines of 80 columns. */
 static const char *const overview[][2] = {
     {NULL, "Write and read records"},
-    {"produce", "Write records from standard input or files"},
-    {"consume", "Print, follow or search the records of topics"},
+    {"produce, consume", "Write records; print, follow or search them"},
     {NULL, "Build applications"},
     {"try", "Run a temporary cluster on this machine"},
     {"topic", "Create, list, describe, alter and delete topics"},
@@ -27,6 +26,7 @@ static const char *const overview[][2] = {
     {"cluster, node, config", "Health, upgrades, nodes and cluster-wide configs"},
     {"partition, rebalance", "Move, recover and balance partitions"},
     {"user, acl, quota", "Users, permissions and quotas"},
+    {"export, apply", "Keep topics, ACLs and schemas in YAML files"},
     {"client, bench", "List connections, and measure performance"},
     {NULL, "Protect your data"},
     {"backup, bucket, restore", "Back up to object storage, and restore from it"},

@@ -22,7 +22,7 @@ static char *escape(char *to, const char *end, const char *text)
     return to;
 }
 
-static void make_target(char out[REGISTRY_TARGET_MAX], const char *format, va_list args)
+void registry_target(char out[REGISTRY_TARGET_MAX], const char *format, va_list args)
 {
     const char *end = out + REGISTRY_TARGET_MAX;
     for (; *format != '\0' && out + 12 < end; format++) {
@@ -62,7 +62,7 @@ static int send_request(struct cli *cli, const char *method, json_t *body, const
     struct cairn_error error;
     int rv;
 
-    make_target(target, format, args);
+    registry_target(target, format, args);
     json_decref(body);
     if (text != NULL && strlen(text) + strlen(target) > REQUEST_MAX_BYTES) {
         fprintf(stderr, "cairn: the schema is too large: it has %zu bytes as a JSON request, and the limit is 1 MiB\n",

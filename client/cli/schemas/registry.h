@@ -3,10 +3,14 @@
 #define CAIRN_CLI_REGISTRY_H
 
 #include <jansson.h>
+#include <stdarg.h>
 
 #include "client/cli/cli.h"
 
 #define REGISTRY_TARGET_MAX 8192
+
+/* The target of a request, from a @format as in registry_ask(). */
+void registry_target(char out[REGISTRY_TARGET_MAX], const char *format, va_list args);
 
 /* Ask, and print the error if there is one. The target is made from @format, in which %s stands for a text that is
  * escaped, and %u for a number. @body is taken over, and may be NULL. @missing: 404 is no error, and the answer is NULL

@@ -1,0 +1,292 @@
+/* Builds the document of cairn export. Its order depends only on its content, so that two exports can be compared. */
+#include "client/cli/apply/export.h"
+
+#include <stdlib.h>
+
+#include "client/cli/cluster/own_rights.h"
+#include "proto/schema/json_printer.h"
+
+static void leave_out(struct export *e, bool is_failure, const char *text)
+{
+    if (e->live.status == EXIT_OK) {
+        json_array_append_new(e->left_out, json_string(escaped(text)));
+        e->incomplete |= is_failure;
+    }
+}
+
+static json_t *section(struct export *e, const char *key, json_t *empty)
+{
+    json_object_set_new(e->document, key, empty);
+    return empty;
+}
+
+/* Takes over @value. Jansson refuses texts that are not UTF-8, and so does YAML. */
+static json_t *add(struct export *e, json_t *to, const char *key, json_t *value, const char *what, const char *name)
+{
+    if ((key != NULL ? json_object_set_new(to, key, value) : json_array_append_new(to, value)) == 0) {
+        return value;
+    }
+    leave_out(e, true, apply_format("%s %s, because it is not valid UTF-8", what, name));
+    return NULL;
+}
+
+static const char *unless(const char *text, const char *usual)
+{
+    return text_is(text, usual) ? NULL : text;
+}
+
+static int by_key(const struct item *a, const struct item *b)
+{
+    return strcmp(a->key, b->key);
+}
+
+static void sort(struct item **table)
+{
+    HASH_SORT(*table, by_key);
+}
+
+static void export_topics(struct export *e)
+{
+    json_t *list = section(e, "topics", json_array());
+
+    sort(&e->live.topics);
+    item_for_each (item, e->live.topics) {
+        const Topic *t = item->value;
+        struct item *sorted = NULL;
+        if (t->mirrored || t->configs_hidden) {
+            leave_out(e, !t->mirrored,
+                      apply_format("topic %s, because %s", t->name,
+                                   t->mirrored ? "a mirror manages it" : "you may not read its configs"));
+            continue;
+        }
+        json_t *topic = add(e, list, NULL,
+                            json_pack("{s:s, s:i, s:o*}", "name", t->name, "partitions", (int)t->partitions,
+                                      "replication", t->replication > 0 ? json_integer(t->replication) : NULL),
+                            "topic", t->name);
+        if (t->replication == 0) {
+            leave_out(e, false, apply_format("the replication of topic %s, because its partitions differ", t->name));
+        }
+        for (size_t i = 0; i < t->n_configs; i++) {
+            if (!text_is(t->configs[i]->key, MANAGED_BY) && t->configs[i]->value[0] != '\0') {
+                item_add(&sorted, t->configs[i]->key, t->configs[i]->value);
+            }
+        }
+        sort(&sorted);
+        json_t *configs = sorted != NULL ? add(e, topic, "configs", json_object(), "topic", t->name) : NULL;
+        item_for_each (config, sorted) {
+            add(e, configs, config->key, json_string(config->value), "a config of topic", t->name);
+        }
+    }
+    if (e->live.definitions->some_hidden) {
+        leave_out(e, true, "the topics that you may not describe");
+    }
+}
+
+/* The size of NAME in the key group.NAME.CONFIG. 0: it is no config of a group. */
+static size_t group_size(struct item *patterns, const char *key)
+{
+    size_t size = 0;
+
+    item_for_each (pattern, text_begins(key, "group.") ? patterns : NULL) {
+        size_t rest = strlen(key) - strlen("group.");
+        if (rest > strlen(pattern->key) && text_ends(key, pattern->key) &&
+            (size == 0 || rest - strlen(pattern->key) < size)) {
+            size = rest - strlen(pattern->key);
+        }
+    }
+    return size;
+}
+
+static void export_configs(struct export *e)
+{
+    json_t *configs = section(e, "configs", json_object());
+    json_t *list = section(e, "groups", json_array());
+    struct item *patterns = NULL;
+    struct item *groups = NULL;
+
+    item_for_each (item, e->live.configs) {
+        if (text_begins(item->key, "group.*.")) {
+            item_add(&patterns, item->key + strlen("group.*"), NULL);
+        }
+    }
+    item_for_each (item, e->live.configs) {
+        const char *value = ((const struct live_config *)item->value)->value;
+        size_t size = group_size(patterns, item->key);
+        const char *name = size > 0 ? apply_copy(item->key + strlen("group."), size) : "";
+        if (value[0] == '\0' || text_begins(item->key, MANAGED_BY ".")) {
+            continue;
+        }
+        if (size == 0) {
+            add(e, configs, item->key, json_string(value), "config", item->key);
+            continue;
+        }
+        if (item_find(groups, name) == NULL) {
+            item_add(&groups, name,
+                     add(e, list, NULL, json_pack("{s:s, s:{}}", "name", name, "configs"), "group", name));
+        }
+        add(e, json_object_get(item_value(groups, name), "configs"), item->key + strlen("group..") + size,
+            json_string(value), "config", item->key);
+    }
+}
+
+static bool differ_in_operation_only(const Acl *a, const Acl *b)
+{
+    return text_is(a->user, b->user) && a->resource == b->resource && text_is(a->name, b->name) &&
+           a->prefixed == b->prefixed && a->deny == b->deny && text_is(a->host, b->host);
+}
+
+static void export_rules(struct export *e)
+{
+    json_t *users = section(e, "users", json_array());
+    json_t *acls = section(e, "acls", json_array());
+    const Acl *last = NULL;
+    json_t *entry = NULL;
+    size_t n_passwords = 0;
+
+    sort(&e->live.users);
+    item_for_each (item, e->live.users) {
+        const struct live_user *user = item->value;
+        add(e, users, NULL,
+            json_pack("{s:s, s:o*}", "name", item->key, "admin", user->admin != NULL ? json_true() : NULL), "user",
+            item->key);
+        n_passwords += user->credentials[0] != NULL || user->credentials[1] != NULL;
+    }
+    if (n_passwords > 0) {
+        leave_out(
+            e, false,
+            apply_format("the passwords of %zu user%s; add \"password: {file: PATH}\" or \"password: {env: NAME}\"",
+                         n_passwords, n_passwords == 1 ? "" : "s"));
+    }
+    item_for_each (item, e->live.acls) {
+        const Acl *a = item->value;
+        if (last == NULL || !differ_in_operation_only(a, last)) {
+            entry = add(e, acls, NULL,
+                        json_pack("{s:s, s:s, s:s*, s:o*, s:[], s:s*, s:o*}", "user", a->user, "resource",
+                                  acl_resource_name(a->resource), "name", a->resource != ACL_CLUSTER ? a->name : NULL,
+                                  "prefixed", a->prefixed ? json_true() : NULL, "operations", "host",
+                                  unless(a->host, ACL_EVERY), "deny", a->deny ? json_true() : NULL),
+                        "an ACL of user", a->user);
+        }
+        json_array_append_new(json_object_get(entry, "operations"), json_string(acl_operation_name(a->operation)));
+        last = a;
+    }
+}
+
+static void export_quotas(struct export *e)
+{
+    json_t *list = section(e, "quotas", json_array());
+    const Quota *last = NULL;
+    json_t *entry = NULL;
+
+    item_for_each (item, e->live.quotas) {
+        const Quota *q = item->value;
+        bool is_whole = q->value < 1e18 && q->value == (double)(json_int_t)q->value;
+        if (last == NULL || !text_is(q->user, last->user) || !text_is(q->client, last->client) ||
+            !text_is(q->address, last->address)) {
+            entry = add(e, list, NULL,
+                        json_pack("{s:s*, s:s*, s:s*}", "user", unless(q->user, ""), "client", unless(q->client, ""),
+                                  "address", unless(q->address, "")),
+                        "the quota of", apply_format("%s %s", q->user, q->client));
+        }
+        json_object_set_new(entry, quota_kind_name(q->kind),
+                            is_whole ? json_integer((json_int_t)q->value) : json_real(q->value));
+        last = q;
+    }
+}
+
+/* ---- schemas ---- */
+
+/* An entry with the settings that the subject has itself. "": the registry, with those that are not the defaults. */
+static json_t *subject_entry(struct export *e, const char *name)
+{
+    const json_t *config = live_registry(&e->live, "GET", NULL, "/config/%s", name);
+    const json_t *mode = live_registry(&e->live, "GET", NULL, "/mode/%s", name);
+    bool is_registry = name[0] == '\0';
+
+    if (registry_error(config) / 100 == 403) {
+        leave_out(e, true,
+                  apply_format("the settings of %s%s, because you may not read them",
+                               is_registry ? "the registry" : "subject ", name));
+    }
+    return json_pack("{s:s*, s:s*, s:O*, s:s*}", "subject", unless(name, ""), "compatibility",
+                     unless(unless(member_text(config, "compatibilityLevel"), ""), is_registry ? "BACKWARD" : ""),
+                     "normalize", json_object_get(config, "normalize"), "mode",
+                     unless(unless(member_text(mode, "mode"), ""), is_registry ? "READWRITE" : ""));
+}
+
+static json_t *version_entry(struct export *e, json_t *version)
+{
+    static const char *const contract[] = {"metadata", "ruleSet"};
+    const char *type = unless(member_text(version, "schemaType"), "");
+    json_t *entry = json_pack("{s:O, s:O, s:s, s:O*, s:s}", "version", json_object_get(version, "version"), "id",
+                              json_object_get(version, "id"), "type", type != NULL ? type : "AVRO", "references",
+                              json_object_get(version, "references"), "schema", live_schema_text(&e->live, version));
+
+    for (size_t i = 0; i < 2; i++) {
+        char *text = json_printer_dump(json_object_get(version, contract[i]), false);
+        json_object_set_new(entry, contract[i], json_string(text));
+        free(text);
+    }
+    return entry;
+}
+
+static void export_schemas(struct export *e)
+{
+    json_t *list = section(e, "schemas", json_array());
+    const json_t *contexts = live_registry(&e->live, "GET", NULL, "/contexts");
+
+    for (size_t i = 0; i < json_array_size(contexts); i++) { /* the default context comes first */
+        json_t *entry = apply_keep_json(
+            subject_entry(e, i == 0 ? "" : apply_format(":%s:", json_string_value(json_array_get(contexts, i)))));
+        if (json_object_size(entry) > (i > 0)) {
+            json_array_append(list, entry);
+        }
+    }
+    sort(&e->live.subjects);
+    item_for_each (item, e->live.subjects) {
+        const struct live_subject *s = item->value;
+        json_t *versions = apply_keep_json(json_array());
+        for (size_t i = 0; i < s->n; i++) {
+            if (version_is_deleted(s->versions[i])) {
+                leave_out(e, false,
+                          apply_format("version %u of subject %s, because it is deleted",
+                                       member_number(s->versions[i], "version"), item->key));
+            } else {
+                e->incomplete |= json_array_append_new(versions, version_entry(e, s->versions[i])) != 0;
+            }
+        }
+        if (json_array_size(versions) > 0) {
+            json_object_set(add(e, list, NULL, subject_entry(e, item->key), "subject", item->key), "versions",
+                            versions);
+        }
+    }
+}
+
+int export_read(struct export *e)
+{
+    static const struct {
+        bool (*read)(struct live *l);
+        void (*write)(struct export *e);
+        const char *denied;
+    } parts[] = {
+        {live_read_topics, export_topics, "topics"},
+        {live_read_configs, export_configs, "configs and groups, which need describe-configs on the cluster"},
+        {live_read_rules, export_rules, "users and ACLs, which need describe on the cluster"},
+        {live_read_quotas, export_quotas, "quotas, which need describe-configs on the cluster"},
+        {live_read_subjects, export_schemas, "schemas"},
+    };
+
+    e->document = apply_keep_json(json_object());
+    e->left_out = apply_keep_json(json_array());
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0] && e->live.status == EXIT_OK; i++) {
+        if (parts[i].read(&e->live)) {
+            parts[i].write(e);
+        } else {
+            leave_out(e, true, parts[i].denied);
+        }
+    }
+    if (e->live.status == EXIT_OK && !own_rights_unlimited(e->live.cli, e->live.cli->timeout_ms)) {
+        leave_out(e, false, "any topics and subjects that ACLs hide from you");
+    }
+    return e->live.status;
+}

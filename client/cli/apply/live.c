@@ -1,0 +1,194 @@
+#include "client/cli/apply/live.h"
+
+#include <cairn/operate.h>
+#include <stdlib.h>
+
+#include "client/cli/schemas/registry.h"
+#include "proto/schema/json_printer.h"
+
+static bool succeeded(struct live *l, int rv, const struct cairn_error *error)
+{
+    if (rv != 0 && rv != CAIRN_ERR_FORBIDDEN) {
+        l->status = cli_fail(error);
+    }
+    cli_limit(0); /* the work between two calls may take long */
+    return rv == 0;
+}
+
+static const void *ask(struct live *l, uint16_t call, const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *kind, const char *what)
+{
+    struct admin_call a = {
+        .client = l->cli->client, .call = call, .timeout_ms = l->cli->timeout_ms, .repeatable = true};
+    ProtobufCMessage *answer;
+    struct cairn_error error;
+
+    if (l->status != EXIT_OK) {
+        return NULL;
+    }
+    cli_answered(l->cli);
+    return succeeded(l, admin_ask(&a, request, kind, what, &answer, &error), &error) ? apply_keep_message(answer)
+                                                                                     : NULL;
+}
+
+bool live_read_topics(struct live *l)
+{
+    Cairn__Native__ListTopicsRequest m = CAIRN__NATIVE__LIST_TOPICS_REQUEST__INIT;
+
+    m.definitions = true;
+    m.long_answer = true;
+    l->definitions = ask(l, CALL_LIST_TOPICS, &m.base, &cairn__native__topic_definitions__descriptor, "list topics");
+    if (l->status == EXIT_OK && (l->definitions == NULL || l->definitions->cluster_version == 0)) {
+        (void)fputs("cairn: this command needs nodes of release 0.3.0: upgrade the cluster first\n", stderr);
+        l->status = EXIT_FAILED;
+    }
+    for (size_t i = 0; l->status == EXIT_OK && l->definitions != NULL && i < l->definitions->n_topics; i++) {
+        item_add(&l->topics, l->definitions->topics[i]->name, l->definitions->topics[i]);
+    }
+    return l->status == EXIT_OK;
+}
+
+bool live_read_configs(struct live *l)
+{
+    struct cairn_config_list *list;
+    struct cairn_error error;
+
+    cli_answered(l->cli);
+    if (l->status != EXIT_OK ||
+        !succeeded(l, cairn_admin_get_configs(l->cli->client, l->cli->timeout_ms, &list, &error), &error)) {
+        return false;
+    }
+    if (list->stale) {
+        (void)fputs("cairn: the metadata group does not answer: run \"cairn cluster check\"\n", stderr);
+        l->status = EXIT_UNREACHABLE;
+    }
+    for (const struct cairn_config *c = list->configs; c < list->configs + list->count; c++) {
+        struct live_config *config = apply_alloc(sizeof *config);
+        config->value = config->after = c->is_set ? apply_format("%s", c->value) : "";
+        config->fallback = apply_format("%s", c->value_default);
+        item_add(&l->configs, apply_format("%s", c->name), config);
+    }
+    cairn_config_list_free(list);
+    return l->status == EXIT_OK;
+}
+
+const Cairn__Native__DescribeAccessResponse *live_describe_access(struct live *l,
+                                                                  Cairn__Native__DescribeAccessRequest *m)
+{
+    m->timeout_ms = l->cli->timeout_ms;
+    const Cairn__Native__DescribeAccessResponse *answer =
+        ask(l, CALL_DESCRIBE_ACCESS, &m->base, &cairn__native__describe_access_response__descriptor, "list access");
+
+    if (answer != NULL && (answer->items == NULL || answer->caller == NULL || answer->n_equal != m->n_compare)) {
+        (void)fputs("cairn: a node runs an older release: finish the upgrade first\n", stderr);
+        l->status = EXIT_FAILED;
+    }
+    return l->status == EXIT_OK ? answer : NULL;
+}
+
+/* A user counts as created by an apply only if all that it has was. */
+static struct live_user *user_of(struct live *l, const char *name, const char *owner)
+{
+    struct live_user *user = item_value(l->users, name);
+
+    if (user == NULL) {
+        user = item_add(&l->users, name, apply_alloc(sizeof *user))->value;
+        user->owner = owner;
+    }
+    user->owner = text_is(user->owner, owner) ? owner : "";
+    return user;
+}
+
+static bool read_access(struct live *l, uint32_t tables)
+{
+    Cairn__Native__DescribeAccessRequest m = CAIRN__NATIVE__DESCRIBE_ACCESS_REQUEST__INIT;
+
+    m.tables = tables;
+    const Cairn__Native__DescribeAccessResponse *answer = live_describe_access(l, &m);
+    if (answer == NULL) {
+        return false;
+    }
+    const AccessItems *all = answer->items;
+    l->caller = (tables & 1u << ACCESS_ACLS) != 0 ? answer->caller : l->caller;
+    for (size_t i = 0; i < all->n_acls; i++) {
+        item_add(&l->acls, access_key(&all->acls[i]->base), all->acls[i]);
+    }
+    for (size_t i = 0; i < all->n_quotas; i++) {
+        item_add(&l->quotas, access_key(&all->quotas[i]->base), all->quotas[i]);
+    }
+    for (size_t i = 0; i < all->n_credentials; i++) {
+        Credential *c = all->credentials[i];
+        user_of(l, c->user, c->managed_by)->credentials[c->mechanism == SCRAM_SHA_512] = c;
+    }
+    for (size_t i = 0; i < all->n_admins; i++) {
+        user_of(l, all->admins[i]->user, all->admins[i]->managed_by)->admin = all->admins[i];
+    }
+    return true;
+}
+
+bool live_read_rules(struct live *l)
+{
+    return read_access(l, 1u << ACCESS_ACLS | 1u << ACCESS_CREDENTIALS | 1u << ACCESS_ADMINS);
+}
+
+bool live_read_quotas(struct live *l)
+{
+    return read_access(l, 1u << ACCESS_QUOTAS);
+}
+
+bool live_read_subjects(struct live *l)
+{
+    json_t *all = NULL;
+
+    cli_answered(l->cli);
+    l->status = l->status == EXIT_OK ? registry_list(l->cli, true, &all) : l->status;
+    cli_limit(0);
+    all = l->status == EXIT_OK ? apply_keep_json(all) : NULL;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *version = json_array_get(all, i);
+        struct live_subject *s = item_value(l->subjects, member_text(version, "subject"));
+        if (s == NULL) {
+            s = item_add(&l->subjects, member_text(version, "subject"), apply_alloc(sizeof *s))->value;
+        }
+        APPEND(s->versions, s->n, version);
+    }
+    return l->status == EXIT_OK;
+}
+
+json_t *live_registry(struct live *l, const char *method, const json_t *body, const char *format, ...)
+{
+    Cairn__Native__RegistryRequest m = CAIRN__NATIVE__REGISTRY_REQUEST__INIT;
+    char *text = json_printer_dump(body, false);
+    char target[REGISTRY_TARGET_MAX];
+    va_list args;
+
+    va_start(args, format);
+    registry_target(target, format, args);
+    va_end(args);
+    m.method = admin_borrow(method);
+    m.target = target;
+    m.body = (ProtobufCBinaryData){text != NULL ? strlen(text) : 0, (uint8_t *)text};
+    const Cairn__Native__RegistryResponse *in =
+        ask(l, CALL_REGISTRY, &m.base, &cairn__native__registry_response__descriptor, "schema registry");
+    free(text);
+    json_t *answer =
+        in != NULL ? apply_keep_json(json_exact_load((const char *)in->body.data, in->body.len, JSON_ALLOW_NUL, NULL))
+                   : NULL;
+    if (l->status == EXIT_OK && (answer == NULL || in->status >= 500)) {
+        (void)fprintf(stderr, "cairn: the schema registry has failed: %s\n", escaped(member_text(answer, "message")));
+        l->status = EXIT_FAILED;
+    }
+    return l->status == EXIT_OK ? answer : NULL;
+}
+
+const char *live_schema_text(struct live *l, json_t *version)
+{
+    if (json_object_get(version, "schema") == NULL) {
+        const json_t *answer = live_registry(l, "GET", NULL, "/subjects/%s/versions/%u?deleted=true",
+                                             member_text(version, "subject"), member_number(version, "version"));
+        if (json_object_set(version, "schema", json_object_get(answer, "schema")) != 0 && l->status == EXIT_OK) {
+            problem(NULL, "subject %s: %s", member_text(version, "subject"), member_text(answer, "message"));
+        }
+    }
+    return json_string_value(json_object_get(version, "schema"));
+}

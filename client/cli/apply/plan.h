@@ -1,0 +1,114 @@
+/* The differences between a declaration and the cluster, and the requests that remove them.
+ *
+ * Nothing is remembered between runs except each thing's owner, which is stored with the thing and by the request that
+ * creates it. So an interrupted run needs no repair, and a thing that somebody creates again by hand has no owner. Only
+ * a subject's owner is stored before the subject, as a cluster config. */
+#ifndef CAIRN_CLI_APPLY_PLAN_H
+#define CAIRN_CLI_APPLY_PLAN_H
+
+#include <cairn/operate.h>
+
+#include "client/cli/apply/live.h"
+
+/* In the order in which they are carried out. No state in between loses records or allows more than the first or the
+ * last one does. Rights change last, because the caller may need them until then. */
+enum phase {
+    PHASE_BUCKET,
+    PHASE_CONFIGS,
+    PHASE_SCHEMAS,
+    PHASE_PARTITIONS,
+    PHASE_ALTER,
+    PHASE_DEFAULTS, /* of topics; those that must not inherit a new default have got their own value before */
+    PHASE_INHERIT,  /* topics give up the values that bridged a change of defaults */
+    PHASE_CREATE,
+    PHASE_CREATE_SCHEDULES, /* they name other topics */
+    PHASE_REPLICAS,
+    PHASE_GROUPS,
+    PHASE_DELETE_SCHEDULES,
+    PHASE_DELETE,
+    PHASE_DELETE_SCHEMAS,
+    PHASE_FORGET_SUBJECTS,
+    PHASE_QUOTAS,
+    PHASE_DENY,
+    PHASE_GRANT,
+    PHASE_REVOKE,
+    PHASE_UNDENY,
+    PHASE_TLS,
+    PHASE_LOGIN,        /* authentication and authorization */
+    PHASE_OWN_PASSWORD, /* it ends the caller's connection */
+    PHASES
+};
+
+struct plan_request {
+    uint16_t call;
+    void *message; /* NULL: there is none */
+};
+
+/* Every step can be repeated safely. */
+struct step {
+    struct plan_request real;
+    struct plan_request trial; /* changes nothing, and fails if @real would */
+    const char *expected;      /* part of an error of @trial that an earlier step removes; NULL: none */
+    struct cairn_move *moves;  /* in place of both */
+    size_t n_moves;
+    size_t n_trial_moves; /* the partitions that exist already */
+    size_t n_items;       /* users, ACLs or quotas in @real */
+    const char *what;
+    const struct node *at;
+    struct node keys; /* an error that names one of these texts is reported at its line */
+};
+
+struct plan {
+    struct live live;
+    const struct declaration *declared;
+    char *name;
+    bool prune;
+    json_t *changes; /* for people and for --json */
+    size_t n_losses; /* changes that need --allow-data-loss */
+    struct step **steps[PHASES];
+    size_t n_steps[PHASES];
+    bool defaults_change; /* see loss_defaults_change() */
+    bool quiet;           /* no warnings, because an earlier plan has printed them */
+};
+
+/* Reads the cluster, and compares. Mistakes go to problem(). Returns p->live.status. */
+int plan_compute(struct plan *p);
+void plan_show(const struct plan *p);
+/* Sends the trials, or else the real requests. Refusals go to problem(). Returns the exit code of any other error. */
+int plan_run(struct plan *p, bool trial);
+
+/* ---- for the parts of a plan ---- */
+
+#define plan_warn(p, ...) ((p)->quiet ? (void)0 : warning(__VA_ARGS__))
+/* @action: create, alter or delete. */
+json_t *plan_change(struct plan *p, const char *action, const char *kind, const char *name);
+void plan_field(json_t *change, const char *name, const char *from, const char *to); /* NULL or "": no value */
+void plan_loss(struct plan *p, json_t *change, const char *text);
+struct step *plan_step(struct plan *p, enum phase phase, const struct node *at, const char *what);
+struct step *plan_last_step(const struct plan *p, enum phase phase); /* NULL: it has none */
+/* A trial that asks whether the caller has a right. */
+struct plan_request plan_right(enum acl_operation operation, enum acl_resource resource, const char *name);
+/* Warns if another apply has created what is declared @at. */
+void plan_check_owner(const struct plan *p, const struct node *at, const char *owner);
+/* A part of the cluster could not be read. That is a problem if something of it is @declared. */
+void plan_unreadable(const struct plan *p, const struct item *declared, const char *what, const char *right);
+
+void plan_configs(struct plan *p);
+void plan_topics(struct plan *p);
+void plan_schemas(struct plan *p);
+void plan_access(struct plan *p);
+
+/* The value of a cluster config, or its default, now or @after the plan. NULL: unknown. */
+const char *plan_config(const struct plan *p, const char *key, bool after);
+/* Stores the owner of the cluster config or subject @key. "": none. */
+void plan_set_owner(struct plan *p, enum phase phase, const struct node *at, const char *key, const char *owner);
+
+/* plan_loss.c. Whether the plan changes one of the cluster's defaults that decide which records are kept. */
+bool loss_defaults_change(const struct plan *p);
+/* Why records would be deleted, or keys moved, if @before became @after under the planned defaults. NULL: none would.
+ */
+const char *loss_of_topic(const struct plan *p, const Topic *before, const Topic *after);
+/* The values that @after will inherit from new defaults, as the configs of @out. */
+void loss_new_defaults(const struct plan *p, const Topic *before, const Topic *after, Topic *out);
+
+#endif

@@ -1,0 +1,160 @@
+/* Plans the configs of the cluster and of groups. The owner of the config KEY is the config managed.by.KEY. */
+#include <stdlib.h>
+
+#include "client/cli/apply/plan.h"
+#include "proto/native/operate.pb-c.h"
+
+#define REQUEST_CHANGES_MAX 64
+#define DEAD_PREFIX "errors.deadletterqueue.topic.name.prefix"
+
+typedef Cairn__Native__ClusterConfigRequest ConfigRequest;
+
+const char *plan_config(const struct plan *p, const char *key, bool after)
+{
+    const struct live_config *c = item_value(p->live.configs, key);
+
+    if (c == NULL) {
+        return NULL;
+    }
+    const char *value = after ? c->after : c->value;
+    return value[0] != '\0' ? value : c->fallback;
+}
+
+static enum phase phase_of(const char *key)
+{
+    if (text_begins(key, "group.")) {
+        return PHASE_GROUPS;
+    }
+    if (text_begins(key, "log.") || text_is(key, "remote.storage.enable")) {
+        return PHASE_DEFAULTS;
+    }
+    if (text_ends(key, "authentication") || text_ends(key, "authorization")) {
+        return PHASE_LOGIN;
+    }
+    if (text_ends(key, "tls") || text_begins(key, "tls.")) {
+        return PHASE_TLS;
+    }
+    return text_begins(key, "bucket.") ? PHASE_BUCKET : PHASE_CONFIGS;
+}
+
+static struct plan_request config_request(const struct plan *p, bool trial)
+{
+    ConfigRequest *m = apply_message(&cairn__native__cluster_config_request__descriptor);
+
+    m->timeout_ms = p->live.cli->timeout_ms / 10 * 9; /* so that the node can still say why it fails */
+    m->validate_only = trial;
+    m->long_answer = true;
+    return (struct plan_request){CALL_CLUSTER_CONFIG, m};
+}
+
+/* Configs that must fit each other share a request. It has room for a config and its owner. */
+static struct step *step_for(struct plan *p, enum phase phase, const struct node *at, const char *what)
+{
+    struct step *step = plan_last_step(p, phase);
+
+    if (step == NULL || !text_is(step->what, what) ||
+        ((ConfigRequest *)step->real.message)->n_changes + 2 > REQUEST_CHANGES_MAX) {
+        step = plan_step(p, phase, at, what);
+        step->real = config_request(p, false);
+        step->trial = config_request(p, true);
+    }
+    return step;
+}
+
+static void add_change(const struct plan_request *request, const char *key, const char *value)
+{
+    ConfigRequest *m = request->message;
+    KeyValue *change = apply_message(&cairn__native__key_value__descriptor);
+
+    change->key = admin_borrow(key);
+    change->value = admin_borrow(value);
+    APPEND(m->changes, m->n_changes, change);
+}
+
+void plan_set_owner(struct plan *p, enum phase phase, const struct node *at, const char *key, const char *owner)
+{
+    const struct step *step = step_for(p, phase, at, "record the owner");
+
+    add_change(&step->real, apply_format(MANAGED_BY ".%s", key), owner);
+    add_change(&step->trial, apply_format(MANAGED_BY ".%s", key), owner);
+}
+
+static void check_loss(struct plan *p, json_t *change, const char *key)
+{
+    bool is_backup = text_is(key, "backup.retention.ms");
+
+    if ((is_backup || text_is(key, "deleted.topic.retention.ms")) &&
+        strtoll(plan_config(p, key, true), NULL, 10) < strtoll(plan_config(p, key, false), NULL, 10) &&
+        (is_backup ? plan_config(p, "bucket.url", false)[0] != '\0' : p->live.topics != NULL)) {
+        plan_loss(p, change, is_backup ? "deletes older restore points" : "purges deleted topics sooner");
+    }
+}
+
+/* @declared NULL: the config is pruned. */
+static void plan_one(struct plan *p, const char *key, const struct item *declared)
+{
+    const struct declared_config *wanted =
+        declared != NULL ? declared->value : &(struct declared_config){admin_borrow(""), ""};
+    const struct node *at = declared != NULL ? declared->at : NULL;
+    struct live_config *c = item_value(p->live.configs, key);
+
+    if (c == NULL) {
+        c = item_add(&p->live.configs, key, apply_alloc(sizeof *c))->value;
+        *c = (struct live_config){"", "", ""};
+    }
+    if (declared != NULL && text_is(c->value, wanted->value)) {
+        return;
+    }
+    bool resets = wanted->value[0] == '\0';
+    const char *action = c->value[0] == '\0' ? "create" : "alter";
+    json_t *change = plan_change(p, resets ? "delete" : action, "config", key);
+    struct step *step =
+        step_for(p, phase_of(key), at, wanted->group[0] != '\0' ? apply_format("group %s", wanted->group) : "configs");
+
+    c->after = wanted->value;
+    plan_field(change, "value", c->value, c->after);
+    check_loss(p, change, key);
+    add_change(&step->real, key, c->after);
+    if (resets || c->value[0] == '\0') {
+        add_change(&step->real, apply_format(MANAGED_BY ".%s", key), resets ? "" : p->name);
+    }
+    if (at != NULL) {
+        APPEND(step->keys.items, step->keys.n, at);
+    }
+    /* A node would judge the name by the old prefix. */
+    const char *prefix = plan_config(p, DEAD_PREFIX, true);
+    if (resets || !text_ends(key, ".deadletterqueue.topic.name") ||
+        text_is(prefix, plan_config(p, DEAD_PREFIX, false))) {
+        add_change(&step->trial, key, c->after);
+    } else if (!text_begins(c->after, prefix)) {
+        problem(at, "the name of a topic for dead letters must begin with \"%s\"", prefix);
+    }
+}
+
+void plan_configs(struct plan *p)
+{
+    struct item *declared = p->declared->configs;
+
+    if (declared == NULL && p->declared->subjects == NULL && !p->prune) {
+        return;
+    }
+    if (!live_read_configs(&p->live)) {
+        plan_unreadable(p, declared, "configs and the owners of subjects", "describe-configs");
+        return;
+    }
+    item_for_each (owner, p->prune ? p->live.configs : NULL) {
+        const char *key = text_begins(owner->key, MANAGED_BY ".") ? owner->key + sizeof MANAGED_BY : "subject.";
+        if (!text_begins(key, "subject.") && text_is(plan_config(p, owner->key, false), p->name) &&
+            item_find(declared, key) == NULL) {
+            plan_one(p, key, NULL);
+        }
+    }
+    for (int of_groups = 0; of_groups < 2; of_groups++) { /* theirs depend on the others */
+        item_for_each (config, declared) {
+            if ((phase_of(config->key) == PHASE_GROUPS) == of_groups) {
+                plan_check_owner(p, config->at, plan_config(p, apply_format(MANAGED_BY ".%s", config->key), false));
+                plan_one(p, config->key, config);
+            }
+        }
+    }
+}

@@ -1,0 +1,165 @@
+/* Sends the requests of a plan, phase by phase. */
+#include <unistd.h>
+
+#include "client/cli/apply/plan.h"
+#include "proto/native/merge.h"
+
+#define WINDOW 16 /* requests under way at once, in phases whose steps do not depend on each other */
+#define RATE_LIMIT_PAUSE_US 200000
+#define RATE_LIMIT_TRIES 300
+
+static bool is_ordered(enum phase phase)
+{
+    return phase == PHASE_SCHEMAS || phase == PHASE_DELETE_SCHEMAS || phase >= PHASE_DENY;
+}
+
+static const struct node *place_of(const struct step *step, const char *error)
+{
+    const struct node *best = NULL;
+
+    for (size_t i = 0; i < step->keys.n; i++) {
+        const struct node *key = step->keys.items[i];
+        if (strstr(error, key->text) != NULL && (best == NULL || strlen(key->text) > strlen(best->text))) {
+            best = key;
+        }
+    }
+    return best != NULL ? best : step->at;
+}
+
+/* An earlier attempt, or another apply, has done it. The comparison after the run shows whether it is as declared. */
+static bool is_done_already(uint16_t call, int code)
+{
+    return (call == CALL_CREATE_TOPIC && code == CAIRN_ERR_TOPIC_EXISTS) ||
+           (call == CALL_DELETE_TOPIC && code == CAIRN_ERR_UNKNOWN_TOPIC);
+}
+
+static void report(struct plan *p, const struct step *step, const struct cairn_error *error)
+{
+    if (error->code != CAIRN_ERR_TIMEOUT && error->code != CAIRN_ERR_LEADER_NOT_READY) {
+        problem(place_of(step, error->text), "%s", error->text);
+    } else if (p->live.status == EXIT_OK) {
+        p->live.status = cli_fail(error);
+    }
+}
+
+/* Returns ERR_THROTTLED if the request should be sent again later. */
+static int registry_outcome(const struct step *step, const Cairn__Native__RegistryResponse *in,
+                            struct cairn_error *error)
+{
+    const Cairn__Native__RegistryRequest *m = step->real.message;
+
+    if (in->status == 200 || (in->status == 404 && text_is(m->method, "DELETE"))) {
+        return 0;
+    }
+    const json_t *answer = apply_keep_json(json_loadb((const char *)in->body.data, in->body.len, 0, NULL));
+    return error_set(error, in->status == 429 ? ERR_THROTTLED : ERR_REFUSED, "%.80s: %s", step->what,
+                     member_text(answer, "message"));
+}
+
+static void begin(struct plan *p, const struct plan_request *request, struct admin_call *call)
+{
+    *call = (struct admin_call){.client = p->live.cli->client,
+                                .call = request->call,
+                                .timeout_ms = p->live.cli->timeout_ms,
+                                .repeatable = true,
+                                .patient = true};
+    admin_call_begin(call, request->message);
+}
+
+static int await(struct plan *p, const struct step *step, struct admin_call *call, struct cairn_error *error)
+{
+    bool is_registry = call->call == CALL_REGISTRY;
+    ProtobufCMessage *answer;
+
+    cli_answered(p->live.cli);
+    /* Of the other answers only the status matters, so any empty message can decode them. */
+    int rv = admin_call_end(call,
+                            is_registry ? &cairn__native__registry_response__descriptor
+                                        : &cairn__native__alter_topic_response__descriptor,
+                            step->what, &answer, error);
+    if (rv == 0 && is_registry) {
+        rv = registry_outcome(step, (const Cairn__Native__RegistryResponse *)answer, error);
+    }
+    message_free(answer);
+    return rv;
+}
+
+static void end(struct plan *p, enum phase phase, const struct step *step, bool trial, struct admin_call *call)
+{
+    struct cairn_error error;
+    int rv = await(p, step, call, &error);
+
+    for (int i = 0; rv == ERR_THROTTLED && i < RATE_LIMIT_TRIES && !cli_interrupted(p->live.cli); i++) {
+        (void)usleep(RATE_LIMIT_PAUSE_US);
+        begin(p, trial ? &step->trial : &step->real, call);
+        rv = await(p, step, call, &error);
+    }
+    if (rv == 0 || (!trial && is_done_already(call->call, rv)) ||
+        (trial && step->expected != NULL && strstr(error.text, step->expected) != NULL)) {
+        return;
+    }
+    if (trial && phase == PHASE_LOGIN && p->n_steps[PHASE_GRANT] > 0 && strstr(error.text, "would lock out") != NULL) {
+        warning(place_of(step, error.text), "checked again when the new users and ACLs exist: %s", error.text);
+    } else {
+        report(p, step, &error);
+    }
+}
+
+static void start_moves(struct plan *p, const struct step *step, bool trial)
+{
+    struct cli *cli = p->live.cli;
+    size_t n = trial ? step->n_trial_moves : step->n_moves;
+    struct cairn_move *moves = memcpy(apply_alloc(n * sizeof *moves), step->moves, n * sizeof *moves);
+    struct cairn_error error;
+
+    cli_limit(0);
+    int rv = cairn_admin_start_moves(cli->client, moves, n, trial, cli->timeout_ms, &error);
+    for (size_t i = 0; i < n && rv == 0; i++) {
+        error = moves[i].result;
+        rv = error.code;
+    }
+    if (rv != 0) {
+        report(p, step, &error);
+    }
+}
+
+static bool goes_on(struct plan *p, bool trial)
+{
+    return p->live.status == EXIT_OK && (trial || problem_count() == 0) && !cli_interrupted(p->live.cli);
+}
+
+static void run_phase(struct plan *p, enum phase phase, bool trial)
+{
+    size_t window = trial || !is_ordered(phase) ? WINDOW : 1;
+    struct admin_call calls[WINDOW];
+    const struct step *steps[WINDOW];
+    size_t begun = 0;
+    size_t ended = 0;
+
+    for (size_t i = 0; i < p->n_steps[phase] && goes_on(p, trial); i++) {
+        const struct step *step = p->steps[phase][i];
+        const struct plan_request *request = trial ? &step->trial : &step->real;
+        if (step->moves != NULL) {
+            start_moves(p, step, trial);
+        } else if (request->message != NULL) {
+            steps[begun % window] = step;
+            begin(p, request, &calls[begun++ % window]);
+        }
+        if (begun - ended == window) {
+            end(p, phase, steps[ended % window], trial, &calls[ended % window]);
+            ended++;
+        }
+    }
+    for (; ended < begun; ended++) {
+        end(p, phase, steps[ended % window], trial, &calls[ended % window]);
+    }
+}
+
+int plan_run(struct plan *p, bool trial)
+{
+    for (enum phase phase = 0; phase < PHASES; phase++) {
+        run_phase(p, phase, trial);
+    }
+    cli_limit(0);
+    return cli_interrupted(p->live.cli) ? EXIT_FAILED : p->live.status;
+}

@@ -1,0 +1,401 @@
+/* Plans subjects. Declared versions that a subject lacks are added, in order, and its other versions stay. A version
+ * with an id is imported under that id. The owner of a subject is the cluster config managed.by.subject.NAME. */
+#include <stdlib.h>
+
+#include "client/cli/apply/schema_check.h"
+#include "client/cli/cluster/own_rights.h"
+#include "client/cli/schemas/registry.h"
+#include "proto/schema/json_printer.h"
+#include "proto/schema/schema.h"
+
+#define OWNED_SUBJECT_MAX 300 /* bytes; the key of a config has no room for more */
+#define INVALID_SCHEMA 42201
+
+/* How far the plan of a declared subject has come. */
+struct subject {
+    const struct item *item;
+    const struct declared_subject *declared;
+    json_t *change;
+    size_t next; /* version */
+    bool busy;
+    bool is_new;      /* it has no versions, or their import was interrupted */
+    const char *mode; /* its own, after the steps so far; "": none */
+    const char *final_mode;
+};
+
+struct schemas {
+    struct plan *p;
+    struct item *subjects; /* struct subject */
+    json_t *ids;           /* "CONTEXT ID": a version that has it */
+    unsigned depth;
+    enum choice may_own;
+};
+
+/* The target is made as in registry_ask(). Unless the caller changes it, the trial is that for a setting. */
+static struct step *add_step(struct plan *p, enum phase phase, const struct node *at, const char *method, json_t *body,
+                             const char *subject, const char *format, ...)
+{
+    Cairn__Native__RegistryRequest *m = apply_message(&cairn__native__registry_request__descriptor);
+    struct step *step = plan_step(p, phase, at, apply_format("subject %s", subject));
+    char *text = json_printer_dump(body, false);
+    char target[REGISTRY_TARGET_MAX];
+    va_list args;
+
+    va_start(args, format);
+    registry_target(target, format, args);
+    va_end(args);
+    m->method = admin_borrow(method);
+    m->target = apply_format("%s", target);
+    m->body.len = text != NULL ? strlen(text) : 0;
+    m->body.data = (uint8_t *)apply_format("%s", text != NULL ? text : "");
+    free(text);
+    step->real = (struct plan_request){CALL_REGISTRY, m};
+    step->trial = plan_right(ACL_ALTER_CONFIGS, subject[0] != '\0' ? ACL_SUBJECT : ACL_CLUSTER, subject);
+    return step;
+}
+
+static bool has_versions(const struct plan *p, const char *subject)
+{
+    const struct live_subject *s = item_value(p->live.subjects, subject);
+
+    for (size_t i = 0; s != NULL && i < s->n; i++) {
+        if (!version_is_deleted(s->versions[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *context_of(const char *subject)
+{
+    const char *end = text_begins(subject, ":.") ? strchr(subject + 1, ':') : NULL;
+
+    return apply_copy(subject, end != NULL ? (size_t)(end + 1 - subject) : 0);
+}
+
+static const char *id_key(const json_t *version)
+{
+    return apply_format("%s %u", context_of(member_text(version, "subject")), member_number(version, "id"));
+}
+
+static json_t *change_of(struct schemas *all, struct subject *s)
+{
+    const char *name = s->item->key;
+    bool creates = s->declared->n_versions > 0 && !has_versions(all->p, name);
+
+    if (s->change == NULL) {
+        s->change = plan_change(all->p, creates ? "create" : "alter", "subject", name[0] != '\0' ? name : "(all)");
+    }
+    return s->change;
+}
+
+/* ---- settings. @path is "config" or "mode" ---- */
+
+static const json_t *own_settings(struct plan *p, const struct node *at, const char *path, const char *subject)
+{
+    const json_t *answer = live_registry(&p->live, "GET", NULL, "/%s/%s", path, subject);
+
+    if (registry_error(answer) != 0 && registry_error(answer) / 100 != 404) {
+        problem(at, "subject %s: %s", subject, member_text(answer, "message"));
+    }
+    return answer;
+}
+
+/* The compatibility level or mode that will apply to @subject, unless it has its own. */
+static const char *inherited(struct plan *p, const char *path, const char *subject)
+{
+    const char *const parents[] = {context_of(subject), ""};
+    bool is_mode = text_is(path, "mode");
+
+    for (size_t i = parents[0][0] == '\0'; i < 2; i++) {
+        const struct declared_subject *d = item_value(p->declared->subjects, parents[i]);
+        const char *value = d == NULL ? "" : d->mode;
+        value = is_mode || d == NULL ? value : member_text(d->config, "compatibility");
+        if (value[0] == '\0') { /* the subject's own right is enough for the last resort */
+            const json_t *answer =
+                live_registry(&p->live, "GET", NULL, i == 0 ? "/%s/%s" : "/%s/%s?defaultToGlobal=true", path,
+                              i == 0 ? parents[0] : subject);
+            value = member_text(answer, is_mode ? "mode" : "compatibilityLevel");
+        }
+        if (value[0] != '\0') {
+            return value;
+        }
+    }
+    return "";
+}
+
+static void set_mode(struct plan *p, struct subject *s, const char *mode)
+{
+    if (!text_is(s->mode, mode)) {
+        add_step(p, PHASE_SCHEMAS, s->item->at, mode[0] != '\0' ? "PUT" : "DELETE",
+                 mode[0] != '\0' ? apply_keep_json(json_pack("{s:s}", "mode", mode)) : NULL, s->item->key,
+                 "/mode/%s?force=true", s->item->key);
+        s->mode = mode;
+    }
+}
+
+static void plan_settings(struct schemas *all, struct subject *s)
+{
+    const struct declared_subject *d = s->declared;
+    const char *name = s->item->key;
+    const json_t *now = json_object_size(d->config) > 0 ? own_settings(all->p, s->item->at, "config", name) : NULL;
+    const json_t *normalize = json_object_get(d->config, "normalize");
+    const char *level = member_text(d->config, "compatibility");
+    bool imports = d->n_versions > 0 && d->versions[0].id != 0;
+
+    if (level[0] != '\0' && !text_is(level, member_text(now, "compatibilityLevel"))) {
+        plan_field(change_of(all, s), "compatibility", member_text(now, "compatibilityLevel"), level);
+    }
+    if (normalize != NULL && !json_equal(normalize, json_object_get(now, "normalize"))) {
+        plan_field(change_of(all, s), "normalize", NULL, json_is_true(normalize) ? "true" : "false");
+    }
+    if (s->change != NULL) {
+        add_step(all->p, PHASE_SCHEMAS, s->item->at, "PUT", d->config, name, "/config/%s?force=true", name);
+    }
+    s->mode =
+        member_text(imports || d->mode[0] != '\0' ? own_settings(all->p, s->item->at, "mode", name) : NULL, "mode");
+    bool interrupted = imports && text_is(s->mode, "IMPORT");
+    s->is_new = interrupted || !has_versions(all->p, name);
+    s->final_mode = d->mode[0] != '\0' || interrupted ? d->mode : s->mode;
+    if (!text_is(s->mode, s->final_mode)) {
+        plan_field(change_of(all, s), "mode", s->mode, s->final_mode);
+    }
+    if (text_is(d->mode, "READWRITE") && !imports) {
+        set_mode(all->p, s, d->mode);
+    }
+}
+
+/* ---- versions ---- */
+
+static void claim(struct schemas *all, const struct subject *s)
+{
+    struct plan *p = all->p;
+    struct cairn_error error;
+
+    if (all->may_own == CHOICE_OPEN) {
+        all->may_own =
+            p->live.configs != NULL && own_right_check(p->live.cli, "alter-configs", "cluster", NULL, &error) == 0
+                ? CHOICE_YES
+                : CHOICE_NO;
+    }
+    if (all->may_own == CHOICE_YES && strlen(s->item->key) <= OWNED_SUBJECT_MAX && strchr(s->item->key, '*') == NULL) {
+        plan_set_owner(p, PHASE_CONFIGS, s->item->at, apply_format("subject.%s", s->item->key), p->name);
+    } else {
+        plan_warn(p, s->item->at,
+                  "--prune will never delete this subject: recording its owner needs alter-configs on the "
+                  "cluster, and a name of at most %d bytes without '*'",
+                  OWNED_SUBJECT_MAX);
+    }
+}
+
+static bool is_registered(struct plan *p, const char *subject, const struct declared_version *v)
+{
+    const json_t *found = live_registry(&p->live, "POST", v->body, "/subjects/%s", subject);
+    int error = registry_error(found);
+
+    if (error / 100 == 404 || error == INVALID_SCHEMA) { /* version_check() tells whether it is still invalid later */
+        return false;
+    }
+    if (error != 0) {
+        problem(v->at, "subject %s: %s", subject, member_text(found, "message"));
+    } else if (found != NULL && v->id == member_number(found, "id") && v->number != 0 &&
+               version_find(p, subject, v->number) == NULL) {
+        return false; /* an imported history may have one schema twice */
+    } else if (found != NULL && v->id != 0 && v->id != member_number(found, "id")) {
+        plan_warn(p, v->at, "this schema is registered with the id %u, which it keeps", member_number(found, "id"));
+    }
+    return true;
+}
+
+/* The number that @version gets. */
+static uint32_t check_numbers(struct schemas *all, const struct declared_version *v, const json_t *version,
+                              const struct live_subject *stored)
+{
+    const json_t *taken = version_find(all->p, member_text(version, "subject"), v->number);
+    json_t *holder = v->id != 0 ? json_object_get(all->ids, id_key(version)) : NULL;
+    uint32_t next = 1;
+
+    for (size_t i = 0; i < stored->n; i++) {
+        next = member_number(stored->versions[i], "version") >= next ? member_number(stored->versions[i], "version") + 1
+                                                                     : next;
+    }
+    if (holder != NULL && !text_is(live_schema_text(&all->p->live, holder), member_text(version, "schema"))) {
+        problem(v->at, "the id %u belongs to another schema, of subject %s: remove \"id\" to get a new one", v->id,
+                member_text(holder, "subject"));
+    } else if (v->number != 0 &&
+               (v->id == 0 ? v->number != next : taken != NULL && member_number(taken, "id") != v->id)) {
+        problem(v->at, "this schema cannot be version %u, because versions never change: add it as version %u",
+                v->number, next);
+    }
+    return v->number != 0 ? v->number : next;
+}
+
+static const char *level_of(struct plan *p, const struct subject *s)
+{
+    const char *level = member_text(s->declared->config, "compatibility");
+
+    if (level[0] == '\0') {
+        level = member_text(live_registry(&p->live, "GET", NULL, "/config/%s", s->item->key), "compatibilityLevel");
+    }
+    level = level[0] != '\0' ? level : inherited(p, "config", s->item->key);
+    return level[0] != '\0' ? level : "BACKWARD"; /* the caller may not read it, so assume the default */
+}
+
+/* Sets the mode in which the subject takes @v. A mode that only this plan brings must not stop that. */
+static void open_subject(struct plan *p, struct subject *s, const struct declared_version *v)
+{
+    const char *name = s->item->key;
+    const char *mode = s->final_mode[0] != '\0' ? s->final_mode : inherited(p, "mode", name);
+    const char *now = member_text(live_registry(&p->live, "GET", NULL, "/mode/%s?defaultToGlobal=true", name), "mode");
+    bool is_closed = text_begins(mode, "READONLY") || (v->id == 0 && text_is(mode, "IMPORT"));
+
+    if (is_closed && text_is(mode, now)) {
+        problem(v->at, "subject %s is in mode %s: declare \"mode: READWRITE\" to add a version", name, mode);
+    }
+    if (v->id != 0) {
+        set_mode(p, s, "IMPORT");
+    } else if (!is_closed || text_is(s->mode, "IMPORT")) {
+        set_mode(p, s, is_closed ? "READWRITE" : s->final_mode);
+    }
+}
+
+static void plan_versions(struct schemas *all, struct subject *s, uint32_t until, bool only_imports);
+
+static void add_version(struct schemas *all, struct subject *s, const struct declared_version *v)
+{
+    struct plan *p = all->p;
+    const char *name = s->item->key;
+    json_t *version = apply_keep_json(json_copy(v->body));
+    const json_t *references = json_object_get(version, "references");
+    struct live_subject *stored = item_value(p->live.subjects, name);
+
+    for (size_t i = 0; i < json_array_size(references); i++) {
+        const json_t *reference = json_array_get(references, i);
+        plan_versions(all, item_value(all->subjects, version_referenced(p, name, reference)),
+                      member_number(reference, "version"), false);
+    }
+    stored = stored != NULL ? stored : item_add(&p->live.subjects, name, apply_alloc(sizeof *stored))->value;
+    json_object_update_new(version, json_pack("{s:s, s:i}", "subject", name, "id", (int)v->id));
+    uint32_t number = check_numbers(all, v, version, stored);
+    plan_field(change_of(all, s), apply_format("version %u", number), NULL,
+               apply_format("%s:%u", v->at->file, v->at->line));
+    if (!has_versions(p, name)) {
+        claim(all, s);
+    }
+    /* The history of a new subject was judged where it was made. */
+    version_check(p, v->at, version, v->id != 0 && s->is_new ? "NONE" : level_of(p, s));
+    open_subject(p, s, v);
+    json_object_set_new(version, "version", json_integer(v->number));
+    struct step *step = add_step(p, PHASE_SCHEMAS, v->at, "POST", version, name, "/subjects/%s/versions", name);
+    step->trial = plan_right(ACL_WRITE, ACL_SUBJECT, name);
+    if (v->id != 0) {
+        plan_step(p, PHASE_SCHEMAS, v->at, "import a schema with its id")->trial =
+            plan_right(ACL_ALTER_CONFIGS, ACL_CLUSTER, NULL);
+        json_object_set(all->ids, id_key(version), version);
+    }
+    json_object_set_new(version, "version", json_integer(number));
+    APPEND(stored->versions, stored->n, version);
+}
+
+/* Until the subject has the version @until; 0: all of them. @s may be NULL. */
+static void plan_versions(struct schemas *all, struct subject *s, uint32_t until, bool only_imports)
+{
+    if (s == NULL || s->busy || all->depth > SCHEMA_REFERENCES_MAX) {
+        return; /* version_check() reports the reference */
+    }
+    s->busy = true;
+    all->depth++;
+    while (s->next < s->declared->n_versions && version_find(all->p, s->item->key, until) == NULL &&
+           (!only_imports || s->declared->versions[s->next].id != 0) && all->p->live.status == EXIT_OK) {
+        const struct declared_version *v = &s->declared->versions[s->next++];
+        if (!is_registered(all->p, s->item->key, v)) {
+            add_version(all, s, v);
+        }
+    }
+    all->depth--;
+    s->busy = false;
+}
+
+/* ---- pruning ---- */
+
+/* Soft-deletes, so that records stay readable. */
+static void prune(struct plan *p)
+{
+    static const char prefix[] = MANAGED_BY ".subject.";
+    json_t *versions = apply_keep_json(json_array());
+    struct item *pruned = NULL;
+
+    item_for_each (owner, p->live.configs) {
+        const char *name = text_begins(owner->key, prefix) ? owner->key + strlen(prefix) : NULL;
+        if (name != NULL && text_is(plan_config(p, owner->key, false), p->name) &&
+            item_find(p->declared->subjects, name) == NULL) {
+            item_add(&pruned, name, NULL);
+            plan_change(p, "delete", "subject", name);
+            add_step(p, PHASE_DELETE_SCHEMAS, NULL, "PUT", apply_keep_json(json_pack("{s:s}", "mode", "READWRITE")),
+                     name, "/mode/%s?force=true", name);
+        }
+    }
+    item_for_each (item, pruned != NULL ? p->live.subjects : NULL) {
+        const struct live_subject *s = item->value;
+        for (size_t i = 0; i < s->n; i++) {
+            const json_t *references =
+                version_is_deleted(s->versions[i]) ? NULL : json_object_get(s->versions[i], "references");
+            if (item_find(pruned, item->key) != NULL && !version_is_deleted(s->versions[i])) {
+                json_array_append(versions, s->versions[i]);
+                continue;
+            }
+            for (size_t k = 0; k < json_array_size(references); k++) {
+                const char *other = version_referenced(p, item->key, json_array_get(references, k));
+                if (item_find(pruned, other) != NULL) {
+                    problem(NULL, "subject %s cannot be pruned, because subject %s refers to it: declare it again",
+                            other, item->key);
+                }
+            }
+        }
+    }
+    json_t **by_id = registry_sorted(versions);
+    for (size_t i = by_id != NULL ? json_array_size(versions) : 0; i > 0; i--) {
+        const char *name = member_text(by_id[i - 1], "subject");
+        add_step(p, PHASE_DELETE_SCHEMAS, NULL, "DELETE", NULL, name, "/subjects/%s/versions/%u", name,
+                 member_number(by_id[i - 1], "version"))
+            ->trial = plan_right(ACL_DELETE, ACL_SUBJECT, name);
+    }
+    free((void *)by_id);
+    item_for_each (item, pruned) {
+        add_step(p, PHASE_DELETE_SCHEMAS, NULL, "DELETE", NULL, item->key, "/config/%s?force=true", item->key);
+        add_step(p, PHASE_DELETE_SCHEMAS, NULL, "DELETE", NULL, item->key, "/mode/%s", item->key);
+        plan_set_owner(p, PHASE_FORGET_SUBJECTS, NULL, apply_format("subject.%s", item->key), "");
+    }
+}
+
+void plan_schemas(struct plan *p)
+{
+    struct schemas all = {.p = p, .ids = apply_keep_json(json_object())};
+
+    if ((p->declared->subjects == NULL && !p->prune) || !live_read_subjects(&p->live)) {
+        return;
+    }
+    item_for_each (item, p->live.subjects) {
+        const struct live_subject *s = item->value;
+        for (size_t i = 0; i < s->n; i++) {
+            json_object_set(all.ids, id_key(s->versions[i]), s->versions[i]);
+        }
+    }
+    item_for_each (item, p->declared->subjects) {
+        struct subject *s = item_add(&all.subjects, item->key, apply_alloc(sizeof *s))->value;
+        *s = (struct subject){.item = item, .declared = item->value};
+        plan_check_owner(p, item->at, plan_config(p, apply_format(MANAGED_BY ".subject.%s", item->key), false));
+        plan_settings(&all, s);
+    }
+    for (int only_imports = 1; only_imports >= 0; only_imports--) { /* so that no new id is one that an import needs */
+        item_for_each (item, all.subjects) {
+            plan_versions(&all, item->value, 0, only_imports);
+        }
+    }
+    item_for_each (item, all.subjects) {
+        set_mode(p, item->value, ((struct subject *)item->value)->final_mode);
+    }
+    if (p->prune) {
+        prune(p);
+    }
+}

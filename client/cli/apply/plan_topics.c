@@ -1,0 +1,437 @@
+/* Plans topics. A declared topic has exactly the declared configs. Its owner is the config managed.by=NAME/TOPIC, which
+ * names the topic so that a copy under another name, from a restore or an undelete, has no owner. */
+#include <strings.h>
+
+#include "client/cli/apply/plan.h"
+
+#define KEEPS_FAILURES "errors.deadletterqueue.group.enable"
+#define SCHEDULE_TARGET "schedule.target"
+#define TIERED "remote.storage.enable"
+/* Safeguards that an operator may have set by hand. Only a declared value changes them. */
+#define KEPT_CONFIGS MANAGED_BY ", deletion.protection, schedule.paused, " KEEPS_FAILURES
+
+static const char *owner_of(const Topic *t)
+{
+    const char *value = topic_config(t, MANAGED_BY);
+    const char *slash = value != NULL ? strchr(value, '/') : NULL;
+
+    return slash != NULL && text_is(slash + 1, t->name) ? apply_copy(value, (size_t)(slash - value)) : "";
+}
+
+/* Nodes remove the blanks in lists, and write booleans in lower case. */
+static bool same_value(const char *stored, const char *wanted)
+{
+    if (stored == NULL || strcmp(stored, wanted) == 0) {
+        return stored != NULL;
+    }
+    if (text_is(stored, "true") || text_is(stored, "false")) {
+        return strcasecmp(stored, wanted) == 0;
+    }
+    for (const char *at = wanted; *at != '\0'; at++) {
+        size_t blanks = strspn(at, " \t");
+        if (blanks > 0 && (at[blanks] == ',' || (at > wanted && at[-1] == ','))) {
+            at += blanks - 1;
+        } else if (*stored++ != *at) {
+            return false;
+        }
+    }
+    return *stored == '\0';
+}
+
+static const char *count_text(uint32_t n)
+{
+    return n > 0 ? apply_format("%u", n) : NULL;
+}
+
+static struct step *topic_step(struct plan *p, enum phase phase, const struct item *declared)
+{
+    const struct node *configs = ((const struct declared_topic *)declared->value)->configs;
+    struct step *step = plan_step(p, phase, declared->at, apply_format("topic %s", declared->key));
+
+    for (size_t i = 0; i < configs->n; i += 2) {
+        APPEND(step->keys.items, step->keys.n, configs->items[i]);
+    }
+    return step;
+}
+
+/* The configs that a node can judge now. Tiering needs a bucket, which this plan may bring. */
+static Topic checkable(const struct plan *p, const struct node *at, const Topic *t)
+{
+    const char *policy = topic_config(t, "cleanup.policy");
+    bool awaits_bucket = text_is(plan_config(p, "bucket.url", false), "") &&
+                         !text_is(plan_config(p, "bucket.url", true), "") && text_is(topic_config(t, TIERED), "true");
+    Topic out = {0};
+
+    policy = policy != NULL ? policy : plan_config(p, "log.cleanup.policy", true);
+    if (awaits_bucket && policy != NULL && text_listed(policy, "compact")) {
+        problem(at, "a tiered topic cannot be compacted");
+    }
+    for (size_t i = 0; i < t->n_configs; i++) {
+        if (!awaits_bucket || !text_is(t->configs[i]->key, TIERED)) {
+            APPEND(out.configs, out.n_configs, t->configs[i]);
+        }
+    }
+    return out;
+}
+
+static struct plan_request create_request(const struct plan *p, const Topic *t, Topic configs, bool trial)
+{
+    Cairn__Native__CreateTopicRequest *m = apply_message(&cairn__native__create_topic_request__descriptor);
+
+    m->name = t->name;
+    m->partitions = t->partitions;
+    m->replication = t->replication;
+    m->configs = configs.configs;
+    m->n_configs = configs.n_configs;
+    m->validate_only = trial;
+    m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
+    return (struct plan_request){CALL_CREATE_TOPIC, m};
+}
+
+static const char *config_or(const Topic *t, const char *key, const char *absent)
+{
+    return topic_config(t, key) != NULL ? topic_config(t, key) : absent;
+}
+
+/* A node checks a schedule topic's target last. If this plan creates the target, the rest is checked here. */
+static void await_target(const struct plan *p, struct step *step, const Topic *t)
+{
+    const char *name = config_or(t, SCHEDULE_TARGET, "");
+    const struct declared_topic *target = item_value(p->declared->topics, name);
+
+    if (target == NULL || item_find(p->live.topics, name) != NULL) {
+        return;
+    }
+    step->expected = "does not exist";
+    if (topic_config(target->topic, SCHEDULE_TARGET) != NULL) {
+        problem(step->at, "topic %s is a schedule topic, and so cannot be a target", name);
+    } else if (!text_is(config_or(target->topic, "once.by", "none"), "none") &&
+               !text_is(config_or(t, "once.partitioner", "murmur2"),
+                        config_or(target->topic, "once.partitioner", "murmur2"))) {
+        problem(step->at, "topic %s needs the same once.partitioner as its target, which has once.by", t->name);
+    }
+}
+
+static void create(struct plan *p, const struct item *declared, struct item **new_names)
+{
+    const Topic *t = ((const struct declared_topic *)declared->value)->topic;
+    struct step *step =
+        topic_step(p, topic_config(t, SCHEDULE_TARGET) != NULL ? PHASE_CREATE_SCHEDULES : PHASE_CREATE, declared);
+    json_t *change = plan_change(p, "create", "topic", t->name);
+    char *likeness = apply_format("%s", t->name);
+    Topic all = {0};
+
+    for (char *dot = likeness; (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '_';
+    }
+    if (item_find(*new_names, likeness) != NULL) {
+        problem(declared->at, "topic %s collides with %s: names must differ in more than '.' and '_'", t->name,
+                (const char *)item_value(*new_names, likeness));
+    }
+    item_add(new_names, likeness, t->name);
+    if (t->partitions > 0) {
+        plan_field(change, "partitions", NULL, count_text(t->partitions));
+    }
+    if (t->replication > 0) {
+        plan_field(change, "replication", NULL, count_text(t->replication));
+    }
+    for (size_t i = 0; i < t->n_configs; i++) {
+        plan_field(change, t->configs[i]->key, NULL, t->configs[i]->value);
+        APPEND(all.configs, all.n_configs, t->configs[i]);
+    }
+    topic_set_config(&all, MANAGED_BY, apply_format("%s/%s", p->name, t->name));
+    step->real = create_request(p, t, all, false);
+    step->trial = create_request(p, t, checkable(p, declared->at, &all), true);
+    await_target(p, step, t);
+}
+
+static struct plan_request alter_request(const struct plan *p, char *name, Topic changes, bool trial)
+{
+    Cairn__Native__AlterTopicRequest *m = apply_message(&cairn__native__alter_topic_request__descriptor);
+
+    *(trial ? &m->trial : &m->name) = name;
+    m->configs = changes.configs;
+    m->n_configs = changes.n_configs;
+    m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
+    return (struct plan_request){CALL_ALTER_TOPIC, m};
+}
+
+/* If defaults change too, the topic first gets the new ones as its own. Otherwise it would have its new configs with
+ * the old defaults for a moment, and that mixture might delete records. */
+static void alter_configs(struct plan *p, const struct item *declared, const Topic *now, const Topic *changes)
+{
+    struct step *step = topic_step(p, PHASE_ALTER, declared);
+    Topic bridge = {0};
+    Topic first = {0};
+    Topic second = {0};
+
+    loss_new_defaults(p, now, ((const struct declared_topic *)declared->value)->topic, &bridge);
+    for (size_t i = 0; i < changes->n_configs; i++) {
+        if (topic_config(&bridge, changes->configs[i]->key) == NULL) {
+            APPEND(first.configs, first.n_configs, changes->configs[i]);
+        }
+    }
+    for (size_t i = 0; i < bridge.n_configs; i++) {
+        APPEND(first.configs, first.n_configs, bridge.configs[i]);
+        topic_set_config(&second, bridge.configs[i]->key, "");
+    }
+    step->real = alter_request(p, now->name, first, false);
+    step->trial = alter_request(p, now->name, checkable(p, declared->at, &first), true);
+    if (second.n_configs > 0) {
+        topic_step(p, PHASE_INHERIT, declared)->real = alter_request(p, now->name, second, false);
+    }
+}
+
+static void add_partitions(struct plan *p, const struct item *declared, const Topic *wanted)
+{
+    struct step *step = topic_step(p, PHASE_PARTITIONS, declared);
+
+    for (int trial = 0; trial < 2; trial++) {
+        Cairn__Native__CreatePartitionsRequest *m =
+            apply_message(&cairn__native__create_partitions_request__descriptor);
+        *(trial ? &m->trial : &m->name) = wanted->name;
+        m->partitions = wanted->partitions;
+        m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
+        *(trial ? &step->trial : &step->real) = (struct plan_request){CALL_CREATE_PARTITIONS, m};
+    }
+}
+
+static void set_replication(struct plan *p, const struct item *declared, const Topic *now, const Topic *wanted)
+{
+    struct step *step = topic_step(p, PHASE_REPLICAS, declared);
+
+    for (uint32_t i = 0; i < now->partitions || i < wanted->partitions; i++) {
+        APPEND(step->moves, step->n_moves,
+               ((struct cairn_move){.topic = now->name, .partition = i, .replicas = wanted->replication}));
+    }
+    step->n_trial_moves = now->partitions;
+}
+
+static void alter(struct plan *p, const struct item *declared, const Topic *now)
+{
+    const Topic *wanted = ((const struct declared_topic *)declared->value)->topic;
+    bool moves = wanted->replication > 0 && wanted->replication != now->replication;
+    bool grows = wanted->partitions > now->partitions;
+    Topic changes = {0};
+
+    if (wanted->partitions > 0 && wanted->partitions < now->partitions) {
+        plan_field(plan_change(p, "alter", "topic", now->name), "partitions", count_text(now->partitions),
+                   count_text(wanted->partitions));
+        problem(node_get(declared->at, "partitions") != NULL ? node_get(declared->at, "partitions") : declared->at,
+                "topic %s has %u partitions, and cannot have fewer: declare %u", now->name, now->partitions,
+                now->partitions);
+    }
+    for (size_t i = 0; i < wanted->n_configs; i++) {
+        if (!same_value(topic_config(now, wanted->configs[i]->key), wanted->configs[i]->value)) {
+            APPEND(changes.configs, changes.n_configs, wanted->configs[i]);
+        }
+    }
+    for (size_t i = 0; i < now->n_configs; i++) {
+        const char *key = now->configs[i]->key;
+
+        if (topic_config(wanted, key) == NULL && now->configs[i]->value[0] != '\0' && !text_listed(KEPT_CONFIGS, key)) {
+            topic_set_config(&changes, key, "");
+        }
+    }
+    const char *loss = changes.n_configs > 0 || p->defaults_change ? loss_of_topic(p, now, wanted) : NULL;
+    if (!moves && !grows && changes.n_configs == 0 && loss == NULL) {
+        return;
+    }
+    json_t *change = plan_change(p, "alter", "topic", now->name);
+    plan_loss(p, change, loss);
+    if (grows) {
+        plan_field(change, "partitions", count_text(now->partitions), count_text(wanted->partitions));
+        plan_loss(p, change, "moves keys to other partitions");
+        add_partitions(p, declared, wanted);
+    }
+    if (moves) {
+        plan_field(change, "replication", now->replication > 0 ? count_text(now->replication) : "mixed",
+                   count_text(wanted->replication));
+        set_replication(p, declared, now, wanted);
+    }
+    for (size_t i = 0; i < changes.n_configs; i++) {
+        plan_field(change, changes.configs[i]->key, topic_config(now, changes.configs[i]->key),
+                   changes.configs[i]->value);
+    }
+    if (changes.n_configs > 0) {
+        alter_configs(p, declared, now, &changes);
+    }
+}
+
+static void plan_declared(struct plan *p, const struct item *declared, struct item **new_names)
+{
+    const Topic *now = item_value(p->live.topics, declared->key);
+
+    if (now == NULL) {
+        create(p, declared, new_names);
+    } else if (now->configs_hidden) {
+        problem(declared->at, "you may not read the configs of topic %s: this needs describe-configs on it", now->name);
+    } else {
+        plan_check_owner(p, declared->at, owner_of(now));
+        alter(p, declared, now);
+    }
+}
+
+/* One of the topics that `cairn group retries` creates. It is prepared when retries are switched on, and is not pruned
+ * while they are. */
+static void imply_topic(struct plan *p, const struct item *retries, char *name, struct item **implied,
+                        struct item **new_names)
+{
+    const Topic *now = item_value(p->live.topics, name);
+    const struct declared_topic *declared = item_value(p->declared->topics, name);
+    const struct item *by = item_find(p->declared->configs, retries->key);
+
+    if (declared != NULL && topic_config(declared->topic, KEEPS_FAILURES) == NULL &&
+        (!text_is(plan_config(p, retries->key, false), "true") || now == NULL ||
+         topic_config(now, KEEPS_FAILURES) != NULL)) {
+        topic_set_config(declared->topic, KEEPS_FAILURES, "true");
+    }
+    if (declared != NULL || item_find(*implied, name) != NULL) {
+        return;
+    }
+    struct declared_topic *t = apply_alloc(sizeof *t);
+    struct item *item = item_add(implied, name, t);
+    *t = (struct declared_topic){apply_message(&cairn__native__topic_definition__descriptor),
+                                 apply_alloc(sizeof(struct node))};
+    item->at = by != NULL ? by->at : NULL;
+    t->topic->name = name;
+    topic_set_config(t->topic, KEEPS_FAILURES, "true");
+    if (now == NULL) {
+        t->topic->partitions = 1;
+        topic_set_config(t->topic, "max.message.bytes", "16777216");
+        topic_set_config(t->topic, "retention.ms", "2592000000");
+    }
+    for (size_t i = 0; now != NULL && i < now->n_configs; i++) {
+        if (!text_is(now->configs[i]->key, KEEPS_FAILURES)) {
+            APPEND(t->topic->configs, t->topic->n_configs, now->configs[i]);
+        }
+    }
+    if (!text_is(plan_config(p, retries->key, false), "true") || (now != NULL && p->defaults_change)) {
+        plan_declared(p, item, new_names);
+    }
+}
+
+static void imply_topics(struct plan *p, struct item **implied, struct item **new_names)
+{
+    const char *prefix = plan_config(p, "errors.deadletterqueue.topic.name.prefix", true);
+
+    item_for_each (config, prefix != NULL ? p->live.configs : NULL) {
+        if (text_begins(config->key, "group.") && text_ends(config->key, ".retries.enable") &&
+            strlen(config->key) > strlen("group..retries.enable") &&
+            text_is(plan_config(p, config->key, true), "true")) {
+            const char *group =
+                apply_copy(config->key + strlen("group."), strlen(config->key) - strlen("group..retries.enable"));
+            const char *dead = plan_config(p, apply_format("group.%s.errors.deadletterqueue.topic.name", group), true);
+            bool has_own = dead != NULL && dead[0] != '\0';
+            imply_topic(p, config, apply_format("%s.failed", group), implied, new_names);
+            imply_topic(p, config, apply_format("%s.retry", group), implied, new_names);
+            imply_topic(p, config, apply_format("%s%s", has_own ? "" : prefix, has_own ? dead : group), implied,
+                        new_names);
+        }
+    }
+}
+
+/* False: the topic stays. */
+static bool prune(struct plan *p, const Topic *t)
+{
+    if (t->configs_hidden) {
+        plan_warn(p, NULL, "topic %s is not pruned: reading its owner needs describe-configs on it", t->name);
+    }
+    if (!text_is(owner_of(t), p->name)) {
+        return false;
+    }
+    if (t->mirrored || text_is(topic_config(t, "deletion.protection"), "true")) {
+        plan_warn(p, NULL, "topic %s is no longer declared, but is not deleted: it %s", t->name,
+                  t->mirrored ? "belongs to a mirror" : "has deletion.protection=true");
+        return false;
+    }
+    Cairn__Native__DeleteTopicRequest *m = apply_message(&cairn__native__delete_topic_request__descriptor);
+    struct step *step = plan_step(p, topic_config(t, SCHEDULE_TARGET) != NULL ? PHASE_DELETE_SCHEDULES : PHASE_DELETE,
+                                  NULL, apply_format("delete topic %s", t->name));
+    m->topic_id = t->topic_id; /* not a topic that has got the name since */
+    m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
+    step->real = (struct plan_request){CALL_DELETE_TOPIC, m};
+    step->trial = plan_right(ACL_DELETE, ACL_TOPIC, t->name);
+    plan_loss(p, plan_change(p, "delete", "topic", t->name), "deletes its records");
+    return true;
+}
+
+static void check_inherited(struct plan *p, const Topic *t)
+{
+    const char *loss = p->defaults_change ? loss_of_topic(p, t, t) : NULL;
+
+    if (loss != NULL) {
+        plan_loss(p, plan_change(p, "alter", "topic", t->name), loss);
+    }
+}
+
+static void check_reference(struct item *pruned, const char *topic, const char *kind, const char *by)
+{
+    if (topic != NULL && item_find(pruned, topic) != NULL) {
+        problem(NULL, "topic %s cannot be pruned, because %s %s names it: declare it again", topic, kind, by);
+    }
+}
+
+/* What stays must not deliver to a deleted topic. */
+static void check_unreferenced(const struct plan *p, struct item *pruned)
+{
+    item_for_each (item, pruned != NULL ? p->live.topics : NULL) {
+        if (item_find(pruned, item->key) == NULL) {
+            check_reference(pruned, topic_config(item->value, SCHEDULE_TARGET), "topic", item->key);
+        }
+    }
+    item_for_each (item, pruned != NULL ? p->declared->topics : NULL) {
+        if (item_find(p->live.topics, item->key) == NULL) {
+            check_reference(pruned, topic_config(((struct declared_topic *)item->value)->topic, SCHEDULE_TARGET),
+                            "topic", item->key);
+        }
+    }
+    item_for_each (item, pruned != NULL ? p->live.configs : NULL) {
+        if (text_ends(item->key, ".deadletterqueue.topic.name")) {
+            check_reference(pruned, plan_config(p, item->key, true), "the config", item->key);
+        }
+    }
+}
+
+/* Once for each key, and only if the plan changes something, so that a check stays quiet and fast. */
+static void warn_of_unused(const struct plan *p)
+{
+    for (size_t i = 0; json_array_size(p->changes) > 0 && i < p->live.definitions->n_unused; i++) {
+        const char *key = p->live.definitions->unused[i];
+        item_for_each (item, p->declared->topics) {
+            const struct node *value = node_get(((struct declared_topic *)item->value)->configs, key);
+            if (value != NULL) {
+                plan_warn(p, value, "\"%s\" is stored for Kafka's tools, but has no effect in Cairn", key);
+                break;
+            }
+        }
+    }
+}
+
+void plan_topics(struct plan *p)
+{
+    struct item *new_names = NULL;
+    struct item *implied = NULL;
+    struct item *pruned = NULL;
+
+    p->defaults_change = loss_defaults_change(p);
+    imply_topics(p, &implied, &new_names);
+    item_for_each (declared, p->declared->topics) {
+        plan_declared(p, declared, &new_names);
+    }
+    item_for_each (topic, p->prune || p->defaults_change ? p->live.topics : NULL) {
+        if (item_find(p->declared->topics, topic->key) != NULL || item_find(implied, topic->key) != NULL) {
+            continue;
+        }
+        if (p->prune && prune(p, topic->value)) {
+            item_add(&pruned, topic->key, NULL);
+        } else {
+            check_inherited(p, topic->value);
+        }
+    }
+    check_unreferenced(p, pruned);
+    warn_of_unused(p);
+    if (p->live.definitions->some_hidden) {
+        check_inherited(p, &(Topic){.name = admin_borrow("(those that ACLs hide from you)")});
+    }
+}

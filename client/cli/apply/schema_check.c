@@ -1,0 +1,119 @@
+#include "client/cli/apply/schema_check.h"
+
+#include "proto/schema/schema.h"
+
+struct sources {
+    struct schema_source *items;
+    const json_t **versions; /* whose texts they are */
+    size_t n;
+};
+
+json_t *version_find(const struct plan *p, const char *subject, uint32_t number)
+{
+    const struct live_subject *s = item_value(p->live.subjects, subject);
+
+    for (size_t i = s != NULL ? s->n : 0; i > 0; i--) {
+        if (member_number(s->versions[i - 1], "version") == number) {
+            return s->versions[i - 1];
+        }
+    }
+    return NULL;
+}
+
+const char *version_referenced(const struct plan *p, const char *parent, const json_t *reference)
+{
+    const char *subject = member_text(reference, "subject");
+    const char *end = text_begins(parent, ":.") ? strchr(parent + 1, ':') : NULL;
+    const char *in_context = end != NULL ? apply_format("%.*s%s", (int)(end + 1 - parent), parent, subject) : subject;
+
+    return item_find(p->live.subjects, in_context) != NULL || item_find(p->declared->subjects, in_context) != NULL
+               ? in_context
+               : subject;
+}
+
+/* Adds what @version refers to, and then itself. False: after a problem. */
+static bool gather(struct plan *p, const struct node *at, json_t *version, const char *name, unsigned depth,
+                   struct sources *s)
+{
+    const json_t *references = json_object_get(version, "references");
+    const char *text = live_schema_text(&p->live, version);
+
+    for (size_t i = 0; i < s->n; i++) {
+        if (s->versions[i] == version) {
+            return true;
+        }
+    }
+    if (depth > SCHEMA_REFERENCES_MAX || s->n > SCHEMA_REFERENCES_MAX) {
+        problem(at, "a schema can refer to at most %d others", SCHEMA_REFERENCES_MAX);
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(references); i++) {
+        const json_t *reference = json_array_get(references, i);
+        const char *subject = version_referenced(p, member_text(version, "subject"), reference);
+        json_t *other = version_find(p, subject, member_number(reference, "version"));
+        if (other == NULL || (version_is_deleted(other) && member_number(version, "id") == 0)) {
+            problem(at, "the schema refers to version %u of subject %s, which neither exists nor is declared",
+                    member_number(reference, "version"), subject);
+            return false;
+        }
+        if (!gather(p, at, other, member_text(reference, "name"), depth + 1, s)) {
+            return false;
+        }
+    }
+    size_t n = s->n;
+    APPEND(s->versions, n, version);
+    APPEND(s->items, s->n, ((struct schema_source){name, text, text != NULL ? strlen(text) : 0}));
+    return text != NULL;
+}
+
+/* NULL: after a problem. */
+static struct schema *parse(struct plan *p, const struct node *at, json_t *version, bool strict)
+{
+    uint32_t format = schema_format_named(member_text(version, "schemaType"));
+    char errmsg[ERRMSG_SIZE] = "out of memory";
+    struct schema *schema = NULL;
+    struct sources s = {0};
+
+    if (gather(p, at, version, "", 0, &s) &&
+        schema_parse(format != 0 ? format : SCHEMA_AVRO, s.items, (uint32_t)s.n, strict, &schema, errmsg) != 0) {
+        problem(at, "invalid schema: %s", errmsg);
+        return NULL;
+    }
+    return schema;
+}
+
+static bool fits(struct plan *p, const struct node *at, struct schema *is, json_t *old, const char *level)
+{
+    struct schema *was = parse(p, at, old, false);
+    struct schema_problems found = {0};
+    int rv = 0;
+
+    if (was != NULL && !text_begins(level, "FORWARD")) {
+        rv = schema_compare(is, was, true, &found);
+    }
+    if (was != NULL && rv == 0 && !text_begins(level, "BACKWARD")) {
+        rv = schema_compare(was, is, false, &found);
+    }
+    bool ok = was != NULL && rv == 0 && found.n == 0;
+    if (was != NULL && !ok) {
+        problem(at, "the schema is incompatible with version %u (%s): %s", member_number(old, "version"), level,
+                found.n > 0 ? found.items[0].text : err_text(rv));
+    }
+    schema_problems_close(&found);
+    schema_free(was);
+    return ok;
+}
+
+void version_check(struct plan *p, const struct node *at, json_t *version, const char *level)
+{
+    const struct live_subject *s = item_value(p->live.subjects, member_text(version, "subject"));
+    struct schema *is = parse(p, at, version, member_number(version, "id") == 0);
+
+    for (size_t i = is != NULL && s != NULL && !text_is(level, "NONE") ? s->n : 0; i > 0; i--) {
+        json_t *old = s->versions[i - 1];
+        if (!version_is_deleted(old) && (!fits(p, at, is, old, level) || !text_ends(level, "TRANSITIVE"))) {
+            break;
+        }
+    }
+    schema_free(is);
+}

@@ -1,0 +1,347 @@
+"""cairn export and cairn apply against real clusters.
+
+apply.py BUILD_DIR one_node|three_nodes [CASE...]
+"""
+
+import base64
+import contextlib
+import json
+import select
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import Cairn, Cluster, check, say
+from wire import Kafka
+
+PASSWORD = "s3cret of billing"
+ENCODED = base64.b64encode(PASSWORD.encode()).decode()
+ORDER = '{"type": "record", "name": "order", "fields": [{"name": "id", "type": "long"}%s]}'
+EVERYTHING = f"""
+configs: {{log.retention.ms: 14d}}
+x-small: &small {{partitions: 1, configs: {{cleanup.policy: [compact, delete]}}}}
+topics:
+  - {{name: orders, partitions: 2, configs: {{retention.ms: 2.592e+09}}}}
+  - {{<<: *small, name: no}}
+  - {{<<: *small, name: 1.10}}
+groups:
+  - {{name: billing, configs: {{retries.enable: true, share.delivery.count.limit: 7}}}}
+---
+users:
+  - {{name: billing, password: {{env: BILLING}}}}
+acls:
+  - {{user: billing, resource: topic, name: orders, operations: [read, write]}}
+  - {{user: "*", resource: group, name: secret-, prefixed: true, operations: read, deny: true, host: 10.0.0.0/8}}
+quotas:
+  - {{user: billing, producer_byte_rate: 1M}}
+schemas:
+  - subject: invoice
+    versions:
+      - schema: '{{"type": "record", "name": "invoice", "fields": [{{"name": "of", "type": "order"}}]}}'
+        references: [{{name: order, subject: orders-value, version: 1}}]
+  - subject: orders-value
+    compatibility: FULL
+    versions:
+      - schema: '{ORDER % ""}'
+      - schema: '{ORDER % ', {"name": "cups", "type": "int", "default": 1}'}'
+"""
+NOTHING = "topics: []"
+STRIMZI = f"""
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaTopic
+metadata: {{name: my-topic, labels: {{strimzi.io/cluster: one}}}}
+spec: {{topicName: My_Topic, partitions: 2, replicas: 1, config: {{retention.ms: 7200000, min.insync.replicas: 2}}}}
+---
+apiVersion: v1
+kind: List
+items:
+  - apiVersion: kafka.strimzi.io/v1
+    kind: KafkaUser
+    metadata: {{name: shop, labels: {{strimzi.io/cluster: two}}}}
+    spec:
+      authentication: {{type: scram-sha-512, password: {{valueFrom: {{secretKeyRef: {{name: logins, key: shop}}}}}}}}
+      authorization:
+        type: simple
+        acls:
+          - {{resource: {{type: transactionalId, name: shop-, patternType: prefix}}, operations: [Write]}}
+          - {{resource: {{type: cluster}}, operation: IdempotentWrite, type: deny}}
+      quotas: {{consumerByteRate: 2048, requestPercentage: 55}}
+  - {{apiVersion: v1, kind: Secret, metadata: {{name: logins}}, data: {{shop: {ENCODED}}}}}
+  - apiVersion: kafka.strimzi.io/v1
+    kind: KafkaUser
+    metadata: {{name: till}}
+    spec:
+      authentication: {{type: tls}}
+      authorization: {{type: simple, acls: [{{resource: {{type: group, name: g}}, operations: [DescribeConfigs]}}]}}
+"""
+# Each stands in line 3, after a topic that must not be created.
+MISTAKES = {
+    "  - {name: a, partitons: 2}": 'no field "partitons"',
+    "  - {name: a, partitions: many}": "whole number",
+    "  - {name: a, configs: {retention.mss: 1}}": '"retention.mss" is not known',
+    "  - {name: a, configs: {retention.ms: soon}}": "retention.ms=soon",
+    "  - {name: a, replication: 2}": "node",
+    "  - {name: a b}": "only letters",
+    "  - {name: valid.one}": "already declared at bad.yaml:2",
+    "  - {name: valid_one}": "collides",
+    "  - {name: a, name: b}": "already on line 3",
+    "  - *nowhere": "alias",
+    "\t- name: a": "invalid YAML",
+    "  - " + "[" * 100: "levels deep",
+    "configs: {heal.after.ms: 1}": "heal.after.ms=1",
+    "groups: [{name: g, configs: {retries.enabled: true}}]": "no config",
+    "acls: [{user: a, resource: topic, name: t, operations: [eat]}]": "an operation is",
+    "quotas: [{user: a, producer_byte_rate: fast}]": "quota",
+    f"users: [{{name: a, password: {PASSWORD}}}]": "cannot be written here",
+    "users: [{name: a, password: {env: UNSET}}]": "not set",
+    "users: [{name: a, password: {file: missing}}]": "missing",
+    "schemas: [{subject: s, versions: [{type: AVRO, schema: '{'}]}]": "invalid schema",
+    """schemas: [{subject: s, versions: [{schema: '"int"'}, {schema: '"string"'}]}]""": "incompatible with version 1",
+}
+
+
+class User(Cairn):
+    def __init__(self, cluster, **options):
+        super().__init__(cluster, **options)
+        self.environment["BILLING"] = PASSWORD
+
+    def save(self, name, text):
+        path = Path(self.cluster.dir, name)
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(text.encode())
+        path.chmod(0o600)
+
+    def apply(self, text, options="", status=0, says=""):
+        return self.run("apply - " + options, status, says, text)
+
+    def converges(self, text, options=""):
+        self.apply(text, options + " --check", 1, "differs")
+        self.apply(text, options, says="Applied.")
+        self.apply(text, options + " --check", says="No changes.")
+
+    def topics(self):
+        return {topic["name"]: topic.get("configs", {}) for topic in self.json("export")["topics"]}
+
+    def clean(self, name="default"):
+        self.apply(NOTHING, f"--name {name} --prune --allow-data-loss")
+
+
+def plan_and_apply(u):
+    empty = u.run("export")
+    u.save("files/all.yaml", "\ufeff" + EVERYTHING.strip().replace("\n", " \r\n"))
+    plan = u.run("apply files --dry-run", says="+ topic 1.10\n")
+    check("+ topic dlq.billing" in plan and "partitions: 2\n+     retention.ms: 2592000000" in plan, plan)
+    check(u.run("export") == empty, "a dry run has changed something")
+    done = u.attempt("apply files")
+    check(done.returncode == 0 and done.stdout == plan + "Applied.\n" and "cairn:" not in done.stderr, done)
+    check(u.json("apply files") == {"name": "default", "changes": [], "applied": False}, "a second run")
+    exported = u.run("export", says="Left out: the passwords of 1 user")
+    check(PASSWORD not in plan + exported and '"no"' in exported and '"1.10"' in exported, exported)
+    for text in exported, u.run("export --json"):
+        u.apply(text, "--check --prune")
+    check(u.json("group retries billing")["retries"], "retries are off")
+    u.run("acl check billing write orders")
+
+    u.run("topic alter orders --config retention.ms=1d --config segment.ms=1h")
+    u.run("user alter billing --password", stdin="another\n")
+    changes = u.json("apply files --check", 1)["changes"]
+    check([(c["name"], len(c["fields"])) for c in changes] == [("orders", 2), ("billing", 1)], changes)
+    u.converges(EVERYTHING)
+    u.clean()
+    left = u.json("export")
+    check(left.pop("groups") == [{"name": "billing", "configs": {"share.isolation.level": "read_committed"}}], left)
+    check(not any(left.values()), f"--prune has left {left}")
+
+
+def mistakes(u):
+    for line, text in MISTAKES.items():
+        u.save("bad.yaml", f"topics:\n  - name: valid.one\n{line}\n")
+        done = u.attempt("apply bad.yaml")
+        check(done.returncode == 1 and "bad.yaml:3: " in done.stderr and text in done.stderr, f"{line}: {done}")
+        check(PASSWORD not in done.stdout + done.stderr, done)
+    u.apply("topic: []", "--check", 2, "standard input:1: ")
+    u.apply("# nothing\n", "--prune", 1, "no YAML document")
+    bomb = "x-0: &a0 [a, a]\n" + "".join(f"x-{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(60))
+    u.apply(bomb, status=1, says="too large")
+    check(not u.topics(), "a refused file has created a topic")
+
+
+def consent(u):
+    topic = "topics: [{name: kept, partitions: %d, configs: {%s}}]"
+    u.converges(topic % (1, "retention.ms: 30d"))
+    for text, why in {
+        topic % (2, "retention.ms: 30d"): "moves keys",
+        topic % (1, "retention.ms: 1d"): "deletes records",
+        topic % (1, ""): "retention.ms changes from 2592000000 to 604800000",
+        topic % (1, "retention.ms: 30d, cleanup.policy: compact"): "cleanup.policy changes",
+        "configs: {log.retention.bytes: 1M}": "retention.bytes changes from -1 to 1048576",
+    }.items():
+        u.apply(text, "--dry-run", says=why)
+        u.apply(text, status=1, says="--allow-data-loss")
+    u.apply(NOTHING, "--prune", 1, "--allow-data-loss")
+    check(u.topics() == {"kept": {"retention.ms": "2592000000"}}, u.topics())
+    u.converges(topic % (1, "") + "\nconfigs: {log.retention.ms: 30d}")
+    u.converges(topic % (2, "retention.ms: 1d"), "--allow-data-loss")
+    u.apply(topic % (1, "retention.ms: 1d"), "--allow-data-loss", 1, "cannot have fewer")
+    u.apply(topic % (1, "retention.ms: 1d"), "--check", 1, "cannot have fewer")
+    u.clean()
+
+
+def pruning(u):
+    acl = "{user: %s, resource: topic, name: t, operations: read}"
+    u.run("topic create adopted --partitions 1")
+    u.run("acl allow adopted --read t")
+    names = ", ".join(f"{{name: {n}, partitions: 1}}" for n in ("adopted", "mine", "again", "safe", "dlq.named"))
+    u.converges(f"topics: [{names}]\nacls: [{acl % 'adopted'}, {acl % 'mine'}]", "--name a")
+    u.converges(f"topics: [{{name: theirs, partitions: 1}}]\nacls: [{acl % 'theirs'}]", "--name b")
+    u.run("topic delete again --purge")
+    u.run("topic create again --partitions 1")
+    u.run("topic alter safe --config deletion.protection=true")
+    u.apply(f"topics: [{names}]", "--name a", says="No changes.")
+    with Kafka(u.cluster.nodes[1]) as kafka:  # it replaces all of a topic's configs
+        answer = kafka.ask("alter_configs", resource_type=2, resource_name="mine", configs=[])
+        check(not any(answer.errors()), answer)
+    u.run("topic alter dlq.named --config errors.deadletterqueue.group.enable=true")
+    u.run("config alter group.g.errors.deadletterqueue.topic.name=dlq.named")
+    u.apply(NOTHING, "--name a --prune --allow-data-loss", 1, "topic dlq.named cannot be pruned")
+    u.run("config alter group.g.errors.deadletterqueue.topic.name=")
+    u.apply(NOTHING, "--name a --prune --allow-data-loss", says="safe is no longer declared, but is not deleted")
+    check(set(u.topics()) == {"adopted", "again", "safe", "theirs"}, u.topics())
+    check({a["user"] for a in u.json("export")["acls"]} == {"adopted", "theirs"}, u.run("export"))
+    u.run("topic alter safe --config deletion.protection=false")
+    u.run("topic delete adopted again safe")
+    u.run("acl revoke adopted --read t")
+    u.clean("b")
+
+
+def strimzi(u):
+    warnings = u.attempt("apply - --dry-run", STRIMZI).stderr
+    for named in (
+        "requestPercentage",
+        "min.insync.replicas",
+        "strimzi.io/cluster",
+        "no certificate is issued for CN=till",
+    ):
+        check(named in warnings, f"{named} is not named in {warnings}")
+    u.apply(STRIMZI.replace("replicas: 1", "replica: 1"), status=1, says='input:5: spec has no field "replica"')
+    u.converges(STRIMZI)
+    now = u.json("export")
+    check([(t["name"], t["partitions"]) for t in now["topics"]] == [("My_Topic", 2)], now)
+    check(now["quotas"] == [{"user": "shop", "consumer_byte_rate": 2048}], now)
+    rules = {(a["user"], a["resource"], *a["operations"], "prefixed" in a, "deny" in a) for a in now["acls"]}
+    wanted = {
+        ("shop", "transactional-id", "write", True, False),
+        ("shop", "cluster", "idempotent-write", False, True),
+        ("CN=till", "group", "describe-configs", False, False),
+    }
+    check(rules == wanted, rules)
+    u.converges("configs: {authentication: optional}")
+    u.save("shop", f"user = shop\npassword = {PASSWORD}\n")
+    u.run("topic list --profile ./shop")
+    u.clean()
+
+
+def run_until_cut(u, line, requests):
+    """Runs the command through a proxy, and kills it once it has sent so many times. True: it has ended before."""
+    path = Path(u.cluster.dir, "proxy.sock")
+    path.unlink(missing_ok=True)
+    with contextlib.ExitStack() as stack:
+        listener, node = (stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2))
+        listener.bind(str(path))
+        listener.listen()
+        listener.settimeout(120)
+        process = User(u.cluster, bootstrap=f"unix:{path}").start(line, stdout=subprocess.DEVNULL)
+        client = stack.enter_context(listener.accept()[0])
+        node.connect(u.cluster.nodes[1].data_dir + "/admin.sock")
+        with contextlib.suppress(ConnectionError):
+            while requests >= 0:
+                source = select.select([node, client], [], [])[0][0]
+                data = source.recv(1 << 20)
+                if not data:
+                    break
+                requests -= source is client
+                if requests >= 0:
+                    (node if source is client else client).sendall(data)
+        with contextlib.suppress(subprocess.TimeoutExpired):  # it may be trying another connection
+            process.wait(10 if requests >= 0 else 0)
+        process.kill()
+        return process.wait() == 0
+
+
+def interruptions(u):
+    for text in EVERYTHING.replace("subject: ", "subject: new-"), NOTHING:
+        u.save("all.yaml", text)
+        line = "apply all.yaml --prune --allow-data-loss"
+        cuts = next((n for n in range(200) if run_until_cut(u, line, n)), None)
+        check(cuts, f"the runs have not converged, or none was cut off: {cuts}")
+        u.run(line + " --check")
+    left = u.json("export")
+    check(not any(left[key] for key in ("topics", "configs", "users", "acls", "quotas", "schemas")), left)
+
+
+def rights(u):
+    rules = "users: [{name: billing, password: {env: BILLING}}]\nacls:\n"
+    rules += "- {user: billing, resource: topic, name: pay-, prefixed: true, operations: all}\n"
+    rules += "- {user: billing, resource: cluster, operations: %s}\n"
+    root = User(u.cluster, bootstrap=f"unix:{u.cluster.nodes[1].data_dir}/admin.sock")
+    root.run("user create root --admin", stdin="root's\n")
+    root.converges(rules % "describe" + "topics: [{name: hidden, partitions: 1}]")
+    root.run("config alter authentication=required authorization=enforce --force")
+    u.save("billing", f"user = billing\npassword = {PASSWORD}\n")
+    u.environment["CAIRN_PROFILE"] = u.cluster.dir + "/billing"
+    u.apply("topics: [{name: pay-in}, {name: other}]", status=1, says="input:1: topic other")
+    u.converges("topics: [{name: pay-in, partitions: 1}]", "--name pay")
+    check("hidden" not in u.run("export", 1, "the topics that you may not describe"), "export shows a hidden topic")
+    u.apply(rules % "describe", "--check", says="passwords are not compared")
+    root.converges(rules % "[describe, alter]")
+    u.apply(rules % "describe", "--prune", 1, "lock you out")
+
+
+def one_node(build, names):
+    with Cluster.started(build, 1) as cluster:
+        for case in plan_and_apply, mistakes, consent, pruning, strimzi, interruptions, rights:
+            if not names or case.__name__ in names:
+                case(User(cluster))
+                say(case.__name__)
+
+
+def three_nodes(build, _):
+    with tempfile.TemporaryDirectory(prefix="cairn-backup-") as bucket:
+        with Cluster.started(build, 3) as cluster:
+            u = User(cluster)
+            u.converges(EVERYTHING, "--name prod")
+            for replication in 1, 3:
+                u.converges(f"topics: [{{name: moved, partitions: 2, replication: {replication}}}]")
+                u.run("rebalance describe --wait")
+                partitions = u.json("topic describe moved")["partitions"]
+                check([len(p["replicas"]) for p in partitions] == [replication] * 2, partitions)
+            exported = u.json("export")
+            u.converges(f"configs: {{bucket.url: 'file://{bucket}', backup.pause.max.ms: 5s}}", "--name bucket")
+            u.until("backup now", says="Took restore point")
+            say("applied, and backed up")
+        for topic in exported["topics"]:
+            del topic["replication"]
+        with Cluster.started(build, 1) as cluster:
+            User(cluster).converges(json.dumps(exported))
+            copy = User(cluster).json("export")
+            check(all(copy[key] == exported[key] for key in exported.keys() - {"topics", "users"}), copy)
+            say("the export has made another cluster alike, with the same schema ids")
+        with Cluster.started(build, 1) as cluster:
+            u = User(cluster)
+            u.run(f"restore --from file://{bucket}")
+            u.run("restore finish")
+            u.clean("prod")
+            left = u.json("export")
+            check(
+                set(u.topics()) == {"moved"} and not any(left[k] for k in ("users", "acls", "quotas", "schemas")), left
+            )
+            check(not u.json("group retries billing")["retries"], "the group's configs have lost their owner")
+            say("a restored cluster knows what each apply has created")
+
+
+if __name__ == "__main__":
+    {"one_node": one_node, "three_nodes": three_nodes}[sys.argv[2]](sys.argv[1], sys.argv[3:])
