@@ -30,6 +30,7 @@
   - Consumer lag: run/lag.md
   - Add, replace and remove nodes: run/nodes.md
   - Rebalance partitions: run/balance.md
+  - Topics and ACLs as code: run/apply.md
   - Migrate from Kafka: run/migrate.md
 - Protect your data:
   - Undelete a topic: protect/undelete.md
