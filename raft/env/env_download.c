@@ -69,6 +69,9 @@ static void configure(CURL *easy, struct transfer *t)
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, t->error);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, t);
+    if (d->body != NULL) {
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, d->body);
+    }
     if (d->ca_file != NULL) {
         curl_easy_setopt(easy, CURLOPT_CAINFO, d->ca_file);
     }
@@ -78,6 +81,28 @@ static void configure(CURL *easy, struct transfer *t)
     set_pem(easy, CURLOPT_CAINFO_BLOB, d->ca_pem);
     set_pem(easy, CURLOPT_SSLCERT_BLOB, d->certificate_pem);
     set_pem(easy, CURLOPT_SSLKEY_BLOB, d->key_pem);
+}
+
+static bool add_header(struct curl_slist **list, const char *header)
+{
+    struct curl_slist *longer = header != NULL ? curl_slist_append(*list, header) : *list;
+
+    if (longer != NULL) {
+        *list = longer;
+    }
+    return header == NULL || longer != NULL;
+}
+
+/* False: out of memory. The caller frees *@list in either case. */
+static bool list_headers(const struct env_download *d, struct curl_slist **list)
+{
+    /* An empty Expect keeps libcurl from waiting for "100 Continue" before it sends a large body. */
+    bool ok = add_header(list, d->header) && add_header(list, d->body != NULL ? "Expect:" : NULL);
+
+    for (size_t i = 0; ok && d->headers != NULL && d->headers[i] != NULL; i++) {
+        ok = add_header(list, d->headers[i]);
+    }
+    return ok;
 }
 
 static bool is_cancelled(const void *data)
@@ -92,14 +117,14 @@ static void *transfer_main(void *arg)
     struct transfer *t = arg;
     struct env_download *d = t->download;
     CURLM *multi = d->connections != NULL ? d->connections : curl_multi_init();
-    struct curl_slist *headers = d->header != NULL ? curl_slist_append(NULL, d->header) : NULL;
+    struct curl_slist *headers = NULL;
     CURL *easy = curl_easy_init();
     CURLcode result = CURLE_FAILED_INIT;
     const char *location = NULL;
     long status = 0;
 
     pthread_setname_np(pthread_self(), "cairn-download");
-    if (multi != NULL && easy != NULL) {
+    if (multi != NULL && easy != NULL && list_headers(d, &headers)) {
         configure(easy, t);
         curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
         result = env_curl_perform(multi, easy, is_cancelled, t, CANCEL_CHECK_MS);
@@ -141,12 +166,13 @@ static void on_finished(struct env_message *message)
         download->impl = NULL;
         download->done(download, t->body, t->size, t->error[0] != '\0' ? t->error : NULL);
     }
+    explicit_bzero(t->body, t->size); /* it may hold a token or a key */
     free(t);
 }
 
 static int start(struct env *env, struct env_download *download)
 {
-    struct transfer *t = calloc(1, sizeof *t + download->max_bytes);
+    struct transfer *t = calloc(1, sizeof *t + download->max_bytes + 1);
 
     if (t == NULL) {
         return ERR_NOMEM;

@@ -10,15 +10,18 @@
 struct env_download {
     const char *url;     /* redirects are not followed */
     const char *ca_file; /* NULL: trust the system's CAs */
-    /* Each of these four may be NULL. */
+    /* Each of these six may be NULL. */
     const char *ca_pem; /* instead of @ca_file */
     const char *certificate_pem;
     const char *key_pem;
-    const char *header; /* "Name: value" */
-    bool keep_alive;    /* the next download reuses the connection; call `close` after the last one */
+    const char *header;         /* "Name: value" */
+    const char *const *headers; /* more of them; the last element is NULL */
+    const char *body;           /* text to POST instead of a GET; a form, unless a header gives its Content-Type */
+    bool keep_alive;            /* the next download reuses the connection; call `close` after the last one */
     size_t max_bytes;
     uint32_t timeout_ms;
-    /* With status 200, @body is the document and @error is NULL. Both are valid only during the call. */
+    /* With status 200, @body is the document and @error is NULL. With another @status, @body is the server's response
+     * and @error names the status. @body ends with a NUL. Both are valid only during the call; @body is then wiped. */
     void (*done)(struct env_download *download, const char *body, size_t size, const char *error);
     long status;       /* of HTTP, for @done; 0: there was no response */
     void *impl;        /* NULL while no download runs */
