@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "node/bucket_delete.h"
+#include "node/key_tool.h"
 #include "raft/bucket/read/backup_verify.h"
 #include "raft/env/env_uv.h"
 #include "raft/env/s3/s3.h"
@@ -31,6 +32,11 @@ static const char help[] =
     "  --endpoint URL           of an S3-compatible server\n"
     "  --region NAME            of the S3 bucket (us-east-1)\n"
     "  --credentials-file FILE  otherwise AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used\n"
+    "  --keys-file FILE         authenticate and decrypt with this keyring; without it, only checksums are compared\n"
+    "  --vault-url URL          for wrapped keys, as bucket.keys.vault.url\n"
+    "  --vault-token-file FILE  as bucket.keys.vault.token.file\n"
+    "  --vault-ca-file FILE     as bucket.keys.vault.ca.file\n"
+    "  --allow-plaintext        with --keys-file: accept a backup whose newest point is not encrypted\n"
     "  --json                   print JSON\n"
     "\n"
     "Exit status: 0 intact; 1 an object is missing or corrupt; 2 the backup could not be read.\n"
@@ -41,11 +47,15 @@ struct tool {
     struct env *env;
     struct bucket_params params;
     const char *credentials_file;
+    struct keyring_params keyring_params;
+    struct keyring_file keys;
+    bool allows_plaintext;
     bool as_json;
     json_t *points;
     json_t *first_packs; /* for each of @points: the oldest point whose packs it needs */
     json_t *damage;
     size_t complete_points;
+    size_t encrypted_points;
     int status;
 };
 
@@ -81,6 +91,9 @@ static void on_point(struct backup_verify *v, const struct point *point)
                                     (json_int_t)bytes, "remote_bytes", (json_int_t)remote_bytes, "name",
                                     object_name_format(&v->source->cluster, &point->self.name, name), "sha256", hash));
     json_object_set_new(json_array_get(t->points, json_array_size(t->points) - 1), "needs_damaged_point", json_false());
+    t->encrypted_points += encryption_is_on(&point->encryption);
+    json_object_set_new(json_array_get(t->points, json_array_size(t->points) - 1), "key",
+                        encryption_is_on(&point->encryption) ? json_string(point->encryption.key.name) : json_null());
     json_array_append_new(t->first_packs, json_integer((json_int_t)first_pack));
 }
 
@@ -165,6 +178,10 @@ static void print_summary(const struct tool *t)
     }
     printf("Checked:        %" PRIu64 " objects of %" PRIu64 " bytes%s\n", v->objects, v->bytes,
            v->depth == VERIFY_BLOCKS ? "" : ", without their records");
+    if (t->encrypted_points > 0) {
+        printf("Encrypted:      %zu of the points; %s\n", t->encrypted_points,
+               v->source->keyring != NULL ? "checked with the keyring" : "add --keys-file to detect forgeries too");
+    }
     for (const struct verified_origin *o = v->borrowed.origins; o != NULL; o = o->next) {
         char cluster[UUID_TEXT_SIZE];
         uuid_format(&o->place.cluster, cluster);
@@ -193,6 +210,7 @@ static void on_done(struct backup_verify *v, int status, const char *errmsg)
             json_pack("{s:b, s:I, s:I, s:O, s:O}", "intact", t->status == INTACT, "objects", (json_int_t)v->objects,
                       "bytes", (json_int_t)v->bytes, "damage", t->damage, "points", t->points);
         json_object_set_new(out, "borrowed", borrowed_folders(t));
+        json_object_set_new(out, "checked_with_keys", json_boolean(v->source->keyring != NULL));
         (void)json_dumpf(out, stdout, 0);
         printf("\n");
         json_decref(out);
@@ -226,10 +244,14 @@ static int run(struct tool *t, const struct bucket_delete_options *deletion)
         return refuse("the event loop cannot be created");
     }
     env_add_s3(t->env, t->credentials_file);
-    if (source_open(&source, t->env, &t->params, errmsg) != 0) {
+    if (key_tool_load(&t->keys, t->env, &t->keyring_params, errmsg) != 0 ||
+        source_open(&source, t->env, &t->params, errmsg) != 0) {
+        keyring_file_free(&t->keys);
         env_uv_free(t->env);
         return refuse(errmsg);
     }
+    source.keyring = t->keyring_params.file[0] != '\0' ? &t->keys.ring : NULL;
+    source.refuses_plaintext = source.keyring != NULL && !t->allows_plaintext;
     if (deletion != NULL) {
         t->status = bucket_delete_folder(&source, deletion);
     } else {
@@ -238,6 +260,7 @@ static int run(struct tool *t, const struct bucket_delete_options *deletion)
     source_close(&source);
     env_uv_free(t->env);
     origin_verify_free(&t->verify.borrowed);
+    keyring_file_free(&t->keys);
     return t->status;
 }
 
@@ -248,6 +271,11 @@ int bucket_tool_main(int argc, char **argv)
                                             {"endpoint", required_argument, NULL, 'e'},
                                             {"region", required_argument, NULL, 'r'},
                                             {"credentials-file", required_argument, NULL, 'f'},
+                                            {"keys-file", required_argument, NULL, 'k'},
+                                            {"vault-url", required_argument, NULL, 'u'},
+                                            {"vault-token-file", required_argument, NULL, 't'},
+                                            {"vault-ca-file", required_argument, NULL, 'a'},
+                                            {"allow-plaintext", no_argument, NULL, 'p'},
                                             {"json", no_argument, NULL, 'j'},
                                             {"no-dry-run", no_argument, NULL, 'x'},
                                             {"execute", no_argument, NULL, 'x'},
@@ -266,6 +294,7 @@ int bucket_tool_main(int argc, char **argv)
     t.verify.damage = on_damage;
     t.verify.done = on_done;
     t.params.concurrency = VERIFY_CONCURRENCY;
+    t.keyring_params = (struct keyring_params){"", "", "", "", &env_curl};
     for (int c; (c = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
         switch (c) {
         case 'q':
@@ -282,6 +311,24 @@ int bucket_tool_main(int argc, char **argv)
             break;
         case 'f':
             t.credentials_file = optarg;
+            break;
+        case 'k':
+            if (optarg[0] == '\0') {
+                return refuse("--keys-file needs the name of a file");
+            }
+            t.keyring_params.file = optarg;
+            break;
+        case 'u':
+            t.keyring_params.vault_url = optarg;
+            break;
+        case 't':
+            t.keyring_params.vault_token_file = optarg;
+            break;
+        case 'a':
+            t.keyring_params.vault_ca_file = optarg;
+            break;
+        case 'p':
+            t.allows_plaintext = true;
             break;
         case 'j':
             t.as_json = true;

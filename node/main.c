@@ -21,6 +21,7 @@
 #include "node/disk_check.h"
 #include "node/fsck.h"
 #include "node/http/files.h"
+#include "node/key_tool.h"
 #include "node/log_file.h"
 #include "node/node.h"
 #include "node/replaced.h"
@@ -137,6 +138,12 @@ static uint32_t inspect_workers(const struct config *c)
     return fitting < c->threads_pool - 1 ? (uint32_t)fitting : c->threads_pool - 1;
 }
 
+static struct keyring_params keyring_params_of(const struct config *c)
+{
+    return (struct keyring_params){c->bucket_keys_file, c->bucket_keys_vault_url, c->bucket_keys_vault_token_file,
+                                   c->bucket_keys_vault_ca_file, &env_curl};
+}
+
 static void fill_params(struct program *p)
 {
     const struct config *c = &p->config;
@@ -144,6 +151,7 @@ static void fill_params(struct program *p)
     n->env = p->env;
     n->version = CAIRN_VERSION;
     fill_security(p);
+    n->keyring = keyring_params_of(c);
     n->n_listeners = c->listeners.n + c->kafka_listeners.n;
     for (uint32_t i = 0; i < n->n_listeners; i++) {
         bool kafka = i >= c->listeners.n;
@@ -453,14 +461,17 @@ static int act(struct program *p, const struct config_input *input)
     case CONFIG_RUN:
         break;
     }
-    if (config_check(&p->config, p->errmsg) != 0 || config_leave_root(&p->config, p->errmsg) != 0 ||
+    struct keyring_params keyring = keyring_params_of(&p->config);
+    if (config_check(&p->config, p->errmsg) != 0 || key_tool_check_params(&keyring, p->errmsg) != 0 ||
+        config_leave_root(&p->config, p->errmsg) != 0 ||
         safety_check_log_dirs(&p->config, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
     if (p->config.action == CONFIG_RUN) {
         return run(p);
     }
-    if (config_check_places(&p->config, p->errmsg) != 0 || safety_check(&p->config, p->errmsg) != 0) {
+    if (config_check_places(&p->config, p->errmsg) != 0 || safety_check(&p->config, p->errmsg) != 0 ||
+        key_tool_check_file(keyring.file, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
     if (p->config.warning[0] != '\0') {
@@ -482,6 +493,9 @@ int main(int argc, char **argv, char **envp)
     }
     if (argc > 1 && strcmp(argv[1], "bucket") == 0) {
         return bucket_tool_main(argc - 1, argv + 1);
+    }
+    if (argc > 1 && strcmp(argv[1], "key") == 0) {
+        return key_tool_main(argc - 1, argv + 1);
     }
     struct program *p = calloc(1, sizeof *p);
     log_file_block_signal();

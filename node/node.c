@@ -10,6 +10,7 @@
 #include "node/node_metrics.h"
 #include "node/registry/rest.h"
 #include "node/service/access/service_login.h"
+#include "node/service/keyring/service_keyring.h"
 #include "node/service/task/task.h"
 
 #define POOL_KEEP_SHARE 3 /* freed buffers of up to this part of the clients' memory are kept for reuse */
@@ -155,6 +156,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
         env_fatal(n->env, "out of memory"); /* the shards already run, so there is no way back */
     }
     service_secure(n->service, &params->security);
+    service_keyring_open(n->service, &params->keyring);
     service_set_schema_importer(n->service, rest_import);
     native_inside_init(&n->inside, n->service);
     if ((params->console || n->http != NULL) && service_console_start(n->service, &n->inside.door) != 0) {

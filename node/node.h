@@ -5,6 +5,7 @@
 
 #include "node/conn/conn.h"
 #include "node/control/control.h"
+#include "node/service/keyring/keyring_file.h"
 #include "node/service/service_security.h"
 
 struct node;
@@ -28,6 +29,7 @@ struct node_params {
     struct conn_gate gate;
     const char *admin_listen; /* whoever can connect here is an administrator: "unix:PATH"; NULL: nowhere */
     struct service_security security;
+    struct keyring_params keyring;
     bool auto_create_topics;                /* a Kafka client creates a topic by asking for its metadata */
     struct service_auto_create auto_create; /* limits for that; zero: the defaults */
     uint32_t idle_timeout_ms; /* client connections without any traffic are closed after this time; 0: never */

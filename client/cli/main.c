@@ -31,6 +31,7 @@ static const struct command *const commands[] = {
     &command_backup_now,
     &command_backup_reset,
     &command_bucket_claim,
+    &command_bucket_keys,
     &command_topic_create,
     &command_topic_list,
     &command_topic_describe,

@@ -82,6 +82,7 @@ void config_help(FILE *out)
         "usage: cairnd [--config FILE] [--key=value]...\n"
         "       cairnd fsck DIR [--json]    check the data directory of a stopped node\n"
         "       cairnd bucket verify URL    check a backup; see cairnd bucket --help\n"
+        "       cairnd key new NAME         print a new key for encrypted backups\n"
         "       cairnd --check-config ...   check the configuration and print ok or the error; do not start the node\n"
         "       cairnd --print-config ...   print a configuration file with all keys, their values and their "
         "documentation\n"

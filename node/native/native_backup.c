@@ -27,7 +27,7 @@ int native_backup(struct native_session *session, struct native_call *call)
     if (r == NULL) {
         return ERR_NOMEM;
     }
-    if ((unsigned)m->action > CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET) {
+    if ((unsigned)m->action > CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
         native_fail(&r->request, ERR_INVALID, "this node does not know the action");
         return 0;
     }

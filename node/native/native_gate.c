@@ -41,7 +41,9 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     case CALL_DRAIN_NODE:
         return drain->change == 0 ? &service_call_inspect_cluster : handler->row;
     case CALL_BACKUP:
-        return backup->action == 0 ? &service_call_inspect_cluster : handler->row;
+        return backup->action == 0 || backup->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS
+                   ? &service_call_inspect_cluster
+                   : handler->row;
     case CALL_GROUP_LAG:
         return lag->acknowledge ? &service_call_acknowledge_loss : handler->row;
     case CALL_RESTORE:

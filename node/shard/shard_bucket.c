@@ -1,6 +1,7 @@
 #include "node/shard/shard_bucket.h"
 
 #include "node/shard/shard_internal.h"
+#include "proto/base/mutant.h"
 
 int64_t shard_bucket_time_ms(const struct shard *shard)
 {
@@ -23,6 +24,16 @@ int shard_bucket_open(struct shard *shard, const Cairn__Backup__Location *locati
     params.clock_ms = clock_ms;
     params.clock_data = shard;
     return bucket_open(shard->env, &params, out, errmsg);
+}
+
+int shard_draw_cipher(struct env *env, const struct bucket_key *key, struct cipher *out)
+{
+    uint8_t salt[BUCKET_KEY_BYTES] = {0};
+
+    if (key->id.fingerprint != 0 && !MUTANT(SALT_REPEATS)) {
+        env_secure_random(env, salt, sizeof salt);
+    }
+    return cipher_make(key, salt, out);
 }
 
 Cairn__Backup__Location shard_origin_location(struct point_origin *origin)

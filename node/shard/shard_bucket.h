@@ -10,6 +10,8 @@
 /* With this node's credentials and the cluster's clock. @params may have limits. Errors: those of bucket_open(). */
 int shard_bucket_open(struct shard *shard, const Cairn__Backup__Location *location, struct bucket_params params,
                       struct bucket **out, char *errmsg) MUST_USE;
+/* For a new object, with a new salt. Errors: ERR_NOMEM. */
+int shard_draw_cipher(struct env *env, const struct bucket_key *key, struct cipher *out) MUST_USE;
 int64_t shard_bucket_time_ms(const struct shard *shard);                    /* by that clock */
 Cairn__Backup__Location shard_origin_location(struct point_origin *origin); /* it points into @origin */
 

@@ -48,6 +48,7 @@ static const struct rule rules[] = {
     {"leaderless", "job_failing backup_behind", ANYWHERE, NULL},
     {"majority_lost", "job_failing backup_behind", ANYWHERE, NULL},
     {"backup_bucket_full", "backup_failing backup_behind tier_upload_failing", ANYWHERE, NULL},
+    {"bucket_key_missing", "backup_failing backup_behind tier_upload_failing", ANYWHERE, NULL},
     {"backup_failing", "tier_upload_failing tier_segment_unreadable backup_objects_unreadable", ANYWHERE, NULL},
     {"tier_upload_failing", "tier_upload_behind tier_records_refused backup_behind", ANYWHERE, NULL},
     {"tier_upload_behind", "tier_records_refused", ANYWHERE, NULL},

@@ -295,6 +295,15 @@
     X(DELETE_SEGMENTS_AFTER_RECOVERY, "segments are deleted by a log start that a recovery has taken back")            \
     X(DELETE_SEGMENTS_ACROSS_CLAIM, "segments are deleted by a restore point of another cluster")                      \
     X(STALE_ROW_FREES_SEGMENTS, "a stale partition's segments are deleted by its present log start")                   \
+    X(KEYLESS_NODE_UPLOADS_PACKS, "a node that lacks the key uploads plaintext packs")                                 \
+    X(KEYLESS_NODE_UPLOADS_SEGMENTS, "a node that lacks the key uploads plaintext segments")                           \
+    X(SALT_REPEATS, "all objects have the same salt, so their nonces repeat")                                          \
+    X(POINT_FORGETS_OLD_KEY, "a restore point lists only the current key")                                             \
+    X(NONCE_WITHOUT_OFFSET, "all blocks of an object have the same nonce")                                             \
+    X(FORGED_FOOTER_ACCEPTED, "the HMAC of a footer is not compared")                                                  \
+    X(MISSING_KEY_IS_DAMAGE, "an object whose key is missing counts as corrupt")                                       \
+    X(FOREIGN_SEGMENT_ACCEPTED, "a listed segment of another partition is restored")                                   \
+    X(PLAINTEXT_BASE_TRUSTED, "an encrypted backup continues from a point that anybody could have written")            \
     X(TIER_FAILED_PUT_COUNTS, "a segment is proposed although its upload has failed")                                  \
     X(TIER_FORGETS_ABORTED, "a segment does not list the aborted transactions")                                        \
     X(TIER_PASSES_STABLE, "a segment may end after the last stable offset")                                            \

@@ -20,17 +20,20 @@ bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[S
     return memcmp(hash, expected, SHA256_SIZE) == 0;
 }
 
-void object_trailer_write(uint8_t *footer, uint32_t footer_size, uint8_t footer_sha256[SHA256_SIZE])
+int object_trailer_write(const struct cipher *cipher, uint8_t *footer, uint32_t footer_size,
+                         uint8_t footer_sha256[SHA256_SIZE])
 {
+    int rv = cipher_is_on(cipher) ? cipher_sign(cipher, footer, footer_size) : 0;
     struct writer trailer;
 
     object_hash(footer, footer_size, footer_sha256);
     writer_init(&trailer, footer + footer_size, OBJECT_TRAILER_SIZE);
     writer_bytes(&trailer, footer_sha256, SHA256_SIZE);
     writer_u32(&trailer, footer_size);
-    writer_u32(&trailer, OBJECT_VERSION);
+    writer_u32(&trailer, cipher_is_on(cipher) ? OBJECT_VERSION : OBJECT_VERSION_PLAINTEXT);
     writer_bytes(&trailer, OBJECT_MAGIC, strlen(OBJECT_MAGIC));
     assert(!writer_failed(&trailer) && trailer.position == OBJECT_TRAILER_SIZE);
+    return rv;
 }
 
 int object_trailer_read(const uint8_t trailer[OBJECT_TRAILER_SIZE], uint64_t object_size,
@@ -75,12 +78,13 @@ static bool block_fits(const Cairn__Bucket__Block *block, const struct object_na
 
 static bool blocks_are_valid(const Cairn__Bucket__Footer *footer, const struct object_ref *ref)
 {
+    size_t tag_size = footer->encryption != NULL && ref->name.kind != OBJECT_POINT ? CIPHER_TAG_SIZE : 0;
     uint64_t offset = 0;
 
     for (size_t i = 0; i < footer->n_blocks; i++) {
         const Cairn__Bucket__Block *block = footer->blocks[i];
         if (block->offset != offset || block->size == 0 || block->sha256.len != SHA256_SIZE ||
-            !block_fits(block, &ref->name)) {
+            block->tag.len != tag_size || !block_fits(block, &ref->name)) {
             return false;
         }
         offset += block->size;
@@ -117,6 +121,7 @@ int object_footer_read(const struct uuid *cluster, const struct object_ref *ref,
                        Cairn__Bucket__Footer **out)
 {
     Cairn__Bucket__Footer *footer;
+    struct encryption encryption;
     struct object_name name;
 
     *out = NULL;
@@ -127,7 +132,8 @@ int object_footer_read(const struct uuid *cluster, const struct object_ref *ref,
     if (footer == NULL || footer->cluster.len != sizeof cluster->bytes ||
         memcmp(footer->cluster.data, cluster->bytes, sizeof cluster->bytes) != 0 ||
         !object_name_decode(footer->name, &name) || object_name_compare(&name, &ref->name) != 0 ||
-        !blocks_are_valid(footer, ref) || !references_are_valid(footer, &name)) {
+        !encryption_decode(footer->encryption, footer->mac, &encryption) || !blocks_are_valid(footer, ref) ||
+        !references_are_valid(footer, &name)) {
         object_footer_free(footer);
         return ERR_MALFORMED;
     }
@@ -140,6 +146,14 @@ void object_footer_free(Cairn__Bucket__Footer *footer)
     if (footer != NULL) {
         cairn__bucket__footer__free_unpacked(footer, NULL);
     }
+}
+
+struct encryption object_encryption(const Cairn__Bucket__Footer *footer)
+{
+    struct encryption encryption;
+
+    (void)encryption_decode(footer->encryption, footer->mac, &encryption); /* object_footer_read() has checked it */
+    return encryption;
 }
 
 int object_block_check(const Cairn__Bucket__Block *block, const uint8_t *bytes)

@@ -8,9 +8,11 @@
 #define CAIRN_BUCKET_OBJECT_H
 
 #include "proto/base/entry.h"
+#include "proto/bucket/cipher.h"
 #include "proto/bucket/object_name.h"
 
-#define OBJECT_VERSION 1
+#define OBJECT_VERSION 2           /* of encrypted objects */
+#define OBJECT_VERSION_PLAINTEXT 1 /* so that older programs still read the others */
 #define OBJECT_MAGIC "CAIRNOBJ"
 #define OBJECT_TRAILER_SIZE 48
 #define OBJECT_SIZE_MAX (64u << 20)   /* so that no multipart upload is needed */
@@ -29,8 +31,9 @@ enum block_kind {
 void object_hash(const uint8_t *bytes, size_t size, uint8_t out[SHA256_SIZE]);
 bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE]);
 
-/* Hash the @footer into @footer_sha256, and write the trailer after it. */
-void object_trailer_write(uint8_t *footer, uint32_t footer_size, uint8_t footer_sha256[SHA256_SIZE]);
+/* Sign the @footer if @cipher is on, hash it into @footer_sha256, and write the trailer after it. Errors: ERR_NOMEM. */
+int object_trailer_write(const struct cipher *cipher, uint8_t *footer, uint32_t footer_size,
+                         uint8_t footer_sha256[SHA256_SIZE]) MUST_USE;
 /* The reference to the object @name of @object_size bytes, which ends with @trailer.
  * Errors: ERR_MALFORMED, ERR_VERSION. */
 int object_trailer_read(const uint8_t trailer[OBJECT_TRAILER_SIZE], uint64_t object_size,
@@ -46,11 +49,12 @@ static inline uint64_t object_size(const struct object_ref *ref)
 int object_footer_read(const struct uuid *cluster, const struct object_ref *ref, const uint8_t *bytes,
                        Cairn__Bucket__Footer **out) MUST_USE;
 void object_footer_free(Cairn__Bucket__Footer *footer); /* NULL is allowed */
+struct encryption object_encryption(const Cairn__Bucket__Footer *footer);
 
 /* Compare the @block->size @bytes with the block's hash. Errors: ERR_CORRUPT. */
 int object_block_check(const Cairn__Bucket__Block *block, const uint8_t *bytes) MUST_USE;
-/* Decode a block of entries whose @bytes lie in @buf, after object_block_check(). @out has room for @block->entries
- * references, which the caller releases; after an error there are none.
+/* Decode a block of entries whose @bytes lie in @buf, after object_block_check() and any decryption. @out has room for
+ * @block->entries references, which the caller releases; after an error there are none.
  * Errors: ERR_MALFORMED, ERR_VERSION, ERR_CORRUPT, ERR_TOO_BIG, ERR_NOMEM. */
 int object_block_entries(const Cairn__Bucket__Block *block, struct buf *buf, const uint8_t *bytes,
                          struct entry **out) MUST_USE;

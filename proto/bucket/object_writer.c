@@ -7,6 +7,7 @@
 struct writer_block {
     Cairn__Bucket__Block message;
     uint8_t sha256[SHA256_SIZE];
+    uint8_t tag[CIPHER_TAG_SIZE];
     uint8_t *body; /* BLOCK_POINT */
 };
 
@@ -94,7 +95,7 @@ void object_writer_clear(struct object_writer *w)
 }
 
 /* Copy the blocks to @out, and note their hashes. */
-static int write_blocks(struct object_writer *w, uint8_t *out)
+static int write_blocks(struct object_writer *w, const struct cipher *cipher, uint8_t *out)
 {
     size_t next = 0;
 
@@ -115,13 +116,18 @@ static int write_blocks(struct object_writer *w, uint8_t *out)
             }
             at += ENTRY_HEADER_SIZE + entry->length;
         }
-        object_hash(out + block->message.offset, block->message.size, block->sha256);
+        at = out + block->message.offset;
+        if (block->message.tag.len > 0 &&
+            cipher_encrypt(cipher, block->message.offset, at, block->message.size, block->tag) != 0) {
+            return ERR_NOMEM;
+        }
+        object_hash(at, block->message.size, block->sha256);
     }
     return 0;
 }
 
-static int write_object(struct object_writer *w, const Cairn__Bucket__Footer *footer, struct buf **out,
-                        struct object_ref *ref)
+static int write_object(struct object_writer *w, const Cairn__Bucket__Footer *footer, const struct cipher *cipher,
+                        struct buf **out, struct object_ref *ref)
 {
     size_t footer_size = cairn__bucket__footer__get_packed_size(footer); /* hashes have a fixed size */
     struct buf *buf;
@@ -133,13 +139,15 @@ static int write_object(struct object_writer *w, const Cairn__Bucket__Footer *fo
     ref->footer_offset = (uint32_t)w->size_bytes;
     ref->footer_size = (uint32_t)footer_size;
     buf = buf_new(NULL, object_size(ref));
-    rv = buf == NULL ? ERR_NOMEM : write_blocks(w, buf->data);
+    rv = buf == NULL ? ERR_NOMEM : write_blocks(w, cipher, buf->data);
+    if (rv == 0) {
+        cairn__bucket__footer__pack(footer, buf->data + ref->footer_offset);
+        rv = object_trailer_write(cipher, buf->data + ref->footer_offset, ref->footer_size, ref->footer_sha256);
+    }
     if (rv != 0) {
         buf_release(buf);
         return rv;
     }
-    cairn__bucket__footer__pack(footer, buf->data + ref->footer_offset);
-    object_trailer_write(buf->data + ref->footer_offset, ref->footer_size, ref->footer_sha256);
     *out = buf;
     return 0;
 }
@@ -150,6 +158,8 @@ int object_writer_finish(struct object_writer *w, const struct object_footer_fie
     Cairn__Bucket__Footer footer = CAIRN__BUCKET__FOOTER__INIT;
     struct object_ref_message *references = calloc(fields->n_references + 1, sizeof *references);
     struct uuid cluster = fields->cluster;
+    size_t tag_size = cipher_is_on(fields->cipher) && fields->name.kind != OBJECT_POINT ? CIPHER_TAG_SIZE : 0;
+    Cairn__Bucket__Encryption encryption;
     Cairn__Bucket__Name name;
     int rv = ERR_NOMEM;
 
@@ -162,14 +172,16 @@ int object_writer_finish(struct object_writer *w, const struct object_footer_fie
         footer.cluster = (ProtobufCBinaryData){sizeof cluster.bytes, cluster.bytes};
         footer.name = &name;
         footer.point = fields->point;
+        footer.encryption = encryption_encode(fields->cipher, &encryption, &footer.mac);
         for (size_t i = 0; i < w->n_blocks; i++) {
             w->blocks[i].message.sha256 = (ProtobufCBinaryData){SHA256_SIZE, w->blocks[i].sha256};
+            w->blocks[i].message.tag = (ProtobufCBinaryData){tag_size, w->blocks[i].tag};
             footer.blocks[footer.n_blocks++] = &w->blocks[i].message;
         }
         for (size_t i = 0; i < fields->n_references; i++) {
             footer.references[footer.n_references++] = object_ref_encode(&fields->references[i], &references[i]);
         }
-        rv = write_object(w, &footer, out, ref);
+        rv = write_object(w, &footer, fields->cipher, out, ref);
     }
     free((void *)footer.blocks);
     free((void *)footer.references);

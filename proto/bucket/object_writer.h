@@ -1,5 +1,5 @@
-/* Builds an object. Adding entries only takes references, so an event loop can do it. object_writer_finish() copies
- * and hashes, and belongs on a worker. Pure; one thread at a time. */
+/* Builds an object. Adding entries only takes references, so an event loop can do it. object_writer_finish() copies,
+ * encrypts and hashes, and belongs on a worker. Pure; one thread at a time. */
 #ifndef CAIRN_BUCKET_OBJECT_WRITER_H
 #define CAIRN_BUCKET_OBJECT_WRITER_H
 
@@ -30,6 +30,7 @@ struct object_footer_fields {
     const struct object_ref *references;
     size_t n_references;
     Cairn__Bucket__PointHead *point;
+    const struct cipher *cipher; /* NULL is allowed. A point is only signed */
 };
 
 /* Add @entry to the last block if it continues that one, else to a new block. Takes its own reference.

@@ -37,6 +37,7 @@ struct point_row {
 };
 
 #define POINT_ORIGINS_MAX 4
+#define POINT_HOMES_MAX 4
 
 /* A restored cluster is backed up before it has copied all segments from the old cluster's folder, the origin. Its
  * points then borrow them: a segment that is not in their own folder is looked for there. */
@@ -60,6 +61,11 @@ struct point_tier {
     uint64_t restore_bytes; /* ... and then writes about this much */
     uint64_t
         origin_groups[POINT_ORIGINS_MAX]; /* its group in each of the point's origins; 0: it borrows nothing there */
+    uint64_t keys;                        /* key_bit() of each of its segments */
+    /* The partitions that have uploaded its encrypted segments (segment_home()), the newest first, and where the last
+     * segment of each ends. There are several after a restore. */
+    uint64_t homes[POINT_HOMES_MAX];
+    int64_t home_ends[POINT_HOMES_MAX];
     /* For the source cluster: the newest point ... */
     uint64_t changed; /* ... that had another @epoch or @last_id than the one before, or could not tell */
     uint64_t rewound; /* ... that had a lower @log_start, because the partition was recovered from an older replica */
@@ -105,9 +111,10 @@ struct point_expiry {
 struct point {
     struct object_ref self;
     /* From the footer. */
-    int64_t time_ms; /* by the cluster's clock, just after its indexes were chosen */
-    int64_t age_ms;  /* node/fsm/age.h, counted from point to point */
-    bool complete;   /* no row is stale */
+    struct encryption encryption; /* a point is only signed */
+    int64_t time_ms;              /* by the cluster's clock, just after its indexes were chosen */
+    int64_t age_ms;               /* node/fsm/age.h, counted from point to point */
+    bool complete;                /* no row is stale */
     uint32_t cluster_version;
     uint64_t oldest;            /* points with lower numbers have expired */
     struct object_ref previous; /* zeroed: it is the first */
@@ -124,6 +131,7 @@ struct point {
     struct point_commit *commits;
     size_t n_commits;
     struct point_expiry expiry;
+    struct key_uses keys; /* those that this point or a kept one needs. Empty before cluster version 9 */
 };
 
 /* A point with the fields that @footer has, after object_footer_read() for the point @ref. Errors: ERR_NOMEM. */
@@ -131,13 +139,20 @@ int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer 
 /* A point with all fields, from its whole object. Errors: ERR_CORRUPT, ERR_MALFORMED, ERR_VERSION, ERR_NOMEM. */
 int point_decode(const struct uuid *cluster, const struct object_name *name, const uint8_t *bytes, size_t size,
                  struct point **out) MUST_USE;
-/* The object for @point, whose self.name is set. Completes @point->self. Errors: ERR_TOO_BIG, ERR_NOMEM. */
-int point_encode(const struct uuid *cluster, struct point *point, struct buf **out) MUST_USE;
+/* The object for @point, whose self.name is set. Completes @point->self. @cipher may be NULL.
+ * Errors: ERR_TOO_BIG, ERR_NOMEM. */
+int point_encode(const struct uuid *cluster, struct point *point, const struct cipher *cipher,
+                 struct buf **out) MUST_USE;
 void point_free(struct point *point); /* with its arrays; NULL is allowed */
 
 const struct point_row *point_row(const struct point *point, uint64_t group);   /* NULL: it has none */
 const struct point_tier *point_tier(const struct point *point, uint64_t group); /* likewise */
 bool point_tier_borrows(const struct point_tier *tier);                         /* false also for NULL */
+/* Whether packs or the full copy of @row, which may be NULL, can have the key of @use. */
+bool point_row_needs_key(const struct point_row *row, const struct key_use *use);
+bool point_needs_key(const struct point *point, uint64_t group, const struct key_use *use); /* also for segments */
+/* Whether an encrypted segment from @home that ends at @end can be one of @tier. */
+bool point_tier_has_home(const struct point_tier *tier, uint64_t home, int64_t end);
 /* About what a restore writes for one replica of @group. @deduplicates: its topic has once.by. */
 uint64_t point_restore_bytes(const struct point *point, uint64_t group, bool deduplicates);
 

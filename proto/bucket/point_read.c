@@ -14,6 +14,7 @@ void point_free(struct point *point)
         free(point->rows);
         free(point->tiers);
         free(point->commits);
+        free(point->keys.items);
         free(point);
     }
 }
@@ -48,6 +49,32 @@ bool point_tier_borrows(const struct point_tier *tier)
     return tier != NULL && memcmp(tier->origin_groups, none, sizeof none) != 0;
 }
 
+bool point_row_needs_key(const struct point_row *row, const struct key_use *use)
+{
+    if (row == NULL || row->index == 0) {
+        return false;
+    }
+    return (row->copy.index > 0 ? row->copy.last_part.name.point : row->first_pack) <= use->written;
+}
+
+bool point_needs_key(const struct point *point, uint64_t group, const struct key_use *use)
+{
+    const struct point_tier *tier = point_tier(point, group);
+
+    return point_row_needs_key(point_row(point, group), use) ||
+           (tier != NULL && use->segments > 0 && (tier->keys & key_bit(use->key.fingerprint)) != 0);
+}
+
+bool point_tier_has_home(const struct point_tier *tier, uint64_t home, int64_t end)
+{
+    for (size_t i = 0; i < POINT_HOMES_MAX; i++) {
+        if (tier->homes[i] == home && end <= tier->home_ends[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint64_t point_restore_bytes(const struct point *point, uint64_t group, bool deduplicates)
 {
     const struct point_row *row = point_row(point, group);
@@ -77,6 +104,7 @@ int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer 
         return ERR_NOMEM;
     }
     point->self = *ref;
+    point->encryption = object_encryption(footer);
     point->time_ms = footer->point->time_ms;
     point->age_ms = footer->point->age_ms;
     point->complete = footer->point->complete;
@@ -139,7 +167,12 @@ bool point_tier_decode(const Cairn__Bucket__TierRow *message, struct point_tier 
         .restore_bytes = message->restore_bytes,
         .changed = message->changed,
         .rewound = message->rewound,
+        .keys = message->keys == 0 && message->last_id != 0 ? key_bit(0) : message->keys,
     };
+    for (size_t i = 0; i < message->n_homes && i < message->n_home_ends && i < POINT_HOMES_MAX; i++) {
+        out->homes[i] = message->homes[i];
+        out->home_ends[i] = message->home_ends[i];
+    }
     for (size_t i = 0; i < message->n_origin_groups && i < POINT_ORIGINS_MAX; i++) {
         out->origin_groups[i] = message->origin_groups[i];
     }
@@ -183,7 +216,7 @@ static int add_tiers(struct point *point, const Cairn__Bucket__PointBody *body)
         point->n_origins++;
     }
     point->next_group = body->next_group != 0 ? body->next_group : point->next_group;
-    return 0;
+    return key_uses_merge(&point->keys, body->keys, body->n_keys);
 }
 
 static bool decode_mark(const Cairn__Bucket__Mark *message, struct point_mark *mark)

@@ -81,6 +81,13 @@ Cairn__Bucket__TierRow *point_tier_encode(const struct point_tier *tier, Cairn__
     for (size_t i = 0; i < POINT_ORIGINS_MAX; i++) {
         out->n_origin_groups = tier->origin_groups[i] != 0 ? i + 1 : out->n_origin_groups;
     }
+    out->keys = tier->keys == key_bit(0) ? 0 : tier->keys;
+    out->homes = (uint64_t *)(uintptr_t)tier->homes;
+    out->home_ends = (int64_t *)(uintptr_t)tier->home_ends;
+    while (out->n_homes < POINT_HOMES_MAX && tier->homes[out->n_homes] != 0) {
+        out->n_homes++;
+    }
+    out->n_home_ends = out->n_homes;
     return out;
 }
 
@@ -146,12 +153,15 @@ static int add_body(struct object_writer *w, const struct point *point)
 {
     struct body_memory *m = malloc(sizeof *m);
     size_t n_items = MAX(point->n_rows, MAX(point->n_tiers, point->n_commits));
-    int rv = m == NULL ? ERR_NOMEM : 0;
+    Cairn__Bucket__KeyUse **keys = key_uses_encode(&point->keys);
+    int rv = m == NULL || keys == NULL ? ERR_NOMEM : 0;
 
     for (size_t at = 0; rv == 0 && (at == 0 || at < n_items); at += BLOCK_ITEMS) {
         Cairn__Bucket__PointBody body = CAIRN__BUCKET__POINT_BODY__INIT;
         body.expiry = at == 0 ? encode_expiry(&point->expiry, m) : NULL;
         body.next_group = at == 0 ? point->next_group : 0;
+        body.keys = keys;
+        body.n_keys = at == 0 ? point->keys.n : 0;
         body.rows = m->row_list;
         body.tiers = m->tier_list;
         body.commits = m->commit_list;
@@ -171,14 +181,15 @@ static int add_body(struct object_writer *w, const struct point *point)
         }
         rv = object_writer_add_body(w, &body);
     }
+    free((void *)keys);
     free(m);
     return rv;
 }
 
-int point_encode(const struct uuid *cluster, struct point *point, struct buf **out)
+int point_encode(const struct uuid *cluster, struct point *point, const struct cipher *cipher, struct buf **out)
 {
     Cairn__Bucket__PointHead head = CAIRN__BUCKET__POINT_HEAD__INIT;
-    struct object_footer_fields fields = {*cluster, point->self.name, point->packs, point->n_packs, &head};
+    struct object_footer_fields fields = {*cluster, point->self.name, point->packs, point->n_packs, &head, cipher};
     struct object_ref_message previous;
     struct object_writer w = {0};
     int rv = add_body(&w, point);
@@ -187,6 +198,7 @@ int point_encode(const struct uuid *cluster, struct point *point, struct buf **o
         object_writer_clear(&w);
         return rv;
     }
+    point->encryption = cipher != NULL ? cipher->encryption : (struct encryption){0};
     head.time_ms = point->time_ms;
     head.age_ms = point->age_ms;
     head.complete = point->complete;

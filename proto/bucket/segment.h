@@ -44,6 +44,7 @@ struct segment_block {
     uint32_t size;
     uint32_t batches;
     uint8_t sha256[SHA256_SIZE];
+    uint8_t tag[CIPHER_TAG_SIZE];
 };
 
 struct segment_aborted {
@@ -55,6 +56,8 @@ struct segment_aborted {
 /* One allocation of @memory_bytes: free() it. */
 struct segment_footer {
     size_t memory_bytes;
+    struct encryption encryption;
+    uint64_t home;   /* if it is encrypted: segment_home() of the partition that has uploaded it */
     size_t n_blocks; /* at least 1; they cover the segment's offsets without gaps */
     size_t n_aborted;
     struct segment_block *blocks;
@@ -72,6 +75,8 @@ static inline uint64_t segment_size(const struct segment_ref *ref)
 {
     return (uint64_t)ref->footer_offset + ref->footer_size + OBJECT_TRAILER_SIZE;
 }
+/* Stands for a partition of one cluster. It is never 0. */
+uint64_t segment_home(const struct uuid *cluster, uint64_t group);
 /* Check a reference that was stored or received before using it. */
 bool segment_ref_is_valid(const struct segment_ref *ref);
 
@@ -82,7 +87,9 @@ struct segment_input {
     size_t n_batches;
     const struct segment_aborted *aborted; /* all that overlap the batches, ordered by first offset */
     size_t n_aborted;
-    uint32_t block_bytes; /* only a block of one batch is larger; 0: OBJECT_BLOCK_BYTES */
+    uint32_t block_bytes;        /* only a block of one batch is larger; 0: OBJECT_BLOCK_BYTES */
+    const struct cipher *cipher; /* NULL is allowed */
+    uint64_t home;               /* if that is on */
 };
 
 /* Build the object: segment_size(@ref) bytes in a buffer of no pool. It ends with the last batch.
@@ -111,12 +118,16 @@ size_t segment_block_find(const struct segment_footer *footer, int64_t offset);
 /* Verify the @block->size @bytes: their hash, and that they are the batches that the footer describes.
  * Errors: ERR_CORRUPT another hash; ERR_MALFORMED. */
 int segment_block_check(const struct segment_block *block, const uint8_t *bytes) MUST_USE;
+/* The same for an encrypted block, which is decrypted in place. Its tag replaces the hash.
+ * Errors: ERR_CORRUPT another tag; ERR_MALFORMED; ERR_NOMEM. */
+int segment_block_decrypt(const struct segment_block *block, const struct cipher *cipher, uint8_t *bytes) MUST_USE;
 /* Step through a block that was checked: decode the header of the entry at *@position (0 at first) into @entry, point
  * its data at the batch, and advance. @entry has no buffer and no references. Its group, index and term are those of
  * the replica that uploaded it, and mean nothing after a restore. False: the block has ended. */
 bool segment_block_next(const struct segment_block *block, const uint8_t *bytes, uint32_t *position,
                         struct entry *entry);
-/* Verify a whole object of segment_size(@ref) bytes. Errors: ERR_CORRUPT, ERR_MALFORMED, ERR_NOMEM. */
+/* Verify a whole object of segment_size(@ref) bytes; of an encrypted one, only the hashes.
+ * Errors: ERR_CORRUPT, ERR_MALFORMED, ERR_NOMEM. */
 int segment_check(const struct segment_ref *ref, const uint8_t *bytes) MUST_USE;
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/cursor.h"
 #include "proto/bucket/segment.h"
 
 const char *segment_prefix_format(const struct uuid *cluster, uint64_t group, char out[SEGMENT_NAME_SIZE])
@@ -52,4 +53,12 @@ bool segment_name_parse(const char *text, struct uuid *cluster, uint64_t *group,
     }
     *name = (struct segment_name){.begin = (int64_t)first, .end = (int64_t)last + 1, .id = take_number(&at, 1, 16)};
     return strcmp(segment_name_format(cluster, *group, name, again), text) == 0;
+}
+
+uint64_t segment_home(const struct uuid *cluster, uint64_t group)
+{
+    struct cursor c;
+
+    cursor_init(&c, cluster->bytes, sizeof cluster->bytes);
+    return (cursor_u64(&c) ^ group) | UINT64_C(1) << 63;
 }

@@ -33,6 +33,7 @@ static bool take_blocks(const Cairn__Bucket__SegmentFooter *message, const struc
     for (size_t i = 0; i < message->n_blocks; i++) {
         const Cairn__Bucket__SegmentBlock *b = message->blocks[i];
         if (b->end <= begin || b->sha256.len != SHA256_SIZE || b->batches == 0 ||
+            b->tag.len != (message->encryption != NULL ? CIPHER_TAG_SIZE : 0) ||
             b->batches > b->size / (ENTRY_HEADER_SIZE + RECORD_BATCH_HEADER_SIZE)) {
             return false;
         }
@@ -46,6 +47,9 @@ static bool take_blocks(const Cairn__Bucket__SegmentFooter *message, const struc
             .batches = b->batches,
         };
         memcpy(blocks[i].sha256, b->sha256.data, SHA256_SIZE);
+        if (b->tag.len > 0) {
+            memcpy(blocks[i].tag, b->tag.data, CIPHER_TAG_SIZE);
+        }
         begin = b->end;
         offset += b->size;
     }
@@ -96,7 +100,9 @@ int segment_footer_read(const struct segment_ref *ref, const uint8_t *bytes, str
     if (footer == NULL) {
         rv = ERR_NOMEM;
     } else if (message->id == ref->name.id && message->begin == ref->name.begin && message->n_blocks > 0 &&
+               encryption_decode(message->encryption, message->mac, &footer->encryption) &&
                take_blocks(message, ref, footer->blocks) && take_aborted(message, footer)) {
+        footer->home = encryption_is_on(&footer->encryption) ? message->home : 0;
         *out = footer;
         footer = NULL;
         rv = 0;
@@ -123,6 +129,7 @@ struct segment_footer *segment_footer_part(const struct segment_footer *footer, 
     if (part == NULL) {
         return NULL;
     }
+    part->encryption = footer->encryption;
     part->blocks[0] = *block;
     n = 0;
     for (size_t i = 0; i < footer->n_aborted; i++) {
@@ -164,16 +171,13 @@ bool segment_block_next(const struct segment_block *block, const uint8_t *bytes,
     return true;
 }
 
-int segment_block_check(const struct segment_block *block, const uint8_t *bytes)
+static int check_batches(const struct segment_block *block, const uint8_t *bytes)
 {
     int64_t next = block->begin;
     uint32_t position = 0;
     uint32_t n = 0;
     struct entry entry;
 
-    if (!object_has_hash(bytes, block->size, block->sha256)) {
-        return ERR_CORRUPT;
-    }
     while (segment_block_next(block, bytes, &position, &entry)) {
         struct record_batch_header h;
         if (entry.kind != ENTRY_BATCH || record_batch_peek(entry.data, entry.length, &h) != 0 ||
@@ -186,13 +190,30 @@ int segment_block_check(const struct segment_block *block, const uint8_t *bytes)
     return position == block->size && n == block->batches && next == block->end ? 0 : ERR_MALFORMED;
 }
 
+int segment_block_check(const struct segment_block *block, const uint8_t *bytes)
+{
+    return object_has_hash(bytes, block->size, block->sha256) ? check_batches(block, bytes) : ERR_CORRUPT;
+}
+
+int segment_block_decrypt(const struct segment_block *block, const struct cipher *cipher, uint8_t *bytes)
+{
+    int rv = cipher_decrypt(cipher, block->offset, bytes, block->size, block->tag);
+
+    return rv != 0 ? rv : check_batches(block, bytes);
+}
+
 int segment_check(const struct segment_ref *ref, const uint8_t *bytes)
 {
     struct segment_footer *footer;
     int rv = segment_footer_read(ref, bytes + ref->footer_offset, &footer);
 
     for (size_t i = 0; rv == 0 && i < footer->n_blocks; i++) {
-        rv = segment_block_check(&footer->blocks[i], bytes + footer->blocks[i].offset);
+        const struct segment_block *block = &footer->blocks[i];
+        if (!encryption_is_on(&footer->encryption)) {
+            rv = segment_block_check(block, bytes + block->offset);
+        } else if (!object_has_hash(bytes + block->offset, block->size, block->sha256)) {
+            rv = ERR_CORRUPT;
+        }
     }
     free(footer);
     return rv;

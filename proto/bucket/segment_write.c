@@ -10,7 +10,9 @@ struct draft {
     struct draft_block {
         Cairn__Bucket__SegmentBlock message;
         uint8_t sha256[SHA256_SIZE];
+        uint8_t tag[CIPHER_TAG_SIZE];
     } *blocks;
+    Cairn__Bucket__Encryption encryption;
     uint64_t size; /* of the blocks */
 };
 
@@ -36,6 +38,8 @@ static int draft_init(struct draft *d, const struct segment_input *in, uint32_t 
     d->footer.aborted = calloc(3 * in->n_aborted + 1, sizeof *d->footer.aborted);
     d->footer.id = in->id;
     d->footer.begin = in->begin;
+    d->footer.encryption = encryption_encode(in->cipher, &d->encryption, &d->footer.mac);
+    d->footer.home = cipher_is_on(in->cipher) ? in->home : 0;
     return d->blocks == NULL || d->footer.blocks == NULL || d->footer.aborted == NULL ? ERR_NOMEM : 0;
 }
 
@@ -45,6 +49,7 @@ static Cairn__Bucket__SegmentBlock *add_block(struct draft *d, const struct entr
 
     cairn__bucket__segment_block__init(&block->message);
     block->message.sha256 = (ProtobufCBinaryData){SHA256_SIZE, block->sha256};
+    block->message.tag = (ProtobufCBinaryData){d->footer.encryption != NULL ? CIPHER_TAG_SIZE : 0, block->tag};
     block->message.appended_ms = first->time_ms;
     block->message.newest_ms = INT64_MIN;
     block->message.time_max = INT64_MIN;
@@ -95,19 +100,28 @@ static int describe_aborted(struct draft *d, const struct segment_input *in)
     return 0;
 }
 
-/* Copy the batches to @out, and note the hashes of their blocks. */
-static void write_blocks(struct draft *d, struct entry *const *batches, uint8_t *out)
+/* Copy the batches to @object, and note the tags and hashes of their blocks. */
+static int write_blocks(struct draft *d, const struct segment_input *in, uint8_t *object)
 {
+    struct entry *const *batches = in->batches;
+    uint8_t *out = object;
+
     for (size_t i = 0; i < d->footer.n_blocks; i++) {
         struct draft_block *block = &d->blocks[i];
+        uint8_t *begin = out;
         for (uint32_t k = 0; k < block->message.batches; k++) {
             const struct entry *entry = *batches++;
             entry_encode_header(entry, out);
             memcpy(out + ENTRY_HEADER_SIZE, entry->data, entry->length);
             out += ENTRY_HEADER_SIZE + entry->length;
         }
-        object_hash(out - block->message.size, block->message.size, block->sha256);
+        if (cipher_is_on(in->cipher) &&
+            cipher_encrypt(in->cipher, (uint32_t)(begin - object), begin, block->message.size, block->tag) != 0) {
+            return ERR_NOMEM;
+        }
+        object_hash(begin, block->message.size, block->sha256);
     }
+    return 0;
 }
 
 static int write_object(struct draft *d, const struct segment_input *in, struct buf **out, struct segment_ref *ref)
@@ -123,13 +137,16 @@ static int write_object(struct draft *d, const struct segment_input *in, struct 
         .footer_size = (uint32_t)footer_size,
     };
     *out = buf_new(NULL, segment_size(ref));
-    if (*out == NULL) {
-        return ERR_NOMEM;
+    int rv = *out == NULL ? ERR_NOMEM : write_blocks(d, in, (*out)->data);
+    if (rv == 0) {
+        cairn__bucket__segment_footer__pack(&d->footer, (*out)->data + ref->footer_offset);
+        rv = object_trailer_write(in->cipher, (*out)->data + ref->footer_offset, ref->footer_size, ref->footer_sha256);
     }
-    write_blocks(d, in->batches, (*out)->data);
-    cairn__bucket__segment_footer__pack(&d->footer, (*out)->data + ref->footer_offset);
-    object_trailer_write((*out)->data + ref->footer_offset, ref->footer_size, ref->footer_sha256);
-    return 0;
+    if (rv != 0) {
+        buf_release(*out);
+        *out = NULL;
+    }
+    return rv;
 }
 
 static struct segment_summary summarize(const struct draft *d, size_t n_batches)

@@ -146,6 +146,7 @@ struct env_ops {
     int64_t (*wall_ms)(struct env *env);
     /* unpredictable (or, in a simulation, seeded) bits */
     uint64_t (*random)(struct env *env);
+    void (*secure_random)(struct env *env, void *out, size_t size); /* likewise, and fit for cryptography */
     /* timers_next(&env->timers) has changed: the loop may have to wake earlier */
     void (*timers_changed)(struct env *env);
     void (*wake)(struct env *env); /* run the hooks at the end of this turn even if nothing else happened */
@@ -225,6 +226,11 @@ static inline int64_t env_wall_ms(struct env *env)
 static inline uint64_t env_random(struct env *env)
 {
     return env->ops->random(env);
+}
+
+static inline void env_secure_random(struct env *env, void *out, size_t size)
+{
+    env->ops->secure_random(env, out, size);
 }
 
 /* Timers are plain structs on a heap; both environments use the same code. A stopped timer is free at once. */

@@ -41,6 +41,13 @@ static uint64_t rotate_left(uint64_t x, int k)
     return (x << k) | (x >> (64 - k));
 }
 
+static void secure_random(struct env *env, void *out, size_t size)
+{
+    if (uv_random(NULL, NULL, out, size, 0, NULL) != 0) {
+        env_fatal(env, "the system gives no random bytes");
+    }
+}
+
 /* xoshiro256++ (Blackman, Vigna), seeded by the kernel. Good enough for timeouts and ids; never used for keys. */
 static uint64_t random_next(struct env *env)
 {
@@ -378,6 +385,7 @@ static const struct env_ops env_uv_ops = {
     .now_ns = now_ns,
     .wall_ms = wall_ms,
     .random = random_next,
+    .secure_random = secure_random,
     .timers_changed = timers_changed,
     .wake = wake,
     .work = env_uv_work,

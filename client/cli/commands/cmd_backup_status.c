@@ -145,6 +145,9 @@ static void print_status(const struct cli *cli, const Status *s)
     printf("%-23s%s\n", "Bucket:", escaped(s->url));
     printf("%-23s%s%s\n", "State:", (size_t)s->state < sizeof states / sizeof states[0] ? states[s->state] : "unknown",
            s->bucket_full ? ", and the bucket is full" : "");
+    if (s->key[0] != '\0') {
+        printf("%-23s%s\n", "Encryption key:", escaped(s->key));
+    }
     print_point(s, "Newest complete point:", s->newest_complete);
     if (s->newest != NULL && !s->newest->complete) {
         print_point(s, "Newest point:", s->newest);

@@ -138,6 +138,7 @@ struct start_args {
     bool open_early;
     bool allow_partial;
     bool skip_damaged;
+    bool allow_plaintext;
     bool dry_run;
     uint32_t list;
     bool no_wait;
@@ -159,6 +160,8 @@ static const struct arg start_table[] = {
      "accept an incomplete point, in which some partitions are older or empty, and go on past lost segments"},
     {"skip-damaged", 0, ARG_FLAG, offsetof(struct start_args, skip_damaged), NULL,
      "restore what is intact, which can end partitions early; implies --allow-partial"},
+    {"allow-plaintext", 0, ARG_FLAG, offsetof(struct start_args, allow_plaintext), NULL,
+     "although bucket.key is set, accept a point that is not encrypted, and so cannot be authenticated"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct start_args, dry_run), NULL,
      "only list restore points and sizes, and check that the restore would succeed"},
     {"list", 0, ARG_U32, offsetof(struct start_args, list), "N", "how many points --dry-run lists (10)"},
@@ -230,6 +233,7 @@ static int make_request(const struct command *command, const struct start_args *
     request->allow_partial = request->lists_lost = args->allow_partial;
     request->open_early = args->open_early;
     request->skips_damaged = args->skip_damaged;
+    request->allow_plaintext = args->allow_plaintext;
     if (args->dry_run) {
         request->list_points = args->list != 0 ? args->list : POINTS_DEFAULT;
     }

@@ -19,6 +19,7 @@ extern const struct command command_backup_describe;
 extern const struct command command_backup_now;
 extern const struct command command_backup_reset;
 extern const struct command command_bucket_claim;
+extern const struct command command_bucket_keys;
 extern const struct command command_topic_create;
 extern const struct command command_topic_list;
 extern const struct command command_topic_alter;

@@ -69,7 +69,7 @@ static const struct {
     {"", 3, " time "},
     {"dead", 3, " schema "},
     {"mirror", 3, " exclude-groups no-quotas no-registry sync-acls sync-quotas "},
-    {"restore", 3, " exclude "},
+    {"restore", 3, " allow-plaintext exclude "},
 };
 
 /* Options of rpk that we spell differently: the command, rpk's letter and name, and ours. */

@@ -53,6 +53,16 @@ enum cluster_config cluster_config_find(const char *key, char name[CLUSTER_CONFI
     return id;
 }
 
+struct key_id cluster_config_bucket_key(const struct metadata_fsm *m)
+{
+    const char *name = cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KEY);
+    uint64_t fingerprint = strtoull(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT), NULL, 16);
+    struct key_id key;
+
+    (void)key_id_decode(name, name[0] != '\0' ? fingerprint | 1 : 0, &key); /* with a name, it is never plaintext */
+    return key;
+}
+
 int cluster_config_check(const struct metadata_fsm *m, const char *key, const char *value, char *text)
 {
     enum cluster_config id = cluster_config_find(key, NULL);
@@ -340,7 +350,7 @@ static bool changes_topic_default(const struct metadata_fsm *m, const Cairn__Com
     for (size_t i = 0; i < c->n_set; i++) {
         enum cluster_config id = cluster_config_find(c->set[i]->key, NULL);
         if ((id < CLUSTER_CONFIGS && cluster_config_rows[id].topic_key != NULL) ||
-            (id == CLUSTER_CONFIG_BUCKET_URL && tiers)) {
+            (id == CLUSTER_CONFIG_BUCKET_URL && tiers) || id == CLUSTER_CONFIG_BUCKET_KEY) {
             return true;
         }
     }

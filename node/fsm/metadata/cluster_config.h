@@ -7,6 +7,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/topic_config.h"
+#include "proto/bucket/keyring.h"
 
 #define CLUSTER_CONFIG_SET_MAX 500000         /* configs that are set at the same time */
 #define CLUSTER_CONFIG_OLD_SET_MAX 512        /* the same before CLUSTER_CONFIG_MANY_VERSION */
@@ -39,6 +40,7 @@ int64_t cluster_config_number(const struct metadata_fsm *m, enum cluster_config 
 const char *cluster_config_text(const struct metadata_fsm *m, enum cluster_config id);
 const char *cluster_config_if_set(const struct metadata_fsm *m, enum cluster_config id); /* NULL: it is not set */
 const char *cluster_config_of_key(const struct metadata_fsm *m, const char *key);        /* likewise */
+struct key_id cluster_config_bucket_key(const struct metadata_fsm *m); /* zeroed: objects are not encrypted */
 /* The default that was set for the topic config @key. NULL: none was. */
 const char *cluster_config_topic_default(const struct metadata_fsm *m, const char *key);
 /* For a key with a '*': the value that was set for @name. NULL: none was. */

@@ -446,7 +446,8 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     rules.once.as_of = metadata_fsm_index(m);
     rules.once.partitions = rules.once.window_ms == 0 ? 0 : t->n_partitions;
     if (rules.tier.enabled) {
-        rules.tier.bucket_id = tier_bucket_id(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL));
+        rules.tier.bucket_id = tier_bucket_id(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL),
+                                              cluster_config_bucket_key(m).fingerprint);
     }
     if (t->restored_by != 0) {
         rules.follow_goal = restore_job_has_topic(m, t) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;

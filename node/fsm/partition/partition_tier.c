@@ -118,6 +118,8 @@ int partition_apply_lost(struct partition_fsm *p, const Cairn__Command__TierSegm
         found->ref.name.end == placeholder.ref.name.end && tier_placeholder_id(found) == placeholder.ref.name.id) {
         struct tier_segment *segment = &p->tier.segments[found - p->tier.segments];
         segment->ref = placeholder.ref;
+        segment->key = placeholder.key;
+        segment->home = placeholder.home;
         segment->summary.time_max = -1; /* no lookup by time ends here */
         segment->lost = true;
     }

@@ -4,7 +4,7 @@
 
 #include "proto/base/crc32c.h"
 
-uint32_t tier_bucket_id(const char *url)
+uint32_t tier_bucket_id(const char *url, uint64_t key_fingerprint)
 {
-    return crc32c(0, url, strlen(url));
+    return crc32c(0, url, strlen(url)) ^ (uint32_t)key_fingerprint;
 }

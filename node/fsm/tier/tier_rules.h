@@ -13,7 +13,7 @@
 /* Zeroed: the topic was never tiered. It has no padding, so memcmp() compares it. */
 struct tier_rules {
     uint64_t epoch; /* see struct tier_state */
-    /* A checksum of bucket.url. A shard that still knows an earlier URL must not upload there. */
+    /* A checksum of bucket.url and bucket.key. A shard that still knows earlier values must not upload with them. */
     uint32_t bucket_id;
     bool enabled; /* remote.storage.enable. Without it, all that follows is zero */
     bool copies;  /* not remote.log.copy.disable */
@@ -26,6 +26,6 @@ struct tier_rules {
     int64_t delay_bytes;   /* If neither counts, they do not wait */
 };
 
-uint32_t tier_bucket_id(const char *url);
+uint32_t tier_bucket_id(const char *url, uint64_t key_fingerprint);
 
 #endif

@@ -80,6 +80,9 @@ uint32_t tier_digest(const struct tier_state *t, uint32_t crc)
     crc = crc32c(crc, words, sizeof words);
     for (size_t i = 0; i < t->n; i++) {
         crc = crc32c(crc, &t->segments[i], size + t->segments[i].lost);
+        if (t->segments[i].key.fingerprint != 0) {
+            crc = crc32c(crc, (uint64_t[]){t->segments[i].key.fingerprint, t->segments[i].home}, sizeof words);
+        }
     }
     return crc;
 }
@@ -101,6 +104,9 @@ Cairn__Command__TierSegment tier_segment_message(const struct tier_segment *segm
     m.newest_ms = segment->summary.newest_ms;
     m.time_max = segment->summary.time_max;
     m.lost = segment->lost;
+    m.key_name = (char *)(uintptr_t)segment->key.name;
+    m.key_fingerprint = segment->key.fingerprint;
+    m.home = segment->home;
     return m;
 }
 
@@ -114,7 +120,8 @@ bool tier_segment_read(const Cairn__Command__TierSegment *message, struct tier_s
         .summary = {message->bytes, message->appended_ms, message->last_ms, message->newest_ms, message->time_max},
         .bytes_end = message->bytes_end,
         .lost = message->lost,
+        .home = message->home,
     };
     memcpy(out->ref.footer_sha256, message->footer_sha256.data, SHA256_SIZE);
-    return segment_ref_is_valid(&out->ref);
+    return key_id_decode(message->key_name, message->key_fingerprint, &out->key) && segment_ref_is_valid(&out->ref);
 }

@@ -25,6 +25,8 @@ struct tier_segment {
     /* An operator has accepted that its records are lost (I12). @ref is of a placeholder, which has only empty batches.
      * The sizes and append times are still those of the records, so retention goes on as before. */
     bool lost;
+    struct key_id key; /* these two as in its footer */
+    uint64_t home;
 };
 
 /* Zeroed: nothing was ever stored. Pointers to segments are valid until the next apply. */

@@ -130,6 +130,22 @@ static int veto_coordinators(struct service_config *c, const char *value)
     return ERR_INVALID_CONFIG;
 }
 
+static int veto_bucket_key(struct service_config *c, const char *value)
+{
+    const char *problem = NULL;
+
+    if (value[0] != '\0' && !key_name_is_valid(value)) {
+        problem = "bucket.key is the name of a key in bucket.keys.file, and " KEY_NAME_RULE;
+    } else if (value[0] == '\0' && !c->force &&
+               cluster_config_bucket_key(service_metadata(c->service)).fingerprint != 0) {
+        problem = "without bucket.key, the cluster uploads its records in plaintext. If you want that, use --force";
+    } else {
+        return 0;
+    }
+    snprintf(c->text, sizeof c->text, "%s", problem);
+    return ERR_INVALID_CONFIG;
+}
+
 /* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
  * c->text. */
 static int veto(struct service_config *c, const struct metadata_setting *change)
@@ -156,6 +172,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     case CLUSTER_CONFIG_GROUP_SESSION_MS:
     case CLUSTER_CONFIG_GROUP_HEARTBEAT_MS:
         return veto_group(c, change, name);
+    case CLUSTER_CONFIG_BUCKET_KEY:
+        return veto_bucket_key(c, change->value);
     case CLUSTER_CONFIG_OFFSETS_PARTITIONS:
         return veto_coordinators(c, change->value);
     default:
@@ -195,6 +213,7 @@ static bool implies_read_committed(const struct service_config *c, const struct 
 static void propose(struct service_config *c)
 {
     static char read_committed[] = "read_committed";
+    static char fingerprint[] = "bucket.key.fingerprint";
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
     struct metadata_setting changes[2 * SERVICE_CONFIG_CHANGES_MAX];
@@ -207,6 +226,8 @@ static void propose(struct service_config *c)
         changes[i] = c->changes[i];
         if (implies_read_committed(c, &c->changes[i], keys[i])) {
             changes[n++] = (struct metadata_setting){keys[i], read_committed};
+        } else if (cluster_config_find(c->changes[i].key, NULL) == CLUSTER_CONFIG_BUCKET_KEY) {
+            changes[n++] = (struct metadata_setting){fingerprint, c->bucket.fingerprint};
         }
     }
     for (uint32_t i = 0; i < n; i++) {
@@ -235,6 +256,43 @@ static void bucket_checked(struct service_bucket_check *check, int error)
     propose(c);
 }
 
+/* The fingerprint follows bucket.key. A request may still state it, so that a list of all configs can be set again. */
+static int veto_fingerprint(struct service_config *c)
+{
+    const char *expected = cluster_config_text(service_metadata(c->service), CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT);
+
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        if (cluster_config_find(c->changes[i].key, NULL) == CLUSTER_CONFIG_BUCKET_KEY) {
+            expected = c->bucket.fingerprint;
+        }
+    }
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        if (cluster_config_find(c->changes[i].key, NULL) == CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT &&
+            strcmp(c->changes[i].value, expected) != 0) {
+            snprintf(c->text, sizeof c->text,
+                     "bucket.key.fingerprint cannot be chosen: for this bucket.key it is \"%.16s\"",
+                     expected);
+            return ERR_INVALID_CONFIG;
+        }
+    }
+    return 0;
+}
+
+static void key_checked(struct service_bucket_check *check, int error)
+{
+    struct service_config *c = container_of(check, struct service_config, bucket);
+
+    if (error == 0) {
+        error = veto_fingerprint(c);
+    }
+    if (error != 0) {
+        finish(c, error);
+        return;
+    }
+    check->done = bucket_checked;
+    service_check_bucket(c->service, check);
+}
+
 static void checked(struct service_config *c, int error)
 {
     if (error != 0) {
@@ -246,8 +304,8 @@ static void checked(struct service_config *c, int error)
                                               .only_syntax = c->validate_only,
                                               .force = c->force,
                                               .text = c->text,
-                                              .done = bucket_checked};
-    service_check_bucket(c->service, &c->bucket);
+                                              .done = key_checked};
+    service_check_key(c->service, &c->bucket);
 }
 
 static void counted(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)

@@ -1,5 +1,7 @@
 /* The first step of a run: find the point to continue from, and make sure that no other cluster writes under this id.
  * It comes before the pause, so nothing is paused while the bucket is down. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "node/service/backup/backup_internal.h"
@@ -29,6 +31,53 @@ static void set_base(struct backup_leader *l, struct point *base)
     }
     point_free(l->base);
     l->base = base;
+    l->distrusts_base = false;
+}
+
+/* Errors, with @errmsg: those of cipher_find() and cipher_authenticate(); ERR_REFUSED it is plaintext. */
+static int authenticate(const struct backup_leader *l, const struct source_read *read, char *errmsg)
+{
+    const struct point *point = read->point;
+    struct cipher cipher;
+
+    if (cluster_config_bucket_key(service_metadata(l->service)).fingerprint == 0) {
+        return 0;
+    }
+    if (!encryption_is_on(&point->encryption)) {
+        (void)snprintf(errmsg, ERRMSG_SIZE, "it is not encrypted");
+        return MUTANT(PLAINTEXT_BASE_TRUSTED) ? 0 : ERR_REFUSED;
+    }
+    (void)snprintf(errmsg, ERRMSG_SIZE, "it is forged: its HMAC does not match");
+    int rv = cipher_find(service_keyring(l->service), &point->encryption, &cipher, errmsg);
+    return rv != 0
+               ? rv
+               : cipher_authenticate(&cipher, read->bytes->data + point->self.footer_offset, point->self.footer_size);
+}
+
+/* The next point's HMAC would vouch for all rows that it inherits. A plaintext base may be the last point from before
+ * bucket.key was set, or a forgery. Either way it stays on the chain, but nothing is taken from its rows. */
+static void take_base(struct task *t, struct source_read *read)
+{
+    struct backup_leader *l = job_state(t);
+    char quoted[2 * ERRMSG_SIZE];
+    char why[ERRMSG_SIZE];
+    int rv = authenticate(l, read, why);
+
+    if (rv != 0 && rv != ERR_REFUSED && !l->run->claims) {
+        backup_run_failed(t, BACKUP_STATE(FAILING),
+                          "node %" PRIu32 " cannot authenticate the newest restore point %s: %s. To go on without it "
+                          "and upload everything again, run \"cairn bucket claim\"",
+                          service_self(t->service), read->req.name, why);
+        return;
+    }
+    if (rv != 0) {
+        l->run->claimed = l->run->newest.name.point;
+        log_event(t->service->env->logger, LOG_WARN, "backup_base_distrusted", "point=%s text=%s", read->req.name,
+                  log_quote(quoted, sizeof quoted, why));
+    }
+    set_base(l, read->point);
+    read->point = NULL;
+    l->distrusts_base = rv != 0;
 }
 
 static void base_read(struct task *t, struct source_read *read, int status)
@@ -36,8 +85,7 @@ static void base_read(struct task *t, struct source_read *read, int status)
     struct backup_leader *l = job_state(t);
 
     if (status == 0) {
-        set_base(l, read->point);
-        read->point = NULL;
+        take_base(t, read);
     } else if (status != ERR_CORRUPT && status != ERR_VERSION) {
         backup_run_failed(t, BACKUP_STATE(FAILING), "%s", read->req.errmsg);
     } else if (l->run->claims) {
@@ -86,6 +134,8 @@ static void choose_base(struct task *t)
         set_base(l, NULL);
     } else if (l->base == NULL || object_name_compare(&l->base->self.name, &chosen.name) != 0) {
         source_read_point(&l->source, backup_read(t, &run->read, base_read), &chosen.name, chosen.size);
+    } else if (l->distrusts_base) {
+        run->claimed = run->newest.name.point;
     }
 }
 
@@ -155,6 +205,10 @@ void backup_find_base(struct task *t)
     char name[OBJECT_NAME_SIZE];
     char errmsg[ERRMSG_SIZE];
 
+    if (service_bucket_key(t->service, NULL, errmsg) != 0) {
+        backup_run_failed(t, BACKUP_STATE(FAILING), "on node %" PRIu32 ", %s", service_self(t->service), errmsg);
+        return;
+    }
     if (l->source.bucket == NULL &&
         backup_source_open(t->parent, &l->location, (struct bucket_params){0}, &l->source, errmsg) != 0) {
         backup_run_failed(t, BACKUP_STATE(FAILING), "%s", errmsg);

@@ -14,6 +14,7 @@
 #include "node/service/backup/backup_bucket.h"
 #include "node/service/backup/backup_rules.h"
 #include "node/service/backup/service_backup.h"
+#include "node/service/keyring/service_keyring.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
@@ -70,8 +71,10 @@ struct backup_run {
     uint32_t *owners; /* for each of its rows: the member that uploads it, plus 1 */
     const struct point_row *early_copies[BACKUP_EARLY_COPIES];
     uint64_t metadata_index;
-    bool deletes_all;    /* it only drafts the floor for the deletion after a reset */
-    bool holds_segments; /* its orders stop the uploads of segments */
+    struct cipher cipher;  /* signs it. Its key is also that of the orders */
+    uint64_t carried_keys; /* of the tier rows that it takes from the base */
+    bool deletes_all;      /* it only drafts the floor for the deletion after a reset */
+    bool holds_segments;   /* its orders stop the uploads of segments */
     uint64_t upload_until_ms;
     struct uuid cluster; /* a worker encodes the draft with these three */
     struct buf *object;
@@ -126,6 +129,8 @@ struct backup_leader {
     Cairn__Backup__Location location; /* its strings belong to the task */
     struct source source;             /* opened by the first run */
     struct point *base;               /* the newest point of the chain, if it was read or written; else NULL */
+    bool distrusts_base;              /* anybody can have written it, so all groups are uploaded again */
+    uint64_t tried_key;               /* the fingerprint of bucket.key when the last run began */
     struct backup_run *run;           /* NULL: none is under way */
     struct backup_member members[BACKUP_MEMBERS_MAX];
     uint32_t n_members;
@@ -216,6 +221,15 @@ void backup_origins_draft(struct backup_leader *l);
 void backup_origins_follow(struct point *point, const struct point *base, const struct point_tier *drafted,
                            struct point_tier *tier);
 int64_t backup_origin_needed_until_ms(const struct backup_leader *l); /* 0: no unexpired point borrows */
+
+/* backup_keys.c: the keys that the draft lists. */
+int backup_keys_draft(struct backup_leader *l) MUST_USE; /* Errors: ERR_NOMEM, ERR_MALFORMED */
+bool backup_row_has_old_key(const struct backup_run *run, const struct point_row *row);
+void backup_keys_finish(struct backup_leader *l); /* when its rows and its expiry are final */
+/* Adds the keys of the backup and of @survey to @status, in the memory of @t. @l may be NULL. */
+struct key_survey;
+void backup_keys_describe(struct task *t, const struct backup_leader *l, struct key_survey *survey,
+                          Cairn__Native__BackupResponse *status);
 
 /* backup_release.c */
 struct backup_release backup_release_next(const struct backup_leader *l); /* for the next PointTaken */

@@ -107,6 +107,9 @@ static void schedule_run(struct job *job)
     if (l->space.holds_segments) {
         wait_ms = MIN(wait_ms, HELD_MS);
     }
+    if (cluster_config_bucket_key(service_metadata(l->service)).fingerprint != l->tried_key) {
+        wait_ms = MIN(wait_ms, SOONER_MS);
+    }
     job_schedule(job, l->wanted || past_ms >= wait_ms ? 0 : (uint32_t)MIN(wait_ms - past_ms, JOB_NEVER));
 }
 
@@ -128,6 +131,7 @@ static void run_init(struct task *t)
     l->run->is_awaited = l->wanted;
     l->run->resets = l->reset_wanted;
     l->wanted = l->claim_wanted = l->reset_wanted = false;
+    l->tried_key = cluster_config_bucket_key(service_metadata(l->service)).fingerprint;
     l->due_from_ms = env_now_ms(l->service->env);
 }
 
@@ -200,6 +204,7 @@ void backup_run_succeeded(struct task *t)
     keep_lost_rows(l->base, l->run->draft);
     point_free(l->base);
     l->base = l->run->draft;
+    l->distrusts_base = false;
     l->run->draft = NULL;
     backup_release_clear(l);
     audit(l);
@@ -252,6 +257,7 @@ static void leader_init(struct task *t)
     l->location = backup_location(t->service);
     (void)backup_location_keep(t, &l->location);
     l->state = BACKUP_STATE(STARTING);
+    l->tried_key = cluster_config_bucket_key(service_metadata(t->service)).fingerprint;
     l->due_from_ms = env_now_ms(t->service->env);
     l->sooner_ms = metadata_fsm_backup(service_metadata(t->service))->n_taken > 0 ? FIRST_RUN_MS : 1;
     job_schedule(l->job, (uint32_t)MIN(l->sooner_ms, (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_INTERVAL_MS)));

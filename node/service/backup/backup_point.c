@@ -72,7 +72,7 @@ static void encode_point(void *data)
 {
     struct backup_run *run = data;
 
-    run->encode_error = point_encode(&run->cluster, run->draft, &run->object);
+    run->encode_error = point_encode(&run->cluster, run->draft, &run->cipher, &run->object);
 }
 
 static void point_encoded(struct task *t, void *data)
@@ -121,6 +121,7 @@ void backup_write_point(struct task *t)
     }
     backup_point_expire(point, l->base, backup_config(l, CLUSTER_CONFIG_BACKUP_RETENTION_MS),
                         backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS));
+    backup_keys_finish(l);
     if (l->missing.n == 0 && l->checked_age_ms > point->expiry.checked_age_ms) {
         point->expiry.checked_age_ms = l->checked_age_ms;
     }
@@ -223,6 +224,7 @@ static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const s
         out->wants_copy = out->wants_copy || l->run->early_copies[i] == row;
     }
     out->wants_copy = out->wants_copy || (row->first_pack != 0 && row->first_pack < l->reserve.copies_before);
+    out->wants_copy = out->wants_copy || backup_row_has_old_key(l->run, row);
     out->is_new = row->since > point->rows[0].since;
     return out;
 }
@@ -238,6 +240,8 @@ static void fill_order(struct backup_leader *l, uint32_t member, Cairn__Backup__
     order->cluster = (ProtobufCBinaryData){sizeof(struct uuid), (uint8_t *)(uintptr_t)backup_cluster(l)->bytes};
     order->point = run->draft->self.name.point;
     order->metadata_index = run->metadata_index;
+    order->key_name = (char *)(uintptr_t)run->cipher.encryption.key.name;
+    order->key_fingerprint = run->cipher.encryption.key.fingerprint;
     order->object_bytes = (uint32_t)backup_config(l, CLUSTER_CONFIG_BACKUP_OBJECT_BYTES);
     order->full_after_bytes = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_AFTER_BYTES);
     order->full_bytes_per_s = (uint64_t)backup_config(l, CLUSTER_CONFIG_BACKUP_FULL_RATE);
@@ -370,12 +374,15 @@ static int draft_point(struct task *t, uint64_t number)
     backup_choose_early_copies(point, run->owners, run->early_copies);
     assert(point->rows[0].group == METADATA_GROUP && point->n_rows <= room);
     run->metadata_index = metadata_fsm_index(m);
-    return backup_tiers_draft(l);
+    int rv = backup_keys_draft(l);
+    return rv != 0 ? rv : backup_tiers_draft(l);
 }
 
 static void point_committed(struct task *t, int error, const struct metadata_reply *reply)
 {
     struct backup_leader *l = job_state(t);
+    char errmsg[ERRMSG_SIZE];
+    struct bucket_key key;
 
     if (error == 0 && l->run->resets && l->base == NULL && l->run->begin != 0) {
         l->resets++;
@@ -384,7 +391,10 @@ static void point_committed(struct task *t, int error, const struct metadata_rep
     if (error != 0) {
         backup_run_failed(t, BACKUP_STATE(FAILING), "the metadata group has not committed the restore point: %s",
                           reply->text[0] != '\0' ? reply->text : err_text(error));
-    } else if (draft_point(t, (uint64_t)reply->value) != 0) {
+    } else if (service_bucket_key(t->service, &key, errmsg) != 0) {
+        backup_run_failed(t, BACKUP_STATE(FAILING), "on node %" PRIu32 ", %s", service_self(t->service), errmsg);
+    } else if (shard_draw_cipher(t->service->env, &key, &l->run->cipher) != 0 ||
+               draft_point(t, (uint64_t)reply->value) != 0) {
         backup_run_failed(t, BACKUP_STATE(FAILING), "%s", err_text(ERR_NOMEM));
     }
 }

@@ -2,7 +2,9 @@
 #include <stdlib.h>
 
 #include "node/service/backup/backup_internal.h"
+#include "node/service/backup/key_survey.h"
 #include "node/service/backup/space_plan.h"
+#include "proto/base/mutant.h"
 
 #define SHARD_TICK_MS 1000
 
@@ -29,11 +31,34 @@ static bool is_for_partition(Cairn__Backup__Step step)
     return step == BACKUP_STEP(SEGMENTS) || step == BACKUP_STEP(LOST);
 }
 
+/* False: this node lacks the key, and has responded. */
+static bool find_key(struct task *t, const Cairn__Backup__Order *order, struct bucket_key *key)
+{
+    BackupResponse response = CAIRN__BACKUP__ANSWER__INIT;
+    char errmsg[ERRMSG_SIZE] = "";
+    struct key_id id;
+    int rv = ERR_MALFORMED;
+
+    if (key_id_decode(order->key_name, order->key_fingerprint, &id)) {
+        rv = keyring_find(service_keyring(t->service), &id, key, errmsg);
+    }
+    if (rv != 0 && MUTANT(KEYLESS_NODE_UPLOADS_PACKS)) {
+        *key = (struct bucket_key){0};
+        return true;
+    }
+    if (rv != 0) {
+        response.error = (uint32_t)rv;
+        response.text = errmsg;
+        peer_respond(t, &response);
+    }
+    return rv == 0;
+}
+
 static void pass_to_shard(struct task *t, const BackupRequest *request)
 {
     struct backup_op *op = task_own(t, task_alloc(t, 1, sizeof *op), release_response);
 
-    if (op == NULL) {
+    if (op == NULL || (request->order != NULL && !find_key(t, request->order, &op->key))) {
         return;
     }
     op->ask = request;
@@ -58,6 +83,8 @@ void backup_handle_request(struct task *t, void *data)
         backup_handle_probe(t, request);
     } else if (step == BACKUP_STEP(SPACE)) {
         space_handle_request(t, request);
+    } else if (step == BACKUP_STEP(KEYS)) {
+        key_survey_handle_request(t, request);
     } else if (step == BACKUP_STEP(CALL)) {
         backup_handle_status(t, request);
     } else {
@@ -80,7 +107,8 @@ static void tick_shards(struct task *t)
 
     *interval_ms = is_on(t->service) ? (uint64_t)cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) : 0;
     for (uint32_t i = 0; ticks != NULL && i < service_shards(t->service); i++) {
-        ticks[i] = (struct backup_tick){{.run = backup_tick_run}, *interval_ms};
+        ticks[i] =
+            (struct backup_tick){{.run = backup_tick_run}, *interval_ms, cluster_config_bucket_key(m).fingerprint != 0};
         task_on_shard_at(t, i, &ticks[i].op, NULL);
     }
 }

@@ -6,6 +6,7 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_verify_job.h"
+#include "node/service/backup/key_survey.h"
 
 #define STALE_NAMED 100
 #define SETTLE_MS 10
@@ -133,6 +134,7 @@ static void describe(struct backup_leader *l, struct status *st)
     cairn__native__backup_response__init(r);
     r->state = l->state;
     r->url = l->location.url;
+    r->key = (char *)(uintptr_t)cluster_config_text(service_metadata(l->service), CLUSTER_CONFIG_BUCKET_KEY);
     r->now_ms = service_wall_ms(l->service);
     r->leader = service_self(l->service);
     r->leader_term = l->job->term;
@@ -195,6 +197,21 @@ static const char *reset_refusal(const struct backup_leader *l)
     return NULL;
 }
 
+static void keys_surveyed(struct task *t, struct key_survey *survey)
+{
+    Cairn__Native__BackupResponse off = CAIRN__NATIVE__BACKUP_RESPONSE__INIT;
+    Cairn__Native__BackupResponse *status = service_backup_status(t->service);
+    BackupResponse response = CAIRN__BACKUP__ANSWER__INIT;
+
+    response.response = status != NULL ? status : &off;
+    backup_keys_describe(t, backup_leader_find(t->service), survey, response.response);
+    if (response.response->keys == NULL) {
+        response.response = NULL;
+    }
+    peer_respond(t, &response);
+    free(status);
+}
+
 /* A request may directly follow the change of bucket.url, so it waits for the leader of the new bucket. */
 void backup_handle_status(struct task *t, void *data)
 {
@@ -205,6 +222,10 @@ void backup_handle_status(struct task *t, void *data)
     if (!backup_leader_is_settled(t->service)) {
         jobs_update_soon(t->service);
         task_sleep(t, SETTLE_MS, backup_handle_status, data);
+        return;
+    }
+    if (action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
+        key_survey_start(t, keys_surveyed);
         return;
     }
     if (l != NULL && action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET && reset_refusal(l) != NULL) {
@@ -276,10 +297,12 @@ void service_backup(struct service *s, const struct service_context *ctx, struct
     off.now_ms = service_wall_ms(s);
     if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET) {
         rv = metadata_fsm_require(service_metadata(s), BACKUP_RELEASE_VERSION, "resetting the backup", text);
+    } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
+        rv = metadata_fsm_require(service_metadata(s), BUCKET_KEY_VERSION, "encryption keys", text);
     }
     if (rv != 0) {
         call->done(call, rv, text, NULL);
-    } else if (backup_location(s).url[0] != '\0') {
+    } else if (backup_location(s).url[0] != '\0' || call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
         forward_to_leader(s, call);
     } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
         call->done(call, 0, "", &off);

@@ -75,6 +75,9 @@ void backup_tiers_finish(struct backup_leader *l)
             point->tiers[n] = segments_row_follow(point->self.name.point, old != NULL ? old : &none,
                                                   reported.changed == 0 ? &reported : NULL, row);
             backup_origins_follow(point, base, &reported, &point->tiers[n]);
+            if (reported.changed != 0 || (row != NULL && row->stale)) {
+                l->run->carried_keys |= point->tiers[n].keys;
+            }
             n++;
         }
     }

@@ -15,6 +15,7 @@ struct point_tier segments_row_follow(uint64_t number, const struct point_tier *
 
     tier.changed = reported == NULL || is_behind || !has_same_list(old, reported) ? number : old->changed;
     tier.rewound = old->rewound;
+    tier.keys |= reported != NULL ? reported->keys : 0; /* a stale index can move on */
     if (reported != NULL && reported->log_start < tier.log_start) {
         tier.log_start = reported->log_start;
     }

@@ -17,6 +17,8 @@ void service_backup(struct service *s, const struct service_context *ctx, struct
 /* The status, without asking another node. Free it with free(), in this turn. NULL: this node does not lead the
  * metadata, backups are off, or there is no memory. */
 Cairn__Native__BackupResponse *service_backup_status(struct service *s);
+/* Whether this node leads the backup, and lacks a key that a restore point needs. Then @errmsg names it. */
+bool service_backup_lacks_key(const struct service *s, char *errmsg);
 /* Whether this node has begun a restore point, and has not yet made its rows from the metadata. */
 bool service_backup_is_drafting(const struct service *s);
 
@@ -30,7 +32,10 @@ struct service_bucket_check {
     bool force; /* leave out the nodes that are down */
     char *text; /* ERRMSG_SIZE */
     void (*done)(struct service_bucket_check *check, int error);
+    char fingerprint[17]; /* a result of service_check_key() */
 };
 void service_check_bucket(struct service *s, struct service_bucket_check *check);
+/* Likewise for bucket.key: all nodes must have the same key of that name. */
+void service_check_key(struct service *s, struct service_bucket_check *check);
 
 #endif

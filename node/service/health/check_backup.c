@@ -7,6 +7,8 @@
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/service_backup.h"
 #include "node/service/health/service_check.h"
+#include "node/service/keyring/service_keyring.h"
+#include "node/service/service_internal.h"
 
 #define LATE_INTERVALS 3 /* the newest complete point is late at this age, */
 #define LATE_MS 30000    /* and so much more */
@@ -105,6 +107,25 @@ void check_backup(struct check *c)
                   status->unreadable[0]);
     }
     free(status);
+}
+
+void check_bucket_keys(struct check *c)
+{
+    const char *error = service_keyring_error(c->service);
+    uint32_t node = service_self(c->service);
+    char errmsg[ERRMSG_SIZE];
+
+    if (error[0] != '\0') {
+        check_add(c, CHECK_WARNING, "bucket_keys_not_loaded", "correct bucket.keys.file, or the node's access to Vault",
+                  "Node %u cannot load its keyring, and keeps the keys that it has: %s", node, error);
+    }
+    if (service_bucket_key(c->service, NULL, errmsg) != 0) {
+        check_add(c, CHECK_WARNING, "bucket_key_missing", CHECK_COPY_KEY, "Node %u uploads nothing to the bucket: %s",
+                  node, errmsg);
+    } else if (service_backup_lacks_key(c->service, errmsg)) {
+        check_add(c, CHECK_WARNING, "bucket_key_missing", CHECK_COPY_KEY, "Node %u could not restore the backup: %s",
+                  node, errmsg);
+    }
 }
 
 static void check_origin(struct check *c, const struct restore_job *job)

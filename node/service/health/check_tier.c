@@ -15,6 +15,9 @@ static struct check_finding *add_finding(struct check *c, const struct tier_prob
     case TIER_UPLOADS_FAIL:
         return check_add(c, CHECK_WARNING, "tier_upload_failing", "check the bucket and this node's credentials",
                          "Node %u cannot upload the segments of tiered topics: %s", node, problem->text);
+    case TIER_LACKS_KEY:
+        return check_add(c, CHECK_WARNING, "bucket_key_missing", CHECK_COPY_KEY,
+                         "Node %u cannot read some tiered records: %s", node, problem->text);
     case TIER_REFUSES_RECORDS:
         return check_add(c, CHECK_ERROR, "tier_records_refused", "check the bucket, or add disk space",
                          "Tiered partitions refuse records, because their uploads are behind and a log is nearly full");

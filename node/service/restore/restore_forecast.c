@@ -191,7 +191,8 @@ static int want_segments(struct segment_verify *v, const struct point *point, co
         const struct point_tier *tier = point_tier(point, t->partitions[i].group);
         const struct point_row *row = point_row(point, t->partitions[i].group);
         if (tier != NULL && tier->last_id != 0 && row != NULL && row->index > 0) {
-            rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end});
+            rv = segment_verify_want_range(
+                v, (struct offset_range){tier->group, tier->log_start, tier->stored_end, false, false});
         }
     }
     return rv;

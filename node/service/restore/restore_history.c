@@ -122,7 +122,7 @@ static void choose_segments(struct history_search *s, double *best, size_t room)
             prepend(list, room, unreadable((struct segment_name){o->segment.name.end, gap.end, gap.id}, time_ms));
         }
         prepend(list, room,
-                o->is_intact ? (struct tier_segment){o->segment, o->summary, 0, o->is_placeholder}
+                o->is_intact ? (struct tier_segment){o->segment, o->summary, 0, o->is_placeholder, o->key, o->home}
                              : unreadable(o->segment.name, time_ms));
         time_ms = o->is_intact ? o->summary.appended_ms : time_ms;
         gap = (struct segment_name){s->begin, o->segment.name.begin, 1};
@@ -228,7 +228,7 @@ void restore_history_find(struct task *t, struct source *source, const struct po
     s->scan.group = group;
     s->scan.first = (uint64_t)s->begin + 1;
     s->scan.last = (uint64_t)s->tier.stored_end;
-    s->scan.footer_id = s->tier.last_id;
+    s->scan.tier = &s->tier;
     s->scan.done = folder_scanned;
     task_op_begin(child, &s->reading, cancel_reading);
     folder_scan_start(&s->scan, source);

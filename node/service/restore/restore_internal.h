@@ -155,7 +155,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 /* ---- restore_omitted.c: what a restore does not bring ---- */
 
 #define RESTORE_CONFIGS_MAX 1000
-#define RESTORE_WARNINGS_MAX 12
+#define RESTORE_WARNINGS_MAX 16
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
 bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
@@ -174,6 +174,17 @@ void restore_note_left_out(const struct restore_saved *saved, const Cairn__Nativ
                            struct restore_notes *notes, Cairn__Native__RestoreResponse *response);
 __attribute__((format(printf, 3, 4))) void
 restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *response, const char *format, ...);
+
+/* ---- restore_keys.c: whether this cluster can decrypt what a restore needs ---- */
+
+struct key_survey;
+bool restore_uses_keys(const struct point *point);
+/* @survey is NULL unless the point uses keys. Errors, with @text (RESTORE_TEXT_SIZE): ERR_REFUSED. */
+int restore_check_keys(const struct service *s, const struct restore_saved *saved,
+                       const Cairn__Native__RestoreSpec *spec, struct key_survey *survey, char *text) MUST_USE;
+/* NULL: the operator need not be warned of plaintext. */
+const char *restore_plaintext_warning(const struct service *s, const struct restore_saved *saved,
+                                      const Cairn__Native__RestoreSpec *spec);
 
 /* ---- restore_load.c ---- */
 

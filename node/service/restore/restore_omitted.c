@@ -42,6 +42,7 @@ static void list_configs(const struct metadata_fsm *saved, bool protecting, Cair
 {
     cluster_config_for_each (setting, saved) {
         if (spec->n_source_configs < RESTORE_CONFIGS_MAX && !restore_brings_config(setting->key) &&
+            cluster_config_find(setting->key, NULL) != CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT &&
             is_protection(setting->key) == protecting) {
             Cairn__Native__RestoreConfig *item = &items[spec->n_source_configs];
             cairn__native__restore_config__init(item);

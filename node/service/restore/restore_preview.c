@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/mirror_ownership.h"
+#include "node/service/backup/key_survey.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/service/service_audit.h"
 #include "proto/native/merge.h"
@@ -32,6 +33,7 @@ struct restore_preview {
     struct point_search search;
     struct restore_saved saved;
     struct restore_forecast forecast;
+    struct key_survey *keys; /* NULL: the point uses none */
     bool done;
     char refusal[RESTORE_TEXT_SIZE];
     /* The plan. */
@@ -240,6 +242,19 @@ static void check_cluster(struct restore_preview *p)
     }
 }
 
+static void check_keys(struct restore_preview *p)
+{
+    const char *warning = restore_plaintext_warning(p->task->service, &p->saved, &p->spec);
+    char text[RESTORE_TEXT_SIZE];
+
+    if (restore_check_keys(p->task->service, &p->saved, &p->spec, p->keys, text) != 0) {
+        refuse(p, ERR_REFUSED, "%s", text);
+    }
+    if (warning != NULL) {
+        restore_warn(&p->notes, &p->response, "%s", warning);
+    }
+}
+
 static void check_gaps(struct restore_preview *p)
 {
     const struct point_expiry *expiry = &p->saved.point->expiry;
@@ -298,8 +313,8 @@ static void warn_about_damage(struct restore_preview *p, const struct restore_fo
     if (forecast->chain_damage[0] != '\0') {
         restore_warn(&p->notes, &p->response,
                      "an older restore point cannot be read, so its packs and earlier ones are found by listing, and "
-                     "are checked only by their own checksums: %s",
-                     forecast->chain_damage);
+                     "are checked only by their own %s: %s",
+                     p->spec.refuses_plaintext ? "HMACs" : "checksums", forecast->chain_damage);
     }
 }
 
@@ -322,6 +337,7 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     note_expiry(p);
     restore_note_omitted(t->service, &p->spec, &p->notes, &p->response);
     check_cluster(p);
+    check_keys(p);
     check_gaps(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(&p->saved, &p->spec, &p->notes, &p->response);
@@ -367,6 +383,18 @@ static bool predicts_cuts(const struct restore_preview *p)
     return is_dry_run(p) && p->spec.skips_damaged;
 }
 
+static void keys_surveyed(struct task *t, struct key_survey *survey)
+{
+    struct restore_preview *p = t->state;
+
+    p->keys = survey;
+    if (predicts_cuts(p)) {
+        restore_predict_cuts(t, &p->saved, &p->source, &p->spec, cuts_predicted);
+    } else {
+        start_forecast(p);
+    }
+}
+
 static void metadata_replayed(struct task *t, int status, const char *errmsg)
 {
     struct restore_preview *p = t->state;
@@ -377,10 +405,10 @@ static void metadata_replayed(struct task *t, int status, const char *errmsg)
         fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
     } else if (!has_named_topics(p)) {
         return;
-    } else if (predicts_cuts(p)) {
-        restore_predict_cuts(t, &p->saved, &p->source, &p->spec, cuts_predicted);
+    } else if (restore_uses_keys(p->saved.point)) {
+        key_survey_start(t, keys_surveyed);
     } else {
-        start_forecast(p);
+        keys_surveyed(t, NULL);
     }
 }
 
@@ -413,6 +441,8 @@ static bool init_options(struct restore_preview *p)
     p->spec.endpoint = request->endpoint[0] != '\0' ? request->endpoint : location.endpoint;
     p->spec.region = request->region[0] != '\0' ? request->region : location.region;
     p->spec.open_early = request->open_early;
+    p->spec.refuses_plaintext =
+        !request->allow_plaintext && cluster_config_bucket_key(service_metadata(p->task->service)).fingerprint != 0;
     p->spec.lists_lost = request->lists_lost || request->open_early || request->skips_damaged;
     p->spec.skips_damaged = request->skips_damaged;
     p->spec.excluded = request->excluded;

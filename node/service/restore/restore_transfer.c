@@ -122,6 +122,8 @@ static void make_placeholder(struct task *t)
         store_segment(t, NULL);
     } else {
         segment->lost = true;
+        segment->key = (struct key_id){0}; /* a placeholder has no records to hide */
+        segment->home = 0;
         Cairn__Command__TierSegment placeholder = tier_segment_message(segment);
         request.step = BACKUP_STEP(LOST);
         request.group = transfer->group;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/service/keyring/service_keyring.h"
 #include "node/service/restore/restore_internal.h"
 
 uint64_t restore_attempt(const struct restore_job *job)
@@ -41,7 +42,10 @@ int restore_source_open(struct task *t, const Cairn__Native__RestoreSpec *spec, 
     location.region = spec->region[0] != '\0' || spec->resumable ? spec->region : location.region;
     limits.pool = shards_pool(cluster_shards(t->service->cluster));
     limits.concurrency = limits.concurrency != 0 ? limits.concurrency : SOURCE_CONCURRENCY;
-    return backup_source_open(t, &location, limits, source, errmsg);
+    int rv = backup_source_open(t, &location, limits, source, errmsg);
+    source->keyring = service_keyring(t->service);
+    source->refuses_plaintext = spec->refuses_plaintext;
+    return rv;
 }
 
 void restore_open_backup(struct task *t)

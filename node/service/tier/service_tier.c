@@ -1,11 +1,12 @@
-/* The job that tells each shard where the bucket for tiered storage is, and during a restore its origins. It has one
- * round for each location. */
+/* The job that tells each shard where the bucket for tiered storage is, its keys, and during a restore its origins.
+ * It has one round for each change of these. */
 #include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/service/keyring/service_keyring.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "node/shard/tier/tier.h"
@@ -19,6 +20,8 @@ static void read_address(const struct service *s, struct tier_address *a)
     (void)snprintf(a->endpoint, sizeof a->endpoint, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT));
     (void)snprintf(a->region, sizeof a->region, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION));
     a->cluster = service_cluster_id(s);
+    a->key = cluster_config_bucket_key(m);
+    a->is_confirmed = cluster_metadata_confirmed(s->cluster);
 }
 
 /* NULL: no restore has segments that are only in its origins. */
@@ -35,7 +38,8 @@ static uint64_t hash_address(struct service *s, uint64_t key)
     struct tier_address address;
 
     read_address(s, &address);
-    return XXH3_64bits_withSeed(&address, sizeof address, job != NULL ? job->id + job->n_accepted : 0) | 1;
+    uint64_t seed = (service_keyring(s)->revision << 32) + (job != NULL ? job->id + job->n_accepted : 0);
+    return XXH3_64bits_withSeed(&address, sizeof address, seed) | 1;
 }
 
 /* False: out of memory. */
@@ -71,6 +75,7 @@ static void update_shards(struct task *t)
     struct tier_locate *locate = t->state;
 
     read_address(t->service, &locate->address);
+    locate->keyring = *service_keyring(t->service);
     locate->op.run = tier_locate_run;
     if (job == NULL || read_origins(t, job, locate)) {
         task_on_each_shard(t, &locate->op, NULL, shards_updated);

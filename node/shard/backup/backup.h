@@ -14,6 +14,7 @@
 struct backup_op {
     struct shard_op op;
     const Cairn__Backup__Ask *ask; /* borrowed until op.done */
+    struct bucket_key key;         /* the one that its order names */
     uint8_t *answer;               /* a packed Answer, which the caller frees. NULL: there is none */
     size_t size;
     struct group_proposal proposal; /* private */
@@ -29,6 +30,7 @@ void backup_lost_run(struct shard *shard, struct shard_op *op);
 struct backup_tick {
     struct shard_op op;
     uint64_t interval_ms; /* 0: they are off */
+    bool is_encrypted;    /* bucket.key is set */
 };
 void backup_tick_run(struct shard *shard, struct shard_op *op);
 

@@ -15,6 +15,8 @@ struct backup_shard;
 
 /* The applied state of a partition, as a point records it. Its epoch is 0 if the partition was never tiered. */
 struct point_tier backup_tier_of(const struct replica *replica);
+/* Adds the partition's segments to @tier's keys and homes, and to @uses. Errors: ERR_NOMEM. */
+int backup_note_keys(const struct replica *replica, struct point_tier *tier, struct key_uses *uses) MUST_USE;
 /* Sets the log start and the live bytes in the @report of a partition. */
 struct report;
 void backup_note_live_range(const struct replica *replica, struct report *report);
@@ -52,6 +54,7 @@ struct backup_rounds {
     struct point_tier *tiers;  /* of those reported partitions that were ever tiered */
     size_t n_tiers;
     size_t tiers_capacity;
+    struct key_uses keys; /* of their segments */
     struct point_commit *commits;
     size_t n_commits;
     struct list barriers; /* under way, also those of earlier rounds */
@@ -87,6 +90,7 @@ struct upload {
     bool dropped;
     int error;
     struct object_footer_fields fields;
+    struct cipher cipher;
     struct object_ref *references;
     struct env_work work;
     struct buf *buf;
@@ -147,6 +151,7 @@ struct backup_shard {
     uint8_t *location; /* packed */
     size_t location_size;
     struct uuid cluster;
+    struct bucket_key key;
     uint64_t object_bytes;
     uint64_t full_bytes_per_s;
 

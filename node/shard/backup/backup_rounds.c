@@ -117,6 +117,10 @@ static void report_tier(struct backup_rounds *r, const struct replica *replica)
     if (tier.epoch == 0) {
         return;
     }
+    if (backup_note_keys(replica, &tier, &r->keys) != 0) {
+        make_void(r, ERR_NOMEM, err_text(ERR_NOMEM));
+        return;
+    }
     if (r->n_tiers == r->tiers_capacity) {
         size_t capacity = r->tiers_capacity == 0 ? 64 : 2 * r->tiers_capacity;
         struct point_tier *tiers = realloc(r->tiers, capacity * sizeof *tiers);
@@ -278,7 +282,7 @@ static void pause_shard(struct backup_shard *b, const Cairn__Backup__Ask *ask)
     r->attempt = ask->attempt;
     r->error = 0;
     r->unconfirmed = false;
-    r->guarded.n = r->reported.n = r->n_tiers = r->n_commits = 0;
+    r->guarded.n = r->reported.n = r->n_tiers = r->keys.n = r->n_commits = 0;
     r->pause_began_ms = env_now_ms(b->shard->env);
     r->pause_max_ms = ask->pause_ms;
     b->shard->paused = true;
@@ -412,7 +416,11 @@ static void answer_with_groups(struct backup_shard *b, Cairn__Backup__Answer *an
     for (size_t i = 0; tiers != NULL && answer->tiers != NULL && i < b->rounds.n_tiers; i++) {
         answer->tiers[answer->n_tiers++] = point_tier_encode(&b->rounds.tiers[i], &tiers[i]);
     }
-    backup_answer(b, answer->groups != NULL && answer->n_tiers == b->rounds.n_tiers ? answer : NULL);
+    answer->keys = key_uses_encode(&b->rounds.keys);
+    answer->n_keys = b->rounds.keys.n;
+    bool is_whole = answer->groups != NULL && answer->keys != NULL && answer->n_tiers == b->rounds.n_tiers;
+    backup_answer(b, is_whole ? answer : NULL);
+    free((void *)answer->keys);
     free((void *)answer->tiers);
     free(tiers);
     free(answer->groups);
@@ -457,5 +465,6 @@ void rounds_free(struct backup_shard *b)
     free(b->rounds.guarded.items);
     free(b->rounds.reported.items);
     free(b->rounds.tiers);
+    free(b->rounds.keys.items);
     free(b->rounds.commits);
 }

@@ -49,6 +49,40 @@ struct point_tier backup_tier_of(const struct replica *replica)
     return tier;
 }
 
+static void note_home(struct point_tier *tier, const struct tier_segment *segment)
+{
+    for (size_t i = 0; i < POINT_HOMES_MAX && tier->homes[i] != segment->home; i++) {
+        if (tier->homes[i] == 0) {
+            tier->homes[i] = segment->home;
+            tier->home_ends[i] = segment->ref.name.end;
+            return;
+        }
+    }
+}
+
+int backup_note_keys(const struct replica *replica, struct point_tier *tier, struct key_uses *uses)
+{
+    const struct tier_state *state = partition_fsm_tier(partition_of(replica)->fsm);
+    struct key_use *use = NULL;
+
+    for (size_t i = state->n; i-- > 0;) {
+        const struct tier_segment *segment = &state->segments[i];
+        if (use == NULL || use->key.fingerprint != segment->key.fingerprint) {
+            use = key_uses_add(uses, &segment->key);
+            tier->keys |= key_bit(segment->key.fingerprint);
+        }
+        if (use == NULL) {
+            return ERR_NOMEM;
+        }
+        use->segments += !segment->lost;
+        use->segment_bytes += segment->lost ? 0 : (uint64_t)segment->summary.bytes;
+        if (segment->home != 0) {
+            note_home(tier, segment);
+        }
+    }
+    return 0;
+}
+
 void backup_note_live_range(const struct replica *replica, struct report *report)
 {
     const struct partition *p = partition_of(replica);

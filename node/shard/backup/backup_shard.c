@@ -190,6 +190,10 @@ static int take_order(struct backup_shard *b, const Cairn__Backup__Ask *ask, cha
     if (rv != 0) {
         return rv;
     }
+    if (b->key.id.fingerprint != b->op->key.id.fingerprint) { /* a point adds only objects with its own key */
+        full_copies_free(b);
+    }
+    b->key = b->op->key;
     memcpy(b->cluster.bytes, order->cluster.data, sizeof b->cluster.bytes);
     b->shard->segments_held_until_ms = env_now_ms(b->shard->env) + order->hold_segments_ms;
     b->object_bytes = object_bytes(b->shard->set, order->object_bytes);
@@ -235,13 +239,17 @@ void backup_op_run(struct shard *shard, struct shard_op *shard_op)
 
 void backup_tick_run(struct shard *shard, struct shard_op *op)
 {
-    uint64_t keep_ms = container_of(op, struct backup_tick, op)->interval_ms * BACKUP_KEEP_INTERVALS;
+    const struct backup_tick *tick = container_of(op, struct backup_tick, op);
+    uint64_t keep_ms = tick->interval_ms * BACKUP_KEEP_INTERVALS;
     bool keeps = keep_ms != 0 && shard->log_space == LOG_SPACE_ENOUGH; /* I10 */
     struct backup_shard *b = backup_of(shard);
 
     if (!b->stopped) {
         if (keep_ms == 0) {
             close_bucket(b);
+        }
+        if (tick->is_encrypted && b->key.id.fingerprint == 0) { /* they would go on in plaintext until the next order */
+            full_copies_free(b);
         }
         full_copies_tick(b, keep_ms > COPY_PATIENCE_LEAST_MS ? keep_ms : COPY_PATIENCE_LEAST_MS);
         group_host_keep(shard->host, keeps ? keep_ms : 0, keeps);

@@ -132,8 +132,8 @@ void upload_send(struct upload *u, const struct object_name *name, const struct 
     struct backup_shard *b = u->backup;
 
     u->references = n == 0 ? NULL : malloc(n * sizeof *references);
-    u->fields = (struct object_footer_fields){b->cluster, *name, u->references, n, NULL};
-    if (n > 0 && u->references == NULL) {
+    u->fields = (struct object_footer_fields){b->cluster, *name, u->references, n, NULL, &u->cipher};
+    if ((n > 0 && u->references == NULL) || shard_draw_cipher(b->shard->env, &b->key, &u->cipher) != 0) {
         fail(u, ERR_NOMEM);
         return;
     }

@@ -15,10 +15,13 @@ struct tier_address {
     char endpoint[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
     char region[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
     struct uuid cluster;
+    struct key_id key; /* for new segments */
+    bool is_confirmed; /* otherwise the node may be replaying metadata from before bucket.key was set */
 };
 struct tier_locate {
     struct shard_op op;
     struct tier_address address;
+    struct keyring keyring;
     /* During a restore: where the segments are that it has not copied yet. */
     struct point_origin origins[SEGMENT_ORIGINS_MAX];
     size_t n_origins;
@@ -39,6 +42,8 @@ struct tier_status {
 void tier_status(const struct partition *p, struct tier_status *out);
 /* Whether this leader may still propose a segment that it has begun to upload. */
 bool tier_is_uploading(const struct partition *p);
+/* Whether this node lacks the key of one of the partition's segments. Then @errmsg (ERRMSG_SIZE) names it. */
+bool tier_lacks_key(const struct partition *p, char *errmsg);
 const struct bucket_stats *tier_upload_stats(const struct shard *shard); /* NULL: it has not uploaded yet */
 
 extern const struct replica_kind tier_kind; /* it has no replicas, only the hooks of a shard */

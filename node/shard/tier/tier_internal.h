@@ -28,7 +28,9 @@ struct tier_shard {
     bool stopped;
     struct tier_address address;
     uint32_t bucket_id;
-    struct bucket *bucket; /* opened by the first upload */
+    struct keyring keyring; /* also for reads */
+    struct bucket_key key;  /* for uploads, after tier_has_bucket() */
+    struct bucket *bucket;  /* opened by the first upload */
 
     struct list replicas; /* struct tiered; the next to be checked comes first */
     struct timer tick;
@@ -51,7 +53,7 @@ static inline struct tier_shard *tier_shard_of(const struct shard *shard)
 /* ---- tier_shard.c ---- */
 
 int64_t tier_segment_bytes(const struct tiered *t); /* by the topic's config and the shard's memory */
-/* Whether the shard knows the topic's bucket, and it is open. */
+/* Whether the shard knows the topic's bucket, has its key, and it is open. */
 bool tier_has_bucket(const struct tiered *t);
 void tier_note_error(struct tier_shard *s, const char *text);
 void tier_add_replica(struct tier_shard *s, struct tiered *t);
@@ -104,6 +106,8 @@ struct tier_upload {
     size_t n_batches;
     struct segment_aborted *aborted;
     struct segment_input input;
+    struct bucket_key key;
+    struct cipher cipher;
     struct env_work work;
     struct segment_ref built;
     int error;

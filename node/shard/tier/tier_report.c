@@ -55,6 +55,7 @@ static void find_problems(const struct partition *p, struct tier_report *r)
 {
     const struct segment_cache *cache = shard_segment_cache(p->replica.shard);
     const char *damage = r->reads.errors == 0 ? NULL : segment_cache_damage(cache, p->replica.id);
+    char errmsg[ERRMSG_SIZE];
     struct tier_status status;
 
     tier_status(p, &status);
@@ -63,6 +64,9 @@ static void find_problems(const struct partition *p, struct tier_report *r)
     }
     if (status.refuses) {
         add_problem(r, p, TIER_REFUSES_RECORDS, "");
+    }
+    if (tier_lacks_key(p, errmsg)) {
+        add_problem(r, p, TIER_LACKS_KEY, errmsg);
     }
     if (damage != NULL) {
         add_problem(r, p, TIER_UNREADABLE, damage);

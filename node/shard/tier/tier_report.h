@@ -11,13 +11,14 @@ enum tier_problem_kind {
     TIER_UPLOADS_BEHIND, /* these three only on a leader */
     TIER_UPLOADS_FAIL,
     TIER_REFUSES_RECORDS,
+    TIER_LACKS_KEY, /* of a segment */
     TIER_UNREADABLE /* a reader has found a segment missing or damaged */
 };
 
 struct tier_problem {
     uint64_t group;
     enum tier_problem_kind kind;
-    char text[TIER_PROBLEM_SIZE]; /* the cause of TIER_UPLOADS_FAIL and TIER_UNREADABLE */
+    char text[TIER_PROBLEM_SIZE]; /* the cause of TIER_UPLOADS_FAIL, TIER_LACKS_KEY and TIER_UNREADABLE */
 };
 
 struct tier_report {

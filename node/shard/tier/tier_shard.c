@@ -8,6 +8,7 @@
 #include "node/shard/partition/partition_tiered.h"
 #include "node/shard/shard_bucket.h"
 #include "node/shard/tier/tier_internal.h"
+#include "proto/base/mutant.h"
 
 #define TICK_MS 250
 #define CHECKS_PER_TICK 256
@@ -79,11 +80,14 @@ void tier_locate_run(struct shard *shard, struct shard_op *op)
     struct tier_shard *s = tier_shard_of(shard);
     struct segment_cache *cache = shard_segment_cache(shard);
 
-    if (memcmp(&s->address, &locate->address, sizeof s->address) != 0) {
+    if (memcmp(&s->address, &locate->address, sizeof s->address) != 0 ||
+        s->keyring.revision != locate->keyring.revision) {
         close_bucket(s);
     }
     s->address = locate->address;
-    s->bucket_id = tier_bucket_id(s->address.url);
+    s->keyring = locate->keyring;
+    s->bucket_id = tier_bucket_id(s->address.url, s->address.key.fingerprint);
+    segment_cache_use_keys(cache, &s->keyring);
     /* Readers have their own requests, so that uploads do not delay them. */
     segment_cache_use(cache, open_bucket(s, segment_cache_bucket_params(cache)), &s->address.cluster);
     if (locate->n_borrowers > 0 && !s->stopped && open_origins(shard, locate) != 0) {
@@ -95,14 +99,38 @@ void tier_locate_run(struct shard *shard, struct shard_op *op)
 bool tier_has_bucket(const struct tiered *t)
 {
     struct tier_shard *s = t->shard;
+    char errmsg[ERRMSG_SIZE];
 
-    if (s->bucket_id != t->partition->settings.tier.bucket_id) {
+    if (s->bucket_id != t->partition->settings.tier.bucket_id || !s->address.is_confirmed) {
         return false;
+    }
+    if (keyring_find(&s->keyring, &s->address.key, &s->key, errmsg) != 0) {
+        s->key = (struct bucket_key){0};
+        tier_note_error(s, errmsg);
+        if (!MUTANT(KEYLESS_NODE_UPLOADS_SEGMENTS)) {
+            return false;
+        }
     }
     if (s->bucket == NULL) {
         s->bucket = open_bucket(s, (struct bucket_params){.concurrency = UPLOADS_MAX, .attempts = UPLOAD_ATTEMPTS});
     }
     return s->bucket != NULL;
+}
+
+bool tier_lacks_key(const struct partition *p, char *errmsg)
+{
+    const struct tier_shard *s = tier_shard_of(p->replica.shard);
+    const struct tier_state *state = partition_fsm_tier(p->fsm);
+    uint64_t checked = 0;
+
+    for (size_t i = 0; i < state->n && s->address.is_confirmed; i++) {
+        const struct key_id *key = &state->segments[i].key;
+        if (key->fingerprint != checked && keyring_find(&s->keyring, key, NULL, errmsg) != 0) {
+            return true;
+        }
+        checked = key->fingerprint;
+    }
+    return false;
 }
 
 const struct bucket_stats *tier_upload_stats(const struct shard *shard)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/shard/shard_bucket.h"
 #include "node/shard/tier/tier_internal.h"
 #include "proto/base/mutant.h"
 
@@ -214,8 +215,16 @@ static void start_building(struct tier_upload *u)
         .batches = u->batches,
         .n_batches = u->n_batches,
         .block_bytes = (uint32_t)MIN(OBJECT_BLOCK_BYTES, u->size_bytes / BLOCKS_LEAST),
+        .cipher = &u->cipher,
     };
-    int rv = list_aborted(u);
+    int rv = shard_draw_cipher(env, &u->key, &u->cipher);
+    if (rv == 0) {
+        rv = list_aborted(u);
+    }
+    if (cipher_is_on(&u->cipher)) {
+        u->segment.key = u->key.id;
+        u->segment.home = u->input.home = segment_home(&u->shard->address.cluster, u->owner->partition->replica.id);
+    }
     if (rv != 0 || u->n_batches == 0) {
         give_up(u, rv);
         return;
@@ -328,6 +337,7 @@ void tier_upload_start(struct tiered *t, int64_t begin, int64_t limit)
     u->owner = t;
     u->shard = t->shard;
     u->limit = limit;
+    u->key = t->shard->key;
     u->segment.ref.name = (struct segment_name){begin, begin, 0};
     u->segment.bytes_end = part->bytes_before;
     timer_init(&u->retry, put);

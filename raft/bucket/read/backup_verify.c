@@ -271,8 +271,8 @@ static void read_listed_before(struct backup_verify *v, uint64_t number)
 /* A row never returns to an older copy, so a copy is new here unless the newer point has it too. */
 static void take_rows(struct backup_verify *v, const struct point *point)
 {
-    if (v->depth != VERIFY_POINTS &&
-        (segment_verify_want(&v->segments, point) != 0 || origin_verify_note(&v->borrowed, point, v->newer) != 0)) {
+    if (v->depth != VERIFY_POINTS && (segment_verify_want(&v->segments, &v->source->cluster, point) != 0 ||
+                                      origin_verify_note(&v->borrowed, point, v->newer) != 0)) {
         end(v, ERR_NOMEM, err_text(ERR_NOMEM));
     }
     for (size_t i = 0; i < point->n_rows; i++) {
@@ -297,6 +297,10 @@ static void take_point(struct backup_verify *v, struct source_read *read, int st
     if (status == 0 && v->linked && memcmp(point->self.footer_sha256, v->wanted.footer_sha256, SHA256_SIZE) != 0) {
         source_describe(v->source, &v->wanted.name, "is not the one that the next point names", read->req.errmsg);
         status = ERR_CORRUPT;
+    }
+    if (status == 0 && !v->linked && v->source->refuses_plaintext && !encryption_is_on(&point->encryption)) {
+        source_describe(v->source, &v->wanted.name, SOURCE_PLAINTEXT_TEXT, read->req.errmsg);
+        status = ERR_REFUSED;
     }
     if (status != 0) {
         v->damaged_point = v->wanted.name.point;

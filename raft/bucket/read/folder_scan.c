@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "proto/base/mutant.h"
 #include "proto/record/record_batch.h"
 
 static void cancel_reads(struct folder_scan *scan)
@@ -91,8 +92,15 @@ static void describe_segment(struct folder_scan *scan, struct scanned_object *o,
     const struct segment_footer *footer = read->segment_footer;
     int64_t batches = footer->blocks[0].batches;
 
+    /* An authentic segment of another partition can be put into this folder. */
+    if (encryption_is_on(&footer->encryption) && !point_tier_has_home(scan->tier, footer->home, o->segment.name.end) &&
+        !MUTANT(FOREIGN_SEGMENT_ACCEPTED)) {
+        return;
+    }
     o->is_intact = true;
     o->segment = read->segment;
+    o->key = footer->encryption.key;
+    o->home = footer->home;
     o->summary = footer->blocks[0].summary;
     for (const struct segment_block *block = footer->blocks + 1; block < footer->blocks + footer->n_blocks; block++) {
         o->summary.bytes += block->summary.bytes;
@@ -102,7 +110,7 @@ static void describe_segment(struct folder_scan *scan, struct scanned_object *o,
         batches += block->batches;
     }
     o->is_placeholder = o->summary.bytes == batches * RECORD_BATCH_HEADER_SIZE;
-    if (o->segment.name.id == scan->footer_id && scan->footer == NULL) {
+    if (o->segment.name.id == scan->tier->last_id && scan->footer == NULL) {
         scan->footer = read->segment_footer;
         read->segment_footer = NULL;
     }

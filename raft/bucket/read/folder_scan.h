@@ -1,5 +1,6 @@
 /* Lists packs or segments whose references are lost, and reads their footers. Each object is checked against its own
- * trailer, which proves that it is intact, but not that a restore point has used it. */
+ * trailer, which proves that it is intact, but not that a restore point has used it. The source's keyring proves that
+ * it is authentic. */
 #ifndef CAIRN_BUCKET_FOLDER_SCAN_H
 #define CAIRN_BUCKET_FOLDER_SCAN_H
 
@@ -23,6 +24,8 @@ struct scanned_object {
     struct segment_ref segment;
     struct segment_summary summary;
     bool is_placeholder;
+    struct key_id key;
+    uint64_t home;
 };
 
 struct folder_scan_read {
@@ -36,7 +39,7 @@ struct folder_scan {
     uint64_t group; /* 0: the packs of the points @first to @last. Otherwise its segments that end at these offsets */
     uint64_t first;
     uint64_t last;
-    uint64_t footer_id; /* of the segment whose footer is kept */
+    const struct point_tier *tier; /* with @group. The footer of its last segment is kept */
     /* Never runs inside a call. A damaged object is no error. */
     void (*done)(struct folder_scan *scan, int status, const char *errmsg);
 

@@ -93,7 +93,7 @@ void origin_verify_want(struct origin_verify *v, struct offset_range *gap)
     const struct borrower *b = find_borrower(v, gap->group, NULL);
 
     if (b != NULL && gap->begin < b->end) {
-        add_range(v, &v->missing, (struct offset_range){gap->group, gap->begin, MIN(gap->end, b->end)});
+        add_range(v, &v->missing, (struct offset_range){gap->group, gap->begin, MIN(gap->end, b->end), false, false});
         gap->begin = MIN(gap->end, b->end);
     }
 }
@@ -129,7 +129,7 @@ static void keep_gaps(struct origin_verify *v)
         }
         for (size_t i = 0; b != NULL && i < v->gaps.n; i++) {
             const struct offset_range *gap = &v->gaps.items[i];
-            struct offset_range both = {m->group, MAX(m->begin, gap->begin), MIN(m->end, gap->end)};
+            struct offset_range both = {m->group, MAX(m->begin, gap->begin), MIN(m->end, gap->end), false, false};
             if (gap->group == b->origin_group && both.begin < both.end) {
                 add_range(v, &v->missing, both);
             }
@@ -173,6 +173,7 @@ static bool start_pass(struct origin_verify *v)
         return false;
     }
     origin->source.cluster = origin->place.cluster;
+    origin->source.keyring = v->own->keyring;
     pass->verify = v;
     v->segments = &pass->segments;
     v->segments->reads_blocks = v->reads_blocks;
@@ -182,8 +183,8 @@ static bool start_pass(struct origin_verify *v)
     v->gaps.n = 0;
     for (const struct offset_range *m = v->missing.items; m < v->missing.items + v->missing.n; m++) {
         const struct borrower *b = find_borrower(v, m->group, origin);
-        if (b != NULL &&
-            segment_verify_want_range(v->segments, (struct offset_range){b->origin_group, m->begin, m->end}) != 0) {
+        if (b != NULL && segment_verify_want_range(v->segments, (struct offset_range){b->origin_group, m->begin, m->end,
+                                                                                      false, false}) != 0) {
             v->error = ERR_NOMEM;
         }
     }

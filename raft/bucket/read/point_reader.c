@@ -347,7 +347,7 @@ static void range_add(struct object *o, size_t first, size_t end, struct list *b
     list_push_back(before, &range->link);
     r->n_ranges++;
     r->bytes += range->size;
-    source_read_blocks(r->source, &range->read, &o->ref.name, blocks + first, end - first);
+    source_read_blocks(r->source, &range->read, &o->ref.name, o->read.footer, first, end);
 }
 
 /* A damaged range is halved until the damaged blocks are found, so that the other groups keep theirs. */

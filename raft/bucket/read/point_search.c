@@ -83,7 +83,7 @@ static void fail_on_chain(struct point_search *s, int status, const char *errmsg
     while (older > 0 && s->chain.listed[older - 1].name.point >= number) {
         older--;
     }
-    if (older == 0 || (status != ERR_CORRUPT && status != ERR_NOT_FOUND)) {
+    if (older == 0 || (status != ERR_CORRUPT && status != ERR_NOT_FOUND && status != ERR_REFUSED)) {
         fail(s, status, "%s", errmsg);
     } else {
         fail(s, status, "%s; the point before it can be chosen with --point %" PRIu64, errmsg,
@@ -93,14 +93,22 @@ static void fail_on_chain(struct point_search *s, int status, const char *errmsg
 
 static void on_older(struct point_chain *chain, struct point *point, int status);
 
-/* Frees @point. */
-static void visit(struct point_search *s, struct point *point)
+/* Frees @point. The first one was found by listing, and the hashes of the chain vouch for the others. */
+static void visit(struct point_search *s, struct point *point, bool is_first)
 {
     struct object_ref previous = point->previous;
     bool last = previous.name.kind == OBJECT_NONE || previous.name.point < s->oldest;
+    bool is_chosen = !has_found(s) && (s->number != 0 || point->time_ms <= s->time_ms);
     char text[POINT_TIME_SIZE];
 
-    if (!has_found(s) && (s->number != 0 || point->time_ms <= s->time_ms)) {
+    if ((is_chosen || is_first) && s->source->refuses_plaintext && !encryption_is_on(&point->encryption)) {
+        source_describe(s->source, &point->self.name, SOURCE_PLAINTEXT_TEXT, s->read.req.errmsg);
+        uint64_t number = point->self.name.point;
+        point_free(point);
+        fail_on_chain(s, ERR_REFUSED, s->read.req.errmsg, number);
+        return;
+    }
+    if (is_chosen) {
         s->found = point->self;
     }
     summarize(s, point);
@@ -120,7 +128,7 @@ static void on_older(struct point_chain *chain, struct point *point, int status)
     struct point_search *s = container_of(chain, struct point_search, chain);
 
     if (status == 0) {
-        visit(s, point);
+        visit(s, point, false);
     } else if (has_found(s)) {
         read_sizes(s);
     } else {
@@ -143,7 +151,7 @@ static void on_first_point(struct source_read *read, int status)
     for (size_t i = 0; i < s->chain.n_listed; i++) {
         s->n_points += s->chain.listed[i].name.point >= s->oldest;
     }
-    visit(s, point);
+    visit(s, point, true);
 }
 
 static void on_listed(struct point_chain *chain, int status)

@@ -30,6 +30,8 @@ static void merge_ranges(struct segment_verify *v)
     for (size_t i = 0; i < v->n_ranges; i++) {
         if (n > 0 && v->ranges[n - 1].group == v->ranges[i].group && v->ranges[n - 1].end >= v->ranges[i].begin) {
             v->ranges[n - 1].end = MAX(v->ranges[n - 1].end, v->ranges[i].end);
+            v->ranges[n - 1].is_encrypted &= v->ranges[i].is_encrypted;
+            v->ranges[n - 1].is_own &= v->ranges[i].is_own;
         } else {
             v->ranges[n++] = v->ranges[i];
         }
@@ -53,7 +55,7 @@ int segment_verify_want_range(struct segment_verify *v, struct offset_range rang
     return 0;
 }
 
-int segment_verify_want(struct segment_verify *v, const struct point *point)
+int segment_verify_want(struct segment_verify *v, const struct uuid *cluster, const struct point *point)
 {
     int rv = 0;
 
@@ -61,7 +63,10 @@ int segment_verify_want(struct segment_verify *v, const struct point *point)
         const struct point_tier *tier = &point->tiers[i];
         const struct point_row *row = point_row(point, tier->group);
         if (tier->last_id != 0 && (row == NULL || row->index > 0)) {
-            rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end});
+            bool is_own =
+                tier->homes[1] == 0 && (tier->homes[0] == 0 || tier->homes[0] == segment_home(cluster, tier->group));
+            rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end,
+                                                                    (tier->keys & key_bit(0)) == 0, is_own});
         }
     }
     return rv;
@@ -81,7 +86,7 @@ static void end(struct segment_verify *v, int status, const char *errmsg)
 
 static void expect_segment_at(struct segment_verify *v, const struct offset_range *range, int64_t offset)
 {
-    struct offset_range gap = {range->group, range->begin, offset};
+    struct offset_range gap = {.group = range->group, .begin = range->begin, .end = offset};
     char prefix[SEGMENT_NAME_SIZE];
     char text[BUCKET_ERRMSG_SIZE];
 
@@ -96,11 +101,28 @@ static void expect_segment_at(struct segment_verify *v, const struct offset_rang
     }
 }
 
+/* NULL: the segment may be what the points mean. */
+static const char *why_foreign(const struct segment_verify_read *r)
+{
+    const struct segment_footer *footer = r->read.segment_footer;
+
+    if (!encryption_is_on(&footer->encryption)) {
+        return r->range->is_encrypted ? "is not encrypted, although its partition has only encrypted segments" : NULL;
+    }
+    bool is_own = footer->home == segment_home(&r->verify->source->cluster, r->range->group);
+    return r->range->is_own && !is_own ? "is a segment of another partition" : NULL;
+}
+
 static void on_read(struct source_read *read, int status)
 {
     struct segment_verify_read *r = container_of(read, struct segment_verify_read, read);
     struct segment_verify *v = r->verify;
 
+    if (status == 0 && why_foreign(r) != NULL) {
+        (void)snprintf(read->req.errmsg, sizeof read->req.errmsg, "object %s/%s %s", bucket_url(v->source->bucket),
+                       read->req.name, why_foreign(r));
+        status = ERR_CORRUPT;
+    }
     if (status == 0) {
         v->objects++;
         v->bytes += r->size;
@@ -168,6 +190,7 @@ static void read_page(struct segment_verify *v, struct segment_verify_listing *l
             const struct listed_segment *listed = &l->page[l->next++];
             r->verify = v;
             r->size = listed->size;
+            r->range = l->range;
             r->read.done = on_read;
             v->reading_bytes += r->size;
             source_read_segment(v->source, &r->read, l->range->group, &(struct segment_ref){.name = listed->name},

@@ -14,6 +14,7 @@ struct segment_verify_read {
     struct source_read read;
     struct segment_verify *verify;
     uint64_t size; /* 0: it is free */
+    const struct offset_range *range;
 };
 
 /* The offsets of one partition that the points need. */
@@ -21,6 +22,8 @@ struct offset_range {
     uint64_t group;
     int64_t begin; /* rises as segments are found */
     int64_t end;
+    bool is_encrypted; /* all its segments are, ... */
+    bool is_own;       /* ... and no restore has brought any of those that are */
 };
 
 struct segment_verify_listing {
@@ -61,7 +64,8 @@ struct segment_verify {
     bool ended;
 };
 
-int segment_verify_want(struct segment_verify *v, const struct point *point) MUST_USE;       /* Errors: ERR_NOMEM */
+/* Errors: ERR_NOMEM. */
+int segment_verify_want(struct segment_verify *v, const struct uuid *cluster, const struct point *point) MUST_USE;
 int segment_verify_want_range(struct segment_verify *v, struct offset_range range) MUST_USE; /* likewise */
 void segment_verify_start(struct segment_verify *v, struct source *source); /* @done may run inside the call */
 void segment_verify_close(struct segment_verify *v);                        /* not inside a callback */

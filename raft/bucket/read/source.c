@@ -1,9 +1,12 @@
 #include "raft/bucket/read/source.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+
+#include "proto/base/mutant.h"
 
 #define MISMATCHES_MAX 5 /* then the stored object is damaged, and not just its transfer */
 #define PAUSE_MS 1000
@@ -21,11 +24,14 @@ struct source_hashing {
     struct object_name name;
     struct point *point;
     struct segment_ref segment; /* READ_SEGMENT */
+    struct cipher cipher;       /* if the blocks are to be decrypted */
+    uint32_t offset;            /* of @bytes in the object */
     size_t n;
     struct {
         size_t offset;
         size_t size;
         uint8_t sha256[SHA256_SIZE];
+        uint8_t tag[CIPHER_TAG_SIZE];
     } blocks[];
 };
 
@@ -157,10 +163,55 @@ static void fail_object(struct source_read *read, int status, const char *what)
     finish(read, status);
 }
 
+/* Fails with req.errmsg, unless the source is patient. */
+static void retry_or_fail(struct source_read *read, int status)
+{
+    struct source *s = read->source;
+
+    drop_results(read);
+    if (s->patient && read->kind != READ_TAIL) {
+        memcpy(s->problem, read->req.errmsg, sizeof s->problem);
+        read->troubled = true;
+        env_timer_start(s->env, &read->pause, PAUSE_MS);
+    } else {
+        finish(read, status);
+    }
+}
+
+/* Without a keyring, @out is not on. Errors: ERR_CONFIG, with req.errmsg; ERR_NOMEM. */
+static int find_cipher(struct source_read *read, const struct encryption *encryption, struct cipher *out)
+{
+    const struct source *s = read->source;
+    char name[BUCKET_NAME_MAX];
+    char why[ERRMSG_SIZE];
+
+    *out = (struct cipher){0};
+    int rv = s->keyring != NULL ? cipher_find(s->keyring, encryption, out, why) : 0;
+    if (rv != 0) {
+        (void)snprintf(read->req.errmsg, sizeof read->req.errmsg, "%s. Object %s/%s needs it", why,
+                       bucket_url(s->bucket), name_of(read, name));
+    }
+    return rv == ERR_CONFIG && MUTANT(MISSING_KEY_IS_DAMAGE) ? ERR_CORRUPT : rv;
+}
+
+/* For a footer to which no trusted reference leads. Errors: those of find_cipher(); ERR_AUTHENTICATION. */
+static int authenticate(struct source_read *read, const struct encryption *encryption, const uint8_t *footer,
+                        size_t size)
+{
+    struct cipher cipher;
+    int rv = find_cipher(read, encryption, &cipher);
+
+    return rv == 0 && cipher_is_on(&cipher) ? cipher_authenticate(&cipher, footer, size) : rv;
+}
+
 static void checked(struct source_read *read, int status)
 {
     if (status == 0) {
         finish(read, 0);
+        return;
+    }
+    if (status == ERR_CONFIG) {
+        retry_or_fail(read, status);
         return;
     }
     read->mismatches++;
@@ -168,6 +219,8 @@ static void checked(struct source_read *read, int status)
         send_request(read);
     } else if (status == ERR_VERSION) {
         fail_object(read, status, "was written by a newer version of Cairn, or is damaged");
+    } else if (status == ERR_AUTHENTICATION) {
+        fail_object(read, ERR_CORRUPT, "is forged: its HMAC does not match");
     } else if (status == ERR_NOMEM) {
         fail_object(read, status, "cannot be read: out of memory");
     } else {
@@ -180,19 +233,30 @@ static void checked(struct source_read *read, int status)
 static void hash_blocks(struct env_work *work)
 {
     struct source_hashing *h = container_of(work, struct source_hashing, work);
-    uint8_t sha256[SHA256_SIZE];
 
     for (size_t i = 0; i < h->n && h->status == 0; i++) {
-        object_hash(h->bytes->data + h->blocks[i].offset, h->blocks[i].size, sha256);
-        h->status = memcmp(sha256, h->blocks[i].sha256, sizeof sha256) == 0 ? 0 : ERR_CORRUPT;
+        uint8_t *bytes = h->bytes->data + h->blocks[i].offset;
+        h->status = object_has_hash(bytes, h->blocks[i].size, h->blocks[i].sha256) ? 0 : ERR_CORRUPT;
+        if (h->status == 0 && cipher_is_on(&h->cipher)) {
+            h->status = cipher_decrypt(&h->cipher, h->offset + (uint32_t)h->blocks[i].offset, bytes,
+                                       (uint32_t)h->blocks[i].size, h->blocks[i].tag);
+        }
     }
 }
 
 static void hash_segment(struct env_work *work)
 {
     struct source_hashing *h = container_of(work, struct source_hashing, work);
+    struct segment_footer *footer = NULL;
 
     h->status = segment_check(&h->segment, h->bytes->data) == 0 ? 0 : ERR_CORRUPT;
+    if (h->status == 0 && cipher_is_on(&h->cipher)) {
+        h->status = segment_footer_read(&h->segment, h->bytes->data + h->segment.footer_offset, &footer);
+    }
+    for (size_t i = 0; footer != NULL && i < footer->n_blocks && h->status == 0; i++) {
+        h->status = segment_block_decrypt(&footer->blocks[i], &h->cipher, h->bytes->data + footer->blocks[i].offset);
+    }
+    free(footer);
 }
 
 static void decode_point(struct env_work *work)
@@ -214,6 +278,11 @@ void source_work_done(struct env_work *work)
         h->point = NULL;
     }
     hashing_free(h);
+    if (read != NULL && read->point != NULL) {
+        const struct object_ref *self = &read->point->self;
+        status =
+            authenticate(read, &read->point->encryption, read->bytes->data + self->footer_offset, self->footer_size);
+    }
     if (read != NULL) {
         checked(read, status);
     }
@@ -224,9 +293,11 @@ static void start_hashing(struct source_read *read, void (*run)(struct env_work 
     struct source *s = read->source;
     size_t n_blocks = read->kind == READ_BLOCKS || read->kind == READ_OBJECT ? read->n_blocks : 0;
     struct source_hashing *h = calloc(1, sizeof *h + n_blocks * sizeof h->blocks[0]);
+    int rv = h == NULL ? ERR_NOMEM : find_cipher(read, &read->encryption, &h->cipher);
 
-    if (h == NULL) {
-        checked(read, ERR_NOMEM);
+    if (rv != 0) {
+        free(h);
+        checked(read, rv);
         return;
     }
     h->work = (struct env_work){.run = run, .done = source_work_done};
@@ -236,11 +307,15 @@ static void start_hashing(struct source_read *read, void (*run)(struct env_work 
     h->cluster = s->cluster;
     h->name = read->ref.name;
     h->segment = read->segment;
+    h->offset = (uint32_t)read->offset;
     h->n = n_blocks;
     for (size_t i = 0; i < h->n; i++) {
         h->blocks[i].offset = read->blocks[i]->offset - read->offset;
         h->blocks[i].size = read->blocks[i]->size;
         memcpy(h->blocks[i].sha256, read->blocks[i]->sha256.data, SHA256_SIZE);
+        if (read->blocks[i]->tag.len > 0) {
+            memcpy(h->blocks[i].tag, read->blocks[i]->tag.data, CIPHER_TAG_SIZE);
+        }
     }
     list_push_back(&s->hashings, &h->link);
     read->hashing = h;
@@ -249,6 +324,18 @@ static void start_hashing(struct source_read *read, void (*run)(struct env_work 
     } else {
         env_work(s->env, ENV_QUEUE_POOL, &h->work);
     }
+}
+
+static int read_listed_footer(struct source_read *read, const struct segment_ref *found)
+{
+    const uint8_t *footer = read->bytes->data + found->footer_offset;
+    int rv = segment_footer_read(found, footer, &read->segment_footer);
+
+    if (rv != 0) {
+        return rv;
+    }
+    read->encryption = read->segment_footer->encryption;
+    return authenticate(read, &read->encryption, footer, found->footer_size);
 }
 
 static void check_segment(struct source_read *read)
@@ -265,6 +352,9 @@ static void check_segment(struct source_read *read)
     }
     if (rv == 0 && read->offset > 0) { /* only the footer was read */
         rv = object_has_hash(read->bytes->data, read->segment.footer_size, found.footer_sha256) ? 0 : ERR_CORRUPT;
+    }
+    if (rv == 0 && read->offset == 0 && !read->expects_footer) {
+        rv = read_listed_footer(read, &found);
     }
     if (rv != 0 || read->offset > 0) {
         checked(read, rv);
@@ -285,6 +375,7 @@ static void check_object(struct source_read *read)
     }
     read->blocks = read->footer->blocks;
     read->n_blocks = read->footer->n_blocks;
+    read->encryption = object_encryption(read->footer);
     start_hashing(read, hash_blocks);
 }
 
@@ -319,23 +410,27 @@ static void find_footer(struct source_read *read)
         rv = read->kind == READ_SEGMENT ? segment_footer_read(&read->segment, footer, &read->segment_footer)
                                         : object_footer_read(&read->source->cluster, &ref, footer, &read->footer);
     }
+    if (rv == 0) {
+        read->encryption =
+            read->kind == READ_SEGMENT ? read->segment_footer->encryption : object_encryption(read->footer);
+        rv = authenticate(read, &read->encryption, read->bytes->data + (ref.footer_offset - read->offset),
+                          ref.footer_size);
+    }
+    if (rv == 0 && read->source->refuses_plaintext && !encryption_is_on(&read->encryption)) {
+        fail_object(read, ERR_REFUSED, SOURCE_PLAINTEXT_TEXT ". Otherwise remove it");
+        return;
+    }
     checked(read, rv == ERR_VERSION ? ERR_MALFORMED : rv); /* a later point of the same backup could be read */
 }
 
 static void on_error(struct source_read *read, int status)
 {
-    struct source *s = read->source;
-
     if (status == ERR_NOT_FOUND) {
         fail_object(read, status, "is missing");
     } else if (status == ERR_TORN || (status == ERR_INVALID && read->kind != READ_LIST)) {
         fail_object(read, ERR_CORRUPT, "is damaged: it is too short");
-    } else if (s->patient && read->kind != READ_TAIL) {
-        memcpy(s->problem, read->req.errmsg, sizeof s->problem);
-        read->troubled = true;
-        env_timer_start(s->env, &read->pause, PAUSE_MS);
     } else {
-        finish(read, status);
+        retry_or_fail(read, status);
     }
 }
 
@@ -372,6 +467,7 @@ static void begin(struct source *s, struct source_read *read)
     read->source = s;
     read->mismatches = 0;
     read->finds_footer = false;
+    read->encryption = (struct encryption){0};
     timer_init(&read->pause, on_pause_over);
 }
 
@@ -421,12 +517,17 @@ void source_read_point(struct source *s, struct source_read *read, const struct 
 }
 
 void source_read_blocks(struct source *s, struct source_read *read, const struct object_name *name,
-                        Cairn__Bucket__Block *const *blocks, size_t n)
+                        const Cairn__Bucket__Footer *footer, size_t first, size_t end)
 {
+    Cairn__Bucket__Block *const *blocks = footer->blocks + first;
+    size_t n = end - first;
+
+    assert(s->keyring != NULL || footer->encryption == NULL);
     read->kind = READ_BLOCKS;
     read->blocks = blocks;
     read->n_blocks = n;
     get(s, read, name, blocks[0]->offset, (uint64_t)blocks[n - 1]->offset + blocks[n - 1]->size - blocks[0]->offset);
+    read->encryption = object_encryption(footer);
 }
 
 void source_read_object(struct source *s, struct source_read *read, const struct object_ref *ref)

@@ -67,6 +67,8 @@ struct bucket_params segment_cache_bucket_params(const struct segment_cache *c);
 void segment_cache_use(struct segment_cache *c, struct bucket *bucket, const struct uuid *cluster);
 /* After that: look in @origins for the segments that the bucket lacks. The cache takes over what they point to. */
 void segment_cache_borrow(struct segment_cache *c, const struct segment_origins *origins);
+/* Decrypt blocks with @keyring, which is borrowed until the stop, and may change. Call it before the first read. */
+void segment_cache_use_keys(struct segment_cache *c, const struct keyring *keyring);
 /* End all GETs and waits. With @crashed (simulation), the waiters are not touched. */
 void segment_cache_stop(struct segment_cache *c, bool crashed);
 /* After the stop: run @idle when no worker is busy for the cache, perhaps at once. */

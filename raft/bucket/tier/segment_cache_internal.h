@@ -66,6 +66,7 @@ struct segment_cache {
     struct bucket *bucket;
     struct uuid cluster;
     struct segment_origins origins;
+    const struct keyring *keyring;
     uint64_t borrowed_misses;        /* GETs that found no object and went on to another place, which are no errors */
     size_t first_place;              /* for segments that were not found yet: an origin, while the own bucket fails */
     struct cached_segment *segments; /* by key */

@@ -8,7 +8,7 @@
 
 #define PLACES (1 + SEGMENT_ORIGINS_MAX)
 #define DAMAGED_READS 3     /* in a row, before the object is blamed and not the transfer */
-#define UNREADABLE_MS 30000 /* any other failure is reported when it has lasted so long */
+#define UNREADABLE_MS 30000 /* any other failure but a missing key is reported when it has lasted so long */
 #define WARN_EVERY_MS 10000
 #define FOOTER_GROWTH 16                               /* a footer takes up to so many times its size to decode */
 #define ENTRY_MEMORY_BYTES (sizeof(struct entry) + 24) /* with its pointer and the allocator's header */
@@ -22,6 +22,7 @@ struct item_load {
     char failure_text[BUCKET_ERRMSG_SIZE];
     struct env_work work;
     struct buf *buf; /* the result, while a worker has it */
+    struct cipher cipher;
     int error;
 };
 
@@ -86,7 +87,8 @@ static void note_failure(struct cache_item *item, int error, const char *text)
 
     item->damaged = is_damage ? item->damaged + 1 : 0;
     item->failing_ms = item->failures == 0 ? env_now_ms(env) : item->failing_ms;
-    if (item->damaged == DAMAGED_READS || (!is_damage && env_now_ms(env) - item->failing_ms >= UNREADABLE_MS)) {
+    if (item->damaged == DAMAGED_READS ||
+        (!is_damage && error != ERR_CONFIG && env_now_ms(env) - item->failing_ms >= UNREADABLE_MS)) {
         free(item->damage);
         item->damage = strdup(text);
     }
@@ -127,9 +129,11 @@ static void place_failed(struct item_load *load, int error, const char *text)
     item_loaded(item, false);
 }
 
-static int decode_block(const struct segment_block *block, struct buf *buf, struct segment_batches *out)
+static int decode_block(const struct segment_block *block, const struct cipher *cipher, struct buf *buf,
+                        struct segment_batches *out)
 {
-    int rv = segment_block_check(block, buf->data);
+    int rv =
+        cipher_is_on(cipher) ? segment_block_decrypt(block, cipher, buf->data) : segment_block_check(block, buf->data);
     uint32_t position = 0;
     struct entry entry;
 
@@ -154,7 +158,7 @@ static void check(struct env_work *work)
     struct cache_item *item = load->item;
 
     load->error = item_is_footer(item) ? segment_footer_read(&item->segment->ref, load->buf->data, &item->footer)
-                                       : decode_block(item_block(item), load->buf, &item->batches);
+                                       : decode_block(item_block(item), &load->cipher, load->buf, &item->batches);
 }
 
 static void checked(struct env_work *work)
@@ -246,9 +250,22 @@ static void got(struct bucket_request *request, int status)
         return;
     }
     load->buf = request->result;
+    if (!item_is_footer(load->item) && encryption_is_on(&load->item->batches.footer->encryption)) {
+        status = cipher_find(c->keyring, &load->item->batches.footer->encryption, &load->cipher, request->errmsg);
+    }
+    if (status != 0) {
+        c->stats.errors++;
+        place_failed(load, status, request->errmsg);
+        return;
+    }
     load->work = (struct env_work){.run = check, .done = checked};
     c->checking++;
     env_work(c->params.env, ENV_QUEUE_POOL, &load->work);
+}
+
+void segment_cache_use_keys(struct segment_cache *c, const struct keyring *keyring)
+{
+    c->keyring = keyring;
 }
 
 bool item_load(struct cache_item *item)

@@ -368,6 +368,13 @@ static uint64_t op_random(struct env *env)
     return sim_rng_next(&sim_loop_of(env)->node->rng);
 }
 
+static void op_secure_random(struct env *env, void *out, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        ((uint8_t *)out)[i] = (uint8_t)op_random(env);
+    }
+}
+
 static void op_timers_changed(struct env *env)
 {
     struct sim_loop *loop = sim_loop_of(env);
@@ -553,6 +560,7 @@ const struct env_ops sim_ops = {
     .now_ns = op_now_ns,
     .wall_ms = op_wall_ms,
     .random = op_random,
+    .secure_random = op_secure_random,
     .timers_changed = op_timers_changed,
     .wake = op_wake,
     .work = sim_work,

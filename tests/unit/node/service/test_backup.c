@@ -257,7 +257,7 @@ static uint64_t write_foreign_point(void)
     newest->previous = newest->self;
     newest->self.name.point += 1000;
     newest->n_packs = 0;
-    assert_int_equal(point_encode(cluster, newest, &buf), 0);
+    assert_int_equal(point_encode(cluster, newest, NULL, &buf), 0);
     assert_int_equal(bucket_open(d.nodes[0].env, &(struct bucket_params){.url = URL}, &bucket, errmsg), 0);
     stored = false;
     bucket_put(bucket, &request, object_name_format(cluster, &newest->self.name, name), buf, buf->data,

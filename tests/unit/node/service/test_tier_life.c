@@ -226,7 +226,7 @@ static struct object_ref put_foreign_point(uint64_t number, struct object_ref fl
 
     point.next_group = group_of(&topic) + 1;
     point.previous = point.expiry.floor = floor;
-    assert_int_equal(point_encode(cluster, &point, &buf), 0);
+    assert_int_equal(point_encode(cluster, &point, NULL, &buf), 0);
     snprintf(key, sizeof key, KEY_PREFIX "%s", object_name_format(cluster, &point.self.name, name));
     sim_bucket_put(d.world, key, buf->data, object_size(&point.self));
     buf_release(buf);

@@ -170,7 +170,7 @@ static int round_trip(struct point *point, struct point **out)
     struct buf *buf;
     int rv;
 
-    assert_int_equal(point_encode(&cluster, point, &buf), 0);
+    assert_int_equal(point_encode(&cluster, point, NULL, &buf), 0);
     rv = point_decode(&cluster, &point->self.name, buf->data, object_size(&point->self), out);
     buf_release(buf);
     return rv;

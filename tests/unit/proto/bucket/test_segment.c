@@ -59,7 +59,7 @@ static struct entry *batch_at(int64_t offset, int64_t time_ms)
 static int build(int64_t begin, struct buf **buf, struct segment_ref *ref, struct segment_summary *summary)
 {
     struct entry *batches[BATCHES];
-    struct segment_input in = {5, begin, batches, BATCHES, aborted, ARRAY_SIZE(aborted), 500};
+    struct segment_input in = {5, begin, batches, BATCHES, aborted, ARRAY_SIZE(aborted), 500, NULL, 0};
     int rv;
 
     for (int i = 0; i < BATCHES; i++) {
@@ -70,6 +70,59 @@ static int build(int64_t begin, struct buf **buf, struct segment_ref *ref, struc
         entry_release(batches[i]);
     }
     return rv;
+}
+
+static struct cipher cipher_with(uint8_t salt)
+{
+    struct bucket_key key;
+    struct cipher cipher;
+
+    assert_int_equal(key_make("k", (uint8_t[BUCKET_KEY_BYTES]){1}, &key), 0);
+    assert_int_equal(cipher_make(&key, (uint8_t[BUCKET_KEY_BYTES]){salt}, &cipher), 0);
+    return cipher;
+}
+
+static int decrypt_as(struct segment_block block, uint32_t offset, const struct cipher *cipher,
+                      const struct buf *object)
+{
+    uint8_t bytes[500];
+
+    memcpy(bytes, object->data + block.offset, block.size);
+    block.offset = offset;
+    return segment_block_decrypt(&block, cipher, bytes);
+}
+
+static void an_encrypted_block_fails_in_any_other_place_or_object(void **state)
+{
+    struct cipher cipher = cipher_with(1);
+    struct cipher other = cipher_with(2);
+    struct entry *batches[] = {batch_at(100, 500), batch_at(102, 500)};
+    struct segment_input in = {5, 100, batches, 2, NULL, 0, 1, &cipher, 9};
+    struct segment_summary sum;
+    struct segment_footer *footer;
+    struct segment_ref ref;
+    struct buf *buf;
+
+    assert_int_equal(segment_build(&in, &buf, &ref, &sum), 0);
+    uint8_t *encoded = buf->data + ref.footer_offset;
+    assert_null(memmem(buf->data, segment_size(&ref), "value", 5));
+    assert_int_equal(segment_check(&ref, buf->data), 0);
+    assert_int_equal(segment_footer_read(&ref, encoded, &footer), 0);
+    assert_true(footer->n_blocks == 2 && footer->home == 9 && strcmp(footer->encryption.key.name, "k") == 0);
+    struct segment_block second = footer->blocks[1];
+    assert_int_equal(decrypt_as(second, second.offset, &cipher, buf), 0);
+    assert_int_equal(decrypt_as(second, 0, &cipher, buf), ERR_CORRUPT);
+    assert_int_equal(decrypt_as(second, second.offset, &other, buf), ERR_CORRUPT);
+    assert_int_equal(cipher_authenticate(&cipher, encoded, ref.footer_size), 0);
+    for (uint32_t i = 0; i < ref.footer_size; i++) {
+        encoded[i] ^= 1;
+        assert_int_equal(cipher_authenticate(&cipher, encoded, ref.footer_size), ERR_AUTHENTICATION);
+        encoded[i] ^= 1;
+    }
+    free(footer);
+    buf_release(buf);
+    entry_release(batches[0]);
+    entry_release(batches[1]);
 }
 
 static void footer_describes_blocks_and_aborted_transactions(void **state)
@@ -142,6 +195,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_have_a_fixed_width),
+        cmocka_unit_test(an_encrypted_block_fails_in_any_other_place_or_object),
         cmocka_unit_test(footer_describes_blocks_and_aborted_transactions),
         cmocka_unit_test(damage_and_a_wrong_name_are_noticed),
         cmocka_unit_test(a_placeholder_covers_any_range_and_never_changes),

@@ -1,0 +1,90 @@
+/* Segments are copied without being decrypted, so a missing key would show only when a consumer gets to one. A restore
+ * therefore starts only if every live node has all keys that its topics need. */
+#include <stdio.h>
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/service/backup/key_survey.h"
+#include "node/service/keyring/service_keyring.h"
+#include "node/service/restore/restore_internal.h"
+
+bool restore_uses_keys(const struct point *point)
+{
+    return point->keys.n > 1 || (point->keys.n == 1 && point->keys.items[0].key.fingerprint != 0);
+}
+
+/* The first topic that @spec restores and that needs the key. NULL: there is none. */
+static const struct metadata_topic *topic_needing(const struct restore_saved *saved,
+                                                  const Cairn__Native__RestoreSpec *spec, const struct key_use *use)
+{
+    list_for_each (pos, metadata_fsm_topics(saved->metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        uint32_t n = restore_selects(saved, spec, t) ? t->n_partitions : 0;
+        for (uint32_t i = 0; i < n; i++) {
+            if (point_needs_key(saved->point, t->partitions[i].group, use)) {
+                return t;
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool internal_groups_need(const struct point *point, const struct key_use *use)
+{
+    for (size_t i = 0; i < point->n_rows && point->rows[i].group < METADATA_ID_FIRST; i++) {
+        if (point_row_needs_key(&point->rows[i], use)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int restore_check_keys(const struct service *s, const struct restore_saved *saved,
+                       const Cairn__Native__RestoreSpec *spec, struct key_survey *survey, char *text)
+{
+    const struct point *point = saved->point;
+    char why[ERRMSG_SIZE];
+
+    for (size_t i = 0; survey != NULL && i < point->keys.n; i++) {
+        const struct key_use *use = &point->keys.items[i];
+        if (use->key.fingerprint == 0 || key_survey_all_have(survey, &use->key, why)) {
+            continue;
+        }
+        const struct metadata_topic *t = topic_needing(saved, spec, use);
+        if (internal_groups_need(point, use)) {
+            (void)snprintf(text, RESTORE_TEXT_SIZE, "%s. The restore point needs it: add it to bucket.keys.file", why);
+            return ERR_REFUSED;
+        }
+        if (t != NULL) {
+            (void)snprintf(text, RESTORE_TEXT_SIZE,
+                           "%s. Topic \"%.249s\" needs it: add it to bucket.keys.file, or leave that topic out", why,
+                           t->name);
+            return ERR_REFUSED;
+        }
+    }
+    if (encryption_is_on(&point->encryption) && cluster_config_bucket_key(service_metadata(s)).fingerprint == 0) {
+        (void)snprintf(text, RESTORE_TEXT_SIZE,
+                       "the backup is encrypted, and this cluster would upload its records in plaintext: first run "
+                       "\"cairn config alter bucket.key=%s\"",
+                       point->encryption.key.name);
+        return ERR_REFUSED;
+    }
+    return 0;
+}
+
+const char *restore_plaintext_warning(const struct service *s, const struct restore_saved *saved,
+                                      const Cairn__Native__RestoreSpec *spec)
+{
+    bool encrypts = cluster_config_bucket_key(service_metadata(s)).fingerprint != 0;
+    const struct key_use *plaintext = key_uses_find(&saved->point->keys, 0);
+
+    if (!encryption_is_on(&saved->point->encryption)) {
+        return encrypts || service_keyring(s)->n > 0
+                   ? "the restore point is not encrypted, so it cannot be authenticated, and any segments are copied "
+                     "in plaintext"
+                   : NULL;
+    }
+    if (plaintext != NULL && topic_needing(saved, spec, &(struct key_use){.segments = plaintext->segments}) != NULL) {
+        return "segments from before bucket.key was set are copied as they are, in plaintext";
+    }
+    return NULL;
+}
