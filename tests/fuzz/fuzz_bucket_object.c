@@ -10,10 +10,26 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct uuid cluster = {{1}};
 
-static void read_entries(const Cairn__Bucket__Footer *footer, struct buf *buf)
+/* Any fingerprint finds the key of the corpus, which is all zeros. A wrong HMAC does not stop the reading either. */
+static struct cipher cipher_of(struct encryption encryption, const uint8_t *footer, size_t size)
+{
+    struct cipher cipher;
+
+    if (cipher_make(&(struct bucket_key){.id = encryption.key}, encryption.salt, &cipher) != 0 ||
+        (cipher_is_on(&cipher) && cipher_authenticate(&cipher, footer, size) == ERR_NOMEM)) {
+        abort();
+    }
+    return cipher;
+}
+
+static void read_entries(const Cairn__Bucket__Footer *footer, const struct cipher *cipher, struct buf *buf)
 {
     for (size_t i = 0; i < footer->n_blocks; i++) {
         const Cairn__Bucket__Block *block = footer->blocks[i];
+        if (cipher_is_on(cipher) && cipher_decrypt(cipher, block->offset, buf->data + block->offset, block->size,
+                                                   block->tag.data) == ERR_NOMEM) {
+            abort();
+        }
         struct entry **entries = (struct entry **)calloc(block->entries, sizeof(void *));
         if (entries != NULL && object_block_entries(block, buf, buf->data + block->offset, entries) == 0) {
             for (uint32_t k = 0; k < block->entries; k++) {
@@ -42,6 +58,9 @@ static void read_point(Cairn__Bucket__Footer *footer, uint8_t *object, struct ob
         correct_footer_hash(object, ref);
     }
     if (point_decode(&cluster, &ref->name, object, object_size(ref), &point) == 0) {
+        for (size_t i = 0; i < point->keys.n; i++) {
+            (void)point_needs_key(point, 1024, &point->keys.items[i]);
+        }
         (void)point_row(point, 1024);
         point_free(point);
     }
@@ -61,10 +80,13 @@ static void read_segment(uint8_t *object, size_t size)
     if (segment_footer_read(&ref, object + ref.footer_offset, &footer) != 0) {
         return;
     }
+    struct cipher cipher = cipher_of(footer->encryption, object + ref.footer_offset, ref.footer_size);
     for (size_t i = segment_block_find(footer, 0); i < footer->n_blocks; i++) {
         struct segment_block *block = &footer->blocks[i];
         object_hash(object + block->offset, block->size, block->sha256);
-        if (segment_block_check(block, object + block->offset) != 0) {
+        int rv = cipher_is_on(&cipher) ? segment_block_decrypt(block, &cipher, object + block->offset)
+                                       : segment_block_check(block, object + block->offset);
+        if (rv != 0) {
             break;
         }
     }
@@ -94,10 +116,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         object_trailer_read(buf->data + size - OBJECT_TRAILER_SIZE, size, &name, &ref) == 0) {
         correct_footer_hash(buf->data, &ref);
         if (object_footer_read(&cluster, &ref, buf->data + ref.footer_offset, &footer) == 0) {
+            struct cipher cipher = cipher_of(object_encryption(footer), buf->data + ref.footer_offset, ref.footer_size);
             if (name.kind == OBJECT_POINT) {
                 read_point(footer, buf->data, &ref);
             } else {
-                read_entries(footer, buf);
+                read_entries(footer, &cipher, buf);
             }
         }
     }

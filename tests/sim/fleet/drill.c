@@ -143,6 +143,9 @@ static void start(struct trial *t)
     request.allow_partial = !t->point->complete;
     request.open_early = t->opens_early;
     request.skips_damaged = t->damaged != NULL;
+    for (unsigned i = 0; i < DRILL_NODES; i++) {
+        t->drill.nodes[i].keyless_until_ns = 0;
+    }
     for (unsigned i = 0; drill_request(&t->drill, &request, text) != 0; i++) {
         if (i == START_ATTEMPTS) { /* the bucket has faults, and a preview does not wait for it */
             oracle_violation(t->drill.source->oracle, "restore: point %" PRIu64 " does not start: %s", request.point,
@@ -155,6 +158,9 @@ static void start(struct trial *t)
         if (strstr(text, "bucket.url") != NULL) {
             drill_set_bucket(&t->drill);
             t->has_bucket = true;
+        }
+        if (strstr(text, "bucket.key=") != NULL) {
+            drill_set_key(&t->drill);
         }
     }
 }
@@ -211,6 +217,9 @@ static void strike(struct trial *t, enum restore_phase phase)
         if (kind == 0 || victim == &d->nodes[i]) {
             sim_node_kill(d->nodes[i].machine, how);
         }
+    }
+    if (encryption_is_on(&t->point->encryption)) { /* it comes back before its Vault does, which must cost no records */
+        victim->keyless_until_ns = sim_world_now(d->world) + sim_rng_below(&d->rng, 6 * SIM_S);
     }
     if (kind == 2) {
         sim_bucket_knobs(d->world)->down_until_ns = sim_world_now(d->world) + sim_rng_below(&d->rng, 12 * SIM_S);

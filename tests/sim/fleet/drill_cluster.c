@@ -11,6 +11,7 @@
 #include "node/service/task/task.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/partition/partition_internal.h"
+#include "tests/sim/oracle/oracle_encryption.h"
 
 #define LIMIT_NS (120 * SIM_S)
 
@@ -22,6 +23,7 @@ static void check_invariants(struct env_hook *hook)
 
     if (n->node != NULL) {
         service_check_invariants(node_service(n->node));
+        oracle_give_keys(n->node, sim_world_now(n->drill->world) >= n->keyless_until_ns);
     }
 }
 
@@ -212,6 +214,7 @@ int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char 
 struct configuring {
     struct cluster_proposal proposal;
     struct node *node;
+    bool sets_key; /* instead of the bucket */
     bool answered;
     int error;
 };
@@ -243,21 +246,35 @@ static void configure(struct env *env, void *data)
         settings[i].value = (char *)(uintptr_t)pairs[i][1];
         pointers[body.n_set++] = &settings[i];
     }
+    if (c->sets_key) {
+        oracle_key_settings(0, settings, pointers);
+        body.n_set = ORACLE_KEY_SETTINGS;
+    }
     body.set = pointers;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &body;
     cluster_propose(node_cluster(c->node), &command, &c->proposal);
 }
 
-void drill_set_bucket(struct drill *d)
+static void set_configs(struct drill *d, bool sets_key)
 {
     struct configuring c;
 
     do {
-        c = (struct configuring){.proposal.done = on_configured, .node = d->nodes[0].node};
+        c = (struct configuring){.proposal.done = on_configured, .node = d->nodes[0].node, .sets_key = sets_key};
         (void)sim_node_call(d->nodes[0].machine, configure, &c);
         drill_await(d, is_set, &c.answered, "the bucket is set");
     } while (c.error != 0);
+}
+
+void drill_set_bucket(struct drill *d)
+{
+    set_configs(d, false);
+}
+
+void drill_set_key(struct drill *d)
+{
+    set_configs(d, true);
 }
 
 /* ---- reading ---- */

@@ -16,6 +16,7 @@ struct drill_node {
     struct node *node; /* NULL: down */
     struct env_hook check;
     unsigned id;
+    uint64_t keyless_until_ns;
 };
 
 struct drill {
@@ -32,6 +33,7 @@ void drill_node_start(struct drill_node *n); /* unless it runs */
 void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what);
 
 void drill_set_bucket(struct drill *d); /* for the segments of tiered topics */
+void drill_set_key(struct drill *d);
 
 /* The newest metadata of a running node. NULL: none runs. */
 const struct metadata_fsm *drill_metadata(const struct drill *d);

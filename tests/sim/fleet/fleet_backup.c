@@ -8,6 +8,7 @@
 #include "node/cluster/cluster.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
+#include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_segments.h"
 #include "tests/sim/oracle/oracle_tier.h"
 #include "tests/sim/world/bucket.h"
@@ -63,8 +64,8 @@ static void propose(struct env *env, void *data)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
-    Cairn__Command__Setting settings[FLEET_BACKUP_CONFIGS];
-    Cairn__Command__Setting *pointers[FLEET_BACKUP_CONFIGS];
+    Cairn__Command__Setting settings[FLEET_BACKUP_CONFIGS + ORACLE_KEY_SETTINGS];
+    Cairn__Command__Setting *pointers[FLEET_BACKUP_CONFIGS + ORACLE_KEY_SETTINGS];
     struct fleet_proposer *p = data;
     struct fleet_backup *b = p->backup;
     char never[sizeof b->values[1]];
@@ -82,6 +83,10 @@ static void propose(struct env *env, void *data)
     }
     body.set = pointers;
     body.n_set = FLEET_BACKUP_CONFIGS;
+    if (b->oracle.is_encrypted) {
+        oracle_key_settings(b->key, &settings[body.n_set], &pointers[body.n_set]);
+        body.n_set += ORACLE_KEY_SETTINGS;
+    }
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &body;
     p->life_ns = p->node->begun_ns;
@@ -104,12 +109,27 @@ static bool is_on(const struct metadata_fsm *m)
            cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) != NEVER_MS;
 }
 
+/* Odd seeds are encrypted, unless backups begin in an older cluster version. */
+static bool needs_configs(struct fleet_backup *b, const struct metadata_fsm *m)
+{
+    if (!b->has_chosen_encryption) {
+        b->has_chosen_encryption = true;
+        b->oracle.is_encrypted = b->fleet->params->seed % 2 == 1 && metadata_fsm_version(m) >= BUCKET_KEY_VERSION;
+    }
+    return is_on(m) != (b->on && !b->paused) ||
+           (b->oracle.is_encrypted &&
+            cluster_config_bucket_key(m).fingerprint != oracle_keyring()->keys[b->key].id.fingerprint);
+}
+
 static void configure(struct fleet_backup *b)
 {
     for (unsigned i = 0; i < b->fleet->n; i++) {
         const struct fleet_node *n = &b->fleet->nodes[i];
         const struct metadata_fsm *m = led_metadata(n);
-        if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && is_on(m) != (b->on && !b->paused) &&
+        if (b->oracle.is_encrypted && n->node != NULL && !n->stopping) { /* so each node starts without keys */
+            oracle_give_keys(n->node, (b->keyless >> i % 64 & 1) == 0);
+        }
+        if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && needs_configs(b, m) &&
             b->proposers[i].life_ns != n->begun_ns) {
             (void)sim_node_call(n->machine, propose, &b->proposers[i]);
         } else if (m != NULL && b->fleet->params->tier) {
@@ -144,6 +164,11 @@ static void change_faults(struct fleet_backup *b)
     *k = (struct sim_bucket_knobs){.latency_max_ns = SIM_MS, .page_max = (size_t)draw(b, 0, 1) * 7};
     if (b->dense) {
         delay_some_segments(b);
+    }
+    b->keyless = 0;
+    if (b->oracle.is_encrypted && !b->healed) {
+        b->key = draw(b, 0, 3) == 0 ? (size_t)draw(b, 0, ORACLE_BUCKET_KEYS - 1) : b->key;
+        b->keyless = draw(b, 0, 4) == 0 ? sim_rng_next(&b->rng) : 0;
     }
     if (b->healed || dice < (b->dense ? 7 : 4)) {
         return;

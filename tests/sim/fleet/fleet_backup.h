@@ -21,6 +21,9 @@ struct fleet_backup {
     bool paused;            /* no points are taken for now, but the bucket stays */
     bool over;
     bool dense;
+    bool has_chosen_encryption;
+    size_t key;        /* of oracle_keyring(), if the backup is encrypted: the one that is to be bucket.key */
+    uint64_t keyless;  /* a bit for each node whose keyring is empty now */
     uint64_t fault_ns; /* when the bucket's faults change next */
     char values[FLEET_BACKUP_CONFIGS][32];
     struct fleet_proposer {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_internal.h"
 #include "tests/sim/oracle/oracle_segments.h"
 #include "tests/sim/world/bucket.h"
@@ -84,14 +85,17 @@ static void check_entry(struct walk *w, const struct entry *entry)
     w->index = entry->index;
 }
 
-static void walk_block(struct walk *w, const Cairn__Bucket__Block *block, const uint8_t *bytes)
+static void walk_block(struct walk *w, const Cairn__Bucket__Block *block, const struct cipher *cipher,
+                       const uint8_t *bytes)
 {
     struct entry **entries = (struct entry **)calloc(block->entries, sizeof(void *));
     struct buf *buf = buf_new(NULL, block->size);
 
     assert(entries != NULL && buf != NULL);
     memcpy(buf->data, bytes, block->size);
-    if (object_block_check(block, buf->data) != 0 || object_block_entries(block, buf, buf->data, entries) != 0) {
+    if (object_block_check(block, buf->data) != 0 ||
+        (cipher_is_on(cipher) && cipher_decrypt(cipher, block->offset, buf->data, block->size, block->tag.data) != 0) ||
+        object_block_entries(block, buf, buf->data, entries) != 0) {
         oracle_violation(w->backup->oracle, "backup: a block of group %" PRIu64 " cannot be read", block->group);
     }
     w->index = block->kind == BLOCK_STATE ? UINT64_MAX : w->index;
@@ -123,10 +127,16 @@ static void walk_object(struct walk *w, const struct object_ref *ref)
 {
     const uint8_t *bytes;
     Cairn__Bucket__Footer *footer = footer_of(w, ref, &bytes);
+    struct encryption encryption = object_encryption(footer);
+    struct cipher cipher = {0};
 
+    oracle_encryption_check_new_object(w->backup->oracle, w->point, &encryption);
     for (size_t i = 0; i < footer->n_blocks; i++) {
         if (footer->blocks[i]->group == w->row->group) {
-            walk_block(w, footer->blocks[i], bytes + footer->blocks[i]->offset);
+            if (!cipher_is_on(&cipher)) {
+                cipher = oracle_cipher(w->backup->oracle, &encryption, bytes + ref->footer_offset, ref->footer_size);
+            }
+            walk_block(w, footer->blocks[i], &cipher, bytes + footer->blocks[i]->offset);
         }
     }
     object_footer_free(footer);
@@ -152,6 +162,20 @@ static void walk_copy(struct walk *w)
     object_footer_free(footer);
     w->index = copy->index;
     w->bytes = 0;
+}
+
+static void check_keys(const struct oracle_backup *b, const struct point *point, const struct point_row *row)
+{
+    if (row->first_pack != 0) {
+        oracle_encryption_check_listed(b->oracle, point, row, &find(b, row->first_pack)->encryption.key);
+    }
+    if (row->copy.index > 0) {
+        const uint8_t *bytes;
+        Cairn__Bucket__Footer *footer = footer_of(&(struct walk){b, point, row, 0, 0}, &row->copy.last_part, &bytes);
+        struct encryption encryption = object_encryption(footer);
+        object_footer_free(footer);
+        oracle_encryption_check_listed(b->oracle, point, row, &encryption.key);
+    }
 }
 
 /* A row either continues the one before it, or has a new full copy. */
@@ -295,6 +319,8 @@ static void add_point(struct oracle_backup *b, const struct object_name *name, c
     if (point_decode(&b->cluster, name, object->data, object->size, &point) != 0) {
         oracle_violation(b->oracle, "backup: %s cannot be read", object->key);
     }
+    (void)oracle_cipher(b->oracle, &point->encryption, object->data + point->self.footer_offset,
+                        point->self.footer_size);
     points = (struct point **)realloc((void *)b->points, ++b->n_points * sizeof(void *));
     assert(points != NULL);
     b->points = points;
@@ -310,6 +336,9 @@ static void add_point(struct oracle_backup *b, const struct object_name *name, c
     previous = oracle_backup_previous(b, point);
     for (size_t i = 0; i < point->n_rows; i++) {
         check_row(b, point, &point->rows[i], previous == NULL ? NULL : point_row(previous, point->rows[i].group));
+        if (b->is_encrypted) {
+            check_keys(b, point, &point->rows[i]);
+        }
     }
     oracle_segments_add_point(b, point);
     check_expiry(b, point);
@@ -328,6 +357,9 @@ void oracle_backup_look(struct oracle_backup *b)
     for (size_t i = 0; i < sim_bucket_size(world); i++) {
         const struct sim_bucket_object *object = sim_bucket_at(world, i);
         struct object_name name;
+        if (b->is_encrypted) {
+            oracle_encryption_check_stored(b->oracle, object);
+        }
         if (strstr(object->key, "/points/") != NULL &&
             strncmp(object->key, ORACLE_BUCKET_KEY, strlen(ORACLE_BUCKET_KEY)) == 0 &&
             object_name_parse(object->key + strlen(ORACLE_BUCKET_KEY), &b->cluster, &name) &&

@@ -13,6 +13,7 @@ struct oracle_backup {
     struct oracle *oracle;
     int64_t retention_ms;
     int64_t delay_ms;
+    bool is_encrypted;     /* from its first object on */
     struct uuid cluster;   /* once there is a point */
     struct point **points; /* all that were ever in the bucket, also those on no chain; sorted by number */
     size_t n_points;

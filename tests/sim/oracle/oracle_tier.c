@@ -12,6 +12,7 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/oracle/oracle_backup.h"
+#include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/world/bucket.h"
 
 /* What the replicas of a partition have applied, taken together. */
@@ -157,11 +158,22 @@ static void check_segment(struct oracle *o, uint64_t group, const struct tier_se
         fail(o, group, s, "its object cannot be read");
         return;
     }
+    struct cipher cipher =
+        oracle_cipher(o, &footer->encryption, object->data + s->ref.footer_offset, s->ref.footer_size);
+    uint8_t *plain = malloc(object->size);
+    assert(plain != NULL);
+    memcpy(plain, object->data, object->size);
+    if (footer->encryption.key.fingerprint != s->key.fingerprint || footer->home != s->home) {
+        fail(o, group, s, "the partition lists another key or home for it");
+    }
     for (size_t i = 0; i < footer->n_blocks; i++) {
         const struct segment_block *block = &footer->blocks[i];
         uint32_t position = 0;
         struct entry entry;
-        while (segment_block_next(block, object->data + block->offset, &position, &entry)) {
+        if (cipher_is_on(&cipher) && segment_block_decrypt(block, &cipher, plain + block->offset) != 0) {
+            fail(o, group, s, "it cannot be decrypted");
+        }
+        while (segment_block_next(block, plain + block->offset, &position, &entry)) {
             const char *broken = check_batch(oracle_group(o, group), footer, &entry, &offset);
             if (broken != NULL) {
                 fail(o, group, s, broken);
@@ -174,6 +186,7 @@ static void check_segment(struct oracle *o, uint64_t group, const struct tier_se
     }
     oracle_trace(o, "oracle: group %" PRIu64 " has stored %" PRId64 " to %" PRId64 ", with %zu aborted transactions",
                  group, s->ref.name.begin, offset, footer->n_aborted);
+    free(plain);
     free(footer);
 }
 
