@@ -137,6 +137,12 @@ set_tests_properties(integration_command PROPERTIES COST 100) # The longest test
 add_test(NAME integration_tiered_restore
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tiered_restore.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_tiered_restore PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)
+add_test(NAME integration_encryption
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/encryption.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_encryption PROPERTIES LABELS "integration;sanitized" TIMEOUT 900)
+add_test(NAME integration_encryption_vault
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/encryption_vault.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_encryption_vault PROPERTIES LABELS "integration;full" TIMEOUT 1200)
 add_test(NAME integration_restore_damaged
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/restore_damaged.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_restore_damaged PROPERTIES LABELS "integration;sanitized" TIMEOUT 600)

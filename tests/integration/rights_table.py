@@ -147,7 +147,7 @@ NATIVE = [
     Case("history", "describe topic, describe group"),
     Case("history", "describe cluster", topic=None, group=None),
     Case("survey", "describe cluster"),
-    Case("backup", "describe cluster", action=0),
+    *(Case("backup", "describe cluster", action=action) for action in (0, 4)),
     *(Case("backup", "alter cluster", action=action) for action in (1, 2)),
     Case("describe_mirrors", "describe cluster"),
     Case("change_mirror check_mirror", "alter cluster", action="pause"),
