@@ -26,6 +26,7 @@
 #include "proto/schema/protobuf_known.h"
 #include "proto/schema/protobuf_normalize.h"
 #include "proto/schema/protobuf_numbers.h"
+#include "proto/schema/protobuf_options.h"
 
 namespace pb = google::protobuf;
 
@@ -40,6 +41,7 @@ namespace
 {
 
 const char main_name[] = "schema.proto";
+const char meta_name[] = "confluent/meta.proto";
 
 /* Keeps the first error. */
 class Errors : public pb::io::ErrorCollector, public pb::DescriptorPool::ErrorCollector
@@ -325,6 +327,14 @@ bool serialize(const char *text, size_t size, std::string *out)
             link_known(&pool, import, &errors);
         }
         if (!editions::restore_descriptor(&file, edition, pool.FindMessageTypeByName("google.protobuf.FeatureSet"))) {
+            return false;
+        }
+    }
+    /* Without its tags, a serializer would leave a sensitive field in clear text. */
+    if (memmem(text, size, "(.confluent.", std::strlen("(.confluent.")) != nullptr) {
+        link_known(&pool, meta_name, &errors);
+        const pb::FileDescriptor *meta = pool.FindFileByName(meta_name);
+        if (meta == nullptr || !protobuf_interpret_options(&file, *meta)) {
             return false;
         }
     }

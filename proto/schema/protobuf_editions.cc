@@ -3,16 +3,15 @@
 #include <google/protobuf/dynamic_message.h>
 #include <google/protobuf/io/tokenizer.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
-#include <google/protobuf/text_format.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <cstring>
 #include <functional>
-#include <memory>
 #include <sstream>
 #include <vector>
 
+#include "proto/schema/protobuf_options.h"
 #include "proto/schema/protobuf_visit.h"
 
 namespace editions
@@ -184,22 +183,6 @@ std::string restore_line(std::string line)
 
 /* ---- descriptors ------------------------------------------------------------------------------------------------- */
 
-const pb::FieldDescriptor *uninterpreted_field(const pb::Message &options)
-{
-    return options.GetDescriptor()->FindFieldByName("uninterpreted_option");
-}
-
-pb::UninterpretedOption *uninterpreted(pb::Message *options, int index)
-{
-    return static_cast<pb::UninterpretedOption *>(
-        options->GetReflection()->MutableRepeatedMessage(options, uninterpreted_field(*options), index));
-}
-
-int count_uninterpreted(const pb::Message &options)
-{
-    return options.GetReflection()->FieldSize(options, uninterpreted_field(options));
-}
-
 /* A descriptor has the features as an unknown field, and a parsed text as options with the name "features". */
 void carry_features(pb::Message *options, int number)
 {
@@ -210,8 +193,8 @@ void carry_features(pb::Message *options, int number)
     if (!bytes.empty()) {
         unknown->AddLengthDelimited(carrier_number, bytes);
     }
-    for (int i = 0; i < count_uninterpreted(*options); i++) {
-        pb::UninterpretedOption *option = uninterpreted(options, i);
+    for (int i = 0; i < protobuf_count_uninterpreted(*options); i++) {
+        pb::UninterpretedOption *option = protobuf_uninterpreted(options, i);
         if (option->name_size() > 0 && !option->name(0).is_extension() && option->name(0).name_part() == "features") {
             option->mutable_name(0)->set_name_part(carrier_prefix + options->GetDescriptor()->name());
             option->mutable_name(0)->set_is_extension(true);
@@ -277,29 +260,6 @@ void apply_to_message(pb::DescriptorProto *message, uint64_t encoding)
     for (auto &nested : *message->mutable_nested_type()) {
         apply_to_message(&nested, encoding);
     }
-}
-
-/* Features that users declare themselves are not in @prototype's pool, and are left out. */
-bool restore_features(pb::Message *options, int number, const pb::Message &prototype)
-{
-    const pb::Reflection *reflection = options->GetReflection();
-    std::unique_ptr<pb::Message> features(prototype.New());
-    pb::TextFormat::Parser parser;
-
-    parser.AllowUnknownExtension(true);
-    for (int i = count_uninterpreted(*options) - 1; i >= 0; i--) {
-        const pb::UninterpretedOption *option = uninterpreted(options, i);
-        if (option->name(0).name_part() != carrier_prefix + options->GetDescriptor()->name()) {
-            continue;
-        }
-        if (!parser.ParseFromString(option->aggregate_value(), features.get())) {
-            return false;
-        }
-        reflection->MutableUnknownFields(options)->AddLengthDelimited(number, features->SerializeAsString());
-        reflection->SwapElements(options, uninterpreted_field(*options), i, count_uninterpreted(*options) - 1);
-        reflection->RemoveLast(options, uninterpreted_field(*options));
-    }
-    return true;
 }
 
 } // namespace
@@ -386,7 +346,8 @@ bool restore_descriptor(pb::FileDescriptorProto *file, int edition, const pb::De
 
     protobuf_visit(file, [&](pb::Message *element) {
         int number = features_number(*element);
-        ok = ok && (number == 0 || restore_features(element, number, *factory.GetPrototype(features)));
+        ok = ok && (number == 0 || protobuf_interpret_option(element, carrier_prefix + element->GetDescriptor()->name(),
+                                                             number, *factory.GetPrototype(features)));
     });
     file->mutable_dependency()->RemoveLast();
     file->set_syntax("editions");

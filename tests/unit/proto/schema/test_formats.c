@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/base64.h"
 #include "proto/schema/schema.h"
 
 static int parse(enum schema_format format, const char *text, struct schema **out, char *errmsg)
@@ -109,6 +110,33 @@ static void a_text_and_its_descriptor_are_one_schema(void **state)
     free(descriptor);
     schema_free(s);
     schema_free(again);
+}
+
+#define TAGGED                                                                                                         \
+    "import \"confluent/meta.proto\";"                                                                                 \
+    "message M { message N { string n = 1 [(confluent.field_meta).tags = \"PCI\"]; } }"
+
+/* Serializers find the fields to encrypt by these tags. They ignore an option that is still text. */
+static void a_descriptor_has_the_tags_of_its_fields(void **state)
+{
+    static const char field_meta[] = "\x82\x44\x05\x1a\x03PCI"; /* field 1088 { field 3: "PCI" } */
+    static const char *const texts[] = {P TAGGED, "edition=\"2023\";" TAGGED};
+
+    for (size_t i = 0; i < 2; i++) {
+        struct schema *s = parsed(SCHEMA_PROTOBUF, texts[i]);
+        uint8_t bytes[512];
+        char *descriptor;
+        char *text;
+        size_t size;
+
+        assert_int_equal(schema_print(s, SCHEMA_PLAIN, &text, &size), 0);
+        assert_int_equal(schema_serialize(SCHEMA_PROTOBUF, text, size, &descriptor, &size), 0);
+        assert_true(base64_decode(BASE64_PADDED, descriptor, size, bytes, sizeof bytes, &size));
+        assert_non_null(memmem(bytes, size, field_meta, strlen(field_meta)));
+        free(descriptor);
+        free(text);
+        schema_free(s);
+    }
 }
 
 static struct schema *importing(const char *imported, const char *text)
@@ -382,6 +410,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(protobuf_fields_are_compared_by_number),
         cmocka_unit_test(a_text_and_its_descriptor_are_one_schema),
+        cmocka_unit_test(a_descriptor_has_the_tags_of_its_fields),
         cmocka_unit_test(imported_messages_are_compared_where_records_can_have_them),
         cmocka_unit_test(normalized_protobuf_has_one_order),
         cmocka_unit_test(an_edition_survives_as_text_and_as_descriptor),
