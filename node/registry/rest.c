@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/registry/rest_internal.h"
+#include "node/service/schema/key_json.h"
 
 bool rest_authorize(struct rest *r, enum acl_operation operation, const char *subject)
 {
@@ -176,11 +177,29 @@ static void audit(struct rest *r, int error)
         long number = strtol(r->args[1], NULL, 10);
         snprintf(version, sizeof version, " version=%ld", number > 0 ? number : -1); /* -1: the latest */
     }
+    if (r->key != NULL) {
+        char name[REGISTRY_KEY_NAME_SIZE];
+        snprintf(detail, sizeof detail, "%s /%s %s", call->method, r->route->path,
+                 registry_key_name(&r->key->key, name));
+        service_audit(r->service, &r->ctx, detail, error != 0 ? err_name(error) : NULL, true);
+        return;
+    }
     snprintf(detail, sizeof detail, "%s /%s%s%s%s%.512s%s%.*s", call->method, r->route->path,
              r->query.permanent ? " permanent=true" : "", version, r->args[0] != NULL ? " subject=" : "",
              r->args[0] != NULL ? r->args[0] : "", sets_rule ? " " : "", sets_rule ? (int)call->body_size : 0,
              sets_rule ? call->body : "");
     service_audit(r->service, &r->ctx, detail, error != 0 ? err_name(error) : NULL, true);
+}
+
+static enum rest_code code_of_refusal(const struct rest *r, int error)
+{
+    if (error == ERR_EXISTS) {
+        return r->key != NULL ? REST_KEY_EXISTS : REST_NOT_PERMITTED;
+    }
+    if (error == ERR_TOO_BIG) {
+        return r->key != NULL ? REST_TOO_MANY_KEYS : REST_NOT_PERMITTED;
+    }
+    return error == ERR_INVALID && r->key != NULL ? REST_INVALID_KEY : REST_STORE;
 }
 
 static void on_changed(struct service_schema *c, int error)
@@ -199,7 +218,7 @@ static void on_changed(struct service_schema *c, int error)
     } else if (err_retriable(error)) {
         rest_fail(r, REST_UNAVAILABLE, "%s", r->schema.reply.text[0] != '\0' ? r->schema.reply.text : err_text(error));
     } else {
-        rest_fail(r, error == ERR_EXISTS || error == ERR_TOO_BIG ? REST_NOT_PERMITTED : REST_STORE, "%s",
+        rest_fail(r, code_of_refusal(r, error), "%s",
                   r->schema.reply.text[0] != '\0' ? r->schema.reply.text : err_text(error));
     }
 }
@@ -278,6 +297,8 @@ void rest_close(struct rest_call *call)
     }
     free_items(r);
     rest_post_free(r);
+    json_decref(r->key_body);
+    free(r->key);
     json_decref(r->query.keys);
     json_decref(r->query.values);
     free(r->subject);

@@ -4,6 +4,7 @@
 
 #include "node/registry/rest_internal.h"
 #include "proto/base/base64.h"
+#include "proto/schema/encrypt_rules.h"
 
 #define PREFIX_SIZE 5 /* a zero byte, and the schema id in network order */
 #define JSON_MAX_BYTES (1u << 20)
@@ -70,12 +71,26 @@ static void encoded(struct rest *r)
     }
 }
 
+static bool has_encryption_rule(const struct registry_schema *schema)
+{
+    json_t *extras = json_exact_load(schema->extras, strlen(schema->extras), JSON_ALLOW_NUL, NULL);
+    bool found =
+        schema->extras[0] != '\0' && (extras == NULL || encrypt_rules_exist(json_object_get(extras, "ruleSet")));
+
+    json_decref(extras);
+    return found;
+}
+
 void rest_encode(struct rest *r)
 {
     const struct registry_version *v = rest_find_version(r);
     int rv;
 
     if (v == NULL || !rest_add_version(r, NULL, v)) {
+        return;
+    }
+    if (has_encryption_rule(v->schema)) {
+        rest_fail(r, REST_NOT_PERMITTED, ENCRYPT_RULES_REFUSAL);
         return;
     }
     if (r->call->body_size > JSON_MAX_BYTES) {

@@ -33,7 +33,10 @@ enum rest_code {
     REST_VERSION_NOT_DELETED = 40407,
     REST_NO_LEVEL = 40408,
     REST_NO_MODE = 40409,
+    REST_NO_KEY = 40470,
     REST_INCOMPATIBLE = 40901,
+    REST_KEY_EXISTS = 40971,
+    REST_TOO_MANY_KEYS = 40972,
     REST_INVALID_SCHEMA = 42201,
     REST_INVALID_VERSION = 42202,
     REST_INVALID_LEVEL = 42203,
@@ -43,6 +46,7 @@ enum rest_code {
     REST_INVALID_SUBJECT = 42208,
     REST_INVALID_RULE_SET = 42210,
     REST_CONTEXT_NOT_EMPTY = 42211,
+    REST_INVALID_KEY = 42271,
     REST_TOO_LARGE = 413,
     REST_INVALID_BODY = 42200,
     REST_TOO_MANY = 42901,
@@ -82,6 +86,7 @@ struct rest_query {
     const char *prefix;  /* of subjects; "": all */
     const char *subject; /* whose context an id belongs to */
     const char *context_prefix;
+    const char *algorithm; /* of a DEK; NULL: the default */
     json_t *keys; /* of metadata properties; NULL: none */
     json_t *values;
     uint32_t offset;
@@ -110,6 +115,7 @@ struct rest {
     char *query_subject;
     char *query_prefix;
     const char *args[2];
+    const char *kek; /* the part of the address after "keks", which is not in @args; NULL: none */
     struct rest_query query;
     unsigned attempts;
     bool confirmed; /* the state is current */
@@ -121,6 +127,9 @@ struct rest {
     uint64_t n_listed;               /* items of a list so far, also those that are not on the page */
     uint32_t max_id;                 /* 0: not in the answer */
     struct rest_post *post;          /* NULL: the request brings no schema */
+    json_t *key_body;                /* these two: NULL unless the request brings a key */
+    struct parsed_key *key;
+    bool imports_key;
     void (*changed)(struct rest *r); /* answers a change that is committed */
     void (*worked)(struct rest *r);
     int work_error; /* of rest_encode()'s worker */
@@ -248,5 +257,13 @@ void rest_register(struct rest *r);
 void rest_find(struct rest *r);
 void rest_check(struct rest *r);
 void rest_encode(struct rest *r);
+void rest_get_keks(struct rest *r);
+void rest_get_kek(struct rest *r);
+void rest_get_dek_subjects(struct rest *r);
+void rest_get_dek_versions(struct rest *r);
+void rest_get_dek(struct rest *r);
+void rest_register_kek(struct rest *r);
+void rest_register_dek(struct rest *r);
+void rest_refuse_key_change(struct rest *r);
 
 #endif

@@ -25,6 +25,7 @@ struct parameter {
 /* Some clients add the same parameters to all requests of an operation, so any route takes any of them. */
 static const struct parameter parameters[] = {
     {"aliases", HONORED, 0}, /* there are no aliases to add to a list */
+    {"algorithm", TEXT, AT(algorithm)},
     {"contextPrefix", TEXT, AT(context_prefix)},
     {"defaultToGlobal", FLAG, AT(default_to_global)},
     {"deleted", FLAG, AT(deleted)},
@@ -150,6 +151,10 @@ static bool read_parameter(struct rest *r, const char *name, const char *value)
 
     if (r->route->run == rest_get_by_metadata && (strcmp(name, "key") == 0 || strcmp(name, "value") == 0)) {
         return read_property(r, name[0] == 'k' ? &r->query.keys : &r->query.values, value);
+    }
+    /* Serializers name their subject's context, but all contexts share the KEKs, as in Confluent's registry. */
+    if (strcmp(name, "context") == 0 && (r->route->run == rest_get_kek || r->route->run == rest_register_kek)) {
+        return true;
     }
     /* Clients send the parameters that their callers did not set, too. */
     if (value[0] == '\0') {

@@ -5,7 +5,7 @@
 
 #include "node/registry/rest_internal.h"
 
-#define PARTS_MAX 8
+#define PARTS_MAX 11
 
 /* values of rest_route.from_memory */
 #define FROM_MEMORY true
@@ -51,7 +51,18 @@ static const struct rest_route routes[] = {
     {"POST", "compatibility/subjects/:/versions/:", rest_check, CONFIRM, ACL_READ},
     {"DELETE", "subjects/:", rest_delete_versions, CONFIRM, ACL_DELETE},
     {"DELETE", "subjects/:/versions/:", rest_delete_versions, CONFIRM, ACL_DELETE},
+    {"GET", "dek-registry/v1/keks", rest_get_keks, CONFIRM, ACL_NOTHING},
+    {"GET", "dek-registry/v1/keks/:", rest_get_kek, FROM_MEMORY, ACL_NOTHING},
+    {"GET", "dek-registry/v1/keks/:/deks", rest_get_dek_subjects, CONFIRM, ACL_NOTHING},
+    {"GET", "dek-registry/v1/keks/:/deks/:", rest_get_dek, FROM_MEMORY, ACL_READ},
+    {"GET", "dek-registry/v1/keks/:/deks/:/versions", rest_get_dek_versions, CONFIRM, ACL_DESCRIBE},
+    {"GET", "dek-registry/v1/keks/:/deks/:/versions/:", rest_get_dek, FROM_MEMORY, ACL_READ},
+    {"POST", "dek-registry/v1/keks", rest_register_kek, CONFIRM, ACL_NOTHING},
+    {"POST", "dek-registry/v1/keks/:/deks", rest_register_dek, CONFIRM, ACL_NOTHING},
+    {"POST", "dek-registry/v1/keks/:/deks/:", rest_register_dek, CONFIRM, ACL_WRITE},
 };
+/* Every other change in the DEK registry. A 404 would tell a client that its key is gone. */
+static const struct rest_route key_change = {"", "dek-registry", rest_refuse_key_change, FROM_MEMORY, ACL_NOTHING};
 /* clang-format on */
 
 /* Whether @parts follow @path. The parts at ':' become the arguments. */
@@ -61,12 +72,15 @@ static bool matches(struct rest *r, const char *path, char *const *parts, unsign
     unsigned i = 0;
     r->args[0] = NULL;
     r->args[1] = NULL;
+    r->kek = NULL;
     while (*path != '\0') {
         size_t size = strcspn(path, "/");
         if (i == n) {
             return false;
         }
-        if (path[0] == ':') {
+        if (path[0] == ':' && i == 3 && strcmp(parts[0], key_change.path) == 0) {
+            r->kek = parts[i];
+        } else if (path[0] == ':') {
             r->args[n_args++] = parts[i];
         } else if (strlen(parts[i]) != size || memcmp(parts[i], path, size) != 0) {
             return false;
@@ -115,6 +129,9 @@ static const struct rest_route *find_route(struct rest *r, char *path, char **co
         if (strcmp(routes[i].method, r->call->method) == 0 && matches(r, routes[i].path, parts + first, n - first)) {
             return &routes[i];
         }
+    }
+    if (n > first && strcmp(r->call->method, "GET") != 0 && matches(r, key_change.path, parts + first, 1)) {
+        return &key_change;
     }
     return NULL;
 }

@@ -87,6 +87,15 @@ bool service_may(const struct service *s, const struct service_context *ctx, enu
                                           service_has_right(s, ctx, operation, resource, name)));
 }
 
+bool service_may_some(const struct service *s, const struct service_context *ctx, enum acl_operation operation,
+                      enum acl_resource resource)
+{
+    const Acl asked = acl_make(ctx->who->principal, operation, resource, "", ctx->address);
+
+    return service_may(s, ctx, operation, resource, ACL_EVERY) ||
+           (service_can_judge(s, ctx) && access_allows_some(service_access_state(s), &asked, ctx->who->alias));
+}
+
 int32_t service_operations(const struct service *s, const struct service_context *ctx, enum acl_resource resource,
                            const char *name)
 {

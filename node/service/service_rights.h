@@ -66,6 +66,8 @@ bool service_is_refusal(int error); /* one of the four errors for a missing righ
 /* For lists and details that are silently left out. Nothing is logged. */
 bool service_may(const struct service *s, const struct service_context *ctx, enum acl_operation operation,
                  enum acl_resource resource, const char *name);
+bool service_may_some(const struct service *s, const struct service_context *ctx, enum acl_operation operation,
+                      enum acl_resource resource); /* for at least one name */
 static inline bool service_sees_topic(const struct service *s, const struct service_context *ctx, const char *name)
 {
     return service_may(s, ctx, ACL_DESCRIBE, ACL_TOPIC, name);

@@ -23,6 +23,7 @@ struct json_schema {
     char **names; /* by which others refer to them */
     uint32_t n;
     const json_t *root;
+    json_t *contract; /* may be NULL */
     _Atomic(struct json_validator *) validator; /* NULL: no record has needed it yet */
 };
 
@@ -208,6 +209,7 @@ void json_schema_free(struct json_schema *s)
         return;
     }
     json_validator_free(s->validator);
+    json_decref(s->contract);
     for (uint32_t i = 0; i < s->n; i++) {
         json_decref(s->texts[i]);
         free(s->names[i]);
@@ -217,11 +219,16 @@ void json_schema_free(struct json_schema *s)
     free(s);
 }
 
+void json_schema_set_contract(struct json_schema *s, json_t *contract)
+{
+    s->contract = json_incref(contract);
+}
+
 const struct json_validator *json_schema_validator(struct json_schema *s)
 {
     if (s->validator == NULL) {
         struct json_validator *none = NULL;
-        struct json_validator *built = json_validator_new(s, s->root);
+        struct json_validator *built = json_validator_new(s, s->root, s->contract);
         if (!atomic_compare_exchange_strong(&s->validator, &none, built)) {
             json_validator_free(built); /* another thread was faster */
         }

@@ -20,6 +20,7 @@
 #include <valijson/validator.hpp>
 
 extern "C" {
+#include "proto/schema/encrypt_rules.h"
 #include "proto/schema/iso_time.h"
 #include "proto/schema/json_exact.h"
 }
@@ -119,7 +120,8 @@ namespace
 class Builder
 {
   public:
-    Builder(json_validator &validator, const json_schema *parsed) : v(validator), source(parsed)
+    Builder(json_validator &validator, const json_schema *parsed, const json_t *rules)
+        : v(validator), source(parsed), contract(rules)
     {
     }
 
@@ -144,6 +146,7 @@ class Builder
 
     json_validator &v;
     const json_schema *source;
+    const json_t *contract;
     std::map<const json_t *, const Subschema *> built;
     std::vector<Place> pending;
     Place at;
@@ -437,6 +440,18 @@ class Builder
         }));
     }
 
+    /* The ciphertext of an encrypted property fits no pattern, length or enum. */
+    const Subschema *property(const std::string &name, const json_t *schema)
+    {
+        const Subschema *plain = subschema(schema);
+        if (!encrypt_rules_cover_property(contract, name.c_str(), schema)) {
+            return plain;
+        }
+        return only(callback([plain, schema](json_t *value, const Path &path, Results *results) {
+            return encrypt_rules_is_ciphertext(schema, value) || descend(plain, value, path, results);
+        }));
+    }
+
     void add_objects()
     {
         if (json_is_array(get("required"))) {
@@ -447,7 +462,7 @@ class Builder
         if (json_is_object(get("properties"))) {
             vc::PropertiesConstraint properties;
             for (const auto &[name, schema] : members("properties")) {
-                properties.addPropertySubschema(name, subschema(schema.json));
+                properties.addPropertySubschema(name, property(name, schema.json));
             }
             properties.setAdditionalPropertiesSubschema(v.all.emptySubschema());
             apply(properties, JSON_OBJECT);
@@ -588,12 +603,12 @@ json_verdict judge(const json_validator *v, json_t *value, size_t size, char *er
 
 } // namespace
 
-json_validator *json_validator_new(const json_schema *schema, const json_t *root)
+json_validator *json_validator_new(const json_schema *schema, const json_t *root, const json_t *contract)
 {
     try {
         auto v = std::make_unique<json_validator>();
         json_adapter::steps_left = SIZE_MAX;
-        Builder(*v, schema).build(root);
+        Builder(*v, schema, contract).build(root);
         return v.release();
     } catch (const std::exception &) {
         return nullptr;

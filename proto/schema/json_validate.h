@@ -19,8 +19,8 @@ enum json_verdict { // NOLINT(performance-enum-size): C has no other base types
     JSON_NO_MEMORY
 };
 
-/* Borrows @schema. NULL: out of memory. */
-struct json_validator *json_validator_new(const struct json_schema *schema, const json_t *root);
+/* Borrows @schema. @contract may be NULL; see schema_set_contract(). NULL: out of memory. */
+struct json_validator *json_validator_new(const struct json_schema *schema, const json_t *root, const json_t *contract);
 void json_validator_free(struct json_validator *v);
 /* Threads may share @v. @errmsg explains JSON_INVALID and JSON_UNCHECKED. */
 enum json_verdict json_validate(const struct json_validator *v, const char *text, size_t size, char *errmsg);
@@ -29,6 +29,7 @@ enum json_verdict json_validate(const struct json_validator *v, const char *text
  * the schema nor among its registered references. Nothing is ever fetched. */
 const json_t *json_schema_resolve(const struct json_schema *s, const json_t *document, const char *reference,
                                   const json_t **in);
+void json_schema_set_contract(struct json_schema *s, json_t *contract);
 /* The validator of @s, which is built on first use, on any thread. NULL: out of memory. */
 const struct json_validator *json_schema_validator(struct json_schema *s);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/schema/avro.h"
+#include "proto/schema/encrypt_rules.h"
 #include "proto/schema/json_exact.h"
 #include "proto/schema/json_schema.h"
 #include "proto/schema/json_validate.h"
@@ -13,6 +14,7 @@
 
 struct schema {
     enum schema_format format;
+    bool encrypts_payload;
     union {
         struct avro *avro;
         struct protobuf *protobuf;
@@ -91,6 +93,21 @@ void schema_free(struct schema *s)
     free(s);
 }
 
+int schema_set_contract(struct schema *s, const char *contract)
+{
+    json_t *json = json_exact_load(contract, strlen(contract), JSON_ALLOW_NUL, NULL);
+
+    if (json == NULL) {
+        return ERR_NOMEM;
+    }
+    s->encrypts_payload = encrypt_rules_cover_payload(json_object_get(json, "ruleSet"));
+    if (s->format == SCHEMA_JSON) {
+        json_schema_set_contract(s->json, json);
+    }
+    json_decref(json);
+    return 0;
+}
+
 bool schema_is_edition(const struct schema *s)
 {
     return s->format == SCHEMA_PROTOBUF && protobuf_is_edition(s->protobuf);
@@ -139,6 +156,9 @@ int schema_check(const struct schema *s, const struct schema_record *record, str
 
     fault->what = NULL;
     fault->field = NULL;
+    if (s->encrypts_payload) {
+        return 0;
+    }
     if (s->format == SCHEMA_AVRO) {
         return avro_check(s->avro, record->bytes, record->size, fault) ? 0 : ERR_MALFORMED;
     }

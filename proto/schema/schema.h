@@ -44,6 +44,9 @@ struct schema_source {
 int schema_parse(enum schema_format format, const struct schema_source *sources, uint32_t n, bool strict,
                  struct schema **out, char *errmsg) MUST_USE;
 void schema_free(struct schema *s); /* NULL is allowed */
+/* Makes schema_check() accept what the rules in @contract encrypt. That is a JSON object with "metadata" and "ruleSet".
+ * Call it at most once, before the first check. Errors: ERR_NOMEM. */
+int schema_set_contract(struct schema *s, const char *contract) MUST_USE;
 
 bool schema_is_edition(const struct schema *s); /* Protobuf with "edition" in place of "syntax" */
 

@@ -31,8 +31,8 @@ class User:
     def __init__(self, name, allowed=(), denied=(), prefix="secre"):
         self.name, self.allowed, self.denied, self.prefix = name, allowed, denied, prefix
 
-    def has(self, operation, kind):
-        return (operation, kind) not in self.denied and self.prefix == "secre" and \
+    def has(self, operation, kind, name=None):
+        return (operation, kind) not in self.denied and (self.prefix == "secre" or name == "any") and \
             any((other, kind) in self.allowed for other in (operation, "all", *IMPLIED.get(operation, ())))
 
     def may(self, case):
@@ -114,6 +114,8 @@ class Scene:
         self.must("add_to_transaction", **self.producer, **here)
         self.must("list_groups")
         self.must("registry", method="POST", target="/subjects/%s/versions" % SUBJECT, body=table.SCHEMA)
+        self.root.ask("registry", method="POST", target=table.KEKS, body=table.KEK)
+        self.root.ask("registry", method="POST", target=table.KEKS + "/k/deks", body=table.DEK)
 
     def state(self):
         questions = [("describe_topic", {"name": TOPIC}), ("describe_topic", {"name": "secret-new"}),

@@ -11,8 +11,8 @@ COMMON = {"name": TOPIC, "topic": TOPIC, "topic_id": TOPIC_ID, "group_id": GROUP
 
 
 class Case:
-    """@needs: rights with "," for and, and "|" for or. "open": not even authentication. The answer of a case that @shows
-    a text has this text only for those who have the rights."""
+    """@needs: rights with "," for and, and "|" for or; "any" after a right: on any name. "open": not even
+    authentication. The answer of a case that @shows a text has this text only for those who have the rights."""
 
     def __init__(self, calls, needs, shows=None, since=0, until=99, **values):
         self.calls, self.shows, self.since, self.values = calls.split(), shows, since, {**COMMON, **values}
@@ -174,6 +174,10 @@ def routes(method, targets, needs, shows=None, body=None):
             for target in targets.split()]
 
 
+KEKS = "/dek-registry/v1/keks"
+KEK = '{"name": "k", "kmsType": "t", "kmsKeyId": "i"}'
+DEK = '{"subject": "%s", "encryptedKeyMaterial": "AAAA"}' % SUBJECT
+
 # These go through HTTP and through the native door.
 REGISTRY = [
     *routes("GET", "/ /schemas/types /contexts /v1/metadata/id /v1/metadata/version", ""),
@@ -196,6 +200,13 @@ REGISTRY = [
     *routes("DELETE", "/config /mode /contexts /config/:.: /mode/:.__GLOBAL:", "alter-configs cluster"),
     *routes("DELETE", "/config/@ /mode/@", "alter-configs subject"),
     *routes("DELETE", "/subjects/@ /subjects/@/versions/1", "delete subject"),
+    *routes("GET", f"{KEKS} {KEKS}/k", ""),
+    *routes("GET", f"{KEKS}/k/deks", "describe subject", SUBJECT),
+    *routes("GET", f"{KEKS}/k/deks/@/versions", "describe subject"),
+    *routes("GET", f"{KEKS}/k/deks/@ {KEKS}/k/deks/@/versions/1", "read subject"),
+    *routes("POST", KEKS, "write subject any | alter-configs cluster", body=KEK),
+    *routes("POST", f"{KEKS}/k/deks {KEKS}/k/deks/@", "write subject", body=DEK),
+    *routes("POST", f"{KEKS}/k/deks/@", "write subject, alter-configs cluster", body=DEK[:-1] + ', "ts": 1}'),
 ]
 
 HTTP = [*routes("GET", "/health /ready", "open"), *routes("GET", "/metrics", "describe cluster")]

@@ -106,7 +106,7 @@ static int run_export(struct cli *cli, const struct command *command, int argc, 
     json_decref(subjects);
     free(versions);
     json_decref(all);
-    return rv;
+    return rv == EXIT_OK ? registry_export_keys(cli) : rv;
 }
 
 /* ---- import ------------------------------------------------------------------------------------------------------ */
@@ -124,9 +124,13 @@ static int run_import(struct cli *cli, const struct command *command, int argc, 
     rv = records != NULL ? registry_import(cli, records, &in) : EXIT_FAILED;
     free(records);
     if (rv == EXIT_OK && cli->json) {
-        json_print(json_pack("{s:I, s:I}", "imported", (json_int_t)in.n_imported, "refused", (json_int_t)in.n_refused));
+        json_print(json_pack("{s:I, s:I, s:I}", "imported", (json_int_t)in.n_imported, "refused",
+                             (json_int_t)in.n_refused, "keys", (json_int_t)in.n_keys));
     } else if (rv == EXIT_OK) {
         printf("Imported %zu schema%s.\n", in.n_imported, in.n_imported == 1 ? "" : "s");
+        if (in.n_keys > 0) {
+            printf("Imported %zu encryption key%s.\n", in.n_keys, in.n_keys == 1 ? "" : "s");
+        }
     }
     if (rv == EXIT_OK && in.n_refused > 0) {
         fprintf(stderr, "cairn: %zu of the records could not be imported\n", in.n_refused);
@@ -141,7 +145,8 @@ const struct command command_schema_export = {
     .examples = "  cairn schema export > schemas.jsonl\n",
     .notes = "Each line is a record, with ids, versions and deletions. Confluent's registry reads such records from "
              "its topic "
-             "_schemas: cairn produce --topic _schemas --json < schemas.jsonl",
+             "_schemas: cairn produce --topic _schemas --json < schemas.jsonl. The wrapped keys of encrypted fields "
+             "follow the schemas; only cairn schema import reads those.",
     .run = run_export,
 };
 

@@ -9,6 +9,7 @@
 #include "client/src/admin/admin_answer.h"
 #include "proto/api/search_outcome.h"
 #include "proto/native/merge.h"
+#include "proto/schema/encrypt_rules.h"
 #include "proto/schema/schema_id.h"
 
 #define PREFIX_SIZE 5 /* zero byte, id in network order */
@@ -270,6 +271,11 @@ int coded_use(struct coded *c, enum coded_part part, const char *subject)
     int rv = registry_ask(c->cli, "GET", NULL, false, &version, "/subjects/%s/versions/latest", subject);
     if (rv != EXIT_OK) {
         return rv;
+    }
+    if (encrypt_rules_exist(json_object_get(version, "ruleSet"))) {
+        fprintf(stderr, "cairn: subject \"%s\": " ENCRYPT_RULES_REFUSAL "\n", escaped(subject));
+        json_decref(version);
+        return EXIT_FAILED;
     }
     c->used[part] = remember(
         c, (struct schema_id){.number = (uint32_t)json_integer_value(json_object_get(version, "id"))}, version);

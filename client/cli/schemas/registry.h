@@ -40,9 +40,14 @@ void registry_write_record(FILE *out, json_t *key, json_t *value);
 
 struct registry_import {
     size_t n_imported;
-    size_t n_refused; /* schemas and rules; each was printed */
+    size_t n_keys;
+    size_t n_refused; /* schemas, keys and rules; each was printed */
 };
 /* Import such records, one on each line. Overwrites @records. Returns EXIT_OK, or the exit code. */
 int registry_import(struct cli *cli, char *records, struct registry_import *result);
+
+/* The DEK registry (registry_keys.c). @keys: the values of its records, each KEK before its DEKs. */
+int registry_export_keys(struct cli *cli);
+int registry_import_keys(struct cli *cli, const json_t *keys, struct registry_import *result);
 
 #endif

@@ -46,6 +46,7 @@ struct import {
     json_t *subjects; /* by name: the records of their versions, by number */
     json_t *rules;    /* by key: {"path":..., "value":..., "subject":...} */
     json_t *opened;   /* the subjects that are in import mode, as keys */
+    json_t *keys;     /* of the DEK registry, as a list */
     unsigned line;
     size_t n_imported;
     size_t n_refused; /* schemas and rules */
@@ -117,6 +118,8 @@ static bool note_record(struct import *in, const char *key_text, const char *val
         ok = note_schema(in, key, value);
     } else if (ok && strcmp(type, "DELETE_SUBJECT") == 0) {
         note_deleted(in, value);
+    } else if (ok && strcmp(type, "NOOP") == 0 && json_is_object(value)) { /* see registry_keys.c */
+        ok = json_array_append(in->keys, value) == 0;
     } else if (ok && (strcmp(type, "CONFIG") == 0 || strcmp(type, "MODE") == 0)) {
         note_rule(in, key_text, key, value, type[0] == 'C' ? "config" : "mode");
     }
@@ -297,16 +300,23 @@ static int import_rule(struct import *in, const json_t *rule)
 
 int registry_import(struct cli *cli, char *records, struct registry_import *result)
 {
-    struct import in = {.cli = cli, .subjects = json_object(), .rules = json_object(), .opened = json_object()};
+    struct import in = {
+        .cli = cli, .subjects = json_object(), .rules = json_object(), .opened = json_object(), .keys = json_array()};
     const char *key;
     json_t *rule;
     int rv = read_records(&in, records);
 
+    *result = (struct registry_import){0};
+    if (rv == EXIT_OK) { /* first, or a rule could make a producer register a key of its own */
+        rv = registry_import_keys(cli, in.keys, result);
+    }
     rv = rv == EXIT_OK ? import_schemas(&in) : rv;
     json_object_foreach (in.rules, key, rule) {
         rv = rv == EXIT_OK ? import_rule(&in, rule) : rv;
     }
-    *result = (struct registry_import){in.n_imported, in.n_refused};
+    result->n_imported = in.n_imported;
+    result->n_refused += in.n_refused;
+    json_decref(in.keys);
     json_decref(in.opened);
     json_decref(in.subjects);
     json_decref(in.rules);

@@ -55,6 +55,7 @@ void metadata_changes_after(struct metadata_fsm *m, const Cairn__Command__Metada
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_SCHEMA:
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_DELETE_SCHEMA:
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_SCHEMA_RULES:
+    case CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_KEY:
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN:
         break;
     default: /* any group may have changed */

@@ -358,6 +358,7 @@ static bool concerns_registry(const Cairn__Command__MetadataCommand *c)
 {
     return c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_SCHEMA ||
            c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_DELETE_SCHEMA ||
+           c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_KEY ||
            c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_SCHEMA_RULES;
 }
 

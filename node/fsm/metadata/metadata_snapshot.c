@@ -213,6 +213,7 @@ enum {
     STEP_DELETED,
     STEP_NAMES,
     STEP_REGISTRY,
+    STEP_KEYS,
     STEP_ACCESS,
     STEP_END
 };
@@ -328,6 +329,12 @@ static int encode(const void *fsm, struct snapshot *s)
         return rv;
     case STEP_REGISTRY:
         rv = registry_encode(&m->registry, s, &last);
+        if (last) {
+            go_to(s, STEP_KEYS, NULL);
+        }
+        return rv;
+    case STEP_KEYS:
+        rv = registry_keys_encode(&m->registry.keys, s, &last);
         if (last) {
             go_to(s, STEP_ACCESS, NULL);
         }
@@ -562,6 +569,7 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
         rv = take_name_change(m, item->name_change);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_HEAD ||
                item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SCHEMA ||
+               item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_KEY ||
                item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_SUBJECT) {
         rv = registry_restore(&m->registry, item);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_ACCESS) {

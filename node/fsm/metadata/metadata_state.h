@@ -145,6 +145,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(REGISTER_SCHEMA, register_schema, REGISTRY_VERSION)                                                              \
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \
     X(SET_SCHEMA_RULES, set_schema_rules, REGISTRY_VERSION)                                                            \
+    X(REGISTER_KEY, register_key, REGISTRY_KEYS_VERSION)                                                               \
     X(SET_CONFIGS, set_configs, CLUSTER_CONFIG_VERSION)                                                                \
     X(POINT_TAKEN, point_taken, BACKUP_VERSION)                                                                        \
     X(CHANGE_NODE, change_node, METADATA_NODES_VERSION)                                                                \

@@ -284,3 +284,15 @@ int metadata_apply_set_schema_rules(struct metadata_fsm *m, const Cairn__Command
     }
     return 0;
 }
+
+/* ---- keys ------------------------------------------------------------------------------------------------------- */
+
+int metadata_apply_register_key(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                                struct metadata_reply *reply)
+{
+    size_t n_before = m->registry.keys.n;
+
+    reply->error = registry_keys_add(&m->registry.keys, command->register_key, reply->text);
+    reply->value = m->registry.keys.n > n_before;
+    return reply->error == ERR_NOMEM ? ERR_NOMEM : 0;
+}

@@ -16,6 +16,19 @@ size_t registry_context_size(const char *subject)
     return end == NULL || end == subject + 2 ? 0 : (size_t)(end + 1 - subject);
 }
 
+const char *registry_topic_of(const char *subject, char *topic, size_t size)
+{
+    const char *name = subject + registry_context_size(subject);
+    const char *dash = strrchr(name, '-');
+
+    if (dash == NULL || (size_t)(dash - name) >= size || (strcmp(dash, "-key") != 0 && strcmp(dash, "-value") != 0)) {
+        return NULL;
+    }
+    memcpy(topic, name, (size_t)(dash - name));
+    topic[dash - name] = '\0';
+    return dash;
+}
+
 bool registry_is_context(const char *subject)
 {
     return subject[0] != '\0' && subject[registry_context_size(subject)] == '\0';
@@ -422,6 +435,7 @@ void registry_free(struct registry *r)
     while (r->schemas != NULL) { /* of a snapshot that was not restored to its end */
         registry_remove_schema(r, r->schemas);
     }
+    registry_keys_free(&r->keys);
 }
 
 /* Older programs know no "normalize", and must get the same digest while it is not set. */
@@ -433,6 +447,8 @@ static uint64_t mode_word(const struct registry_rules *rules)
 uint32_t registry_digest(const struct registry *r, uint32_t crc)
 {
     uint64_t head[4] = {r->id_next, r->revision, r->rules.level, mode_word(&r->rules)};
+
+    crc = registry_keys_digest(&r->keys, crc);
     if (r->id_next == 0) {
         return crc; /* as in programs that know no registry */
     }

@@ -16,6 +16,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/schema/registry_index.h"
+#include "node/fsm/schema/registry_keys.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/sha256.h"
 #include "proto/native/command.pb-c.h"
@@ -149,6 +150,7 @@ struct registry {
     struct registry_index *by_guid;
     struct registry_index *by_reference;
     struct registry_subject *subjects;
+    struct registry_keys keys;
 };
 
 void registry_free(struct registry *r); /* its content */
@@ -162,6 +164,8 @@ void registry_schema_release(const struct registry_schema *s); /* NULL is allowe
 size_t registry_context_size(const char *subject);
 bool registry_is_context(const char *subject); /* the name is such a prefix and no more */
 bool registry_same_context(const char *subject, const char *other);
+/* For the subjects TOPIC-key and TOPIC-value of any context: writes TOPIC, and returns the suffix. Otherwise NULL. */
+const char *registry_topic_of(const char *subject, char *topic, size_t size);
 /* Whether a version in the context of @subject has the schema. */
 bool registry_schema_is_in(const struct registry_schema *s, const char *subject);
 

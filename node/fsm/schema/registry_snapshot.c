@@ -207,6 +207,11 @@ static int take_subject(struct registry *r, const Cairn__State__RegistrySubject 
 
 int registry_restore(struct registry *r, const Item *item)
 {
+    if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_KEY) {
+        char text[ERRMSG_SIZE];
+        int rv = registry_keys_add(&r->keys, item->registry_key, text);
+        return rv == 0 || rv == ERR_NOMEM ? rv : ERR_MALFORMED;
+    }
     if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_REGISTRY_HEAD) {
         return take_head(r, item->registry_head);
     }

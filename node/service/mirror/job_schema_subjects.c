@@ -9,19 +9,18 @@
 #include "node/service/mirror/local_items.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
+#include "proto/schema/encrypt_rules.h"
 
 /* ---- deletions ---- */
 
 /* The application that owns the subjects TOPIC-key and TOPIC-value has moved here with its topic. */
 static bool has_moved(const struct service *s, const char *subject)
 {
-    const char *dash = strrchr(subject, '-');
     char topic[METADATA_NAME_MAX + 1];
 
-    if (dash == NULL || (strcmp(dash, "-key") != 0 && strcmp(dash, "-value") != 0)) {
+    if (registry_context_size(subject) > 0 || registry_topic_of(subject, topic, sizeof topic) == NULL) {
         return false;
     }
-    (void)snprintf(topic, sizeof topic, "%.*s", (int)(dash - subject), subject);
     const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(s), topic);
     return t != NULL && t->mirroring.state == MIRROR_PROMOTED;
 }
@@ -202,6 +201,18 @@ static void rules_stored(struct task *task, int error, const struct metadata_rep
     }
 }
 
+/* Cairn has no default rule sets. Versions that exist have their rules, and pass them on to the next ones. */
+static void report_default_rules(struct mirror_round *round, const char *subject, const json_t *config)
+{
+    if (encrypt_rules_exist(json_object_get(config, "defaultRuleSet")) ||
+        encrypt_rules_exist(json_object_get(config, "overrideRuleSet"))) {
+        round_block(round, "rules_not_copied", NULL, -1,
+                    "the source's /config/%.200s has a default or override rule set that encrypts fields. Cairn does "
+                    "not apply it, so new schemas here could leave those fields in clear text",
+                    subject);
+    }
+}
+
 void schemas_copy_rules(struct task *task)
 {
     struct schema_round *r = round_of(task);
@@ -212,6 +223,7 @@ void schemas_copy_rules(struct task *task)
         Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
         Cairn__Command__SetSchemaRules set = CAIRN__COMMAND__SET_SCHEMA_RULES__INIT;
 
+        report_default_rules(task->state, name, config);
         if (config != NULL && must_set_rules(task->state, name, rules_of(config))) {
             set.subject = (char *)(uintptr_t)name;
             set.has_level = true;

@@ -2,7 +2,7 @@
  *
  * Each round compares the present state of both clusters. What it cannot read or store gets a note from round_wait() or
  * round_fail(), and such a note stops a promotion. Their codes are acls_not_copied, quotas_not_copied,
- * group_configs_not_copied, schemas_not_copied and MIRROR_RECORDS_WILL_EXPIRE.
+ * group_configs_not_copied, schemas_not_copied, keys_not_copied and MIRROR_RECORDS_WILL_EXPIRE.
  *
  * Hub thread. */
 #ifndef CAIRN_SERVICE_MIRROR_SYNC_H

@@ -13,6 +13,7 @@
 
 #define RESPONSE_MAX_BYTES (64u << 20)
 #define HTTP_NOT_FOUND 404
+#define HTTP_FORBIDDEN 403
 
 struct source_registry {
     struct mirror_round *round;
@@ -22,7 +23,13 @@ struct source_registry {
     char *url;
     char *path; /* the end of @url; it has SOURCE_REGISTRY_PATH_SIZE bytes */
     json_t **out;
+    bool accepts_forbidden;
 };
+
+void source_registry_accept_forbidden(struct source_registry *r, bool accept)
+{
+    r->accepts_forbidden = accept;
+}
 
 void source_registry_path(const char *before, const char *subject, const char *after,
                           char out[SOURCE_REGISTRY_PATH_SIZE])
@@ -47,7 +54,7 @@ static void downloaded(struct env_download *download, const char *body, size_t s
     }
     if (error == NULL) {
         *r->out = json_exact_load(body, size, JSON_ALLOW_NUL, NULL);
-    } else if (download->status == HTTP_NOT_FOUND) {
+    } else if (download->status == HTTP_NOT_FOUND || (download->status == HTTP_FORBIDDEN && r->accepts_forbidden)) {
         *r->out = json_null();
     }
     if (*r->out != NULL) {

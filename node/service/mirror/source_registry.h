@@ -20,6 +20,7 @@ struct source_registry *source_registry_open(struct mirror_round *round);
  * the round ends. */
 void source_registry_get(struct source_registry *r, const char *before, const char *subject, const char *after,
                          json_t **out);
+void source_registry_accept_forbidden(struct source_registry *r, bool accept); /* a 403 then counts as a 404 */
 void source_registry_path(const char *before, const char *subject, const char *after,
                           char out[SOURCE_REGISTRY_PATH_SIZE]);
 

@@ -282,6 +282,10 @@ int restore_next_access(struct restore_step *step) MUST_USE;
 int restore_next_configs(struct restore_step *step) MUST_USE;
 int restore_next_topic(struct restore_step *step) MUST_USE;
 bool restore_brings_config(const char *key); /* of a whole cluster */
+/* These two are in restore_field_keys.c. The second tells whether a key of the DEK registry conflicts, and why. */
+int restore_next_field_key(struct restore_step *step) MUST_USE;
+bool restore_field_keys_conflict(const struct service *s, const struct restore_saved *saved,
+                                 const Cairn__Native__RestoreSpec *spec, char text[RESTORE_TEXT_SIZE]);
 /* The id that the topic with @source_id gets. Every leader derives the same. */
 struct uuid restore_topic_id(const Cairn__Native__RestoreSpec *spec, const struct uuid *source_id);
 

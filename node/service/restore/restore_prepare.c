@@ -162,6 +162,12 @@ static void propose_next(struct task *t, int (*next)(struct restore_step *step),
     }
 }
 
+/* Before the schemas, whose rules would make a waiting producer register a key of its own. */
+static void store_keys(struct task *t)
+{
+    propose_next(t, restore_next_field_key, false);
+}
+
 static void store_schemas(struct task *t)
 {
     propose_next(t, restore_next_schemas, true);
@@ -240,6 +246,7 @@ const struct job_kind restore_prepare_job = {
     .steps = (const struct job_step[]){{"open the backup", restore_open_backup},
                                        {"replay the saved metadata", replay_metadata},
                                        {"look for damaged objects", find_cuts},
+                                       {"store the keys of encrypted fields", store_keys},
                                        {"store schemas", store_schemas},
                                        {"store users, ACLs and quotas", store_access},
                                        {"store group offsets", store_offsets},

@@ -255,6 +255,15 @@ static void check_keys(struct restore_preview *p)
     }
 }
 
+static void check_field_keys(struct restore_preview *p)
+{
+    char text[RESTORE_TEXT_SIZE];
+
+    if (restore_field_keys_conflict(p->task->service, &p->saved, &p->spec, text)) {
+        refuse(p, ERR_EXISTS, "%s", text);
+    }
+}
+
 static void check_gaps(struct restore_preview *p)
 {
     const struct point_expiry *expiry = &p->saved.point->expiry;
@@ -339,6 +348,7 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     check_cluster(p);
     check_keys(p);
     check_gaps(p);
+    check_field_keys(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(&p->saved, &p->spec, &p->notes, &p->response);
     if (p->spec.topic_count == 0) {

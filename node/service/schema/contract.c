@@ -129,6 +129,10 @@ static int parse_term(struct contract_term *term)
         if (rv != 0) {
             return rv;
         }
+        if (term->schema->extras[0] != '\0' && schema_set_contract(s, term->schema->extras) != 0) {
+            schema_free(s);
+            return ERR_NOMEM;
+        }
         if (!atomic_compare_exchange_strong(&term->parsed, &none, s)) {
             schema_free(s);
         }

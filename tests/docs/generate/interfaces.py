@@ -26,7 +26,7 @@ OTHER_ROUTES = {
     "/metrics": "[Metrics](metrics.md) for Prometheus",
 }
 # What follows each word in a path of the schema registry, whose table has only ":" there.
-REGISTRY_PARAMETERS = {"versions": "version", "ids": "id", "guids": "guid"}
+REGISTRY_PARAMETERS = {"versions": "version", "ids": "id", "guids": "guid", "keks": "kek"}
 
 
 def kafka_apis():
@@ -84,6 +84,7 @@ def http_api():
     yield "## Schema registry API"
     yield (
         "These routes follow the REST API of Confluent Schema Registry. With access control, the second column is the\n"
-        "ACL operation that a route needs. The other routes leave out what the client may not see."
+        "ACL operation that a route needs. The other routes leave out what the client may not see, except for\n"
+        "[those that register keys](schema-registry.md#dek-registry)."
     )
     yield table(["route", "ACL operation"], map(registry_row, routes("node/registry/rest_routes.c")))

@@ -366,6 +366,65 @@ static void a_cluster_with_a_mirror_has_its_own_ids(void **state)
     metadata_fsm_free(check_snapshot(&metadata_fsm_kind, w->fsm));
 }
 
+static int add_key(struct fixture *w, const char *kek, const char *subject, uint32_t version, const char *value)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    RegistryKey key = registry_key_id(kek, subject, subject[0] != '\0' ? DEK_AES256_GCM : DEK_NO_ALGORITHM, version);
+
+    *(subject[0] != '\0' ? &key.material : &key.kms_key_id) = (char *)(uintptr_t)value;
+    key.created_ms = (int64_t)w->index;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_KEY;
+    command.register_key = &key;
+    int rv = propose(w, &command);
+    assert_int_equal(command.version, REGISTRY_KEYS_VERSION);
+    return rv;
+}
+
+static void the_first_key_wins(void **state)
+{
+    struct fixture *w = *state;
+    const RegistryKey latest = registry_key_id("k", "s", DEK_AES256_GCM, 0);
+    uint32_t empty = registry_digest(registry(w), 0);
+
+    assert_int_equal(add_key(w, "k", "s", 1, "one"), ERR_NOT_FOUND);
+    assert_int_equal(add_key(w, "k", "", 0, "kms"), 0);
+    assert_int_equal(add_key(w, "k", "", 0, "other"), ERR_EXISTS);
+    assert_int_equal(add_key(w, "k", "s", 0, "zero"), ERR_INVALID);
+    assert_int_equal(add_key(w, "k", "r", 9, "before"), 0);
+    assert_null(registry_keys_find(&registry(w)->keys, &latest));
+    assert_int_equal(add_key(w, "k", "s", 2, "two"), 0);
+    assert_int_equal(add_key(w, "k", "s", 1, "one"), 0);
+    assert_int_equal(w->reply.value, 1);
+    uint32_t digest = registry_digest(registry(w), 0);
+    assert_int_not_equal(digest, empty);
+    assert_int_equal(add_key(w, "k", "s", 1, "one"), 0);
+    assert_int_equal(w->reply.value, 0);
+    assert_int_equal(add_key(w, "k", "s", 1, "other"), ERR_EXISTS);
+    assert_int_equal(registry_digest(registry(w), 0), digest);
+
+    struct metadata_fsm *copy = check_snapshot(&metadata_fsm_kind, w->fsm);
+    assert_string_equal(registry_keys_find(&metadata_fsm_registry(copy)->keys, &latest)->material, "two");
+    metadata_fsm_free(copy);
+}
+
+static void keys_have_limits(void **state)
+{
+    struct fixture *w = *state;
+    char large[REGISTRY_KEY_MAX_BYTES] = "";
+
+    memset(large, 'A', sizeof large - 1);
+    assert_int_equal(add_key(w, "k", "", 0, large), ERR_INVALID);
+    assert_int_equal(add_key(w, "k", "", 0, "kms"), 0);
+    w->fsm->registry.keys.size_bytes += REGISTRY_KEYS_MAX_BYTES;
+    assert_int_equal(add_key(w, "k", "s", 1, "x"), ERR_TOO_BIG);
+    w->fsm->registry.keys.size_bytes -= REGISTRY_KEYS_MAX_BYTES;
+    for (uint32_t version = 1; version < REGISTRY_KEYS_MAX; version++) {
+        assert_int_equal(add_key(w, "k", "s", version, "x"), 0);
+    }
+    assert_int_equal(add_key(w, "k", "t", 1, "x"), ERR_TOO_BIG);
+    assert_int_equal(add_key(w, "k", "s", 1, "x"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -383,6 +442,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(deletion_in_older_clusters_stays_as_it_was, setup, teardown),
         cmocka_unit_test_setup_teardown(a_cluster_with_a_mirror_has_its_own_ids, setup_newest, teardown),
         cmocka_unit_test_setup_teardown(a_large_installation_fits, setup_newest, teardown),
+        cmocka_unit_test_setup_teardown(the_first_key_wins, setup_newest, teardown),
+        cmocka_unit_test_setup_teardown(keys_have_limits, setup_newest, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

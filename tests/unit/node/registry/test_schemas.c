@@ -597,6 +597,58 @@ static void what_older_nodes_cannot_follow_waits_for_the_upgrade(void **state)
     RUN(steps);
 }
 
+#define KEKS "/dek-registry/v1/keks"
+#define KEK(more) "{\"name\":\"k\",\"kmsType\":\"t\",\"kmsKeyId\":\"i\"" more "}"
+#define DEK(more) "{\"encryptedKeyMaterial\":\"AAAA\"" more "}"
+
+static void keys_follow_confluents_api(void **state)
+{
+    expect(1, "GET", KEKS "/k?deleted=False", "", 404, "40470");
+    expect(1, "POST", KEKS "/k/deks/s", DEK(""), 404, "40470");
+    expect(1, "POST", KEKS, KEK(",\"shared\":true"), 422, "never unwraps");
+    expect(1, "POST", KEKS, KEK(",\"kmsProps\":{\"token.id\":\"x\"}"), 422, "credential");
+    expect(1, "POST", KEKS, "{\"name\":\"a/b\",\"kmsType\":\"t\",\"kmsKeyId\":\"i\"}", 422, "42271");
+    expect(1, "POST", KEKS, "[", 422, "not a JSON object");
+    expect(1, "POST", KEKS, KEK(",\"shared\":false,\"doc\":\"d\",\"kmsProps\":{\"a\":\"b\"}"), 200, "\"ts\":");
+    expect(2, "GET", KEKS "/k", "", 200, "\"kmsProps\":{\"a\":\"b\"},\"doc\":\"d\",\"shared\":false");
+    expect(3, "POST", KEKS, KEK(""), 409, "40971");
+    expect(3, "POST", KEKS "?context=.c", KEK(""), 409, "40971");
+    expect(3, "GET", KEKS "/k?deleted=False&context=.c", "", 200, "\"name\":\"k\"");
+
+    expect(1, "POST", KEKS "/k/deks", DEK(""), 422, "subject");
+    expect(1, "POST", KEKS "/k/deks/s", "{}", 422, "encryptedKeyMaterial");
+    expect(1, "POST", KEKS "/k/deks/s", "{\"encryptedKeyMaterial\":\"!\"}", 422, "base64");
+    expect(1, "POST", KEKS "/k/deks/s", DEK(",\"keyMaterial\":\"AAAA\""), 422, "keyMaterial");
+    expect(1, "POST", KEKS "/k/deks/s", DEK(",\"subject\":\"t\""), 422, "differs");
+    expect(1, "POST", KEKS "/k/deks/s", DEK(",\"version\":0"), 422, "version");
+    expect(1, "POST", KEKS "/k/deks/s", DEK(",\"algorithm\":\"DES\""), 422, "algorithm");
+    expect(1, "POST", KEKS "/k/deks", DEK(",\"subject\":\"a/b\""), 200, "\"version\":1,\"algorithm\":\"AES256_GCM\"");
+    expect(2, "POST", KEKS "/k/deks/a%2Fb", DEK(""), 409, "40971");
+    for (unsigned node = 1; node <= 2; node++) {
+        expect(node, "POST", KEKS "/k/deks/a%2Fb", DEK(",\"version\":3,\"ts\":5"), 200, "\"ts\":5}");
+    }
+    expect(3, "GET", KEKS "/k/deks/a%2Fb/versions/-1?deleted=True", "", 200, "\"version\":3");
+    expect(3, "GET", KEKS "/k/deks/a%2Fb", "", 200, "\"version\":1");
+    expect(3, "GET", KEKS "/k/deks/a%2Fb/versions", "", 200, "[1,3]");
+    expect(3, "GET", KEKS "/k/deks/a%2Fb/versions/2", "", 404, "40470");
+    expect(3, "GET", KEKS "/k/deks/a%2Fb/versions/x", "", 422, "42202");
+    expect(3, "GET", KEKS "/k/deks/a%2Fb?algorithm=AES256_SIV", "", 404, "40470");
+    expect(1, "POST", "/contexts/.c" KEKS "/k/deks", DEK(",\"subject\":\"s\""), 200, "\":.c:s\"");
+    expect(2, "GET", "/contexts/.c" KEKS "/k/deks/s/versions/1", "", 200, "AAAA");
+    expect(2, "GET", KEKS "/k/deks", "", 200, "[\":.c:s\",\"a/b\"]");
+    expect(2, "GET", KEKS "?subjectPrefix=a", "", 200, "[\"k\"]");
+    expect(2, "GET", KEKS "?subjectPrefix=b", "", 200, "[]");
+    expect(1, "DELETE", KEKS "/k/deks/a%2Fb?permanent=true", "", 422, "cannot be changed, deleted");
+    expect(1, "PUT", KEKS "/k", "{\"shared\":true}", 422, "42205");
+    expect(1, "PUT", "/config", "{\"defaultRuleSet\":{\"domainRules\":[]}}", 422, "defaultRuleSet");
+}
+
+static void keys_wait_for_the_upgrade(void **state)
+{
+    expect(1, "POST", KEKS, KEK(""), 422, "upgrade --finalize");
+    expect(1, "GET", KEKS, "", 200, "[]");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -620,6 +672,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_subject_chooses_among_schemas_with_one_id, open_one, close_all),
         cmocka_unit_test_setup_teardown(loose_defaults_can_be_imported_and_then_used, open_one, close_all),
         cmocka_unit_test_setup_teardown(deletion_respects_references_as_confluent_does, open_one, close_all),
+        cmocka_unit_test_setup_teardown(keys_follow_confluents_api, open_three, close_all),
+        cmocka_unit_test_setup_teardown(keys_wait_for_the_upgrade, open_not_finalized, close_all),
         cmocka_unit_test_setup_teardown(what_older_nodes_cannot_follow_waits_for_the_upgrade, open_not_finalized,
                                         close_all),
     };

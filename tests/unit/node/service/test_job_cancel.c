@@ -118,43 +118,56 @@ static bool serve_settings(void *data, struct source_call *call)
     return true;
 }
 
-/* The source's schema registry has one schema. Only the metadata leader reads it, one request at a time. */
-static struct {
+/* The source's schema registry has one schema. Two jobs of the metadata leader read it, one request at a time. */
+static struct registry_request {
     struct timer timer;
     struct env *env;
-    struct env_download *download;
-} registry;
+    struct env_download *download; /* NULL: it is unused */
+} requests[2];
 
 static void answer_download(struct timer *timer)
 {
-    struct env_download *download = registry.download;
+    struct registry_request *request = container_of(timer, struct registry_request, timer);
+    struct env_download *download = request->download;
     const char *body = "{\"compatibilityLevel\": \"FULL\"}";
 
-    if (strstr(download->url, "/versions/1") != NULL) {
+    if (strstr(download->url, "/keks?") != NULL) {
+        body = "[\"k\"]";
+    } else if (strstr(download->url, "/keks/k?") != NULL) {
+        body = "{\"name\": \"k\", \"kmsType\": \"t\", \"kmsKeyId\": \"i\"}";
+    } else if (strstr(download->url, "/deks") != NULL) {
+        body = "[]";
+    } else if (strstr(download->url, "/versions/1") != NULL) {
         body = "{\"id\": 7, \"schema\": \"\\\"string\\\"\"}";
     } else if (strstr(download->url, "/versions") != NULL) {
         body = "[1]";
     } else if (strstr(download->url, "/subjects") != NULL) {
         body = "[\"in-value\"]";
     }
+    request->download = NULL;
     download->status = 200;
     download->done(download, body, strlen(body), NULL);
 }
 
 static int start_download(struct env *env, struct env_download *download)
 {
-    registry.env = env;
-    registry.download = download;
-    timer_init(&registry.timer, answer_download);
-    env_timer_start(env, &registry.timer, 1);
+    struct registry_request *request = &requests[requests[0].download != NULL];
+
+    assert_null(request->download);
+    request->env = env;
+    request->download = download;
+    timer_init(&request->timer, answer_download);
+    env_timer_start(env, &request->timer, 1);
     return 0;
 }
 
 static void stop_download(struct env_download *download)
 {
-    if (download == registry.download) {
-        env_timer_stop(registry.env, &registry.timer);
-        registry.download = NULL;
+    for (size_t i = 0; i < 2; i++) {
+        if (download == requests[i].download) {
+            env_timer_stop(requests[i].env, &requests[i].timer);
+            requests[i].download = NULL;
+        }
     }
 }
 
@@ -177,6 +190,7 @@ static void copy_settings(const struct job_kind *kind)
     AWAIT(metadata_fsm_access(newest_metadata())->tables[ACCESS_QUOTAS].n == 1);
     AWAIT(cluster_config_named(newest_metadata(), CLUSTER_CONFIG_QUEUE_ISOLATION, "g") != NULL);
     AWAIT(registry_with_id(metadata_fsm_registry(newest_metadata()), 7) != NULL);
+    AWAIT(metadata_fsm_registry(newest_metadata())->keys.n == 1);
 }
 
 static void find_expiring_records(const struct job_kind *kind)
@@ -259,6 +273,7 @@ static const struct scenario {
     {"mirror_quotas", copy_settings},
     {"mirror_group_configs", copy_settings},
     {"mirror_schemas", copy_settings},
+    {"mirror_keys", copy_settings},
     {"mirror_expiry", find_expiring_records},
     {"mirror_", move_from_kafka},
     {"retention_hold", hold_retention},
