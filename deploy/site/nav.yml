@@ -41,5 +41,6 @@
   - Run a standby cluster: protect/standby.md
   - Disk corruption and recovery: protect/disks.md
   - Encrypt with TLS: protect/tls.md
+  - Field-level encryption: protect/field-encryption.md
   - Users, ACLs and quotas: protect/access.md
   - OAuth tokens: protect/oauth.md
