@@ -11,6 +11,7 @@
 #include "node/bucket_delete.h"
 #include "node/key_tool.h"
 #include "raft/bucket/read/backup_verify.h"
+#include "raft/env/azure/azure.h"
 #include "raft/env/env_uv.h"
 #include "raft/env/s3/s3.h"
 
@@ -21,8 +22,8 @@ static const char help[] =
     "       cairnd bucket ls URL [OPTION]...        list the unexpired restore points, newest first\n"
     "       cairnd bucket delete URL --cluster ID   delete all objects of a cluster that no longer exists\n"
     "\n"
-    "URL is s3://BUCKET/PREFIX or file:///PATH. No command needs a cluster, and only delete --no-dry-run changes the "
-    "bucket.\n"
+    "URL is s3://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///PATH.\n"
+    "No command needs a cluster, and only delete --no-dry-run changes the bucket.\n"
     "\n"
     "  --quick                  verify: check that all objects exist, without reading their records\n"
     "  --cluster ID             whose backup, if the bucket has those of several clusters\n"
@@ -31,7 +32,7 @@ static const char help[] =
     "  --idle-hours N           delete: refuse if an object was written within so many hours (24)\n"
     "  --endpoint URL           of an S3-compatible server\n"
     "  --region NAME            of the S3 bucket (us-east-1)\n"
-    "  --credentials-file FILE  otherwise AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used\n"
+    "  --credentials-file FILE  otherwise the AWS_ or AZURE_ environment variables are used\n"
     "  --keys-file FILE         authenticate and decrypt with this keyring; without it, only checksums are compared\n"
     "  --vault-url URL          for wrapped keys, as bucket.keys.vault.url\n"
     "  --vault-token-file FILE  as bucket.keys.vault.token.file\n"
@@ -244,6 +245,7 @@ static int run(struct tool *t, const struct bucket_delete_options *deletion)
         return refuse("the event loop cannot be created");
     }
     env_add_s3(t->env, t->credentials_file);
+    env_add_azure(t->env);
     if (key_tool_load(&t->keys, t->env, &t->keyring_params, errmsg) != 0 ||
         source_open(&source, t->env, &t->params, errmsg) != 0) {
         keyring_file_free(&t->keys);

@@ -31,6 +31,7 @@
 #include "proto/base/address.h"
 #include "proto/record/codec.h"
 #include "raft/core/core.h"
+#include "raft/env/azure/azure.h"
 #include "raft/env/env_download.h"
 #include "raft/env/env_uv.h"
 #include "raft/env/s3/s3.h"
@@ -433,6 +434,7 @@ static int run(struct program *p)
         goto out;
     }
     env_add_s3(p->env, p->config.bucket_credentials_file);
+    env_add_azure(p->env);
     env_uv_end_connections_on_crash();
     timer_init(&p->stuck, on_stuck);
     status = run_node(p);

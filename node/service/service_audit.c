@@ -92,18 +92,39 @@ static void write_event(struct service *s, const struct event *e, uint64_t count
     }
 }
 
+/* People paste Azure's SAS URLs as the address of a bucket. That is refused, but the request is audited. */
+static void hide_signatures(char *text)
+{
+    for (char *url = strstr(text, "://"); url != NULL; url = strstr(url + 1, "://")) {
+        char *signature = memmem(url, strcspn(url, " "), "sig=", strlen("sig="));
+        if (signature != NULL) {
+            signature += strlen("sig=");
+            memset(signature, '*', strcspn(signature, "& "));
+        }
+    }
+}
+
 void service_audit(struct service *s, const struct service_context *ctx, const char *detail, const char *error,
                    bool effective)
 {
     const char *outcome = error != NULL ? error : effective ? "done" : "unchanged";
+    char *hidden = NULL;
     struct event e;
 
+    if (strstr(detail, "sig=") != NULL) {
+        hidden = strdup(detail);
+        detail = hidden != NULL ? hidden : "";
+    }
+    if (hidden != NULL) {
+        hide_signatures(hidden);
+    }
     if (!effective || (ctx->call->flags & SERVICE_COUNTED) != 0) {
         audit_repeated(s, ctx, ctx->who->principal, outcome, detail);
-        return;
+    } else {
+        describe(&e, ctx, ctx->who->principal, outcome, detail);
+        write_event(s, &e, 1, detail);
     }
-    describe(&e, ctx, ctx->who->principal, outcome, detail);
-    write_event(s, &e, 1, detail);
+    free(hidden);
 }
 
 void audit_repeated(struct service *s, const struct service_context *ctx, const char *user, const char *outcome,

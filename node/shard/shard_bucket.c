@@ -21,6 +21,7 @@ int shard_bucket_open(struct shard *shard, const Cairn__Backup__Location *locati
     params.url = location->url;
     params.endpoint = location->endpoint;
     params.region = location->region;
+    params.uploads = (struct bucket_uploads){location->storage_class, location->sse, location->kms_key_id};
     params.clock_ms = clock_ms;
     params.clock_data = shard;
     return bucket_open(shard->env, &params, out, errmsg);

@@ -442,6 +442,8 @@ static int open_store(struct bucket *b, const struct bucket_params *params, char
         .location = b->location,
         .endpoint = or_empty(params->endpoint),
         .region = or_empty(params->region),
+        .uploads = {or_empty(params->uploads.storage_class), or_empty(params->uploads.sse),
+                    or_empty(params->uploads.kms_key_id)},
         .concurrency = b->params.concurrency,
     };
     return b->driver->open(b->env, &config, &b->store, errmsg);

@@ -1,5 +1,5 @@
-/* Asynchronous requests to a bucket, which is an S3 bucket or a directory: queued, retried with backoff, and limited in
- * time and number. A `struct bucket` belongs to one loop, so each shard opens its own. */
+/* Asynchronous requests to a bucket, which is in S3, in Azure or a directory: queued, retried with backoff, and limited
+ * in time and number. A `struct bucket` belongs to one loop, so each shard opens its own. */
 #ifndef CAIRN_BUCKET_H
 #define CAIRN_BUCKET_H
 
@@ -16,9 +16,10 @@ struct bucket_request;
 
 /* Strings are copied. Only @url is required. */
 struct bucket_params {
-    const char *url; /* s3://BUCKET[/PREFIX] or file:///PATH; taken literally, without percent-decoding */
+    const char *url; /* s3://BUCKET[/PREFIX], az://CONTAINER[/PREFIX] or file:///PATH, without percent-decoding */
     const char *endpoint;
     const char *region;
+    struct bucket_uploads uploads;
     struct buf_pool *pool; /* for the results of GETs */
     unsigned concurrency;  /* requests under way at once; it shrinks while the store throttles */
     unsigned attempts;     /* for each request; the pauses between them double from 100 ms */
@@ -106,6 +107,7 @@ void bucket_list(struct bucket *b, struct bucket_request *req, const char *prefi
 
 /* Also succeeds if the object does not exist. */
 void bucket_delete(struct bucket *b, struct bucket_request *req, const char *name, bucket_cb cb);
+/* Fails with ERR_INVALID on Azure. */
 void bucket_copy(struct bucket *b, struct bucket_request *req, const char *from, const char *to, bucket_cb cb);
 /* Whether the store can copy objects of @source to @b by itself: both are S3 buckets on the same server. */
 bool bucket_can_copy_from(const struct bucket *b, const struct bucket *source);

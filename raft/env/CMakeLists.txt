@@ -7,4 +7,4 @@ pkg_check_modules(LIBCURL REQUIRED IMPORTED_TARGET GLOBAL libcurl>=7.87)
 cairn_room(cairn_env_download SOURCES env_download.c LIBS cairn_base PkgConfig::LIBCURL)
 
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET GLOBAL expat)
-cairn_room(cairn_env_s3 FOLDERS s3 LIBS cairn_env OpenSSL::Crypto PkgConfig::EXPAT PkgConfig::JANSSON PkgConfig::LIBCURL)
+cairn_room(cairn_env_s3 FOLDERS s3 azure LIBS cairn_env OpenSSL::Crypto PkgConfig::EXPAT PkgConfig::JANSSON PkgConfig::LIBCURL)

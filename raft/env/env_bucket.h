@@ -1,5 +1,6 @@
-/* The drivers of object stores: a directory, S3, or the simulator's bucket. A driver makes single attempts; raft/bucket
- * adds the queue, retries and timeouts, and is the only caller. A program lists its drivers in env.bucket_drivers. */
+/* The drivers of object stores: a directory, S3, Azure, or the simulator's bucket. A driver makes single attempts;
+ * raft/bucket adds the queue, retries and timeouts, and is the only caller. A program lists its drivers in
+ * env.bucket_drivers. */
 #ifndef CAIRN_ENV_BUCKET_H
 #define CAIRN_ENV_BUCKET_H
 
@@ -16,7 +17,7 @@ enum bucket_op {
     BUCKET_LIST,
     BUCKET_DELETE, /* also succeeds if the object does not exist */
     BUCKET_COPY,
-    BUCKET_PREPARE, /* makes a new bucket writable; nothing to do for S3 */
+    BUCKET_PREPARE, /* makes a new bucket writable; only for a directory */
     BUCKET_OPS
 };
 
@@ -57,11 +58,20 @@ struct env_bucket_call {
     struct list driver_link; /* free for the driver */
 };
 
+/* How new objects are stored: the cluster configs bucket.storage.class, bucket.sse and bucket.sse.kms.key.id. A driver
+ * refuses to open with one that it cannot honour. */
+struct bucket_uploads {
+    const char *storage_class;
+    const char *sse;
+    const char *kms_key_id;
+};
+
 struct env_bucket_config {
     const char *location; /* the URL after "scheme://", without a slash at the end */
     const char *endpoint; /* these two are never NULL, but may be empty */
     const char *region;
-    unsigned concurrency; /* the most calls that are under way at once */
+    struct bucket_uploads uploads; /* likewise */
+    unsigned concurrency;          /* the most calls that are under way at once */
 };
 
 /* All functions run on the loop's thread, and none may block. */

@@ -19,6 +19,12 @@ static int directory_open(struct env *env, const struct env_bucket_config *confi
         (void)snprintf(errmsg, ERRMSG_SIZE, "a file URL needs an absolute path, as in file:///mnt/backup");
         return ERR_INVALID;
     }
+    if (config->uploads.storage_class[0] != '\0' || config->uploads.sse[0] != '\0' ||
+        config->uploads.kms_key_id[0] != '\0') {
+        (void)snprintf(errmsg, ERRMSG_SIZE,
+                       "a directory cannot have bucket.storage.class, bucket.sse or bucket.sse.kms.key.id");
+        return ERR_INVALID;
+    }
     return env_bucket_threads_open(env, &worker, strdup(config->location), store, errmsg);
 }
 

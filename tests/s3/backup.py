@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""backup.py BUILD_DIR minio|seaweedfs: a cluster backs itself up to a real S3 server, through an outage of that
+"""backup.py BUILD_DIR minio|seaweedfs|azurite: a cluster backs itself up to a real server, through an outage of that
 server. Then the cluster is destroyed, and a new one restores it."""
 
 import contextlib
@@ -15,15 +15,18 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "integration"))
 import wire
 from cluster import Cluster, check, say, wait_until
 from queues import ACCEPT, REJECT, Member, equal
-from s3_servers import BUCKET, MinIO, SeaweedFS
+from s3_servers import BUCKET, SERVERS, MinIO
 
 BUILD = Path(sys.argv[1]).resolve()
-URL = f"s3://{BUCKET}/prod"
 LIMIT_S = 300
 SCHEMA = '{"type": "record", "name": "invoice", "fields": [{"name": "id", "type": "long"}%s]}'
 NEW_FIELD = ', {"name": "note", "type": "string", "default": ""}'
 TOPICS = ("orders", "table", "charges", "invoices", "jobs", "dlq.workers")
 TABLE_KEYS = 10
+
+
+def url_of(server):
+    return f"{server.scheme}://{BUCKET}/prod"
 
 
 class Cairn:
@@ -148,7 +151,7 @@ def back_up(cairn, server):
     compacted_table(cairn)
     cairn.run("group reset-offsets billing --topic orders --to-latest --execute")
     small = "backup.full.after.bytes=100000 backup.object.bytes=65536 backup.interval.ms=2000 backup.pause.max.ms=5000"
-    cairn.until(f"config set bucket.url={URL} bucket.endpoint={server.endpoint} {small}")
+    cairn.until(f"config set bucket.url={url_of(server)} {server.config} {small}")
     write_round(cairn, 1)
     cairn.until("backup now")
     say("the backup works")
@@ -174,7 +177,7 @@ def back_up(cairn, server):
 
 
 def bucket_tool(server, verb, *options):
-    command = [BUILD / "node" / "cairnd", "bucket", verb, URL, "--json", "--endpoint", server.endpoint, *options]
+    command = [BUILD / "node" / "cairnd", "bucket", verb, url_of(server), "--json", *server.options, *options]
     command += ["--credentials-file", server.credentials]
     return subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S, check=False)
 
@@ -185,9 +188,9 @@ def notice_corruption(cairn, server):
     path = f"{BUCKET}/prod/{json.loads(bucket_tool(server, 'ls').stdout)['points'][-1]['name']}"
     intact = server.home / "intact"
     equal(server.curl("GET", path, output=intact), 200)
-    equal(server.curl("PUT", path, "--data-binary", "x" * intact.stat().st_size), 200)
+    equal(server.curl("PUT", path, "--data-binary", "x" * intact.stat().st_size), server.created)
     wait_until("there is a finding", lambda: "backup_objects_unreadable" in (cairn.findings() or ()), LIMIT_S, 0.5)
-    equal(server.curl("PUT", path, "--data-binary", f"@{intact}"), 200)
+    equal(server.curl("PUT", path, "--data-binary", f"@{intact}"), server.created)
     wait_until("the finding ends", lambda: cairn.backup_status().get("unreadable_objects") == 0, LIMIT_S, 0.5)
     say("the cluster has noticed a corrupt object, and its repair")
 
@@ -208,7 +211,7 @@ def verify(server):
 
 
 def restore(cairn, server, point, records, schemas):
-    cairn.run(f"restore --from {URL} --endpoint {server.endpoint} --point {point}")
+    cairn.run(f"restore --from {url_of(server)} {shlex.join(server.options)} --point {point}")
     for topic in TOPICS:
         restored = cairn.read(topic)
         if topic == "table":  # compaction is off until the restore is finished, so older values may be there too
@@ -233,7 +236,7 @@ def restore(cairn, server, point, records, schemas):
 
 
 def main():
-    with {"minio": MinIO, "seaweedfs": SeaweedFS}[sys.argv[2]]() as server:
+    with SERVERS[sys.argv[2]]() as server:
         if isinstance(server, MinIO):
             versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
             equal(server.curl("PUT", f"{BUCKET}?versioning=", "-d", versioning), 200)

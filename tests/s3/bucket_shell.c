@@ -1,5 +1,5 @@
-/* bucket_shell URL ENDPOINT REGION CREDENTIALS_FILE: makes one request of raft/bucket for each line of its input, and
- * prints a line with the status and the result. An object of N bytes has the bytes i % 251.
+/* bucket_shell URL ENDPOINT REGION CREDENTIALS_FILE [CLASS SSE KMS_KEY]: makes one request of raft/bucket for each
+ * line of its input, and prints a line with the status and the result. An object of N bytes has the bytes i % 251.
  *
  *     put NAME SIZE | get NAME OFFSET SIZE | list PREFIX AFTER FOLDERS | delete NAME | copy FROM TO | clock SKEW_MS
  *
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "raft/bucket/bucket.h"
+#include "raft/env/azure/azure.h"
 #include "raft/env/env_uv.h"
 #include "raft/env/s3/s3.h"
 
@@ -93,12 +94,16 @@ int main(int argc, char **argv)
     struct bucket *b = NULL;
 
     env_s3_init();
-    if (argc != 5 || env_uv_new(&(struct env_uv_params){.logger = &logger}, &env) != 0) {
+    if ((argc != 5 && argc != 8) || env_uv_new(&(struct env_uv_params){.logger = &logger}, &env) != 0) {
         return 2;
     }
     env_add_s3(env, argv[4]);
+    env_add_azure(env);
     struct bucket_params params = {
         .url = argv[1], .endpoint = argv[2], .region = argv[3], .attempts = 2, .clock_ms = clock_ms};
+    if (argc == 8) {
+        params.uploads = (struct bucket_uploads){argv[5], argv[6], argv[7]};
+    }
     if (bucket_open(env, &params, &b, errmsg) != 0) {
         printf("INVALID %s\n", errmsg);
     }

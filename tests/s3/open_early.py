@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""open_early.py BUILD_DIR minio|seaweedfs: a restore opens early, a real S3 server copies its segments to another
-bucket, and the one that is missing is listed and given up."""
+"""open_early.py BUILD_DIR minio|seaweedfs|azurite: a restore opens early, its segments are copied to another bucket,
+and the one that is missing is listed and given up. On MinIO, all objects get SSE-KMS and a storage class."""
 
 import contextlib
 import os
@@ -11,11 +11,16 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from cairntest import Cairn, Cluster, check, say
-from s3_servers import BUCKET, KEY_ID, SECRET, MinIO, SeaweedFS
+from s3_servers import BUCKET, KMS_KEY, SERVERS, Azurite, MinIO
 
 BUILD = Path(sys.argv[1]).resolve()
-SOURCE = f"s3://{BUCKET}/old prod"  # the space must be escaped in the header of a copy
-TARGET = "s3://second/new"
+SERVER = SERVERS[sys.argv[2]]
+SOURCE = f"{SERVER.scheme}://{BUCKET}/old prod"  # the space must be escaped in the header of a copy
+TARGET = f"{SERVER.scheme}://second/new"
+UPLOADS = {
+    MinIO: f"bucket.sse.kms.key.id={KMS_KEY} bucket.storage.class=REDUCED_REDUNDANCY",
+    Azurite: "bucket.storage.class=Cool",
+}.get(SERVER, "")
 TIERED = "-c remote.storage.enable=true -c retention.ms=-1 -c local.retention.bytes=0 -c segment.bytes=8000"
 ROUNDS, ROUND_RECORDS = 12, 20
 
@@ -24,30 +29,33 @@ ROUNDS, ROUND_RECORDS = 12, 20
 def new_cluster(server, url):
     with Cluster.started(BUILD, config={"bucket.credentials.file": server.credentials}) as cluster:
         cairn = Cairn(cluster, timeout="120s")
-        cairn.until(f"config set 'bucket.url={url}' bucket.endpoint={server.endpoint} backup.pause.max.ms=5000")
+        cairn.until(f"config set 'bucket.url={url}' {server.config} {UPLOADS} backup.pause.max.ms=5000")
         yield cairn
 
 
-def first_segment(server, folder):
-    """Its key in the bucket."""
-    command = ["curl", "-sf", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}"]
-    command += ["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", f"{server.endpoint}/{BUCKET}"]
-    listing = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    keys = (part.split("</Key>")[0] for part in listing.split("<Key>")[1:])
-    return min(key for key in keys if key.startswith(folder) and "/seg-" in key)
+def check_uploads(server):
+    """Packs, points, uploaded segments and copied ones are all written by different code."""
+    for bucket in BUCKET, "second":
+        keys = server.keys(bucket)
+        check(any("/seg-" in key for key in keys), keys)
+        for key in keys if SERVER is MinIO else ():
+            server.check_stored_with_kms(f"{bucket}/{key}")
+        if SERVER is Azurite:
+            check(server.listing(bucket).count("<AccessTier>Cool<") == len(keys), "a blob has another tier")
 
 
 def main():
-    with {"minio": MinIO, "seaweedfs": SeaweedFS}[sys.argv[2]]() as server:
-        check(server.curl("PUT", "second") == 200, "the second bucket cannot be created")
+    with SERVER() as server:
+        check(server.create("second") == server.created, "the second bucket cannot be created")
         with new_cluster(server, SOURCE) as cairn:
             cairn.run(f"topic create history -p 1 {TIERED}")
             for _ in range(ROUNDS):  # Each record fills a segment, so that none waits for its upload.
                 cairn.run("produce history", stdin=f"{'x' * 8000}\n" * ROUND_RECORDS)
             cairn.until("topic describe history", says=": 0 B local")
             cairn.until("backup now")
-        victim = first_segment(server, "old prod/")
-        check(server.curl("DELETE", f"{BUCKET}/{victim.replace(' ', '%20')}") == 204, "the segment cannot be deleted")
+        victim = min(key for key in server.keys(BUCKET) if "/seg-" in key)
+        status = server.curl("DELETE", f"{BUCKET}/{victim.replace(' ', '%20')}")
+        check(status == server.deleted, "the segment cannot be deleted")
         with new_cluster(server, TARGET) as cairn:
             cairn.run(f"restore --from '{SOURCE}' --open-early")
             cairn.run("restore finish")
@@ -62,11 +70,12 @@ def main():
                 not any("restore_copy_failed" in node.log() for node in cairn.cluster.nodes.values()), "a copy failed"
             )
             cairn.until("backup now")
-        command = [BUILD / "node" / "cairnd", "bucket", "verify", TARGET, "--endpoint", server.endpoint]
+        command = [BUILD / "node" / "cairnd", "bucket", "verify", TARGET, *server.options]
         command += ["--credentials-file", server.credentials]
         done = subprocess.run(command, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True, check=False)
         check(done.returncode == 0 and "Borrowed" not in done.stdout, done)
-        say("the server has copied the segments, and the new backup stands alone")
+        check_uploads(server)
+        say("the segments are copied, and the new backup stands alone")
 
 
 if __name__ == "__main__":

@@ -14,15 +14,16 @@ import time
 import urllib.parse
 from pathlib import Path
 
-from s3_servers import BUCKET, KEY_ID, SECRET, MinIO, SeaweedFS, check
+from s3_servers import BUCKET, KEY_ID, KMS_KEY, SECRET, SERVERS, MinIO, check
 
 KEYS = f"aws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"
 
 
 @contextlib.contextmanager
-def shell(url, endpoint, credentials, region="", **variables):
-    clean = {k: v for k, v in os.environ.items() if not k.startswith("AWS_") and not k.lower().endswith("_proxy")}
-    command = [sys.argv[1], url, endpoint, region, str(credentials)]
+def shell(url, endpoint, credentials, region="", uploads=(), **variables):
+    clean = {k: v for k, v in os.environ.items() if not k.upper().startswith(("AWS_", "AZURE_"))}
+    clean = {k: v for k, v in clean.items() if not k.lower().endswith("_proxy")} | {"AWS_EC2_METADATA_DISABLED": "true"}
+    command = [sys.argv[1], url, endpoint, region, str(credentials), *uploads]
     with subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=clean | variables
     ) as p:
@@ -56,33 +57,41 @@ def names(*args, **options):
 # ---- real servers ----
 
 
+ODD_PREFIX = "a b/ä+&=%41/"
+
+
+def objects(ask, copies=True):
+    """What every store must do."""
+    ask("put c/packs/1 1000")
+    ask("put c/packs/big 67108864")
+    ask("put c/empty 0")
+    for request in "1 0 1000", "1 999 1", "1 17 300", "big 1000000 66108864":
+        ask("get c/packs/" + request, text="equal")
+    for request in "packs/1 990 11", "packs/1 1000 1", "packs/1 0 1001", "empty 0 1":
+        ask("get c/" + request, "TORN")
+    ask("copy c/packs/1 d/2" if copies else "put d/2 1000")
+    ask("get d/2 0 1000", text="equal")
+    ask("delete c/packs/1")
+    ask("delete c/packs/1")
+    ask("get c/packs/1 0 1", "NOT_FOUND", "c/packs/1")
+    ask("copy c/packs/1 d/3", "NOT_FOUND" if copies else "INVALID")
+    check(names(ask) == ["c/empty", "c/packs/big", "d/2"], names(ask))
+    check(names(ask, folders=1) == ["c/", "d/"], "folders")
+    check(names(ask, after="c/", folders=1) == ["d/"], "folders after a folder")
+    check(names(ask, "c/", folders=1) == ["c/empty", "c/packs/"], "objects and folders")
+    check(names(ask, "none/") == [], "an empty listing")
+    ((_, size, modified_ms),) = listing(ask, "d/")
+    check(size == "1000" and abs(int(modified_ms) / 1000 - time.time()) < 3600, "size and time")
+    many = [f"many/{i:04}" for i in range(1003)]
+    for name in many:
+        ask(f"put {name} 1")
+    check(names(ask, "many/") == many, "pages")
+    check(names(ask, "many/", "many/1000") == many[1001:], "start-after")
+
+
 def real(server):
-    with shell(f"s3://{BUCKET}/a b/ä+&=%41/", server.endpoint + "/", server.credentials) as ask:
-        ask("put c/packs/1 1000")
-        ask("put c/packs/big 67108864")
-        ask("put c/empty 0")
-        for request in "1 0 1000", "1 999 1", "1 17 300", "big 1000000 66108864":
-            ask("get c/packs/" + request, text="equal")
-        for request in "packs/1 990 11", "packs/1 1000 1", "packs/1 0 1001", "empty 0 1":
-            ask("get c/" + request, "TORN")
-        ask("copy c/packs/1 d/2")
-        ask("get d/2 0 1000", text="equal")
-        ask("delete c/packs/1")
-        ask("delete c/packs/1")
-        ask("get c/packs/1 0 1", "NOT_FOUND", "c/packs/1")
-        ask("copy c/packs/1 d/3", "NOT_FOUND")
-        check(names(ask) == ["c/empty", "c/packs/big", "d/2"], names(ask))
-        check(names(ask, folders=1) == ["c/", "d/"], "folders")
-        check(names(ask, after="c/", folders=1) == ["d/"], "folders after a folder")
-        check(names(ask, "c/", folders=1) == ["c/empty", "c/packs/"], "objects and folders")
-        check(names(ask, "none/") == [], "an empty listing")
-        ((_, size, modified_ms),) = listing(ask, "d/")
-        check(size == "1000" and abs(int(modified_ms) / 1000 - time.time()) < 3600, "size and time")
-        many = [f"many/{i:04}" for i in range(1003)]
-        for name in many:
-            ask(f"put {name} 1")
-        check(names(ask, "many/") == many, "pages")
-        check(names(ask, "many/", "many/1000") == many[1001:], "start-after")
+    with shell(f"s3://{BUCKET}/{ODD_PREFIX}", server.endpoint + "/", server.credentials) as ask:
+        objects(ask)
         ask("clock 1800000")
         ask("put late 1", "FORBIDDEN")
         ask("clock 0")
@@ -96,6 +105,25 @@ def real(server):
     with shell("s3://missing", server.endpoint, "", AWS_ACCESS_KEY_ID=KEY_ID, AWS_SECRET_ACCESS_KEY=SECRET) as ask:
         ask("get a 0 1", "IO", "the bucket does not exist")
         ask("list - - 0", "IO", "the bucket does not exist")
+
+
+def minio_extras(server):
+    """MinIO checks the signatures of virtual-hosted requests, of the headers for uploads, and of AssumeRole."""
+    hosted = server.endpoint.replace("127.0.0.1", "{bucket}.localhost")
+    role = server.home / "role"
+    role.write_text(
+        f"credential_source=Environment\nrole_arn=arn:aws:iam::1:role/x\nendpoint_url_sts={server.endpoint}"
+    )
+    keys = {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}
+    with shell(f"s3://{BUCKET}/kms", hosted, role, uploads=("REDUCED_REDUNDANCY", "", KMS_KEY), **keys) as ask:
+        ask("put a 100000")
+        ask("copy a b")
+        ask("get b 70000 100", text="equal")
+        check(listing(ask)[0][:2] == ["a", "100000"], "the size of an encrypted object")
+    server.check_stored_with_kms(f"{BUCKET}/kms/a")
+    server.check_stored_with_kms(f"{BUCKET}/kms/b")
+    with shell(f"s3://{BUCKET}", hosted, server.credentials, uploads=("GLACIER_IR", "", "")) as ask:
+        ask("put a 1", "IO", "does not offer this bucket.storage.class")
 
 
 # ---- a scripted server ----
@@ -266,6 +294,87 @@ def roles(mock, file):
         check(len(cloud.requests) == before + 1, "a renewal that hangs is repeated for each request")
 
 
+def temporary_keys(key):
+    """The responses of a container's agent, and of STS."""
+    expires = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 7200))
+    keys = {"AccessKeyId": key, "SecretAccessKey": "s", "Expiration": expires}
+    elements = "".join(f"<{name}>{value}</{name}>" for name, value in (keys | {"SessionToken": "t"}).items())
+    return (200, json.dumps(keys | {"Token": "t"})), (200, f"<R><Credentials>{elements}</Credentials></R>")
+
+
+def containers(mock, file):
+    agent, sts, token = Mock().run(), Mock().run(), file.with_name("token")
+    pod = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{agent.url}/v1/credentials"}
+    pod["AWS_CONTAINER_AUTHORIZATION_TOKEN"] = "plain"
+    with shell("s3://b", mock.url, "", AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=str(token), **pod) as ask:
+        token.unlink(missing_ok=True)
+        ask("put a 1", "FORBIDDEN", str(token))
+        token.write_text("a\nInjected: header")
+        ask("put a 1", "FORBIDDEN", "line break")
+        token.write_text("first\r\n")
+        agent.script = [(400, '{"code": "Denied", "message": "no association"}'), temporary_keys("pod")[0]]
+        ask("put a 1", "FORBIDDEN", "Denied no association")
+        ask("put a 1")
+        ask("put a 1")
+        check([(r.path, r.headers["Authorization"]) for r in agent.requests] == [("/v1/credentials", "first")] * 2, "")
+        check(key_of(mock.requests[-1]) == "pod", "the keys of the pod")
+        token.write_text("second")
+        agent.script = [temporary_keys("renewed")[0]]
+        ask("clock 6960000")
+        ask("put a 1")
+        check(agent.requests[-1].headers["Authorization"] == "second", "the token is read again")
+        check(key_of(mock.requests[-1]) == "renewed", "the keys are renewed before they expire")
+
+    file.write_text(f"credential_source=EcsContainer\nrole_arn=arn:r/x\nexternal_id=a+b\nendpoint_url_sts={sts.url}")
+    with shell("s3://b", mock.url, file, **pod) as ask:
+        agent.script, sts.script = [temporary_keys("task")[0]], [temporary_keys("assumed")[1]]
+        ask("put a 1")
+        form = urllib.parse.parse_qs(sts.requests[-1].body.decode())
+        check(
+            [form[name] for name in ("Action", "RoleArn", "ExternalId")] == [["AssumeRole"], ["arn:r/x"], ["a+b"]], form
+        )
+        check(agent.requests[-1].headers["Authorization"] == "plain", "the token in the variable")
+        check((key_of(sts.requests[-1]), key_of(mock.requests[-1])) == ("task", "assumed"), "the chain of roles")
+        file.write_text("credential_source=Ecs")
+        ask("put a 1", "FORBIDDEN", "must be Environment, EcsContainer or Ec2InstanceMetadata")
+
+    web = {"AWS_ROLE_ARN": "arn:r/y", "AWS_WEB_IDENTITY_TOKEN_FILE": str(token), "AWS_ENDPOINT_URL_STS": sts.url}
+    static = {"AWS_ACCESS_KEY_ID": "static", "AWS_SECRET_ACCESS_KEY": "s"}
+    for variables, key in (pod | web, "web"), (pod | web | static, "static"):
+        with shell("s3://b", mock.url, "", **variables) as ask:
+            sts.script = [temporary_keys("web")[1]]
+            ask("put a 1")
+            check(key_of(mock.requests[-1]) == key, f"the order of the variables: {key}")
+
+
+def upload_settings(mock, file):
+    file.write_text(KEYS)
+    headers = "x-amz-storage-class", "x-amz-server-side-encryption", "x-amz-server-side-encryption-aws-kms-key-id"
+    hosted = mock.url.replace("127.0.0.1", "{bucket}.localhost")
+    with shell("s3://b/p", hosted, file, uploads=("STANDARD_IA", "", "alias/k")) as ask:
+        mock.script = [(200, "", {headers[1]: "aws:kms", "ETag": '"not-an-md5"'})]
+        ask("put a 1")
+        put = mock.requests[-1]
+        check([put.headers[name] for name in headers] == ["STANDARD_IA", "aws:kms", "alias/k"], put.headers)
+        check((put.headers["Host"], put.path) == (f"b.localhost:{mock.server_port}", "/p/a"), put.path)
+        ask("get a 0 1", "TORN")
+        check(not any(name in mock.requests[-1].headers for name in headers), "S3 refuses them in a GET")
+        ask("put a 1", "IO", "does not confirm the encryption")
+        denial = f"User: {'x' * 100} is not authorized to perform: kms:GenerateDataKey"
+        mock.script = [(403, f"<Error><Code>AccessDenied</Code><Message>{denial}</Message></Error>")]
+        ask("put a 1", "FORBIDDEN", "needs kms:GenerateDataKey and kms:Decrypt")
+    for url, endpoint, uploads, text in (
+        ("s3://b", mock.url, ("Cool", "", ""), "access tier of Azure"),
+        ("s3://b", mock.url, ("", "AES256", "k"), "cannot be used with"),
+        ("s3://b", mock.url, ("", "", "k\r\nx: y"), "ARN of a KMS key"),
+        ("s3://B_", hosted, (), "lower-case"),
+        ("s3://b", hosted.replace("}.", "}"), (), "{bucket}.HOST"),
+        (f"file://{file}", "", ("", "aws:kms", ""), "a directory cannot"),
+    ):
+        with shell(url, endpoint, file, uploads=uploads) as ask:
+            ask("", "INVALID", text)
+
+
 def addresses(mock, file):
     file.write_text(KEYS)
     for url, endpoint, region, text in (
@@ -288,11 +397,16 @@ def addresses(mock, file):
             check(mock.requests[-1].path == host, mock.requests[-1].path)
 
 
-def private_ca(_, file):
+def make_certificate(file):
     key, certificate = file.with_name("key"), file.with_name("certificate")
     command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s3 -days 2".split()
     command += ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate]
     subprocess.run(command, check=True, capture_output=True)
+    return certificate, key
+
+
+def private_ca(_, file):
+    certificate, key = make_certificate(file)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     mock = Mock()
@@ -307,11 +421,13 @@ def private_ca(_, file):
 def main():
     if sys.argv[2] == "mock":
         with tempfile.TemporaryDirectory() as home:
-            for test in responses, credential_files, roles, addresses, private_ca:
+            for test in responses, credential_files, roles, containers, upload_settings, addresses, private_ca:
                 test(Mock().run(), Path(home) / "credentials")
     else:
-        with {"minio": MinIO, "seaweedfs": SeaweedFS}[sys.argv[2]]() as server:
+        with SERVERS[sys.argv[2]]() as server:
             real(server)
+            if isinstance(server, MinIO):
+                minio_extras(server)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""tiering.py BUILD_DIR [GIB]: pushes 20 GiB through nodes with logs of 1 GiB into MinIO, while nodes are killed and
-MinIO goes down. The Java client and librdkafka read all of it back. A new cluster restores it. After retention, the
-bucket has no segment that is not referenced. It needs free disk space of about 2.5 times the data."""
+"""tiering.py BUILD_DIR [GIB [minio|azurite]]: pushes 20 GiB through nodes with logs of 1 GiB into a bucket, while nodes
+are killed and the server goes down. The Java client and librdkafka read all of it back. A new cluster restores it.
+After retention, the bucket has no segment that is not referenced. It needs free disk space of about 2.5 times the data.
+"""
 
 import concurrent.futures
 import contextlib
@@ -18,11 +19,11 @@ HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / name) for name in ("integration", "interop", "mirror")]
 
 # isort: split
-from backup import BUILD, URL, Cairn
+from backup import BUILD, Cairn, url_of
 from clients import Confluent2
 from cluster import Cluster, check, say, wait_until
 from kafka_source import java
-from s3_servers import BUCKET, MinIO
+from s3_servers import BUCKET, SERVERS, MinIO
 
 Confluent2().prepare()
 sys.path.insert(0, Confluent2.home)
@@ -52,7 +53,7 @@ def new_cluster(server, shards):
         cluster.wait_formed(limit_s=LIMIT_S)
         cairn = Cairn(cluster)
         often = "backup.interval.ms=5000 backup.pause.max.ms=5000"
-        cairn.until(f"config set bucket.url={URL} bucket.endpoint={server.endpoint} {often}")
+        cairn.until(f"config set bucket.url={url_of(server)} {server.config} {often}")
         yield cairn
 
 
@@ -196,10 +197,14 @@ def cluster_id(cairn):
 
 def segments_in_bucket(server, cairn):
     """For each group that has segments, their first offsets and ends. MinIO keeps an object as a directory."""
-    found = {}
-    for path in (server.data / BUCKET / "prod" / cluster_id(cairn) / "groups").glob("*/seg-*/xl.meta"):
-        _, first, last, _ = path.parent.name.split("-")
-        found.setdefault(path.parent.parent.name, []).append((int(first), int(last) + 1))
+    folder, found = f"prod/{cluster_id(cairn)}/groups", {}
+    if isinstance(server, MinIO):
+        paths = [path.parent for path in (server.data / BUCKET / folder).glob("*/seg-*/xl.meta")]
+    else:
+        paths = [Path(key) for key in server.keys(BUCKET, folder) if "/seg-" in key]
+    for path in paths:
+        _, first, last, _ = path.name.split("-")
+        found.setdefault(path.parent.name, []).append((int(first), int(last) + 1))
     return [sorted(segments) for segments in found.values()]
 
 
@@ -237,7 +242,7 @@ def expire(server, cairn):
 
 
 def main():
-    with MinIO() as server, new_cluster(server, shards=1) as source:
+    with SERVERS[sys.argv[3] if len(sys.argv) > 3 else "minio"]() as server, new_cluster(server, shards=1) as source:
         source.until(f"config set {QUICK_DELETION}")
         source.run("topic create orders --partitions 3")
         # Backups of the topic begin later, or their packs would need as much space again.
@@ -259,7 +264,7 @@ def main():
         source.until("config set backup.retention.ms=86400000")
         point = json.loads(source.until("backup now --json"))["point"]
         with new_cluster(server, shards=1) as restored:
-            restored.run(f"restore --from {URL} --cluster {cluster_id(source)} --point {point} --no-wait")
+            restored.run(f"restore --from {url_of(server)} --cluster {cluster_id(source)} --point {point} --no-wait")
             restored.until("restore status --wait")
             restored.run("restore finish")
             say("a new cluster has restored the backup")

@@ -146,7 +146,7 @@ struct start_args {
 
 static const struct arg start_table[] = {
     {"from", 0, ARG_TEXT, offsetof(struct start_args, from), "URL",
-     "the backup: s3://BUCKET/PREFIX, or file:///PATH on every node"},
+     "the backup: s3://BUCKET/PREFIX, az://CONTAINER/PREFIX, or file:///PATH on every node"},
     {"time", 0, ARG_TEXT, offsetof(struct start_args, time), "TIME",
      "the newest point at or before this time (UTC by default), or this long ago, as in -2h"},
     {"point", 0, ARG_U64, offsetof(struct start_args, point), "N", "the point with this number, instead of --time"},

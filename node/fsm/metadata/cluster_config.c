@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/metadata_tier.h"
@@ -63,6 +64,37 @@ struct key_id cluster_config_bucket_key(const struct metadata_fsm *m)
     return key;
 }
 
+bool cluster_config_is_azure(const char *bucket_url)
+{
+    return strncmp(bucket_url, "az://", strlen("az://")) == 0;
+}
+
+int cluster_config_check_location(const struct metadata_fsm *m, const char *url, const char *endpoint, char *text)
+{
+    if (cluster_config_is_azure(url)) {
+        return metadata_fsm_require(m, BUCKET_STORES_VERSION, "Azure Blob Storage", text);
+    }
+    if (strstr(endpoint, "{bucket}") != NULL) {
+        return metadata_fsm_require(m, BUCKET_STORES_VERSION, "{bucket} in endpoints", text);
+    }
+    return 0;
+}
+
+static int check_bucket(const struct metadata_fsm *m, enum cluster_config id, const char *value, char *text)
+{
+    if (id == CLUSTER_CONFIG_BUCKET_STORAGE_CLASS &&
+        (strcasecmp(value, "GLACIER") == 0 || strcasecmp(value, "DEEP_ARCHIVE") == 0 ||
+         strcasecmp(value, "Archive") == 0)) {
+        snprintf(text, ERRMSG_SIZE,
+                 "config bucket.storage.class=%s: archived objects cannot be read at once, which restores and "
+                 "consumers need. Use GLACIER_IR on S3, or Cold on Azure",
+                 value);
+        return ERR_INVALID_CONFIG;
+    }
+    return cluster_config_check_location(m, id == CLUSTER_CONFIG_BUCKET_URL ? value : "",
+                                         id == CLUSTER_CONFIG_BUCKET_ENDPOINT ? value : "", text);
+}
+
 int cluster_config_check(const struct metadata_fsm *m, const char *key, const char *value, char *text)
 {
     enum cluster_config id = cluster_config_find(key, NULL);
@@ -87,6 +119,9 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
     rv = metadata_fsm_require(m, cluster_config_rows[id].rule.since, key, text);
     if (rv == 0) {
         rv = metadata_tier_check_cluster(m, key, value, text);
+    }
+    if (rv == 0) {
+        rv = check_bucket(m, id, value, text);
     }
     if (rv != 0) {
         return rv;

@@ -6,6 +6,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_internal.h"
 #include "node/shard/shard_bucket.h"
+#include "proto/base/crc32c.h"
 
 Cairn__Backup__Location backup_location(const struct service *s)
 {
@@ -14,7 +15,23 @@ Cairn__Backup__Location backup_location(const struct service *s)
     location.url = (char *)(uintptr_t)cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_URL);
     location.endpoint = (char *)(uintptr_t)cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_ENDPOINT);
     location.region = (char *)(uintptr_t)cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_REGION);
+    location.storage_class =
+        (char *)(uintptr_t)cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_STORAGE_CLASS);
+    location.sse = (char *)(uintptr_t)cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_SSE);
+    location.kms_key_id = (char *)(uintptr_t)cluster_config_text(service_metadata(s), CLUSTER_CONFIG_BUCKET_KMS_KEY_ID);
     return location;
+}
+
+uint32_t backup_location_checksum(const Cairn__Backup__Location *location)
+{
+    const char *const parts[] = {location->url,           location->endpoint, location->region,
+                                 location->storage_class, location->sse,      location->kms_key_id};
+    uint32_t crc = 0;
+
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        crc = crc32c(crc, parts[i], strlen(parts[i]) + 1);
+    }
+    return crc;
 }
 
 bool backup_location_keep(struct task *t, Cairn__Backup__Location *location)
@@ -22,7 +39,11 @@ bool backup_location_keep(struct task *t, Cairn__Backup__Location *location)
     location->url = task_own(t, strdup(location->url), free);
     location->endpoint = task_own(t, strdup(location->endpoint), free);
     location->region = task_own(t, strdup(location->region), free);
-    return location->url != NULL && location->endpoint != NULL && location->region != NULL;
+    location->storage_class = task_own(t, strdup(location->storage_class), free);
+    location->sse = task_own(t, strdup(location->sse), free);
+    location->kms_key_id = task_own(t, strdup(location->kms_key_id), free);
+    return location->url != NULL && location->endpoint != NULL && location->region != NULL &&
+           location->storage_class != NULL && location->sse != NULL && location->kms_key_id != NULL;
 }
 
 int backup_bucket_open(struct service *s, const Cairn__Backup__Location *location, struct bucket_params params,

@@ -8,6 +8,7 @@
 
 /* This cluster's bucket; the URL is empty if it has none. The strings are valid until the metadata changes. */
 Cairn__Backup__Location backup_location(const struct service *s);
+uint32_t backup_location_checksum(const Cairn__Backup__Location *location);
 /* Replaces the strings by copies that belong to @t. False: out of memory, so the task will be cancelled. */
 bool backup_location_keep(struct task *t, Cairn__Backup__Location *location);
 /* Errors, with @errmsg: those of bucket_open(). */

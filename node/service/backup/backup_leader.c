@@ -7,7 +7,6 @@
 
 #include "node/service/backup/backup_internal.h"
 #include "node/service/service_audit.h"
-#include "proto/base/crc32c.h"
 
 #define FIRST_RUN_MS 3000 /* after an election, so that the partitions have their leaders too */
 #define SOONER_MS 1000    /* after a point that lacks full copies; it doubles with each such point */
@@ -23,8 +22,7 @@ uint64_t backup_leader_generation(struct service *s, uint64_t key)
         return 0;
     }
     group_info(cluster_metadata_group(s->cluster), &info);
-    uint32_t crc = crc32c(crc32c(0, at.url, strlen(at.url) + 1), at.endpoint, strlen(at.endpoint) + 1);
-    return info.term << 32 | crc32c(crc, at.region, strlen(at.region));
+    return info.term << 32 | backup_location_checksum(&at);
 }
 
 struct backup_leader *backup_leader_find(const struct service *s)

@@ -420,6 +420,9 @@ void service_check_bucket(struct service *s, struct service_bucket_check *check)
 
     named |= apply_change(check, CLUSTER_CONFIG_BUCKET_ENDPOINT, &location.endpoint);
     named |= apply_change(check, CLUSTER_CONFIG_BUCKET_REGION, &location.region);
+    named |= apply_change(check, CLUSTER_CONFIG_BUCKET_STORAGE_CLASS, &location.storage_class);
+    named |= apply_change(check, CLUSTER_CONFIG_BUCKET_SSE, &location.sse);
+    named |= apply_change(check, CLUSTER_CONFIG_BUCKET_KMS_KEY_ID, &location.kms_key_id);
     if (!named || location.url[0] == '\0') {
         check->done(check, 0);
         return;

@@ -448,7 +448,8 @@ static bool init_options(struct restore_preview *p)
         return false;
     }
     p->spec.resumable = true;
-    p->spec.endpoint = request->endpoint[0] != '\0' ? request->endpoint : location.endpoint;
+    bool inherits = request->endpoint[0] == '\0' && !cluster_config_is_azure(request->url);
+    p->spec.endpoint = inherits ? location.endpoint : request->endpoint;
     p->spec.region = request->region[0] != '\0' ? request->region : location.region;
     p->spec.open_early = request->open_early;
     p->spec.refuses_plaintext =
@@ -488,6 +489,9 @@ static int check_request(const struct service *s, const Cairn__Native__RestoreRe
     if ((m->open_early || m->skips_damaged || m->n_excluded > 0) &&
         metadata_fsm_require(service_metadata(s), RESTORE_RESUME_VERSION, "--open-early, --skip-damaged and --exclude",
                              text) != 0) {
+        return ERR_VERSION;
+    }
+    if (cluster_config_check_location(service_metadata(s), m->url, m->endpoint, text) != 0) {
         return ERR_VERSION;
     }
     if (m->request_id == 0) {

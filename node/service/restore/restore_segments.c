@@ -442,9 +442,8 @@ static uint64_t segments_generation(struct service *s, uint64_t key)
     if (generation == 0) {
         return 0;
     }
-    generation = XXH3_64bits_withSeed(location.url, strlen(location.url), generation);
-    generation = XXH3_64bits_withSeed(location.endpoint, strlen(location.endpoint), generation);
-    return XXH3_64bits_withSeed(location.region, strlen(location.region), generation) | 1;
+    uint32_t checksum = backup_location_checksum(&location);
+    return XXH3_64bits_withSeed(&checksum, sizeof checksum, generation) | 1;
 }
 
 const struct job_kind restore_segments_job = {

@@ -35,11 +35,12 @@ bool restore_work_is_current(const struct task *t)
 int restore_source_open(struct task *t, const Cairn__Native__RestoreSpec *spec, struct bucket_params limits,
                         struct source *source, char *errmsg)
 {
-    Cairn__Backup__Location location = backup_location(t->service);
+    Cairn__Backup__Location own = backup_location(t->service);
+    Cairn__Backup__Location location = CAIRN__BACKUP__LOCATION__INIT; /* without the settings for uploads */
 
     location.url = spec->url;
-    location.endpoint = spec->endpoint[0] != '\0' || spec->resumable ? spec->endpoint : location.endpoint;
-    location.region = spec->region[0] != '\0' || spec->resumable ? spec->region : location.region;
+    location.endpoint = spec->endpoint[0] != '\0' || spec->resumable ? spec->endpoint : own.endpoint;
+    location.region = spec->region[0] != '\0' || spec->resumable ? spec->region : own.region;
     limits.pool = shards_pool(cluster_shards(t->service->cluster));
     limits.concurrency = limits.concurrency != 0 ? limits.concurrency : SOURCE_CONCURRENCY;
     int rv = backup_source_open(t, &location, limits, source, errmsg);

@@ -19,6 +19,10 @@ static void read_address(const struct service *s, struct tier_address *a)
     (void)snprintf(a->url, sizeof a->url, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL));
     (void)snprintf(a->endpoint, sizeof a->endpoint, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_ENDPOINT));
     (void)snprintf(a->region, sizeof a->region, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_REGION));
+    (void)snprintf(a->storage_class, sizeof a->storage_class, "%s",
+                   cluster_config_text(m, CLUSTER_CONFIG_BUCKET_STORAGE_CLASS));
+    (void)snprintf(a->sse, sizeof a->sse, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_SSE));
+    (void)snprintf(a->kms_key_id, sizeof a->kms_key_id, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KMS_KEY_ID));
     a->cluster = service_cluster_id(s);
     a->key = cluster_config_bucket_key(m);
     a->is_confirmed = cluster_metadata_confirmed(s->cluster);

@@ -14,6 +14,9 @@ struct tier_address {
     char url[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
     char endpoint[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
     char region[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
+    char storage_class[32];
+    char sse[16];
+    char kms_key_id[TOPIC_CONFIG_VALUE_MAX_BYTES + 1];
     struct uuid cluster;
     struct key_id key; /* for new segments */
     bool is_confirmed; /* otherwise the node may be replaying metadata from before bucket.key was set */

@@ -42,6 +42,9 @@ static struct bucket *open_bucket(struct tier_shard *s, struct bucket_params par
     location.url = s->address.url;
     location.endpoint = s->address.endpoint;
     location.region = s->address.region;
+    location.storage_class = s->address.storage_class;
+    location.sse = s->address.sse;
+    location.kms_key_id = s->address.kms_key_id;
     if (!s->stopped && location.url[0] != '\0' &&
         shard_bucket_open(s->shard, &location, params, &bucket, errmsg) != 0) {
         tier_note_error(s, errmsg);

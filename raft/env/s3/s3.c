@@ -1,6 +1,5 @@
 #include "raft/env/s3/s3.h"
 
-#include <inttypes.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,46 +13,26 @@
 
 /* ---- attempts ---- */
 
-/* A store may answer a range that covers the whole object with 200. */
-static void check_range(struct s3_connection *c, const struct s3_exchange *x)
-{
-    struct env_bucket_call *call = c->call;
-    char expected[48];
-    size_t length = (size_t)snprintf(expected, sizeof expected, "bytes %" PRIu64 "-", call->offset);
-    bool begins_right =
-        x->status == 206 ? strncmp(s3_response_header(c, "Content-Range"), expected, length) == 0 : call->offset == 0;
-
-    if (!begins_right || x->received > call->size) {
-        env_bucket_call_fail(call, ERR_IO, true, "the server has not answered with the requested range (HTTP %ld)",
-                             x->status);
-    } else if (x->received < call->size) {
-        env_bucket_call_fail(call, ERR_TORN, false, "the object is shorter than expected");
-    }
-}
-
 static void run_on_object(struct s3_store *s, struct s3_connection *c)
 {
     struct env_bucket_call *call = c->call;
-    struct s3_request r = {.name = call->name, .x.method = "PUT"};
+    struct s3_request r = {.name = call->name, .offset = call->offset};
 
-    if (call->op == BUCKET_PUT) {
-        r.x.body = call->size > 0 ? call->data : (const uint8_t *)"";
-        r.x.body_size = call->size;
-    } else if (call->op == BUCKET_COPY) {
-        r.x.body = (const uint8_t *)"";
+    s3_exchange_for_object(&r.x, call);
+    if (call->op == BUCKET_COPY) {
         r.copy_from = call->other;
         r.copy_location = call->from;
-    } else if (call->op == BUCKET_GET) {
-        r.x = (struct s3_exchange){.method = "GET", .object = call->data, .object_size = call->size};
-        r.offset = call->offset;
-    } else {
-        r.x.method = "DELETE";
     }
-    if (r.x.body != NULL && r.x.body_size < (1U << 20)) {
-        s3_exchange_header(&r.x, "Expect", ""); /* only a large body is worth a round trip to hear of a refusal */
+    bool ok = s3_request_run(s, c, &r);
+    if (ok && call->op == BUCKET_GET) {
+        s3_exchange_check_range(c, &r.x);
     }
-    if (s3_request_run(s, c, &r) && call->op == BUCKET_GET) {
-        check_range(c, &r.x);
+    if (ok && call->op == BUCKET_PUT && s->sse[0] != '\0' &&
+        strcmp(s3_response_header(c, "x-amz-server-side-encryption"), s->sse) != 0) {
+        env_bucket_call_fail(call, ERR_IO, false, /* some stores ignore headers that they do not know */
+                             "the store does not confirm the encryption (%s) that bucket.sse or bucket.sse.kms.key.id "
+                             "asks for",
+                             s->sse);
     }
     if (call->op == BUCKET_DELETE && call->status == ERR_NOT_FOUND) { /* Google's store; S3 itself answers 204 */
         call->status = 0;
@@ -63,15 +42,11 @@ static void run_on_object(struct s3_store *s, struct s3_connection *c)
 
 static void run(void *store, void **local, struct env_bucket_call *call, const atomic_bool *closed)
 {
-    struct s3_connection *c = *local != NULL ? *local : s3_connection_new();
+    struct s3_connection *c = s3_connection_for(local, call, closed);
 
     if (c == NULL) {
-        env_bucket_call_fail(call, ERR_NOMEM, true, "%s", err_text(ERR_NOMEM));
         return;
     }
-    *local = c;
-    c->call = call;
-    c->closed = closed;
     if (call->op == BUCKET_LIST) {
         s3_list(store, c);
     } else if (call->op != BUCKET_PREPARE) {
@@ -85,8 +60,7 @@ static void free_store(void *store)
 {
     struct s3_store *s = store;
 
-    pthread_mutex_destroy(&s->credentials.mutex);
-    pthread_cond_destroy(&s->credentials.renewed);
+    s3_credentials_destroy(&s->credentials);
     OPENSSL_clear_free(s, sizeof *s);
 }
 
@@ -94,24 +68,22 @@ static void free_store(void *store)
 static const char *take_location(struct s3_store *s, const char *location)
 {
     size_t length = strcspn(location, "/");
-    char parts[BUCKET_URL_MAX + 2];
 
     if (length == 0 || strspn(location, LOWER_AND_DIGITS UPPER "._-") != length) {
         return "an S3 URL is s3://BUCKET/PREFIX, and a bucket's name has letters, digits, '.' and '-'; the server's "
                "address belongs in bucket.endpoint";
     }
-    (void)snprintf(s->bucket, sizeof s->bucket, "%.*s", (int)length, location);
-    (void)snprintf(parts, sizeof parts, "/%s/", location);
-    if (strstr(parts, "//") != NULL || strstr(parts, "/./") != NULL || strstr(parts, "/../") != NULL) {
+    if (!s3_split_location(location, s->bucket, s->prefix)) {
         return "no part of an S3 URL may be empty, \".\" or \"..\"";
     }
-    (void)snprintf(s->prefix, sizeof s->prefix, "%.*s", BUCKET_URL_MAX - 1, parts + length + 2);
     return NULL;
 }
 
 static const char *take_endpoint(struct s3_store *s, const char *endpoint)
 {
-    static const char hint[] = "bucket.endpoint must be like https://HOST or http://HOST:PORT, without a path";
+    static const char hint[] =
+        "bucket.endpoint must be like https://HOST, http://HOST:PORT or https://{bucket}.HOST, without a path";
+    static const char placeholder[] = "{bucket}"; /* asks for virtual-hosted addressing */
 
     if (endpoint[0] == '\0') { /* a name with dots does not match the wildcard in AWS's certificate */
         s->tls = true;
@@ -125,11 +97,39 @@ static const char *take_endpoint(struct s3_store *s, const char *endpoint)
         return hint;
     }
     endpoint += s->tls ? 8 : 7;
+    s->bucket_in_host = strncmp(endpoint, placeholder, strlen(placeholder)) == 0;
+    endpoint += s->bucket_in_host ? strlen(placeholder) : 0;
     size_t length = strspn(endpoint, LOWER_AND_DIGITS UPPER "._-:[]");
-    if (length == 0 || length >= sizeof s->host || (endpoint[length] != '\0' && strcmp(endpoint + length, "/") != 0)) {
+    if (length == 0 || (endpoint[length] != '\0' && strcmp(endpoint + length, "/") != 0) ||
+        (s->bucket_in_host && endpoint[0] != '.')) {
         return hint;
     }
-    (void)snprintf(s->host, sizeof s->host, "%.*s", (int)length, endpoint);
+    if (s->bucket_in_host && strspn(s->bucket, LOWER_AND_DIGITS ".-") != strlen(s->bucket)) {
+        return "with {bucket} in bucket.endpoint, the bucket's name may have only lower-case letters, digits, '.' and "
+               "'-'";
+    }
+    int size = snprintf(s->host, sizeof s->host, "%s%.*s", s->bucket_in_host ? s->bucket : "", (int)length, endpoint);
+    return (size_t)size < sizeof s->host ? NULL : hint;
+}
+
+/* The cluster has checked the class and the kind of encryption against its lists. */
+static const char *take_uploads(struct s3_store *s, const struct bucket_uploads *uploads)
+{
+    size_t key_length = strlen(uploads->kms_key_id);
+
+    if (uploads->storage_class[strspn(uploads->storage_class, UPPER "_")] != '\0') {
+        return "bucket.storage.class names an access tier of Azure; S3 has classes such as STANDARD_IA";
+    }
+    if (key_length >= sizeof s->kms_key_id ||
+        strspn(uploads->kms_key_id, LOWER_AND_DIGITS UPPER ":/_-.") != key_length) {
+        return "bucket.sse.kms.key.id must be the id, the alias or the ARN of a KMS key";
+    }
+    if (key_length > 0 && strcmp(uploads->sse, "AES256") == 0) {
+        return "bucket.sse.kms.key.id cannot be used with bucket.sse=AES256";
+    }
+    (void)snprintf(s->storage_class, sizeof s->storage_class, "%s", uploads->storage_class);
+    (void)snprintf(s->sse, sizeof s->sse, "%s", key_length > 0 && uploads->sse[0] == '\0' ? "aws:kms" : uploads->sse);
+    (void)snprintf(s->kms_key_id, sizeof s->kms_key_id, "%s", uploads->kms_key_id);
     return NULL;
 }
 
@@ -145,7 +145,8 @@ static const char *take_config(struct s3_store *s, const struct env_bucket_confi
         return "bucket.region must be a name like eu-central-1";
     }
     (void)snprintf(s->region, sizeof s->region, "%s", region);
-    return take_endpoint(s, config->endpoint);
+    fault = take_endpoint(s, config->endpoint);
+    return fault != NULL ? fault : take_uploads(s, &config->uploads);
 }
 
 static int s3_open(struct env *env, const struct env_bucket_config *config, void **store, char *errmsg)
@@ -154,10 +155,7 @@ static int s3_open(struct env *env, const struct env_bucket_config *config, void
     struct s3_store *s = OPENSSL_zalloc(sizeof *s);
 
     if (s != NULL) {
-        pthread_mutex_init(&s->credentials.mutex, NULL);
-        pthread_cond_init(&s->credentials.renewed, NULL);
-        (void)snprintf(s->credentials.file, sizeof s->credentials.file, "%s",
-                       env->bucket_credentials_file != NULL ? env->bucket_credentials_file : "");
+        s3_credentials_init(&s->credentials, env->bucket_credentials_file);
         const char *fault = take_config(s, config);
         if (fault != NULL) {
             (void)snprintf(errmsg, ERRMSG_SIZE, "%s", fault);
@@ -168,10 +166,11 @@ static int s3_open(struct env *env, const struct env_bucket_config *config, void
     return env_bucket_threads_open(env, &worker, s, store, errmsg);
 }
 
+const struct env_bucket_driver env_bucket_s3 = {"s3", s3_open, env_bucket_threads_start, env_bucket_threads_close};
+
 void env_add_s3(struct env *env, const char *credentials_file)
 {
-    static const struct env_bucket_driver s3 = {"s3", s3_open, env_bucket_threads_start, env_bucket_threads_close};
-    static const struct env_bucket_driver *const drivers[] = {&env_bucket_directory, &s3, NULL};
+    static const struct env_bucket_driver *const drivers[] = {&env_bucket_directory, &env_bucket_s3, NULL};
 
     env->bucket_drivers = drivers;
     env->bucket_credentials_file = credentials_file;

@@ -4,6 +4,8 @@
 
 #include "raft/env/env_bucket.h"
 
+extern const struct env_bucket_driver env_bucket_s3;
+
 /* Lets @env, and the loops that it creates later, open s3:// URLs as well as file:// ones. @credentials_file is
  * borrowed; NULL or empty: the keys are in the environment. */
 void env_add_s3(struct env *env, const char *credentials_file);

@@ -4,12 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
-#include "proto/base/crc32c.h"
-#include "proto/base/text.h"
+#include "raft/env/s3/s3_profile.h"
 
-#define FILE_MAX_BYTES (256u << 10)
 #define RENEW_BEFORE_MS 300000      /* AWS has new keys at least five minutes before the old ones expire */
 #define RENEW_PAUSE_MS 30000        /* between renewals, while the keys are valid */
 #define RENEW_EARLY_TIMEOUT_MS 2000 /* such a renewal delays a request that does not need it */
@@ -17,83 +14,41 @@
 
 enum setting {
     KEY_ID,
+    SOURCE,
+    TOKEN_FILE,
     SECRET,
     TOKEN,
     CA_BUNDLE,
-    SOURCE,
     METADATA_ENDPOINT,
     ROLE_ARN,
-    TOKEN_FILE,
-    STS_ENDPOINT,
-    SETTINGS
+    EXTERNAL_ID,
+    STS_ENDPOINT
 };
 
-/* As in AWS's own files, and as environment variables. */
-static const char *const names[SETTINGS][2] = {
-    [KEY_ID] = {"access_key_id", "AWS_ACCESS_KEY_ID"},
-    [SECRET] = {"secret_access_key", "AWS_SECRET_ACCESS_KEY"},
-    [TOKEN] = {"session_token", "AWS_SESSION_TOKEN"},
-    [CA_BUNDLE] = {"ca_bundle", "AWS_CA_BUNDLE"},
-    [SOURCE] = {"credential_source", NULL},
-    [METADATA_ENDPOINT] = {"ec2_metadata_service_endpoint", NULL},
-    [ROLE_ARN] = {"role_arn", NULL},
-    [TOKEN_FILE] = {"web_identity_token_file", NULL},
-    [STS_ENDPOINT] = {"endpoint_url_sts", NULL},
+static const struct s3_settings settings = {
+    .names = {[KEY_ID] = "AWS_ACCESS_KEY_ID",
+              [SOURCE] = "credential_source",
+              [TOKEN_FILE] = "AWS_WEB_IDENTITY_TOKEN_FILE",
+              [SECRET] = "AWS_SECRET_ACCESS_KEY",
+              [TOKEN] = "AWS_SESSION_TOKEN",
+              [CA_BUNDLE] = "AWS_CA_BUNDLE",
+              [METADATA_ENDPOINT] = "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+              [ROLE_ARN] = "AWS_ROLE_ARN",
+              [EXTERNAL_ID] = "external_id",
+              [STS_ENDPOINT] = "AWS_ENDPOINT_URL_STS"},
+    .n_sources = TOKEN_FILE + 1,
 };
 
-struct profile {
-    const char *values[SETTINGS]; /* NULL: not set */
+/* Where the keys come from. */
+struct plan {
+    enum { FROM_KEYS, FROM_INSTANCE, FROM_CONTAINER, FROM_WEB_IDENTITY } source;
+    const struct s3_keys *keys; /* FROM_KEYS */
+    const char *web_role;       /* FROM_WEB_IDENTITY, like the next one */
+    const char *token_file;
+    const char *assumed_role; /* the keys of the source only serve to assume this one; NULL: none */
+    const char *region;
+    const struct s3_profile *profile;
 };
-
-static bool has_settings(const struct profile *p)
-{
-    return p->values[KEY_ID] != NULL || p->values[SOURCE] != NULL || p->values[TOKEN_FILE] != NULL;
-}
-
-static void read_line(char *line, struct profile *p)
-{
-    char *equals = strchr(line, '=');
-
-    if (equals == NULL) {
-        return;
-    }
-    *equals = '\0';
-    char *name = text_trim(strncmp(line, "export ", 7) == 0 ? line + 7 : line);
-    char *comment = strstr(equals + 1, " #");
-    if (comment != NULL) {
-        *comment = '\0';
-    }
-    char *value = text_unquote(equals + 1);
-    name += strncasecmp(name, "aws_", 4) == 0 ? 4 : 0;
-    for (int i = 0; i < SETTINGS; i++) {
-        if (strcasecmp(name, names[i][0]) == 0 && value[0] != '\0') {
-            p->values[i] = value;
-        }
-    }
-}
-
-/* Takes the profile "default", or else the only one. False: there are several, and none is the default. */
-static bool read_profiles(char *text, struct profile *chosen)
-{
-    struct profile other = {0};
-    struct profile *p = chosen;
-    unsigned others = 0;
-
-    for (char *line; (line = strsep(&text, "\n")) != NULL;) {
-        line = text_trim(line);
-        if (line[0] == '[') {
-            p = strncmp(line, "[default]", 9) == 0 ? chosen : &other;
-            others += p == &other;
-        } else if (line[0] != '#' && line[0] != ';') {
-            read_line(line, p);
-        }
-    }
-    if (has_settings(chosen) || others == 0) {
-        return true;
-    }
-    *chosen = other;
-    return others == 1;
-}
 
 static bool copy_key(char *out, size_t size, const char *text)
 {
@@ -112,8 +67,10 @@ bool s3_keys_set(struct s3_keys *keys, const char *id, const char *secret, const
            copy_key(keys->token, sizeof keys->token, token != NULL ? token : "");
 }
 
+/* ---- temporary keys ---- */
+
 /* Called with the mutex, which it releases meanwhile. The result goes to @from, not to c->call. */
-static void renew(struct s3_credentials *from, struct s3_connection *c, const char *region, const struct profile *p)
+static void renew(struct s3_credentials *from, struct s3_connection *c, s3_fetch_cb *fetch, const void *data)
 {
     struct env_bucket_call *call = c->call;
     uint32_t source = from->role_source;
@@ -122,10 +79,7 @@ static void renew(struct s3_credentials *from, struct s3_connection *c, const ch
     c->timeout_ms = call->wall_ms < from->expires_ms ? RENEW_EARLY_TIMEOUT_MS : RENEW_TIMEOUT_MS;
     from->renewing = true;
     pthread_mutex_unlock(&from->mutex);
-    int64_t expires_ms = p->values[TOKEN_FILE] != NULL
-                             ? s3_role_of_web_identity(c, p->values[STS_ENDPOINT], region, p->values[ROLE_ARN],
-                                                       p->values[TOKEN_FILE], &keys)
-                             : s3_role_of_instance(c, p->values[METADATA_ENDPOINT], &keys);
+    int64_t expires_ms = fetch(c, data, &keys);
     pthread_mutex_lock(&from->mutex);
     c->timeout_ms = 0;
     from->renewing = false;
@@ -141,9 +95,8 @@ static void renew(struct s3_credentials *from, struct s3_connection *c, const ch
     OPENSSL_cleanse(&keys, sizeof keys);
 }
 
-/* One thread renews the keys. The others go on with keys that are still valid, or else wait and share its result. */
-static bool role_keys(struct s3_credentials *from, struct s3_connection *c, const char *region, const struct profile *p,
-                      uint32_t source, struct s3_keys *keys)
+bool s3_credentials_temporary(struct s3_credentials *from, struct s3_connection *c, uint32_t source, s3_fetch_cb *fetch,
+                              const void *data, struct s3_keys *keys)
 {
     const struct s3_renewal *last = &from->renewal;
     int64_t now_ms = c->call->wall_ms;
@@ -155,7 +108,7 @@ static bool role_keys(struct s3_credentials *from, struct s3_connection *c, cons
     }
     bool is_due = now_ms >= from->expires_ms - RENEW_BEFORE_MS && llabs(now_ms - last->began_ms) >= RENEW_PAUSE_MS;
     if (!from->renewing && (is_due || now_ms >= from->expires_ms)) {
-        renew(from, c, region, p);
+        renew(from, c, fetch, data);
     }
     while (from->renewing && now_ms >= from->expires_ms) {
         pthread_cond_wait(&from->renewed, &from->mutex);
@@ -164,7 +117,7 @@ static bool role_keys(struct s3_credentials *from, struct s3_connection *c, cons
         env_bucket_call_fail(c->call, last->status, last->retry, "%s", last->errmsg);
     } else if (last->status != 0) {
         (void)snprintf(c->call->warning, sizeof c->call->warning,
-                       "the S3 credentials expire in %d s, and cannot be renewed: %.180s",
+                       "the credentials expire in %d s, and cannot be renewed: %.180s",
                        (int)((from->expires_ms - now_ms) / 1000), last->errmsg);
     }
     *keys = from->role_keys;
@@ -172,21 +125,91 @@ static bool role_keys(struct s3_credentials *from, struct s3_connection *c, cons
     return c->call->status == 0;
 }
 
-/* NULL: it is usable. */
-static const char *fault_of(const struct profile *p, struct s3_keys *keys)
-{
-    const char *const *v = p->values;
+/* ---- the choice of a source ---- */
 
-    if ((v[KEY_ID] != NULL) + (v[SOURCE] != NULL) + (v[TOKEN_FILE] != NULL) > 1) {
+static const char *variable(enum setting setting)
+{
+    return s3_variable(settings.names[setting]);
+}
+
+static const char *in_file_or_variable(const struct s3_profile *p, enum setting setting)
+{
+    return p->values[setting] != NULL ? p->values[setting] : variable(setting);
+}
+
+static int64_t fetch_keys(struct s3_connection *c, const void *data, struct s3_keys *keys)
+{
+    const struct plan *plan = data;
+    const char *sts = in_file_or_variable(plan->profile, STS_ENDPOINT);
+    int64_t expires_ms = INT64_MAX;
+
+    if (plan->source == FROM_INSTANCE) {
+        expires_ms = s3_role_of_instance(c, in_file_or_variable(plan->profile, METADATA_ENDPOINT), keys);
+    } else if (plan->source == FROM_CONTAINER) {
+        expires_ms = s3_role_of_container(c, keys);
+    } else if (plan->source == FROM_WEB_IDENTITY) {
+        expires_ms = s3_role_of_web_identity(c, sts, plan->region, plan->web_role, plan->token_file, keys);
+    } else {
+        *keys = *plan->keys;
+    }
+    if (expires_ms == 0 || plan->assumed_role == NULL) {
+        return expires_ms;
+    }
+    return s3_role_assume(c, sts, plan->region, plan->assumed_role, plan->profile->values[EXTERNAL_ID], keys);
+}
+
+/* In the order of AWS's SDKs. These functions return what is wrong, or NULL. */
+static const char *plan_from_environment(struct plan *plan, struct s3_keys *keys)
+{
+    if (s3_keys_set(keys, variable(KEY_ID), variable(SECRET), variable(TOKEN))) {
+        plan->source = FROM_KEYS;
+    } else if (variable(KEY_ID) != NULL) {
+        return "AWS_SECRET_ACCESS_KEY is not set, or a key in the environment is too long or not printable ASCII";
+    } else if (variable(TOKEN_FILE) != NULL && variable(ROLE_ARN) != NULL) {
+        plan->source = FROM_WEB_IDENTITY;
+        plan->web_role = variable(ROLE_ARN);
+        plan->token_file = variable(TOKEN_FILE);
+    } else if (s3_variable(S3_CONTAINER_RELATIVE_URI) != NULL || s3_variable(S3_CONTAINER_FULL_URI) != NULL) {
+        plan->source = FROM_CONTAINER;
+    } else {
+        return "the environment has no AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and no role of EKS or ECS";
+    }
+    return NULL;
+}
+
+static const char *plan_from_source(struct plan *plan, const char *source, struct s3_keys *keys)
+{
+    if (strcmp(source, "Environment") == 0) {
+        return plan_from_environment(plan, keys);
+    }
+    if (strcmp(source, "EcsContainer") == 0) {
+        plan->source = FROM_CONTAINER;
+    } else if (strcmp(source, "Ec2InstanceMetadata") == 0) {
+        plan->source = FROM_INSTANCE;
+    } else {
+        return "credential_source must be Environment, EcsContainer or Ec2InstanceMetadata";
+    }
+    return NULL;
+}
+
+static const char *plan_from_file(struct plan *plan, struct s3_keys *keys)
+{
+    const char *const *v = plan->profile->values;
+
+    if (s3_profile_sources(plan->profile, &settings) > 1) {
         return "set only one of aws_access_key_id, credential_source and web_identity_token_file";
     }
+    if (v[SOURCE] != NULL) {
+        plan->assumed_role = v[ROLE_ARN];
+        return plan_from_source(plan, v[SOURCE], keys);
+    }
     if ((v[TOKEN_FILE] != NULL) != (v[ROLE_ARN] != NULL)) {
-        return "role_arn and web_identity_token_file work only together";
+        return "role_arn and web_identity_token_file work only together; role_arn also works with credential_source";
     }
-    if (v[SOURCE] != NULL && strcmp(v[SOURCE], "Ec2InstanceMetadata") != 0) {
-        return "the only supported credential_source is Ec2InstanceMetadata";
-    }
-    if (v[SOURCE] != NULL || v[TOKEN_FILE] != NULL) {
+    if (v[TOKEN_FILE] != NULL) {
+        plan->source = FROM_WEB_IDENTITY;
+        plan->web_role = v[ROLE_ARN];
+        plan->token_file = v[TOKEN_FILE];
         return NULL;
     }
     if (v[KEY_ID] == NULL || v[SECRET] == NULL) {
@@ -195,54 +218,45 @@ static const char *fault_of(const struct profile *p, struct s3_keys *keys)
     return s3_keys_set(keys, v[KEY_ID], v[SECRET], v[TOKEN]) ? NULL : "a key is too long, or is not printable ASCII";
 }
 
-static void use_ca(struct s3_connection *c, const struct profile *p, char *ca_file)
+static bool follow_plan(struct s3_credentials *from, struct s3_connection *c, struct plan *plan, struct s3_keys *keys)
 {
-    const char *path = p->values[CA_BUNDLE] != NULL ? p->values[CA_BUNDLE] : getenv(names[CA_BUNDLE][1]);
+    const char *fault = from->file[0] != '\0' ? plan_from_file(plan, keys) : plan_from_environment(plan, keys);
 
-    (void)snprintf(ca_file, PATH_MAX, "%s", path != NULL ? path : "");
-    c->ca_file = ca_file[0] != '\0' ? ca_file : NULL;
-}
-
-static bool from_environment(struct s3_connection *c, struct s3_keys *keys, char *ca_file)
-{
-    use_ca(c, &(struct profile){0}, ca_file);
-    if (s3_keys_set(keys, getenv(names[KEY_ID][1]), getenv(names[SECRET][1]), getenv(names[TOKEN][1]))) {
-        return true;
+    if (fault != NULL && from->file[0] != '\0') {
+        env_bucket_call_fail(c->call, ERR_FORBIDDEN, false, "credentials file %s: %s", from->file, fault);
+    } else if (fault != NULL) {
+        env_bucket_call_fail(c->call, ERR_FORBIDDEN, false,
+                             "no S3 credentials: bucket.credentials.file is not set in cairnd.conf, and %s", fault);
+    } else if (plan->source != FROM_KEYS || plan->assumed_role != NULL) {
+        return s3_credentials_temporary(from, c, plan->profile->checksum, fetch_keys, plan, keys);
     }
-    env_bucket_call_fail(c->call, ERR_FORBIDDEN, false,
-                         "no S3 credentials: set bucket.credentials.file in cairnd.conf, or the environment variables "
-                         "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-    return false;
+    return fault == NULL;
 }
 
 bool s3_credentials_get(struct s3_credentials *from, struct s3_connection *c, const char *region, struct s3_keys *keys,
                         char *ca_file)
 {
-    char errmsg[ERRMSG_SIZE];
-    struct profile p = {0};
-    char *text;
+    struct s3_profile p;
+    struct plan plan = {.source = FROM_KEYS, .keys = keys, .region = region, .profile = &p};
+    bool ok = s3_profile_read(c, from->file, &settings, &p);
 
-    if (from->file[0] == '\0') {
-        return from_environment(c, keys, ca_file);
-    }
-    if (text_read_file(from->file, FILE_MAX_BYTES, &text, errmsg) != 0) {
-        env_bucket_call_fail(c->call, ERR_FORBIDDEN, false, "credentials file %s: %s", from->file, errmsg);
-        return false;
-    }
-    size_t size = strlen(text);
-    uint32_t source = crc32c(0, text, size);
-    const char *fault = read_profiles(text, &p) ? fault_of(&p, keys) : "it has several profiles, but no [default]";
-    bool ok = fault == NULL;
-
-    use_ca(c, &p, ca_file);
-    if (!ok) {
-        env_bucket_call_fail(c->call, ERR_FORBIDDEN, false, "credentials file %s: %s", from->file, fault);
-    } else if (p.values[KEY_ID] == NULL) {
-        ok = role_keys(from, c, region, &p, source, keys);
-    }
-    OPENSSL_cleanse(text, size);
-    free(text);
+    s3_connection_trust(c, in_file_or_variable(&p, CA_BUNDLE), ca_file);
+    ok = ok && follow_plan(from, c, &plan, keys);
+    s3_profile_free(&p);
     return ok;
+}
+
+void s3_credentials_init(struct s3_credentials *from, const char *file)
+{
+    pthread_mutex_init(&from->mutex, NULL);
+    pthread_cond_init(&from->renewed, NULL);
+    (void)snprintf(from->file, sizeof from->file, "%s", file != NULL ? file : "");
+}
+
+void s3_credentials_destroy(struct s3_credentials *from)
+{
+    pthread_mutex_destroy(&from->mutex);
+    pthread_cond_destroy(&from->renewed);
 }
 
 void s3_credentials_expire(struct s3_credentials *from)

@@ -1,7 +1,10 @@
 #include "raft/env/s3/s3_http.h"
 
 #include <ctype.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +39,52 @@ void s3_connection_free(void *connection)
     curl_easy_cleanup(c->easy);
     curl_multi_cleanup(c->multi);
     free(c);
+}
+
+struct s3_connection *s3_connection_for(void **local, struct env_bucket_call *call, const atomic_bool *closed)
+{
+    struct s3_connection *c = *local != NULL ? *local : s3_connection_new();
+
+    if (c == NULL) {
+        env_bucket_call_fail(call, ERR_NOMEM, true, "%s", err_text(ERR_NOMEM));
+        return NULL;
+    }
+    *local = c;
+    c->call = call;
+    c->closed = closed;
+    return c;
+}
+
+void s3_connection_trust(struct s3_connection *c, const char *path, char *ca_file)
+{
+    (void)snprintf(ca_file, PATH_MAX, "%s", path != NULL ? path : "");
+    c->ca_file = ca_file[0] != '\0' ? ca_file : NULL;
+}
+
+void s3_exchange_for_object(struct s3_exchange *x, const struct env_bucket_call *call)
+{
+    if (call->op == BUCKET_GET) {
+        *x = (struct s3_exchange){.method = "GET", .object = call->data, .object_size = call->size};
+    } else if (call->op == BUCKET_DELETE) {
+        *x = (struct s3_exchange){.method = "DELETE"};
+    } else {
+        *x = (struct s3_exchange){.method = "PUT", .body = (const uint8_t *)"", .body_size = call->size};
+        x->body = call->size > 0 ? call->data : x->body;
+    }
+    if (x->body != NULL && x->body_size < (1U << 20)) {
+        s3_exchange_header(x, "Expect", ""); /* only a large body is worth a round trip to hear of a refusal */
+    }
+}
+
+bool s3_exchange_md5(const struct s3_exchange *x, char out[S3_MD5_SIZE])
+{
+    uint8_t md5[16];
+
+    if (EVP_Digest(x->body, x->body_size, md5, NULL, EVP_md5(), NULL) != 1) {
+        return false;
+    }
+    EVP_EncodeBlock((uint8_t *)out, md5, sizeof md5);
+    return true;
 }
 
 void s3_exchange_header(struct s3_exchange *x, const char *name, const char *value)
@@ -176,6 +225,22 @@ const char *s3_response_header(struct s3_connection *c, const char *name)
     return curl_easy_header(c->easy, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value : "";
 }
 
+void s3_exchange_check_range(struct s3_connection *c, const struct s3_exchange *x)
+{
+    struct env_bucket_call *call = c->call;
+    char expected[48];
+    size_t length = (size_t)snprintf(expected, sizeof expected, "bytes %" PRIu64 "-", call->offset);
+    bool begins_right =
+        x->status == 206 ? strncmp(s3_response_header(c, "Content-Range"), expected, length) == 0 : call->offset == 0;
+
+    if (!begins_right || x->received > call->size) {
+        env_bucket_call_fail(call, ERR_IO, true, "the server has not answered with the requested range (HTTP %ld)",
+                             x->status);
+    } else if (x->received < call->size) {
+        env_bucket_call_fail(call, ERR_TORN, false, "the object is shorter than expected");
+    }
+}
+
 void s3_exchange_free(struct s3_exchange *x)
 {
     curl_slist_free_all(x->headers);
@@ -198,6 +263,31 @@ bool s3_append(char *out, size_t size, const char *name, const char *value, bool
     return at < size;
 }
 
+bool s3_url_part(const char *url, CURLUPart part, char out[BUCKET_URL_MAX])
+{
+    CURLU *parsed = curl_url();
+    char *text = NULL;
+    bool ok = (strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0) && parsed != NULL &&
+              curl_url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK &&
+              curl_url_get(parsed, part, &text, 0) == CURLUE_OK &&
+              snprintf(out, BUCKET_URL_MAX, "%s", text) < BUCKET_URL_MAX;
+
+    curl_free(text);
+    curl_url_cleanup(parsed);
+    return ok;
+}
+
+bool s3_split_location(const char *location, char bucket[BUCKET_URL_MAX], char prefix[BUCKET_URL_MAX])
+{
+    size_t length = strcspn(location, "/");
+    char parts[BUCKET_URL_MAX + 2];
+
+    (void)snprintf(bucket, BUCKET_URL_MAX, "%.*s", (int)length, location);
+    (void)snprintf(parts, sizeof parts, "/%s/", location);
+    (void)snprintf(prefix, BUCKET_URL_MAX, "%.*s", BUCKET_URL_MAX - 1, parts + length + 2);
+    return strstr(parts, "//") == NULL && strstr(parts, "/./") == NULL && strstr(parts, "/../") == NULL;
+}
+
 bool s3_is_region(const char *text)
 {
     size_t length = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
@@ -207,5 +297,15 @@ bool s3_is_region(const char *text)
 
 const char *s3_aws_domain(const char *region)
 {
-    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+    static const char *const partitions[][2] = {
+        {"cn-", "amazonaws.com.cn"},   {"eusc-", "amazonaws.eu"},      {"us-iso-", "c2s.ic.gov"},
+        {"us-isob-", "sc2s.sgov.gov"}, {"eu-isoe-", "cloud.adc-e.uk"}, {"us-isof-", "csp.hci.ic.gov"},
+    };
+
+    for (size_t i = 0; i < sizeof partitions / sizeof partitions[0]; i++) {
+        if (strncmp(region, partitions[i][0], strlen(partitions[i][0])) == 0) {
+            return partitions[i][1];
+        }
+    }
+    return "amazonaws.com"; /* also of GovCloud */
 }

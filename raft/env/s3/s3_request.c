@@ -1,5 +1,6 @@
 /* The signature is our own, because curl 7.88 signs queries and escaped paths wrongly. It covers Content-MD5 instead of
- * a SHA-256 of the body, because that is the checksum that all stores verify. */
+ * a SHA-256 of the body, because that is the checksum that all stores verify. ETags are never used: under
+ * SSE-KMS they are not the MD5. */
 #include "raft/env/s3/s3_request.h"
 
 #include <inttypes.h>
@@ -22,16 +23,22 @@ struct signing {
     char path[S3_PATH_SIZE];
     char time[sizeof "20260131T120000Z"];
     const char *payload;
-    char headers[S3_TOKEN_SIZE + 2 * S3_PATH_SIZE]; /* "name:value\n", in the order of their names */
-    char names[128];                                /* ";name" */
+    const char *region;
+    const char *service;
+    char headers[S3_TOKEN_SIZE + 3 * S3_PATH_SIZE]; /* "name:value\n", in the order of their names */
+    char names[256];                                /* ";name" */
     struct s3_keys keys;
 };
 
+/* An empty @value leaves the header out. */
 static void add_signed(struct signing *g, struct s3_exchange *x, const char *name, const char *value)
 {
     size_t headers = strlen(g->headers);
     size_t names = strlen(g->names);
 
+    if (value[0] == '\0') {
+        return;
+    }
     (void)snprintf(g->headers + headers, sizeof g->headers - headers, "%s:%s\n", name, value);
     (void)snprintf(g->names + names, sizeof g->names - names, ";%s", name);
     s3_exchange_header(x, name, value);
@@ -61,15 +68,15 @@ static bool hmac_chain(const char *secret, const char *const *steps, size_t n, u
     return ok;
 }
 
-static bool sign(const struct s3_store *s, const struct signing *g, struct s3_request *r)
+static bool sign(const struct signing *g, struct s3_exchange *x, const char *query)
 {
     uint8_t hash[HASH_BYTES] = {0};
     char hash_text[2 * HASH_BYTES + 1];
     char day[sizeof "20260131"];
     char scope[128];
-    char text[512 + S3_KEY_SIZE];
+    char text[768 + S3_KEY_SIZE];
     char *canonical;
-    int size = asprintf(&canonical, "%s\n%s\n%s\n%s\n%s\n%s", r->x.method, g->path, r->query != NULL ? r->query : "",
+    int size = asprintf(&canonical, "%s\n%s\n%s\n%s\n%s\n%s", x->method, g->path, query != NULL ? query : "",
                         g->headers, g->names + 1, g->payload);
 
     if (size < 0) {
@@ -78,30 +85,48 @@ static bool sign(const struct s3_store *s, const struct signing *g, struct s3_re
     bool ok = EVP_Digest(canonical, (size_t)size, hash, NULL, EVP_sha256(), NULL) == 1;
     free(canonical);
     (void)snprintf(day, sizeof day, "%.8s", g->time);
-    (void)snprintf(scope, sizeof scope, "%s/%s/s3/aws4_request", day, s->region);
+    (void)snprintf(scope, sizeof scope, "%s/%s/%s/aws4_request", day, g->region, g->service);
     (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%s\n%s", g->time, scope, hex(hash, hash_text));
-    const char *const steps[] = {day, s->region, "s3", "aws4_request", text};
+    const char *const steps[] = {day, g->region, g->service, "aws4_request", text};
     ok = ok && hmac_chain(g->keys.secret, steps, sizeof steps / sizeof steps[0], hash);
     (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s", g->keys.id,
                    scope, g->names + 1, hex(hash, hash_text));
-    s3_exchange_header(&r->x, "Authorization", text);
+    s3_exchange_header(x, "Authorization", text);
+    return ok;
+}
+
+static bool set_time(struct signing *g, int64_t wall_ms)
+{
+    time_t seconds = (time_t)(wall_ms / 1000);
+    struct tm parts;
+
+    return gmtime_r(&seconds, &parts) != NULL && strftime(g->time, sizeof g->time, "%Y%m%dT%H%M%SZ", &parts) != 0;
+}
+
+bool s3_sign_for_sts(struct s3_exchange *x, const struct s3_keys *keys, const char *region, int64_t wall_ms)
+{
+    struct signing g = {.region = region, .service = "sts"};
+    uint8_t hash[HASH_BYTES];
+    char payload[2 * HASH_BYTES + 1];
+    char host[BUCKET_URL_MAX];
+
+    if (!s3_url_part(x->url, CURLUPART_PATH, g.path) || !set_time(&g, wall_ms) ||
+        EVP_Digest(x->body, x->body_size, hash, NULL, EVP_sha256(), NULL) != 1) {
+        return false;
+    }
+    const char *authority = strchr(x->url, '/') + 2;
+    (void)snprintf(host, sizeof host, "%.*s", (int)strcspn(authority, "/"), authority);
+    g.payload = hex(hash, payload);
+    g.keys = *keys;
+    add_signed(&g, x, "host", host);
+    add_signed(&g, x, "x-amz-date", g.time);
+    add_signed(&g, x, "x-amz-security-token", keys->token);
+    bool ok = sign(&g, x, NULL);
+    OPENSSL_cleanse(&g, sizeof g);
     return ok;
 }
 
 /* ---- the request ---- */
-
-static bool add_md5(struct signing *g, struct s3_exchange *x)
-{
-    uint8_t md5[16];
-    uint8_t text[25];
-
-    if (EVP_Digest(x->body, x->body_size, md5, NULL, EVP_md5(), NULL) != 1) {
-        return false;
-    }
-    EVP_EncodeBlock(text, md5, sizeof md5);
-    add_signed(g, x, "content-md5", (const char *)text);
-    return true;
-}
 
 static bool path_of(const struct s3_store *s, bool with_bucket, const char *name, char out[S3_PATH_SIZE])
 {
@@ -113,15 +138,15 @@ static bool path_of(const struct s3_store *s, bool with_bucket, const char *name
 
 static bool add_headers(const struct s3_store *s, int64_t wall_ms, struct signing *g, struct s3_request *r)
 {
-    time_t seconds = (time_t)(wall_ms / 1000);
     bool uploads = r->x.body != NULL && r->copy_from == NULL;
     char text[S3_PATH_SIZE];
-    struct tm parts;
+    char md5[S3_MD5_SIZE] = "";
 
-    if (gmtime_r(&seconds, &parts) == NULL || strftime(g->time, sizeof g->time, "%Y%m%dT%H%M%SZ", &parts) == 0 ||
-        !path_of(s, !s->bucket_in_host, r->name, g->path) || (uploads && !add_md5(g, &r->x))) {
+    if (!set_time(g, wall_ms) || !path_of(s, !s->bucket_in_host, r->name, g->path) ||
+        (uploads && !s3_exchange_md5(&r->x, md5))) {
         return false;
     }
+    add_signed(g, &r->x, "content-md5", md5);
     g->payload = uploads ? "UNSIGNED-PAYLOAD" : EMPTY_SHA256;
     add_signed(g, &r->x, "host", s->host);
     add_signed(g, &r->x, "x-amz-content-sha256", g->payload);
@@ -134,14 +159,17 @@ static bool add_headers(const struct s3_store *s, int64_t wall_ms, struct signin
         add_signed(g, &r->x, "x-amz-copy-source", text);
     }
     add_signed(g, &r->x, "x-amz-date", g->time);
-    if (g->keys.token[0] != '\0') {
-        add_signed(g, &r->x, "x-amz-security-token", g->keys.token);
+    add_signed(g, &r->x, "x-amz-security-token", g->keys.token);
+    if (r->x.body != NULL) { /* a copy does not inherit these from its source */
+        add_signed(g, &r->x, "x-amz-server-side-encryption", s->sse);
+        add_signed(g, &r->x, "x-amz-server-side-encryption-aws-kms-key-id", s->kms_key_id);
+        add_signed(g, &r->x, "x-amz-storage-class", s->storage_class);
     }
     if (r->x.object != NULL) {
         (void)snprintf(text, sizeof text, "bytes=%" PRIu64 "-%" PRIu64, r->offset, r->offset + r->x.object_size - 1);
         s3_exchange_header(&r->x, "Range", text);
     }
-    return sign(s, g, r);
+    return sign(g, &r->x, r->query);
 }
 
 /* ---- errors ---- */
@@ -158,6 +186,9 @@ static const struct {
     {"NoSuchBucket", 0, ERR_IO, false, "the bucket does not exist"},
     {NULL, 416, ERR_TORN, false, "the object is shorter than expected"},
     {"InvalidObjectState", 0, ERR_IO, false, "the object is archived: restore it, and remove the lifecycle rule"},
+    {"InvalidStorageClass", 0, ERR_IO, false, "the store does not offer this bucket.storage.class"},
+    {"KMS.ThrottlingException", 0, ERR_IO, true, NULL},
+    {"ThrottlingException", 0, ERR_IO, true, NULL},
     {"RequestTimeTooSkewed", 0, ERR_FORBIDDEN, false, "the clocks of the cluster and of the store differ too much"},
     {"ExpiredToken", 0, ERR_FORBIDDEN, true, NULL},
     {"TokenRefreshRequired", 0, ERR_FORBIDDEN, true, NULL},
@@ -196,10 +227,13 @@ static void fail(struct s3_store *s, struct s3_connection *c, long status, const
             break;
         }
     }
+    if (strcmp(e->code, "AccessDenied") == 0 && strstr(e->message, "kms:") != NULL) {
+        text = "the node needs kms:GenerateDataKey and kms:Decrypt on the KMS key";
+    }
     if (error == ERR_FORBIDDEN && retry) {
         s3_credentials_expire(&s->credentials);
     }
-    env_bucket_call_fail(c->call, error, retry, "%s (HTTP %ld%s%s)", text, status, e->code[0] != '\0' ? " " : "",
+    env_bucket_call_fail(c->call, error, retry, "%.160s (HTTP %ld%s%s)", text, status, e->code[0] != '\0' ? " " : "",
                          e->code);
     c->call->throttled = status == 429 || status == 503 || strcmp(e->code, "SlowDown") == 0;
 }
@@ -208,7 +242,7 @@ bool s3_request_run(struct s3_store *s, struct s3_connection *c, struct s3_reque
 {
     char url[BUCKET_URL_MAX + S3_PATH_SIZE + S3_QUERY_SIZE + 16];
     char ca_file[PATH_MAX];
-    struct signing g = {0};
+    struct signing g = {.region = s->region, .service = "s3"};
     struct s3_error error;
     bool ok = s3_credentials_get(&s->credentials, c, s->region, &g.keys, ca_file);
 

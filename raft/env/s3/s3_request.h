@@ -4,9 +4,6 @@
 
 #include "raft/env/s3/s3_credentials.h"
 
-#define S3_PATH_SIZE (3 * BUCKET_URL_MAX + BUCKET_NAME_MAX)
-#define S3_QUERY_SIZE 8192
-
 struct s3_store {
     bool tls;
     char host[BUCKET_URL_MAX]; /* with its port */
@@ -14,6 +11,9 @@ struct s3_store {
     char bucket[BUCKET_URL_MAX];
     char prefix[BUCKET_URL_MAX]; /* "", or it ends with a slash */
     char region[64];
+    char storage_class[32]; /* these three are for uploads; "": the bucket's default */
+    char sse[16];
+    char kms_key_id[BUCKET_URL_MAX];
     struct s3_credentials credentials;
 };
 
@@ -28,5 +28,8 @@ struct s3_request {
 
 /* False: c->call has the error. In both cases, free r->x. */
 bool s3_request_run(struct s3_store *s, struct s3_connection *c, struct s3_request *r);
+
+/* Signs a POST that has its URL and body. False: the URL is not valid. */
+bool s3_sign_for_sts(struct s3_exchange *x, const struct s3_keys *keys, const char *region, int64_t wall_ms);
 
 #endif

@@ -69,7 +69,7 @@ bool s3_xml_read(const char *xml, size_t size, s3_xml_cb cb, void *data)
     return complete;
 }
 
-static void copy_printable(char *out, size_t size, const char *text)
+void s3_copy_printable(char *out, size_t size, const char *text)
 {
     (void)snprintf(out, size, "%s", text);
     for (char *p = out; *p != '\0'; p++) {
@@ -88,9 +88,9 @@ static void on_error_element(void *data, const char *path, const char *text)
         path += strlen(sts);
     }
     if (strcmp(path, "Error/Code") == 0) {
-        copy_printable(e->code, sizeof e->code, text);
+        s3_copy_printable(e->code, sizeof e->code, text);
     } else if (strcmp(path, "Error/Message") == 0) {
-        copy_printable(e->message, sizeof e->message, text);
+        s3_copy_printable(e->message, sizeof e->message, text);
     }
 }
 

@@ -1,4 +1,4 @@
-/* Reads the XML responses of S3 and STS. */
+/* Reads the XML responses of S3, STS and Azure. */
 #ifndef CAIRN_ENV_S3_XML_H
 #define CAIRN_ENV_S3_XML_H
 
@@ -14,8 +14,11 @@ bool s3_xml_read(const char *xml, size_t size, s3_xml_cb cb, void *data);
 
 struct s3_error {
     char code[64]; /* "": the response is not an error document */
-    char message[128];
+    char message[256];
 };
+
+/* Copies a server's text, with "?" for each byte that is not printable ASCII. */
+void s3_copy_printable(char *out, size_t size, const char *text);
 
 /* Both texts are made printable. */
 void s3_xml_error(const char *xml, size_t size, struct s3_error *out);

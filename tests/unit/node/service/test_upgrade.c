@@ -10,6 +10,7 @@
 
 #include "node/cluster/cluster.h"
 #include "proto/native/merge.h"
+#include "proto/native/restore.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
 
 #define OLD_VERSION 2
@@ -203,6 +204,29 @@ static void a_founder_that_registers_after_the_upgrade_does_not_finalize_it(void
     assert_int_equal(version(), OLD_VERSION);
 }
 
+static void new_bucket_settings_wait_for_the_upgrade(void **state)
+{
+    static const char *const configs[][2] = {{"bucket.endpoint", "http://{bucket}.host"},
+                                             {"bucket.storage.class", "STANDARD_IA"},
+                                             {"bucket.sse", "aws:kms"},
+                                             {"bucket.sse.kms.key.id", "key"},
+                                             {"bucket.url", "az://container"}};
+    Cairn__Native__RestoreRequest restore = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+
+    door_defaults(&d);
+    d.version_max = BUCKET_STORES_VERSION - 1;
+    door_open(&d, NODES);
+    struct door_conn *c = door_connect_admin(&d, 1);
+    for (size_t i = 0; i < sizeof configs / sizeof configs[0]; i++) {
+        assert_int_equal(access_wait(c, access_send_config(c, configs[i][0], configs[i][1])), ERR_VERSION);
+    }
+    assert_int_equal(access_wait(c, access_send_config(c, "bucket.endpoint", "http://host")), 0);
+    restore.action = CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN;
+    restore.request_id = 1;
+    restore.url = (char *)(uintptr_t)"az://container";
+    assert_int_equal(access_call(c, CALL_RESTORE, &restore.base), ERR_VERSION);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +236,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(partitions_that_cannot_be_counted_need_consent, open_old_cluster,
                                         close_cluster),
         cmocka_unit_test_teardown(a_founder_that_registers_after_the_upgrade_does_not_finalize_it, close_cluster),
+        cmocka_unit_test_teardown(new_bucket_settings_wait_for_the_upgrade, close_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
