@@ -37,6 +37,7 @@
   - Back up a cluster: protect/backup.md
   - Restore from a backup: protect/restore.md
   - Tiered storage: protect/tiering.md
+  - Set up a bucket: protect/stores.md
   - Encrypt backups and disks: protect/encryption.md
   - Run a standby cluster: protect/standby.md
   - Disk corruption and recovery: protect/disks.md
