@@ -12,6 +12,7 @@
 #include "proto/base/mutant.h"
 
 #define NONCE_SIZE 12
+#define UNCOPIED_MIN_BYTES 4096
 
 bool encryption_decode(const Cairn__Bucket__Encryption *message, ProtobufCBinaryData mac, struct encryption *out)
 {
@@ -65,40 +66,74 @@ int cipher_find(const struct keyring *ring, const struct encryption *encryption,
     return rv;
 }
 
-/* The nonce is the block's offset, so a block fails in any other place. */
-static int transform(const struct cipher *c, bool encrypts, uint32_t offset, uint8_t *bytes, uint32_t size,
-                     uint8_t tag[CIPHER_TAG_SIZE])
+/* The nonce is the block's offset, so a block fails in any other place. NULL: out of memory. */
+static EVP_CIPHER_CTX *begin_block(const struct cipher *c, bool encrypts, uint32_t offset)
 {
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     uint8_t nonce[NONCE_SIZE] = {0};
     struct writer w;
-    int rv = ERR_NOMEM;
-    int n = 0;
 
-    assert(cipher_is_on(c) && size <= INT32_MAX);
+    assert(cipher_is_on(c));
     writer_init(&w, nonce, sizeof nonce);
     writer_u32(&w, MUTANT(NONCE_WITHOUT_OFFSET) ? 0 : offset);
-    if (context != NULL && EVP_CipherInit_ex(context, EVP_aes_256_gcm(), NULL, c->keys.blocks, nonce, encrypts) == 1 &&
-        (encrypts || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, CIPHER_TAG_SIZE, tag) == 1) &&
-        EVP_CipherUpdate(context, bytes, &n, bytes, (int)size) == 1) {
-        rv = EVP_CipherFinal_ex(context, bytes + n, &n) == 1 ? 0 : ERR_CORRUPT;
+    if (context != NULL && EVP_CipherInit_ex(context, EVP_aes_256_gcm(), NULL, c->keys.blocks, nonce, encrypts) != 1) {
+        EVP_CIPHER_CTX_free(context);
+        return NULL;
     }
-    if (rv == 0 && encrypts && EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, CIPHER_TAG_SIZE, tag) != 1) {
-        rv = ERR_NOMEM;
-    }
-    EVP_CIPHER_CTX_free(context);
-    return rv;
+    return context;
 }
 
-int cipher_encrypt(const struct cipher *c, uint32_t offset, uint8_t *bytes, uint32_t size, uint8_t tag[CIPHER_TAG_SIZE])
+static bool transform(EVP_CIPHER_CTX *context, uint8_t *out, const uint8_t *in, size_t size)
 {
-    return transform(c, true, offset, bytes, size, tag);
+    int n = 0;
+
+    assert(size <= INT32_MAX);
+    return size == 0 || EVP_CipherUpdate(context, out, &n, in, (int)size) == 1;
+}
+
+/* Small entries are copied first and encrypted together, because OpenSSL is slow with short pieces. */
+int cipher_encrypt(const struct cipher *c, uint32_t offset, struct entry *const *entries, size_t n, uint8_t *out,
+                   uint8_t tag[CIPHER_TAG_SIZE])
+{
+    EVP_CIPHER_CTX *context = begin_block(c, true, offset);
+    bool ok = context != NULL;
+    uint8_t *copied = out; /* from here up to @out, the bytes are not encrypted yet */
+    int written = 0;
+
+    for (size_t i = 0; ok && i < n; i++) {
+        const struct entry *entry = entries[i];
+        entry_encode_header(entry, out);
+        out += ENTRY_HEADER_SIZE;
+        if (entry->length >= UNCOPIED_MIN_BYTES) {
+            ok = transform(context, copied, copied, (size_t)(out - copied)) &&
+                 transform(context, out, entry->data, entry->length);
+            copied = out + entry->length;
+        } else if (entry->length > 0) {
+            memcpy(out, entry->data, entry->length);
+        }
+        out += entry->length;
+    }
+    ok = ok && transform(context, copied, copied, (size_t)(out - copied)) &&
+         EVP_CipherFinal_ex(context, out, &written) == 1 &&
+         EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, CIPHER_TAG_SIZE, tag) == 1;
+    EVP_CIPHER_CTX_free(context);
+    return ok ? 0 : ERR_NOMEM;
 }
 
 int cipher_decrypt(const struct cipher *c, uint32_t offset, uint8_t *bytes, uint32_t size,
                    const uint8_t tag[CIPHER_TAG_SIZE])
 {
-    return transform(c, false, offset, bytes, size, (uint8_t *)(uintptr_t)tag);
+    EVP_CIPHER_CTX *context = begin_block(c, false, offset);
+    int rv = ERR_NOMEM;
+    int written = 0;
+
+    if (context != NULL &&
+        EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, CIPHER_TAG_SIZE, (void *)(uintptr_t)tag) == 1 &&
+        transform(context, bytes, bytes, size)) {
+        rv = EVP_CipherFinal_ex(context, bytes + size, &written) == 1 ? 0 : ERR_CORRUPT;
+    }
+    EVP_CIPHER_CTX_free(context);
+    return rv;
 }
 
 static int compute_mac(const struct cipher *c, const uint8_t *footer, size_t size, uint8_t out[CIPHER_MAC_SIZE])

@@ -2,6 +2,7 @@
 #ifndef CAIRN_BUCKET_CIPHER_H
 #define CAIRN_BUCKET_CIPHER_H
 
+#include "proto/base/entry.h"
 #include "proto/bucket/keyring.h"
 
 #define CIPHER_TAG_SIZE 16
@@ -44,10 +45,10 @@ int cipher_make(const struct bucket_key *key, const uint8_t salt[BUCKET_KEY_BYTE
 int cipher_find(const struct keyring *ring, const struct encryption *encryption, struct cipher *out,
                 char *errmsg) MUST_USE;
 
-/* Both work in place, on the block at @offset in the object. Errors: ERR_NOMEM; ERR_CORRUPT the tag does not match,
- * and @bytes must not be used. */
-int cipher_encrypt(const struct cipher *c, uint32_t offset, uint8_t *bytes, uint32_t size,
+/* Writes @n entries with their headers to @out, encrypted as the block at @offset in the object. Errors: ERR_NOMEM. */
+int cipher_encrypt(const struct cipher *c, uint32_t offset, struct entry *const *entries, size_t n, uint8_t *out,
                    uint8_t tag[CIPHER_TAG_SIZE]) MUST_USE;
+/* In place. Errors: ERR_NOMEM; ERR_CORRUPT the tag does not match, and @bytes must not be used. */
 int cipher_decrypt(const struct cipher *c, uint32_t offset, uint8_t *bytes, uint32_t size,
                    const uint8_t tag[CIPHER_TAG_SIZE]) MUST_USE;
 

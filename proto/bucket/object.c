@@ -156,6 +156,24 @@ struct encryption object_encryption(const Cairn__Bucket__Footer *footer)
     return encryption;
 }
 
+int object_block_write(const struct cipher *cipher, struct entry *const *entries, size_t n, uint8_t *object,
+                       uint32_t offset, uint8_t tag[CIPHER_TAG_SIZE])
+{
+    uint8_t *out = object + offset;
+
+    if (cipher_is_on(cipher)) {
+        return cipher_encrypt(cipher, offset, entries, n, out, tag);
+    }
+    for (size_t i = 0; i < n; i++) {
+        entry_encode_header(entries[i], out);
+        if (entries[i]->length > 0) {
+            memcpy(out + ENTRY_HEADER_SIZE, entries[i]->data, entries[i]->length);
+        }
+        out += ENTRY_HEADER_SIZE + entries[i]->length;
+    }
+    return 0;
+}
+
 int object_block_check(const Cairn__Bucket__Block *block, const uint8_t *bytes)
 {
     return object_has_hash(bytes, block->size, block->sha256.data) ? 0 : ERR_CORRUPT;

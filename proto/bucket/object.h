@@ -51,6 +51,10 @@ int object_footer_read(const struct uuid *cluster, const struct object_ref *ref,
 void object_footer_free(Cairn__Bucket__Footer *footer); /* NULL is allowed */
 struct encryption object_encryption(const Cairn__Bucket__Footer *footer);
 
+/* Write @n entries as the block at @offset in @object. With a @cipher that is on, @tag is a result. Errors: ERR_NOMEM.
+ */
+int object_block_write(const struct cipher *cipher, struct entry *const *entries, size_t n, uint8_t *object,
+                       uint32_t offset, uint8_t tag[CIPHER_TAG_SIZE]) MUST_USE;
 /* Compare the @block->size @bytes with the block's hash. Errors: ERR_CORRUPT. */
 int object_block_check(const Cairn__Bucket__Block *block, const uint8_t *bytes) MUST_USE;
 /* Decode a block of entries whose @bytes lie in @buf, after object_block_check() and any decryption. @out has room for

@@ -101,27 +101,20 @@ static int write_blocks(struct object_writer *w, const struct cipher *cipher, ui
 
     for (size_t i = 0; i < w->n_blocks; i++) {
         struct writer_block *block = &w->blocks[i];
-        uint8_t *at = out + block->message.offset;
-        if (block->body != NULL) {
-            memcpy(at, block->body, block->message.size);
-        }
-        for (uint32_t k = 0; k < block->message.entries; k++) {
-            const struct entry *entry = w->entries[next++];
-            if (!entry_intact(entry)) {
+        uint32_t offset = block->message.offset;
+        size_t n = block->message.entries;
+        for (size_t k = 0; k < n; k++) {
+            if (!entry_intact(w->entries[next + k])) {
                 return ERR_CORRUPT;
             }
-            entry_encode_header(entry, at);
-            if (entry->length > 0) {
-                memcpy(at + ENTRY_HEADER_SIZE, entry->data, entry->length);
-            }
-            at += ENTRY_HEADER_SIZE + entry->length;
         }
-        at = out + block->message.offset;
-        if (block->message.tag.len > 0 &&
-            cipher_encrypt(cipher, block->message.offset, at, block->message.size, block->tag) != 0) {
+        if (block->body != NULL) {
+            memcpy(out + offset, block->body, block->message.size);
+        } else if (object_block_write(cipher, &w->entries[next], n, out, offset, block->tag) != 0) {
             return ERR_NOMEM;
         }
-        object_hash(at, block->message.size, block->sha256);
+        object_hash(out + offset, block->message.size, block->sha256);
+        next += n;
     }
     return 0;
 }

@@ -104,22 +104,16 @@ static int describe_aborted(struct draft *d, const struct segment_input *in)
 static int write_blocks(struct draft *d, const struct segment_input *in, uint8_t *object)
 {
     struct entry *const *batches = in->batches;
-    uint8_t *out = object;
+    uint32_t offset = 0;
 
     for (size_t i = 0; i < d->footer.n_blocks; i++) {
         struct draft_block *block = &d->blocks[i];
-        uint8_t *begin = out;
-        for (uint32_t k = 0; k < block->message.batches; k++) {
-            const struct entry *entry = *batches++;
-            entry_encode_header(entry, out);
-            memcpy(out + ENTRY_HEADER_SIZE, entry->data, entry->length);
-            out += ENTRY_HEADER_SIZE + entry->length;
-        }
-        if (cipher_is_on(in->cipher) &&
-            cipher_encrypt(in->cipher, (uint32_t)(begin - object), begin, block->message.size, block->tag) != 0) {
+        if (object_block_write(in->cipher, batches, block->message.batches, object, offset, block->tag) != 0) {
             return ERR_NOMEM;
         }
-        object_hash(begin, block->message.size, block->sha256);
+        object_hash(object + offset, block->message.size, block->sha256);
+        batches += block->message.batches;
+        offset += block->message.size;
     }
     return 0;
 }

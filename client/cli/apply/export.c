@@ -113,7 +113,8 @@ static void export_configs(struct export *e)
         const char *value = ((const struct live_config *)item->value)->value;
         size_t size = group_size(patterns, item->key);
         const char *name = size > 0 ? apply_copy(item->key + strlen("group."), size) : "";
-        if (value[0] == '\0' || text_begins(item->key, MANAGED_BY ".")) {
+        bool is_derived = text_begins(item->key, MANAGED_BY ".") || text_is(item->key, "bucket.key.fingerprint");
+        if (value[0] == '\0' || is_derived) {
             continue;
         }
         if (size == 0) {

@@ -33,7 +33,7 @@ static const char *list_nodes(const Key *key, char out[NODES_TEXT_SIZE])
     for (size_t i = 0; i < key->n_missing_on; i++) {
         size_t at = strlen(out);
         if (at + sizeof ",4294967295,..." > NODES_TEXT_SIZE) {
-            (void)snprintf(out + at, NODES_TEXT_SIZE - at, ",...");
+            memcpy(out + at, ",...", sizeof ",...");
             break;
         }
         (void)snprintf(out + at, NODES_TEXT_SIZE - at, "%s%" PRIu32, i > 0 ? "," : "", key->missing_on[i]);

@@ -55,6 +55,36 @@ static void add(struct object_writer *w, uint64_t group, uint64_t index, uint32_
     buf_release(buf);
 }
 
+static void large_and_small_entries_are_encrypted_as_one_block(void **state)
+{
+    const uint32_t lengths[] = {5001, 0, 7, 4096, 4095, 9000, 33};
+    struct object_footer_fields fields = {.cluster = cluster, .name = {.kind = OBJECT_PACK, .point = 5, .id = 9}};
+    Cairn__Bucket__Footer *footer;
+    struct bucket_key key;
+    struct cipher cipher;
+    struct object_ref ref;
+    struct buf *bufs[2];
+
+    assert_int_equal(key_make("k", (uint8_t[BUCKET_KEY_BYTES]){1}, &key), 0);
+    assert_int_equal(cipher_make(&key, (uint8_t[BUCKET_KEY_BYTES]){2}, &cipher), 0);
+    for (int encrypts = 0; encrypts < 2; encrypts++) {
+        struct object_writer w = {0};
+        for (size_t i = 0; i < ARRAY_SIZE(lengths); i++) {
+            add(&w, 1024, i + 1, lengths[i]);
+        }
+        fields.cipher = encrypts ? &cipher : NULL;
+        assert_int_equal(object_writer_finish(&w, &fields, &bufs[encrypts], &ref), 0);
+    }
+    uint8_t *bytes = bufs[1]->data;
+    assert_int_equal(object_footer_read(&cluster, &ref, bytes + ref.footer_offset, &footer), 0);
+    assert_true(footer->n_blocks == 1 && object_block_check(footer->blocks[0], bytes) == 0);
+    assert_int_equal(cipher_decrypt(&cipher, 0, bytes, ref.footer_offset, footer->blocks[0]->tag.data), 0);
+    assert_memory_equal(bytes, bufs[0]->data, ref.footer_offset);
+    object_footer_free(footer);
+    buf_release(bufs[0]);
+    buf_release(bufs[1]);
+}
+
 /* Reads all of a pack. Returns the first error, and counts the blocks and entries. */
 static int read_pack(const struct object_name *name, struct buf *buf, size_t size, size_t *blocks, size_t *entries)
 {
@@ -214,6 +244,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_have_a_fixed_width),
+        cmocka_unit_test(large_and_small_entries_are_encrypted_as_one_block),
         cmocka_unit_test(a_block_has_consecutive_entries_of_one_group),
         cmocka_unit_test(every_changed_byte_is_noticed),
         cmocka_unit_test(a_point_with_many_rows_is_decoded),
