@@ -155,7 +155,7 @@ static int64_t fetch_keys(struct s3_connection *c, const void *data, struct s3_k
     if (expires_ms == 0 || plan->assumed_role == NULL) {
         return expires_ms;
     }
-    return s3_role_assume(c, sts, plan->region, plan->assumed_role, plan->profile->values[EXTERNAL_ID], keys);
+    return s3_role_assume(c, sts, plan->region, plan->assumed_role, NULL, plan->profile->values[EXTERNAL_ID], keys);
 }
 
 /* In the order of AWS's SDKs. These functions return what is wrong, or NULL. */

@@ -58,9 +58,9 @@ int64_t s3_role_of_instance(struct s3_connection *c, const char *endpoint, struc
 int64_t s3_role_of_web_identity(struct s3_connection *c, const char *endpoint, const char *region, const char *role_arn,
                                 const char *token_file, struct s3_keys *keys);
 int64_t s3_role_of_container(struct s3_connection *c, struct s3_keys *keys);
-/* Signs with @keys, and replaces them. @external_id may be NULL. */
+/* Signs with @keys, and replaces them. @session_name and @external_id may be NULL. */
 int64_t s3_role_assume(struct s3_connection *c, const char *endpoint, const char *region, const char *role_arn,
-                       const char *external_id, struct s3_keys *keys);
+                       const char *session_name, const char *external_id, struct s3_keys *keys);
 
 /* The address of a container's credentials, from the two variables, which may be NULL. Returns what is wrong, or NULL.
  */

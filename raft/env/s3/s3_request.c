@@ -14,14 +14,13 @@
 #include "raft/env/s3/s3_xml.h"
 
 #define HASH_BYTES 32
-#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 /* ---- Signature Version 4 ---- */
 
 /* What is signed, apart from the method and the query. */
 struct signing {
     char path[S3_PATH_SIZE];
-    char time[sizeof "20260131T120000Z"];
+    char time[S3_TIME_SIZE];
     const char *payload;
     const char *region;
     const char *service;
@@ -68,12 +67,26 @@ static bool hmac_chain(const char *secret, const char *const *steps, size_t n, u
     return ok;
 }
 
-static bool sign(const struct signing *g, struct s3_exchange *x, const char *query)
+bool s3_signature(const char *secret, const char *time, const char *region, const char *service, const char *request,
+                  char out[S3_SIGNATURE_SIZE])
 {
     uint8_t hash[HASH_BYTES] = {0};
-    char hash_text[2 * HASH_BYTES + 1];
     char day[sizeof "20260131"];
-    char scope[128];
+    char text[256];
+    bool ok = EVP_Digest(request, strlen(request), hash, NULL, EVP_sha256(), NULL) == 1;
+
+    (void)snprintf(day, sizeof day, "%.8s", time);
+    (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%s/%s/%s/aws4_request\n%s", time, day, region, service,
+                   hex(hash, out));
+    const char *const steps[] = {day, region, service, "aws4_request", text};
+    ok = ok && hmac_chain(secret, steps, sizeof steps / sizeof steps[0], hash);
+    hex(hash, out);
+    return ok;
+}
+
+static bool sign(const struct signing *g, struct s3_exchange *x, const char *query)
+{
+    char signature[S3_SIGNATURE_SIZE];
     char text[768 + S3_KEY_SIZE];
     char *canonical;
     int size = asprintf(&canonical, "%s\n%s\n%s\n%s\n%s\n%s", x->method, g->path, query != NULL ? query : "",
@@ -82,25 +95,21 @@ static bool sign(const struct signing *g, struct s3_exchange *x, const char *que
     if (size < 0) {
         return false;
     }
-    bool ok = EVP_Digest(canonical, (size_t)size, hash, NULL, EVP_sha256(), NULL) == 1;
+    bool ok = s3_signature(g->keys.secret, g->time, g->region, g->service, canonical, signature);
     free(canonical);
-    (void)snprintf(day, sizeof day, "%.8s", g->time);
-    (void)snprintf(scope, sizeof scope, "%s/%s/%s/aws4_request", day, g->region, g->service);
-    (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%s\n%s", g->time, scope, hex(hash, hash_text));
-    const char *const steps[] = {day, g->region, g->service, "aws4_request", text};
-    ok = ok && hmac_chain(g->keys.secret, steps, sizeof steps / sizeof steps[0], hash);
-    (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s", g->keys.id,
-                   scope, g->names + 1, hex(hash, hash_text));
+    (void)snprintf(text, sizeof text,
+                   "AWS4-HMAC-SHA256 Credential=%s/%.8s/%s/%s/aws4_request, SignedHeaders=%s, Signature=%s", g->keys.id,
+                   g->time, g->region, g->service, g->names + 1, signature);
     s3_exchange_header(x, "Authorization", text);
     return ok;
 }
 
-static bool set_time(struct signing *g, int64_t wall_ms)
+bool s3_format_time(int64_t wall_ms, char out[S3_TIME_SIZE])
 {
     time_t seconds = (time_t)(wall_ms / 1000);
     struct tm parts;
 
-    return gmtime_r(&seconds, &parts) != NULL && strftime(g->time, sizeof g->time, "%Y%m%dT%H%M%SZ", &parts) != 0;
+    return gmtime_r(&seconds, &parts) != NULL && strftime(out, S3_TIME_SIZE, "%Y%m%dT%H%M%SZ", &parts) != 0;
 }
 
 bool s3_sign_for_sts(struct s3_exchange *x, const struct s3_keys *keys, const char *region, int64_t wall_ms)
@@ -110,7 +119,7 @@ bool s3_sign_for_sts(struct s3_exchange *x, const struct s3_keys *keys, const ch
     char payload[2 * HASH_BYTES + 1];
     char host[BUCKET_URL_MAX];
 
-    if (!s3_url_part(x->url, CURLUPART_PATH, g.path) || !set_time(&g, wall_ms) ||
+    if (!s3_url_part(x->url, CURLUPART_PATH, g.path) || !s3_format_time(wall_ms, g.time) ||
         EVP_Digest(x->body, x->body_size, hash, NULL, EVP_sha256(), NULL) != 1) {
         return false;
     }
@@ -142,12 +151,12 @@ static bool add_headers(const struct s3_store *s, int64_t wall_ms, struct signin
     char text[S3_PATH_SIZE];
     char md5[S3_MD5_SIZE] = "";
 
-    if (!set_time(g, wall_ms) || !path_of(s, !s->bucket_in_host, r->name, g->path) ||
+    if (!s3_format_time(wall_ms, g->time) || !path_of(s, !s->bucket_in_host, r->name, g->path) ||
         (uploads && !s3_exchange_md5(&r->x, md5))) {
         return false;
     }
     add_signed(g, &r->x, "content-md5", md5);
-    g->payload = uploads ? "UNSIGNED-PAYLOAD" : EMPTY_SHA256;
+    g->payload = uploads ? "UNSIGNED-PAYLOAD" : S3_EMPTY_SHA256;
     add_signed(g, &r->x, "host", s->host);
     add_signed(g, &r->x, "x-amz-content-sha256", g->payload);
     if (r->copy_from != NULL) {

@@ -32,4 +32,12 @@ bool s3_request_run(struct s3_store *s, struct s3_connection *c, struct s3_reque
 /* Signs a POST that has its URL and body. False: the URL is not valid. */
 bool s3_sign_for_sts(struct s3_exchange *x, const struct s3_keys *keys, const char *region, int64_t wall_ms);
 
+/* Signature Version 4 of a canonical @request. @time comes from s3_format_time(). */
+#define S3_TIME_SIZE sizeof "20260131T120000Z"
+#define S3_SIGNATURE_SIZE 65
+#define S3_EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+bool s3_format_time(int64_t wall_ms, char out[S3_TIME_SIZE]);
+bool s3_signature(const char *secret, const char *time, const char *region, const char *service, const char *request,
+                  char out[S3_SIGNATURE_SIZE]);
+
 #endif

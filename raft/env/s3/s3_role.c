@@ -15,7 +15,6 @@
 #define METADATA_ENDPOINT "http://169.254.169.254"
 #define METADATA_ROLES "/latest/meta-data/iam/security-credentials/"
 #define ECS_HOST "169.254.170.2"
-#define STS_FORM "Version=2011-06-15&RoleSessionName=cairn&RoleArn="
 #define STS_FORM_SIZE 10240       /* an ARN has at most 2,048 bytes, and an external id 1,224 */
 #define WEB_TOKEN_MAX_BYTES 20000 /* the limit of AssumeRoleWithWebIdentity */
 
@@ -293,11 +292,12 @@ static int64_t call_sts(struct s3_connection *c, const char *endpoint, const cha
 }
 
 /* @tail is appended to the role, and then @value. False: c->call has the reason. */
-static bool begin_form(struct s3_connection *c, char form[STS_FORM_SIZE], const char *role_arn, const char *tail,
-                       const char *value)
+static bool begin_form(struct s3_connection *c, char form[STS_FORM_SIZE], const char *role_arn,
+                       const char *session_name, const char *tail, const char *value)
 {
     form[0] = '\0';
-    if (s3_append(form, STS_FORM_SIZE, STS_FORM, role_arn, false) &&
+    if (s3_append(form, STS_FORM_SIZE, "Version=2011-06-15&RoleArn=", role_arn, false) &&
+        s3_append(form, STS_FORM_SIZE, "&RoleSessionName=", session_name != NULL ? session_name : "cairn", false) &&
         s3_append(form, STS_FORM_SIZE, tail, value, false)) {
         return true;
     }
@@ -310,7 +310,7 @@ int64_t s3_role_of_web_identity(struct s3_connection *c, const char *endpoint, c
 {
     char head[STS_FORM_SIZE];
 
-    if (!begin_form(c, head, role_arn, "&Action=AssumeRoleWithWebIdentity&WebIdentityToken=", "")) {
+    if (!begin_form(c, head, role_arn, NULL, "&Action=AssumeRoleWithWebIdentity&WebIdentityToken=", "")) {
         return 0;
     }
     char *form = s3_identity_form(c, head, token_file);
@@ -320,11 +320,12 @@ int64_t s3_role_of_web_identity(struct s3_connection *c, const char *endpoint, c
 }
 
 int64_t s3_role_assume(struct s3_connection *c, const char *endpoint, const char *region, const char *role_arn,
-                       const char *external_id, struct s3_keys *keys)
+                       const char *session_name, const char *external_id, struct s3_keys *keys)
 {
     char form[STS_FORM_SIZE];
-    bool fits = external_id != NULL ? begin_form(c, form, role_arn, "&Action=AssumeRole&ExternalId=", external_id)
-                                    : begin_form(c, form, role_arn, "&Action=AssumeRole", "");
+    bool fits = external_id != NULL
+                    ? begin_form(c, form, role_arn, session_name, "&Action=AssumeRole&ExternalId=", external_id)
+                    : begin_form(c, form, role_arn, session_name, "&Action=AssumeRole", "");
 
     return fits ? call_sts(c, endpoint, region, form, true, keys) : 0;
 }
