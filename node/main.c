@@ -119,6 +119,7 @@ static void fill_security(struct program *p)
     if (scram_parse(c->admin_verifier, &s->admin_verifier)) {
         snprintf(s->admin, sizeof s->admin, "%s", c->admin_user);
     }
+    s->msk = &env_msk_iam;
     s->oauth = (struct service_oauth){
         .keys_file = c->oauth_keys_file[0] != '\0' ? c->oauth_keys_file : NULL,
         .jwks_url = c->oauth_jwks_url[0] != '\0' ? c->oauth_jwks_url : NULL,

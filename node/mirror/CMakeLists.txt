@@ -1,1 +1,1 @@
-cairn_room(cairn_mirror FOLDERS . LIBS cairn_cluster cairn_kafka_proto cairn_sasl cairn_stream)
+cairn_room(cairn_mirror FOLDERS . LIBS cairn_cluster cairn_kafka_proto cairn_oauth_client cairn_sasl cairn_stream)

@@ -69,6 +69,7 @@ void client_conn_close(struct mirror_connection *k)
 
     assert(list_empty(&k->queue));
     list_remove(&k->link);
+    list_remove(&k->token_wait.link);
     env_timer_stop(k->env, &k->timer);
     k->state = CONNECTION_CLOSED;
     k->client = NULL;
@@ -82,6 +83,7 @@ void client_conn_close(struct mirror_connection *k)
 void client_conn_abandon(struct mirror_connection *k)
 {
     list_remove(&k->link);
+    list_remove(&k->token_wait.link);
     env_timer_stop(k->env, &k->timer);
     connection_free(k);
 }
@@ -198,6 +200,9 @@ void client_conn_serve(struct mirror_connection *k)
         char why[ERRMSG_SIZE];
         int rv;
 
+        if (k->client->settings.token != NULL) {
+            mirror_token_renew_if_due(k->client->settings.token);
+        }
         if (k->login_again_ms != 0 && env_now_ms(k->env) >= k->login_again_ms) {
             client_login_again(k);
             return;
@@ -331,7 +336,7 @@ static void connect_failed(struct mirror_connection *k, int error)
         why = "connection refused";
     }
     k->state = CONNECTION_BACKOFF;
-    client_conn_fail(k, error, "cannot connect: %s", why);
+    client_conn_fail(k, error == ERR_BUSY ? ERR_REFUSED : error, "cannot connect: %s", why); /* not about a token */
 }
 
 static void on_connect(struct env *env, void *data, int status, struct env_conn *socket)
@@ -370,6 +375,8 @@ static void on_timer(struct timer *timer)
         }
     } else if (k->api != NULL) {
         client_conn_fail(k, ERR_TIMEOUT, "no response to %s in time", k->api->name);
+    } else if (k->state == CONNECTION_TOKEN) {
+        client_conn_fail(k, ERR_BUSY, TOKEN_LATE);
     } else {
         client_conn_close(k);
     }
@@ -390,6 +397,7 @@ struct mirror_connection *client_conn_new(struct mirror_client *c, const char *a
     snprintf(k->address, sizeof k->address, "%s", address);
     list_init(&k->queue);
     list_init(&k->writes);
+    list_init(&k->token_wait.link);
     streams_init(&k->streams, c->env, c->pool, 1); /* the rate limits only accepted connections */
     list_push_back(&c->connections, &k->link);
     timer_init(&k->timer, on_timer);

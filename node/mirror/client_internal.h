@@ -4,11 +4,13 @@
 #define CAIRN_MIRROR_CLIENT_INTERNAL_H
 
 #include "node/mirror/mirror_client.h"
+#include "node/mirror/mirror_token.h"
 #include "proto/auth/scram.h"
 #include "proto/kafka/kafka_header.h"
 #include "raft/stream/stream.h"
 
 #define MIRROR_API_KEYS 128
+#define TOKEN_LATE "the OAuth token or the AWS credentials have not arrived in time"
 
 /* An address at which the source may answer. */
 struct mirror_endpoint {
@@ -38,6 +40,7 @@ enum mirror_connection_state {
     CONNECTION_CONNECTING,   /* env_connect() is under way */
     CONNECTION_VERSIONS,     /* the TLS handshake, and ApiVersions */
     CONNECTION_MECHANISM,    /* SaslHandshake */
+    CONNECTION_TOKEN,        /* it waits for the token to log in with */
     CONNECTION_AUTHENTICATE, /* SaslAuthenticate, once or twice */
     CONNECTION_IDENTIFY,     /* Metadata, for the cluster id */
     CONNECTION_READY,        /* it serves its queue */
@@ -74,6 +77,7 @@ struct mirror_connection {
         int16_t min, max; /* max -1: the broker lacks the API */
     } versions[MIRROR_API_KEYS];
     struct scram scram;
+    struct mirror_token_wait token_wait;
     uint32_t sasl_messages;  /* sent in this login */
     uint64_t login_again_ms; /* KIP-368; 0: never */
 };

@@ -3,6 +3,8 @@
 #include <sys/param.h>
 
 #include "node/mirror/client_internal.h"
+#include "proto/auth/oauth_client.h"
+#include "proto/base/address.h"
 #include "proto/base/mutant.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/api_versions.h"
@@ -14,10 +16,23 @@
 #define METADATA_VERSION_MIN 4  /* earlier versions may create the topics that they ask for */
 
 static const char *const mechanisms[] = {
+    [MIRROR_SASL_NONE] = "",
     [MIRROR_SASL_PLAIN] = "PLAIN",
     [MIRROR_SASL_SCRAM_SHA_256] = "SCRAM-SHA-256",
     [MIRROR_SASL_SCRAM_SHA_512] = "SCRAM-SHA-512",
+    [MIRROR_SASL_OAUTHBEARER] = "OAUTHBEARER",
+    [MIRROR_SASL_AWS_MSK_IAM] = "AWS_MSK_IAM",
 };
+
+enum mirror_sasl mirror_sasl_named(const char *mechanism)
+{
+    enum mirror_sasl sasl = MIRROR_SASL_NONE;
+
+    while (sasl < MIRROR_SASL_UNKNOWN && strcmp(mechanisms[sasl], mechanism) != 0) {
+        sasl++;
+    }
+    return sasl;
+}
 
 static void step(struct mirror_connection *k, enum mirror_connection_state state, int16_t api, int16_t version_min,
                  const void *body)
@@ -113,6 +128,42 @@ static void mechanism_refused(struct mirror_connection *k, const struct kafka_sa
                      mechanisms[k->client->settings.sasl], offered);
 }
 
+static const char *host_of(const struct mirror_connection *k, char host[ENV_ADDRESS_MAX])
+{
+    char port[8];
+
+    return address_split(k->address, host, ENV_ADDRESS_MAX, port, sizeof port) ? host : "";
+}
+
+static void send_token(struct mirror_token_wait *wait)
+{
+    struct mirror_connection *k = container_of(wait, struct mirror_connection, token_wait);
+    const struct mirror_settings *settings = &k->client->settings;
+    bool bearer = settings->sasl == MIRROR_SASL_OAUTHBEARER;
+    char host[ENV_ADDRESS_MAX];
+    char errmsg[ERRMSG_SIZE];
+    char *message = NULL;
+    int rv = mirror_token_sasl(settings->token, host_of(k, host), bearer, &message, errmsg);
+
+    if (rv != 0) {
+        client_conn_fail(k, rv, "%s", errmsg);
+        return;
+    }
+    authenticate(k, message, strlen(message));
+    oauth_secret_free(message);
+}
+
+static void await_token(struct mirror_connection *k)
+{
+    char host[ENV_ADDRESS_MAX];
+
+    k->state = CONNECTION_TOKEN;
+    k->token_wait.done = send_token;
+    if (!mirror_token_must_wait(k->client->settings.token, host_of(k, host), &k->token_wait)) {
+        send_token(&k->token_wait);
+    }
+}
+
 static void mechanism_agreed(struct mirror_connection *k, const struct kafka_sasl_handshake_response *m)
 {
     const struct mirror_settings *settings = &k->client->settings;
@@ -121,6 +172,10 @@ static void mechanism_agreed(struct mirror_connection *k, const struct kafka_sas
 
     if (m->error_code != 0) {
         mechanism_refused(k, m);
+        return;
+    }
+    if (settings->token != NULL) {
+        await_token(k);
         return;
     }
     if (settings->sasl == MIRROR_SASL_PLAIN) { /* RFC 4616 */
@@ -150,11 +205,27 @@ static void logged_in(struct mirror_connection *k, int64_t lifetime_ms)
     }
 }
 
+static void login_refused(struct mirror_connection *k, struct kafka_string why)
+{
+    const struct mirror_settings *settings = &k->client->settings;
+
+    if (settings->token != NULL) {
+        mirror_token_refused(settings->token);
+    }
+    if (settings->user[0] == '\0') {
+        client_conn_fail(k, ERR_AUTHENTICATION, "the login with the node's AWS identity was refused: %.*s",
+                         (int)why.length, why.data);
+    } else {
+        client_conn_fail(k, ERR_AUTHENTICATION, "the login as \"%.60s\" was refused: %.*s", settings->user,
+                         (int)why.length, why.data);
+    }
+}
+
 static void authenticated(struct mirror_connection *k, const struct kafka_sasl_authenticate_response *m)
 {
     struct mirror_client *c = k->client;
     enum scram_hash hash = c->settings.sasl == MIRROR_SASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512;
-    bool scram = c->settings.sasl != MIRROR_SASL_PLAIN;
+    bool scram = c->settings.sasl != MIRROR_SASL_PLAIN && c->settings.token == NULL;
     bool challenge = scram && k->sasl_messages == 1;
     const uint8_t *in = m->auth_bytes.data;
     size_t size = (size_t)m->auth_bytes.length;
@@ -162,10 +233,12 @@ static void authenticated(struct mirror_connection *k, const struct kafka_sasl_a
     int rv = 0;
 
     if (m->error_code != 0) {
-        struct kafka_string why =
-            m->error_message.length > 0 ? m->error_message : kafka_string(kafka_error_name(m->error_code));
-        client_conn_fail(k, ERR_AUTHENTICATION, "the login as \"%.60s\" was refused: %.*s", c->settings.user,
-                         (int)why.length, why.data);
+        login_refused(k,
+                      m->error_message.length > 0 ? m->error_message : kafka_string(kafka_error_name(m->error_code)));
+        return;
+    }
+    if (c->settings.sasl == MIRROR_SASL_OAUTHBEARER && m->auth_bytes.length > 0) { /* RFC 7628, 3.2.2 */
+        login_refused(k, (struct kafka_string){.data = (const char *)in, .length = m->auth_bytes.length});
         return;
     }
     if (challenge) {

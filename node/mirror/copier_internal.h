@@ -210,7 +210,7 @@ void copier_leave_fetcher(struct copy_partition *p);
 void copier_enter(struct copy_partition *p, enum copy_phase phase); /* one of the fetcher's phases */
 void copier_must_ask(struct copy_partition *p);                     /* its fetch offset has changed */
 void copier_restart(struct copy_partition *p, uint64_t delay_ms);
-/* Restarts it with a cause. A cause from MIRROR_CAUSE_TRUNCATED on stops it. */
+/* Restarts it with a cause. The stops from MIRROR_CAUSE_TRUNCATED on end its attempts. */
 void copier_trouble(struct copy_partition *p, enum mirror_cause cause, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void copier_request_failed(struct copy_partition *p, const struct mirror_request *r);

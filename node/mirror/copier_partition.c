@@ -84,7 +84,7 @@ void copier_restart(struct copy_partition *p, uint64_t delay_ms)
 
 bool copier_is_stopped(const struct copy_partition *p)
 {
-    return p->cause >= MIRROR_CAUSE_TRUNCATED;
+    return mirror_cause_stops(p->cause) && p->cause >= MIRROR_CAUSE_TRUNCATED;
 }
 
 void copier_clear_trouble(struct copy_partition *p)
@@ -98,7 +98,7 @@ static void log_trouble(const struct copy_partition *p, enum mirror_cause cause,
 {
     struct mirror_copier *c = p->topic->copier;
     uint64_t now_ms = env_now_ms(c->env);
-    bool stops = cause >= MIRROR_CAUSE_CLUSTER_CHANGED;
+    bool stops = mirror_cause_stops(cause);
     bool lasts = p->cause != MIRROR_CAUSE_NONE && now_ms - p->trouble_ms >= COPIER_SLOW_RETRY_MS;
     char quoted[2 * ERRMSG_SIZE];
 
@@ -146,6 +146,8 @@ void copier_request_failed(struct copy_partition *p, const struct mirror_request
         cause = MIRROR_CAUSE_CLUSTER_CHANGED;
     } else if (r->error == ERR_AUTHENTICATION) {
         cause = MIRROR_CAUSE_AUTHENTICATION;
+    } else if (r->error == ERR_BUSY) {
+        cause = MIRROR_CAUSE_TOKEN;
     } else if (r->error == ERR_TLS) {
         cause = MIRROR_CAUSE_SETTINGS;
     } else if (r->error == ERR_VERSION || r->error == ERR_MALFORMED || r->error == ERR_TOO_BIG) {

@@ -116,6 +116,8 @@ static void on_timer(struct timer *timer)
         r->done(r);
     } else if (r->at->served == r) {
         client_conn_fail(r->at, ERR_TIMEOUT, "no response to %s in time", r->at->api->name);
+    } else if (r->at->state == CONNECTION_TOKEN) {
+        client_finish(r, ERR_BUSY, r->at->address, TOKEN_LATE);
     } else {
         client_finish(r, ERR_TIMEOUT, r->at->address, "the broker did not respond in time");
     }
@@ -192,7 +194,7 @@ static void route(struct mirror_request *r)
 void client_not_sent(struct mirror_request *r, int error, const char *why)
 {
     bool any_broker = r->target == MIRROR_TO_ANY || r->finds_coordinator;
-    bool same_everywhere = error == ERR_AUTHENTICATION;
+    bool same_everywhere = error == ERR_AUTHENTICATION || error == ERR_BUSY;
 
     r->attempts++;
     if (r->at->was_ready || (any_broker && !same_everywhere && r->attempts < r->client->n_endpoints)) {
@@ -324,6 +326,7 @@ static int load_tls(struct mirror_client *c, const struct tls_library *library, 
 
 static void client_free(struct mirror_client *c)
 {
+    mirror_token_release(c->settings.token);
     tls_context_free(c->tls);
     free(c->endpoints);
     explicit_bzero(c, sizeof *c);
@@ -344,10 +347,13 @@ int mirror_client_new(struct env *env, struct buf_pool *pool, const struct tls_l
     c->pool = pool;
     c->settings = *settings;
     c->settings.ca_pem = c->settings.certificate_pem = c->settings.key_pem = NULL;
+    c->settings.token = settings->token != NULL ? mirror_token_retain(settings->token) : NULL;
     list_init(&c->connections);
     list_init(&c->finished);
     rv = parse_bootstrap(c, errmsg);
-    if (rv == 0 && settings->sasl != MIRROR_SASL_NONE && (settings->user[0] == '\0' || settings->password[0] == '\0')) {
+    assert((settings->sasl >= MIRROR_SASL_OAUTHBEARER) == (settings->token != NULL));
+    if (rv == 0 && settings->sasl != MIRROR_SASL_NONE && settings->token == NULL &&
+        (settings->user[0] == '\0' || settings->password[0] == '\0')) {
         snprintf(errmsg, ERRMSG_SIZE, "SASL needs a user name and a password");
         rv = ERR_CONFIG;
     }

@@ -16,7 +16,19 @@
 #define MIRROR_FETCH_VERSION_MIN 10 /* Kafka 2.1; older versions cannot carry zstd */
 #define MIRROR_RESPONSE_MAX_BYTES (128u << 20)
 
-enum mirror_sasl { MIRROR_SASL_NONE, MIRROR_SASL_PLAIN, MIRROR_SASL_SCRAM_SHA_256, MIRROR_SASL_SCRAM_SHA_512 };
+enum mirror_sasl {
+    MIRROR_SASL_NONE,
+    MIRROR_SASL_PLAIN,
+    MIRROR_SASL_SCRAM_SHA_256,
+    MIRROR_SASL_SCRAM_SHA_512,
+    MIRROR_SASL_OAUTHBEARER, /* from here on, they need a token */
+    MIRROR_SASL_AWS_MSK_IAM,
+    MIRROR_SASL_UNKNOWN
+};
+
+enum mirror_sasl mirror_sasl_named(const char *mechanism); /* "": MIRROR_SASL_NONE */
+
+struct mirror_token;
 
 /* How to reach the source. The PEM texts are borrowed during mirror_client_new() only. */
 struct mirror_settings {
@@ -30,7 +42,8 @@ struct mirror_settings {
     enum mirror_sasl sasl;
     char user[ACCESS_USER_SIZE];
     char password[SASL_PASSWORD_SIZE];
-    uint8_t nonce_key[32]; /* secret random bytes, from which the SCRAM nonces are derived */
+    struct mirror_token *token; /* instead of the password; the client retains it */
+    uint8_t nonce_key[32];      /* secret random bytes, from which the SCRAM nonces are derived */
 };
 
 enum mirror_target {
@@ -60,8 +73,8 @@ struct mirror_request {
 
     /* Results. Error codes inside the response are for the caller to read.
      * Errors: ERR_REFUSED, ERR_NOT_FOUND (host or broker), ERR_TIMEOUT, ERR_CLOSED, ERR_TLS, ERR_AUTHENTICATION,
-     * ERR_VERSION the broker lacks the API, ERR_CLUSTER_MISMATCH, ERR_NOT_COORDINATOR,
-     * ERR_GROUP_FORBIDDEN, ERR_MALFORMED, ERR_TOO_BIG, ERR_NOMEM. */
+     * ERR_BUSY the token's provider fails, ERR_VERSION the broker lacks the API, ERR_CLUSTER_MISMATCH,
+     * ERR_NOT_COORDINATOR, ERR_GROUP_FORBIDDEN, ERR_MALFORMED, ERR_TOO_BIG, ERR_NOMEM. */
     int error;
     char text[ERRMSG_SIZE]; /* with an error: the broker's address and the cause */
     int16_t version;

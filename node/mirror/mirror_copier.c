@@ -311,7 +311,7 @@ static void fill_state(const struct copy_partition *p, uint64_t now_ms, char sta
                        struct mirror_partition_status *out)
 {
     const struct mirror_copier *c = p->topic->copier;
-    bool stopped = p->cause >= MIRROR_CAUSE_CLUSTER_CHANGED;
+    bool stopped = mirror_cause_stops(p->cause);
     bool lasts = now_ms - p->trouble_ms >= TROUBLE_SHOWN_AFTER_MS;
     bool stalled = copier_explain_stall(p, stall, ERRMSG_SIZE);
 

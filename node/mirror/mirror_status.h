@@ -39,13 +39,20 @@ enum mirror_copy_state {
     X(OLD_FORMAT, "old_message_format")                                                                                \
     X(CORRUPT, "batch_corrupt")                                                                                        \
     /* MIRROR_COPY_WAITING. Only in a status: it stands for the lack of any other cause (copier_stall.c) */            \
-    X(NO_PROGRESS, "no_progress")
+    X(NO_PROGRESS, "no_progress")                                                                                      \
+    /* MIRROR_COPY_WAITING */                                                                                          \
+    X(TOKEN, "token_unavailable")
 
 enum mirror_cause {
 #define X(name, text) MIRROR_CAUSE_##name,
     MIRROR_CAUSES(X)
 #undef X
 };
+
+static inline bool mirror_cause_stops(enum mirror_cause cause)
+{
+    return cause >= MIRROR_CAUSE_CLUSTER_CHANGED && cause != MIRROR_CAUSE_NO_PROGRESS && cause != MIRROR_CAUSE_TOKEN;
+}
 
 struct mirror_partition_status {
     struct uuid topic; /* our id */

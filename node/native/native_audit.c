@@ -47,13 +47,14 @@ static void print_message(struct account *a, const char *name, const ProtobufCMe
         fprintf(a->out, " %s %s %s %s %s%s from %s", rule->deny ? "deny" : "allow", rule->user,
                 acl_operation_name(rule->operation), acl_resource_name(rule->resource), rule->name,
                 rule->prefixed ? "*" : "", rule->host);
-    } else {
+    } else if (m->descriptor != &cairn__native__mirror_secrets__descriptor) {
         walk(a, m, print);
     }
     fputs(" }", a->out);
 }
 
-/* Of bytes, only the ids of topics are printed, because all secrets are bytes. Empty values are left out. */
+/* Of bytes, only the ids of topics are printed, because all secrets are bytes or in a MirrorSecrets. Empty values are
+ * left out. */
 static void print(struct account *a, const ProtobufCFieldDescriptor *f, const void *value)
 {
     char text[UUID_TEXT_SIZE];

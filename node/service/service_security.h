@@ -6,6 +6,7 @@
 #include "proto/auth/scram.h"
 
 struct env_downloader;
+struct env_msk;
 
 /* How tokens are verified. The strings are borrowed as long as the node runs. */
 struct service_oauth {
@@ -32,6 +33,7 @@ struct service_security {
     char admin[ACCESS_USER_SIZE];     /* counts while the cluster has no administrator; "": nobody */
     struct scram_verifier admin_verifier;
     struct service_oauth oauth;
+    const struct env_msk *msk; /* for mirrors of Amazon MSK; may be NULL */
 };
 
 #endif

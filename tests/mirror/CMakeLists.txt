@@ -12,8 +12,17 @@ if(TARGET cairnd AND NOT CAIRN_SANITIZE)
     add_test(NAME mirror_streams_standby
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/streams_standby.py ${CMAKE_BINARY_DIR})
     set_tests_properties(mirror_streams_standby PROPERTIES LABELS full TIMEOUT 3600)
+    add_test(NAME mirror_kafka_oauth
+             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/logins.py ${CMAKE_BINARY_DIR} kafka)
+    set_tests_properties(mirror_kafka_oauth PROPERTIES LABELS full TIMEOUT 3600)
 endif()
 
 add_test(NAME mirror_from_cairn
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/from_cairn.py ${CMAKE_BINARY_DIR})
 set_tests_properties(mirror_from_cairn PROPERTIES LABELS integration TIMEOUT 600)
+
+foreach(name oauth iam)
+    add_test(NAME mirror_login_${name}
+             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/logins.py ${CMAKE_BINARY_DIR} ${name})
+    set_tests_properties(mirror_login_${name} PROPERTIES LABELS integration TIMEOUT 600)
+endforeach()

@@ -6,24 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/cli/mirror/connection_reader.h"
 #include "client/cli/mirror/keystore.h"
-#include "client/cli/mirror/properties.h"
 #include "proto/native/merge.h"
 
 #define ADDRESSES_MAX 32
 #define KEY_SIZE 96
 
-struct reader {
-    const struct command *command;
-    const char *path;
-    struct properties properties;
-    const char *prefix; /* of the keys for TLS: "" or "schema.registry." */
-    struct connection *out;
-};
-
-/* These functions return false after they have printed the error. */
-
-__attribute__((format(printf, 2, 3))) static bool refuse(const struct reader *r, const char *format, ...)
+bool reader_refuse(const struct reader *r, const char *format, ...)
 {
     char text[2 * PATH_MAX];
     va_list args;
@@ -36,37 +26,42 @@ __attribute__((format(printf, 2, 3))) static bool refuse(const struct reader *r,
     return false;
 }
 
-static bool copy(const struct reader *r, char **to, const char *text)
+bool reader_copy(const struct reader *r, char **to, const char *text)
 {
+    if (text == NULL) {
+        return true;
+    }
     *to = strdup(text);
-    return *to != NULL || refuse(r, "out of memory");
+    return *to != NULL || reader_refuse(r, "out of memory");
 }
 
-/* NULL also for an empty value. */
-static const char *take(struct reader *r, const char *key)
+const char *reader_take(struct reader *r, const char *key)
 {
     char name[KEY_SIZE];
     const char *value;
 
+    if (key == NULL) {
+        return NULL;
+    }
     snprintf(name, sizeof name, "%s%s", r->prefix, key);
     value = properties_take(&r->properties, name);
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-static const char *take_either(struct reader *r, const char *key, const char *other)
+const char *reader_take_either(struct reader *r, const char *key, const char *other)
 {
-    const char *value = take(r, key);
+    const char *value = reader_take(r, key);
 
-    return value != NULL ? value : take(r, other);
+    return value != NULL ? value : reader_take(r, other);
 }
 
-static Cairn__Native__MirrorSecrets *secrets_of(struct reader *r)
+Cairn__Native__MirrorSecrets *reader_secrets(struct reader *r)
 {
     if (r->out->secrets == NULL) {
         r->out->secrets = message_new(&cairn__native__mirror_secrets__descriptor);
     }
     if (r->out->secrets == NULL) {
-        refuse(r, "out of memory");
+        reader_refuse(r, "out of memory");
     }
     return r->out->secrets;
 }
@@ -104,7 +99,7 @@ static bool read_addresses(struct reader *r, const char *name, const char *list)
     bool ok;
 
     source->bootstrap = (char **)calloc(ADDRESSES_MAX, sizeof *source->bootstrap);
-    ok = (text != NULL && source->bootstrap != NULL) || refuse(r, "out of memory");
+    ok = (text != NULL && source->bootstrap != NULL) || reader_refuse(r, "out of memory");
     while (ok && rest != NULL) {
         const char *item = strsep(&rest, ", \t");
         const char *scheme = strstr(item, "://");
@@ -114,13 +109,14 @@ static bool read_addresses(struct reader *r, const char *name, const char *list)
             continue;
         }
         if (!is_address(item)) {
-            ok = refuse(r, "%s: \"%s\" is not HOST:PORT, such as kafka1:9092%s", name,
-                        strchr(item, '@') != NULL ? strrchr(item, '@') : item,
-                        strstr(item, ".properties") != NULL ? "; name a file with --source-config" : "");
+            ok = reader_refuse(r, "%s: \"%s\" is not HOST:PORT, such as kafka1:9092%s", name,
+                               strchr(item, '@') != NULL ? strrchr(item, '@') : item,
+                               strstr(item, ".properties") != NULL ? "; name a file with --source-config" : "");
         } else if (source->n_bootstrap < ADDRESSES_MAX) { /* any broker names the others */
-            ok = copy(r, &source->bootstrap[source->n_bootstrap++], item);
+            ok = reader_copy(r, &source->bootstrap[source->n_bootstrap++], item);
         } else if (strcmp(name, "--from") == 0) {
-            ok = refuse(r, "--from: a mirror has at most %d addresses; any broker names the others", ADDRESSES_MAX);
+            ok = reader_refuse(r, "--from: a mirror has at most %d addresses; any broker names the others",
+                               ADDRESSES_MAX);
         } else { /* the file is shared with other clients, so it must stay usable */
             ignored++;
         }
@@ -130,7 +126,7 @@ static bool read_addresses(struct reader *r, const char *name, const char *list)
         fprintf(stderr, "cairn: warning: %s: a mirror has at most %d addresses, so the last %zu are not used\n", name,
                 ADDRESSES_MAX, ignored);
     }
-    return ok && (source->n_bootstrap > 0 || refuse(r, "%s has no address", name));
+    return ok && (source->n_bootstrap > 0 || reader_refuse(r, "%s has no address", name));
 }
 
 /* ---- TLS ---- */
@@ -138,7 +134,7 @@ static bool read_addresses(struct reader *r, const char *name, const char *list)
 /* Java looks for a relative path in the working directory. If it is not there, look beside the .properties file. */
 static bool add_file(struct reader *r, struct keystore *k, const char *key, struct keystore_passwords passwords)
 {
-    const char *path = take(r, key);
+    const char *path = reader_take(r, key);
     const char *slash = strrchr(r->path, '/');
     char beside[PATH_MAX];
     char errmsg[ERRMSG_SIZE];
@@ -151,57 +147,58 @@ static bool add_file(struct reader *r, struct keystore *k, const char *key, stru
         path = access(beside, F_OK) == 0 ? beside : path;
     }
     return keystore_add_file(k, path, passwords, errmsg) == 0 ||
-           refuse(r, "%s%s: %s: %s", r->prefix, key, path, errmsg);
+           reader_refuse(r, "%s%s: %s: %s", r->prefix, key, path, errmsg);
 }
 
 static bool add_text(struct reader *r, struct keystore *k, const char *key, const char *password)
 {
-    const char *text = take(r, key);
+    const char *text = reader_take(r, key);
     char errmsg[ERRMSG_SIZE];
 
     return text == NULL || keystore_add_pem(k, text, password, errmsg) == 0 ||
-           refuse(r, "%s%s: %s", r->prefix, key, errmsg);
+           reader_refuse(r, "%s%s: %s", r->prefix, key, errmsg);
 }
 
-/* *@pem stays NULL if no trust store is named. */
-static bool read_trust(struct reader *r, char **pem)
+bool reader_trust(struct reader *r, char **pem)
 {
-    struct keystore_passwords passwords = {.store = take(r, "ssl.truststore.password")};
+    struct keystore_passwords passwords = {.store = reader_take(r, "ssl.truststore.password")};
+    bool https = strcmp(r->prefix, "https.") == 0; /* librdkafka's keys for a token endpoint */
+    const char *location = https ? "ca.location" : "ssl.ca.location";
+    const char *text = https ? "ca.pem" : "ssl.ca.pem";
     struct keystore k = {0};
-    bool ok = add_file(r, &k, "ssl.truststore.location", passwords) && add_file(r, &k, "ssl.ca.location", passwords) &&
-              add_text(r, &k, "ssl.truststore.certificates", NULL) && add_text(r, &k, "ssl.ca.pem", NULL);
+    bool ok = add_file(r, &k, "ssl.truststore.location", passwords) && add_file(r, &k, location, passwords) &&
+              add_text(r, &k, "ssl.truststore.certificates", NULL) && add_text(r, &k, text, NULL);
 
-    (void)take(r, "ssl.truststore.type");
+    (void)reader_take(r, "ssl.truststore.type");
     if (ok && sk_X509_num(k.certificates) > 0) {
         *pem = keystore_certificates_pem(&k);
-        ok = *pem != NULL || refuse(r, "out of memory");
-    } else if (ok && (take_either(r, "ssl.truststore.location", "ssl.ca.location") != NULL ||
-                      take_either(r, "ssl.truststore.certificates", "ssl.ca.pem") != NULL)) {
-        ok = refuse(r, "the trust store has no certificate");
+        ok = *pem != NULL || reader_refuse(r, "out of memory");
+    } else if (ok && (reader_take_either(r, "ssl.truststore.location", location) != NULL ||
+                      reader_take_either(r, "ssl.truststore.certificates", text) != NULL)) {
+        ok = reader_refuse(r, "the trust store has no certificate");
     }
     keystore_close(&k);
     return ok;
 }
 
-/* The results stay NULL if no key store is named. */
-static bool read_identity(struct reader *r, char **certificate_pem, char **key_pem)
+bool reader_identity(struct reader *r, char **certificate_pem, char **key_pem)
 {
-    struct keystore_passwords passwords = {take(r, "ssl.keystore.password"), take(r, "ssl.key.password")};
+    struct keystore_passwords passwords = {reader_take(r, "ssl.keystore.password"), reader_take(r, "ssl.key.password")};
     struct keystore k = {.wants_key = true};
     bool ok = add_file(r, &k, "ssl.keystore.location", passwords) && add_file(r, &k, "ssl.key.location", passwords) &&
               add_file(r, &k, "ssl.certificate.location", passwords) &&
               add_text(r, &k, "ssl.keystore.key", passwords.key) && add_text(r, &k, "ssl.key.pem", passwords.key) &&
               add_text(r, &k, "ssl.keystore.certificate.chain", NULL) && add_text(r, &k, "ssl.certificate.pem", NULL);
 
-    (void)take(r, "ssl.keystore.type");
+    (void)reader_take(r, "ssl.keystore.type");
     if (ok && keystore_order_chain(&k)) {
         *certificate_pem = keystore_certificates_pem(&k);
         *key_pem = keystore_key_pem(&k);
-        ok = (*certificate_pem != NULL && *key_pem != NULL) || refuse(r, "out of memory");
+        ok = (*certificate_pem != NULL && *key_pem != NULL) || reader_refuse(r, "out of memory");
     } else if (ok && k.key != NULL) {
-        ok = refuse(r, "the key store has no certificate that belongs to its private key");
-    } else if (ok && (k.certificates != NULL || take(r, "ssl.keystore.location") != NULL)) {
-        ok = refuse(r, "the key store has no private key");
+        ok = reader_refuse(r, "the key store has no certificate that belongs to its private key");
+    } else if (ok && (k.certificates != NULL || reader_take(r, "ssl.keystore.location") != NULL)) {
+        ok = reader_refuse(r, "the key store has no private key");
     }
     keystore_close(&k);
     return ok;
@@ -210,7 +207,7 @@ static bool read_identity(struct reader *r, char **certificate_pem, char **key_p
 static bool read_tls(struct reader *r)
 {
     const char *algorithm = properties_take(&r->properties, "ssl.endpoint.identification.algorithm");
-    const char *verification = take(r, "enable.ssl.certificate.verification");
+    const char *verification = reader_take(r, "enable.ssl.certificate.verification");
     Cairn__Native__MirrorSource *source = r->out->source;
     char *certificate = NULL;
     char *key = NULL;
@@ -218,20 +215,20 @@ static bool read_tls(struct reader *r)
     bool ok;
 
     if (verification != NULL && strcasecmp(verification, "false") == 0) {
-        return refuse(r,
-                      "a mirror always verifies the source's certificate: name its CA in ssl.ca.location, and remove "
-                      "enable.ssl.certificate.verification=false");
+        return reader_refuse(
+            r, "a mirror always verifies the source's certificate: name its CA in ssl.ca.location, and remove "
+               "enable.ssl.certificate.verification=false");
     }
     source->tls = true;
     source->any_host_name = algorithm != NULL && (algorithm[0] == '\0' || strcasecmp(algorithm, "none") == 0);
     if (algorithm != NULL && !source->any_host_name && strcasecmp(algorithm, "https") != 0) {
-        return refuse(r, "ssl.endpoint.identification.algorithm must be https or empty");
+        return reader_refuse(r, "ssl.endpoint.identification.algorithm must be https or empty");
     }
-    ok = read_trust(r, &ca) && read_identity(r, &certificate, &key);
+    ok = reader_trust(r, &ca) && reader_identity(r, &certificate, &key);
     if (ca != NULL) {
         source->ca_pem = ca;
     }
-    if (ok && key != NULL && secrets_of(r) != NULL) {
+    if (ok && key != NULL && reader_secrets(r) != NULL) {
         r->out->secrets->certificate_pem = as_bytes(certificate);
         r->out->secrets->key_pem = as_bytes(key);
         return true;
@@ -242,71 +239,11 @@ static bool read_tls(struct reader *r)
     return ok;
 }
 
-/* ---- SASL ---- */
-
-static bool set_login(struct reader *r, const struct jaas_login *login)
-{
-    static const char *const mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
-    const char *mechanism = take_either(r, "sasl.mechanism", "sasl.mechanisms");
-    const char *known = NULL;
-    char *password;
-
-    if (mechanism == NULL && login->module != NULL && strstr(login->module, "PlainLoginModule") != NULL) {
-        mechanism = "PLAIN";
-    }
-    if (mechanism == NULL) {
-        return refuse(r, "sasl.mechanism is missing: set it to PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
-    }
-    for (size_t i = 0; i < sizeof mechanisms / sizeof mechanisms[0]; i++) {
-        known = strcasecmp(mechanisms[i], mechanism) == 0 ? mechanisms[i] : known;
-    }
-    if (known == NULL) {
-        return refuse(
-            r, "sasl.mechanism=%.32s is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or a client certificate",
-            mechanism);
-    }
-    if (login->tokenauth != NULL && strcasecmp(login->tokenauth, "true") == 0) {
-        return refuse(r, "delegation tokens (tokenauth=true) are not supported");
-    }
-    if (login->username == NULL || login->username[0] == '\0' || login->password == NULL) {
-        return refuse(r, "a user name and a password are needed, in sasl.jaas.config or in sasl.username and "
-                         "sasl.password; a value that continues on the next line must end with \\");
-    }
-    if (secrets_of(r) == NULL || !copy(r, &password, login->password)) {
-        return false;
-    }
-    r->out->secrets->sasl_password = as_bytes(password);
-    return copy(r, &r->out->source->sasl_mechanism, known) && copy(r, &r->out->source->sasl_user, login->username);
-}
-
-static bool read_sasl(struct reader *r)
-{
-    const char *jaas = take(r, "sasl.jaas.config");
-    struct jaas_login login = {0};
-    const char *wrong;
-    char *line;
-    bool ok;
-
-    if (jaas == NULL) {
-        login.username = take(r, "sasl.username");
-        login.password = take(r, "sasl.password");
-        return set_login(r, &login);
-    }
-    if (!copy(r, &line, jaas)) {
-        return false;
-    }
-    wrong = jaas_parse(line, &login);
-    ok = wrong != NULL ? refuse(r, "sasl.jaas.config: %s", wrong) : set_login(r, &login);
-    explicit_bzero(line, strlen(jaas));
-    free(line);
-    return ok;
-}
-
 /* ---- the file ---- */
 
 static bool read_protocol(struct reader *r)
 {
-    const char *protocol = take(r, "security.protocol");
+    const char *protocol = reader_take(r, "security.protocol");
 
     if (protocol == NULL || strcasecmp(protocol, "PLAINTEXT") == 0) {
         return true;
@@ -315,27 +252,26 @@ static bool read_protocol(struct reader *r)
         return read_tls(r);
     }
     if (strcasecmp(protocol, "SASL_PLAINTEXT") == 0) {
-        return read_sasl(r);
+        return login_read(r);
     }
     if (strcasecmp(protocol, "SASL_SSL") == 0) {
-        return read_sasl(r) && read_tls(r);
+        return login_read(r) && read_tls(r);
     }
-    return refuse(r,
-                  "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment");
+    return reader_refuse(
+        r, "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment");
 }
 
 static bool read_registry(struct reader *r)
 {
     struct registry_source *registry = &r->out->registry;
-    const char *credentials = take_either(r, "schema.registry.basic.auth.user.info", "basic.auth.user.info");
-    const char *token = take_either(r, "schema.registry.bearer.auth.token", "bearer.auth.token");
+    const char *credentials = reader_take_either(r, "schema.registry.basic.auth.user.info", "basic.auth.user.info");
+    const char *token = reader_take_either(r, "schema.registry.bearer.auth.token", "bearer.auth.token");
     bool ok;
 
-    (void)take_either(r, "schema.registry.basic.auth.credentials.source", "basic.auth.credentials.source");
+    (void)reader_take_either(r, "schema.registry.basic.auth.credentials.source", "basic.auth.credentials.source");
     r->prefix = "schema.registry.";
-    ok = (credentials == NULL || copy(r, &registry->credentials, credentials)) &&
-         (token == NULL || copy(r, &registry->token, token)) && read_trust(r, &registry->ca_pem) &&
-         read_identity(r, &registry->certificate_pem, &registry->key_pem);
+    ok = reader_copy(r, &registry->credentials, credentials) && reader_copy(r, &registry->token, token) &&
+         reader_trust(r, &registry->ca_pem) && reader_identity(r, &registry->certificate_pem, &registry->key_pem);
     r->prefix = "";
     return ok;
 }
@@ -363,10 +299,10 @@ static void report_unused(const struct reader *r)
 
 static bool has_no_providers(struct reader *r)
 {
-    for (size_t i = 0; take(r, "config.providers") != NULL && i < r->properties.count; i++) {
+    for (size_t i = 0; reader_take(r, "config.providers") != NULL && i < r->properties.count; i++) {
         if (strstr(r->properties.items[i].value, "${") != NULL) {
-            return refuse(r, "line %u: config providers are not supported: replace ${...} with the value",
-                          r->properties.items[i].line);
+            return reader_refuse(r, "line %u: config providers are not supported: replace ${...} with the value",
+                                 r->properties.items[i].line);
         }
     }
     return true;
@@ -380,13 +316,13 @@ static bool read_file(struct reader *r)
     const char *url;
 
     if (properties_read(r->path, &r->properties, errmsg) != 0) {
-        return refuse(r, "%s", errmsg);
+        return reader_refuse(r, "%s", errmsg);
     }
-    servers = take_either(r, "bootstrap.servers", "metadata.broker.list");
-    url = take(r, "schema.registry.url");
+    servers = reader_take_either(r, "bootstrap.servers", "metadata.broker.list");
+    url = reader_take(r, "schema.registry.url");
     if (!has_no_providers(r) || !read_protocol(r) ||
         (servers != NULL && r->out->source->n_bootstrap == 0 && !read_addresses(r, "bootstrap.servers", servers)) ||
-        (url != NULL && registry->url == NULL && !copy(r, &registry->url, url)) ||
+        (url != NULL && registry->url == NULL && !reader_copy(r, &registry->url, url)) ||
         (registry->url != NULL && !read_registry(r))) {
         return false;
     }
@@ -401,11 +337,11 @@ int connection_read(const struct command *command, const struct connection_args 
 
     *out = (struct connection){.source = message_new(&cairn__native__mirror_source__descriptor)};
     if (out->source == NULL) {
-        refuse(&r, "out of memory");
+        reader_refuse(&r, "out of memory");
         return EXIT_FAILED;
     }
     ok = (args->from == NULL || read_addresses(&r, "--from", args->from)) &&
-         (args->registry == NULL || copy(&r, &out->registry.url, args->registry));
+         (args->registry == NULL || reader_copy(&r, &out->registry.url, args->registry));
     r.path = args->file;
     ok = ok && (args->file == NULL || read_file(&r));
     properties_close(&r.properties);

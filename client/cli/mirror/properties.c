@@ -330,13 +330,10 @@ const char *jaas_parse(char *line, struct jaas_login *out)
         if (token != TOKEN_TEXT) {
             return token == TOKEN_UNCLOSED ? "a quote is not closed" : syntax;
         }
-        if (strcmp(name, "username") == 0) {
-            out->username = value;
-        } else if (strcmp(name, "password") == 0) {
-            out->password = value;
-        } else if (strcmp(name, "tokenauth") == 0) {
-            out->tokenauth = value;
+        if (out->n_options == JAAS_OPTIONS_MAX) {
+            return "it has too many options";
         }
+        out->options[out->n_options++] = (struct property){.key = name, .value = value};
     }
     return token == TOKEN_END ? NULL : syntax;
 }

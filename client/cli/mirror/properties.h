@@ -29,12 +29,13 @@ void properties_close(struct properties *p);
 /* The last value of @key, which then counts as used. NULL: there is none. */
 const char *properties_take(struct properties *p, const char *key);
 
-/* One login module. The texts point into the parsed line, and are NULL if they are missing. */
+#define JAAS_OPTIONS_MAX 100
+
+/* One login module. The texts point into the parsed line. */
 struct jaas_login {
     const char *module;
-    const char *username;
-    const char *password;
-    const char *tokenauth;
+    struct property options[JAAS_OPTIONS_MAX];
+    size_t n_options;
 };
 /* Overwrites @line. Returns what is wrong with it, or NULL. */
 const char *jaas_parse(char *line, struct jaas_login *out);

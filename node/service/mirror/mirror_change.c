@@ -191,6 +191,9 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
     uint32_t nodes = metadata_fsm_nodes_staying(service_metadata(s));
     int rv = find_mirror(s, request, &e->mirror, text);
 
+    if (rv == 0 && request->secrets != NULL && (request->secrets->oauth != NULL || request->secrets->aws != NULL)) {
+        rv = metadata_fsm_require(service_metadata(s), MIRROR_TOKEN_VERSION, "mirrors with OAuth or AWS IAM", text);
+    }
     if (rv != 0) {
         return rv;
     }

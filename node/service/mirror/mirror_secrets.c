@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "node/cluster/small_file.h"
+#include "node/mirror/mirror_token.h"
 #include "node/service/mirror/mirror_job.h"
+#include "node/service/service_guard.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
 #include "proto/native/merge.h"
@@ -20,6 +22,7 @@
 typedef Cairn__Native__MirrorSecrets Secrets;
 
 struct mirror_secrets {
+    struct list tokens; /* that jobs have opened */
     uint32_t n_kept;
     struct kept_secrets {
         Secrets *secrets;
@@ -38,6 +41,9 @@ void mirror_secrets_wipe(const Secrets *secrets)
     }
     if (secrets != NULL && secrets->authorization.len > 0) {
         explicit_bzero(secrets->authorization.data, secrets->authorization.len);
+    }
+    if (secrets != NULL) {
+        mirror_token_wipe(secrets);
     }
 }
 
@@ -70,6 +76,17 @@ const Secrets *mirror_secrets_find(const struct service *s, uint64_t id)
     const struct kept_secrets *k = find(s->mirror_secrets, id);
 
     return k != NULL ? k->secrets : NULL;
+}
+
+int mirror_secrets_token(struct service *s, const Secrets *secrets, struct mirror_token **out, char *errmsg)
+{
+    bool stored = mirror_secrets_find(s, secrets->id) == secrets; /* a request can claim any id */
+    struct mirror_token_params params = {.env = s->env,
+                                         .downloader = s->guard->params.oauth.downloader,
+                                         .msk = s->guard->params.msk,
+                                         .shared = stored ? &s->mirror_secrets->tokens : NULL};
+
+    return mirror_token_open(&params, secrets, out, errmsg);
 }
 
 static bool in_use(const struct service *s, uint64_t id)
@@ -308,6 +325,7 @@ int service_init_mirror_secrets(struct service *s)
     if (s->mirror_secrets == NULL) {
         return ERR_NOMEM;
     }
+    list_init(&s->mirror_secrets->tokens);
     (void)env_dir_list(s->env, cluster_data_dir(s->cluster), load_file, s); /* the other nodes have them too */
     return 0;
 }

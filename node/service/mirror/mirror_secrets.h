@@ -17,7 +17,12 @@ typedef void mirror_secrets_stored_cb(void *data, int error);
 int service_mirror_store_secrets(struct service *s, Cairn__Native__MirrorSecrets *secrets, char *errmsg,
                                  mirror_secrets_stored_cb *done, void *data) MUST_USE;
 const Cairn__Native__MirrorSecrets *mirror_secrets_find(const struct service *s, uint64_t id); /* NULL: not here */
-/* Overwrites the password and the key, before their memory is freed. NULL is allowed. */
+/* The token for @secrets, which have `oauth` or `aws`. All users of stored secrets share one. Errors: those of
+ * mirror_token_open(). */
+struct mirror_token;
+int mirror_secrets_token(struct service *s, const Cairn__Native__MirrorSecrets *secrets, struct mirror_token **out,
+                         char *errmsg) MUST_USE;
+/* Overwrites the passwords and the keys, before their memory is freed. NULL is allowed. */
 void mirror_secrets_wipe(const Cairn__Native__MirrorSecrets *secrets);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/mirror/mirror_token.h"
 #include "node/service/access/service_session.h"
 #include "node/service/mirror/mirror_secrets.h"
 #include "node/service/service_internal.h"
@@ -30,21 +31,30 @@ static int set_bootstrap(const Cairn__Native__MirrorSource *source, struct mirro
     return 0;
 }
 
-static int set_login(const Cairn__Native__MirrorSource *source, const Secrets *secrets, struct mirror_settings *out,
-                     char *errmsg)
+static int set_token(struct service *s, const Cairn__Native__MirrorSource *source, const Secrets *secrets,
+                     struct mirror_settings *out, char *errmsg)
 {
-    static const char *const mechanisms[] = {[MIRROR_SASL_NONE] = "",
-                                             [MIRROR_SASL_PLAIN] = "PLAIN",
-                                             [MIRROR_SASL_SCRAM_SHA_256] = "SCRAM-SHA-256",
-                                             [MIRROR_SASL_SCRAM_SHA_512] = "SCRAM-SHA-512"};
+    bool has_oauth = secrets->oauth != NULL && out->sasl == MIRROR_SASL_OAUTHBEARER;
 
-    while (strcmp(mechanisms[out->sasl], source->sasl_mechanism) != 0) {
-        if (out->sasl == MIRROR_SASL_SCRAM_SHA_512) {
-            snprintf(errmsg, ERRMSG_SIZE, "a mirror cannot log in with the SASL mechanism \"%.64s\"",
-                     source->sasl_mechanism);
-            return ERR_CONFIG;
-        }
-        out->sasl++;
+    if (!has_oauth && secrets->aws == NULL) {
+        snprintf(errmsg, ERRMSG_SIZE, "the settings for the SASL mechanism %s are missing", source->sasl_mechanism);
+        return ERR_CONFIG;
+    }
+    snprintf(out->user, sizeof out->user, "%s", source->sasl_user);
+    return mirror_secrets_token(s, secrets, &out->token, errmsg);
+}
+
+static int set_login(struct service *s, const Cairn__Native__MirrorSource *source, const Secrets *secrets,
+                     struct mirror_settings *out, char *errmsg)
+{
+    out->sasl = mirror_sasl_named(source->sasl_mechanism);
+    if (out->sasl == MIRROR_SASL_UNKNOWN) {
+        snprintf(errmsg, ERRMSG_SIZE, "a mirror cannot log in with the SASL mechanism \"%.64s\"",
+                 source->sasl_mechanism);
+        return ERR_CONFIG;
+    }
+    if (out->sasl >= MIRROR_SASL_OAUTHBEARER) {
+        return set_token(s, source, secrets, out, errmsg);
     }
     if (strlen(source->sasl_user) >= sizeof out->user || secrets->sasl_password.len >= sizeof out->password) {
         snprintf(errmsg, ERRMSG_SIZE, "a user name may have at most %zu bytes, and a password %zu",
@@ -88,7 +98,7 @@ int mirror_source_connect(struct service *s, const Cairn__Native__MirrorSpec *sp
     snprintf(errmsg, ERRMSG_SIZE, "%s", err_text(ERR_NOMEM));
     rv = certificate == NULL || key == NULL ? ERR_NOMEM : set_bootstrap(source, &settings, errmsg);
     if (rv == 0) {
-        rv = set_login(source, secrets, &settings, errmsg);
+        rv = set_login(s, source, secrets, &settings, errmsg);
     }
     if (rv == 0) {
         rv = service_random(s, settings.nonce_key, sizeof settings.nonce_key);
@@ -99,6 +109,7 @@ int mirror_source_connect(struct service *s, const Cairn__Native__MirrorSpec *sp
     if (key != NULL) {
         explicit_bzero(key, strlen(key));
     }
+    mirror_token_release(settings.token);
     explicit_bzero(&settings, sizeof settings);
     free(certificate);
     free(key);

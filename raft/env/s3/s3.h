@@ -3,6 +3,7 @@
 #define CAIRN_ENV_S3_H
 
 #include "raft/env/env_bucket.h"
+#include "raft/env/env_msk.h"
 
 extern const struct env_bucket_driver env_bucket_s3;
 
@@ -12,5 +13,7 @@ void env_add_s3(struct env *env, const char *credentials_file);
 
 /* Call it first in main(). The driver's threads are not joined, so OpenSSL must not be torn down at exit. */
 void env_s3_init(void);
+
+extern const struct env_msk env_msk_iam; /* msk.c */
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "node/mirror/mirror_token.h"
 #include "node/service/mirror/mirror_admin.h"
 #include "proto/kafka/messages/offset_for_leader_epoch.h"
 #include "tests/unit/node/fixture/mirror_world.h"
@@ -73,9 +74,29 @@ static void sources_that_cannot_be_read_are_refused(void **state)
     mirror_world_close(&w);
 }
 
+static void brokers_names_tell_the_aws_region(void **state)
+{
+    static const char *const cases[][2] = {
+        {"b-1.old.abc123.c2.kafka.eu-west-1.amazonaws.com", "eu-west-1"},
+        {"b-2.us-east-1.abc123.c2.kafka.ap-southeast-2.amazonaws.com", "ap-southeast-2"},
+        {"boot-abc.c1.kafka-serverless.us-gov-west-1.amazonaws.com", "us-gov-west-1"},
+        {"b-1.old.abc123.c2.kafka.cn-northwest-1.amazonaws.com.cn", "cn-northwest-1"},
+        {"boot-abc.c1.kafka-serverless.us-east-2.api.aws", "us-east-2"},
+        {"ec2-192-0-2-1.eu-west-1.compute.amazonaws.com", "fallback"},
+        {"kafka-east-1.eu-kafka-1.example.com.", "fallback"},
+    };
+    char region[MIRROR_REGION_SIZE];
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        mirror_aws_region(cases[i][0], "fallback", region);
+        assert_string_equal(region, cases[i][1]);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(sources_that_cannot_be_read_are_refused)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(sources_that_cannot_be_read_are_refused),
+                                       cmocka_unit_test(brokers_names_tell_the_aws_region)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
