@@ -207,6 +207,7 @@ static void fill_params(struct program *p)
         .cluster.log_tuning.sort_after_ms = c->log_sort_after_ms,
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.bucket_cache_bytes = c->bucket_cache_bytes,
+        .cluster.schedule_max_bytes = c->memory_max_bytes / 2,
         .cluster.peer_receive_max_bytes = c->memory_max_bytes,
         .cluster.election_timeout_ms = c->raft_election_timeout_ms,
         .cluster.failure_detection_ms = c->raft_failure_detection_ms,

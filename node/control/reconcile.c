@@ -351,6 +351,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
            a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
            a->reversal == b->reversal && memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
+           schedule_rules_equal(&a->schedule, &b->schedule) &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -364,6 +365,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .tier = rules.tier,
         .compaction = rules.compaction,
         .once = rules.once,
+        .schedule = rules.schedule,
         .topic_deleted = t->deleted_ms != 0,
         .follow_goal = rules.follow_goal,
         .reversal = t->mirroring.reversal,

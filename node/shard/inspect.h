@@ -42,6 +42,7 @@ struct record_rules {
     int64_t now_ms;
     int64_t before_max_ms;
     int64_t after_max_ms;
+    struct schedule_check *schedule; /* NULL: it is not a schedule topic */
 };
 
 /* A further check of well-formed records. It returns 0, or an error with the reason in @text. */
@@ -76,6 +77,8 @@ struct inspection {
     struct record_rules rules;
     struct record_check *check;  /* NULL: none */
     struct record_faults faults; /* the caller sets faults.max; the rules and the checks add to it */
+    /* Not NULL: a worker runs this in place of all checks, to read stored batches. It sets @error and facts.size. */
+    void (*read)(struct inspection *inspection, struct codec_scratch *scratch);
     /* results */
     int error; /* as record_inspect(); ERR_BATCH_TOO_BIG above CODEC_DECOMPRESSED_MAX */
     struct record_facts facts;

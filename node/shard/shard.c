@@ -386,6 +386,7 @@ int shards_open(const struct shards_params *params, struct shards **out, char *e
     set->pool = params->pool;
     set->memory_pressure_bytes = params->memory_pressure_bytes;
     set->bucket_cache_bytes = params->bucket_cache_bytes;
+    set->schedule_max_bytes = params->schedule_max_bytes;
     coordinator_config_default(&set->groups);
     if (params->groups != NULL) {
         set->groups = *params->groups;

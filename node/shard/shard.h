@@ -69,6 +69,7 @@ struct shards_params {
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;       /* for each shard */
     uint64_t bucket_cache_bytes;    /* for each shard; 0: SEGMENT_CACHE_BYTES_DEFAULT */
+    uint64_t schedule_max_bytes;    /* for the indexes of schedule topics, on all shards together; 0: no limit */
     uint64_t memory_pressure_bytes; /* if the pool has given out more than this, caches shrink; 0: never */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
@@ -159,6 +160,8 @@ struct shard_stats {
     uint64_t once_invalid;
     uint64_t once_reads; /* blocks */
     uint64_t once_merges;
+    uint64_t schedule_delivered; /* records */
+    uint64_t schedule_refused;   /* batches, because of schedule.max.pending or memory */
     uint64_t produces_waited; /* batches that had to wait because too much was uncommitted */
     uint32_t consumer_groups; /* groups whose coordinator is here, and that have members or joins under way */
     uint32_t consumer_group_members;

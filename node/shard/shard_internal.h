@@ -49,6 +49,9 @@ struct shards {
     struct buf_pool *pool;
     uint64_t memory_pressure_bytes;
     uint64_t bucket_cache_bytes; /* for each shard */
+    uint64_t schedule_max_bytes;
+    _Atomic uint64_t schedule_bytes;   /* that the indexes of schedule topics use */
+    _Atomic uint32_t schedule_indexes; /* how many there are */
     struct coordinator_config groups;
     const struct group_clock *clock; /* NULL: the wall clock */
     uint32_t retention_check_ms;

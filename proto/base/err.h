@@ -69,7 +69,7 @@
     X(ERR_SESSION_NOT_FOUND, 72, true, "this node has no share session of the member")                                 \
     X(ERR_SESSION_EPOCH, 73, true, "not the next epoch of the share session")                                          \
     X(ERR_SESSION_LIMIT, 74, true, "the node or the connection has too many share sessions")                           \
-    X(ERR_QUEUE_FULL, 75, true, "the group has too many pending retries, try again later")                             \
+    X(ERR_QUEUE_FULL, 75, true, "too many retries or scheduled records are pending, try again later")                  \
     X(ERR_TOO_MANY_QUEUES, 76, false, "the partition has 256 share groups: delete one")                                \
     X(ERR_FENCED_MEMBER_EPOCH, 80, false, "the member was fenced from the consumer group: join again")                 \
     X(ERR_STALE_MEMBER_EPOCH, 81, false, "not the member's current epoch")                                             \

@@ -170,6 +170,12 @@
     X(RETRY_WITHOUT_DELAY, "a released record comes back at once")                                                     \
     X(FLUSH_HIDES_FAILED_ACK, "libcairn's queue reports a flush as durable although an acknowledgement failed")        \
     X(NEW_PARTITION_SKIPPED, "a share group begins at the end of a partition that was added to its topic")             \
+    /* scheduled delivery */                                                                                           \
+    X(SCHEDULE_IGNORES_IN_FLIGHT, "the tombstone of a delivery erases a reschedule that is not applied yet")           \
+    X(SCHEDULE_IGNORES_OPEN, "the tombstone of a delivery erases a reschedule in an open transaction")                 \
+    X(SCHEDULE_REUSES_BOUND, "a delivery does not wait for the cancellations since the one before it")                 \
+    X(SCHEDULE_BY_OWN_CLOCK, "records are due by the leader's clock instead of the median")                            \
+    X(SCHEDULE_STANDBY_DELIVERS, "a schedule topic that follows a mirror delivers its records")                        \
     /* nodes that leave or die */                                                                                      \
     X(REMOVED_NODE_RETURNS, "a node that was removed is admitted again")                                               \
     X(HEAL_FORGETS_REPLICA, "healing takes a missing node for dead, and forgets its replicas at once")                 \

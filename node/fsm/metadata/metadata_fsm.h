@@ -13,6 +13,7 @@
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/once/once_rule.h"
+#include "node/fsm/schedule/schedule_rules.h"
 #include "node/fsm/snapshot.h"
 #include "node/fsm/tier/tier_rules.h"
 #include "proto/base/entry.h"
@@ -137,6 +138,7 @@ struct metadata_topic_rules {
     bool compacts; /* each record needs a key */
     struct compaction_rules compaction;
     struct once_rule once; /* complete only from metadata_fsm_rules() */
+    struct schedule_rules schedule;
     enum follow_goal follow_goal; /* only from metadata_fsm_rules() */
     bool deletes;  /* old records may be deleted */
     bool deletion_protected; /* no request may delete the topic or its records */

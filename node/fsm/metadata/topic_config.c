@@ -54,12 +54,21 @@ const char *metadata_topic_config_set(const struct metadata_topic *t, const char
     return NULL;
 }
 
+static bool is_schedule(const struct metadata_topic *t)
+{
+    const char *target = metadata_topic_config_set(t, "schedule.target");
+    return target != NULL && target[0] != '\0';
+}
+
 /* The audit log inherits nothing, and topics for retries and dead letters inherit no compaction: a default that is
- * meant for users' records must not make the nodes lose their own. */
+ * meant for users' records must not make the nodes lose their own. A schedule topic is always compacted. */
 const char *metadata_topic_config_inherited(const struct metadata_topic *t, const char *key)
 {
     const char *value = t->cluster != NULL ? cluster_config_topic_default(t->cluster, key) : NULL;
 
+    if (strcmp(key, "cleanup.policy") == 0 && is_schedule(t)) {
+        return "compact";
+    }
     if (value == NULL || strcmp(t->name, METADATA_AUDIT_TOPIC) == 0) {
         return NULL;
     }
@@ -349,6 +358,16 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
+static uint8_t config_partitioner(const struct metadata_topic *t)
+{
+    for (uint8_t i = 0; i < ONCE_PARTITIONERS; i++) {
+        if (strcmp(metadata_topic_config(t, "once.partitioner"), once_partitioner_names[i]) == 0) {
+            return i;
+        }
+    }
+    return ONCE_MURMUR2;
+}
+
 static struct once_rule once_rule(const struct metadata_topic *t)
 {
     const char *by = metadata_topic_config(t, "once.by");
@@ -361,12 +380,22 @@ static struct once_rule once_rule(const struct metadata_topic *t)
     rule.window_ms = config_number(t, "once.window.ms");
     rule.refuses = strcmp(metadata_topic_config(t, "once.repeat"), "refuse") == 0;
     snprintf(rule.header, sizeof rule.header, "%s", header == NULL ? "" : header);
-    for (uint8_t i = 0; i < ONCE_PARTITIONERS; i++) {
-        if (strcmp(metadata_topic_config(t, "once.partitioner"), once_partitioner_names[i]) == 0) {
-            rule.partitioner = i;
-        }
-    }
+    rule.partitioner = config_partitioner(t);
     return rule;
+}
+
+static struct schedule_rules schedule_rules(const struct metadata_topic *t)
+{
+    if (!is_schedule(t)) {
+        return (struct schedule_rules){0};
+    }
+    return (struct schedule_rules){
+        .enabled = true,
+        .paused = strcmp(metadata_topic_config(t, "schedule.paused"), "true") == 0,
+        .partitioner = config_partitioner(t),
+        .pending_max = (uint32_t)config_number(t, "schedule.max.pending"),
+        .delay_max_ms = config_number(t, "schedule.max.delay.ms"),
+    };
 }
 
 static struct retention_hold retention_hold(const struct metadata_topic *t)
@@ -383,6 +412,13 @@ static struct retention_hold retention_hold(const struct metadata_topic *t)
 
 int metadata_check_growth(const struct metadata_topic *t, char *text)
 {
+    if (t->rules.schedule.enabled) {
+        snprintf(text, ERRMSG_SIZE,
+                 "topic \"%.100s\" is a schedule topic: with more partitions, cancellations would miss their records. "
+                 "Create a new topic",
+                 t->name);
+        return ERR_INVALID_PARTITIONS;
+    }
     if (t->rules.once.window_ms == 0) {
         return 0;
     }
@@ -421,6 +457,7 @@ void topic_rules_derive(struct metadata_topic *t)
         .compaction.segment_bytes = sized ? config_number(t, "segment.bytes") : COMPACTION_SEGMENT_BYTES,
         .compaction.dirty_ppm = (int64_t)(strtod(metadata_topic_config(t, "min.cleanable.dirty.ratio"), NULL) * 1e6),
         .once = once_rule(t),
+        .schedule = schedule_rules(t),
         .deletes = topic_config_list_has(policy, "delete"),
         .hold = retention_hold(t),
         .tier = metadata_tier_rules(t),
@@ -450,6 +487,10 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     }
     if (t->restored_by != 0) {
         rules.follow_goal = restore_job_has_topic(m, t) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
+    }
+    if (rules.schedule.enabled) {
+        rules.schedule.partitions = t->n_partitions;
+        rules.schedule.restoring = rules.follow_goal == FOLLOW_GOAL_COPY;
     }
     if (t->mirroring.state != MIRROR_NONE) {
         rules.follow_goal = topic_follows(&t->mirroring) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;

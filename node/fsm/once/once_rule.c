@@ -35,16 +35,21 @@ static uint32_t fnv1a(const uint8_t *key, size_t size)
     return (uint32_t)llabs((int32_t)hash);
 }
 
+uint32_t once_partitioner_hash(uint8_t partitioner, const uint8_t *key, size_t size)
+{
+    switch (partitioner) {
+    case ONCE_CRC32:
+        return (uint32_t)crc32(0, key, (uInt)size);
+    case ONCE_FNV1A:
+        return fnv1a(key, size);
+    default:
+        return murmur2(key, size) & 0x7fffffffu;
+    }
+}
+
 uint32_t once_rule_partition(const struct once_rule *rule, const uint8_t *key, size_t size)
 {
-    switch (rule->partitioner) {
-    case ONCE_CRC32:
-        return (uint32_t)crc32(0, key, (uInt)size) % rule->partitions;
-    case ONCE_FNV1A:
-        return fnv1a(key, size) % rule->partitions;
-    default:
-        return murmur2_partition(key, size, rule->partitions);
-    }
+    return once_partitioner_hash(rule->partitioner, key, size) % rule->partitions;
 }
 
 bool once_rule_value(const struct once_rule *rule, const struct record *record, const uint8_t **value, size_t *size)

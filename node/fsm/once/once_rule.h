@@ -33,6 +33,7 @@ struct once_figures {
 bool once_rule_equal(const struct once_rule *a, const struct once_rule *b); /* apart from @as_of */
 /* The name in the config "header:NAME". NULL: it has another form. */
 const char *once_rule_header(const char *by);
+uint32_t once_partitioner_hash(uint8_t partitioner, const uint8_t *key, size_t size); /* modulo the partitions */
 uint32_t once_rule_partition(const struct once_rule *rule, const uint8_t *key, size_t size);
 
 /* The value of @record. False: it has none, an empty one, or several. */

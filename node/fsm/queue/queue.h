@@ -19,7 +19,8 @@
 enum queue_kind {
     QUEUE_SHARE,  /* members take the records */
     QUEUE_FAILED, /* GROUP.failed: the node takes them when they are due */
-    QUEUE_DEAD    /* dead letters: an operator takes them */
+    QUEUE_DEAD,   /* dead letters: an operator takes them */
+    QUEUE_SCHEDULED /* a schedule topic: it holds only the delivery under way (node/shard/schedule) */
 };
 enum queue_state {
     QUEUE_READY,

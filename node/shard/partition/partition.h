@@ -33,7 +33,7 @@ enum produce_stage {
     PRODUCE_ARRIVED,    /* its header is being validated */
     PRODUCE_INSPECTING, /* a worker checks its records; in struct inspected_batches */
     PRODUCE_INSPECTED,  /* they are checked. It stays in that list while a worker has an earlier batch of its client */
-    PRODUCE_WAITING,    /* in partition.waiting, for commits, the log's cleaner or compaction */
+    PRODUCE_WAITING,    /* in partition.waiting, for commits, the log's cleaner, compaction or a feature */
     PRODUCE_JUDGING,    /* inside judged(), which always leaves it in another stage */
     PRODUCE_HELD,       /* a feature has it: once.by is looking up its values */
     PRODUCE_VERIFYING,  /* in partition.verifying, until the coordinator has confirmed its producer's transaction */
@@ -70,6 +70,10 @@ struct partition_produce {
     const char *transaction;
     struct verifier verifier; /* set together with it */
     bool adds;                /* see struct verify */
+    struct schedule_check schedule; /* for a schedule topic; the hub sets what the target demands */
+    /* Not NULL: the records are a scheduled delivery. They were accepted once, so the topic's limits for producers do not
+     * apply. It is called directly before @entry is proposed, and an error refuses the batch. */
+    int (*announce)(struct partition_produce *produce, const struct entry *entry);
     /* results */
     int error;
     char text[ERRMSG_SIZE]; /* with ERR_INVALID_RECORD and the like */
@@ -264,6 +268,7 @@ struct partition_settings {
     struct tier_rules tier;
     struct compaction_rules compaction;
     struct once_rule once;
+    struct schedule_rules schedule;
     bool topic_deleted; /* but still restorable */
     enum follow_goal follow_goal;
     uint64_t reversal; /* see struct topic_mirroring */
