@@ -5,6 +5,7 @@
  * cluster's status. All clocks are kept as "so far ahead of this node's monotonic clock": a jump of the own wall clock is
  * noticed before anything is stamped by it. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster_internal.h"
 
@@ -16,6 +17,7 @@ static int64_t own_ahead(const struct cluster *c)
 void clock_init(struct cluster *c)
 {
     atomic_init(&c->clock.shared.ahead_ms, own_ahead(c));
+    atomic_init(&c->clock.shared.median_ahead_ms, 0);
     atomic_init(&c->clock.shared.agreed, false);
     atomic_init(&c->clock.shared.heard, false);
 }
@@ -98,6 +100,16 @@ static void tell(struct cluster *c, int64_t off_ms, size_t n, uint64_t now_ms)
               c->node, (long long)off_ms, n, llabs(off_ms) / 1000, off_ms > 0 ? "ahead of" : "behind");
 }
 
+/* Scheduled records must never be early, so every doubt is resolved towards the earlier time: between two clocks in the
+ * middle, between the own clock and those that were measured over the network, and for the rounding of milliseconds. */
+static void publish_median(struct cluster *c, int64_t median, uint64_t now_ms)
+{
+    int64_t counting = atomic_load_explicit(&c->clock.shared.ahead_ms, memory_order_relaxed);
+
+    (void)clock_guard_observe(&c->clock.guard, MIN(median, counting) - 1, now_ms); /* retention logs the jump */
+    atomic_store_explicit(&c->clock.shared.median_ahead_ms, c->clock.guard.ahead_ms, memory_order_relaxed);
+}
+
 void clock_tick(struct cluster *c, uint64_t now_ms)
 {
     int64_t clocks[METADATA_NODES_MAX + 1];
@@ -120,6 +132,10 @@ void clock_tick(struct cluster *c, uint64_t now_ms)
     c->clock.agreed = c->clock.agreed || (n > 1 && 2 * near > n);
     atomic_store_explicit(&c->clock.shared.agreed, c->clock.agreed || !has_others(c), memory_order_relaxed);
     atomic_store_explicit(&c->clock.shared.ahead_ms, differ(own, now_by) ? now_by : own, memory_order_relaxed);
+    if (c->clock.agreed || !has_others(c)) {
+        int64_t lower = clocks[(n - 1) / 2];
+        publish_median(c, differ(lower, now_by) ? now_by : lower, now_ms);
+    }
     if (n > 1 || !has_others(c)) { /* after the time itself, which other threads then read */
         atomic_store_explicit(&c->clock.shared.heard, true, memory_order_release);
     }

@@ -4,6 +4,7 @@
 #define CAIRN_CLUSTER_INTERNAL_H
 
 #include "node/cluster/cluster.h"
+#include "node/shard/clock_guard.h"
 #include "node/cluster/cluster_limits.h"
 #include "node/cluster/identity.h"
 #include "node/cluster/mismatch.h"
@@ -159,6 +160,7 @@ struct clock {
     int64_t off_ms;            /* the own wall clock is ahead of the time that counts */
     bool heard;                /* a peer has told its time */
     bool agreed;               /* most of the clocks known at some time agreed */
+    struct clock_guard guard;  /* of shared.median_ahead_ms */
     uint64_t off_since_ms;     /* 0: the own clock agrees */
     uint64_t told_ms;          /* 0: not since it agreed last */
 };

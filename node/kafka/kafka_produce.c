@@ -120,6 +120,9 @@ static bool fill_part(struct kafka_request *r, struct state *s, const struct ser
         return true;
     }
     fail(s, out, error == ERR_TRANSACTION_STATE ? transaction_error(r, s, part) : error_of(error));
+    if (error == ERR_QUEUE_FULL && part->op.rules.schedule.enabled) {
+        out->error_code = KAFKA_ERROR_POLICY_VIOLATION; /* retries would hold up the producer's cancellations */
+    }
     if (part->completed && was_judged(s, out->error_code)) {
         out->log_start_offset = part->op.where.log_start;
     }

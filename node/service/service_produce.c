@@ -2,8 +2,11 @@
  * limit. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/name_history.h"
+#include "node/fsm/metadata/schedule_routes.h"
+#include "node/fsm/schedule/schedule_record.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
 #include "node/shard/once/once.h"
@@ -165,6 +168,27 @@ static void part_done(struct shard_op *op)
     release_one(part->request);
 }
 
+/* Nodes deliver with their own rights, and nobody could correct a record then. So the target's rules apply now. */
+static int apply_target(struct service *s, const struct service_context *ctx, const struct metadata_topic *t,
+                        struct partition_produce *op)
+{
+    const struct metadata_topic *target = schedule_target_of(service_metadata(s), t);
+    const char *name = metadata_topic_config(t, "schedule.target");
+    int64_t room = strtoll(metadata_topic_config(target != NULL ? target : t, "max.message.bytes"), NULL, 10) -
+                   (int64_t)(RECORD_BATCH_HEADER_SIZE + SCHEDULE_OVERHEAD_BYTES + strlen(t->name));
+    int rv = service_authorize(s, ctx, ACL_TOPIC, name);
+
+    if (rv != 0) {
+        snprintf(op->text, sizeof op->text, "a schedule topic also needs permission to write to its target %.150s", name);
+        return rv;
+    }
+    op->schedule.target_max_bytes = (uint32_t)MIN(MAX(room, 0), SCHEDULE_RECORD_MAX_BYTES);
+    if (target != NULL) {
+        op->schedule.target_once = target->rules.once;
+    }
+    return 0;
+}
+
 /* Find the partition's group, and what its topic requires of records. */
 static int find_partition(struct service *s, const struct service_context *ctx, struct service_produce_part *part)
 {
@@ -182,7 +206,8 @@ static int find_partition(struct service *s, const struct service_context *ctx, 
     if (part->op.rules.once.window_ms != 0) {
         note_sender(part->request, ctx);
     }
-    return service_find_group(s, &part->topic_id, part->partition, &part->op.group);
+    rv = part->op.rules.schedule.enabled ? apply_target(s, ctx, t, &part->op) : 0;
+    return rv != 0 ? rv : service_find_group(s, &part->topic_id, part->partition, &part->op.group);
 }
 
 static void count_rack_bytes(struct service *s, const struct service_produce *p)

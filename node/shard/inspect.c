@@ -6,6 +6,8 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "node/fsm/schedule/schedule_record.h"
+
 void inspect_init(struct inspect *i, struct env *env, struct buf_pool *pool, uint32_t workers)
 {
     *i = (struct inspect){.env = env, .pool = pool, .n_workers = MAX(1, MIN(workers, INSPECT_WORKERS_MAX))};
@@ -56,7 +58,7 @@ void record_faults_add(struct record_faults *faults, int64_t record, const char 
 
 static bool may_break_rules(const struct record_rules *rules, const struct record_facts *facts)
 {
-    return (rules->needs_key && facts->keyless >= 0) ||
+    return rules->schedule != NULL || (rules->needs_key && facts->keyless >= 0) ||
            (rules->size_max_bytes != 0 && facts->record_size_max > rules->size_max_bytes) ||
            (rules->checks_time && (facts->timestamp_max - rules->now_ms > rules->after_max_ms ||
                                    rules->now_ms - facts->timestamp_min > rules->before_max_ms));
@@ -74,6 +76,9 @@ static int check_record(const struct record_rules *rules, const struct record *r
 {
     int64_t ahead_ms = record->timestamp - rules->now_ms;
 
+    if (rules->schedule != NULL && schedule_record_check(rules->schedule, record, text) != 0) {
+        return ERR_INVALID_RECORD;
+    }
     if (rules->needs_key && record->key_length < 0) {
         snprintf(text, ERRMSG_SIZE, "the topic is compacted: each record needs a key");
         return ERR_INVALID_RECORD;
@@ -174,7 +179,11 @@ static void worker_run(struct env_work *work)
 
     while (opened < INSPECT_JOB_MAX_BYTES && (pos = list_pop_front(&w->job)) != NULL) {
         struct inspection *inspection = list_entry(pos, struct inspection, link);
-        look(inspection, &w->scratch);
+        if (inspection->read != NULL) {
+            inspection->read(inspection, &w->scratch);
+        } else {
+            look(inspection, &w->scratch);
+        }
         if (inspection->error == 0 && needs_codec(inspection)) {
             w->output.level = inspection->codec_level;
             inspection->error =
@@ -338,6 +347,12 @@ static bool loop_has_time(struct inspect *i)
     return i->turn_bytes < INSPECT_TURN_MAX_BYTES && i->second_bytes < INSPECT_SECOND_MAX_BYTES;
 }
 
+void inspect_submit(struct inspect *i, struct inspection *inspection)
+{
+    list_push_back(&i->waiting, &inspection->link);
+    workers_start(i);
+}
+
 bool inspect_begin(struct inspect *i, struct inspection *inspection)
 {
     bool by_worker = needs_codec(inspection) || (inspection->check != NULL && inspection->check->slow);
@@ -357,7 +372,6 @@ bool inspect_begin(struct inspect *i, struct inspection *inspection)
             return true;
         }
     }
-    list_push_back(&i->waiting, &inspection->link);
-    workers_start(i);
+    inspect_submit(i, inspection);
     return false;
 }

@@ -137,6 +137,7 @@ void inspect_turn_ended(struct inspect *i);
 
 /* True: the results are filled in, and @done is not called. False: @done is called once, later. */
 bool inspect_begin(struct inspect *i, struct inspection *inspection) MUST_USE;
+void inspect_submit(struct inspect *i, struct inspection *inspection); /* to a worker; @done is called once, later */
 
 /* Batches that no worker has begun to check will end with ERR_SHUTDOWN. Checking them all could take minutes. */
 void inspect_stop(struct inspect *i);

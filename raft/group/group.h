@@ -56,7 +56,7 @@ static inline uint64_t group_log_of(uint64_t group, uint64_t index)
  * not follow a wall clock that other nodes contradict. */
 struct group_clock {
     _Atomic int64_t ahead_ms;
-    _Atomic int64_t median_ahead_ms; /* of the nodes' clocks, even while this node's own is near enough to count */
+    _Atomic int64_t median_ahead_ms; /* never ahead of most nodes' clocks, nor of @ahead_ms. 0: not known yet */
     _Atomic bool agreed; /* most nodes' clocks have agreed on the time since this start, or there is no other node */
     _Atomic bool heard;  /* another node has told its clock since this start, or there is no other node */
 };

@@ -88,6 +88,14 @@ static void batch_refused(struct producer *p, struct batch *b, int err)
     producer_end(p, b, b->ambiguous ? ERR_UNKNOWN_OUTCOME : err, -1);
 }
 
+/* Only a group's retries wait for room. In a schedule topic, that would hold up the producer's cancellations. */
+static bool is_retried(const struct producer_partition *pp, int err)
+{
+    const char *suffix = strrchr(pp->topic->meta->name, '.');
+
+    return err == ERR_QUEUE_FULL ? suffix != NULL && strcmp(suffix, ".failed") == 0 : err_retriable(err);
+}
+
 static void batch_failed(struct producer *p, struct batch *b, int err, bool hinted)
 {
     struct producer_partition *pp = b->partition;
@@ -111,7 +119,7 @@ static void batch_failed(struct producer *p, struct batch *b, int err, bool hint
     }
     if (error_is_ambiguous(err)) {
         b->ambiguous = true;
-    } else if (!err_retriable(err)) {
+    } else if (!is_retried(pp, err)) {
         batch_refused(p, b, err);
         return;
     }
@@ -165,7 +173,7 @@ static void batch_answer(struct producer *p, struct producer_entry *e, const str
     if (pp->queue.next == &b->link) { /* the batches behind it are only refused because it is missing */
         remember_failure(pp, a->err, a->text);
     }
-    if (!err_retriable(a->err) && a->text != NULL && a->text[0] != '\0' && b->text == NULL) {
+    if (!is_retried(pp, a->err) && a->text != NULL && a->text[0] != '\0' && b->text == NULL) {
         b->text = strdup(a->text);
     }
     batch_failed(p, b, a->err, hinted);

@@ -47,6 +47,9 @@ static const char *text_of(const struct after *a, const char *key)
 {
     const char *value = own_text(a, key);
 
+    if (value == NULL && strcmp(key, "cleanup.policy") == 0 && own_text(a, "schedule.target") != NULL) {
+        return "compact";
+    }
     if (value == NULL) {
         value = a->old != NULL ? metadata_topic_config_inherited(a->old, key) : cluster_config_topic_default(a->m, key);
     }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/schedule_routes.h"
+
 #define START_INVALID (-3)
 #define COMPANY_FACTOR_MIN 4u
 #define COMPANY_FACTOR_MAX 32u
@@ -391,7 +393,8 @@ struct queue_book *queue_book_new(const struct metadata_fsm *m, const struct que
         book->refs = 1;
         book->revision = metadata_fsm_revision(m);
         book->cluster_version = metadata_fsm_version(m);
-        if (!fill(book, m, old, &changed) || !index_failed(book)) {
+        book->schedules = schedule_routes_new(m);
+        if (book->schedules == NULL || !fill(book, m, old, &changed) || !index_failed(book)) {
             queue_book_release(book);
             book = NULL;
         }
@@ -417,6 +420,7 @@ void queue_book_release(struct queue_book *book)
     for (uint32_t i = 0; i < book->n; i++) {
         rules_release(book->rules[i]);
     }
+    schedule_routes_free(book->schedules);
     free(book->failed);
     free(book);
 }

@@ -51,6 +51,7 @@ struct queue_book {
     uint32_t cluster_version;
     struct queue_failed_partition *failed; /* by Raft group */
     size_t n_failed;
+    struct schedule_routes *schedules;
     uint32_t n;
     struct queue_rules *rules[]; /* by name; the first has the name "", and is for groups without configs */
 };

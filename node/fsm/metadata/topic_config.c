@@ -488,6 +488,9 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
     if (t->restored_by != 0) {
         rules.follow_goal = restore_job_has_topic(m, t) ? FOLLOW_GOAL_COPY : FOLLOW_GOAL_OPEN;
     }
+    if (metadata_fsm_version(m) < SCHEDULE_VERSION) { /* a mirror may have copied the configs */
+        rules.schedule = (struct schedule_rules){0};
+    }
     if (rules.schedule.enabled) {
         rules.schedule.partitions = t->n_partitions;
         rules.schedule.restoring = rules.follow_goal == FOLLOW_GOAL_COPY;

@@ -234,7 +234,7 @@ struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
 {
     Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
 
-    c.version = 4;
+    c.version = command->kind == QUEUE_SCHEDULED ? 6 : 4;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
     c.queue = command;
     return partition_command_entry(&c);

@@ -20,6 +20,10 @@ static void undo_move(struct queue *q)
 {
     bool retries = q->kind == QUEUE_FAILED && !q->buries;
 
+    if (q->kind == QUEUE_SCHEDULED) { /* its records have no tombstones yet, so the leader's scan finds them */
+        queue_set_all(q, QUEUE_MOVING, QUEUE_DONE);
+        q->first = q->n;
+    }
     queue_for_each (i, q, QUEUE_MOVING) {
         enum queue_state open = q->items[i].delay_ms > 0 ? QUEUE_RELEASED : QUEUE_READY;
         queue_set(q, i, retries ? open : QUEUE_LEAVING);

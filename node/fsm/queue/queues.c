@@ -148,7 +148,8 @@ static int open_queue(struct queues *set, const Cairn__Command__QueueCommand *c,
 {
     struct queue *q;
 
-    if (strlen(c->group) >= QUEUE_NAME_SIZE || strlen(c->open->topic) >= QUEUE_NAME_SIZE || c->kind > QUEUE_DEAD) {
+    if (strlen(c->group) >= QUEUE_NAME_SIZE || strlen(c->open->topic) >= QUEUE_NAME_SIZE ||
+        c->kind > QUEUE_SCHEDULED) {
         return ERR_MALFORMED;
     }
     q = calloc(1, sizeof *q);
@@ -192,7 +193,7 @@ int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int6
     }
     q->imported = q->imported && c->n_runs == 0;
     if (c->target != 0) {
-        q->move = c->open != NULL ? c->open->move : next_serial(set, time_ms);
+        q->move = c->open != NULL && c->open->move != 0 ? c->open->move : next_serial(set, time_ms);
         q->move_source = c->open != NULL ? c->open->move_source : 0;
         q->target = c->target;
         q->buries = c->buries;

@@ -29,8 +29,9 @@ static inline bool schedule_rules_equal(const struct schedule_rules *a, const st
 struct schedule_check {
     const struct schedule_rules *rules;
     uint32_t partition;
-    uint32_t target_max_bytes;    /* the target's max.message.bytes */
-    struct once_rule target_once; /* ... and its once.by */
+    int64_t now_ms;               /* 0: the time is not certain, so no delay is too long */
+    uint32_t target_max_bytes;    /* of a record, so that it fits the target's max.message.bytes */
+    struct once_rule target_once; /* the target's once.by */
     uint32_t n_values;            /* result: the records that are not tombstones */
 };
 

@@ -36,6 +36,11 @@ void service_topic_await_leaders(struct service_topic *t);
 void service_topic_created(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply);
 void service_topic_deleted(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply);
 int service_topic_check_configs(struct service_topic *t, bool alter) MUST_USE;
+/* The value of @key once the request is done. @old NULL: a new topic. */
+const char *topic_config_after(const struct service_topic *t, const struct metadata_topic *old, const char *key);
+/* What schedule topics demand of themselves and of their targets. Errors, with t->text: ERR_INVALID_CONFIG, those of
+ * service_authorize(). */
+int service_topic_check_schedule(struct service_topic *t, const struct metadata_topic *old) MUST_USE;
 /* The version for a command whose configs were checked by the proposer, so that every node stores them as they are. 0:
  * some nodes are too old for that. */
 uint32_t service_topic_command_version(const struct service_topic *t);

@@ -209,8 +209,7 @@ static int add_configs(Cairn__Command__CreateTopic *c, const struct service_topi
     return 0;
 }
 
-/* The value of @key once the request is done. @old NULL: a new topic. */
-static const char *config_after(const struct service_topic *t, const struct metadata_topic *old, const char *key)
+const char *topic_config_after(const struct service_topic *t, const struct metadata_topic *old, const char *key)
 {
     const char *value = old != NULL ? metadata_topic_config(old, key) : "";
 
@@ -230,10 +229,10 @@ static const char *config_after(const struct service_topic *t, const struct meta
 static int check_keeps_failures(struct service_topic *t, const struct metadata_topic *old)
 {
     const char *name = old != NULL ? old->name : t->name != NULL ? t->name : "";
-    bool compacts = topic_config_list_has(config_after(t, old, "cleanup.policy"), "compact");
-    bool once = strcmp(config_after(t, old, "once.by"), "none") != 0;
+    bool compacts = topic_config_list_has(topic_config_after(t, old, "cleanup.policy"), "compact");
+    bool once = strcmp(topic_config_after(t, old, "once.by"), "none") != 0;
 
-    if (!(compacts || once) || strcmp(config_after(t, old, "errors.deadletterqueue.group.enable"), "true") != 0) {
+    if (!(compacts || once) || strcmp(topic_config_after(t, old, "errors.deadletterqueue.group.enable"), "true") != 0) {
         return 0;
     }
     snprintf(t->text, sizeof t->text,
@@ -246,8 +245,8 @@ static int check_keeps_failures(struct service_topic *t, const struct metadata_t
 /* Only if the request names one of the two: a topic may have got such values before they were compared. */
 static int check_lags(struct service_topic *t, const struct metadata_topic *old)
 {
-    long long min_ms = strtoll(config_after(t, old, "min.compaction.lag.ms"), NULL, 10);
-    long long max_ms = strtoll(config_after(t, old, "max.compaction.lag.ms"), NULL, 10);
+    long long min_ms = strtoll(topic_config_after(t, old, "min.compaction.lag.ms"), NULL, 10);
+    long long max_ms = strtoll(topic_config_after(t, old, "max.compaction.lag.ms"), NULL, 10);
     bool named = false;
 
     for (uint32_t i = 0; i < t->n_configs; i++) {
@@ -311,7 +310,10 @@ int service_topic_check_configs(struct service_topic *t, bool alter)
         old = t->name != NULL && t->name[0] != '\0' ? metadata_fsm_topic_named(m, t->name)
                                                     : metadata_fsm_topic(m, &t->topic_id);
     }
-    rv = check_keeps_failures(t, old);
+    rv = old != NULL || !alter ? service_topic_check_schedule(t, old) : 0;
+    if (rv == 0) {
+        rv = check_keeps_failures(t, old);
+    }
     if (rv == 0 && (old != NULL || !alter)) {
         rv = check_tiering(t, old);
     }

@@ -1,6 +1,7 @@
 /* The step of the readiness report that compares records, transactions and group members, after they have been read. */
 #include <inttypes.h>
 
+#include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/mirror_remedies.h"
 #include "node/service/service_view.h"
@@ -127,6 +128,51 @@ static void warn_of_missing_ids(struct mirror_round *round, const struct job_top
     }
 }
 
+static bool is_left_behind(const struct mirror_round *round, const struct metadata_topic *t)
+{
+    return t != NULL && t->mirroring.mirror == round_mirror(round) && topic_follows(&t->mirroring) &&
+           round_find_topic(round, kafka_string(t->name)) == NULL;
+}
+
+/* A quiet source still delivers when the next record is due, and so would this cluster. */
+static void check_schedule_is_paused(struct mirror_round *round, const struct metadata_topic *t)
+{
+    if (metadata_mirror_config_is_local(round_mirror(round)->spec, "schedule.paused")) {
+        mirror_note_set_remedy(round_block(round, "schedule_active", t->name, -1,
+                                           "the mirror does not copy schedule.paused, so schedule topic \"%s\" may "
+                                           "still deliver at the source", t->name),
+                               "remove schedule.paused from --local-configs");
+    } else if (!t->rules.schedule.paused) {
+        round_block(round, "schedule_active", t->name, -1,
+                    "schedule topic \"%s\" still delivers at the source: run \"cairn schedule pause\" there", t->name);
+    } else {
+        round_note(round, "schedule_paused", t->name, -1,
+                   "schedule topic \"%s\" stays paused after a promotion: then run \"cairn schedule resume\" here",
+                   t->name);
+    }
+}
+
+static void check_schedules(struct mirror_round *round, const struct job_topic *promoted)
+{
+    const struct metadata_fsm *m = service_metadata(round->service);
+    const struct metadata_topic *t = metadata_fsm_topic(m, &promoted->id);
+    const struct metadata_topic *other = NULL;
+
+    if (t != NULL && t->rules.schedule.enabled) {
+        check_schedule_is_paused(round, t);
+        other = schedule_target_of(m, t);
+    } else if (t != NULL && round->job->kind == &mirror_promotion_job) {
+        do {
+            other = schedule_source_after(m, t->name, other);
+        } while (other != NULL && !is_left_behind(round, other));
+    }
+    if (is_left_behind(round, other)) {
+        round_block(round, "schedule_split", t->name, -1,
+                    "a schedule topic and its target must be promoted together: \"%s\" needs \"%s\"", t->name,
+                    other->name);
+    }
+}
+
 void job_compare(struct task *task)
 {
     struct mirror_round *round = task->state;
@@ -135,6 +181,7 @@ void job_compare(struct task *task)
     for (uint32_t i = 0; i < round->n_topics; i++) {
         compare_topic(round, &round->topics[i]);
         warn_of_missing_ids(round, &round->topics[i]);
+        check_schedules(round, &round->topics[i]);
     }
     compare_partitions(round);
 }

@@ -4,7 +4,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/queue/service_queue_internal.h"
+#include "node/shard/once/once.h"
 
 #define MOVING_MAX_BYTES (4u << 20) /* the pieces share a link with heartbeats, and must not fill it */
 
@@ -34,6 +36,34 @@ void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, u
 static void release_op(void *op)
 {
     queue_op_release(op);
+}
+
+/* It holds nothing any more, unless the shard has stopped without ending it. */
+static void release_production(void *data)
+{
+    struct partition_produce *produce = &((struct queue_production *)data)->produce;
+
+    buf_release(produce->buf);
+    buf_release(produce->inspection.recoded);
+    once_finish(produce);
+}
+
+/* False: the request has ended. */
+static bool prepare_production(struct task *t, struct queue_op *op)
+{
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(t->service), op->raft_group);
+
+    if (p == NULL) {
+        peer_respond_error(t, ERR_UNKNOWN_TOPIC);
+        return false;
+    }
+    op->production = task_own(t, task_alloc(t, 1, sizeof *op->production), release_production);
+    if (op->production == NULL) {
+        return false;
+    }
+    op->production->produce.rules = metadata_fsm_rules(service_metadata(t->service), p->topic);
+    op->production->produce.partition = (uint32_t)(p - p->topic->partitions);
+    return true;
 }
 
 static void respond_if_failed(struct task *t, void *shard_op)
@@ -79,6 +109,9 @@ void queue_handle_request(struct task *t, void *request)
                             .topic = m->topic,
                             .partition = m->partition,
                             .ask = m};
+    if (m->piece != NULL && m->piece->scheduled && !prepare_production(t, op)) {
+        return;
+    }
     if (m->verb == QUEUE_SURVEY) {
         task_on_each_shard(t, &op->op, respond_if_failed, respond);
     } else {
@@ -156,6 +189,7 @@ static void send_piece(struct task *t)
     t->service->queues->moving_bytes += move->piece_bytes;
     piece.source = batch->source;
     piece.number = batch->number;
+    piece.scheduled = batch->scheduled;
     piece.size = (uint32_t)batch->size;
     piece.at = (uint32_t)move->sent_bytes;
     piece.data = (ProtobufCBinaryData){move->piece_bytes, batch->batch + move->sent_bytes};
@@ -188,6 +222,17 @@ static void move_check(const struct task *t)
     assert(move->piece_bytes <= t->service->queues->moving_bytes);
 }
 
+/* Scheduled records wait for a target that can be undeleted, unless another topic has taken its name. */
+static int check_target(const struct metadata_fsm *m, const struct queue_parcel *batch)
+{
+    const struct metadata_partition *p = batch->scheduled ? metadata_fsm_stored_partition(m, batch->to) : NULL;
+
+    if (p == NULL || p->topic->deleted_ms == 0) {
+        return 0;
+    }
+    return metadata_fsm_topic_named(m, p->topic->name) != NULL ? ERR_NOT_FOUND : ERR_UNKNOWN_TOPIC;
+}
+
 static void start_move(void *service, struct queue_parcel *batch)
 {
     static const struct task_kind kind = {.size = sizeof(struct move),
@@ -207,9 +252,12 @@ static void start_move(void *service, struct queue_parcel *batch)
         return;
     }
     ((struct move *)t->state)->batch = batch;
+    int rv = check_target(service_metadata(s), batch);
     if (s->queues->moving_bytes >= MOVING_MAX_BYTES ||
         metadata_fsm_group_restorable(service_metadata(s), batch->from)) { /* nothing leaves a deleted topic */
         return_batch(t, ERR_BUSY);
+    } else if (rv != 0) {
+        return_batch(t, rv);
     } else {
         send_piece(t);
     }
@@ -293,12 +341,13 @@ int queue_admit_group(struct service *s, const struct service_context *ctx, cons
     return rv == 0 && (group[0] == '\0' || strlen(group) >= QUEUE_NAME_SIZE) ? ERR_INVALID_GROUP : rv;
 }
 
-/* Without a config or a request, the shards never hear of queues. */
+/* Without a config, a schedule topic or a request, the shards never hear of queues. */
 void service_queues_tick(struct service *s)
 {
     uint64_t revision = metadata_fsm_revision(service_metadata(s));
     const struct metadata_setting *set = cluster_config_first(service_metadata(s));
-    bool used = s->queues->book != NULL;
+    bool used = s->queues->book != NULL ||
+                (revision != s->queues->revision && schedule_count_partitions(service_metadata(s)) > 0);
 
     for (; set != NULL && !used && revision != s->queues->revision; set = cluster_config_next(set)) {
         used = queue_is_config(cluster_config_find(set->key, NULL));

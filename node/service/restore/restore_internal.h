@@ -112,6 +112,9 @@ bool restore_saved_dropped(const struct restore_saved *saved, const struct metad
 /* Whether @spec restores @t, a topic of the saved metadata. */
 bool restore_selects(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
                      const struct metadata_topic *t);
+/* Whether @t is a schedule topic that is restored with schedule.paused=true, because its target may not match it. */
+bool restore_pauses_schedule(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                             const struct metadata_topic *t);
 /* How many replicas the partitions of @t get here. */
 uint32_t restore_replication(const struct service *s, const struct metadata_topic *t);
 
@@ -155,7 +158,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 /* ---- restore_omitted.c: what a restore does not bring ---- */
 
 #define RESTORE_CONFIGS_MAX 1000
-#define RESTORE_WARNINGS_MAX 12
+#define RESTORE_WARNINGS_MAX 13
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
 bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);

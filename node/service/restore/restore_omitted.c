@@ -207,6 +207,25 @@ static void warn_about_excluded_queues(const struct restore_saved *saved, const 
     }
 }
 
+static void warn_about_schedules(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                                 struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
+{
+    char names[RESTORE_TEXT_SIZE] = "";
+
+    list_for_each (pos, metadata_fsm_topics(saved->metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (restore_pauses_schedule(saved, spec, t) && restore_selects(saved, spec, t)) {
+            append_name(names, restore_name(spec, t));
+        }
+    }
+    if (names[0] != '\0') {
+        restore_warn(notes, response,
+                     "these schedule topics are restored paused, because their targets may already have some of the "
+                     "records. Check that, and run \"cairn schedule resume\": %s",
+                     names);
+    }
+}
+
 void restore_note_left_out(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
                            struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
 {
@@ -214,4 +233,5 @@ void restore_note_left_out(const struct restore_saved *saved, const Cairn__Nativ
         warn_about_old_metadata(saved, spec, notes, response);
     }
     warn_about_excluded_queues(saved, spec, notes, response);
+    warn_about_schedules(saved, spec, notes, response);
 }

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/consumer/consumer_groups.h"
+#include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/restore/restore_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/bucket/read/point_chain.h"
@@ -310,6 +311,18 @@ bool restore_selects(const struct restore_saved *saved, const Cairn__Native__Res
         named = strcmp(spec->excluded[i], t->name) != 0;
     }
     return named && restore_saved_has(saved, t);
+}
+
+/* A mirror copies the two topics independently, so a standby's point has no common cut of them either. */
+bool restore_pauses_schedule(const struct restore_saved *saved, const Cairn__Native__RestoreSpec *spec,
+                             const struct metadata_topic *t)
+{
+    if (!t->rules.schedule.enabled) {
+        return false;
+    }
+    const struct metadata_topic *target = schedule_target_of(saved->metadata, t);
+    return target == NULL || !restore_selects(saved, spec, target) || spec->new_name[0] != '\0' || spec->partial ||
+           spec->skips_damaged || topic_follows(&t->mirroring);
 }
 
 uint32_t restore_replication(const struct service *s, const struct metadata_topic *t)

@@ -247,6 +247,9 @@ static void collect_configs(const struct restore_step *step, const struct metada
 {
     const char *forced = was_tiered_later(step->saved, t) ? "remote.storage.enable" : "";
 
+    if (restore_pauses_schedule(step->saved, step->job->spec, t)) {
+        forced = "schedule.paused"; /* such a topic is never tiered */
+    }
     for (uint32_t i = 0; i < t->n_configs; i++) {
         if (strcmp(t->configs[i].key, forced) != 0) {
             add_setting(out, t->configs[i].key, t->configs[i].value);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/schema/contract.h"
 #include "node/service/schema/schema_internal.h"
 #include "node/service/schema/service_schema.h"
@@ -10,7 +11,8 @@
 #define CONTRACT_IDLE_MS 60000u /* an unused contract is kept at least this long */
 #define CONFIRM_MS 5000u
 
-enum { KEY, VALUE, SIDES };
+/* A scheduled record must also fit the topic to which it will be delivered. */
+enum { KEY, VALUE, TARGET_KEY, TARGET_VALUE, SIDES };
 
 struct service_validation {
     struct record_check check;
@@ -24,6 +26,11 @@ struct service_validation {
     /* results of the check */
     bool unknown; /* a record names a schema that is not in its contract */
 };
+
+static bool is_key(int side)
+{
+    return side == KEY || side == TARGET_KEY;
+}
 
 /* ---- contracts --------------------------------------------------------------------------------------------------- */
 
@@ -78,10 +85,12 @@ static struct contract *acquire(struct service *s, const char *subject)
 static int check_record(struct service_validation *v, const struct record *record, struct record_fault *fault)
 {
     int rv = 0;
-    for (int side = 0; rv == 0 && side < SIDES; side++) {
+    int sides = record->value_length < 0 ? TARGET_KEY : SIDES; /* tombstones are not delivered */
+
+    for (int side = 0; rv == 0 && side < sides; side++) {
         if (v->contracts[side] != NULL) {
-            rv =
-                contract_check(v->contracts[side], record, side == KEY, v->full[side], fault->text, sizeof fault->text);
+            rv = contract_check(v->contracts[side], record, is_key(side), v->full[side], fault->text,
+                                sizeof fault->text);
         }
     }
     v->unknown |= rv == ERR_NOT_FOUND;
@@ -122,11 +131,18 @@ static uint64_t *turn_of(struct service *s, const struct service_produce_part *p
 
 static int service_validation_begin(struct service *s, struct service_produce_part *part)
 {
-    const uint8_t levels[SIDES] = {part->op.rules.key_validation, part->op.rules.value_validation};
+    uint8_t levels[SIDES] = {part->op.rules.key_validation, part->op.rules.value_validation};
+    const struct metadata_fsm *m = service_metadata(s);
+    const struct metadata_topic *target =
+        part->op.rules.schedule.enabled ? schedule_target_of(m, metadata_fsm_topic(m, &part->topic_id)) : NULL;
     char subject[METADATA_NAME_MAX + sizeof "-value"];
     struct service_validation *v;
 
-    if (levels[KEY] == VALIDATION_NONE && levels[VALUE] == VALIDATION_NONE) {
+    if (target != NULL) {
+        levels[TARGET_KEY] = target->rules.key_validation;
+        levels[TARGET_VALUE] = target->rules.value_validation;
+    }
+    if ((levels[KEY] | levels[VALUE] | levels[TARGET_KEY] | levels[TARGET_VALUE]) == VALIDATION_NONE) {
         return 0;
     }
     v = part->validation = calloc(1, sizeof *v);
@@ -137,15 +153,16 @@ static int service_validation_begin(struct service *s, struct service_produce_pa
         if (levels[side] == VALIDATION_NONE) {
             continue;
         }
-        snprintf(subject, sizeof subject, "%s-%s", metadata_fsm_topic(service_metadata(s), &part->topic_id)->name,
-                 side == KEY ? "key" : "value");
+        const struct metadata_topic *t = side < TARGET_KEY ? metadata_fsm_topic(m, &part->topic_id) : target;
+        snprintf(subject, sizeof subject, "%s-%s", t->name, is_key(side) ? "key" : "value");
         v->full[side] = levels[side] == VALIDATION_FULL;
+        v->check.slow |= v->full[side];
         v->contracts[side] = acquire(s, subject);
         if (v->contracts[side] == NULL) {
             return ERR_NOMEM;
         }
     }
-    v->check = (struct record_check){.run = check_records, .slow = v->full[KEY] || v->full[VALUE]};
+    v->check.run = check_records;
     v->part = part;
     v->buf = buf_acquire(part->op.buf);
     v->turn = ++*turn_of(s, part);

@@ -65,6 +65,7 @@ struct once_batch {
     struct once_record {
         struct once_value value; /* with the newest offset and time that files have; offset -1: none */
         bool repeats;
+        bool lacks_value; /* a scheduled record from before the rule: it is written */
     } records[];
 };
 

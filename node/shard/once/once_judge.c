@@ -37,6 +37,11 @@ static int hash_record(struct once_batch *b, const struct record *record)
     struct once_value *value = &b->records[record->offset].value;
     uint32_t home;
 
+    value->offset = -1;
+    if (b->produce->announce != NULL) {
+        b->records[record->offset].lacks_value = !once_hash(&b->rule, b->secret, record, value);
+        return 0;
+    }
     if (record->key_length <= 0) {
         return blame(b, ERR_INVALID_RECORD, record->offset, "the topic has once.by: each record needs a key");
     }
@@ -55,7 +60,6 @@ static int hash_record(struct once_batch *b, const struct record *record)
                      "the topic has once.by: each record needs exactly one header \"%s\", which is not empty",
                      b->rule.header);
     }
-    value->offset = -1;
     return 0;
 }
 
@@ -125,6 +129,7 @@ static bool hash(struct once_batch *b, const struct once_state *s)
     const struct inspection *seen = &b->produce->inspection;
 
     b->rule = s->rule;
+    b->rule.refuses = s->rule.refuses && b->produce->announce == NULL; /* nobody could be told of a refusal */
     memcpy(b->secret, s->secret, sizeof b->secret);
     b->checked = b->next = 0;
     b->produce->inspection.faults.n = 0;
@@ -240,7 +245,10 @@ static bool decide(struct partition *p, struct once_batch *b)
     for (i = 0; i < b->n && b->refusal == 0 && finding != UNDECIDED; i++) {
         struct once_record *r = &b->records[i];
         const struct once_value *first = NULL;
-        finding = once_set_find(&earlier, &r->value) != NULL ? REPEAT : look_up(p, b, &r->value, &first);
+        finding = NEW;
+        if (!r->lacks_value) {
+            finding = once_set_find(&earlier, &r->value) != NULL ? REPEAT : look_up(p, b, &r->value, &first);
+        }
         if (finding == REPEAT) {
             b->n_repeats++;
             b->first_offset = first == NULL ? -1 : first->offset;
@@ -250,7 +258,8 @@ static bool decide(struct partition *p, struct once_batch *b)
             buf_release(b->filtered);
             b->filtered = NULL;
         }
-        b->refusal = finding == NEW && i + 1 < b->n ? once_set_add(&earlier, &r->value) : refusal_of(b, i, finding);
+        bool is_noted = finding == NEW && i + 1 < b->n && !r->lacks_value;
+        b->refusal = is_noted ? once_set_add(&earlier, &r->value) : refusal_of(b, i, finding);
     }
     if (b->refusal == ERR_REPEATED) {
         blame_later_repeats(p, b, i, &earlier);
@@ -412,7 +421,7 @@ int once_take_verdict(struct partition *p, struct partition_produce *produce, st
 {
     int rv = produce->once == NULL ? 0 : take_verdict(produce, batch);
 
-    if (rv == 0 && produce->once != NULL && produce->size / 2 > partition_message_max_bytes(p)) {
+    if (rv == 0 && produce->once != NULL && produce->size / 2 > partition_produce_max_bytes(p, produce)) {
         snprintf(produce->text, sizeof produce->text,
                  "without its repeats and compressed anew, the batch has %u bytes; max.message.bytes is %u",
                  produce->size, partition_message_max_bytes(p));
@@ -430,7 +439,7 @@ int once_proposed(struct partition *p, const struct partition_produce *produce)
         struct once_set *flying = &once_of(p)->flying[record_batch_is_transactional(&produce->inspection.batch)];
         struct once_value value = b->records[i].value;
         value.offset = produce->base_offset + i;
-        rv = b->records[i].repeats ? 0 : once_set_add(flying, &value);
+        rv = b->records[i].repeats || b->records[i].lacks_value ? 0 : once_set_add(flying, &value);
     }
     return rv;
 }

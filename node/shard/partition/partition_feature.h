@@ -13,6 +13,7 @@ enum partition_feature_id {
     FEATURE_HOLD,
     FEATURE_PROMOTION,
     FEATURE_TIER,
+    FEATURE_SCHEDULE,
     PARTITION_FEATURES
 };
 enum { FEATURE_HOLDS = -1 };
@@ -29,11 +30,15 @@ struct partition_feature {
     void (*serve)(struct partition *p); /* ... and after them */
     void (*end_waiting)(struct partition *p, int error);
     void (*retain)(struct partition *p, int64_t *start); /* retention would move the log start there: it may lower it */
+    void (*expire)(const struct partition *p, int64_t *end); /* likewise compaction's mark for expired tombstones */
     /* Before new records of any origin are proposed. Errors: ERR_NO_SPACE, with @text (ERRMSG_SIZE). */
     int (*has_space)(const struct partition *p, char *text);
     void (*describe)(const struct partition *p, struct partition_size *size);
     void (*free)(struct partition *p);
     void (*free_shard)(struct shard *shard);
+
+    /* FEATURE_HOLDS: producers' batches wait in partition.waiting. It is asked again after each wake. */
+    int (*admit)(const struct partition *p);
 
     /* A producer's batch, in this order. An error refuses it, with the reason in produce->text.
      * hold: each time before it is judged. FEATURE_HOLDS: it waits, and the feature calls partition_produce_again(). */

@@ -2,6 +2,7 @@
 #ifndef CAIRN_SHARD_PARTITION_INTERNAL_H
 #define CAIRN_SHARD_PARTITION_INTERNAL_H
 
+#include "node/shard/clock_guard.h"
 #include "node/shard/partition/compactor.h"
 #include "node/shard/partition/follower_reads.h"
 #include "node/shard/partition/partition.h"
@@ -27,8 +28,6 @@
 #define PARTITION_READERS 8     /* consumers that read at different places, and whose places a partition remembers */
 #define RETENTION_STEPS 16      /* the partitions are checked in so many steps, spread over the interval */
 #define RETENTION_HURRY_MS 1000 /* at most from step to step while the log is nearly full */
-#define RETENTION_JUMP_MAX_MS 3600000   /* a clock that goes ahead by more between two checks has jumped */
-#define RETENTION_JUMP_WAIT_MS 86400000 /* after this time the jump counts */
 
 struct partition {
     struct replica replica;
@@ -77,10 +76,7 @@ struct partition {
 struct shard_retention {
     struct timer timer;
     uint32_t step;
-    bool clock_known;
-    int64_t ahead_ms; /* the wall clock is ahead of the monotonic one by this, without a jump that does not count yet */
-    uint64_t jumped_ms;    /* when the jump was seen; 0: there is none */
-    int64_t jump_ahead_ms; /* @ahead_ms as it was then */
+    struct clock_guard guard;
 };
 
 /* What the partitions of a shard share. */
@@ -127,6 +123,7 @@ int partition_check_leading(const struct partition *p) MUST_USE;
 /* A client's read has failed with @status. Returns the error for the client. Lasting damage stops the replica @p (may
  * be NULL). */
 int partition_read_failed(struct partition *p, const struct wal_read *read, int status) MUST_USE;
+uint32_t partition_produce_max_bytes(const struct partition *p, const struct partition_produce *produce);
 uint32_t partition_message_max_bytes(const struct partition *p);
 /* Asserts that the batch may go from its present stage to @stage, and has left the list of the old one. */
 void partition_produce_enter(struct partition_produce *produce, enum produce_stage stage);

@@ -120,7 +120,10 @@ void partition_wake_held(struct shard *shard)
 /* Producers must not outrun the work that frees space. */
 static bool may_go_on(struct partition *p, const struct partition_produce *produce)
 {
-    return log_space_admits(p) && compactor_admits(p, produce->size);
+    int held = 0;
+
+    FEATURES_ASK(held, admit, p);
+    return held == 0 && log_space_admits(p) && compactor_admits(p, produce->size);
 }
 
 static struct partition_produce *first_waiting(const struct partition *p)
@@ -208,7 +211,10 @@ static int propose(struct partition *p, struct partition_produce *produce, const
     produce->proposal.entry = entry;
     produce->proposal.done = proposal_done;
     produce->proposed_ns = env_now_ns(p->replica.shard->env);
-    rv = group_propose(p->replica.group, &produce->proposal);
+    rv = produce->announce != NULL ? produce->announce(produce, entry) : 0;
+    if (rv == 0) {
+        rv = group_propose(p->replica.group, &produce->proposal);
+    }
     if (rv != 0) {
         entry_release(entry);
         return rv;
@@ -255,6 +261,11 @@ static bool must_verify(struct partition *p, struct partition_produce *produce, 
 uint32_t partition_message_max_bytes(const struct partition *p)
 {
     return p->settings.message_max_bytes != 0 ? p->settings.message_max_bytes : PARTITION_MESSAGE_MAX_BYTES_DEFAULT;
+}
+
+uint32_t partition_produce_max_bytes(const struct partition *p, const struct partition_produce *produce)
+{
+    return produce->announce != NULL ? RECORD_BATCH_SIZE_MAX : partition_message_max_bytes(p);
 }
 
 /* Producers stop on @error, so a deposed leader must not send it. */
@@ -371,12 +382,22 @@ static void correct_header(struct partition_produce *produce)
 
 /* A producer whose clock is wrong should notice it. But nothing is refused because of the node's own clock: it counts
  * only once most nodes have agreed on the time. */
-static struct record_rules rules_for(struct partition *p, const struct partition_produce *produce)
+static struct record_rules rules_for(struct partition *p, struct partition_produce *produce)
 {
     const struct metadata_topic_rules *topic = &produce->rules;
     bool compressed = record_batch_codec(&produce->inspection.batch) != CODEC_NONE;
 
+    if (produce->announce != NULL) {
+        return (struct record_rules){0};
+    }
+    if (topic->schedule.enabled) {
+        produce->schedule.rules = &topic->schedule;
+        produce->schedule.partition = produce->partition;
+        produce->schedule.now_ms = shard_knows_time(p->replica.shard) ? group_entry_time(p->replica.group) : 0;
+        produce->schedule.n_values = 0;
+    }
     return (struct record_rules){
+        .schedule = topic->schedule.enabled ? &produce->schedule : NULL,
         .needs_key = topic->compacts,
         .size_max_bytes = compressed ? topic->record_max_bytes : 0,
         .checks_time = !topic->append_time && shard_knows_time(p->replica.shard),
@@ -390,7 +411,7 @@ static struct record_rules rules_for(struct partition *p, const struct partition
 static int take_recoded(const struct partition *p, struct partition_produce *produce)
 {
     struct inspection *inspection = &produce->inspection;
-    uint32_t size_max = partition_message_max_bytes(p);
+    uint32_t size_max = partition_produce_max_bytes(p, produce);
 
     if (inspection->recoded == NULL) {
         return 0;
@@ -581,7 +602,7 @@ void partition_produce_run(struct shard *shard, struct shard_op *op)
         rv = ERR_LEADER_NOT_READY;
     }
     if (rv == 0) {
-        limits.size_max = partition_message_max_bytes(p);
+        limits.size_max = partition_produce_max_bytes(p, produce);
         rv = record_batch_validate_header(produce->data, produce->size, &limits, &produce->inspection.batch,
                                           produce->text);
     }

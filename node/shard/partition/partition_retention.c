@@ -6,6 +6,7 @@
  *
  * While the shard log is nearly full, the same timer makes all groups free what they can. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
@@ -20,10 +21,10 @@ bool shard_knows_time(const struct shard *shard)
 
 /* The time by which records are old, or 0 while it is not certain. A clock that is set wrong must not delete records.
  * So most nodes must agree on the time; and if it jumps ahead, on a single node or on all at once, the jump counts only
- * after RETENTION_JUMP_WAIT_MS. Until then an operator can correct the clock, and nothing is lost. */
+ * after CLOCK_JUMP_WAIT_MS. Until then an operator can correct the clock, and nothing is lost. */
 static int64_t now_by_clock(struct shard *shard)
 {
-    struct shard_retention *r = &shard_partitions(shard)->retention;
+    struct clock_guard *guard = &shard_partitions(shard)->retention.guard;
     const struct group_clock *clock = shard->set->clock;
     uint64_t now_ms = env_now_ms(shard->env);
     int64_t ahead_ms = clock == NULL || MUTANT(DELETE_BY_OWN_CLOCK)
@@ -33,23 +34,13 @@ static int64_t now_by_clock(struct shard *shard)
     if (!shard_knows_time(shard)) {
         return 0;
     }
-    if (r->clock_known && ahead_ms - r->ahead_ms > RETENTION_JUMP_MAX_MS) {
-        if (r->jumped_ms == 0 || ahead_ms - r->jump_ahead_ms > RETENTION_JUMP_MAX_MS) {
-            r->jumped_ms = now_ms; /* a further jump waits for a day of its own */
-            r->jump_ahead_ms = ahead_ms;
-            log_event(shard->env->logger, LOG_WARN, "clock_jumped",
-                      "shard=%" PRIu32 " ahead_ms=%" PRId64
-                      " text=\"records are deleted by the time before the jump for a day: correct the clocks\"",
-                      shard->id, ahead_ms - r->ahead_ms);
-        }
-        if (now_ms - r->jumped_ms < RETENTION_JUMP_WAIT_MS) {
-            return r->ahead_ms + (int64_t)now_ms;
-        }
+    if (clock_guard_observe(guard, ahead_ms, now_ms)) {
+        log_event(shard->env->logger, LOG_WARN, "clock_jumped",
+                  "shard=%" PRIu32 " ahead_ms=%" PRId64
+                  " text=\"records are deleted by the time before the jump for a day: correct the clocks\"",
+                  shard->id, ahead_ms - guard->ahead_ms);
     }
-    r->clock_known = true;
-    r->ahead_ms = ahead_ms;
-    r->jumped_ms = 0;
-    return ahead_ms + (int64_t)now_ms;
+    return guard->ahead_ms + (int64_t)now_ms;
 }
 
 /* ---- one partition ----------------------------------------------------------------------------------------------- */
@@ -86,9 +77,11 @@ static struct entry *compaction_entry(struct partition *p, int64_t now_ms)
         return NULL;
     }
     facts.cleaned_by_all = compaction_awaits_replicas(&p->index, p->fsm) ? group_cleaned_by_all(p->replica.group) : 0;
-    return compaction_plan(&p->index, p->fsm, &p->settings.compaction, &facts, &next)
-               ? partition_fsm_compact_entry(&next)
-               : NULL;
+    if (!compaction_plan(&p->index, p->fsm, &p->settings.compaction, &facts, &next)) {
+        return NULL;
+    }
+    FEATURES_TELL(expire, p, &next.expired);
+    return memcmp(&next, partition_fsm_marks(p->fsm), sizeof next) != 0 ? partition_fsm_compact_entry(&next) : NULL;
 }
 
 static void check(struct partition *p)

@@ -73,13 +73,13 @@ static struct delivery *delivery_of(struct queue_office *o, const Cairn__Native_
     return d;
 }
 
-static int announce(struct queue_office *o, const struct delivery *d, const struct entry *batch)
+static int announce(struct queue_office *o, const Cairn__Native__QueuePiece *piece, const struct entry *batch)
 {
     Cairn__Command__QueueCommand command = CAIRN__COMMAND__QUEUE_COMMAND__INIT;
     Cairn__Command__QueueArrival arrival = CAIRN__COMMAND__QUEUE_ARRIVAL__INIT;
 
-    arrival.source = d->source;
-    arrival.number = d->number;
+    arrival.source = piece->source;
+    arrival.number = piece->number;
     arrival.term = o->partition->replica.term;
     arrival.crc = batch->crc;
     command.arrival = &arrival;
@@ -105,7 +105,7 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
     record_batch_set_base_offset(d->buf->data, offset);
     record_batch_set_leader_epoch(d->buf->data, (int32_t)p->replica.term);
     entry = entry_new(ENTRY_BATCH, d->buf, d->buf->data, d->size);
-    rv = entry == NULL ? ERR_NOMEM : announce(o, d, entry);
+    rv = entry == NULL ? ERR_NOMEM : announce(o, op->ask->piece, entry);
     if (rv != 0) {
         entry_release(entry);
         return rv;
@@ -117,6 +117,57 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
     }
     return rv == 0 ? QUEUE_PROPOSED : rv;
 }
+
+/* ---- scheduled records ------------------------------------------------------------------------------------------- */
+
+/* The batch may have waited so long that another leader has appended it meanwhile. */
+static int announce_production(struct partition_produce *produce, const struct entry *entry)
+{
+    const Cairn__Native__QueuePiece *piece = container_of(produce, struct queue_production, produce)->op->ask->piece;
+    struct partition *p = partition_find(produce->op.shard, produce->group);
+
+    if (queues_have_arrived(partition_fsm_queues(p->fsm), piece->source, piece->number)) {
+        return ERR_EXISTS;
+    }
+    return announce(office_of(p), piece, entry);
+}
+
+static void production_done(struct shard_op *op)
+{
+    struct queue_production *production = container_of(op, struct queue_production, produce.op);
+    struct partition *p = partition_find(op->shard, production->produce.group);
+
+    list_remove(&production->link);
+    if (!production->is_awaited) {
+        return;
+    }
+    if (p != NULL) {
+        replica_mark_dirty(&p->replica); /* a retry may wait for it */
+    }
+    production->op->error = production->produce.error;
+    shard_op_complete(&production->op->op);
+}
+
+static int produce_scheduled(struct queue_office *o, const struct delivery *d, struct queue_op *op)
+{
+    struct queue_production *production = op->production;
+    struct partition_produce *produce = &production->produce;
+
+    production->op = op;
+    produce->op.done = production_done;
+    produce->group = op->raft_group;
+    produce->buf = buf_acquire(d->buf);
+    produce->data = d->buf->data;
+    produce->size = d->size;
+    produce->inspection.client = d->source;
+    produce->announce = announce_production;
+    list_push_back(&o->productions, &production->link);
+    shard_run_own(o->shard, &produce->op, partition_produce_run);
+    production->is_awaited = produce->stage != PRODUCE_ENDED;
+    return production->is_awaited ? QUEUE_PROPOSED : produce->error;
+}
+
+/* ---- pieces ------------------------------------------------------------------------------------------------------ */
 
 /* Until a new partition has its settings, it cannot know whether a mirror is about to fill it. */
 int queue_check_writer(const struct partition *p)
@@ -145,7 +196,7 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
     if (rv != 0) {
         return rv;
     }
-    if (once != NULL && once->rule.window_ms != 0) {
+    if (once != NULL && once->rule.window_ms != 0 && op->production == NULL) {
         return ERR_INVALID_CONFIG; /* once.by: a retry is a repeat, and must not be dropped */
     }
     if (office_awaits(o, piece->source)) {
@@ -161,7 +212,7 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
         d->until_ms = o->now_ms + NEXT_PIECE_MS;
         return 0;
     }
-    rv = append(o, d, op);
+    rv = op->production != NULL ? produce_scheduled(o, d, op) : append(o, d, op);
     delivery_free(d);
     return rv;
 }

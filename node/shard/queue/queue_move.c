@@ -147,7 +147,7 @@ static void carried(struct queue_desk *d, int error)
     begin_anew(d);
 }
 
-static void returned(struct shard *shard, struct shard_op *op)
+static void parcel_returned(struct shard *shard, struct shard_op *op)
 {
     const struct queue_parcel *parcel = container_of(op, struct queue_parcel, op);
     struct partition *p = partition_find(shard, parcel->from);
@@ -169,11 +169,26 @@ static void at_hub(struct env_message *message)
     parcel->carrier.carry(parcel->carrier.data, parcel);
 }
 
+void queue_send_parcel(struct partition *p, const struct queue *q, struct queue_parcel *parcel, size_t size,
+                       void (*returned)(struct shard *shard, struct shard_op *op))
+{
+    *parcel = (struct queue_parcel){
+        .carrier = shard_queues(p->replica.shard)->carrier,
+        .message.run = at_hub,
+        .op.run = returned,
+        .from = p->replica.id,
+        .to = q->target,
+        .source = queue_move_source(q, p->replica.id),
+        .number = q->move,
+        .scheduled = q->kind == QUEUE_SCHEDULED,
+        .size = size,
+    };
+    env_post(p->replica.shard->set->env, &parcel->message);
+}
+
 static void send_parcel(struct queue_desk *d)
 {
-    const struct queue *q = d->queue;
     struct queue_parcel *parcel = d->parcel;
-    uint64_t from = d->office->partition->replica.id;
     uint8_t *batch;
     size_t size;
     int rv;
@@ -191,18 +206,8 @@ static void send_parcel(struct queue_desk *d)
         office_wake_at(d->office, d->again_ms);
         return;
     }
-    *parcel = (struct queue_parcel){
-        .carrier = shard_queues(d->office->shard)->carrier,
-        .message.run = at_hub,
-        .op.run = returned,
-        .from = from,
-        .to = q->target,
-        .source = queue_move_source(q, from),
-        .number = q->move,
-        .size = size,
-    };
     d->step = MOVE_SENT;
-    env_post(d->office->shard->set->env, &parcel->message);
+    queue_send_parcel(d->office->partition, d->queue, parcel, size, parcel_returned);
 }
 
 /* ---- 3. the end -------------------------------------------------------------------------------------------------- */

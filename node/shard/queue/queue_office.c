@@ -147,6 +147,11 @@ bool office_awaits(const struct queue_office *o, uint64_t source)
             return true;
         }
     }
+    list_for_each (pos, &o->productions) {
+        if (list_entry(pos, struct queue_production, link)->op->ask->piece->source == source) {
+            return true;
+        }
+    }
     return false;
 }
 
@@ -343,7 +348,7 @@ static void work(struct queue_office *o, struct list *ended)
         open_failed(o);
     }
     queues_for_each (q, o->queues) {
-        if (!o->reshaping && (q->desk != NULL || open_desk(o, q))) {
+        if (!o->reshaping && q->kind != QUEUE_SCHEDULED && (q->desk != NULL || open_desk(o, q))) {
             q->desk->rules = queue_book_find(book, q->group);
             queue_tend(q->desk);
         }
@@ -378,6 +383,7 @@ static struct queue_office *open_office(struct partition *p)
         list_init(&o->writes);
         list_init(&o->reads);
         list_init(&o->deliveries);
+        list_init(&o->productions);
         timer_init(&o->timer, on_timer);
         p->features[FEATURE_QUEUES] = o;
     }
@@ -550,6 +556,9 @@ static void partition_queues_free(struct partition *p)
     partition_queues_resign(p);
     while (office_of(p) != NULL && !list_empty(&office_of(p)->writes)) { /* after a crash (simulation) */
         free(list_entry(list_pop_front(&office_of(p)->writes), struct write, link));
+    }
+    while (office_of(p) != NULL && !list_empty(&office_of(p)->productions)) { /* a worker still has them */
+        list_remove(office_of(p)->productions.next);
     }
     free(office_of(p));
 }

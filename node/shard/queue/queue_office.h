@@ -33,6 +33,7 @@ struct queue_office {
     struct list writes;    /* proposals under way */
     struct list reads;
     struct list deliveries; /* batches of which some pieces have arrived */
+    struct list productions; /* struct queue_production that are under way */
     bool reshaping;         /* a queue is opened or removed: all else waits */
     int unreadable_error;   /* why the record at @unreadable_offset cannot be parsed; 0: none is known */
     int64_t unreadable_offset;
@@ -95,7 +96,7 @@ void office_wake_at(struct queue_office *o, uint64_t ms);
 int64_t office_wall_ms(const struct queue_office *o);
 /* Takes over @entry (NULL: out of memory). Unless there is an error, @op (may be NULL) ends with the proposal. */
 int office_propose(struct queue_office *o, struct entry *entry, struct queue_op *op) MUST_USE;
-bool office_awaits(const struct queue_office *o, uint64_t source); /* a batch of this source is proposed */
+bool office_awaits(const struct queue_office *o, uint64_t source); /* a batch of this source is being appended */
 /* Open the share queue that @op names. Returns QUEUE_LATER or an error. */
 int office_open_share(struct queue_office *o, struct queue_op *op, int64_t start) MUST_USE;
 /* Propose @change, and close it. Returns QUEUE_PROPOSED, 0 if it changes nothing, or an error; then the partition is
@@ -139,6 +140,9 @@ int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;
 /* An attempt has ended without a word from the member. */
 void queue_lapse(struct queue_desk *d, uint32_t i, const char *reason, struct queue_change *change);
 void queue_move(struct queue_desk *d);
+/* Takes over @parcel, whose batch has @size bytes. @returned runs on this shard with its error, unless the node stops. */
+void queue_send_parcel(struct partition *p, const struct queue *q, struct queue_parcel *parcel, size_t size,
+                       void (*returned)(struct shard *shard, struct shard_op *op));
 int queue_check_writer(const struct partition *p) MUST_USE; /* 0: it is not being copied from elsewhere */
 int queue_arrive(struct queue_office *o, struct queue_op *op) MUST_USE;
 void queue_deliveries_expire(struct queue_office *o);

@@ -62,6 +62,15 @@ struct queue_taken {
     uint32_t attempt; /* 1 at the first delivery */
 };
 
+/* The records of a scheduled delivery take the path of a producer's batch, so that once.by, compression.type and
+ * LogAppendTime apply to them. The hub zeroes it, and sets produce.rules and produce.partition. */
+struct queue_production {
+    struct partition_produce produce;
+    struct queue_op *op;
+    struct list link; /* in queue_office.productions */
+    bool is_awaited;  /* @op ends with it */
+};
+
 /* Zero it, then set what the verb needs. All that it points at is borrowed until op.done.
  * Errors of all verbs: ERR_UNKNOWN_TOPIC, ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_BUSY, ERR_NOMEM, ERR_SHUTDOWN,
  * ERR_UNKNOWN_OUTCOME. */
@@ -73,6 +82,7 @@ struct queue_op {
     const char *topic;
     uint32_t partition;
     const Cairn__Native__QueueAsk *ask;
+    struct queue_production *production; /* if ask->piece is scheduled */
     uint32_t holder;              /* stands for the member's session */
     const struct queue_ack *acks; /* by rising offset */
     uint32_t n_acks;
@@ -127,6 +137,7 @@ struct queue_parcel {
     uint64_t to;
     uint64_t source;
     uint64_t number;
+    bool scheduled;
     int error; /* ERR_NOT_FOUND: the target was deleted */
     size_t size;
     uint8_t batch[];

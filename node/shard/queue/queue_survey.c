@@ -130,7 +130,8 @@ void queue_survey_run(struct shard *shard, struct shard_op *shard_op)
 
     partitions_for_each (p, shard) {
         queues_for_each (q, partition_fsm_queues(p->fsm)) {
-            if (op->error == 0 && (op->group[0] == '\0' ? p->replica.ready : strcmp(op->group, q->group) == 0)) {
+            bool wanted = op->group[0] == '\0' ? p->replica.ready : strcmp(op->group, q->group) == 0;
+            if (op->error == 0 && wanted && q->kind != QUEUE_SCHEDULED) {
                 op->error = describe(p, q, op);
             }
         }
