@@ -29,6 +29,7 @@ foreach(name confluent-kafka-python confluent-kafka-2 kafka-python kcat kafkajs 
     set_tests_properties(interop_${name} interop_${name}_all PROPERTIES RESOURCE_LOCK ${name}) # They share its files.
 endforeach()
 interop_test(once /usr/bin/python3 ${here}/once.py ${build} rules files)
+interop_test(schedule /usr/bin/python3 ${here}/schedule.py ${CMAKE_BINARY_DIR})
 interop_test(security Python3::Interpreter ${here}/security.py ${build} librdkafka)
 interop_test(transactions Python3::Interpreter ${here}/transactions.py ${build} --only assign)
 interop_test(kafkajs_aborts Python3::Interpreter ${here}/kafkajs_transactions.py ${build})

@@ -31,13 +31,13 @@ set_tests_properties(sim_cluster PROPERTIES COST 1000) # The longest test begins
 sim_test(cluster_repeats heavy --seeds 2 --twice --jobs 1)
 sim_test(cluster_repeats_long full --seeds 10 --twice)
 foreach(kind "light;--seconds=8;--extra=--light" "once;--extra=--once" "bank_old;--extra=--bank old"
-             "bank_new;--extra=--bank new" "queues;--extra=--queues faults")
+             "bank_new;--extra=--bank new" "queues;--extra=--queues faults" "schedule;--extra=--schedule")
     list(POP_FRONT kind name)
     sim_test(${name} "" --seeds ${short_seeds} --jobs 1 ${kind})
     sim_test(${name}_long full --seeds 200 ${kind})
 endforeach()
 foreach(kind "bank;--extra=--backup --bank new" "queues;--extra=--backup --queues faults" "once;--extra=--backup --once"
-             "light;--seconds=8;--extra=--backup --light")
+             "light;--seconds=8;--extra=--backup --light" "schedule;--extra=--backup --schedule")
     list(POP_FRONT kind name)
     sim_test(backup_${name} "" --seeds 3 --jobs 1 ${kind})
     sim_test(backup_${name}_long full --seeds 200 ${kind})

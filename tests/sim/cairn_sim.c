@@ -19,7 +19,7 @@ static int usage(void)
         "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
         "[--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --zones --nodes %d..%d [--light] [--trace] [--mutant NAME]\n"
-        "       cairn-sim --seed N --once [--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N --once|--schedule [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --queues faults|outage|libcairn [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
@@ -50,6 +50,7 @@ int main(int argc, char **argv)
     const char *queues = NULL;
     bool seeded = false;
     bool once = false;
+    bool schedule = false;
     int rv;
 
     for (int i = 1; i < argc; i++) {
@@ -64,6 +65,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--once") == 0) {
             once = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--schedule") == 0) {
+            schedule = true;
             continue;
         }
         if (strcmp(argv[i], "--backup") == 0) {
@@ -127,6 +132,8 @@ int main(int argc, char **argv)
     (void)mallopt(M_TOP_PAD, HEAP_CHUNK_MAX);
     if (once) {
         fleet_run_once(&params, &r);
+    } else if (schedule) {
+        fleet_run_schedule(&params, &r);
     } else if (bank != NULL) {
         fleet_run_bank(&params, strcmp(bank, "old") == 0, &r);
     } else if (queues != NULL) {

@@ -1,5 +1,6 @@
 /* cairn-sim --once: a short run with three nodes and one topic with once.by. Its files have four values and more, and
- * its log is cut all the time. So values soon exist only in files, and a node that was away needs a snapshot. */
+ * its log is cut all the time. So values soon exist only in files, and a node that was away needs a snapshot.
+ * --schedule has the same producers and faults, with a schedule topic and its target. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,24 +11,26 @@
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/workload/charges.h"
 #include "tests/sim/fleet/fleet_bank.h"
+#include "tests/sim/workload/timeouts.h"
 #include "tests/sim/workload/transfers.h"
 
 #define PAYERS CLUSTER_KINDS_MAX
 #define FAULTS 8
+#define MEASURED_CLOCK_MS 510 /* a node knows another's clock only to within half of a round trip of up to 1 s */
 #define LIMIT_NS (30 * SIM_S)
 #define FLUSH_BYTES_MAX (32u << 10) /* in these runs */
 
 /* NULL: the node is down. */
-static struct partition *partition_on(const struct fleet *c, unsigned i)
+static struct partition *partition_on(struct fleet *c, unsigned i)
 {
     struct shards *shards = c->nodes[i].node == NULL ? NULL : cluster_shards(node_cluster(c->nodes[i].node));
-    uint64_t group = c->workload.charges->group;
+    uint64_t group = container_of(c, struct bank, fleet)->group;
 
     return shards == NULL ? NULL : partition_find(shards_of_group(shards, group), group);
 }
 
 /* From 1; 0: none. */
-static unsigned leader_of(const struct fleet *c)
+static unsigned leader_of(struct fleet *c)
 {
     for (unsigned i = 0; i < c->n; i++) {
         if (partition_on(c, i) != NULL && partition_on(c, i)->replica.ready) {
@@ -41,7 +44,7 @@ static void await(struct fleet *c, bool (*reached)(struct fleet *c), const char 
 {
     for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; !reached(c); sim_world_run_for(c->world, 20 * SIM_MS)) {
         if (sim_world_now(c->world) > end_ns) {
-            oracle_violation(c->oracle, "once: %s", complaint);
+            oracle_violation(c->oracle, "%s: %s", c->workload.charges->timeouts != NULL ? "schedule" : "once", complaint);
         }
     }
 }
@@ -154,7 +157,7 @@ static bool is_settled(struct fleet *c)
     return true;
 }
 
-static void run(struct bank *b)
+static void start_payers(struct bank *b, bool (*has_topics)(struct fleet *c))
 {
     struct fleet *c = &b->fleet;
     struct fleet_machine *m = fleet_machine_add(c, "c0");
@@ -163,9 +166,16 @@ static void run(struct bank *b)
         m->kinds[m->n++] = &client_payer;
     }
     fleet_machine_start(m);
-    await(c, has_topic, "the topic is not created");
+    await(c, has_topics, "the topic is not created");
     await(c, all_have_paid, "producers do not begin");
     b->group = c->workload.charges->group;
+}
+
+static void run(struct bank *b)
+{
+    struct fleet *c = &b->fleet;
+
+    start_payers(b, has_topic);
     for (unsigned i = 0; i < FAULTS; i++) {
         fault(b);
     }
@@ -196,5 +206,80 @@ void fleet_run_once(const struct fleet_params *params, struct fleet_result *resu
     bank_form(b);
     run(b);
     bank_end(b, result);
+    free(all);
+}
+
+/* ---- --schedule -------------------------------------------------------------------------------------------------- */
+
+static bool has_schedule(struct fleet *c)
+{
+    const struct metadata_topic *target =
+        metadata_fsm_topic_named(cluster_metadata(node_cluster(c->nodes[0].node)), TIMEOUTS_TARGET);
+    bool exists = has_topic(c);
+
+    c->workload.charges->timeouts->groups[0] = c->workload.charges->group;
+    for (uint32_t i = 0; target != NULL && i < TIMEOUTS_TARGETS; i++) {
+        c->workload.charges->timeouts->groups[1 + i] = target->partitions[i].group;
+    }
+    return exists;
+}
+
+static void follow_timeouts(struct sim_world *world, void *data)
+{
+    struct fleet *c = data;
+
+    timeouts_follow(c->workload.charges->timeouts);
+    if (!c->over) {
+        sim_world_at(world, sim_world_now(world) + SIM_MS, follow_timeouts, c);
+    }
+}
+
+static bool all_have_arrived(struct fleet *c)
+{
+    start_all(c);
+    return timeouts_conclude(c->workload.charges->timeouts);
+}
+
+static void run_schedule(struct bank *b, struct timeouts *timeouts)
+{
+    struct fleet *c = &b->fleet;
+
+    start_payers(b, has_schedule);
+    follow_timeouts(c->world, c);
+    for (unsigned i = 0; i < FAULTS; i++) {
+        b->group = timeouts->groups[fleet_draw(c, 0, 1) == 0 ? 0 : fleet_draw(c, 1, TIMEOUTS_TARGETS)];
+        fault(b);
+    }
+    sim_net_heal(c->world);
+    c->workload.healed_ns = sim_world_now(c->world);
+    await(c, all_have_paid, "a producer gets no acknowledgement");
+    c->workload.stop = true;
+    await(c, all_have_arrived, "a record that is due does not arrive, or gets no tombstone");
+    c->over = true;
+}
+
+void fleet_run_schedule(const struct fleet_params *params, struct fleet_result *result)
+{
+    struct charges *all = calloc(1, sizeof *all);
+    struct timeouts *timeouts = calloc(1, sizeof *timeouts);
+    struct bank *b = bank_new(params);
+    struct fleet *c = &b->fleet;
+
+    assert(all != NULL && timeouts != NULL);
+    all->oracle = timeouts->oracle = c->oracle;
+    all->timeouts = timeouts;
+    timeouts->target_has_once = fleet_draw(c, 0, 2) == 0;
+    c->workload.charges = all;
+    c->config.cache_bytes = fleet_draw(c, 0, 1) == 0 ? 4096 : 1u << 20;
+    c->config.shards = params->seed % 3 == 0 ? 2 : 1;
+    bank_form(b);
+    if (fleet_draw(c, 0, 3) == 0) { /* too little for the node to distrust its clock */
+        unsigned node = (unsigned)fleet_draw(c, 0, c->n - 1);
+        sim_node_set_clock(c->nodes[node].machine, (int64_t)fleet_draw(c, 1000, 8000), 0);
+        timeouts->tolerance_ms = MEASURED_CLOCK_MS;
+    }
+    run_schedule(b, timeouts);
+    bank_end(b, result);
+    free(timeouts);
     free(all);
 }

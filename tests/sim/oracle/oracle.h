@@ -120,6 +120,8 @@
     X(once_again)   /* values that were written again after their window */                                            \
     X(once_reads)                                                                                                      \
     X(once_merges)                                                                                                     \
+    X(scheduled_arrivals)                                                                                              \
+    X(scheduled_races) /* a record was replaced while it was delivered */                                              \
     X(files_copied) /* sealed ones */                                                                                  \
     X(tombstones_gone)                                                                                                 \
     X(index_reads)                                                                                                     \

@@ -24,6 +24,7 @@ struct keyed_record {
 
 struct oracle_keys {
     const struct seen_group *group;
+    struct codec_scratch *scratch;
     uint64_t index; /* the committed entries up to here are taken */
     struct keyed_record *records; /* by offset */
     uint64_t capacity;
@@ -51,7 +52,7 @@ static void take_batch(struct oracle_keys *k, const struct seen_entry *e)
 {
     struct record_iter it;
     struct record r;
-    int rv = record_iter_init(&it, e->payload, e->length, NULL);
+    int rv = record_iter_init(&it, e->payload, e->length, k->scratch);
 
     assert(rv == 0 && it.batch.base_offset == k->end);
     while (record_iter_next(&it, &r)) {
@@ -124,7 +125,7 @@ static size_t hold_batch(struct oracle *o, struct holding *h, const uint8_t *byt
     struct record_iter it;
     struct record r;
 
-    if (record_iter_init(&it, bytes, size, NULL) != 0 || !record_batch_intact(bytes, it.batch.size)) {
+    if (record_iter_init(&it, bytes, size, k->scratch) != 0 || !record_batch_intact(bytes, it.batch.size)) {
         oracle_violation(o, "compaction: %s has a batch that cannot be read", h->who);
     }
     while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &r)) {
@@ -215,6 +216,7 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
         o->keys = calloc(1, sizeof *o->keys);
         assert(o->keys != NULL);
         o->keys->group = r->group;
+        o->keys->scratch = oracle_real_scratch(o);
     }
     if (p == NULL || o->keys == NULL || o->keys->group != r->group || !catch_up(o->keys) || x->mark > o->keys->end) {
         return;

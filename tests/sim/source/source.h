@@ -138,6 +138,7 @@ struct source_write {
     uint32_t value_bytes; /* at least 8 */
     uint32_t key;         /* of the first record; the others count up */
     bool tombstones;
+    const char *deliver_at; /* a header with at most 20 bytes; NULL: none */
     uint8_t codec;
     bool has_producer;
     int64_t producer;

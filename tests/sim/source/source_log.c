@@ -127,7 +127,7 @@ struct source_batch *source_append(struct source_partition *p, const struct sour
 {
     int32_t records = MAX(write->records, 1);
     uint32_t value_bytes = MAX(write->value_bytes, (uint32_t)sizeof(uint64_t));
-    size_t capacity = RECORD_BATCH_HEADER_SIZE + (size_t)records * (value_bytes + 64);
+    size_t capacity = RECORD_BATCH_HEADER_SIZE + (size_t)records * (value_bytes + 96);
     struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
     uint8_t *value = calloc(1, value_bytes);
     uint8_t *bytes = malloc(capacity);
@@ -141,6 +141,8 @@ struct source_batch *source_append(struct source_partition *p, const struct sour
         stamp = (struct record_batch_stamp){write->producer, write->producer_epoch, write->sequence,
                                             write->transactional ? RECORD_ATTRIBUTE_TRANSACTIONAL : 0, CODEC_NONE};
     }
+    const struct record_header header = {(const uint8_t *)"deliver_at", (const uint8_t *)write->deliver_at, 10,
+                                         write->deliver_at == NULL ? 0 : (int32_t)strlen(write->deliver_at)};
     stamp.codec = write->codec;
     record_builder_init(&b, bytes, capacity);
     for (int32_t i = 0; i < records; i++) {
@@ -151,7 +153,7 @@ struct source_batch *source_append(struct source_partition *p, const struct sour
         r->time_ms = sim_world_wall_ms(p->topic->source->world);
         memcpy(value, &r->serial, sizeof r->serial);
         rv = record_builder_append(&b, &r->key, sizeof r->key, r->tombstone ? NULL : value,
-                                   r->tombstone ? -1 : (int32_t)value_bytes, NULL, 0, r->time_ms);
+                                   r->tombstone ? -1 : (int32_t)value_bytes, &header, header.value != NULL, r->time_ms);
         assert(rv == 0);
     }
     codec_scratch_init(&scratch, 0);

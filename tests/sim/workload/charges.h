@@ -31,6 +31,7 @@ struct charges {
     int64_t window_ms;
     bool refuses;
     bool by_header;
+    struct timeouts *timeouts; /* not NULL: it is a schedule topic, and the values are their writes (timeouts.h) */
     uint64_t group;    /* 0: not known yet */
     uint64_t followed; /* entries of its log */
     uint64_t dropped;

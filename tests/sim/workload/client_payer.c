@@ -1,5 +1,6 @@
 /* Producers that send the same charges, through Kafka's protocol: at the same moment, soon after each other, and much
- * later. They use the teller's connections, which lose answers and deliver requests late. */
+ * later. They use the teller's connections, which lose answers and deliver requests late. With --schedule they
+ * write to a schedule topic instead. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,10 +12,12 @@
 #include "proto/kafka/messages/produce.h"
 #include "tests/sim/workload/charges.h"
 #include "tests/sim/workload/teller.h"
+#include "tests/sim/workload/timeouts.h"
 
 #define TICK_MS 40
 #define REQUEST_MS 400
 #define TRANSACTION_MS 60000
+#define TIMEOUTS_TRANSACTION_MS 3000 /* the last ones are left open, and hold up deliveries */
 
 struct payer {
     struct teller t; /* its steps are INIT, FIRST (a batch) and END */
@@ -90,13 +93,18 @@ static void on_produced(struct teller *t, const void *response)
 
     oracle_trace(t->w->oracle, "%s: batch %td at n%u: %d", p->id, c - p->all->sent, t->channels[TO_LEADER].node, code);
     if (code == 0) {
-        charges_acknowledged(p->all, c, r->responses[0].partition_responses[0].base_offset);
+        int64_t offset = r->responses[0].partition_responses[0].base_offset;
+        if (p->all->timeouts != NULL) {
+            timeouts_acknowledged(p->all->timeouts, offset, c->n);
+        } else {
+            charges_acknowledged(p->all, c, offset);
+        }
         t->self.sequence[0] += c->n;
         t->commit = teller_random(t, 3) != 0;
         t->step = p->manner == TRANSACTIONAL && teller_random(t, 2) == 0 ? STEP_END : STEP_FIRST;
         p->acked_ns = sim_world_now(t->w->world);
         p->charge = NULL;
-    } else if (code == KAFKA_ERROR_INVALID_RECORD) {
+    } else if (code == KAFKA_ERROR_INVALID_RECORD && p->all->timeouts == NULL) {
         charges_refused(p->all, c);
         p->charge = NULL;
         if (c->attempts > 1) {
@@ -155,7 +163,10 @@ static struct charge *draw_charge(struct payer *p)
     uint64_t thirds = teller_random(t, 2) == 0 ? 0 : 1 + teller_random(t, 3); /* of its records are repeats */
 
     assert(p->all->n_sent < CHARGES_MAX);
-    for (; c->n < n; c->n++) {
+    for (; p->all->timeouts != NULL && c->n < 1 + n % TIMEOUTS_BATCH_MAX; c->n++) {
+        c->values[c->n] = timeouts_draw(p->all->timeouts, env_random(t->env));
+    }
+    for (; p->all->timeouts == NULL && c->n < n; c->n++) {
         c->values[c->n] = draw_value(p, teller_random(t, 3) < thirds);
         c->misplaced |= !is_at_home(p->all, c->values[c->n]);
     }
@@ -177,7 +188,9 @@ static struct kafka_bytes encode(const struct charges *all, const struct charge 
     for (int32_t i = 0; i < c->n && rv == 0; i++) {
         struct record_header header = {(const uint8_t *)CHARGES_HEADER, (const uint8_t *)&c->values[i], 1, 2};
         uint16_t key = key_of(all, c->values[i]);
-        rv = record_builder_append(&b, &key, 2, &c->values[i], 2, &header, all->by_header, c - all->sent);
+        rv = all->timeouts != NULL
+                 ? timeouts_append(all->timeouts, c->values[i], c - all->sent, &b)
+                 : record_builder_append(&b, &key, 2, &c->values[i], 2, &header, all->by_header, c - all->sent);
     }
     codec_scratch_init(&scratch, 0);
     rv = rv != 0 ? rv : record_builder_finish(&b, &c->stamp, &scratch, &out, &size);
@@ -221,6 +234,29 @@ static void create_topic(struct payer *p)
     channel_ask(&p->t.channels[TO_COORDINATOR], 1, KAFKA_API_CREATE_TOPICS, 2, &m, on_created);
 }
 
+/* First the target. The schedule topic is compacted all the time. */
+static void create_schedule(struct payer *p)
+{
+    struct kafka_create_topics_request_config once = {kafka_string("once.by"), kafka_string("header:" CHARGES_HEADER)};
+    struct kafka_create_topics_request_config configs[] = {
+        {kafka_string("schedule.target"), kafka_string(TIMEOUTS_TARGET)},
+        {kafka_string("segment.bytes"), kafka_string("100")},
+        {kafka_string("segment.ms"), kafka_string("100")},
+        {kafka_string("min.cleanable.dirty.ratio"), kafka_string("0.1")},
+        {kafka_string("delete.retention.ms"), kafka_string("50")},
+    };
+    bool is_target = p->all->timeouts->groups[1] == 0;
+    struct kafka_create_topics_request_topic topic = {
+        .name = kafka_string(is_target ? TIMEOUTS_TARGET : TRANSFERS_TOPIC),
+        .num_partitions = is_target ? TIMEOUTS_TARGETS : 1,
+        .replication_factor = (int16_t)p->t.w->replication,
+        .configs = is_target ? &once : configs,
+        .configs_count = is_target ? p->all->timeouts->target_has_once : (int32_t)(sizeof configs / sizeof *configs)};
+    struct kafka_create_topics_request m = {.topics = &topic, .topics_count = 1, .timeout_ms = REQUEST_MS};
+
+    channel_ask(&p->t.channels[TO_COORDINATOR], 1, KAFKA_API_CREATE_TOPICS, 2, &m, on_created);
+}
+
 static void tick(void *data)
 {
     struct payer *p = data;
@@ -232,9 +268,10 @@ static void tick(void *data)
         return;
     }
     if (p->all->group == 0) {
-        create_topic(p);
+        (p->all->timeouts != NULL ? create_schedule : create_topic)(p);
     } else if (t->step == STEP_INIT) {
-        struct kafka_init_producer_id_request m = {transaction_of(p), TRANSACTION_MS, -1, -1};
+        int32_t timeout_ms = p->all->timeouts != NULL ? TIMEOUTS_TRANSACTION_MS : TRANSACTION_MS;
+        struct kafka_init_producer_id_request m = {transaction_of(p), timeout_ms, -1, -1};
         channel_ask(coordinator, t->coordinator_node, KAFKA_API_INIT_PRODUCER_ID, 4, &m, on_init);
     } else if (t->step == STEP_END) {
         struct kafka_end_txn_request m = {transaction_of(p), t->self.id, t->self.epoch, t->commit};

@@ -53,7 +53,7 @@ cairn_test(test_follower_fetch SOURCES kafka/test_follower_fetch.c LIBS cairn_te
 cairn_test(test_quotas SOURCES kafka/test_quotas.c LIBS cairn_test_door TIMEOUT 300)
 cairn_test(test_long_ids SOURCES kafka/test_long_ids.c fixture/kafka_group_calls.c LIBS cairn_test_door TIMEOUT 300)
 cairn_test(test_kafka_group SOURCES kafka/test_kafka_group.c fixture/kafka_group_calls.c LIBS cairn_test_door TIMEOUT 300)
-foreach(part group_status overload queues share_delivery retention_hold skew task undelete)
+foreach(part group_status overload queues share_delivery retention_hold schedule skew task undelete)
     cairn_test(test_${part} SOURCES service/test_${part}.c fixture/queue_calls.c LIBS cairn_test_door TIMEOUT 300)
 endforeach()
 cairn_test(test_job_cancel SOURCES service/test_job_cancel.c fixture/promotion_calls.c fixture/queue_calls.c

@@ -1,6 +1,7 @@
 cairn_test(test_retention SOURCES test_retention.c LIBS cairn_fsm)
 cairn_test(test_once SOURCES test_once.c snapshot_check.c LIBS cairn_fsm)
 cairn_test(test_invariants SOURCES test_invariants.c LIBS cairn_fsm)
+cairn_test(test_schedule_index SOURCES test_schedule_index.c LIBS cairn_fsm)
 cairn_test(test_producers SOURCES test_producers.c LIBS cairn_fsm)
 cairn_test(test_txn_judge SOURCES test_txn_judge.c LIBS cairn_fsm)
 cairn_test(test_compaction SOURCES test_compaction.c LIBS cairn_fsm)

@@ -7,6 +7,7 @@ foreach(source ${tests})
     cairn_test(${name} SOURCES ${source} ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c LIBS cairn_test_mirror TIMEOUT 600)
     cairn_label(sim ${name})
 endforeach()
-foreach(name test_mirror_jobs test_mirror_promotion test_mirror_reverse test_mirror_readiness test_mirror_sync)
+foreach(name test_mirror_jobs test_mirror_promotion test_mirror_reverse test_mirror_readiness test_mirror_schedule
+        test_mirror_sync)
     target_sources(${name} PRIVATE ../fixture/promotion_calls.c ../fixture/queue_calls.c ../fixture/source_groups.c)
 endforeach()
