@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Measures scheduled delivery on three nodes with many pending records: memory, lateness, a burst, a failover, and what
-it costs other topics. Ten million records of 100 bytes need about 15 GB of disk."""
+it costs other topics. Ten million records of 100 bytes need about 20 GB of disk."""
 
 import argparse
 import contextlib
@@ -58,15 +58,27 @@ class Bench:
         partitions = [kafka.TopicPartition("target", p, kafka.OFFSET_END) for p in range(self.args.partitions)]
         return consumer.offsets_for_times(partitions, LIMIT_S)
 
-    def fill(self):
-        before = sum(node.rss() for node in self.cluster.running())
-        self.cairn.run(
-            f"topic create timers -p {self.args.partitions} -c schedule.target=target -c schedule.max.pending=100000000"
-        )
+    def rss(self):
+        """Each node's lowest within some seconds, because a pass of compaction borrows up to 50 MB."""
+        samples = []
+        for _ in range(5 * self.args.seconds):
+            samples.append([node.rss() for node in self.cluster.running()])
+            time.sleep(0.2)
+        return sum(map(min, zip(*samples, strict=True)))
+
+    def fill_topic(self, topic, configs):
+        """Returns the nodes' RSS afterwards."""
+        self.cairn.run(f"topic create {topic} -p {self.args.partitions} {configs}")
         for first in range(0, self.args.pending, CHUNK):
-            self.produce("timers", f"idle-{first}", min(CHUNK, self.args.pending - first), now_ms() + DAY_MS)
-        growth = sum(node.rss() for node in self.cluster.running()) - before
-        say(f"memory: the nodes' RSS has grown by {growth / self.args.pending:.1f} bytes for each pending record")
+            self.produce(topic, f"idle-{first}", min(CHUNK, self.args.pending - first), now_ms() + DAY_MS)
+        return self.rss()
+
+    def fill(self):
+        """An ordinary compacted topic comes first. It fills the caches and pools, which any topic would."""
+        before = self.fill_topic("table", "-c cleanup.policy=compact")
+        after = self.fill_topic("timers", "-c schedule.target=target -c schedule.max.pending=100000000")
+        say(f"memory: {(after - before) / self.args.pending:.1f} bytes of RSS for each pending record")
+        say(f"the nodes have {before / 1e6:.0f} MB without the schedule topic, and {after / 1e6:.0f} MB with it")
 
     def steady(self, name, fault=None):
         """Returns the sorted lateness in ms. The records are due in random order, so they are scattered in the log."""

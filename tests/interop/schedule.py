@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Schedule topics on real nodes with librdkafka: transactions under a kill, refusals, schemas, permissions and restores.
+"""Schedule topics with librdkafka: transactions under a kill, refusals, schemas, permissions and restores.
 
 schedule.py BUILD_DIR
 """

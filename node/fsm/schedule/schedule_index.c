@@ -140,7 +140,7 @@ static int add_chunk(struct schedule_index *x)
 {
     if (x->n_chunks == x->chunks_capacity) {
         uint32_t capacity = 2 * x->chunks_capacity + 4;
-        struct buf **grown = realloc(x->chunks, capacity * sizeof(struct buf *));
+        struct buf **grown = (struct buf **)realloc((void *)x->chunks, capacity * sizeof(struct buf *));
         if (grown == NULL) {
             return ERR_NOMEM;
         }
@@ -160,7 +160,7 @@ void schedule_index_clear(struct schedule_index *x)
     for (uint32_t i = 0; i < x->n_chunks; i++) {
         buf_release(x->chunks[i]);
     }
-    free(x->chunks);
+    free((void *)x->chunks);
     *x = (struct schedule_index){.pool = x->pool};
 }
 

@@ -82,7 +82,8 @@ int schedule_record_due(const struct record *record, int64_t *due_ms, char *text
         }
     }
     if (n != 1) {
-        return refuse(text, "a record with a value in a schedule topic needs one header " DELIVER_AT "; this has %u", n);
+        return refuse(text, "a record with a value in a schedule topic needs one header " DELIVER_AT "; this has %u",
+                      n);
     }
     return parse_time(&found, due_ms, text);
 }
@@ -128,7 +129,8 @@ static int check_target(const struct schedule_check *check, const struct record 
         return refuse(text, "a scheduled record may have %d headers", SCHEDULE_HEADERS_MAX);
     }
     if (check->target_once.window_ms != 0 && !once_rule_value(&check->target_once, record, &id, &size)) {
-        return refuse(text, "the target topic has once.by: each record needs exactly one header \"%s\", which is not empty",
+        return refuse(text,
+                      "the target topic has once.by: each record needs exactly one header \"%s\", which is not empty",
                       check->target_once.header);
     }
     return 0;

@@ -1,4 +1,5 @@
-/* The headers of a scheduled record: deliver_at when it is written, scheduled_for and scheduled_from when it arrives. */
+/* The headers of a scheduled record: deliver_at when it is written, scheduled_for and scheduled_from when it arrives.
+ */
 #ifndef CAIRN_FSM_SCHEDULE_RECORD_H
 #define CAIRN_FSM_SCHEDULE_RECORD_H
 

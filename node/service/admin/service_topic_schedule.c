@@ -104,7 +104,8 @@ static int check_own_configs(struct service_topic *t, const struct metadata_topi
         return refuse(t, "a schedule topic cannot take retries or dead letters (errors.deadletterqueue.group.enable)");
     }
     if (old != NULL && !will_be(t, old, "once.partitioner", metadata_topic_config(old, "once.partitioner"))) {
-        return refuse(t, "once.partitioner of a schedule topic cannot change, or cancellations would miss their records");
+        return refuse(t,
+                      "once.partitioner of a schedule topic cannot change, or cancellations would miss their records");
     }
     return 0;
 }

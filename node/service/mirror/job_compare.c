@@ -140,7 +140,8 @@ static void check_schedule_is_paused(struct mirror_round *round, const struct me
     if (metadata_mirror_config_is_local(round_mirror(round)->spec, "schedule.paused")) {
         mirror_note_set_remedy(round_block(round, "schedule_active", t->name, -1,
                                            "the mirror does not copy schedule.paused, so schedule topic \"%s\" may "
-                                           "still deliver at the source", t->name),
+                                           "still deliver at the source",
+                                           t->name),
                                "remove schedule.paused from --local-configs");
     } else if (!t->rules.schedule.paused) {
         round_block(round, "schedule_active", t->name, -1,

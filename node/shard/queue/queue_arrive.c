@@ -7,6 +7,7 @@
 #include "node/shard/queue/queue_office.h"
 
 #define NEXT_PIECE_MS 10000 /* a source that sends nothing for so long has died, or has begun again */
+#define RECODED_MAX_BYTES (4u << 20) /* once.by would refuse a much larger batch if it were compressed */
 
 struct delivery {
     struct list link;
@@ -161,6 +162,9 @@ static int produce_scheduled(struct queue_office *o, const struct delivery *d, s
     produce->size = d->size;
     produce->inspection.client = d->source;
     produce->announce = announce_production;
+    if (d->size > RECODED_MAX_BYTES) {
+        produce->rules.codec = -1;
+    }
     list_push_back(&o->productions, &production->link);
     shard_run_own(o->shard, &produce->op, partition_produce_run);
     production->is_awaited = produce->stage != PRODUCE_ENDED;

@@ -112,8 +112,11 @@ static void free_shard(struct shard *shard)
 {
     struct list *closing = closing_of(shard);
 
-    while (closing != NULL && !list_empty(closing)) {
-        free_schedule(list_entry(closing->next, struct schedule, link));
+    if (closing == NULL) {
+        return;
+    }
+    list_for_each_safe (pos, closing) {
+        free_schedule(list_entry(pos, struct schedule, link));
     }
     free(closing);
 }
@@ -144,7 +147,8 @@ static void tombstones_done(struct group_proposal *proposal, int status)
 
 bool schedule_propose(struct schedule *s, struct group_proposal *proposal, struct entry *entry)
 {
-    *proposal = (struct group_proposal){.entry = entry, .done = proposal == &s->command ? command_done : tombstones_done};
+    *proposal =
+        (struct group_proposal){.entry = entry, .done = proposal == &s->command ? command_done : tombstones_done};
     if (entry == NULL || group_propose(s->partition->replica.group, proposal) != 0) {
         entry_release(entry);
         schedule_wake_at(s, s->now_ms + SCHEDULE_RETRY_MS);

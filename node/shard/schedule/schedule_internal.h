@@ -69,11 +69,11 @@ struct schedule_move {
     struct schedule_batch records;
     struct schedule_batch tombstones; /* one for each of @records */
     size_t tombstones_size;
-    int64_t searched;                 /* the search goes on at this offset, ... */
-    int64_t hold_from;                /* ... and producers wait once it is here */
-    bool awaits_transaction;          /* the record at @searched may be in an open transaction */
-    int error;                        /* why the target has not taken the records */
-    uint32_t pause_ms;                /* before the next attempt */
+    int64_t searched;        /* the search goes on at this offset, ... */
+    int64_t hold_from;       /* ... and producers wait once it is here */
+    bool awaits_transaction; /* the record at @searched may be in an open transaction */
+    int error;               /* why the target has not taken the records */
+    uint32_t pause_ms;       /* before the next attempt */
 };
 
 struct schedule {
@@ -98,9 +98,9 @@ struct schedule {
     bool must_reload;
     bool lacks_memory;   /* since an index did not fit, until a whole one has */
     uint64_t blocked_ms; /* since when an open transaction stops the scan; 0: none does */
-    uint64_t read_ms; /* when the last read began, ... */
-    int64_t read_end; /* ... and the last stable offset then */
-    uint64_t fresh_ms; /* the index has all that was stable at this time */
+    uint64_t read_ms;    /* when the last read began, ... */
+    int64_t read_end;    /* ... and the last stable offset then */
+    uint64_t fresh_ms;   /* the index has all that was stable at this time */
     /* If not all records fit, the index has those whose hash begins with the @slice_bits bits of @slice. */
     uint32_t slice_bits;
     uint32_t slice;
@@ -134,7 +134,7 @@ static inline const struct queue *schedule_queue(const struct partition *p)
 /* ---- schedule.c */
 
 void schedule_wake_at(struct schedule *s, uint64_t ms);
-void schedule_called_back(struct schedule *s); /* wakes the partition, or frees @s after its last callback */
+void schedule_called_back(struct schedule *s);       /* wakes the partition, or frees @s after its last callback */
 int64_t schedule_time_ms(const struct shard *shard); /* by which records are due; 0: it is not known */
 const struct schedule_route *schedule_route(const struct partition *p); /* NULL: the hub has not sent it yet */
 /* Takes over @entry (NULL: out of memory). @proposal is one of the two in @s. False: it must be tried again. */

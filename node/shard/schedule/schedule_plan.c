@@ -6,8 +6,8 @@
 #include "node/shard/schedule/schedule_internal.h"
 #include "proto/base/mutant.h"
 
-#define CLOCK_CHECK_MS 1000 /* the clock may be set while a record waits */
-#define GATHER_MS 50u       /* between two moves, unless records are left that were due */
+#define CLOCK_CHECK_MS 1000          /* the clock may be set while a record waits */
+#define GATHER_MS 50u                /* between two moves, unless records are left that were due */
 #define NODE_MOVES_BYTES (64u << 20) /* the moves of all partitions that a node leads, together */
 #define MOVE_MIN_BYTES (16u << 10)
 

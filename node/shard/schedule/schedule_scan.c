@@ -1,9 +1,9 @@
 /* Builds the index from the committed records, in order, and keeps the indexes of a node within their memory.
  *
  * Producers may fill two thirds of shards.schedule_max_bytes. The rest is for the partitions that the node takes over
- * from a failed one. If an index still does not fit, it holds one slice of the keys at a time: the leader scans the log,
- * delivers what is due in that slice, and scans again for the next. Each slice sees all records of its keys, so every
- * promise holds, and only the deliveries are late. */
+ * from a failed one. If an index still does not fit, it holds one slice of the keys at a time: the leader scans the
+ * log, delivers what is due in that slice, and scans again for the next. Each slice sees all records of its keys, so
+ * every promise holds, and only the deliveries are late. */
 #include <inttypes.h>
 #include <sys/param.h>
 

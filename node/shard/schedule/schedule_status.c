@@ -4,7 +4,8 @@
 
 #include "node/shard/schedule/schedule_internal.h"
 
-#define BLOCKED_MS 1000 /* a transaction that stops the scan for so long is reported, even if no known record is due */
+#define BLOCKED_MS 1000 /* a transaction that stops the scan for so long is reported, even if no known record is due   \
+                         */
 #define FRESH_MS 50     /* while producers write, an index that lags by so much still answers */
 
 static const struct {

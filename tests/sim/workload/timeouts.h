@@ -12,8 +12,8 @@
 
 struct timeouts {
     struct oracle *oracle;
-    bool target_has_once;  /* then two neighbouring writes have the same id */
-    int64_t tolerance_ms;  /* how exactly the nodes can know the time */
+    bool target_has_once;                  /* then two neighbouring writes have the same id */
+    int64_t tolerance_ms;                  /* how exactly the nodes can know the time */
     uint64_t groups[1 + TIMEOUTS_TARGETS]; /* the schedule topic's, then the target's; 0: not known yet */
     uint64_t followed[1 + TIMEOUTS_TARGETS];
     uint32_t n_writes;
@@ -37,7 +37,8 @@ uint16_t timeouts_draw(struct timeouts *all, uint64_t random); /* the number of 
 int timeouts_append(const struct timeouts *all, uint16_t write, int64_t timestamp, struct record_builder *batch);
 void timeouts_acknowledged(struct timeouts *all, int64_t offset, int32_t n);
 void timeouts_follow(struct timeouts *all); /* call it every millisecond, so that it sees early records */
-/* Judges the whole history, unless a transaction is open or a record is still to be delivered: then it returns false. */
+/* Judges the whole history, unless a transaction is open or a record is still to be delivered: then it returns false.
+ */
 bool timeouts_conclude(struct timeouts *all);
 
 #endif

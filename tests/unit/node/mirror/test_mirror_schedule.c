@@ -16,7 +16,8 @@ static int set_up(void **state)
     scene_open(7, 0);
     source_set_config(input, "schedule.target", "out");
     source_set_config(input, "cleanup.policy", "compact");
-    (void)source_append(input->partitions[0], &(struct source_write){.records = RECORDS, .deliver_at = "1000000000000"});
+    (void)source_append(input->partitions[0],
+                        &(struct source_write){.records = RECORDS, .deliver_at = "1000000000000"});
     (void)source_append(input->partitions[0], &(struct source_write){.tombstones = true});
     set_mirror(false);
     AWAIT(is_caught_up(input) && is_caught_up(output));
@@ -31,7 +32,8 @@ static int tear_down(void **state)
 
 static int64_t delivered(void)
 {
-    return partition_fsm_high_watermark(partition_here("out", 0)) + partition_fsm_high_watermark(partition_here("out", 1));
+    return partition_fsm_high_watermark(partition_here("out", 0)) +
+           partition_fsm_high_watermark(partition_here("out", 1));
 }
 
 static void a_standby_delivers_only_after_a_forced_promotion(void **state)

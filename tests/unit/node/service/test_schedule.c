@@ -140,8 +140,8 @@ static void configs_that_would_break_a_schedule_are_refused(void **state)
 
 static void records_are_checked_when_they_are_scheduled(void **state)
 {
-    static const char *const refused[] = {NULL, "", "soon", "-5", "1700000000", "2024-01-01T00:00:00",
-                                          "2100-01-01T00:00:00Z", "1700000000000000"};
+    static const char *const refused[] = {
+        NULL, "", "soon", "-5", "1700000000", "2024-01-01T00:00:00", "2100-01-01T00:00:00Z", "1700000000000000"};
 
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
         assert_int_equal(write_at(0, 1, refused[i], 8), ERR_INVALID_RECORD);
