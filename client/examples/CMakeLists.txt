@@ -26,6 +26,6 @@ example_system(demo main.c send.c)
 example_system(gateway books.c charges.c faults.c main.c webhooks.c)
 example_system(payments adapter.c api.c audit.c dashboard.c fraud.c jobs.c ledger.c main.c messages.c
                payment.c reconcile.c subscriptions.c throttle.c webhooks.c)
-example_system(orders analytics.c checkout.c coordinator.c inventory.c main.c notification.c order.c payment.c stock.c
-               story.c synchronous.c warehouse.c)
+example_system(orders analytics.c checkout.c coordinator.c expiry.c inventory.c main.c notification.c order.c payment.c
+               stock.c story.c synchronous.c warehouse.c)
 example_system(outbox changes.c main.c relay.c service.c)

@@ -22,7 +22,8 @@ class TestStage(Stage):
         parser.add_argument("--build-dir", required=True)
         super().__init__(parser.parse_args().build_dir)
         self.env.update(CAIRN_FAULTS="0", CAIRN_LATENCY_MS="0", CAIRN_RETRY_MS="2", CAIRN_TIMEOUT_MS=NEVER_MS,
-                        CAIRN_KEY_MS=NEVER_MS, CAIRN_SETTLEMENT_MS=NEVER_MS, CAIRN_PATIENCE_MS=NEVER_MS)
+                        CAIRN_KEY_MS=NEVER_MS, CAIRN_SETTLEMENT_MS=NEVER_MS, CAIRN_PATIENCE_MS=NEVER_MS,
+                        CAIRN_PAY_WITHIN_MS=NEVER_MS)
 
     def play(self, *cases):
         for case in cases:

@@ -1,4 +1,5 @@
 """Forces the races of the order system. Then runs the proof, and the loyalty points of the README."""
+import json
 import sys
 
 from helpers import EXAMPLES, NEVER_MS, TestStage, equal, readme_block, system
@@ -68,9 +69,83 @@ def version_2_and_a_key_that_is_used_again(s):
     equal(s.select("analytics.db", "SELECT channel FROM sales ORDER BY 1"), ["app", "unknown"])
 
 
+def place_for_later(s, key, **faults):
+    """Returns when the order's timer is in the cluster."""
+    order = place(s, key, "pay_later", **faults)
+    s.until(lambda: s.attempt("cairn", "schedule", "describe", "orders.timeouts", order).returncode == 0, "it has a timer")
+    return order
+
+
+def pay(s, order):
+    s.request("checkout", f"/payments/{order}", "pay", {})
+
+
+def expire_now(s, order):
+    """Reschedules the order's own timer, so that the test need not wait for it."""
+    *_, timer = (r for r in map(json.loads, s.cairn("consume", "--topic", "orders.timeouts", "--json").splitlines())
+                 if r["key"] == order and r["value"])
+    timer["headers"] = [h for h in timer["headers"] if h["key"] != "deliver_at"]
+    s.cairn("produce", "--topic", "orders.timeouts", "--json", "--deliver-after=0s", text=json.dumps(timer))
+
+
+def unpaid_order_expires_while_its_service_is_down(s):
+    s.cairn("schedule", "pause", "orders.timeouts")
+    s.restart("expiry", pay_within_ms=1)
+    order = place_for_later(s, "unpaid")
+    s.kill("expiry")
+    s.cairn("schedule", "resume", "orders.timeouts")
+    s.await_event(order, "order.expired", "expiry", topic="orders.outcomes")
+    s.start("expiry", pay_within_ms=NEVER_MS)
+    await_page(s, order, "stock.released")
+    pay(s, order)
+    s.await_groups("expiry")
+    equal(s.sources(order, "charge", "orders.commands"), [])
+
+
+def payment_beats_a_timeout_that_was_not_cancelled(s):
+    order = place_for_later(s, "punctual")
+    pay(s, order)
+    await_page(s, order, "order.shipped")
+    expire_now(s, order)
+    s.until(lambda: run_orders.is_idle(s), "the timer is delivered")
+    equal(s.sources(order, "order.expired", "orders.outcomes"), [])
+
+
+def timeout_beats_a_payment(s, key="tardy"):
+    order = place_for_later(s, key, charge="hold", webhook="never")
+    pay(s, order)
+    s.await_booked(order)
+    expire_now(s, order)
+    await_page(s, order, "is cancelled<")
+    s.release()
+    await_page(s, order, "is cancelled and refunded<")
+
+
+def prove(s):
+    s.until(lambda: lags.settled(run_orders.is_idle(s)), "all services have caught up")
+    return s.attempt(sys.executable, EXAMPLES / "orders/proof.py")
+
+
 def the_proof(s):
-    s.until(lambda: lags.settled(system.gateways_idle(s, ["eu"])), "all services have caught up")
-    print(s.run(sys.executable, EXAMPLES / "orders/proof.py"))
+    done = prove(s)
+    assert done.returncode == 0, done
+    print(done.stdout)
+
+
+def the_proof_finds_two_outcomes(s):
+    s.restart("expiry", **{"break": "outcome"})
+    timeout_beats_a_payment(s, "twice")
+    done = prove(s)
+    assert done.returncode == 1 and "WRONG: outcomes of an order" in done.stdout and "unpaid" not in done.stdout, done
+
+
+def the_proof_finds_a_lost_timer(s):
+    s.restart("expiry", **{"break": "timer"})
+    await_page(s, place(s, "forgotten", "pay_later"), "stock.reserved")
+    s.await_groups("expiry")
+    s.restart("expiry", pay_within_ms=1)  # if the reservation came again, the order would expire at once
+    done = prove(s)
+    assert done.returncode == 1 and "WRONG: unpaid orders that expire" in done.stdout, done
 
 
 def loyalty_points(s):
@@ -78,11 +153,13 @@ def loyalty_points(s):
     assert len(program.splitlines()) <= 10
     s.start("loyalty", PYTHON, "-c", program)
     s.until(lambda: (s.dir / "loyalty.db").exists() and s.select("loyalty.db", "SELECT 1 FROM sqlite_schema") and
-            s.select("loyalty.db", "SELECT points FROM points") == [12, 12], "both confirmed orders have their points")
+            s.select("loyalty.db", "SELECT points FROM points") == [12] * 3, "all confirmed orders have their points")
 
 
 with TestStage() as stage:
     stage.env["CAIRN_STOCK"] = "1"
     lags = run_orders.start(stage, nodes=1)
     stage.play(late_charge_of_a_cancelled_order, timeout_under_a_second_coordinator, the_last_article,
-               version_2_and_a_key_that_is_used_again, the_proof, loyalty_points)
+               version_2_and_a_key_that_is_used_again, unpaid_order_expires_while_its_service_is_down,
+               payment_beats_a_timeout_that_was_not_cancelled, timeout_beats_a_payment, the_proof, loyalty_points,
+               the_proof_finds_two_outcomes, the_proof_finds_a_lost_timer)

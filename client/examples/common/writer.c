@@ -110,7 +110,7 @@ void writer_open(const char *const *pairs)
     writer_abort();
 }
 
-void writer_send(struct cairn_message message, written_fn written, void *arg)
+static void send_at(struct cairn_message message, int64_t deliver_at_ms, written_fn written, void *arg)
 {
     struct receipt *receipt = NULL;
     struct cairn_error error;
@@ -126,7 +126,8 @@ void writer_send(struct cairn_message message, written_fn written, void *arg)
     begin();
     message.partition = CAIRN_PARTITION_ANY;
     message.tag = receipt;
-    code = cairn_producer_send(producer, &message, &error);
+    code = deliver_at_ms > 0 ? cairn_producer_schedule(producer, &message, deliver_at_ms, &error)
+                             : cairn_producer_send(producer, &message, &error);
     if (receipt == NULL) {
         producer_check(code, &error);
     } else if (code != 0) {
@@ -135,11 +136,16 @@ void writer_send(struct cairn_message message, written_fn written, void *arg)
     }
 }
 
+void writer_send(struct cairn_message message, written_fn written, void *arg)
+{
+    send_at(message, 0, written, arg);
+}
+
 void publish(const struct draft *d)
 {
     struct trace trace = trace_child(d->cause);
-    struct cairn_header headers[] = {{"traceparent", trace.parent, strlen(trace.parent)},
-                                     {"tracestate", trace.state, strlen(trace.state)}};
+    struct cairn_header headers[3] = {{"traceparent", trace.parent, strlen(trace.parent)},
+                                      {"tracestate", trace.state, strlen(trace.state)}};
     char *value = event_text(d->type, d->version > 0 ? d->version : 1, d->correlation_id, d->data);
     struct cairn_message message = {.topic = d->topic,
                                     .key = d->key,
@@ -149,7 +155,10 @@ void publish(const struct draft *d)
                                     .headers = headers,
                                     .header_count = trace.state[0] != '\0' ? 2 : 1};
 
-    writer_send(message, d->written, d->arg);
+    if (d->once_id != NULL) {
+        headers[message.header_count++] = (struct cairn_header){"once-id", d->once_id, strlen(d->once_id)};
+    }
+    send_at(message, d->deliver_at_ms, d->written, d->arg);
     free(value);
 }
 

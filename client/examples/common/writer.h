@@ -25,6 +25,8 @@ struct draft {
     int version;               /* 0 means 1 */
     json_t *data;              /* borrowed */
     const struct trace *cause; /* NULL: a new trace begins */
+    const char *once_id;       /* for a topic with once.by=header:once-id; NULL: none */
+    int64_t deliver_at_ms;     /* for a schedule topic: when its target gets the event; otherwise 0 */
     written_fn written;        /* NULL: the program dies if the record fails */
     void *arg;
 };

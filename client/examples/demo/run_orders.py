@@ -1,5 +1,6 @@
-"""Starts three nodes and the order system. Sends orders by events and then as sagas, while services and a node are killed.
-Compares the checkout with a synchronous one. Then proves that no order is lost and no stock is sold twice."""
+"""Starts three nodes and the order system. Sends orders by events, as sagas, and to be paid later, while services and nodes
+are killed. Compares the checkout with a synchronous one. Then proves that no order is lost, no stock is sold twice, and an
+order that is paid as it expires has one outcome."""
 import json
 import random
 import re
@@ -10,7 +11,7 @@ from screen import Lags, Screen, percentile
 from stage import EXAMPLES, main, parser_for, positive
 
 TOPICS = {**system.TOPICS, "orders.events": 3, "orders.commands": 3, "orders.sagas": 3}
-SERVICES = ["inventory", "payment", "notification", "warehouse", "analytics", "coordinator"]
+SERVICES = ["inventory", "payment", "notification", "warehouse", "analytics", "coordinator", "expiry"]
 RATE = 40  # orders a second on a normal day
 SLOW_MS = 1000
 
@@ -18,6 +19,8 @@ SLOW_MS = 1000
 def start(stage, nodes=3):
     """Returns the lags, when all services are in their groups."""
     stage.start_cluster(TOPICS, nodes)
+    stage.cairn("topic", "create", "orders.outcomes", "--partitions=3", "--once-by=header:once-id", "--config=retention.ms=-1")
+    stage.cairn("schedule", "create", "orders.timeouts", "--target=orders.outcomes")
     for name in SERVICES:
         stage.start(name, "orders", name)
     system.start_core(stage, ["eu"])
@@ -26,6 +29,12 @@ def start(stage, nodes=3):
     lags = Lags(stage, [*SERVICES, "adapter-eu", "ledger"])
     stage.until(lambda: lags.settled(True), "all services are in their groups")
     return lags
+
+
+def is_idle(stage):
+    """No timer is pending, and the gateway has nothing more to tell."""
+    done = stage.attempt("cairn", "schedule", "describe", "orders.timeouts", "--json")
+    return done.returncode == 0 and json.loads(done.stdout)["pending"] == 0 and system.gateways_idle(stage, ["eu"])
 
 
 class Show:
@@ -46,8 +55,7 @@ class Show:
                           self.limit_s)
 
     def await_services(self):
-        self.screen.until(lambda: self.lags.settled(system.gateways_idle(self.stage, ["eu"])),
-                          "all services have caught up", self.limit_s)
+        self.screen.until(lambda: self.lags.settled(is_idle(self.stage)), "all services have caught up", self.limit_s)
 
     def roll_out(self):
         self.stage.note("checkout now writes version 2 of order.placed; its consumers are not changed")
@@ -56,7 +64,7 @@ class Show:
         self.stage.start("checkout", event_version=2)
 
     def outage(self):
-        self.stage.note("the gateway hangs for longer than the coordinator waits")
+        self.stage.note("the gateway hangs for longer than an order waits")
         system.control(self.stage, hang_ms=int(self.stage.env["CAIRN_PATIENCE_MS"]) * 5 // 4)
 
     def under_faults(self, flow, victims, surprise):
@@ -67,7 +75,11 @@ class Show:
         cancellations = [{"at_ms": line["at_ms"] + dice.randrange(20, 400), "key": "cancel", "body": {},
                           "path": "/cancellations/" + system.id_of("ord", line["body"]["customer"], line["key"])}
                          for line in plan[1::15] if flow == "saga"]
-        stage.send("customers", "checkout", plan + repeats + cancellations)
+        # Every fourth customer never pays. The others pay at any time until shortly after their order expires.
+        payments = [{"at_ms": line["at_ms"] + dice.randrange(int(stage.env["CAIRN_PAY_WITHIN_MS"]) * 5 // 4), "key": "pay",
+                     "path": "/payments/" + system.id_of("ord", line["body"]["customer"], line["key"]), "body": {}}
+                    for i, line in enumerate(plan) if flow == "pay_later" and i % 4 != 3]
+        stage.send("customers", "checkout", plan + repeats + cancellations + payments)
         stage.after(seconds / 2, surprise)
         for victim in victims:
             stage.after(dice.uniform(0, seconds), stage.crash, victim, dice.uniform(0.2, 1.5))
@@ -109,12 +121,16 @@ class Show:
         print("Starting three nodes, the payment system and the services ...")
         stage.env.update(CAIRN_SEED=str(arguments.seed), CAIRN_STOCK=str(arguments.orders // 4 + 1), CAIRN_CALLS_MAX="40",
                          CAIRN_PATIENCE_MS=str(min(4000, 1000 + 5 * arguments.orders)))
+        stage.env.update(CAIRN_PAY_WITHIN_MS="3000", CAIRN_BREAK=arguments.mistake or "")
         self.limit_s = 300 + arguments.orders / RATE * 5 + arguments.compare * 10
         system.shorten_waits(stage, arguments.orders / RATE)
         self.lags = start(stage)
         self.screen = Screen(stage, self.lags.table)
         self.under_faults("events", [*SERVICES, "checkout", "adapter-eu"], self.roll_out)
         self.under_faults("saga", [*SERVICES, "coordinator", "coordinator", "story", f"node{self.dice.randint(1, 3)}"],
+                          self.outage)
+        self.await_services()
+        self.under_faults("pay_later", ["expiry", "expiry", "inventory", "payment", f"node{self.dice.randint(1, 3)}"],
                           self.outage)
         self.await_services()
         table = []
@@ -133,4 +149,6 @@ if __name__ == "__main__":
     parser = parser_for("orders", __doc__)
     parser.add_argument("--orders", type=positive, default=800, help="how many to send in each flow")
     parser.add_argument("--compare", type=int, default=10, help="seconds for each comparison of the checkouts; 0: none")
+    parser.add_argument("--break", dest="mistake", choices=["outcome", "timer"],
+                        help="build in a classic mistake, so that the proof fails")
     main(parser, lambda stage, arguments: Show(stage, arguments).run())

@@ -28,23 +28,36 @@ static void post_order(struct request *request)
     accept_order(request, "order.placed", version, order);
 }
 
-/* This is a wish. The coordinator grants it if the order is in a saga and not confirmed yet. */
-static void post_cancellation(struct request *request)
+static void accept_wish(struct request *request, const char *type, const char *usage)
 {
     json_auto_t *data = NULL;
 
     if (!is_name(request->rest)) {
-        http_error(request, 400, "the path must be /cancellations/ORDER_ID");
+        http_error(request, 400, usage);
         return;
     }
     data = json_pack("{ss}", "order_id", request->rest);
-    accept_order(request, "order.cancel_requested", 1, data);
+    accept_order(request, type, 1, data);
+}
+
+/* This is a wish. The coordinator grants it if the order is in a saga and not confirmed yet. */
+static void post_cancellation(struct request *request)
+{
+    accept_wish(request, "order.cancel_requested", "the path must be /cancellations/ORDER_ID");
+}
+
+/* So is this. The customer is charged if the order has the flow pay_later, and has not expired. */
+static void post_payment(struct request *request)
+{
+    accept_wish(request, "order.pay_requested", "the path must be /payments/ORDER_ID");
 }
 
 void checkout_start(void)
 {
-    static const struct route routes[] = {
-        {"POST", "/orders", post_order}, {"POST", "/cancellations/*", post_cancellation}, {0}};
+    static const struct route routes[] = {{"POST", "/orders", post_order},
+                                          {"POST", "/cancellations/*", post_cancellation},
+                                          {"POST", "/payments/*", post_payment},
+                                          {0}};
 
     accept_init();
     http_serve(routes);

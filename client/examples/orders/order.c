@@ -9,7 +9,7 @@ static bool is_valid(const json_t *order)
 {
     return is_name(text_of(order, "order_id")) && is_name(text_of(order, "customer")) &&
            is_name(text_of(order, "sku")) && number_of(order, "quantity") >= 1 && number_of(order, "quantity") <= 100 &&
-           (order_in_saga(order) || same(text_of(order, "flow"), "events"));
+           (order_in_saga(order) || order_has_flow(order, "events") || order_has_flow(order, "pay_later"));
 }
 
 json_t *order_from(struct request *request)
@@ -26,7 +26,7 @@ json_t *order_from(struct request *request)
                       text_of(body, "sku"), "quantity", number_of(body, "quantity"), "currency", "EUR", "flow",
                       *flow != '\0' ? flow : "events");
     if (!is_valid(order)) {
-        http_error(request, 400, "send JSON with customer, sku, quantity (1 to 100) and flow (events or saga)");
+        http_error(request, 400, "send JSON with customer, sku, quantity (1 to 100) and flow (events, saga or pay_later)");
         return NULL;
     }
     json_object_set_new(order, "amount", json_integer(number_of(order, "quantity") * PRICE_CENTS));
@@ -39,9 +39,14 @@ bool order_event(const struct event *event, const char *type)
     return same(event->type, type) && is_valid(event->data);
 }
 
+bool order_has_flow(const json_t *order, const char *flow)
+{
+    return same(text_of(order, "flow"), flow);
+}
+
 bool order_in_saga(const json_t *order)
 {
-    return same(text_of(order, "flow"), "saga");
+    return order_has_flow(order, "saga");
 }
 
 void order_publish(const char *topic, const char *type, json_t *order, const struct trace *cause)

@@ -7,7 +7,7 @@
 
 static const struct {
     const char *result, *event;
-    const char *verdict; /* what follows for an order that has no coordinator */
+    const char *verdict; /* what follows for an order with the flow "events" */
 } translations[] = {
     {"payment.charged", "order.paid", "order.confirmed"},
     {"payment.declined", "order.payment_declined", "order.cancelled"},
@@ -34,7 +34,7 @@ static void report(const struct event *e, json_t *order)
     for (size_t i = 0; i < COUNT(translations); i++) {
         if (same(e->type, translations[i].result)) {
             order_publish(TOPIC_EVENTS, translations[i].event, order, &e->trace);
-            if (!order_in_saga(order) && translations[i].verdict != NULL) {
+            if (order_has_flow(order, "events") && translations[i].verdict != NULL) {
                 order_publish(TOPIC_EVENTS, translations[i].verdict, order, &e->trace);
             }
         }
@@ -45,7 +45,7 @@ static void on_event(struct event *e)
 {
     json_t *metadata = json_object_get(e->data, "metadata");
 
-    if (order_event(e, order_in_saga(e->data) ? "charge" : "stock.reserved")) {
+    if (order_event(e, order_has_flow(e->data, "events") ? "stock.reserved" : "charge")) {
         ask("payment.requested", e);
     } else if (order_event(e, "refund")) {
         ask("payment.refund_requested", e);

@@ -43,6 +43,26 @@ def read_stories():
     return stories
 
 
+def read_outcomes():
+    """Order id -> the types of its records in orders.outcomes."""
+    outcomes = defaultdict(list)
+    output = subprocess.check_output(["cairn", "consume", "--topic", "orders.outcomes", "--json", "--timeout=60s"])
+    for record in map(json.loads, output.splitlines()):
+        headers = {h["key"]: h["value"] for h in record["headers"]}
+        early_ms = max(0, int(headers.get("scheduled_for", 0)) - record["timestamp_ms"])
+        expect("milliseconds by which an order expired early", record["key"], early_ms, 0)
+        outcomes[record["key"]].append(json.loads(record["value"])["type"])
+    return outcomes
+
+
+def check_expiry(name, story, outcomes):
+    types = {e["type"] for e in story}
+    expect("outcomes of an order", name, len(outcomes), int("stock.reserved" in types))
+    expect("confirmed because it was paid first", name, "order.confirmed" in types, outcomes[:1] == ["order.paid"])
+    if "stock.reserved" in types and "order.pay_requested" not in types:
+        expect("unpaid orders that expire", name, outcomes, ["order.expired"])
+
+
 def check_order(name, order, story, money, parcels, messages):
     """Returns how it ended."""
     types = Counter(e["type"] for e in story)
@@ -51,18 +71,20 @@ def check_order(name, order, story, money, parcels, messages):
     expect("confirmed or cancelled", name, confirmed + cancelled, 1)
     expect("charges and refunds", name, money, [("charge", price)] * (confirmed or late) + [("refund", price)] * late)
     expect("parcels", name, parcels, [(order["sku"], order["quantity"])] * confirmed)
-    expect("refund commands", name, types["refund"], late)
+    # Only the coordinator writes in transactions. The expiry service may repeat a command.
+    expect("refund commands", name, types["refund"] if order["flow"] == "saga" else "refund" in types, late)
     for kind, count in ("placed", 1), ("confirmed", confirmed), ("cancelled", cancelled), ("refunded", late):
         expect(f"messages that it is {kind}", name, messages[f"{name}:order.{kind}"], count)
     steps = Counter(e["type"] for e in story if e["source"] == "coordinator")
     expect("steps that the coordinator took twice", name, [step for step in steps if steps[step] > 1], [])
     expect("traces", name, {e["trace"] for e in story}, {e["trace"] for e in story if e["source"] == "checkout"})
     return "confirmed" if confirmed else "charged late and refunded" if late else \
-        "sold out" if "stock.refused" in types else "declined or cancelled" if cancelled else "lost"
+        "sold out" if "stock.refused" in types else "expired" if "order.expired" in types else \
+        "declined or cancelled" if cancelled else "lost"
 
 
 def main():
-    orders, stories = read_orders(), read_stories()
+    orders, stories, outcomes = read_orders(), read_stories(), read_outcomes()
     money, parcels, shipped, ends = defaultdict(list), defaultdict(list), Counter(), defaultdict(Counter)
     at_gateway = 0
     succeeded = "SELECT payment_id, kind, amount, fee FROM entries WHERE status = 'succeeded' ORDER BY id"
@@ -76,6 +98,8 @@ def main():
     expect("orders that nobody placed", "the shop", (money.keys() | parcels.keys()) - orders.keys(), set())
     for name, order in orders.items():
         ends[order["flow"]][check_order(name, order, stories[name], money[name], parcels[name], messages)] += 1
+        if order["flow"] == "pay_later":
+            check_expiry(name, stories[name], outcomes[name])
     for sku, initial, available in select("inventory.db", "SELECT * FROM stock"):
         expect("stock that is left or shipped", sku, max(available, 0) + shipped[sku], initial)
     expect("orders and revenue", "analytics", select("analytics.db", "SELECT sum(placed), sum(revenue) FROM sales"),
