@@ -9,6 +9,7 @@
 #include "proto/record/record_iter.h"
 
 #define TOPIC_PATIENCE_MS 3000 /* a topic that was just created may not be known to all nodes yet */
+#define DELIVER_AT_MIN_MS INT64_C(1000000000000) /* a lower number is probably in seconds, or a delay */
 #define HEADERS_ON_STACK 16
 
 static void host_lock(struct producer_host *host)
@@ -246,6 +247,9 @@ static int send_error(const struct cairn_producer *p, const struct cairn_message
                          m->topic, (unsigned long long)p->config.accum.buffer_max_bytes);
     case ERR_UNKNOWN_TOPIC:
         return error_set(error, rv, "send to %.100s: there is no such topic: create it first", m->topic);
+    case ERR_REFUSED:
+        return error_set(error, rv, "send to %.100s: it is not a schedule topic, so the record would arrive at once",
+                         m->topic);
     case ERR_TRANSACTION_STATE:
     case ERR_PRODUCER_FENCED:
         return error_set(error, rv, "send to %.100s: no transaction is open that could still be committed", m->topic);
@@ -353,7 +357,7 @@ static int64_t wall_ms(void)
 }
 
 static int send_record(struct cairn_producer *p, const struct cairn_message *m, const struct record_header *headers,
-                       size_t header_count, struct cairn_error *error)
+                       size_t header_count, bool scheduled, struct cairn_error *error)
 {
     struct accum_record r = {.topic = m->topic,
                              .partition = m->partition,
@@ -364,7 +368,8 @@ static int send_record(struct cairn_producer *p, const struct cairn_message *m, 
                              .headers = headers,
                              .header_count = (int32_t)header_count,
                              .timestamp_ms = m->timestamp_ms != CAIRN_TIMESTAMP_NOW ? m->timestamp_ms : wall_ms(),
-                             .tag = m->tag};
+                             .tag = m->tag,
+                             .scheduled = scheduled};
     struct refusal refusal = {0};
     bool wake = false;
     int rv;
@@ -386,7 +391,26 @@ static int send_record(struct cairn_producer *p, const struct cairn_message *m, 
     return __builtin_expect(rv == 0, 1) ? 0 : send_error(p, m, &refusal, rv, error);
 }
 
-int cairn_producer_send(struct cairn_producer *p, const struct cairn_message *m, struct cairn_error *error)
+/* Replaces the header deliver_at, which a record may have from an earlier schedule. Returns the new count. */
+static size_t headers_set_due(struct record_header *headers, size_t count, const char *due)
+{
+    static const uint8_t name[] = "deliver_at";
+    const int32_t length = sizeof name - 1;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (headers[i].key_length != length || memcmp(headers[i].key, name, sizeof name - 1) != 0) {
+            headers[kept++] = headers[i];
+        }
+    }
+    headers[kept] = (struct record_header){
+        .key = name, .key_length = length, .value = (const uint8_t *)due, .value_length = (int32_t)strlen(due)};
+    return kept + 1;
+}
+
+/* @due: the value of the header deliver_at; NULL: the record is not scheduled. */
+static int send_message(struct cairn_producer *p, const struct cairn_message *m, const char *due,
+                        struct cairn_error *error)
 {
     struct record_header on_stack[HEADERS_ON_STACK];
     struct record_header *headers = on_stack;
@@ -411,8 +435,8 @@ int cairn_producer_send(struct cairn_producer *p, const struct cairn_message *m,
         return error_set(error, ERR_TOO_BIG, "send to %.100s: a record has at most %u bytes", m->topic,
                          RECORD_BATCH_SIZE_MAX);
     }
-    if (__builtin_expect(count == 0 && m->headers_from == NULL, 1)) {
-        return send_record(p, m, NULL, 0, error);
+    if (__builtin_expect(count == 0 && m->headers_from == NULL && due == NULL, 1)) {
+        return send_record(p, m, NULL, 0, false, error);
     }
     if (count > 0 && m->headers == NULL) {
         return error_set(error, ERR_INVALID, "send to %.100s: header_count is %zu and headers is NULL", m->topic,
@@ -423,20 +447,42 @@ int cairn_producer_send(struct cairn_producer *p, const struct cairn_message *m,
         return error_set(error, ERR_INVALID, "send to %.100s: %zu headers, at most %d are allowed", m->topic, count,
                          PRODUCER_HEADERS_MAX);
     }
-    if (count > HEADERS_ON_STACK) {
-        headers = malloc(count * sizeof *headers);
+    if (count + 1 > HEADERS_ON_STACK) {
+        headers = malloc((count + 1) * sizeof *headers);
         if (headers == NULL) {
             return error_set(error, ERR_NOMEM, "send to %.100s: out of memory", m->topic);
         }
     }
     rv = headers_convert(m, headers, error);
     if (rv == 0) {
-        rv = send_record(p, m, headers, count, error);
+        count = due != NULL ? headers_set_due(headers, count, due) : count;
+        rv = send_record(p, m, headers, count, due != NULL, error);
     }
     if (headers != on_stack) {
         free(headers);
     }
     return rv;
+}
+
+int cairn_producer_send(struct cairn_producer *p, const struct cairn_message *m, struct cairn_error *error)
+{
+    return send_message(p, m, NULL, error);
+}
+
+int cairn_producer_schedule(struct cairn_producer *p, const struct cairn_message *m, int64_t deliver_at_ms,
+                            struct cairn_error *error)
+{
+    char due[24];
+
+    if (deliver_at_ms < DELIVER_AT_MIN_MS) {
+        return error_set(error, ERR_INVALID, "schedule: %lld is not a time since September 2001 in epoch milliseconds",
+                         (long long)deliver_at_ms);
+    }
+    if (m != NULL && (m->key == NULL || m->key_size == 0)) {
+        return error_set(error, ERR_INVALID, "schedule: the record needs a key that is not empty");
+    }
+    snprintf(due, sizeof due, "%lld", (long long)deliver_at_ms);
+    return send_message(p, m, due, error);
 }
 
 int cairn_producer_flush(struct cairn_producer *p, uint32_t timeout_ms, struct cairn_error *error)

@@ -88,6 +88,7 @@ json_t *api_history(struct api_call *c);
 json_t *api_lag(struct api_call *c);
 json_t *api_offsets(struct api_call *c);
 json_t *api_plan(struct api_call *c);
+json_t *api_schedule(struct api_call *c);
 json_t *api_survey(struct api_call *c);
 json_t *api_topic(struct api_call *c);
 json_t *api_topics(struct api_call *c);

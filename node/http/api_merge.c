@@ -60,6 +60,16 @@ json_t *api_topics(struct api_call *c)
     return message_json(api_page(c, c->parts[0].answer, "topics"));
 }
 
+json_t *api_schedule(struct api_call *c)
+{
+    const Cairn__Native__DescribeSchedulesResponse *m = c->parts[0].answer;
+
+    if (((const Cairn__Native__DescribeSchedulesRequest *)c->request)->name[0] == '\0') {
+        return api_fail(c, ERR_INVALID, "the topic's name is missing");
+    }
+    return message_json(m->schedules[0]);
+}
+
 json_t *api_topic(struct api_call *c)
 {
     Cairn__Native__TopicInfo *t = ((Cairn__Native__DescribeTopicResponse *)c->parts[0].answer)->topic;

@@ -64,6 +64,12 @@ const struct api_route api_routes[] = {
      KIND(record_deletion), KIND(delete_records_response), .takes = "before", .ask = api_ask_delete_records,
      .answer = api_records_deleted},
 
+    {"GET", "schedules", "The schedule topics with their pending records", NATIVE(DESCRIBE_SCHEDULES, describe_schedules),
+     .command = "schedule list"},
+    {"GET", "schedules/{name}", "A schedule topic with its partitions, and the pending record of a key",
+     NATIVE(DESCRIBE_SCHEDULES, describe_schedules), .takes = "key", .command = "schedule describe NAME",
+     .answer = api_schedule, .shown = KIND(schedule_topic)},
+
     {"GET", "groups", "The consumer groups, without lag", NATIVE(LIST_GROUPS, list_groups), .fixed = LONG, .command = "group list",
      .paged = true, .ask = api_ask_all, .answer = api_groups},
     {"GET", "groups/{groups}", "A group with its members and offsets", NATIVE(DESCRIBE_GROUPS, describe_groups),

@@ -93,6 +93,7 @@ static void render(struct metrics *m)
     metrics_mirrors(m);
     metrics_backup(m);
     metrics_tier(m);
+    metrics_schedules(m);
     metrics_lag(m);
     metrics_group_status(m);
 }

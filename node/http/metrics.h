@@ -45,6 +45,7 @@ void metrics_mirrors(struct metrics *m);
 void metrics_backup(struct metrics *m);
 void metrics_tier(struct metrics *m);
 void metrics_partitions(struct metrics *m);
+void metrics_schedules(struct metrics *m);
 
 /* ---- the tables: one row per counter ----------------------------------------------------------------------------- */
 

@@ -23,6 +23,7 @@ static const struct service_call *row_of(const struct native_handler *handler, c
     const Cairn__Native__BackupRequest *backup = message;
     const Cairn__Native__RestoreRequest *restore = message;
     const Cairn__Native__DeletedTopicsRequest *deleted = message;
+    const Cairn__Native__DescribeSchedulesRequest *schedules = message;
 
     switch (handler->call) {
     case CALL_CLUSTER_CONFIG:
@@ -33,6 +34,8 @@ static const struct service_call *row_of(const struct native_handler *handler, c
         return node->change == 0 ? &service_call_list_nodes : handler->row;
     case CALL_DEAD_LETTERS:
         return letters->action == 0 ? &service_call_list_dead_letters : handler->row;
+    case CALL_DESCRIBE_SCHEDULES:
+        return schedules->key.len > 0 ? &service_call_find_scheduled_record : handler->row;
     case CALL_DELETED_TOPICS:
         if (deleted->action == DELETED_TOPICS_LIST) {
             return handler->row;

@@ -139,6 +139,8 @@ Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct serv
     info->topic_id.data = (uint8_t *)(uintptr_t)t->id.bytes;
     info->topic_id.len = sizeof t->id.bytes;
     info->replication = t->replication;
+    info->is_schedule = t->rules.schedule.enabled;
+    info->partitioner = t->rules.schedule.partitioner;
     info->replaced_index = name_history_replaced_index(service_metadata(s), t);
     info->partitions = calloc(t->n_partitions, sizeof *info->partitions);
     info->configs = calloc(t->n_configs + 1, sizeof *info->configs);

@@ -7,12 +7,14 @@
 #include "node/native/native_internal.h"
 #include "proto/native/merge.h"
 #include "node/service/admin/service_topic.h"
+#include "node/service/schedule/service_schedule.h"
 
 struct topic_request {
     struct native_request request;
     struct service_topic topic;
     struct metadata_setting *configs;
     struct cluster_log_ends ends; /* describe */
+    struct service_schedules schedules;
 };
 
 static void topic_request_free(struct native_request *request)
@@ -20,6 +22,7 @@ static void topic_request_free(struct native_request *request)
     struct topic_request *r = (struct topic_request *)(void *)request;
     free(r->configs);
     cluster_log_ends_free(&r->ends);
+    message_free(r->schedules.response);
     free(r);
 }
 
@@ -339,12 +342,28 @@ static void described(struct cluster_log_ends *ends)
     } else {
         complete_traffic(ends, service_may(s, &r->request.ctx, ACL_READ, ACL_TOPIC, t->name));
         add_kept(s, info, ends, kept, tiered);
+        info->schedule = r->schedules.response != NULL ? r->schedules.response->schedules[0] : NULL;
         response.topic = info;
         native_answer(&r->request, 0, &response.base, NULL);
     }
     native_topic_info_free(info);
     free(kept);
     free(tiered);
+}
+
+static void ask_leaders(struct service_schedules *schedules)
+{
+    struct topic_request *r = container_of(schedules, struct topic_request, schedules);
+    int rv = schedules->error;
+
+    r->ends.done = described;
+    r->ends.traffic = true;
+    if (rv == 0) {
+        rv = service_topic_ends(r->request.session->service, &r->request.ctx, &r->topic.topic_id, &r->ends);
+    }
+    if (rv != 0) {
+        native_fail(&r->request, rv, NULL);
+    }
 }
 
 static void found(struct service_topic *topic)
@@ -365,11 +384,11 @@ static void found(struct service_topic *topic)
         return;
     }
     topic->topic_id = t->id;
-    r->ends.done = described;
-    r->ends.traffic = true;
-    rv = service_topic_ends(s, &r->request.ctx, &t->id, &r->ends);
-    if (rv != 0) {
-        native_fail(&r->request, rv, NULL);
+    r->schedules = (struct service_schedules){.name = topic->name, .done = ask_leaders};
+    if (t->rules.schedule.enabled) {
+        service_describe_schedules(s, &r->request.ctx, &r->schedules);
+    } else {
+        ask_leaders(&r->schedules);
     }
 }
 

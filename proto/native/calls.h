@@ -42,6 +42,7 @@
     X(CONSUMER_HEARTBEAT, consumer_heartbeat, 45, 1, 1)                                                                \
     X(QUEUE_FETCH, queue_fetch, 37, 1, 1)                                                                              \
     X(DESCRIBE_QUEUES, describe_queues, 38, 1, 1)                                                                      \
+    X(DESCRIBE_SCHEDULES, describe_schedules, 128, 1, 1)                                                               \
     X(DEAD_LETTERS, dead_letters, 39, 1, 1)                                                                            \
     X(UPGRADE_CLUSTER, upgrade_cluster, 24, 1, 1)                                                                      \
     X(ALTER_TOPIC, alter_topic, 25, 1, 1)                                                                              \

@@ -46,12 +46,13 @@ def described_and_like_the_command(s):
     compared = 0
     s.run("quota set --client * --produce 1e12 --partitions 0.5")
     s.run("config set group.billing.lag.objective.seconds=86400")
+    s.run("schedule create timers --target orders --partitions 1")
     for path, methods in s.api("openapi.json")["paths"].items():
         operation = methods.get("get")
         content = operation and operation["responses"]["200"]["content"].get("application/json")
         if not content or path.endswith("/mirrors/{name}"):  # tests/integration/mirrors.py has a mirror
             continue
-        name = "billing" if "groups" in path else "2" if "nodes" in path else "orders"
+        name = "billing" if "groups" in path else "2" if "nodes" in path else "timers" if "schedules" in path else "orders"
         path = re.sub("{.*}", name, path)
         for node in s.nodes:
             fits(s.api(path, node=node), content["schema"], path)
@@ -60,7 +61,8 @@ def described_and_like_the_command(s):
                        [timeless(s.api(path, node=node)) for node in s.nodes], 60, 0.5)
             compared += 1
     s.run("quota set --client * --produce none --partitions none")
-    same("commands that were compared", compared, 17)
+    s.run("topic delete timers --purge")
+    same("commands that were compared", compared, 19)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")

@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import runpy
 import threading
 import zlib
@@ -320,6 +321,16 @@ class Tour:
         wait_until("the second page", lambda: self.column(0) == ["wide/1", "wide/0"], 90, 0.2)
         self.s.api("topics/wide", "DELETE")
 
+    def schedule(self):
+        self.s.run("schedule create timers --target orders --partitions 2 --config schedule.paused=true")
+        self.s.write("timers", [{"key": key, "value": "x"} for key in "abc"], "--deliver-after 1d")
+        self.b.visit("topics/timers")
+        self.b.press("Schedule")
+        wait_until("three are pending", lambda: re.search(r"Pending\s+3\s", self.b.text()), 90, 0.2)
+        self.walk("full", {"topics/timers/schedule": "Delivery waits: the topic has schedule.paused=true"})
+        self.b.visit("topics")
+        self.s.run("topic delete timers --purge")
+
     def create_with_configs(self):
         b = self.b
         b.visit("topics")
@@ -587,7 +598,7 @@ def served_bytes(s, files):
 
 
 def main():
-    steps = """empty fill full loading search hostile_records hostile_page sorting create_with_configs schemas lag_between_samples changes
+    steps = """empty fill full loading search hostile_records hostile_page sorting schedule create_with_configs schemas lag_between_samples changes
                commands_in_findings undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters
                login access one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)

@@ -124,6 +124,8 @@ NATIVE = [
     Case("consumer_heartbeat", "read group, describe topic", epoch=5, topics=TOPIC),
     Case("queue_fetch", "read group, read topic", max_records=1, max_wait_ms=1, acks=[]),
     Case("describe_queues", "describe group"),
+    Case("describe_schedules", "describe topic", key=None),
+    Case("describe_schedules", "read topic", key=b"k"),
     Case("dead_letters", "describe group, read topic"),
     Case("dead_letters", "read group, read topic", action=2),
     Case("dead_letters", "read group, read topic, write topic", action=1),

@@ -122,6 +122,15 @@ CAIRN_API void cairn_producer_on_delivery(struct cairn_producer *producer,
 CAIRN_API int cairn_producer_send(struct cairn_producer *producer, const struct cairn_message *message,
                                   struct cairn_error *error);
 
+/* Like cairn_producer_send, for a schedule topic: its target topic gets the record at @deliver_at_ms (milliseconds since
+ * 1970), or at once if that has passed. This sets the header deliver_at. The record replaces the pending one with the
+ * same key; to cancel that, send the key with a NULL value. Both also work in transactions.
+ *
+ * Errors: those of cairn_producer_send; CAIRN_ERR_REFUSED (it is not a schedule topic), CAIRN_ERR_INVALID (the key is
+ * missing or empty, or the time is below 10^12). */
+CAIRN_API int cairn_producer_schedule(struct cairn_producer *producer, const struct cairn_message *message,
+                                      int64_t deliver_at_ms, struct cairn_error *error);
+
 /* Sends all waiting batches, then waits until every record that was accepted before this call has a result. Returns 0
  * if all records that got a result since the last flush were acknowledged. Errors: CAIRN_ERR_TIMEOUT (some records
  * have no result yet); otherwise the code of the first record since the last flush that was not acknowledged. Never

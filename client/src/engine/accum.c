@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/murmur2.h"
+#include "proto/record/partitioner.h"
 
 void accum_init(struct accum *a, struct producer_host *host, struct buf_pool *pool, const struct accum_config *config,
                 uint64_t seed)
@@ -122,13 +122,16 @@ static int accum_pick(struct accum *a, struct accum_topic *t, const struct accum
     if (t->partition_count == 0) {
         return t->error != 0 ? t->error : ERR_LEADER_NOT_READY;
     }
+    if (r->scheduled && !t->is_schedule) {
+        return ERR_REFUSED;
+    }
     if (r->partition >= 0) {
         if ((uint32_t)r->partition >= t->partition_count) {
             return ERR_INVALID;
         }
         i = (uint32_t)r->partition;
     } else if (r->key_length >= 0) {
-        i = murmur2_partition(r->key, (size_t)r->key_length, t->partition_count);
+        i = once_partitioner_hash(t->partitioner, r->key, (size_t)r->key_length) % t->partition_count;
     } else {
         if (t->sticky_bytes >= a->config.batch_size_bytes) { /* a batch's worth each */
             t->sticky_bytes = 0;

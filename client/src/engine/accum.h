@@ -48,6 +48,8 @@ struct accum_topic {
     uint32_t sticky_before; /* the partition that got them before */
     size_t sticky_bytes;    /* of records without a key, since they go to this partition */
     bool sticky_stuck;       /* it had no room at the last tick either */
+    bool is_schedule;        /* these two as in struct meta_topic */
+    uint8_t partitioner;
     bool gone;               /* the topic does not exist, so it accepts no records */
     uint64_t asked_ns;       /* when the question was sent whose answer is the newest one about this topic */
     struct list want_link;   /* accum->topics_wanted */
@@ -124,6 +126,7 @@ struct accum_record {
     int32_t header_count;
     int64_t timestamp_ms;
     void *tag;
+    bool scheduled; /* only a schedule topic may get it */
 };
 
 void accum_init(struct accum *a, struct producer_host *host, struct buf_pool *pool, const struct accum_config *config,
@@ -149,7 +152,8 @@ static inline void accum_unlock(struct accum *a)
  * for the topic's metadata. Locked by the caller.
  * Errors: ERR_BUFFER_FULL; ERR_LEADER_NOT_READY (the topic is not known yet: try again after changed());
  * ERR_UNKNOWN_TOPIC (certain if a->topic_last->gone; the question was sent at a->topic_last->asked_ns) and other
- * errors of the topic; ERR_INVALID (partition, lengths, timestamp, name); ERR_TOO_BIG; ERR_NOMEM. */
+ * errors of the topic; ERR_INVALID (partition, lengths, timestamp, name); ERR_TOO_BIG; ERR_NOMEM;
+ * ERR_REFUSED (r->scheduled). */
 int accum_append(struct accum *a, const struct accum_record *r, bool *wake) MUST_USE;
 
 /* Close all open batches, so that they are sent. Returns a number for accum_flushed(). Locked by the caller. */

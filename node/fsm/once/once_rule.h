@@ -6,11 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/record/partitioner.h"
+
 #define ONCE_HEADER_MAX 64 /* bytes of a header's name */
 #define ONCE_WINDOW_MAX_MS (3650 * INT64_C(86400000))
 
-/* The numbers are stored. */
-enum once_partitioner { ONCE_MURMUR2, ONCE_CRC32, ONCE_FNV1A, ONCE_PARTITIONERS };
 extern const char *const once_partitioner_names[ONCE_PARTITIONERS];
 
 struct once_rule {
@@ -33,7 +33,6 @@ struct once_figures {
 bool once_rule_equal(const struct once_rule *a, const struct once_rule *b); /* apart from @as_of */
 /* The name in the config "header:NAME". NULL: it has another form. */
 const char *once_rule_header(const char *by);
-uint32_t once_partitioner_hash(uint8_t partitioner, const uint8_t *key, size_t size); /* modulo the partitions */
 uint32_t once_rule_partition(const struct once_rule *rule, const uint8_t *key, size_t size);
 
 /* The value of @record. False: it has none, an empty one, or several. */

@@ -7,6 +7,7 @@ import {deletedTopics} from './deleted.js'
 import {groupList, offsetsAt} from './groups.js'
 import {produce} from './produce.js'
 import {records} from './records.js'
+import {schedule} from './schedule.js'
 import {subject} from './schemas.js'
 import {retention, size, tag, total} from './topics.js'
 
@@ -133,7 +134,7 @@ function settings(at) {
     ${same('cairn topic describe ' + word(at.name))}`
 }
 
-const TABS = [['', 'Records', records], ['partitions', 'Partitions', partitions],
+const TABS = [['', 'Records', records], ['schedule', 'Schedule', schedule], ['partitions', 'Partitions', partitions],
   ['groups', 'Groups', ({id, name}) => groupList(useActivity('groups', 'reads=' + id), name)],
   ['dead', 'Dead letters', deadLetters],
   ['schema', 'Schema', ({id, name, q}) => subject({id: id + '-value', name: name + '-value', q})], ['settings', 'Settings', settings]]
@@ -154,7 +155,7 @@ export function topic(at) {
   const answer = use('activity/topics?name=' + at.id), [current, , content] = TABS.find(([tab]) => tab === at.tab) ?? TABS[0]
   const t = answer.data?.topics[0], readOnly = t?.read_only
   return html`${head([at.name, tag(t)], answer, sentence, t && !readOnly && button('Produce…', () => produce(at)))}${note(readOnly && whyReadOnly(t), 'info')}
-    <nav class="tabs" aria-label="Topic">${TABS.map(([tab, title]) =>
+    <nav class="tabs" aria-label="Topic">${TABS.filter(([tab]) => tab !== 'schedule' || t?.is_schedule).map(([tab, title]) =>
     html`<a href="#/topics/${at.id}/${tab}" ${tab === current && html`aria-current="page"`}>${title}</a>`)}</nav>
     ${answer.data?.total === 0 ? [empty('Topic not found', 'To create it:', 'cairn topic create ' + word(at.name)), deletedTopics(name => name === at.name)]
       : content({...at, readOnly})}`

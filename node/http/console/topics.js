@@ -9,7 +9,8 @@ export const retention = t => t.configs_hidden ? unknown : [t.compacted && 'comp
 export const total = (t, key, format) => atLeast(format, t[key], t.partial?.[key])
 export const size = t => (t.partial ?? t).remote_bytes ? [total(t, 'bytes', bytes), ' local, ', total(t, 'remote_bytes', bytes), ' remote']
   : total(t, 'bytes', bytes)
-export const tag = t => t?.read_only && html` <small class="tag">${t.mirror ? 'mirrored' : 'read-only'}</small>`
+export const tag = t => [t?.is_schedule && 'schedule', t?.read_only && (t.mirror ? 'mirrored' : 'read-only')]
+  .map(text => text && html` <small class="tag">${text}</small>`)
 
 const DEFAULT = html`type="number" placeholder="default"`, LIMIT = html`${DEFAULT} min="-1" step="any"`
 const scale = (text, unit) => text && String(+text === -1 ? -1 : Math.round(text * unit))

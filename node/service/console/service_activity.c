@@ -65,6 +65,7 @@ static bool add_topic(struct service_question *q, const struct metadata_topic *f
     memcpy(t->id.data, &from->id, sizeof from->id);
     t->partitions = from->n_partitions;
     t->replication = from->replication;
+    t->is_schedule = from->rules.schedule.enabled;
     t->retention_ms = t->retention_bytes = -1;
     t->configs_hidden = !service_may(q->service, q->ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, from->name);
     if (!t->configs_hidden) {

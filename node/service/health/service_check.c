@@ -15,6 +15,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_once_refusals,
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
     check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup, check_tier,
+    check_schedules,
     check_jobs,
 };
 

@@ -42,6 +42,7 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
     }
     part->expiring = queue_list_expiring(shard, &part->n_expiring);
     tier_report(shard, &part->tier);
+    schedule_report(shard, &part->schedules);
     shard_stats_run(shard, op); /* completes the op */
 }
 
@@ -130,6 +131,7 @@ void service_survey_close(struct service_survey *v)
         free(v->shards[i].sizes);
         free(v->shards[i].expiring);
         free(v->shards[i].tier.problems);
+        free(v->shards[i].schedules.items);
     }
     cluster_log_ends_free(&v->traffic);
 }
@@ -147,6 +149,16 @@ const struct partition_size *survey_led(const struct service_survey *v, uint64_t
         }
     }
     return found != NULL && found->health.members > 0 ? found : NULL;
+}
+
+const struct schedule_status *survey_schedule(const struct service_survey *v, const struct metadata_partition *p)
+{
+    const struct schedule_status *found = NULL;
+
+    for (uint32_t i = 0; p->topic->rules.schedule.enabled && i < v->n_shards && found == NULL; i++) {
+        found = schedule_report_find(&v->shards[i].schedules, p->group);
+    }
+    return found;
 }
 
 /* What keeps the wanted nodes from taking the partition. */

@@ -5,6 +5,7 @@
 
 #include "node/service/service.h"
 #include "node/shard/partition/partition_lag.h"
+#include "node/shard/schedule/schedule_report.h"
 #include "node/shard/tier/tier_report.h"
 
 /* X(NAME, the word in answers and metrics). The states from TARGET_DEAD on are stalled. */
@@ -50,6 +51,7 @@ struct survey_shard {
     struct queue_expiring *expiring;
     uint32_t n_expiring;
     struct tier_report tier;
+    struct schedule_report schedules;
     struct service_survey *survey;
 };
 
@@ -76,6 +78,8 @@ struct service_survey {
 void service_survey(struct service *s, const struct service_context *ctx, struct service_survey *v);
 void service_survey_close(struct service_survey *v);
 const struct partition_size *survey_led(const struct service_survey *v, uint64_t group); /* NULL: not led here */
+/* NULL: it is not led here, or not a partition of a schedule topic. */
+const struct schedule_status *survey_schedule(const struct service_survey *v, const struct metadata_partition *p);
 void survey_partition(const struct service_survey *v, const struct metadata_partition *p, struct survey_partition *out);
 /* Why a move is stalled, and the command that helps. Both texts have ERRMSG_SIZE. */
 void survey_explain(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix);

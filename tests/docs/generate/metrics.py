@@ -15,6 +15,7 @@ SECTIONS = {
     "Topics and partitions": "partitions",
     "Consumer groups": "lag group_status",
     "Queues": "queues",
+    "Scheduled delivery": "schedules",
     "Mirrors": "mirrors",
     "Backup and restore": "backup",
     "Tiered storage": "tier",

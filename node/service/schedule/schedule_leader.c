@@ -1,0 +1,122 @@
+/* Tells another node about the partitions of schedule topics that this node leads, and looks up a key. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/service/service_internal.h"
+#include "node/service/task/peer.h"
+#include "node/shard/schedule/schedule_report.h"
+#include "proto/native/merge.h"
+#include "proto/native/schedule.pb-c.h"
+
+struct reporting {
+    struct shard_op op;
+    const Cairn__Native__ScheduleReportRequest *request;
+    struct schedule_report report; /* of the present shard */
+    int key_error;
+    bool key_uncertain;
+    Cairn__Native__ScheduledRecord record;
+    Cairn__Native__ScheduleReportResponse *response;
+};
+
+static void reporting_free(void *data)
+{
+    struct reporting *r = data;
+
+    free(r->report.items);
+    message_free(r->response);
+}
+
+static void report_on_shard(struct shard *shard, struct shard_op *op)
+{
+    struct reporting *r = container_of(op, struct reporting, op);
+    const Cairn__Native__ScheduleReportRequest *m = r->request;
+
+    free(r->report.items);
+    schedule_report(shard, &r->report);
+    if (schedule_report_find(&r->report, m->key_group) != NULL) {
+        const struct partition *p = partition_find(shard, m->key_group);
+
+        r->key_error = schedule_find(p, m->key.data, m->key.len, &r->record.offset, &r->record.due_ms);
+    }
+    shard_op_complete(op);
+}
+
+/* False: out of memory. */
+static bool add_status(struct reporting *r, const struct metadata_partition *p, const struct schedule_status *status)
+{
+    Cairn__Native__ScheduleStatus *out = message_add(r->response, "partitions");
+    char text[ERRMSG_SIZE];
+
+    if (out == NULL) {
+        return false;
+    }
+    (void)snprintf(text, sizeof text, "%s%s%s", schedule_wait_text(status->wait), status->error != 0 ? ": " : "",
+                   status->error != 0 ? err_text(status->error) : "");
+    out->group = p->group;
+    out->partition = p->partition;
+    out->pending = status->pending;
+    out->pending_max = status->pending_max;
+    out->index_bytes = status->index_bytes;
+    out->next_due_ms = status->next_due_ms > 0 ? status->next_due_ms : -1;
+    out->late_ms = status->late_ms;
+    out->delivered = status->delivered;
+    out->moving = status->moving;
+    out->complete = status->complete;
+    out->paused = status->paused;
+    out->memory_full = status->memory_full;
+    out->wait = status->wait;
+    out->wait_name = strdup(schedule_wait_name(status->wait));
+    out->wait_text = strdup(text);
+    return out->wait_name != NULL && out->wait_text != NULL;
+}
+
+static void shard_reported(struct task *t, void *data)
+{
+    struct reporting *r = container_of(data, struct reporting, op);
+    const ProtobufCBinaryData *id = &r->request->topic_id;
+
+    for (uint32_t i = 0; i < r->report.n && r->response->error == 0; i++) {
+        const struct schedule_report_item *item = &r->report.items[i];
+        const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(t->service), item->group);
+        bool wanted = p != NULL && (id->len != sizeof p->topic->id || memcmp(id->data, &p->topic->id, id->len) == 0);
+
+        if (wanted && !add_status(r, p, &item->status)) {
+            r->response->error = ERR_NOMEM;
+        }
+    }
+}
+
+static void all_reported(struct task *t, void *data)
+{
+    struct reporting *r = container_of(data, struct reporting, op);
+    Cairn__Native__ScheduleReportResponse response = *r->response;
+
+    if (response.error != 0) {
+        peer_respond_error(t, (int)response.error);
+        return;
+    }
+    response.key_error = (uint32_t)r->key_error;
+    response.key_uncertain = r->key_uncertain;
+    response.record = &r->record;
+    peer_respond(t, &response);
+}
+
+void schedule_handle_report(struct task *t, void *data)
+{
+    struct reporting *r = task_alloc(t, 1, sizeof *r);
+
+    if (r == NULL || task_own(t, r, reporting_free) == NULL) {
+        return;
+    }
+    r->response = message_new(&cairn__native__schedule_report_response__descriptor);
+    if (r->response == NULL) {
+        peer_respond_error(t, ERR_NOMEM);
+        return;
+    }
+    cairn__native__scheduled_record__init(&r->record);
+    r->request = data;
+    r->key_error = ERR_LEADER_NOT_READY;
+    r->op.run = report_on_shard;
+    task_on_each_shard(t, &r->op, shard_reported, all_reported);
+}

@@ -1,0 +1,45 @@
+#include "node/shard/schedule/schedule_report.h"
+
+#include <stdlib.h>
+
+#include "node/shard/partition/partition_internal.h"
+
+static int by_group(const void *a, const void *b)
+{
+    const struct schedule_report_item *x = a;
+    const struct schedule_report_item *y = b;
+
+    return (x->group > y->group) - (x->group < y->group);
+}
+
+void schedule_report(struct shard *shard, struct schedule_report *out)
+{
+    struct schedule_status status;
+    struct replica *r;
+    struct replica *next;
+
+    *out = (struct schedule_report){.node_bytes = shard->set->schedule_bytes,
+                                    .node_max_bytes = shard->set->schedule_max_bytes};
+    HASH_ITER (hh, shard->replicas, r, next) {
+        if (!r->leading || r->kind != &partition_kind || schedule_status(partition_of(r), &status) != 0) {
+            continue;
+        }
+        if (out->items == NULL) {
+            out->items = calloc(HASH_COUNT(shard->replicas), sizeof *out->items);
+        }
+        if (out->items != NULL) {
+            out->items[out->n++] = (struct schedule_report_item){r->id, status};
+        }
+    }
+    if (out->n > 0) {
+        qsort(out->items, out->n, sizeof *out->items, by_group);
+    }
+}
+
+const struct schedule_status *schedule_report_find(const struct schedule_report *r, uint64_t group)
+{
+    const struct schedule_report_item key = {.group = group};
+    const struct schedule_report_item *item = r->n > 0 ? bsearch(&key, r->items, r->n, sizeof key, by_group) : NULL;
+
+    return item != NULL ? &item->status : NULL;
+}

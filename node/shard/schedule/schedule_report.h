@@ -1,0 +1,25 @@
+/* The status of all partitions of schedule topics that one shard leads, for commands, metrics and findings. */
+#ifndef CAIRN_SHARD_SCHEDULE_REPORT_H
+#define CAIRN_SHARD_SCHEDULE_REPORT_H
+
+#include "node/shard/schedule/schedule_status.h"
+#include "node/shard/shard.h"
+
+struct schedule_report_item {
+    uint64_t group;
+    struct schedule_status status;
+};
+
+struct schedule_report {
+    struct schedule_report_item *items; /* sorted by group. The caller frees them */
+    uint32_t n;
+    uint64_t node_bytes;     /* of the indexes on all shards, ... */
+    uint64_t node_max_bytes; /* ... and their limit; 0: none */
+};
+
+/* On the shard's thread. Partitions whose leader is not ready are left out, and so are all if memory is short. */
+void schedule_report(struct shard *shard, struct schedule_report *out);
+/* Any thread. NULL: the report does not have it. */
+const struct schedule_status *schedule_report_find(const struct schedule_report *r, uint64_t group);
+
+#endif
