@@ -80,6 +80,12 @@ set_tests_properties(integration_command_pattern PROPERTIES LABELS integration T
 add_test(NAME integration_command_limits
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_limits.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_command_limits PROPERTIES LABELS integration TIMEOUT 600)
+add_test(NAME integration_schedule_commands
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/schedule_commands.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_schedule_commands PROPERTIES LABELS integration TIMEOUT 600)
+add_test(NAME integration_schedule_late
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/schedule_commands.py ${CMAKE_BINARY_DIR} late)
+set_tests_properties(integration_schedule_late PROPERTIES LABELS "integration;slow;full" TIMEOUT 600)
 add_test(NAME integration_full_disks
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/full_disks.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_full_disks PROPERTIES LABELS "integration;slow" TIMEOUT 400 SKIP_RETURN_CODE 77)

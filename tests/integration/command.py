@@ -36,6 +36,9 @@ BEFORE.update({"profile create": "profile delete staging", "profile use": "profi
                "profile delete": "profile create staging"})
 BEFORE.update({"mirror " + verb: "mirror create old --from kafka1:9092 --topics none"
                for verb in ("add", "alter", "describe", "pause", "resume", "promote", "delete")})
+BEFORE.update({"schedule " + verb: "schedule create orders.timeouts --target orders"
+               for verb in ("describe", "cancel", "pause", "resume")})
+BEFORE["schedule create"] = "topic delete orders.timeouts --purge"
 BEFORE["mirror create"] = "mirror delete old"
 OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "completion",
            "user verifier",)  # they ask no cluster
@@ -179,6 +182,8 @@ def ready(program, example):
             program.run(line.split())
     if example.name in BEFORE:
         program.run([ONE_NODE.get(w, w) for w in BEFORE[example.name].split()])
+    if example.name == "schedule cancel":
+        program.expect(0, "produce orders.timeouts -K : --deliver-after 1d".split(), stdin=b"order-7:expired\n")
     program.changed = changes
 
 

@@ -11,6 +11,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/output.h"
+#include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
 #include "client/cli/records/lines.h"
 #include "client/cli/records/record_print.h"
@@ -22,6 +23,7 @@
 #define STOP_GRACE_MS 1500 /* after a signal: then the process ends, whatever it does */
 #define DELIMITER_MAX 64
 #define DELIVERY_TIMEOUT_MIN_MS 100
+#define DELAY_MAX_MS (36600 * INT64_C(86400000)) /* the highest schedule.max.delay.ms */
 
 struct produce_args {
     const char *topic;
@@ -33,6 +35,8 @@ struct produce_args {
     const char *compression;
     const char *ack_log;
     uint32_t delivery_timeout_ms;
+    const char *deliver_after;
+    const char *deliver_at;
     const char *schema;
     const char *key_schema;
     bool raw_avro;
@@ -60,6 +64,10 @@ static const struct arg produce_table[] = {
      "how batches are compressed (none)"},
     {"delivery-timeout", 0, ARG_DURATION_MS, offsetof(struct produce_args, delivery_timeout_ms), "TIME",
      "a record that is not acknowledged after this time has an unknown outcome (--timeout if it is given, else 30s)"},
+    {"deliver-after", 0, ARG_TEXT, offsetof(struct produce_args, deliver_after), "TIME",
+     "for a schedule topic: its target gets each record this long after its line was read, such as 30m"},
+    {"deliver-at", 0, ARG_TEXT, offsetof(struct produce_args, deliver_at), "WHEN",
+     "the same at a fixed time, such as 2030-01-31T12:00:00Z, or milliseconds since 1970"},
     {"ack-log", 0, ARG_TEXT, offsetof(struct produce_args, ack_log), "FILE",
      "write a line for each acknowledged record: partition offset time-ms key"},
     {"schema", 's', ARG_TEXT, offsetof(struct produce_args, schema), "SUBJECT",
@@ -87,6 +95,7 @@ struct produce {
     const struct produce_args *args;
     int32_t partition;
     uint32_t delivery_timeout_ms; /* 0: the library's */
+    int64_t due_ms;               /* --deliver-at, or the delay of --deliver-after */
     bool json;                    /* lines are JSON */
     bool json_assumed;            /* only because of --json: the first line with content decides */
     struct list held;             /* of struct held_line, until then */
@@ -198,6 +207,17 @@ static bool line_split(struct produce *p, const char *line, size_t size, struct 
     return true;
 }
 
+static int producer_send(struct produce *p, const struct cairn_message *m)
+{
+    if (p->args->deliver_after != NULL) {
+        return cairn_producer_schedule(p->producer, m, wall_clock_ms() + p->due_ms, &p->error);
+    }
+    if (p->args->deliver_at != NULL) {
+        return cairn_producer_schedule(p->producer, m, p->due_ms, &p->error);
+    }
+    return cairn_producer_send(p->producer, m, &p->error);
+}
+
 /* Returns false if the producer does not accept the record. */
 static bool message_send(struct produce *p, struct cairn_message *m)
 {
@@ -215,7 +235,7 @@ static bool message_send(struct produce *p, struct cairn_message *m)
         m->header_count += p->args->headers.count;
     }
     m->tag = p->ack_log != NULL ? tag_new(m) : NULL;
-    while (cairn_producer_send(p->producer, m, &p->error) != 0) {
+    while (producer_send(p, m) != 0) {
         if (p->error.code != CAIRN_ERR_BUFFER_FULL || cli_interrupted(p->cli)) {
             free(m->tag);
             memcpy(why, p->error.text, sizeof p->error.text);
@@ -558,6 +578,24 @@ static int input_parse(struct produce *p, const struct command *command)
     return EXIT_OK;
 }
 
+/* Returns like input_parse(). */
+static int due_parse(struct produce *p, const struct command *command)
+{
+    const struct produce_args *a = p->args;
+
+    if (a->deliver_after == NULL && a->deliver_at == NULL) {
+        return EXIT_OK;
+    }
+    if (a->deliver_after != NULL && a->deliver_at != NULL) {
+        return cli_usage(command, "give either --deliver-after or --deliver-at");
+    }
+    if (a->delimiter == NULL && !p->json) {
+        return cli_usage(command, "scheduled records need keys: add --key-delimiter or --input json");
+    }
+    return a->deliver_at != NULL ? cli_time(command, "deliver-at", a->deliver_at, &p->due_ms)
+                                 : cli_duration(command, "deliver-after", a->deliver_after, DELAY_MAX_MS, &p->due_ms);
+}
+
 /* Returns like input_parse(). headers_free() releases the names. */
 static int headers_parse(struct produce *p, const struct command *command)
 {
@@ -634,6 +672,7 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         p.delivery_timeout_ms = cli->timeout_ms < DELIVERY_TIMEOUT_MIN_MS ? DELIVERY_TIMEOUT_MIN_MS : cli->timeout_ms;
     }
     rv = input_parse(&p, command);
+    rv = rv == EXIT_OK ? due_parse(&p, command) : rv;
     rv = rv == EXIT_OK ? headers_parse(&p, command) : rv;
     rv = rv == EXIT_OK ? produce_open(&p, command) : rv;
     rv = rv == EXIT_OK ? schemas_open(&p) : rv;
@@ -661,6 +700,7 @@ const struct command command_produce = {
                 "  cairn produce --topic orders --schema orders-value orders.jsonl\n"
                 "  cairn produce --topic orders --header source=import --input file order.bin\n"
                 "  cairn produce --topic orders --compression zstd --ack-log acks.txt *.log\n"
+                "  echo order-7:expired | cairn produce --topic orders.timeouts --key-delimiter : --deliver-after 30m\n"
                 "  cairn consume --topic orders --json | cairn produce --topic copy --json\n"
                 "  cairn produce --replay not-copied.jsonl\n",
     .notes =

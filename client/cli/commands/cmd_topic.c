@@ -9,7 +9,9 @@
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
 #include "proto/native/native.pb-c.h"
+#include "client/cli/schedules/schedules.h"
 #include "client/cli/topics/tier_print.h"
+#include "client/cli/topics/topic_configs.h"
 #include "client/cli/topics/traffic_print.h"
 
 struct create_args {
@@ -47,22 +49,6 @@ static const struct arg create_table[] = {
     {0},
 };
 
-static int configs_parse(const struct command *command, const struct arg_list *list, struct cairn_setting *settings,
-                         char (*names)[64])
-{
-    for (size_t i = 0; i < list->count; i++) {
-        const char *equals = strchr(list->items[i], '=');
-
-        if (equals == NULL || (size_t)(equals - list->items[i]) >= sizeof names[0]) {
-            return cli_usage(command, "--config: \"%s\" is not NAME=VALUE with a name of up to %zu bytes",
-                             list->items[i], sizeof names[0] - 1);
-        }
-        snprintf(names[i], sizeof names[i], "%.*s", (int)(equals - list->items[i]), list->items[i]);
-        settings[i] = (struct cairn_setting){.name = names[i], .value = equals + 1};
-    }
-    return EXIT_OK;
-}
-
 #define ONCE_SETTINGS 4
 
 /* Adds the settings that --once-by and its options stand for. One of them points to @window. */
@@ -98,7 +84,7 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     struct create_args a = {0};
     struct cairn_setting settings[ARG_LIST_MAX + ONCE_SETTINGS];
     char window[24];
-    char names[ARG_LIST_MAX][64];
+    char names[ARG_LIST_MAX][TOPIC_CONFIG_NAME_SIZE];
     struct cairn_topic_spec spec = {.configs = settings};
     struct cairn_error error;
     int rv = cli_begin(cli, command, argc, argv, &a, "topic", &spec.name);
@@ -106,7 +92,7 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     if (rv >= 0) {
         return rv;
     }
-    rv = configs_parse(command, &a.configs, settings, names);
+    rv = topic_configs_parse(command, &a.configs, settings, names);
     spec.config_count = a.configs.count;
     rv = rv != EXIT_OK ? rv : once_parse(command, &a, settings, &spec.config_count, window);
     if (rv != EXIT_OK) {
@@ -278,6 +264,10 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
     }
     table_print(t, cli);
     table_free(t);
+    if (answer->topic->schedule != NULL) {
+        printf("\n");
+        schedule_print(cli, answer->topic->schedule);
+    }
     tier_print(cli, answer->topic);
     traffic_print(cli, ((const Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic);
 }
@@ -552,7 +542,7 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
 {
     struct alter_args a = {0};
     struct cairn_setting settings[ARG_LIST_MAX];
-    char names[ARG_LIST_MAX][64];
+    char names[ARG_LIST_MAX][TOPIC_CONFIG_NAME_SIZE];
     struct cairn_error error;
     const char *name;
     int first;
@@ -579,7 +569,7 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     }
     cli_answered(cli); /* starts the time limit */
     name = argv[first];
-    rv = configs_parse(command, &a.configs, settings, names);
+    rv = topic_configs_parse(command, &a.configs, settings, names);
     if (rv != EXIT_OK) {
         return rv;
     }

@@ -121,7 +121,7 @@ static void offer_names(const struct line *l, const char *kind)
 static const char *operand_kind(const struct line *l)
 {
     static const char *const kinds[][2] = {
-        {"topic ", "topic"}, {"group ", "group"}, {"dead ", "group"}, {"profile ", "profile"}};
+        {"topic ", "topic"}, {"group ", "group"}, {"dead ", "group"}, {"profile ", "profile"}, {"schedule ", "topic"}};
     const struct command *c = l->command;
 
     if (begins(c->operands, "[TOPIC...]") || (l->operands == 0 && begins(c->operands, "[TOPIC]"))) {

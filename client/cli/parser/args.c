@@ -69,6 +69,7 @@ static const struct {
     {"", 3, " time "},
     {"dead", 3, " schema "},
     {"mirror", 3, " exclude-groups no-quotas no-registry sync-acls sync-quotas "},
+    {"produce", 3, " deliver-after deliver-at "},
     {"restore", 3, " exclude "},
 };
 

@@ -20,7 +20,7 @@ static const char *const overview[][2] = {
     {"consume", "Print, follow or search the records of topics"},
     {NULL, "Build applications"},
     {"try", "Run a temporary cluster on this machine"},
-    {"topic", "Create, list, describe, alter and delete topics"},
+    {"topic, schedule", "Manage topics, and deliver records at a given time"},
     {"group, dead", "Consumer groups, their lag and their dead letters"},
     {"schema, txn", "The schema registry, and transactions"},
     {NULL, "Run a cluster"},

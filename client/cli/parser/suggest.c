@@ -46,6 +46,8 @@ static const struct command_alias equivalents[] = {
     {"registry schema delete", "schema delete SUBJECT --version VERSION"},
     {"registry subject delete", "schema delete SUBJECT"},
     {"registry", "schema"},
+    {"schedule alter", "topic alter NAME --config NAME=VALUE"},
+    {"schedule delete", "topic delete NAME"},
     {"security acl create", "acl allow"},
     {"security acl delete", "acl revoke"},
     {"security user update", "user alter NAME --password"},
