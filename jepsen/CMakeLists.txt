@@ -43,8 +43,12 @@ if(NOT CAIRN_SANITIZE)
     add_test(NAME jepsen_operations_mirrors
              COMMAND ${operations} --out ${CMAKE_BINARY_DIR}/jepsen/runs/operations_mirrors --faults kill,partition --client kafkajs
                      --operations mirror-pause,mirror-promote+mirror-reverse,mirror-force+mirror-reverse,mirror-pause+mirror-force)
-    set_tests_properties(jepsen_operations_faults jepsen_operations_mirrors PROPERTIES LABELS "jepsen;slow;full")
+    add_test(NAME jepsen_operations_schedules
+             COMMAND ${operations} --out ${CMAKE_BINARY_DIR}/jepsen/runs/operations_schedules --faults kill,partition
+                     --client java,franz-go --operations schedule+decommission,schedule-undelete+schedule-restore,schedule-promote)
+    set_tests_properties(jepsen_operations_faults jepsen_operations_mirrors jepsen_operations_schedules
+                         PROPERTIES LABELS "jepsen;slow;full")
     # The locks are those of the interop tests that install the same libraries.
-    set_tests_properties(jepsen_operations jepsen_operations_faults jepsen_operations_mirrors PROPERTIES TIMEOUT 1800
-                         SKIP_RETURN_CODE 77 RESOURCE_LOCK "confluent-kafka-2;kafkajs")
+    set_tests_properties(jepsen_operations jepsen_operations_faults jepsen_operations_mirrors jepsen_operations_schedules
+                         PROPERTIES TIMEOUT 1800 SKIP_RETURN_CODE 77 RESOURCE_LOCK "confluent-kafka-2;kafkajs")
 endif()

@@ -21,7 +21,7 @@ import collections
 import dataclasses
 import math
 
-from . import ledger
+from . import ledger, timers
 
 SECOND = 10**9
 STARTUP_S = 240
@@ -293,6 +293,16 @@ def mirror_differs(history: History):
         yield anomaly(text, op)
 
 
+# ---- 7. scheduled records arrive once and on time ----
+
+
+def misdelivered(history: History):
+    """See timers.py."""
+    clocks_are_right = not history.events["clock"]
+    for text, op in timers.check(history.events["timer"], history.events["arrived"], clocks_are_right):
+        yield anomaly(text, op)
+
+
 CHECKERS = {
     "undelivered": undelivered,
     "no-progress": no_progress,
@@ -300,6 +310,7 @@ CHECKERS = {
     "unhealthy": unhealthy,
     "offsets-topic": offsets_topic,
     "mirror-differs": mirror_differs,
+    "misdelivered": misdelivered,
 }
 
 
@@ -316,6 +327,7 @@ def numbers(history: History) -> dict:
         "records acknowledged": len(history.acked),
         "records delivered": len(history.events["poll"]),
         "copies compared": len(history.events["copy"]),
+        "scheduled records arrived": sum(len(op.value) for op in history.events["arrived"] if op.more["final"]),
         "fixes run": ", ".join(sorted({op.more["code"] for op in history.events["fix"]})) or "none",
         "highest rate of refusals": f"{rates[worst]:.0f}/s ({worst[1]}, {worst[2]})" if worst else "none",
     }

@@ -96,6 +96,10 @@ class Run:
         def look_at_logs() -> None:
             admin.record("snapshot", observe.snapshot(admin), final=final)
 
+        def settle_timers() -> None:
+            while admin.timers:
+                admin.timers.pop().settle()
+
         return all(
             [
                 final or self.until_satisfied(checkers.no_progress, look_at_assignments, limit_s),
@@ -103,6 +107,7 @@ class Run:
                 self.until_satisfied(checkers.undelivered, look_at_logs, limit_s, 3),
                 self.until_satisfied(checkers.tight_loop, lambda: None, 0),
                 self.until_satisfied(checkers.mirror_differs, lambda: None, 0),
+                self.until_satisfied(checkers.misdelivered, settle_timers, 0),
             ]
         )
 

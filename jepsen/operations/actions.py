@@ -17,6 +17,7 @@ from cluster import NODES_MAX, NODES_MIN, Node
 
 from .admin import STORE_BYTES, Admin, CommandFailed
 from .mirrors import mirror_force, mirror_pause, mirror_promote, mirror_reverse
+from .timers import Timers, schedule, schedule_promote, schedule_undelete
 from .topics import FEATURES, RETAINED_BYTES, Topic, random_topic
 
 PARTITIONS_MAX = 6
@@ -299,6 +300,20 @@ def has_started(error: str) -> bool:
     return "another restore" in error or "the restore has failed" in error
 
 
+def schedule_restore(admin: Admin) -> None:
+    """takes a restore point while scheduled records come due, purges their topics, and restores both"""
+    finish_restore(admin)
+    timers = Timers.create(admin)
+    timers.write(15)
+    point = back_up(admin)
+    time.sleep(NOTICE_S)
+    timers.delete(admin, [timers.name, timers.target], "--purge")
+    topics = ("--topic", timers.name, "--topic", timers.target)
+    admin.run("restore", "--from", admin.bucket, "--point", point, *topics, done=has_started)
+    admin.run("restore", "status", "--wait")
+    finish_restore(admin)
+
+
 def preferably_tiered(admin: Admin) -> Topic:
     tiered = [topic for topic in admin.topics.values() if "tiering" in topic.features]
     return admin.rng.choice(tiered) if tiered else admin.any_topic()
@@ -426,5 +441,9 @@ OPERATIONS = {
         mirror_promote,
         mirror_force,
         mirror_reverse,
+        schedule,
+        schedule_undelete,
+        schedule_restore,
+        schedule_promote,
     )
 }

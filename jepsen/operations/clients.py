@@ -2,7 +2,8 @@
 
     NAME start ROLE SERVERS TOPIC,...             a consumer's group and a transactional id are called NAME too
     NAME send commit|abort TOPIC,KEY,VALUE ...    prints "NAME acked VALUE PARTITION OFFSET" for each,
-                                                  and then "NAME done [ERROR]"
+                                                  and then "NAME done [ERROR]". A fourth field is the header deliver_at,
+                                                  or "cancel" for a tombstone (not with kafkajs)
     NAME offsets                                  a monitor prints "NAME done [[GROUP, TOPIC, PARTITION, OFFSET], ...]"
     NAME stop                                     prints "NAME stopped"
 

@@ -110,12 +110,15 @@ class Pair:
         self.write()
         self.compare(self.standby, "while it follows", COMMAND_LIMIT_S)
 
-    def promote(self, *options: str) -> None:
+    def promote_mirror(self, standby: Admin, name: str, *options: str) -> None:
         """A planned promotion needs ten quiet seconds. If the faults leave none, they are suspended."""
-        words = ("mirror", "promote", MIRROR, *options)
-        if self.standby.attempt(*words, "--wait", "25s").returncode != 0:
+        words = ("mirror", "promote", name, *options)
+        if standby.attempt(*words, "--wait", "25s").returncode != 0:
             with self.first.cluster.machines:
-                self.standby.run(*words, "--wait", "60s")
+                standby.run(*words, "--wait", "60s")
+
+    def promote(self, *options: str) -> None:
+        self.promote_mirror(self.standby, MIRROR, *options)
         self.primary, self.standby, self.promoted = self.standby, self.primary, True
         self.compare(self.primary, "after the promotion")
         self.write()

@@ -111,7 +111,11 @@ public class Clients extends Thread {
     private void send(KafkaProducer<String, String> producer, List<String> records) {
         for (String text : records) {
             String[] fields = text.split(",");
-            var record = new ProducerRecord<>(fields[0], fields[1], fields[2]);
+            boolean cancels = fields.length > 3 && fields[3].equals("cancel");
+            var record = new ProducerRecord<String, String>(fields[0], fields[1], cancels ? null : fields[2]);
+            if (fields.length > 3 && !cancels) {
+                record.headers().add("deliver_at", fields[3].getBytes());
+            }
             record.headers().add("id", fields[2].getBytes());
             producer.send(record, (at, error) ->
                 say(error != null ? "error " + error : "acked " + fields[2] + " " + at.partition() + " " + at.offset()));

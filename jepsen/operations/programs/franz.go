@@ -41,13 +41,19 @@ func produce(name string, client *kgo.Client, commands chan []string) {
 		for _, text := range command[2:] {
 			fields := strings.Split(text, ",")
 			headers := []kgo.RecordHeader{{Key: "id", Value: []byte(fields[2])}}
-			records = append(records, &kgo.Record{Topic: fields[0], Key: []byte(fields[1]), Value: []byte(fields[2]), Headers: headers})
+			value := []byte(fields[2])
+			if len(fields) > 3 && fields[3] == "cancel" {
+				value = nil
+			} else if len(fields) > 3 {
+				headers = append(headers, kgo.RecordHeader{Key: "deliver_at", Value: []byte(fields[3])})
+			}
+			records = append(records, &kgo.Record{Topic: fields[0], Key: []byte(fields[1]), Value: value, Headers: headers})
 		}
 		for _, result := range client.ProduceSync(context.Background(), records...) {
 			if r := result.Record; result.Err != nil {
 				report(name, client, r.Topic, result.Err)
 			} else {
-				fmt.Println(name, "acked", string(r.Value), r.Partition, r.Offset)
+				fmt.Println(name, "acked", string(r.Headers[0].Value), r.Partition, r.Offset)
 			}
 		}
 		fmt.Println(name, "done")

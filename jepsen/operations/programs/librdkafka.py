@@ -1,6 +1,7 @@
 """The librdkafka clients of the workload, one thread each. ../clients.py describes the commands and the output."""
 
 import contextlib
+import functools
 import json
 import os
 import queue
@@ -77,16 +78,19 @@ class Client(threading.Thread):
                 self.say("done", error)
 
     def send(self, producer: Producer, records: list[str]) -> None:
-        def report(error: object, record) -> None:
+        def report(value: str, error: object, record) -> None:
             if error:
                 self.say("error", error)
             else:
-                self.say("acked", record.value().decode(), record.partition(), record.offset())
+                self.say("acked", value, record.partition(), record.offset())
 
         try:
-            for topic, key, value in (record.split(",") for record in records):
+            for topic, key, value, *due in (record.split(",") for record in records):
+                cancels = due == ["cancel"]
+                headers = {"id": value.encode()} | ({"deliver_at": due[0].encode()} if due and not cancels else {})
+                reports = functools.partial(report, value)
                 try:
-                    producer.produce(topic, value, key, headers={"id": value.encode()}, on_delivery=report)
+                    producer.produce(topic, None if cancels else value, key, headers=headers, on_delivery=reports)
                 except KafkaException as error:
                     self.say("error", topic, error)
                     # With any broker, librdkafka would look for a missing topic only every five minutes.

@@ -350,5 +350,50 @@ class MirrorDiffers(Case):
         self.assertEqual(self.found(), 1)
 
 
+class Misdelivered(Case):
+    """The record 1 is due at 1000."""
+
+    def setUp(self):
+        super().setUp()
+        self.timer(1, 1000)
+
+    def timer(self, number, due, acked=0, outcome="ok"):
+        self.add("p", "timer", number, outcome, topic="s", key="k", due=due, acked=acked)
+
+    def judge(self, arrivals, wrong, final=True, **more):
+        self.add("operator", "arrived", arrivals, topic="s", final=final, **more)
+        self.expect(*["misdelivered"] * wrong)
+        self.ops.pop()
+
+    def test_once_and_not_early(self):
+        self.judge([[1, 1000, 1000]], False)
+        self.judge([], False, final=False)
+        for arrivals in [], [[1, 1000, 1000]] * 2, [[1, 999, 1000]], [[1, 1000, 900]], [[1, 1000, 1000], [9, 1, 1]]:
+            self.judge(arrivals, True)
+
+    def test_timely_cancellation_wins_unless_clocks_were_wrong(self):
+        self.timer(2, None, acked=999)
+        self.judge([], False)
+        self.judge([[1, 1000, 1000]], True)
+        self.add("nemesis", "clock")
+        self.judge([[1, 1000, 1000]], False)
+
+    def test_late_reschedule_may_lose_but_arrives(self):
+        self.timer(2, 2000, acked=1000)
+        self.judge([[1, 1000, 1000], [2, 2000, 2000]], False)
+        self.judge([[2, 2000, 2000]], False)
+        self.judge([[1, 1000, 1000]], True)
+
+    def test_aborted_records_have_no_effect(self):
+        self.timer(2, 2000, outcome="fail")
+        self.judge([[1, 1000, 1000]], False)
+        self.judge([[1, 1000, 1000], [2, 2000, 2000]], True)
+        self.judge([], True)
+
+    def test_standby_has_only_copies(self):
+        self.judge([[1, 1000, 1000]], False, primary=[[1, 1000, 1000]])
+        self.judge([[1, 1001, 1000]], True, primary=[[1, 1000, 1000]])
+
+
 if __name__ == "__main__":
     unittest.main()
