@@ -14,6 +14,7 @@
   - Transactions: build/transactions.md
   - Retries, dead letters and queues: build/queues.md
   - Deduplication: build/once.md
+  - Scheduled delivery: build/schedule.md
   - Schema registry: build/schemas.md
   - Retention and compaction: build/retention.md
   - A broker for your tests: build/testing.md

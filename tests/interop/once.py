@@ -151,6 +151,36 @@ def transactions(shop, payer):
     check(shop.expect("held", [1, 2]) == ["1 holder", "2 python"], "the wrong producer has won")
 
 
+def optimistic_concurrency(shop, payer):
+    """The recipe of deploy/site/build/once.md. A number stands for a version of one order."""
+    shop.run("topic create events -p 1 --refuse --window 3650d" + ONCE)
+    rivals = [Payer(shop.cluster) for _ in range(3)]
+    for version in 1, 2, 3:
+        for rival in rivals:
+            rival.send("events", [version])
+        check(not any([rival.flush(LIMIT_S) for rival in rivals]), "a writer gets no answer")
+        errors = [a.code() for a in (rival.answers.pop() for rival in rivals) if not isinstance(a, int)]
+        check(errors == [INVALID] * 2, "version %d has not exactly one winner: %s" % (version, errors))
+    check(blamed(shop, "events", [3, 4]) == [0], "a batch with a stale version is accepted")
+    shop.expect("events", [1, 2, 3])  # all of that batch has failed
+    payer.pay("events", [3], INVALID)
+    payer.pay("events", [4])  # in a batch of its own, it is stored although version 3 has lost
+    payer.pay("events", [9])  # so is a version after a gap
+    writer = Payer(shop.cluster, transactional_id="writer")
+    writer.init_transactions(LIMIT_S)
+    writer.begin_transaction()
+    writer.pay("events", [5])
+    writer.pay("events", [4], INVALID)
+    try:
+        writer.commit_transaction(LIMIT_S)
+        check(False, "a transaction with a stale version has committed")
+    except kafka.KafkaException as error:
+        check(error.args[0].txn_requires_abort(), error)
+    writer.abort_transaction(LIMIT_S)
+    payer.pay("events", [5], value="5 next")
+    check("5 next" in shop.expect("events", [1, 2, 3, 4, 5, 9]), "the aborted version is stored")
+
+
 def old_consumer(shop, payer):
     """kafka-python 2.0 gets past empty batches: a single one, and more than a fetch holds."""
     def read(begin, end):
@@ -195,7 +225,7 @@ def no_empty_batches(shop, payer):
 def rules(args):
     with RottingCluster(args.cairnd, nodes=1, shards=2, config={"http.listen": "127.0.0.1:0"}) as cluster:
         shop = Shop(args, cluster)
-        for part in (drops, refusals, transactions, old_consumer, no_empty_batches):
+        for part in (drops, refusals, transactions, optimistic_concurrency, old_consumer, no_empty_batches):
             part(shop, Payer(cluster))
 
 
