@@ -9,13 +9,15 @@
 #include "proto/native/merge.h"
 #include "proto/native/schedule.pb-c.h"
 
+#define LOOKUP_PAUSE_MS 20 /* while the index catches up */
+#define LOOKUP_ATTEMPTS 25
+
 struct reporting {
     struct shard_op op;
     const Cairn__Native__ScheduleReportRequest *request;
     struct schedule_report report; /* of the present shard */
-    int key_error;
-    bool key_uncertain;
-    Cairn__Native__ScheduledRecord record;
+    struct schedule_lookup lookup;
+    uint32_t attempts;
     Cairn__Native__ScheduleReportResponse *response;
 };
 
@@ -30,15 +32,9 @@ static void reporting_free(void *data)
 static void report_on_shard(struct shard *shard, struct shard_op *op)
 {
     struct reporting *r = container_of(op, struct reporting, op);
-    const Cairn__Native__ScheduleReportRequest *m = r->request;
 
     free(r->report.items);
     schedule_report(shard, &r->report);
-    if (schedule_report_find(&r->report, m->key_group) != NULL) {
-        const struct partition *p = partition_find(shard, m->key_group);
-
-        r->key_error = schedule_find(p, m->key.data, m->key.len, &r->record.offset, &r->record.due_ms);
-    }
     shard_op_complete(op);
 }
 
@@ -91,15 +87,47 @@ static void all_reported(struct task *t, void *data)
 {
     struct reporting *r = container_of(data, struct reporting, op);
     Cairn__Native__ScheduleReportResponse response = *r->response;
+    Cairn__Native__ScheduledRecord record = CAIRN__NATIVE__SCHEDULED_RECORD__INIT;
 
     if (response.error != 0) {
         peer_respond_error(t, (int)response.error);
         return;
     }
-    response.key_error = (uint32_t)r->key_error;
-    response.key_uncertain = r->key_uncertain;
-    response.record = &r->record;
+    record.offset = r->lookup.offset;
+    record.due_ms = r->lookup.due_ms;
+    response.key_error = (uint32_t)r->lookup.error;
+    response.key_uncertain = r->lookup.uncertain;
+    response.record = &record;
     peer_respond(t, &response);
+}
+
+static void look_up_on_shard(struct shard *shard, struct shard_op *op)
+{
+    schedule_look_up(shard, &container_of(op, struct reporting, op)->lookup);
+    shard_op_complete(op);
+}
+
+static void look_up(struct task *t, void *data);
+
+static void look_up_done(struct task *t, void *data)
+{
+    struct reporting *r = container_of(data, struct reporting, op);
+
+    if (r->lookup.error == ERR_BUSY && r->attempts < LOOKUP_ATTEMPTS) {
+        task_sleep(t, LOOKUP_PAUSE_MS, look_up, r);
+        return;
+    }
+    r->op.run = report_on_shard;
+    task_on_each_shard(t, &r->op, shard_reported, all_reported);
+}
+
+static void look_up(struct task *t, void *data)
+{
+    struct reporting *r = data;
+
+    r->attempts++;
+    r->op.run = look_up_on_shard;
+    task_on_each_shard(t, &r->op, NULL, look_up_done);
 }
 
 void schedule_handle_report(struct task *t, void *data)
@@ -114,9 +142,14 @@ void schedule_handle_report(struct task *t, void *data)
         peer_respond_error(t, ERR_NOMEM);
         return;
     }
-    cairn__native__scheduled_record__init(&r->record);
     r->request = data;
-    r->key_error = ERR_LEADER_NOT_READY;
-    r->op.run = report_on_shard;
-    task_on_each_shard(t, &r->op, shard_reported, all_reported);
+    r->lookup = (struct schedule_lookup){.group = r->request->key_group,
+                                         .key = r->request->key.data,
+                                         .key_size = r->request->key.len,
+                                         .error = ERR_LEADER_NOT_READY};
+    if (r->lookup.group != 0) {
+        look_up(t, r);
+    } else {
+        look_up_done(t, &r->op);
+    }
 }

@@ -98,9 +98,6 @@ struct schedule {
     bool must_reload;
     bool lacks_memory;   /* since an index did not fit, until a whole one has */
     uint64_t blocked_ms; /* since when an open transaction stops the scan; 0: none does */
-    uint64_t read_ms;    /* when the last read began, ... */
-    int64_t read_end;    /* ... and the last stable offset then */
-    uint64_t fresh_ms;   /* the index has all that was stable at this time */
     /* If not all records fit, the index has those whose hash begins with the @slice_bits bits of @slice. */
     uint32_t slice_bits;
     uint32_t slice;

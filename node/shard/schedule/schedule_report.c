@@ -15,20 +15,18 @@ static int by_group(const void *a, const void *b)
 void schedule_report(struct shard *shard, struct schedule_report *out)
 {
     struct schedule_status status;
-    struct replica *r;
-    struct replica *next;
 
     *out = (struct schedule_report){.node_bytes = shard->set->schedule_bytes,
                                     .node_max_bytes = shard->set->schedule_max_bytes};
-    HASH_ITER (hh, shard->replicas, r, next) {
-        if (!r->leading || r->kind != &partition_kind || schedule_status(partition_of(r), &status) != 0) {
+    partitions_for_each (p, shard) {
+        if (!p->settings.schedule.enabled || schedule_status(p, &status) != 0) {
             continue;
         }
         if (out->items == NULL) {
             out->items = calloc(HASH_COUNT(shard->replicas), sizeof *out->items);
         }
         if (out->items != NULL) {
-            out->items[out->n++] = (struct schedule_report_item){r->id, status};
+            out->items[out->n++] = (struct schedule_report_item){p->replica.id, status};
         }
     }
     if (out->n > 0) {
@@ -42,4 +40,18 @@ const struct schedule_status *schedule_report_find(const struct schedule_report 
     const struct schedule_report_item *item = r->n > 0 ? bsearch(&key, r->items, r->n, sizeof key, by_group) : NULL;
 
     return item != NULL ? &item->status : NULL;
+}
+
+void schedule_look_up(struct shard *shard, struct schedule_lookup *l)
+{
+    const struct partition *p = partition_find(shard, l->group);
+
+    if (p == NULL) {
+        return;
+    }
+    if (l->error != ERR_BUSY) {
+        l->stable = partition_fsm_last_stable(p->fsm);
+        l->uncertain = l->stable < partition_fsm_high_watermark(p->fsm);
+    }
+    l->error = schedule_find(p, l->key, l->key_size, l->stable, &l->offset, &l->due_ms);
 }

@@ -22,4 +22,20 @@ void schedule_report(struct shard *shard, struct schedule_report *out);
 /* Any thread. NULL: the report does not have it. */
 const struct schedule_status *schedule_report_find(const struct schedule_report *r, uint64_t group);
 
+/* The search for the pending record of a key. It sees every write that was acknowledged before it began. */
+struct schedule_lookup {
+    uint64_t group;
+    const uint8_t *key;
+    size_t key_size;
+    int64_t stable; /* the last stable offset at the first attempt */
+    /* results */
+    int error;      /* as schedule_find(). After ERR_BUSY, try again with the same struct */
+    bool uncertain; /* an open transaction hides the newest writes */
+    int64_t offset;
+    int64_t due_ms;
+};
+
+/* On the shard's thread. It leaves @l unchanged if the shard does not have the partition. */
+void schedule_look_up(struct shard *shard, struct schedule_lookup *l);
+
 #endif

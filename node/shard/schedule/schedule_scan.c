@@ -122,7 +122,6 @@ static void take_results(struct schedule *s)
     }
     s->position = s->reader.end;
     s->unscanned = MIN(s->unscanned, (uint64_t)(partition_fsm_offset_next(s->partition->fsm) - s->position));
-    s->fresh_ms = s->position >= s->read_end ? s->read_ms : s->fresh_ms;
     schedule_count_memory(s);
     schedule_reader_release(&s->reader);
 }
@@ -156,8 +155,6 @@ void schedule_scan(struct schedule *s)
         replica_mark_dirty(&s->partition->replica);
     }
     if (s->position < stable) {
-        s->read_ms = s->now_ms;
-        s->read_end = stable;
         s->blocked_ms = 0;
         schedule_read(&s->reader, s->position, SCHEDULE_READ_BYTES);
     } else if (s->blocked_ms == 0 && stable < partition_fsm_high_watermark(s->partition->fsm)) {

@@ -4,9 +4,7 @@
 
 #include "node/shard/schedule/schedule_internal.h"
 
-#define BLOCKED_MS 1000 /* a transaction that stops the scan for so long is reported, even if no known record is due   \
-                         */
-#define FRESH_MS 50     /* while producers write, an index that lags by so much still answers */
+#define BLOCKED_MS 1000 /* a transaction that stops the scan so long is reported, even if no known record is due */
 
 static const struct {
     const char *name;
@@ -152,7 +150,8 @@ int schedule_status(const struct partition *p, struct schedule_status *out)
     return 0;
 }
 
-int schedule_find(const struct partition *p, const uint8_t *key, size_t size, int64_t *offset, int64_t *due_ms)
+int schedule_find(const struct partition *p, const uint8_t *key, size_t size, int64_t stable, int64_t *offset,
+                  int64_t *due_ms)
 {
     const struct schedule *s = schedule_of(p);
     int rv = check_leader(p);
@@ -163,8 +162,7 @@ int schedule_find(const struct partition *p, const uint8_t *key, size_t size, in
     if (queue_check_writer(p) == ERR_READ_ONLY) {
         return ERR_READ_ONLY;
     }
-    if (s == NULL || !s->is_loaded || s->must_reload ||
-        (s->position < partition_fsm_last_stable(p->fsm) && env_now_ms(s->shard->env) - s->fresh_ms > FRESH_MS)) {
+    if (s == NULL || !s->is_loaded || s->must_reload || s->position < stable) {
         return ERR_BUSY;
     }
     struct schedule_key hash = schedule_key_of(key, size, s->seed);

@@ -53,9 +53,8 @@ int schedule_status(const struct partition *p, struct schedule_status *out) MUST
 
 /* The pending record of @key. If its deliver_at was in the past, *@due_ms is the time of its append.
  * Errors: those above; ERR_NOT_FOUND nothing is pending; ERR_BUSY the index cannot tell now, because it is not complete
- * or is about to read new records: ask again; ERR_READ_ONLY a standby or a topic that is being restored has no index.
- */
-int schedule_find(const struct partition *p, const uint8_t *key, size_t size, int64_t *offset,
+ * or has not reached @stable: ask again; ERR_READ_ONLY a standby or a topic that is being restored has no index. */
+int schedule_find(const struct partition *p, const uint8_t *key, size_t size, int64_t stable, int64_t *offset,
                   int64_t *due_ms) MUST_USE;
 
 #endif
