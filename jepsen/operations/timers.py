@@ -1,5 +1,5 @@
-"""Scheduled delivery. Each operation gets a new schedule topic and target, in which real clients schedule, reschedule and
-cancel records. These stay pending during the rest of the round. checkers/timers.py then judges what has arrived."""
+"""Scheduled delivery. Each operation gets a new schedule topic and target, in which real clients schedule, reschedule
+and cancel records. These stay pending during the rest of the round. checkers/timers.py then judges what has arrived."""
 
 import dataclasses
 import json
@@ -57,7 +57,9 @@ class Timers:
         compaction = ("--config=segment.ms=1000", "--config=min.cleanable.dirty.ratio=0.1")
         admin.run("topic", "create", timers.target, "--partitions", admin.rng.randint(1, 3), "--if-missing", *once)
         partitions = ("--partitions", admin.rng.randint(1, 3))
-        admin.run("schedule", "create", timers.name, "--target", timers.target, "--if-missing", *partitions, *compaction)
+        admin.run(
+            "schedule", "create", timers.name, "--target", timers.target, "--if-missing", *partitions, *compaction
+        )
         admin.timers.append(timers)
         return timers
 

@@ -20,7 +20,8 @@ static const struct schedule_family {
     const char *help;
 } families[] = {
     {"cairn_topic_schedule_pending_records", offsetof(struct schedule_totals, pending), false,
-     "Records that are not delivered yet, in the partitions that this node leads. Absent while an index is incomplete."},
+     "Records that are not delivered yet, in the partitions that this node leads. Absent while an index is "
+     "incomplete."},
     {"cairn_topic_schedule_fullest_percent", offsetof(struct schedule_totals, fullest_percent), false,
      "How much of schedule.max.pending the fullest of these partitions uses."},
     {"cairn_topic_schedule_next_due_timestamp_seconds", offsetof(struct schedule_totals, next_due_ms), true,

@@ -92,6 +92,7 @@ def unpaid_order_expires_while_its_service_is_down(s):
     s.cairn("schedule", "pause", "orders.timeouts")
     s.restart("expiry", pay_within_ms=1)
     order = place_for_later(s, "unpaid")
+    s.await_groups("expiry")  # or its successor would set the timer again, with its own delay
     s.kill("expiry")
     s.cairn("schedule", "resume", "orders.timeouts")
     s.await_event(order, "order.expired", "expiry", topic="orders.outcomes")
@@ -112,7 +113,7 @@ def payment_beats_a_timeout_that_was_not_cancelled(s):
 
 
 def timeout_beats_a_payment(s, key="tardy"):
-    order = place_for_later(s, key, charge="hold", webhook="never")
+    order = place_for_later(s, key, charge="undecided")
     pay(s, order)
     s.await_booked(order)
     expire_now(s, order)

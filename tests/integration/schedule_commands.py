@@ -107,7 +107,7 @@ def show_reschedule_cancel(cairn):
     due = (int(time.time()) + 86400) * 1000
     cairn.run(f"produce t -K : --deliver-at {due}", stdin="".join(f"k{i}:v\x1b{i}\n" for i in range(20)))
     record = cairn.json("schedule show t k7")["record"]
-    same((record["due_ms"], record["value"]), (due, "v\x1b7"))
+    same((record["due_ms"], record["content"]["value"]), (due, "v\x1b7"))
     cairn.run("schedule show t k7", says="Value: v\\x1b7")
     await_status(cairn, "t", pending=20, next_due_ms=due, late_ms=0)
     for line in "topic describe t", "schedule describe t":
@@ -115,11 +115,12 @@ def show_reschedule_cancel(cairn):
     await_metric(cairn, 'cairn_topic_schedule_pending_records{topic="t"}', lambda values: sum(values) == 20)
 
     before = time.time() * 1000
-    cairn.run("produce t --input json --deliver-after 2h", stdin=json.dumps(record))  # it has the old deliver_at
+    cairn.run("produce t --json --deliver-after 2h", stdin=json.dumps(record["content"]))  # it has the old deliver_at
     again = cairn.json("schedule show t k7")["record"]["due_ms"]
     check(before - 1 <= again - 2 * HOUR_MS <= time.time() * 1000, f"it is due at {again}")
     for node in cairn.cluster.running():
-        wait_until("the API", lambda n=node: json.loads(get(n, "api/v1/schedules/t?key=k7"))["record"]["due_ms"] == again)
+        found = wait_until("the API answers", lambda n=node: get(n, "api/v1/schedules/t?key=k7"), LIMIT_S)
+        same(json.loads(found)["record"]["due_ms"], again)
 
     same(cairn.json("schedule cancel t k7 --dry-run"), [{"key": "k7", "outcome": "pending"}])
     same([each["outcome"] for each in cairn.json("schedule cancel t k7 k8 k7", 1)], ["cancelled"] * 2 + ["not_pending"])
@@ -164,7 +165,7 @@ def nearly_full(cairn):
 
 def partition_without_leader(cairn):
     cairn.run("schedule create single --target plain -p 1 -r 1")
-    cairn.cluster.nodes[cairn.cluster.leader("single", 0, limit_s=LIMIT_S)[0]].kill()
+    cairn.cluster.leader("single", 0, limit_s=LIMIT_S)[0].kill()
     await_status(cairn, "single", pending=None, unanswered=[0])
     cairn.until("schedule pause single --timeout 2s", 1, "partition 0 has no leader")
     await_status(cairn, "t", pending=18, unanswered=[])

@@ -28,7 +28,7 @@ def source(path):
 KAFKA_APIS = {name: generate.Schema(os.path.join(ROOT, "proto/kafka/schema", name + ".txt"))
               for name in re.findall(r"^ +X\(\w+, (\w+),", source("node/kafka/kafka_handlers.h"), re.M)}
 NATIVE_CALLS = {name: int(number) for name, number in re.findall(r"X\(\w+, (\w+), (\d+),", source("proto/native/calls.h"))
-                if int(number) < native.PEER_HELLO}
+                if not native.PEER_HELLO <= int(number) < 128}  # CALL_PEER_END
 ERRORS = {name: int(number) for name, number in re.findall(r"X\(ERR_(\w+), (\d+),", source("proto/base/err.h"))}
 MESSAGES = {name: re.findall(r"(repeated )?(\w+) (\w+) = (\d+);", body)
             for text in map(source, glob.glob(os.path.join(ROOT, "proto/native/*.proto"))) if "package cairn.native;" in text

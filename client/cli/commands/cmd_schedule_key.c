@@ -10,7 +10,8 @@
 #include "client/cli/schedules/schedules.h"
 #include "proto/native/merge.h"
 
-#define LOOKUP_SHARE 5 /* a cancellation is urgent, so it waits only a fifth of --timeout for an index that is loading */
+#define LOOKUP_SHARE                                                                                                   \
+    5 /* a cancellation is urgent, so it waits only a fifth of --timeout for an index that is loading */
 
 static void report_absent(const Cairn__Native__ScheduleTopic *s, const char *key)
 {
@@ -100,7 +101,8 @@ static int describe_key(struct cli *cli, const Cairn__Native__ScheduleTopic *s, 
     if (rv == EXIT_OK && cli->json) {
         json_t *out = message_json(s);
 
-        (void)json_object_update_missing(json_object_get(out, "record"), content.json);
+        (void)json_object_set(json_object_get(out, "record"), "content",
+                              content.json != NULL ? content.json : json_null());
         json_print(out);
     } else if (rv == EXIT_OK) {
         print_record(s, key, content.json);
@@ -175,11 +177,12 @@ static int report_cancel(const struct cli *cli, const Cairn__Native__ScheduleTop
     json_t *result = json_object();
     int rv = EXIT_FAILED;
 
-    if (before == NULL) {
+    if (before == NULL || (before->record == NULL && before->key_uncertain && !dry_run)) {
         outcome = "unchecked";
         rv = EXIT_OK;
-        (void)fprintf(stderr, "cairn: wrote a tombstone for key \"%s\", but could not check whether it was pending: %s\n",
-                      escaped(key), escaped(error->text));
+        (void)fprintf(stderr,
+                      "cairn: wrote a tombstone for key \"%s\", but could not check whether it was pending: %s\n",
+                      escaped(key), before == NULL ? escaped(error->text) : "a transaction is open in its partition");
     } else if (before->record == NULL) {
         outcome = "not_pending";
         report_absent(before, key);
@@ -210,8 +213,8 @@ static int cancel_key(struct cli *cli, struct cairn_producer *producer, const ch
     struct cairn_error lookup;
 
     cli_answered(cli);
-    int code = schedules_describe(cli, name, key, producer != NULL ? cli->timeout_ms / LOOKUP_SHARE + 1 : cli->timeout_ms,
-                                  &m, &lookup);
+    int code = schedules_describe(cli, name, key,
+                                  producer != NULL ? cli->timeout_ms / LOOKUP_SHARE + 1 : cli->timeout_ms, &m, &lookup);
     if (code != 0 && producer == NULL) {
         *error = lookup;
         return code;
@@ -286,7 +289,8 @@ const struct command command_schedule_describe = {
     .summary = "Show a schedule topic's pending records and why delivery waits, or the record of one key",
     .operands = "NAME [KEY]",
     .examples = "  cairn schedule describe orders.timeouts\n  cairn schedule describe orders.timeouts order-7\n",
-    .notes = "With a key, it needs the permission to read the topic, and exits with 1 if no record is pending.",
+    .notes = "With a key, it needs the permission to read the topic, and exits with 1 if no record is pending. "
+             "In JSON, record.content is the record as \"cairn consume --json\" prints it.",
     .run = run_describe,
 };
 

@@ -77,8 +77,9 @@ static void command_if(const json_t *row, const char *command, const struct even
 
 static void charge_if_wanted(const struct event *e)
 {
-    json_auto_t *row = sql_row("SELECT data FROM orders WHERE order_id = ? AND data NOT NULL AND asked AND outcome IS NULL",
-                               "[s]", e->correlation_id);
+    json_auto_t *row =
+        sql_row("SELECT data FROM orders WHERE order_id = ? AND data NOT NULL AND asked AND outcome IS NULL", "[s]",
+                e->correlation_id);
 
     command_if(row, "charge", e);
 }
@@ -97,7 +98,8 @@ static void on_outcome(const struct event *e)
     if (same(e->type, "order.expired")) {
         order_publish(TOPIC_EVENTS, e->type, e->data, &e->trace);
     }
-    order_publish(TOPIC_EVENTS, same(e->type, "order.paid") ? "order.confirmed" : "order.cancelled", e->data, &e->trace);
+    order_publish(TOPIC_EVENTS, same(e->type, "order.paid") ? "order.confirmed" : "order.cancelled", e->data,
+                  &e->trace);
     refund_if_late(e);
 }
 
@@ -115,7 +117,8 @@ static void on_event(struct event *e)
         start_timer(e);
         charge_if_wanted(e);
     } else if (order_event(e, "order.paid") || order_event(e, "order.payment_declined")) {
-        sql_run("UPDATE orders SET paid = ? WHERE order_id = ?", "[is]", same(e->type, "order.paid"), e->correlation_id);
+        sql_run("UPDATE orders SET paid = ? WHERE order_id = ?", "[is]", same(e->type, "order.paid"),
+                e->correlation_id);
         propose_outcome(e->type, e->data, 0, &e->trace);
         cancel_timer(e->correlation_id);
         refund_if_late(e);
@@ -131,6 +134,7 @@ void expiry_start(void)
                                    .begin = sql_begin,
                                    .end = sql_commit};
 
-    sql_open("expiry.db", "CREATE TABLE IF NOT EXISTS orders (order_id PRIMARY KEY, data, due_ms, asked, paid, outcome)");
+    sql_open("expiry.db",
+             "CREATE TABLE IF NOT EXISTS orders (order_id PRIMARY KEY, data, due_ms, asked, paid, outcome)");
     reader_start(&reader);
 }

@@ -35,8 +35,9 @@ static int find_group(const void *group, const void *item)
 static const Cairn__Native__ScheduleStatus *status_of(const struct describing *d, uint64_t group)
 {
     const Cairn__Native__ScheduleReportResponse *all = d->reported;
+    const void *items = (const void *)all->partitions;
     void *const *found =
-        all->n_partitions > 0 ? bsearch(&group, all->partitions, all->n_partitions, sizeof(void *), find_group) : NULL;
+        items != NULL ? (void *const *)bsearch(&group, items, all->n_partitions, sizeof(void *), find_group) : NULL;
 
     return found != NULL ? *found : NULL;
 }

@@ -23,7 +23,7 @@ void schedule_report(struct shard *shard, struct schedule_report *out)
             continue;
         }
         if (out->items == NULL) {
-            out->items = calloc(HASH_COUNT(shard->replicas), sizeof *out->items);
+            out->items = calloc(HASH_COUNT(shard->replicas) + 1, sizeof *out->items);
         }
         if (out->items != NULL) {
             out->items[out->n++] = (struct schedule_report_item){p->replica.id, status};

@@ -18,6 +18,7 @@ PRINT_TABLES = r"""
 #include <stdio.h>
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/once/once_rule.h"
+#include "node/fsm/schedule/schedule_rules.h"
 #include "proto/base/entry.h"
 %s
 static const char *or_empty(const char *text) { return text == NULL ? "" : text; }
