@@ -1,10 +1,7 @@
 #include "node/fsm/once/once_rule.h"
 
-#include <stdlib.h>
 #include <string.h>
-#include <zlib.h>
 
-#include "proto/base/murmur2.h"
 #include "proto/record/record_iter.h"
 
 #define HEADER_PREFIX "header:"
@@ -24,27 +21,9 @@ const char *once_rule_header(const char *by)
     return strncmp(by, HEADER_PREFIX, n) == 0 && by[n] != '\0' && strlen(by + n) <= ONCE_HEADER_MAX ? by + n : NULL;
 }
 
-/* As Sarama and librdkafka use it: taken as a signed number, and then without its sign. */
-static uint32_t fnv1a(const uint8_t *key, size_t size)
-{
-    uint32_t hash = 2166136261u;
-
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ key[i]) * 16777619u;
-    }
-    return (uint32_t)llabs((int32_t)hash);
-}
-
 uint32_t once_rule_partition(const struct once_rule *rule, const uint8_t *key, size_t size)
 {
-    switch (rule->partitioner) {
-    case ONCE_CRC32:
-        return (uint32_t)crc32(0, key, (uInt)size) % rule->partitions;
-    case ONCE_FNV1A:
-        return fnv1a(key, size) % rule->partitions;
-    default:
-        return murmur2_partition(key, size, rule->partitions);
-    }
+    return once_partitioner_hash(rule->partitioner, key, size) % rule->partitions;
 }
 
 bool once_rule_value(const struct once_rule *rule, const struct record *record, const uint8_t **value, size_t *size)

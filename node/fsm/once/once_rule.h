@@ -6,11 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/record/partitioner.h"
+
 #define ONCE_HEADER_MAX 64 /* bytes of a header's name */
 #define ONCE_WINDOW_MAX_MS (3650 * INT64_C(86400000))
 
-/* The numbers are stored. */
-enum once_partitioner { ONCE_MURMUR2, ONCE_CRC32, ONCE_FNV1A, ONCE_PARTITIONERS };
 extern const char *const once_partitioner_names[ONCE_PARTITIONERS];
 
 struct once_rule {
