@@ -24,15 +24,17 @@ int object_trailer_write(const struct cipher *cipher, uint8_t *footer, uint32_t 
                          uint8_t footer_sha256[SHA256_SIZE])
 {
     int rv = cipher_is_on(cipher) ? cipher_sign(cipher, footer, footer_size) : 0;
+    uint8_t bytes[OBJECT_TRAILER_SIZE];
     struct writer trailer;
 
     object_hash(footer, footer_size, footer_sha256);
-    writer_init(&trailer, footer + footer_size, OBJECT_TRAILER_SIZE);
+    writer_init(&trailer, bytes, sizeof bytes);
     writer_bytes(&trailer, footer_sha256, SHA256_SIZE);
     writer_u32(&trailer, footer_size);
     writer_u32(&trailer, cipher_is_on(cipher) ? OBJECT_VERSION : OBJECT_VERSION_PLAINTEXT);
     writer_bytes(&trailer, OBJECT_MAGIC, strlen(OBJECT_MAGIC));
     assert(!writer_failed(&trailer) && trailer.position == OBJECT_TRAILER_SIZE);
+    memcpy(footer + footer_size, bytes, sizeof bytes);
     return rv;
 }
 
