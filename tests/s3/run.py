@@ -22,7 +22,7 @@ KEYS = f"aws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"
 @contextlib.contextmanager
 def shell(url, endpoint, credentials, region="", uploads=(), **variables):
     clean = {k: v for k, v in os.environ.items() if not k.upper().startswith(("AWS_", "AZURE_"))}
-    clean = {k: v for k, v in clean.items() if not k.lower().endswith("_proxy")} | {"AWS_EC2_METADATA_DISABLED": "true"}
+    clean = {k: v for k, v in clean.items() if not k.lower().endswith("_proxy")}
     command = [sys.argv[1], url, endpoint, region, str(credentials), *uploads]
     with subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=clean | variables

@@ -23,7 +23,6 @@ KMS_KEY = "cairn-key"
 ACCOUNT, ACCOUNT_KEY = "cairntest", base64.b64encode(b"not a real key".ljust(64)).decode()
 AZURITE = "azurite@3.37.0"
 TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "cairn-s3"
-os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # for every node that these tests start
 
 
 def program(name):

@@ -149,16 +149,11 @@ static char *first_line(char *text)
 
 int64_t s3_role_of_instance(struct s3_connection *c, const char *endpoint, struct s3_keys *keys)
 {
-    const char *disabled = s3_variable("AWS_EC2_METADATA_DISABLED");
     struct s3_exchange token = {0};
     struct s3_exchange role = {0};
     struct s3_exchange answer = {0};
     int64_t expires_ms = 0;
 
-    if (endpoint == NULL && disabled != NULL && strcasecmp(disabled, "true") == 0) {
-        env_bucket_call_fail(c->call, ERR_FORBIDDEN, false, "instance metadata: AWS_EC2_METADATA_DISABLED is true");
-        return 0;
-    }
     endpoint = endpoint != NULL ? endpoint : METADATA_ENDPOINT;
     if (ask_metadata(c, endpoint, "/latest/api/token", "", NULL, &token) &&
         ask_metadata(c, endpoint, METADATA_ROLES, "", first_line(token.text), &role) &&
