@@ -1,7 +1,10 @@
 """Renders the Helm chart, without a cluster. `run chart` provides helm."""
 
+import base64
+import gzip
 import json
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -12,6 +15,9 @@ import yaml
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy/helm/cairn"
 MONITORED = "monitoring.enabled=true,monitoring.credentialsSecret=login"
+BUCKET = "admin.secret=admin,bucket.url=s3://backups"
+DECLARED = "admin.secret=admin,apply.declaration.topics[0].name=orders"
+RELEASE_WITH_CHART = "bd6ead7"
 
 # For each value: another setting for it, and the settings that it depends on.
 CHANGES = {
@@ -27,6 +33,33 @@ CHANGES = {
     "resources.limits.memory": ('"1.5Gi"', ""),
     "persistence.size": ('"1T"', ""),
     "persistence.storageClass": ('"fast"', ""),
+    "persistence.disks": ("2", ""),
+    "admin.secret": ('"admin"', ""),
+    "bucket.url": ('"s3://other"', BUCKET),
+    "bucket.endpoint": ('"http://minio:9000"', BUCKET),
+    "bucket.region": ('"eu-west-1"', BUCKET),
+    "bucket.key": ('"2027a"', f"{BUCKET},bucket.keysSecret=keys"),
+    "bucket.configs": ('{"bucket.sse": "AES256"}', BUCKET),
+    "bucket.credentialsSecret": ('"keys"', ""),
+    "bucket.keysSecret": ('"keys"', ""),
+    "apply.enabled": ("false", DECLARED),
+    "apply.declaration": ('{"topics": []}', BUCKET),
+    "apply.files": ('{"a": "topics: []"}', DECLARED),
+    "apply.prune": ("true", DECLARED),
+    "apply.allowDataLoss": ("true", DECLARED),
+    "apply.extraEnv": ('[{"name": "A", "value": "b"}]', DECLARED),
+    "apply.extraVolumes": ('[{"name": "a", "emptyDir": {}}]', DECLARED),
+    "apply.extraVolumeMounts": ('[{"name": "a", "mountPath": "/a"}]', DECLARED),
+    "apply.resources.requests.cpu": ("1", DECLARED),
+    "apply.resources.requests.memory": ('"64Mi"', DECLARED),
+    "apply.resources.limits.memory": ('"1Gi"', DECLARED),
+    "serviceAccount.annotations": ('{"a": "b"}', ""),
+    "extraEnv": ('[{"name": "A", "value": "b"}]', ""),
+    "extraEnvFrom": ('[{"secretRef": {"name": "a"}}]', ""),
+    "extraVolumes": ('[{"name": "a", "emptyDir": {}}]', ""),
+    "extraVolumeMounts": ('[{"name": "a", "mountPath": "/a"}]', ""),
+    "openshift": ("true", ""),
+    "podSecurityContext": ('{"runAsGroup": 0}', ""),
     "tls.enabled": ("false", ""),
     "tls.layout": ('"cairn"', ""),
     "tls.issuer.name": ('"ca"', ""),
@@ -69,6 +102,19 @@ MISTAKES = {
     "resources.limits.memory=100Mi": "at least 256Mi",
     "persistence.size=100GB": "size",
     "persistence.size=500Mi": "at least 1Gi",
+    "persistence.disks=17": "disks",
+    "persistence.disks=2,config.shards=3": "a multiple of persistence.disks",
+    r"persistence.disks=2,config.log\.dirs=/a": 'sets "log.dirs" itself',
+    "bucket.url=s3://backups": "admin.secret is required",
+    "apply.declaration.topics[0].name=orders": "admin.secret is required",
+    "admin.secret=admin,bucket.url=backups": "url",
+    "bucket.region=eu-west-1": "need bucket.url",
+    f"{BUCKET},bucket.key=2027a": "needs bucket.keysSecret",
+    rf"{BUCKET},bucket.configs.bucket\.url=s3://other": "bucket.url",
+    "extraEnv[0].name=CAIRND_NODE_ID": 'sets "CAIRND_NODE_ID" itself',
+    "extraEnv[0].name=A,extraEnv[0].value=1": "extraEnv",
+    "extraVolumes[0].name=data": "reserved",
+    "openshift=yes": "openshift",
     "config.shard=2": "not a key of cairnd.conf",
     r"config.node\.id=7": 'sets "node.id" itself',
     "nodeIds.4=5": "nodeIds",
@@ -86,11 +132,11 @@ MISTAKES = {
 }
 
 
-def helm_template(settings="", values=None, chart=CHART):
+def helm_template(settings="", values=None, chart=CHART, options=()):
     """`settings` is for --set. `values` overrides them, and maps names to JSON."""
     values = values or {}
     settings = ",".join(setting for setting in settings.split(",") if setting.split("=")[0] not in values)
-    command = ["helm", "template", "cairn", chart, "--set", settings]
+    command = ["helm", "template", "cairn", chart, "--set", settings, *options]
     command += [f"--set-json={name}={value}" for name, value in values.items()]
     return subprocess.run(command, capture_output=True, text=True)
 
@@ -99,6 +145,21 @@ def render(*args, **kwargs):
     done = helm_template(*args, **kwargs)
     assert done.returncode == 0, done.stderr
     return {(item["kind"], item["metadata"]["name"]): item for item in yaml.safe_load_all(done.stdout) if item}
+
+
+def pod_of(objects, kind="StatefulSet", name="cairn"):
+    return objects[kind, name]["spec"]["template"]["spec"]
+
+
+def secret_files(pod):
+    """Maps the paths in the container to the Secret and the key that each comes from."""
+    mounts = {mount["name"]: mount["mountPath"] for mount in pod["containers"][0]["volumeMounts"]}
+    return {
+        f"{mounts[volume['name']]}/{item['path']}": (source["secret"]["name"], item["key"])
+        for volume in pod["volumes"]
+        for source in volume.get("projected", {}).get("sources", [])
+        for item in source["secret"]["items"]
+    }
 
 
 def names_of(values, prefix=""):
@@ -141,6 +202,77 @@ class Chart(unittest.TestCase):
     def test_a_hundred_nodes(self):
         objects = render("replicas=100,nodeIds.99=1099")
         self.assertEqual(objects["StatefulSet", "cairn"]["spec"]["replicas"], 100)
+
+    def test_every_pod_has_its_certificate(self):
+        files = ["node.crt", "node.key", "nodes-ca.crt", "clients-ca.crt"]
+        for replicas in (1, 3, 17, 128):
+            issued = render(f"replicas={replicas},tls.issuer.name=ca,tls.clientCaSecret=clients")
+            mounted = secret_files(pod_of(issued))
+            own = secret_files(pod_of(render(f"replicas={replicas},tls.layout=cairn")))
+            self.assertEqual(sum(kind == "Certificate" for kind, _ in issued), replicas)
+            for n in range(1, replicas + 1):
+                spec = issued["Certificate", f"cairn-tls-{n}"]["spec"]
+                self.assertEqual(spec["commonName"], f"cairn-node-{n}")
+                self.assertIn(f"cairn-{n}.cairn.default.svc", spec["dnsNames"])
+                wanted = [(spec["secretName"], key) for key in ("tls.crt", "tls.key", "ca.crt")]
+                self.assertEqual([mounted[f"/etc/cairn/tls/{n}/{f}"] for f in files], [*wanted, ("clients", "ca.crt")])
+                for file in [*files, "server.crt", "server.key"]:
+                    self.assertEqual(own[f"/etc/cairn/tls/{n}/{file}"], (f"cairn-tls-{n}", file))
+
+    def test_other_files_of_the_certificates_secrets_stay(self):
+        pod = pod_of(render(r"tls.layout=cairn,config.oauth\.keys\.file=/etc/cairn/tls/1/jwks.json"))
+        self.assertEqual(secret_files(pod)["/etc/cairn/tls/1/jwks.json"], ("cairn-tls-1", "jwks.json"))
+
+    def test_scaling_and_declaring_restart_no_pod(self):
+        changes = ("replicas=3", "replicas=17", "replicas=128", BUCKET, DECLARED)
+        templates = [render(f"admin.secret=admin,{c}")["StatefulSet", "cairn"]["spec"]["template"] for c in changes]
+        self.assertEqual(templates, templates[:1] * len(changes))
+
+    def test_the_largest_release_fits_into_helms_secret(self):
+        settings = "replicas=128,tls.issuer.name=ca,external.type=LoadBalancer,external.host=n{n}.example.com"
+        manifest = helm_template(f"{settings},{MONITORED},{DECLARED},persistence.disks=16").stdout
+        self.assertIn("cairn-128-external", manifest)
+        chart = b"".join(base64.b64encode(path.read_bytes()) for path in CHART.rglob("*") if path.is_file())
+        self.assertLess(len(base64.b64encode(gzip.compress(manifest.encode() + chart))), 1 << 18)  # a quarter
+
+    def test_ids_are_left_to_openshift(self):
+        api = ["--api-versions", "security.openshift.io/v1"]
+        for settings, options, ids in [
+            ("openshift=auto", [], [7400] * 3),
+            ("openshift=auto", api, [None] * 3),
+            ("openshift=true", [], [None] * 3),
+            ("openshift=false", api, [7400] * 3),
+            ("podSecurityContext.runAsUser=5,podSecurityContext.runAsGroup=0,podSecurityContext.fsGroup=null", [], [5, 0, None]),
+        ]:  # fmt: skip
+            objects = render(f"{DECLARED},{settings}", options=options)
+            for context in (pod["securityContext"] for pod in (pod_of(objects), pod_of(objects, "Job", "cairn-apply"))):
+                self.assertEqual([context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")], ids)
+                self.assertTrue(context["runAsNonRoot"])
+
+    def test_declarations_are_passed_on_unchanged(self):
+        declaration = {"topics": [{"name": "no", "configs": {"retention.ms": 31536000000}}, {"name": "{{ 1.10 }}"}]}
+        text = "\ufeff# saved on Windows\r\ntopics:\r\n- name: 1.10 \r\n---"
+        objects = render(BUCKET, {"apply.declaration": json.dumps(declaration), "apply.files.a": json.dumps(text)})
+        data = objects["ConfigMap", "cairn-apply"]["data"]
+        self.assertEqual(json.dumps(yaml.safe_load(data["declaration.yaml"])), json.dumps(declaration, sort_keys=True))
+        self.assertEqual(data["files.a.yaml"], text)
+        self.assertNotIn("app", objects["Job", "cairn-apply"]["spec"]["template"]["metadata"]["labels"])
+
+    def test_the_bucket_is_set_together_with_its_encryption(self):
+        configs = {"bucket.configs": '{"backup.retention.ms": 31536000000, "bucket.sse": ""}'}
+        data = render(f"{BUCKET},bucket.key=2027a,bucket.keysSecret=keys", configs)["ConfigMap", "cairn-apply"]["data"]
+        wanted = "backup.retention.ms=31536000000 bucket.endpoint= bucket.key=2027a bucket.region= bucket.sse="
+        self.assertEqual(data["bucket"].splitlines(), [*wanted.split(), "bucket.url=s3://backups"])
+
+    def test_released_values_are_enough(self):
+        """With --reuse-values, they take the place of values.yaml."""
+        with tempfile.TemporaryDirectory() as folder:
+            chart = shutil.copytree(CHART, Path(folder, "cairn"))
+            show = ["git", "-C", ROOT, "show", f"{RELEASE_WITH_CHART}:deploy/helm/cairn/values.yaml"]
+            (chart / "values.yaml").write_bytes(subprocess.check_output(show))
+            self.assertEqual(render(chart=chart), render())
+            for settings in (BUCKET, DECLARED):
+                self.assertIn(("Job", "cairn-apply"), render(settings, chart=chart))
 
     def test_load_balancers_have_their_names_in_certificates(self):
         settings = "tls.issuer.name=ca,external.type=LoadBalancer,external.host=n{n}.example.com,nodeIds.2=102"

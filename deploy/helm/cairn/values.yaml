@@ -24,9 +24,10 @@ resources:
   requests: {cpu: "1"}
   limits: {memory: 2Gi}
 
-# Each node's volume, of which 80% becomes log.max.bytes. Neither value can change after the installation.
+# Each node's volumes, of which 80% becomes log.max.bytes. These values cannot change after the installation.
 persistence:
-  size: 100Gi
+  disks: 1 # the number of volumes, at most 16; each gets a shard and is one of log.dirs
+  size: 100Gi # of each volume
   storageClass: "" # empty: the default class
 
 tls:
@@ -43,6 +44,47 @@ tls:
     group: cert-manager.io
   # For mTLS: a Secret whose ca.crt has the CAs of client certificates. They must differ from the CA of the nodes.
   clientCaSecret: ""
+
+admin:
+  # A Secret with the keys username and password. The pods create this administrator unless a user has that name, and
+  # the Job RELEASE-apply logs in with it. To rotate the password, run "cairn user alter" and update the Secret.
+  # If the nodes present a server.crt to clients, add its CA as ca.crt.
+  secret: ""
+
+# The bucket for backups and tiered storage.
+bucket:
+  # The Job RELEASE-apply sets the cluster configs of these names. Without a url, it leaves them as they are.
+  url: "" # such as s3://backups/prod
+  endpoint: ""
+  region: ""
+  # To encrypt the bucket: the name of a key in keysSecret. An empty name does not turn the encryption off.
+  key: ""
+  # Other cluster configs, set in the same step, such as {bucket.sse: "aws:kms"}. To reset one, give it the value "".
+  configs: {}
+  # A Secret whose keys become the nodes' environment variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  # It is also mounted at /etc/cairn/bucket, and its key "credentials", if any, becomes bucket.credentials.file.
+  # The nodes notice changes to that file; other changes need a restart.
+  credentialsSecret: ""
+  # A Secret whose key "keys" is the keyring, bucket.keys.file. The nodes notice changes, after about a minute.
+  keysSecret: ""
+
+# The Job RELEASE-apply runs "cairn apply --name RELEASE" after each installation, upgrade and rollback.
+apply:
+  enabled: true # with false, the Job only sets the bucket; use that before a restore
+  # The declaration. Helm reads these values first, so quote text such as "no", "off" and "1.10".
+  declaration: {}
+  # More declarations, as text that Helm does not parse: --set-file apply.files.orders=orders.yaml
+  # All declarations together may have 1 MB.
+  files: {}
+  prune: false
+  allowDataLoss: false
+  # For the passwords that the declaration refers to. Only the Job gets these.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
 
 # Access from outside Kubernetes, through one Service for each pod. In host and annotations, {n} is the pod's number.
 external:
@@ -77,3 +119,19 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+
+serviceAccount:
+  annotations: {} # for a cloud identity, such as eks.amazonaws.com/role-arn
+
+# Added to the nodes' pods, in the syntax of Kubernetes.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# The pods run with runAsUser, runAsGroup and fsGroup 7400. With true, they omit these, and the platform must assign
+# them. auto: true on OpenShift, unless the release already runs there with 7400.
+openshift: auto
+# Overrides fields of the pods' securityContext; null omits one. When you change runAsUser, change fsGroup too, so that
+# Kubernetes makes the existing files writable.
+podSecurityContext: {}

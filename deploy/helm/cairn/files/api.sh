@@ -50,8 +50,8 @@ machine_zone() {
     return 1
 }
 
-# Prints the capacity of the pod's volume in bytes. It grows when the PersistentVolumeClaim is expanded.
+# volume_bytes NAME: prints the capacity of one of the pod's volumes. It grows when the PersistentVolumeClaim is expanded.
 volume_bytes() {
-    [[ $(api api/v1 "persistentvolumeclaims/data-$STATEFULSET-$POD_NUMBER") =~ '"capacity":{"storage":"'([^\"]+) ]] &&
+    [[ $(api api/v1 "persistentvolumeclaims/$1-$STATEFULSET-$POD_NUMBER") =~ '"capacity":{"storage":"'([^\"]+) ]] &&
         numfmt --from=auto "${BASH_REMATCH[1]/k/K}"
 }

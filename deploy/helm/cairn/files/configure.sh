@@ -2,10 +2,10 @@
 # Writes cairnd.conf from what the pod knows about itself. The chart's value "config" overrides it, through the
 # environment.
 
-# remembered NAME COMMAND: prints the output of the command or, if it fails, the output at the previous start.
+# remembered NAME COMMAND...: prints the output of the command or, if it fails, the output at the previous start.
 remembered() {
     local file=/var/lib/cairn/$1 value
-    if value=$("$2"); then
+    if value=$("${@:2}"); then
         echo "$value"
         echo "$value" >"$file.new" && mv "$file.new" "$file"
     else
@@ -13,13 +13,28 @@ remembered() {
     fi
 }
 
-# 80% of the volume. A local volume can claim to be larger than its file system, or share a much larger one.
-log_max_bytes() {
+# disk_bytes SUFFIX: the size of a volume. A local volume can claim to be larger than its file system, or share a much
+# larger one.
+disk_bytes() {
     local volume file_system
-    volume=$(remembered volume-bytes volume_bytes)
+    volume=$(remembered "volume$1-bytes" volume_bytes "data$1")
     volume=${volume:-$VOLUME_REQUEST_BYTES}
-    file_system=$(($(stat --file-system --format '%b * %S' /var/lib/cairn)))
-    echo $(((volume < file_system ? volume : file_system) * 4 / 5))
+    file_system=$(($(stat --file-system --format '%b * %S' "/var/lib/cairn$1")))
+    echo $((volume < file_system ? volume : file_system))
+}
+
+# Each disk gets an equal part of log.max.bytes: 80% of the smallest.
+print_disks() {
+    local disks=${DISKS-1} dirs=/var/lib/cairn/log smallest bytes n
+    smallest=$(disk_bytes '')
+    for ((n = 2; n <= disks; n++)); do
+        bytes=$(disk_bytes "-$n")
+        smallest=$((bytes < smallest ? bytes : smallest))
+        dirs+=,/var/lib/cairn-$n/log
+        mkdir -p /var/lib/cairn{,"-$n"}/log
+    done
+    echo "log.max.bytes = $((smallest * disks * 4 / 5))"
+    [ "$disks" -eq 1 ] || echo "log.dirs = $dirs"
 }
 
 await_certificate() {
@@ -55,9 +70,12 @@ configure() {
     [ -n "$rack" ] || say "node $node has no rack: the label topology.kubernetes.io/zone of $MACHINE is missing or unknown"
     {
         print_listeners
-        printf '%s = %s\n' node.id "$node" log.max.bytes "$(log_max_bytes)" \
+        print_disks
+        printf '%s = %s\n' node.id "$node" \
             memory.max.bytes $((MEMORY_LIMIT_BYTES / 2)) cache.bytes $((MEMORY_LIMIT_BYTES / 8))
         [ -z "$rack" ] || echo "node.rack = $rack"
+        [ ! -e /etc/cairn/bucket/credentials ] || echo 'bucket.credentials.file = /etc/cairn/bucket/credentials'
+        [ ! -d /etc/cairn/bucket-keys ] || echo 'bucket.keys.file = /etc/cairn/bucket-keys/keys'
         [ "$CAIRND_INSECURE" = true ] || echo "tls.dir = $tls_dir"
     } >"$CAIRND_CONFIG"
 }

@@ -3,16 +3,8 @@
 # shellcheck disable=SC2317 # it does not see that retry calls functions
 set -uo pipefail
 
-say() {
-    printf '%(%FT%TZ)T pod: %s\n' -1 "$*" >&2
-}
-
-# For loops: says the text unless it was also the previous one.
-say_once() {
-    [ "$*" = "${last_said-}" ] || say "$*"
-    last_said=$*
-}
-
+# shellcheck source-path=SCRIPTDIR source=common.sh
+source "${0%/*}/common.sh"
 # shellcheck source-path=SCRIPTDIR source=api.sh
 source "${0%/*}/api.sh"
 # shellcheck source-path=SCRIPTDIR source=configure.sh
@@ -29,6 +21,18 @@ running() {
 # Lets the node lead partitions again if it has caught up.
 undrain() {
     [[ $(cairn node undrain "$node" --dry-run --json 2>/dev/null) = *'"behind": 0,'* ]] && cairn node undrain "$node"
+}
+
+# Unlike admin.user in cairnd.conf, this also works in a cluster that has another administrator.
+create_admin() {
+    local name output
+    name=$(admin_value username) || return 0
+    if output=$(admin_value password | cairn user create --admin -- "$name" 2>&1); then
+        say "$output"
+    elif [[ $output != *'exists already'* ]]; then
+        say_once "cannot create the administrator of admin.secret: $output"
+        return 1
+    fi
 }
 
 # Of the pods that a scale-up adds, the last one starts the rebalance, when all have joined. A plan leaves out
@@ -65,6 +69,9 @@ cairnd &
 cairnd=$!
 
 retry undrain
+if [ -d /etc/cairn/admin ]; then
+    retry create_admin
+fi
 if [ -e "$rebalance_due" ]; then
     retry rebalance
 fi
@@ -80,6 +87,6 @@ wait "$cairnd"
 status=$?
 if [ $status -eq 2 ] && ! $deleted && [ "$POD_NUMBER" -gt 3 ]; then
     say "if an earlier scale-down has removed node $node: give this pod a new ID with the chart's value" \
-        "nodeIds.$POD_NUMBER, then delete the claim data-$STATEFULSET-$POD_NUMBER and the pod"
+        "nodeIds.$POD_NUMBER, then delete its claims, such as data-$STATEFULSET-$POD_NUMBER, and the pod"
 fi
 exit $status

@@ -1,3 +1,6 @@
+{{/* "helm upgrade --reuse-values" lacks the values that are newer than the installed chart. Templates read those in a way
+that allows for this, such as (.Values.bucket).url. */}}
+
 {{/* The node ID of a pod. Takes (list $ NUMBER). */}}
 {{- define "cairn.nodeId" -}}
 {{- $number := index . 1 -}}
@@ -31,4 +34,23 @@
 {{- define "cairn.bytes" -}}
 {{- $units := dict "M" 1e6 "G" 1e9 "T" 1e12 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
 {{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]+$" .)) | int64 -}}
+{{- end -}}
+
+{{/* A list of the values, as further items of a YAML list. Takes (list ITEMS INDENTATION). */}}
+{{- define "cairn.items" -}}
+{{- with first . }}{{ toYaml . | nindent (last $) }}{{ end -}}
+{{- end -}}
+
+{{- define "cairn.disks" -}}
+{{- .Values.persistence.disks | default 1 -}}
+{{- end -}}
+
+{{/* The installed StatefulSet as JSON: {} if there is none, or if Helm does not ask the cluster. */}}
+{{- define "cairn.installed" -}}
+{{- lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | toJson -}}
+{{- end -}}
+
+{{/* Not empty if the Job runs "cairn apply". With prune, an empty declaration has an effect too. */}}
+{{- define "cairn.applies" -}}
+{{- with .Values.apply }}{{ if and (ne .enabled false) (or .declaration .files .prune) }}true{{ end }}{{ end -}}
 {{- end -}}

@@ -4,6 +4,9 @@ kind: ServiceAccount
 metadata:
   name: {{ .Release.Name }}
   labels: {{ include "cairn.labels" . }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

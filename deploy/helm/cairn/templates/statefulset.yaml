@@ -1,6 +1,9 @@
 {{- $name := .Release.Name }}
 {{- $labels := include "cairn.labels" . }}
 {{- $external := .Values.external }}
+{{- $bucket := .Values.bucket | default dict }}
+{{- $secrets := dict "admin" (.Values.admin).secret "bucket" $bucket.credentialsSecret "bucket-keys" $bucket.keysSecret }}
+{{- $disks := include "cairn.disks" . | int }}
 {{- $tls := .Values.tls -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -30,26 +33,7 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ int64 .Values.terminationGracePeriodSeconds }}
-      serviceAccountName: {{ $name }}
-      enableServiceLinks: false
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- range $key := list "nodeSelector" "tolerations" "priorityClassName" }}
-      {{- with get $.Values $key }}
-      {{ $key }}: {{ toJson . }}
-      {{- end }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 7400
-        runAsGroup: 7400
-        fsGroup: 7400
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "cairn.podSpec" . | nindent 6 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.spread.machines "required" }}
@@ -73,8 +57,7 @@ spec:
             matchLabels: {{ $labels }}
       containers:
         - name: cairnd
-          image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "cairn.container" . | nindent 10 }}
           command: [bash, /etc/cairn/pod/run.sh]
           env:
             - name: POD_NUMBER
@@ -93,6 +76,7 @@ spec:
               valueFrom:
                 resourceFieldRef: {resource: limits.memory}
             - {name: VOLUME_REQUEST_BYTES, value: "{{ include "cairn.bytes" .Values.persistence.size }}"}
+            - {name: DISKS, value: "{{ $disks }}"}
             - {name: STATEFULSET, value: {{ quote $name }}}
             - {name: DOMAIN, value: "{{ $name }}.$(NAMESPACE).svc"}
             - {name: HOST, value: "{{ $name }}-$(POD_NUMBER).$(DOMAIN)"}
@@ -115,6 +99,14 @@ spec:
               {{- /* Kubernetes would expand $(NAME), and turn $$ into $. */}}
               value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "$" "$$" | toJson }}
             {{- end }}
+            {{- include "cairn.items" (list .Values.extraEnv 12) }}
+          {{- if or $bucket.credentialsSecret .Values.extraEnvFrom }}
+          envFrom:
+            {{- with $bucket.credentialsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
+            {{- include "cairn.items" (list .Values.extraEnvFrom 12) }}
+          {{- end }}
           ports:
             - {name: client, containerPort: 7400}
             - {name: peer, containerPort: 7500}
@@ -122,10 +114,6 @@ spec:
             - {name: {{ include "cairn.scheme" . }}, containerPort: 9404}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           # Ready means that all replicas have caught up. There is no liveness probe: a node exits by itself when it
           # cannot continue, and a probe could kill all nodes at once.
           readinessProbe:
@@ -133,45 +121,43 @@ spec:
             timeoutSeconds: 6
           volumeMounts:
             - {name: data, mountPath: /var/lib/cairn}
+            {{- range $n := untilStep 2 (add1 $disks | int) 1 }}
+            - {name: data-{{ $n }}, mountPath: /var/lib/cairn-{{ $n }}}
+            {{- end }}
             - {name: pod, mountPath: /etc/cairn/pod, readOnly: true}
             {{- if $tls.enabled }}
-            {{- range $n := untilStep 1 17 1 }}
-            - {name: certificate-{{ $n }}, mountPath: /etc/cairn/tls/{{ $n }}, readOnly: true}
+            - {name: certificates, mountPath: /etc/cairn/tls, readOnly: true}
+            {{- end }}
+            {{- range $directory, $secret := $secrets }}
+            {{- if $secret }}
+            - {name: cairn-{{ $directory }}, mountPath: /etc/cairn/{{ $directory }}, readOnly: true}
             {{- end }}
             {{- end }}
+            {{- include "cairn.items" (list .Values.extraVolumeMounts 12) }}
       volumes:
         - {name: pod, configMap: {name: {{ $name }}}}
         {{- if $tls.enabled }}
-        # All pods share one template. It names the Secret of every possible pod, so that scaling restarts no pod.
-        {{- range $n := untilStep 1 17 1 }}
-        {{- $secret := printf "%s-tls-%d" $name $n }}
-        {{- if eq $tls.layout "cairn" }}
-        - {name: certificate-{{ $n }}, secret: {secretName: {{ $secret }}, optional: true, defaultMode: 0440}}
-        {{- else }}
-        - name: certificate-{{ $n }}
+        - name: certificates
           projected:
             defaultMode: 0440
             sources:
-              - secret:
-                  name: {{ $secret }}
-                  optional: true
-                  items:
-                    - {key: tls.crt, path: node.crt}
-                    - {key: tls.key, path: node.key}
-                    - {key: ca.crt, path: nodes-ca.crt}
-              {{- with $tls.clientCaSecret }}
-              - secret: {name: {{ quote . }}, items: [{key: ca.crt, path: clients-ca.crt}]}
-              {{- end }}
+              {{- include "cairn.certificateSources" . | trim | nindent 14 }}
+        {{- end }}
+        {{- range $directory, $secret := $secrets }}
+        {{- if $secret }}
+        - {name: cairn-{{ $directory }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
         {{- end }}
         {{- end }}
-        {{- end }}
+        {{- include "cairn.items" (list .Values.extraVolumes 8) }}
   volumeClaimTemplates:
+    {{- range $n := untilStep 1 (add1 $disks | int) 1 }}
     - metadata:
-        name: data
+        name: data{{ if gt $n 1 }}-{{ $n }}{{ end }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with $.Values.persistence.storageClass }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.persistence.size }}}
+          requests: {storage: {{ $.Values.persistence.size }}}
+    {{- end }}

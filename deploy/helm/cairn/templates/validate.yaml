@@ -12,6 +12,38 @@
 {{- fail (printf "config: %q is not a key of cairnd.conf" $key) }}
 {{- end }}
 {{- end }}
+{{- $config := .Values.config | default dict }}
+{{- range .Values.extraEnv }}
+{{- $key := trimPrefix "CAIRND_" .name | lower | replace "_" "." }}
+{{- if and (hasPrefix "CAIRND_" .name) (or (has $key $reserved) (eq $key "config") (hasKey $config $key)) }}
+{{- fail (printf "extraEnv: the chart sets %q itself" .name) }}
+{{- end }}
+{{- end }}
+{{- range .Values.extraVolumes }}
+{{- if regexMatch "^(data(-[0-9]+)?|pod|certificates|cairn-.*)$" .name }}
+{{- fail (printf "extraVolumes: the name %q is reserved for the chart's volumes" .name) }}
+{{- end }}
+{{- end }}
+
+{{- $disks := include "cairn.disks" . | int }}
+{{- $claims := include "cairn.installed" . | fromJson | dig "spec" "volumeClaimTemplates" list }}
+{{- if and $claims (ne $disks (len $claims)) }}
+{{- fail (printf "persistence.disks must stay %d: a node cannot get or lose disks. Restore or mirror into a new release" (len $claims)) }}
+{{- else if and (gt $disks 1) (hasKey $config "log.dirs") }}
+{{- fail "config: with persistence.disks, the chart sets \"log.dirs\" itself" }}
+{{- else if mod (get $config "shards" | int) $disks }}
+{{- fail "config: shards must be a multiple of persistence.disks, so that the disks fill evenly" }}
+{{- end }}
+
+{{- $bucket := .Values.bucket | default dict }}
+{{- if and (not $bucket.url) (or $bucket.endpoint $bucket.region $bucket.key $bucket.configs) }}
+{{- fail "bucket.endpoint, bucket.region, bucket.key and bucket.configs need bucket.url" }}
+{{- else if and $bucket.key (not $bucket.keysSecret) (not (hasKey $config "bucket.keys.file")) }}
+{{- fail "bucket.key needs bucket.keysSecret" }}
+{{- else if and .Values.tls.enabled (not (.Values.admin).secret) (or $bucket.url (include "cairn.applies" .)) }}
+{{- fail (print "admin.secret is required: with TLS, the Job that sets the bucket and applies the declaration needs a login. "
+    "Run \"kubectl create secret generic NAME --from-literal username=admin --from-file password\", and set admin.secret=NAME") }}
+{{- end }}
 
 {{- if eq (int .Values.replicas) 2 }}
 {{- fail "replicas must be 1, or 3 to 128: with 2, the loss of either node stops the cluster" }}
@@ -56,7 +88,7 @@
 {{- range $first := .nodePorts }}
 {{- $ports = untilStep (int $first) (add $first $.Values.replicas | int) 1 | concat $ports }}
 {{- end }}
-{{- if ne (len $ports) (uniq $ports | len) }}
+{{- if and (eq .type "NodePort") (ne (len $ports) (uniq $ports | len)) }}
 {{- fail "external.nodePorts overlap: they must differ by at least the number of replicas" }}
 {{- end }}
 {{- end }}
