@@ -22,7 +22,7 @@ from cluster import check, say, wait_until  # noqa: E402
 GATEWAY = "10.77.0.1"  # also the address of the API server, of DNS and of the node ports
 SERVICES = "10.96.0.0/24"
 ZONES = {"machine-1": "zone-a", "machine-2": "zone-b", "machine-3": "zone-c"}
-VOLUMES = ["100Gi"] + ["2Gi"] * 5  # on each machine
+VOLUMES = ["100Gi"] * 3 + ["2Gi"] * 7  # on each machine
 LIMIT_S = 900
 KUBECONFIG = Path("kubeconfig").resolve()
 # Kubernetes sets these unless it is kept from it, and they apply to the whole host.
@@ -104,7 +104,8 @@ def start_control_plane():
             --tls-cert-file api.crt --tls-private-key-file api.key --token-auth-file tokens.csv
             --authorization-mode RBAC --service-cluster-ip-range {SERVICES} --kubelet-preferred-address-types InternalIP
             --service-account-issuer https://kubernetes.default.svc --service-account-key-file api.crt
-            --service-account-signing-key-file api.key""",
+            --service-account-signing-key-file api.key --feature-gates MutatingAdmissionPolicy=true
+            --runtime-config admissionregistration.k8s.io/v1beta1=true""",
     )
     until("the API server is ready", lambda: succeeds("kubectl get --raw /readyz"))
     common = f"--kubeconfig {KUBECONFIG} --leader-elect=false --secure-port 0"

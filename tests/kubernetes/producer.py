@@ -46,6 +46,9 @@ class Producer(threading.Thread):
         self.join()
         check(not self.errors, f"{self.topic}: {len(self.errors)} records failed: {self.errors[:3]}")
         check(self.acknowledged.total() == self.sent, f"{self.topic}: some records were never acknowledged")
+        return self.verify()
+
+    def verify(self):
         consumer = confluent_kafka.Consumer(self.settings | {"group.id": "verify", "enable.partition.eof": True})
         for partition in range(PARTITIONS):
             consumer.assign([confluent_kafka.TopicPartition(self.topic, partition, 0)])

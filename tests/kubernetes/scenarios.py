@@ -18,6 +18,7 @@ from producer import PARTITIONS, Producer
 
 ROOT = Path(__file__).resolve().parents[2]
 RELEASE_WITH_MANIFEST = "a24dc40"
+RELEASE_WITH_CHART = "bd6ead7"
 PASSWORD = "a long password"
 MIB = 1 << 20
 
@@ -33,7 +34,7 @@ class Cairn:
 
     def helm(self, **values):
         self.values |= values
-        sh(f"helm upgrade --install {self.name} deploy/helm/cairn --values -", json.dumps(self.values))
+        sh(f"helm upgrade --install {self.name} deploy/helm/cairn --timeout 15m --values -", json.dumps(self.values))
 
     def run(self, command, pod=1, stdin=""):
         return sh(f"kubectl exec --stdin {self.name}-{pod} -- {command}", stdin)
@@ -43,6 +44,9 @@ class Cairn:
 
     def nodes(self):
         return {node["node"]: node for node in self.cairn("node list")}
+
+    def topics(self):
+        return {topic["name"] for topic in self.cairn("topic list") if not topic["name"].startswith("__")}
 
     def pods(self):
         return {int(p["metadata"]["name"].split("-")[-1]): p for p in get(f"pods --selector app={self.name}")["items"]}
@@ -65,6 +69,8 @@ class Cairn:
                 and status["availableReplicas"] == len(pods) == stateful["spec"]["replicas"]
                 and all(p["metadata"]["labels"]["controller-revision-hash"] == status["updateRevision"] for p in pods)
                 and not any("deletionTimestamp" in p["metadata"] for p in pods)
+                # The status may still count the predecessor of a pod that has just been created.
+                and all(p["status"].get("containerStatuses", [{}])[0].get("ready") for p in pods)
             )
 
         until(f"{self.name} is rolled out", done)
@@ -111,13 +117,17 @@ def majority_stays():
     check(min(counts) >= 2, f"at one time, only {min(counts)} nodes were running")
 
 
-def manual(section):
-    """Runs the commands in a section of the manual's page."""
+def blocks_of(section, kind):
     page = (ROOT / "deploy/site/run/kubernetes.md").read_text()
     text = re.search(rf"^#+ {section}\n(.*?)^#", page, re.M | re.S)[1]
-    blocks = re.findall(r"^```sh.*?\n(.*?)^```", text, re.M | re.S)
-    check(blocks, f"the section {section} has no commands")
-    sh("".join(blocks))
+    blocks = re.findall(rf"^```{kind}.*?\n(.*?)^```", text, re.M | re.S)
+    check(blocks, f"the section {section} has no {kind} block")
+    return "".join(blocks)
+
+
+def manual(section):
+    """Runs the commands in a section of the manual's page."""
+    sh(blocks_of(section, "sh"))
 
 
 def manifest():
@@ -135,6 +145,7 @@ def manifest():
     say(f"manifest: applied over the released one, with {producer.stop_and_verify()} records and none lost")
     sh("kubectl delete --filename deploy/kubernetes/cairn.yaml")
     cairn.await_no_pods()
+    sh("kubectl delete secrets,persistentvolumeclaims --all; rm -r cairn-pods")
 
 
 def install(cairn):
@@ -288,7 +299,95 @@ def single():
     cairn.await_no_pods()
 
 
-SCENARIOS = {"manifest": manifest, "chart": chart, "single": single}
+def backup():
+    """By the manual: a release of the previous chart is upgraded, backed up, deleted with its volumes, and restored."""
+    cairn = Cairn("cairn", "default")
+    operators.start_minio()
+    manual("With your own CA")
+    sh(f"""mkdir released; git -C '{ROOT}' archive {RELEASE_WITH_CHART} deploy | tar -x -C released
+           helm install cairn released/deploy/helm/cairn --set tls.layout=cairn""")
+    cairn.await_rollout()
+    manual("Connect")
+    producer = cairn.producer("orders", f"{cairn.host}:9092", "cairn-pods/nodes-ca.crt")
+    with majority_stays():
+        manual("Back up to a bucket")
+    before = cairn.pod_ids()
+    Path("topics.yaml").write_text(blocks_of("Declare topics, users and ACLs", "yaml"))
+    manual("Declare topics, users and ACLs")
+    check(cairn.pod_ids() == before, "the declaration has restarted pods")
+    records = producer.stop_and_verify()
+    cairn.cairn("backup now")
+    say(f"backup: upgraded from the released chart, and backed up {records} records")
+
+    volumes = " ".join(v["spec"]["local"]["path"] for v in get("pv")["items"] if v["status"]["phase"] == "Bound"
+                       and v["spec"]["claimRef"]["namespace"] == "default")  # fmt: skip
+    sh("helm get values cairn --output yaml >cairn-values.yaml; helm uninstall cairn")
+    cairn.await_no_pods()
+    sh(f"kubectl delete persistentvolumeclaims --all; rm -r {volumes}")
+    manual("Restore a lost release")
+    producer.verify()  # as alice, who was restored too
+    sh(f"""umask 077; printf 'tls_ca_file=cairn-pods/nodes-ca.crt\\nuser=billing\\npassword=another password' >billing
+           echo paid | cairn --profile ./billing --bootstrap {cairn.host}:7400 --timeout 5m produce --topic invoices""")
+    cairn.cairn("backup now")
+    say("backup: restored into a new release, which takes records and has its own backup")
+    sh("helm uninstall cairn; kubectl delete secrets --all; rm -r cairn-pods")
+    cairn.await_no_pods()
+
+
+def image_alone(user):
+    """The image's own command and volume, under a user who is in none of its groups."""
+    spec = {"securityContext": {"runAsUser": user, "runAsGroup": user}}
+    sh(f"""kubectl run alone --namespace kube-public --image localhost/cairn:latest --image-pull-policy Never \
+               --overrides '{json.dumps({"spec": spec})}'""")
+    create = "kubectl exec --namespace kube-public alone -- cairn topic create orders --if-not-exists"
+    until("the image runs without configuration", lambda: succeeds(create))
+    sh("kubectl delete --namespace kube-public pod alone")
+
+
+def openshift():
+    """IDs that the platform assigns, two disks, Secrets as files, and declarations that change."""
+    user, namespace = 1000680000, "assigned"
+    image_alone(user)
+    sh(f"kubectl create namespace {namespace}")
+    operators.imitate_openshift(namespace, user)
+    cairn = Cairn("shift", namespace)
+    sh(f"""cairn cluster cert --dir shift --node 1=shift-1.{cairn.host},{cairn.host} --node 128=shift-128.{cairn.host}
+           kubectl create secret generic shift-tls-1 --from-file shift/node-1
+           printf ' "a #password"\\r\\n' >password
+           kubectl create secret generic admin --from-literal username=root --from-file password
+           kubectl create secret generic bucket --from-literal credentials='aws_access_key_id = unused'""")
+    declared = {"declaration": {"topics": [{"name": "orders"}]}, "files": {"more": "topics: [{name: 1.10}]"}}
+    cairn.helm(
+        replicas=1,
+        tls={"layout": "cairn"},
+        persistence={"size": "1Gi", "disks": 2},
+        config={"log.file.bytes": "8M"},
+        admin={"secret": "admin"},
+        bucket={"credentialsSecret": "bucket"},
+        apply=declared,
+    )
+    check(cairn.run("id").startswith(f"uid={user} gid=0(root)"), "the pod has not left its IDs to the platform")
+    check(cairn.topics() == {"orders", "1.10"}, f"the topics are {cairn.topics()}")
+    config = cairn.config()
+    check(int(config["log.max.bytes"]) == 2 * 2048 * MIB * 4 // 5, f"not from two volumes of 2Gi: {config}")
+    check(config["bucket.credentials.file"] == "/etc/cairn/bucket/credentials", f"no credentials: {config}")
+    cairn.run("sh -c 'ls -d /var/lib/cairn/log/shard-0.* /var/lib/cairn-2/log/shard-1.*'")
+    sh("kubectl create secret generic shift-tls-128 --from-file shift/node-128")
+    until("the last pod's key is readable", lambda: succeeds("kubectl exec shift-1 -- cat /etc/cairn/tls/128/node.key"))
+
+    upgrade = "helm upgrade shift deploy/helm/cairn --reset-then-reuse-values --timeout 15m --set"
+    for mistake, word in {"persistence.disks=3": "must stay 2", "apply.files.more=topcis: []": "topcis"}.items():
+        done = sh(f"{upgrade} '{mistake}'", must=False)
+        check(done.returncode != 0 and word in done.stdout + done.stderr, f"{mistake}: {done}")
+    ids = {"runAsUser": 1234, "fsGroup": 1234}
+    cairn.helm(podSecurityContext=ids, apply=declared | {"files": {}, "prune": True, "allowDataLoss": True})
+    check(cairn.run("id -u") == "1234\n" and cairn.topics() == {"orders"}, "not pruned, or not under the new user")
+    say("openshift: a node with two disks has run under two users, and followed its declaration")
+    sh("helm uninstall shift; kubectl delete customresourcedefinition securitycontextconstraints.security.openshift.io")
+    cairn.await_no_pods()
+
+
+SCENARIOS = {"manifest": manifest, "chart": chart, "single": single, "backup": backup, "openshift": openshift}
 
 
 def unpack_command(image):
