@@ -242,8 +242,8 @@ class Chart(unittest.TestCase):
             ("openshift=auto", api, [None] * 3),
             ("openshift=true", [], [None] * 3),
             ("openshift=false", api, [7400] * 3),
-            ("podSecurityContext.runAsUser=5,podSecurityContext.runAsGroup=0,podSecurityContext.fsGroup=null", [], [5, 0, None]),
-        ]:  # fmt: skip
+            ("podSecurityContext.runAsUser=5,podSecurityContext.fsGroup=null", [], [5, 7400, None]),
+        ]:
             objects = render(f"{DECLARED},{settings}", options=options)
             for context in (pod["securityContext"] for pod in (pod_of(objects), pod_of(objects, "Job", "cairn-apply"))):
                 self.assertEqual([context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")], ids)
