@@ -312,7 +312,7 @@ def backup():
     with majority_stays():
         manual("Back up to a bucket")
     before = cairn.pod_ids()
-    Path("topics.yaml").write_text(blocks_of("Declare topics, users and ACLs", "yaml"))
+    Path("topics.yml").write_text(blocks_of("Declare topics, users and ACLs", "yaml"))
     manual("Declare topics, users and ACLs")
     check(cairn.pod_ids() == before, "the declaration has restarted pods")
     records = producer.stop_and_verify()
