@@ -8,6 +8,7 @@
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/queue/share_window.h"
 #include "node/service/service_fetch.h"
+#include "node/service/service_view.h"
 
 #define KEY_SIZE (QUEUE_NAME_SIZE + CONSUMER_MEMBER_ID_MAX + 1)
 #define SEATS_MAX (2 * SERVICE_PARTS_MAX)
@@ -189,20 +190,32 @@ static void finish(struct share_run *run)
     run_free(run);
 }
 
-/* librdkafka repeats a fetch from a deleted topic without a pause, until its next heartbeat. So a response is delayed if
- * it has nothing to tell but that. */
+static bool is_worth_a_pause(const struct service *s, const struct queue_op *op)
+{
+    uint32_t leader = op->where.leader_node;
+
+    return op->error == ERR_UNKNOWN_TOPIC || op->error == ERR_LEADER_NOT_READY ||
+           (op->error == ERR_NOT_LEADER &&
+            (leader == 0 || leader == service_self(s) || !service_node_presumed_alive(s, leader)));
+}
+
+/* librdkafka repeats a fetch from a deleted topic or from a partition without a leader at once. So a response is
+ * delayed if it has nothing to tell but that. */
 static bool must_pause(const struct share_run *run)
 {
-    bool unknown = false;
+    bool failed = false;
 
+    if (run->request == NULL || run->request->max_wait_ms == 0 || run->closes || run->service->ending) {
+        return false;
+    }
     for (const struct share_part *part = run->parts; part < run->parts + run->n; part++) {
         if (part->op.n_taken > 0 || part->op.n_acks > 0 ||
-            (part->op.error != 0 && part->op.error != ERR_UNKNOWN_TOPIC)) {
+            (part->op.error != 0 && !is_worth_a_pause(run->service, &part->op))) {
             return false;
         }
-        unknown = unknown || part->op.error == ERR_UNKNOWN_TOPIC;
+        failed = failed || part->op.error != 0;
     }
-    return unknown && run->request != NULL && run->request->max_wait_ms > 0 && !run->closes && !run->service->ending;
+    return failed;
 }
 
 static void paused(struct timer *timer)

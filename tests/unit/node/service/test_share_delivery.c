@@ -251,6 +251,20 @@ static void a_fetch_from_a_deleted_topic_cannot_loop(void **state)
     member_send(&m); /* the connection closes during the pause */
 }
 
+static void a_fetch_without_a_leader_cannot_loop(void **state)
+{
+    unsigned leader = door_leader(&d, &topic, 0);
+
+    assert_int_equal(member_poll(&m), 0);
+    door_kill(&d, leader % 3 + 1);
+    door_kill(&d, (leader + 1) % 3 + 1);
+    door_run(&d, 10000);
+    member_send(&m);
+    assert_false(kafka_door_wait(&m.k, KAFKA_API_SHARE_FETCH, 2, &m.response, 50));
+    assert_true(kafka_door_wait(&m.k, KAFKA_API_SHARE_FETCH, 2, &m.response, 200));
+    assert_int_equal(m.response.responses[0].partitions[0].error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
+}
+
 static void only_the_first_batch_exceeds_max_bytes(void **state)
 {
     const struct kafka_share_fetch_response_partition *p;
@@ -313,6 +327,7 @@ int main(void)
         TEST(they_also_do_so_if_each_fetch_is_large),
         TEST(a_fetch_waits_for_its_minimum_of_bytes),
         TEST(a_fetch_from_a_deleted_topic_cannot_loop),
+        TEST(a_fetch_without_a_leader_cannot_loop),
         TEST(only_the_first_batch_exceeds_max_bytes),
         TEST(acquired_ranges_have_the_batch_size),
         TEST(contradictory_or_unknown_fields_are_refused),
