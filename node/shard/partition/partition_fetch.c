@@ -150,6 +150,9 @@ static void fetch_finish(struct partition_fetch *fetch, int error)
         rv = rv == 0 && fetch->drop_aborted && fetch->n_aborted > 0 ? drop_aborted(fetch) : rv;
         error = rv != 0 ? rv : error;
     }
+    if (error == 0 && p == NULL) {
+        error = ERR_UNKNOWN_TOPIC; /* removed while the fetch waited, so there is no high watermark to report */
+    }
     if (error == ERR_OFFSET_OUT_OF_RANGE && fetch->from_follower && (p == NULL || !p->replica.leading)) {
         error = ERR_NOT_LEADER; /* the log start has moved while a follower read */
     }
