@@ -121,14 +121,22 @@ static bool needs_configs(struct fleet_backup *b, const struct metadata_fsm *m)
             cluster_config_bucket_key(m).fingerprint != oracle_keyring()->keys[b->key].id.fingerprint);
 }
 
+/* Each node starts without keys. It needs them for tiered records even after backups have ended. */
+static void give_keys(const struct fleet_backup *b)
+{
+    for (unsigned i = 0; b->oracle.is_encrypted && i < b->fleet->n; i++) {
+        const struct fleet_node *n = &b->fleet->nodes[i];
+        if (n->node != NULL && !n->stopping) {
+            oracle_give_keys(n->node, (b->keyless >> i % 64 & 1) == 0);
+        }
+    }
+}
+
 static void configure(struct fleet_backup *b)
 {
     for (unsigned i = 0; i < b->fleet->n; i++) {
         const struct fleet_node *n = &b->fleet->nodes[i];
         const struct metadata_fsm *m = led_metadata(n);
-        if (b->oracle.is_encrypted && n->node != NULL && !n->stopping) { /* so each node starts without keys */
-            oracle_give_keys(n->node, (b->keyless >> i % 64 & 1) == 0);
-        }
         if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && needs_configs(b, m) &&
             b->proposers[i].life_ns != n->begun_ns) {
             (void)sim_node_call(n->machine, propose, &b->proposers[i]);
@@ -193,7 +201,9 @@ static void look(struct sim_world *world, void *data)
 {
     struct fleet_backup *b = data;
 
+    give_keys(b);
     if (b->over) {
+        sim_world_at(world, sim_world_now(world) + LOOK_NS, look, b);
         return;
     }
     configure(b);
