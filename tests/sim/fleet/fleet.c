@@ -27,6 +27,7 @@
 #define IDLE_LIMIT_NS (15 * SIM_S)     /* from the workload's end until nothing is outstanding */
 #define CONVERGE_LIMIT_NS (15 * SIM_S) /* until all replicas are equal */
 #define GIVE_BACK_NS (20 * SIM_S)      /* after a rolling restart, leaderships return to their nodes for this long */
+#define LULL_NS (5 * SIM_S)            /* after an election, followers on a crowded host learn of its commit so late */
 #define REPLACE_LIMIT_NS (60 * SIM_S)  /* until corrupt replicas have successors that know everything */
 #define CHECKED_NS (2 * SIM_S)         /* by then each partition was checked for old records */
 #define VERIFY_LIMIT_NS (20 * SIM_S)   /* until everything was read once more */
@@ -440,6 +441,16 @@ static void wait_fresh(struct fleet *c)
     }
 }
 
+/* A short run ends while leaderships still return to the nodes that were restarted. */
+static uint64_t converge_limit_ns(const struct fleet *c)
+{
+    uint64_t limit_ns = (c->params->zones ? GIVE_BACK_NS : 0) + CONVERGE_LIMIT_NS;
+    uint64_t settled_ns = c->workload.healed_ns + GIVE_BACK_NS + LULL_NS;
+    uint64_t now_ns = sim_world_now(c->world);
+
+    return settled_ns > now_ns + limit_ns ? settled_ns - now_ns : limit_ns;
+}
+
 static void come_to_rest(struct fleet *c)
 {
     char why[200];
@@ -451,8 +462,7 @@ static void come_to_rest(struct fleet *c)
         describe_clients(c);
         oracle_violation(c->oracle, "no progress: a batch without an acknowledgement");
     }
-    if (!run_until(c, is_converged, (c->params->zones ? GIVE_BACK_NS : 0) + CONVERGE_LIMIT_NS) &&
-        !converges_without_points(c)) {
+    if (!run_until(c, is_converged, converge_limit_ns(c)) && !converges_without_points(c)) {
         live_nodes(c, nodes);
         (void)oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
         oracle_violation(c->oracle, "no convergence: %s", why);
