@@ -149,6 +149,9 @@ static void print_status(const struct cli *cli, const Status *s)
         printf("%-23s%s\n", "Encryption key:", escaped(s->key));
     }
     print_point(s, "Newest complete point:", s->newest_complete);
+    if (s->newest == NULL && s->newest_complete != NULL) { /* the metadata learns of a point only with the next one */
+        printf("%-23s%s\n", "", "or a newer one: the backup has restarted, and has not read the bucket yet");
+    }
     if (s->newest != NULL && !s->newest->complete) {
         print_point(s, "Newest point:", s->newest);
     }

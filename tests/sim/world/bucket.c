@@ -256,7 +256,7 @@ static void serve(struct sim_world *world, struct request *r, struct env_bucket_
     if (fault(world, knobs->error_ppm)) {
         call->throttled = sim_rng_chance(&world->rng, HALF_PPM);
         env_bucket_call_fail(call, ERR_IO, true, "HTTP status %d", call->throttled ? 503 : 500);
-    } else if (r->op == BUCKET_COPY && knobs->refuses_copies) {
+    } else if ((r->op == BUCKET_COPY && knobs->refuses_copies) || (r->op == BUCKET_DELETE && knobs->refuses_deletes)) {
         env_bucket_call_fail(call, ERR_FORBIDDEN, false, "access is denied");
     } else if (stores && (knobs->full || !fits)) {
         env_bucket_call_fail(call, ERR_NO_SPACE, false, "the bucket is full");

@@ -14,6 +14,7 @@ struct sim_bucket_knobs {
     uint64_t capacity_bytes; /* the same for a PUT after which the objects would have more; 0: no limit */
     bool is_versioned;       /* DELETEs leave markers, which only count in markers_listed */
     bool refuses_copies;     /* COPYs fail with ERR_FORBIDDEN */
+    bool refuses_deletes;    /* DELETEs too */
     size_t page_max;         /* listings end after this many objects; 0: no limit of its own */
     uint32_t error_ppm;      /* requests that fail without an effect, half of them by throttling */
     uint32_t lost_ppm;       /* requests that take effect, but whose answer is lost */

@@ -350,6 +350,18 @@ static void nothing_is_left_of_a_deleted_topic(void **state)
     assert_true(count_objects("/points/") < 16);
 }
 
+static void a_bucket_that_refuses_deletion_is_accepted_and_reported(void **state)
+{
+    sim_bucket_knobs(d.world)->refuses_deletes = true;
+    set_short_times();
+    switch_on();
+    AWAIT_STATUS(has_finding("job_failing", "DELETE " URL, ""))
+    assert_int_equal(status->state, STATE(RUNNING));
+    sim_bucket_knobs(d.world)->refuses_deletes = false;
+    AWAIT_STATUS(!has_finding("job_failing", "", ""))
+    assert_true(status->objects_deleted > 0);
+}
+
 /* A listing in a versioned bucket steps over the marker of each deleted object after its beginning. */
 static void deletion_does_not_list_what_it_has_deleted_before(void **state)
 {
@@ -453,6 +465,7 @@ int main(void)
         TEST(a_bucket_without_the_last_points_keeps_the_earlier_ones_on_the_chain),
         TEST(a_damaged_newest_point_needs_a_claim),
         TEST(nothing_is_left_of_a_deleted_topic),
+        TEST(a_bucket_that_refuses_deletion_is_accepted_and_reported),
         TEST(deletion_does_not_list_what_it_has_deleted_before),
         TEST(small_groups_do_not_keep_needing_old_packs),
         TEST(a_missing_object_is_reported_and_replaced),
