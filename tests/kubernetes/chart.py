@@ -258,6 +258,22 @@ class Chart(unittest.TestCase):
         self.assertEqual(data["files.a.yaml"], text)
         self.assertNotIn("app", objects["Job", "cairn-apply"]["spec"]["template"]["metadata"]["labels"])
 
+    def test_helm_changes_no_name_or_limit_silently(self):
+        limit = {"retention.bytes": 2**63 - 1}
+        declaration = {"topics": [{"name": "a", "configs": limit}]}
+        objects = render(
+            BUCKET,
+            {
+                "apply.declaration": json.dumps(declaration),
+                "bucket.configs": json.dumps({"backup.retention.ms": 2**63 - 1}),
+            },
+        )
+        data = objects["ConfigMap", "cairn-apply"]["data"]
+        self.assertEqual(yaml.safe_load(data["declaration.yaml"]), declaration)
+        self.assertIn(f"backup.retention.ms={2**63 - 1}\n", data["bucket"])
+        for text in '{"topics": [{"name": 1.10}]}', '{"configs": {}, "acls": [7, {"user": false}]}':
+            self.assertIn("put quotes around", helm_template(BUCKET, {"apply.declaration": text}).stderr)
+
     def test_the_bucket_is_set_together_with_its_encryption(self):
         configs = {"bucket.configs": '{"backup.retention.ms": 31536000000, "bucket.sse": ""}'}
         data = render(f"{BUCKET},bucket.key=2027a,bucket.keysSecret=keys", configs)["ConfigMap", "cairn-apply"]["data"]

@@ -2,6 +2,9 @@
 {{- $apply := .Values.apply | default dict }}
 {{- $applies := include "cairn.applies" . }}
 {{- $bucket := .Values.bucket | default dict }}
+{{- /* Helm reads numbers as floats, which rounds Kafka's usual value for "no limit". */}}
+{{- $rounded := "9223372036854776000" }}
+{{- $longMax := "9223372036854775807" }}
 {{- if or $applies $bucket.url }}
 apiVersion: v1
 kind: ConfigMap
@@ -16,13 +19,14 @@ data:
   {{- with $bucket.key }}{{ $configs = set $configs "bucket.key" . }}{{ end }}
   bucket: |
     {{- range $key, $value := merge $configs ($bucket.configs | default dict) }}
-    {{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) | toString | trim }}
+    {{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value | replace $rounded $longMax) | toString | trim }}
     {{- end }}
   {{- end }}
   {{- if $applies }}
   {{- if or $apply.declaration (not $apply.files) }}
   declaration.yaml: |
-    {{- $apply.declaration | default dict | toYaml | nindent 4 }}
+    {{- $text := $apply.declaration | default dict | toYaml }}
+    {{- regexReplaceAll (printf `(?m)^( *[\w.-]+: )%s$` $rounded) $text (print "${1}" $longMax) | nindent 4 }}
   {{- end }}
   {{- range $file, $text := $apply.files }}
   files.{{ $file }}.yaml: {{ quote $text }}

@@ -45,6 +45,16 @@
     "Run \"kubectl create secret generic NAME --from-literal username=admin --from-file password\", and set admin.secret=NAME") }}
 {{- end }}
 
+{{- range $section, $entries := (.Values.apply).declaration }}
+{{- range $entry := kindIs "slice" $entries | ternary $entries list }}
+{{- range $field, $value := pick (kindIs "map" $entry | ternary $entry dict) "name" "user" "client" "subject" }}
+{{- if or (kindIs "bool" $value) (kindIs "float64" $value) }}
+{{- fail (printf "apply.declaration.%s: put quotes around the %s that Helm has read as %v" $section $field $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if eq (int .Values.replicas) 2 }}
 {{- fail "replicas must be 1, or 3 to 128: with 2, the loss of either node stops the cluster" }}
 {{- end }}
