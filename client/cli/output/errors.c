@@ -144,10 +144,31 @@ static const char *error_name(int status)
     return status == EXIT_UNREACHABLE ? "TIMEOUT" : "FAILED";
 }
 
+/* Whether the command has failed for lack of an answer that only the leader of a partition or a group can give. */
+static bool lacks_a_leader(const struct cli *cli, int status)
+{
+    static const char *const commands[] = {"produce", "consume", "bench ", "group ", "dead ", "schedule ", "txn "};
+    bool needs_leaders = false;
+
+    for (size_t i = 0; cli->command != NULL && i < sizeof commands / sizeof commands[0]; i++) {
+        needs_leaders = needs_leaders || begins(cli->command->name, commands[i]);
+    }
+    flockfile(stderr);
+    recent.text[recent.size] = '\0';
+    bool is_silent = strstr(recent.text, "no answer") != NULL || strstr(recent.text, "have a leader") != NULL;
+    funlockfile(stderr);
+    return needs_leaders && (status == EXIT_UNREACHABLE || (status == EXIT_FAILED && is_silent));
+}
+
 int errors_end(const struct cli *cli, int status)
 {
     char text[RECENT_BYTES + 1];
 
+    if (cli->bootstrap != NULL && begins(cli->bootstrap, "unix:") && lacks_a_leader(cli, status)) {
+        (void)fputs("cairn: warning: the admin socket reaches only the partitions and groups that its own node leads. "
+                    "For the others, log in with a profile, and connect with --bootstrap HOST:PORT\n",
+                    stderr);
+    }
     if (!cli->json || status == EXIT_OK || status > EXIT_UNREACHABLE) { /* stop.c reports signals */
         return status;
     }
