@@ -15,8 +15,8 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from cairntest import Cairn, Cluster, check, say
-from wire import Kafka
+from cairntest import Cairn, Cluster, check, say, wait_until
+from wire import Kafka, Native
 
 PASSWORD = "s3cret of billing"
 ENCODED = base64.b64encode(PASSWORD.encode()).decode()
@@ -50,11 +50,13 @@ schemas:
       - schema: '{ORDER % ', {"name": "cups", "type": "int", "default": 1}'}'
 """
 NOTHING = "topics: []"
+SCHEDULE = "topics: [{name: later, partitions: 1, configs: {schedule.target: orders}}]"
 STRIMZI = f"""
 apiVersion: kafka.strimzi.io/v1beta2
 kind: KafkaTopic
 metadata: {{name: my-topic, labels: {{strimzi.io/cluster: one}}}}
-spec: {{topicName: My_Topic, partitions: 2, replicas: 1, config: {{retention.ms: 7200000, min.insync.replicas: 2}}}}
+spec: {{topicName: My_Topic, partitions: 2, replicas: 1, config: {{retention.ms: 7200000, min.insync.replicas: 2,
+  message.format.version: "3.0"}}}}
 ---
 apiVersion: v1
 kind: List
@@ -139,6 +141,10 @@ def plan_and_apply(u):
     done = u.attempt("apply files")
     check(done.returncode == 0 and done.stdout == plan + "Applied.\n" and "cairn:" not in done.stderr, done)
     check(u.json("apply files") == {"name": "default", "changes": [], "applied": False}, "a second run")
+    check("+ config group.billing.share.isolation.level" in plan, plan)
+    warnings = u.attempt("apply files --check --name other").stderr
+    check(warnings.count("was created with --name default") == 1, warnings)
+    u.apply(EVERYTHING, "--check --prune", says="No changes.")
     exported = u.run("export", says="Left out: the passwords of 1 user")
     check(PASSWORD not in plan + exported and '"no"' in exported and '"1.10"' in exported, exported)
     for text in exported, u.run("export --json"):
@@ -151,9 +157,11 @@ def plan_and_apply(u):
     changes = u.json("apply files --check", 1)["changes"]
     check([(c["name"], len(c["fields"])) for c in changes] == [("orders", 2), ("billing", 1)], changes)
     u.converges(EVERYTHING)
+    u.run("topic delete billing.retry")
+    u.converges(EVERYTHING)
+    check("billing.retry" in u.topics(), u.topics())
     u.clean()
     left = u.json("export")
-    check(left.pop("groups") == [{"name": "billing", "configs": {"share.isolation.level": "read_committed"}}], left)
     check(not any(left.values()), f"--prune has left {left}")
 
 
@@ -164,6 +172,11 @@ def mistakes(u):
         check(done.returncode == 1 and "bad.yaml:3: " in done.stderr and text in done.stderr, f"{line}: {done}")
         check(PASSWORD not in done.stdout + done.stderr, done)
     u.apply("topic: []", "--check", 2, "standard input:1: ")
+    for wrong in "replication: 5", "configs: {retention.mss: 1}", "configs: {cleanup.policy: foo}":
+        u.apply(f"topics: [{{name: a, {wrong}}}]", "--check", 2, "standard input:1: ")
+    u.apply(
+        "configs: {listener.none.tls: required}", status=1, says='--force for one that you will add (with "cairn config'
+    )
     u.apply("# nothing\n", "--prune", 1, "no YAML document")
     bomb = "x-0: &a0 [a, a]\n" + "".join(f"x-{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(60))
     u.apply(bomb, status=1, says="too large")
@@ -188,6 +201,12 @@ def consent(u):
     u.converges(topic % (2, "retention.ms: 1d"), "--allow-data-loss")
     u.apply(topic % (1, "retention.ms: 1d"), "--allow-data-loss", 1, "cannot have fewer")
     u.apply(topic % (1, "retention.ms: 1d"), "--check", 1, "cannot have fewer")
+    once = "topics: [{name: once, partitions: 1, configs: {%s}}]"
+    u.converges(once % "")
+    u.converges(once % "once.by: key, once.window.ms: 1d")
+    for configs in "", "once.by: 'header:id', once.window.ms: 1d", "once.by: key, once.window.ms: 1h":
+        u.apply(once % configs, status=1, says="discards deduplication ids")
+    u.converges(once % "once.by: key")
     u.clean()
 
 
@@ -218,11 +237,81 @@ def pruning(u):
     u.clean("b")
 
 
+def schedules(u):
+    target = "{name: mails, partitions: 1, configs: {once.by: key, once.partitioner: crc32}}"
+    schedule = "{name: later, partitions: 1, configs: {schedule.target: mails, schedule.max.pending: %d}}"
+    u.converges(f"topics: [{schedule % 10}, {target}]")
+    u.run("schedule list", says="later")
+    u.run("schedule pause later")
+    u.converges(f"topics: [{schedule % 20}, {target}]")
+    wanted = {
+        "once.partitioner": "crc32",
+        "schedule.max.pending": "20",
+        "schedule.paused": "true",
+        "schedule.target": "mails",
+    }
+    check(u.topics()["later"] == wanted, u.topics())
+    exported = u.run("export")
+    u.apply(f"topics: [{schedule % 20}]", "--prune --allow-data-loss", 1, "topic mails cannot be pruned")
+    u.clean()
+    check(not u.topics(), u.topics())
+    u.run("topic purge later --yes")
+    u.converges(exported)
+    check(u.run("export") == exported, "the export has made other topics")
+    u.clean()
+
+
+def subjects(u):
+    imported = """schemas: [{subject: back, versions: [{%s id: 500, schema: '"boolean"'}]}]"""
+    u.converges(imported % "version: 1,")
+    u.clean()
+    u.apply(imported % "version: 1,", status=1, says='"cairn schema delete back --version 1 --permanent"')
+    u.converges(imported % "")
+    u.run("schema delete back --version 1 --permanent --yes")
+    u.converges(imported % "version: 1,")
+
+    topic = "topics: [{name: valid, partitions: 1, configs: {schema.validation.value: id}}]\n"
+    u.converges(topic + """schemas: [{subject: valid-value, versions: [{schema: '"int"'}]}]""")
+    u.apply(topic, "--prune", 1, "subject valid-value cannot be pruned")
+    u.apply("""schemas: [{subject: valid-value, versions: [{schema: '"long"'}]}]""")
+    u.apply(
+        """schemas: [{subject: valid-value, versions: [{schema: '"int"'}]}]""",
+        "--check",
+        says="the latest is version 2",
+    )
+
+    def encrypted(key):
+        params = {"encrypt.kek.name": key, "encrypt.kms.type": "local-kms", "encrypt.kms.key.id": key}
+        rule = {
+            "name": "r",
+            "kind": "TRANSFORM",
+            "type": "ENCRYPT",
+            "mode": "WRITEREAD",
+            "tags": ["T"],
+            "params": params,
+        }
+        version = {"schema": ORDER % "", "ruleSet": json.dumps({"domainRules": [rule]})}
+        return json.dumps({"schemas": [{"subject": "cards", "versions": [version]}]})
+
+    u.converges(encrypted("one"))
+    u.converges(encrypted("two"))
+    u.apply(encrypted("one"), "--check", 1, "these rules are not in force")
+    u.run("schema delete cards --version 2 --yes")
+    u.apply(encrypted("one"), "--check", says="No changes.")
+    check("KEKs" not in u.run("export"), "there are no keys yet")
+    with Native(u.cluster.nodes[1]) as native:
+        kek = json.dumps({"name": "one", "kmsType": "local-kms", "kmsKeyId": "one"})
+        native.ask("registry", method="POST", target="/dek-registry/v1/keks", body=kek)
+    u.run("export", says="Left out: the KEKs and DEKs")
+    u.clean()
+
+
 def strimzi(u):
     warnings = u.attempt("apply - --dry-run", STRIMZI).stderr
     for named in (
         "requestPercentage",
         "min.insync.replicas",
+        "message.format.version",
         "strimzi.io/cluster",
         "no certificate is issued for CN=till",
     ):
@@ -294,6 +383,7 @@ def rights(u):
     u.save("billing", f"user = billing\npassword = {PASSWORD}\n")
     u.environment["CAIRN_PROFILE"] = u.cluster.dir + "/billing"
     u.apply("topics: [{name: pay-in}, {name: other}]", status=1, says="input:1: topic other")
+    u.apply("topics: [{name: other}]", "--check", 1, "not validated all changes")
     u.converges("topics: [{name: pay-in, partitions: 1}]", "--name pay")
     check("hidden" not in u.run("export", 1, "the topics that you may not describe"), "export shows a hidden topic")
     u.apply(rules % "describe", "--check", says="passwords are not compared")
@@ -303,10 +393,20 @@ def rights(u):
 
 def one_node(build, names):
     with Cluster.started(build, 1) as cluster:
-        for case in plan_and_apply, mistakes, consent, pruning, strimzi, interruptions, rights:
+        for case in plan_and_apply, mistakes, consent, pruning, schedules, subjects, strimzi, interruptions, rights:
             if not names or case.__name__ in names:
                 case(User(cluster))
                 say(case.__name__)
+
+
+def admin_socket_names_its_limit(u):
+    """The pods of the chart use it."""
+    u.run("topic create far --partitions 1 --replication 1")
+    other = u.cluster.nodes[u.json("topic describe far")["partitions"][0]["replicas"][0] % 3 + 1]
+    local = User(u.cluster, bootstrap=f"unix:{other.data_dir}/admin.sock", timeout="1s")
+    for line in "produce --topic far", "consume --topic far":
+        wait_until(line, lambda line=line: "the admin socket reaches only" in local.attempt(line, "a\n").stderr, 120)
+    u.run("topic delete far --purge")
 
 
 def three_nodes(build, _):
@@ -319,6 +419,8 @@ def three_nodes(build, _):
                 u.run("rebalance describe --wait")
                 partitions = u.json("topic describe moved")["partitions"]
                 check([len(p["replicas"]) for p in partitions] == [replication] * 2, partitions)
+            admin_socket_names_its_limit(u)
+            u.converges(SCHEDULE, "--name prod")
             exported = u.json("export")
             u.converges(f"configs: {{bucket.url: 'file://{bucket}', backup.pause.max.ms: 5s}}", "--name bucket")
             u.until("backup now", says="Took restore point")
@@ -334,6 +436,7 @@ def three_nodes(build, _):
             u = User(cluster)
             u.run(f"restore --from file://{bucket}")
             u.run("restore finish")
+            check("cleanup.policy" not in u.topics()["later"], u.topics())
             u.clean("prod")
             left = u.json("export")
             check(

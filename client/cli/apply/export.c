@@ -243,6 +243,11 @@ static void export_schemas(struct export *e)
             json_array_append(list, entry);
         }
     }
+    if (json_array_size(live_registry(&e->live, "GET", NULL, "/dek-registry/v1/keks")) > 0) {
+        leave_out(e, false,
+                  "the KEKs and DEKs of the schema registry, without which encrypted fields cannot be read; a backup "
+                  "or a mirror copies them");
+    }
     sort(&e->live.subjects);
     item_for_each (item, e->live.subjects) {
         const struct live_subject *s = item->value;

@@ -56,10 +56,14 @@ struct plan_request plan_right(enum acl_operation operation, enum acl_resource r
     return (struct plan_request){CALL_DESCRIBE_ACCESS, m};
 }
 
-void plan_check_owner(const struct plan *p, const struct node *at, const char *owner)
+void plan_check_owner(struct plan *p, const struct node *at, const char *kind, const char *name, const char *owner)
 {
-    if (owner != NULL && owner[0] != '\0' && !text_is(owner, p->name)) {
-        plan_warn(p, at, "this was created with --name %s, and --prune with that name can delete it", owner);
+    if (owner != NULL && owner[0] != '\0' && !text_is(owner, p->name) && item_find(p->other_owners, owner) == NULL) {
+        item_add(&p->other_owners, owner, NULL);
+        plan_warn(p, at,
+                  "%s %s was created with --name %s, so --prune with that name can delete it, like all else that the "
+                  "name has created",
+                  kind, name, owner);
     }
 }
 

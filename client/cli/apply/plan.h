@@ -67,8 +67,12 @@ struct plan {
     size_t n_losses; /* changes that need --allow-data-loss */
     struct step **steps[PHASES];
     size_t n_steps[PHASES];
-    bool defaults_change; /* see loss_defaults_change() */
-    bool quiet;           /* no warnings, because an earlier plan has printed them */
+    struct item *pruned_topics;
+    struct item *other_owners; /* those that a warning has named */
+    bool only_checks;          /* --check, which needs no right to make the changes */
+    bool is_denied;            /* it lacks such a right, so its trials end */
+    bool defaults_change;      /* see loss_defaults_change() */
+    bool quiet;                /* no warnings, because an earlier plan has printed them */
 };
 
 /* Reads the cluster, and compares. Mistakes go to problem(). Returns p->live.status. */
@@ -88,8 +92,8 @@ struct step *plan_step(struct plan *p, enum phase phase, const struct node *at, 
 struct step *plan_last_step(const struct plan *p, enum phase phase); /* NULL: it has none */
 /* A trial that asks whether the caller has a right. */
 struct plan_request plan_right(enum acl_operation operation, enum acl_resource resource, const char *name);
-/* Warns if another apply has created what is declared @at. */
-void plan_check_owner(const struct plan *p, const struct node *at, const char *owner);
+/* Warns, once for each @owner, if another apply has created what is declared @at. */
+void plan_check_owner(struct plan *p, const struct node *at, const char *kind, const char *name, const char *owner);
 /* A part of the cluster could not be read. That is a problem if something of it is @declared. */
 void plan_unreadable(const struct plan *p, const struct item *declared, const char *what, const char *right);
 
@@ -105,8 +109,7 @@ void plan_set_owner(struct plan *p, enum phase phase, const struct node *at, con
 
 /* plan_loss.c. Whether the plan changes one of the cluster's defaults that decide which records are kept. */
 bool loss_defaults_change(const struct plan *p);
-/* Why records would be deleted, or keys moved, if @before became @after under the planned defaults. NULL: none would.
- */
+/* What would be lost, or why keys would move, if @before became @after under the planned defaults. NULL: nothing. */
 const char *loss_of_topic(const struct plan *p, const Topic *before, const Topic *after);
 /* The values that @after will inherit from new defaults, as the configs of @out. */
 void loss_new_defaults(const struct plan *p, const Topic *before, const Topic *after, Topic *out);

@@ -63,7 +63,7 @@ static void plan_acls(struct plan *p)
         const Acl *now = item_value(p->live.acls, declared->key);
         const Acl *acl = declared->value;
         if (now != NULL) {
-            plan_check_owner(p, declared->at, now->managed_by);
+            plan_check_owner(p, declared->at, "an ACL of user", acl->user, now->managed_by);
         } else {
             plan_change(p, "create", "acl", acl_text(acl));
             add_item(p, acl->deny ? PHASE_DENY : PHASE_GRANT, declared->at, ACCESS_ACLS, acl, p->name);
@@ -94,7 +94,12 @@ static void plan_quotas(struct plan *p)
     item_for_each (declared, p->declared->quotas) {
         const Quota *now = item_value(p->live.quotas, declared->key);
         const Quota *quota = declared->value;
-        plan_check_owner(p, declared->at, now != NULL ? now->managed_by : NULL);
+        plan_check_owner(p, declared->at, "the quota", quota_kind_name(quota->kind),
+                         now != NULL ? now->managed_by : NULL);
+        if (now != NULL && now->value != quota->value && now->mirror != 0) {
+            plan_warn(p, declared->at,
+                      "a mirror has copied this quota, and sets it back for as long as it has --sync-quotas");
+        }
         if (now == NULL || now->value != quota->value) {
             show_quota(p, now == NULL ? "create" : "alter", quota, now, quota);
             add_item(p, PHASE_QUOTAS, declared->at, ACCESS_QUOTAS, quota, p->name);
@@ -184,7 +189,7 @@ static void plan_user(struct plan *p, const struct item *declared, bool password
     bool sets_admin = wanted->admin == (is_admin ? CHOICE_NO : CHOICE_YES);
     Admin admin = CAIRN__NATIVE__ADMIN__INIT;
 
-    plan_check_owner(p, declared->at, owner);
+    plan_check_owner(p, declared->at, "user", declared->key, owner);
     if (wanted->password == NULL && wanted->logs_in_by_password && !has_password) {
         plan_warn(p, declared->at, "user %s cannot log in: it has no password, and the files give none", declared->key);
     }

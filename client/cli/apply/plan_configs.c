@@ -5,6 +5,8 @@
 #include "proto/native/operate.pb-c.h"
 
 #define REQUEST_CHANGES_MAX 64
+#define RETRIES ".retries.enable"
+#define ISOLATION ".share.isolation.level"
 #define DEAD_PREFIX "errors.deadletterqueue.topic.name.prefix"
 
 typedef Cairn__Native__ClusterConfigRequest ConfigRequest;
@@ -131,6 +133,47 @@ static void plan_one(struct plan *p, const char *key, const struct item *declare
     }
 }
 
+/* The key of the same group that ends with @to. NULL: @key is no group's config that ends with @from. */
+static const char *sibling(const char *key, const char *from, const char *to)
+{
+    return text_begins(key, "group.") && text_ends(key, from)
+               ? apply_format("%.*s%s", (int)(strlen(key) - strlen(from)), key, to)
+               : NULL;
+}
+
+/* A node would set it when retries are switched on, but then it would be in no plan and have no owner. */
+static void imply_isolation(struct plan *p, const struct item *config)
+{
+    const char *key = sibling(config->key, RETRIES, ISOLATION);
+    const struct live_config *now = key != NULL ? item_value(p->live.configs, key) : NULL;
+
+    if (key != NULL && text_is(plan_config(p, config->key, true), "true") &&
+        !text_is(plan_config(p, config->key, false), "true") && item_find(p->declared->configs, key) == NULL &&
+        (now == NULL || now->value[0] == '\0')) {
+        struct declared_config implied = *(const struct declared_config *)config->value;
+        implied.value = admin_borrow("read_committed");
+        plan_one(p, key, &(struct item){.value = &implied, .at = config->at});
+    }
+}
+
+static bool is_pruned(const struct plan *p, const char *key)
+{
+    return text_is(plan_config(p, apply_format(MANAGED_BY ".%s", key), false), p->name) &&
+           item_find(p->declared->configs, key) == NULL;
+}
+
+/* Whether @key is what imply_isolation() sets, for retries that stay on. */
+static bool is_implied(const struct plan *p, const char *key)
+{
+    const char *retries = sibling(key, ISOLATION, RETRIES);
+
+    if (retries == NULL || !text_is(plan_config(p, key, false), "read_committed") || is_pruned(p, retries)) {
+        return false;
+    }
+    const struct declared_config *declared = item_value(p->declared->configs, retries);
+    return text_is(declared != NULL ? declared->value : plan_config(p, retries, false), "true");
+}
+
 void plan_configs(struct plan *p)
 {
     struct item *declared = p->declared->configs;
@@ -144,16 +187,17 @@ void plan_configs(struct plan *p)
     }
     item_for_each (owner, p->prune ? p->live.configs : NULL) {
         const char *key = text_begins(owner->key, MANAGED_BY ".") ? owner->key + sizeof MANAGED_BY : "subject.";
-        if (!text_begins(key, "subject.") && text_is(plan_config(p, owner->key, false), p->name) &&
-            item_find(declared, key) == NULL) {
+        if (!text_begins(key, "subject.") && is_pruned(p, key) && !is_implied(p, key)) {
             plan_one(p, key, NULL);
         }
     }
     for (int of_groups = 0; of_groups < 2; of_groups++) { /* theirs depend on the others */
         item_for_each (config, declared) {
             if ((phase_of(config->key) == PHASE_GROUPS) == of_groups) {
-                plan_check_owner(p, config->at, plan_config(p, apply_format(MANAGED_BY ".%s", config->key), false));
+                plan_check_owner(p, config->at, "config", config->key,
+                                 plan_config(p, apply_format(MANAGED_BY ".%s", config->key), false));
                 plan_one(p, config->key, config);
+                imply_isolation(p, config);
             }
         }
     }

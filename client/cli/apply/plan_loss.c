@@ -1,5 +1,5 @@
-/* Decides whether new configs of a topic delete records or move keys. It compares the values that apply, so removing a
- * key and changing one of the cluster's defaults count too. */
+/* Decides whether new configs of a topic delete records, discard the ids of once.by, or move keys. It compares the
+ * values that apply, so removing a key and changing one of the cluster's defaults count too. */
 #include <stdlib.h>
 
 #include "client/cli/apply/plan.h"
@@ -9,7 +9,9 @@ enum effect {
     SHORTER, /* a negative number is no limit */
     LOSES_WORD,
     SWITCHED_OFF,
-    DIFFERS
+    DIFFERS,
+    OTHER_IDS, /* these two matter only if the topic has had once.by */
+    FEWER_IDS
 };
 
 static const struct rule {
@@ -27,6 +29,8 @@ static const struct rule {
     {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", "compact", SHORTER},
     {"remote.storage.enable", "remote.storage.enable", NULL, SWITCHED_OFF},
     {"once.partitioner", NULL, NULL, DIFFERS},
+    {"once.by", NULL, NULL, OTHER_IDS},
+    {"once.window.ms", NULL, NULL, FEWER_IDS},
 };
 #define RULES_END (rules + sizeof rules / sizeof rules[0])
 
@@ -77,6 +81,7 @@ static bool loses(enum effect effect, const char *from, const char *to)
         return (text_listed(to, "delete") && !text_listed(from, "delete")) ||
                (text_listed(to, "compact") && !text_listed(from, "compact"));
     case SHORTER:
+    case FEWER_IDS:
         return after >= 0 && (before < 0 || after < before);
     case LOSES_WORD:
         return lacks_a_word(to, from);
@@ -97,18 +102,27 @@ bool loss_defaults_change(const struct plan *p)
     return false;
 }
 
+static const char *consequence(enum effect effect)
+{
+    if (effect >= OTHER_IDS) {
+        return "discards deduplication ids";
+    }
+    return effect == DIFFERS ? "moves keys to other partitions" : "deletes records";
+}
+
 const char *loss_of_topic(const struct plan *p, const Topic *before, const Topic *after)
 {
     const char *policy = value_of(p, after, &rules[0], true);
+    bool has_ids = topic_config(before, "once.by") != NULL && !text_is(topic_config(before, "once.by"), "none");
     const char *text = NULL;
 
     for (const struct rule *r = rules; r < RULES_END; r++) {
         const char *from = value_of(p, before, r, false);
         const char *to = value_of(p, after, r, true);
-        if ((r->policy == NULL || text_listed(policy, r->policy)) && loses(r->effect, from, to)) {
+        if ((r->policy == NULL || text_listed(policy, r->policy)) && (r->effect < OTHER_IDS || has_ids) &&
+            loses(r->effect, from, to)) {
             text = apply_format("%s%s%s: %s changes from %s to %s", text != NULL ? text : "", text != NULL ? "; " : "",
-                                r->effect == DIFFERS ? "moves keys to other partitions" : "deletes records", r->key,
-                                from, to[0] != '\0' ? to : "none");
+                                consequence(r->effect), r->key, from, to[0] != '\0' ? to : "none");
         }
     }
     return text;

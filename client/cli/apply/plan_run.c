@@ -33,10 +33,20 @@ static bool is_done_already(uint16_t call, int code)
            (call == CALL_DELETE_TOPIC && code == CAIRN_ERR_UNKNOWN_TOPIC);
 }
 
+/* Nodes word their remedies for cairn config alter. */
+static const char *explained(const struct cairn_error *error)
+{
+    return strstr(error->text, "--force") != NULL
+               ? apply_format("%s (with \"cairn config alter\", before you apply the files)", error->text)
+               : error->text;
+}
+
 static void report(struct plan *p, const struct step *step, const struct cairn_error *error)
 {
-    if (error->code != CAIRN_ERR_TIMEOUT && error->code != CAIRN_ERR_LEADER_NOT_READY) {
-        problem(place_of(step, error->text), "%s", error->text);
+    if (p->only_checks && error->code >= ERR_FORBIDDEN && error->code <= ERR_TRANSACTION_FORBIDDEN) {
+        p->is_denied = true;
+    } else if (error->code != CAIRN_ERR_TIMEOUT && error->code != CAIRN_ERR_LEADER_NOT_READY) {
+        problem(place_of(step, error->text), "%s", explained(error));
     } else if (p->live.status == EXIT_OK) {
         p->live.status = cli_fail(error);
     }
@@ -99,7 +109,7 @@ static void end(struct plan *p, enum phase phase, const struct step *step, bool 
         return;
     }
     if (trial && phase == PHASE_LOGIN && p->n_steps[PHASE_GRANT] > 0 && strstr(error.text, "would lock out") != NULL) {
-        warning(place_of(step, error.text), "checked again when the new users and ACLs exist: %s", error.text);
+        warning(place_of(step, error.text), "checked again when the new users and ACLs exist: %s", explained(&error));
     } else {
         report(p, step, &error);
     }
@@ -125,7 +135,8 @@ static void start_moves(struct plan *p, const struct step *step, bool trial)
 
 static bool goes_on(struct plan *p, bool trial)
 {
-    return p->live.status == EXIT_OK && (trial || problem_count() == 0) && !cli_interrupted(p->live.cli);
+    return p->live.status == EXIT_OK && !p->is_denied && (trial || problem_count() == 0) &&
+           !cli_interrupted(p->live.cli);
 }
 
 static void run_phase(struct plan *p, enum phase phase, bool trial)

@@ -16,7 +16,8 @@ struct subject {
     const struct item *item;
     const struct declared_subject *declared;
     json_t *change;
-    size_t next; /* version */
+    size_t next;         /* version */
+    uint32_t last_found; /* the number under which its last declared version is registered; 0: it is not yet */
     bool busy;
     bool is_new;      /* it has no versions, or their import was interrupted */
     const char *mode; /* its own, after the steps so far; "": none */
@@ -188,8 +189,9 @@ static void claim(struct schemas *all, const struct subject *s)
     }
 }
 
-static bool is_registered(struct plan *p, const char *subject, const struct declared_version *v)
+static bool is_registered(struct plan *p, struct subject *s, const struct declared_version *v)
 {
+    const char *subject = s->item->key;
     const json_t *found = live_registry(&p->live, "POST", v->body, "/subjects/%s", subject);
     int error = registry_error(found);
 
@@ -204,6 +206,7 @@ static bool is_registered(struct plan *p, const char *subject, const struct decl
     } else if (found != NULL && v->id != 0 && v->id != member_number(found, "id")) {
         plan_warn(p, v->at, "this schema is registered with the id %u, which it keeps", member_number(found, "id"));
     }
+    s->last_found = s->next == s->declared->n_versions ? member_number(found, "version") : 0;
     return true;
 }
 
@@ -222,6 +225,12 @@ static uint32_t check_numbers(struct schemas *all, const struct declared_version
     if (holder != NULL && !text_is(live_schema_text(&all->p->live, holder), member_text(version, "schema"))) {
         problem(v->at, "the id %u belongs to another schema, of subject %s: remove \"id\" to get a new one", v->id,
                 member_text(holder, "subject"));
+    } else if (v->id != 0 && version_is_deleted(taken)) {
+        problem(v->at,
+                "version %u is soft-deleted, and cannot be imported again: remove \"version\" to add the schema as "
+                "version %u, "
+                "or first run \"cairn schema delete %s --version %u --permanent\"",
+                v->number, next, member_text(version, "subject"), v->number);
     } else if (v->number != 0 &&
                (v->id == 0 ? v->number != next : taken != NULL && member_number(taken, "id") != v->id)) {
         problem(v->at, "this schema cannot be version %u, because versions never change: add it as version %u",
@@ -308,7 +317,7 @@ static void plan_versions(struct schemas *all, struct subject *s, uint32_t until
     while (s->next < s->declared->n_versions && version_find(all->p, s->item->key, until) == NULL &&
            (!only_imports || s->declared->versions[s->next].id != 0) && all->p->live.status == EXIT_OK) {
         const struct declared_version *v = &s->declared->versions[s->next++];
-        if (!is_registered(all->p, s->item->key, v)) {
+        if (!is_registered(all->p, s, v)) {
             add_version(all, s, v);
         }
     }
@@ -316,7 +325,60 @@ static void plan_versions(struct schemas *all, struct subject *s, uint32_t until
     s->busy = false;
 }
 
+/* Serializers with use.latest.version follow the latest version, and so its rules. Registering an earlier one again
+ * would not make it the latest. */
+static void check_latest(struct schemas *all, struct subject *s)
+{
+    const char *name = s->item->key;
+    const struct live_subject *stored = item_value(all->p->live.subjects, name);
+    const json_t *last = version_find(all->p, name, s->last_found);
+    const json_t *latest = last;
+
+    for (size_t i = 0; last != NULL && i < stored->n; i++) {
+        if (!version_is_deleted(stored->versions[i]) &&
+            member_number(stored->versions[i], "version") > member_number(latest, "version")) {
+            latest = stored->versions[i];
+        }
+    }
+    if (last == NULL || member_number(latest, "id") == member_number(last, "id")) {
+        return;
+    }
+    const struct declared_version *v = &s->declared->versions[s->declared->n_versions - 1];
+    uint32_t number = member_number(latest, "version");
+
+    if (json_object_get(v->body, "ruleSet") != NULL &&
+        !json_equal(json_object_get(last, "ruleSet"), json_object_get(latest, "ruleSet"))) {
+        plan_field(change_of(all, s), "rules", apply_format("those of version %u", number),
+                   apply_format("those of version %u", s->last_found));
+        problem(v->at,
+                "these rules are not in force, because the latest version has others: declare that too, or run "
+                "\"cairn schema delete %s --version %u\"",
+                name, number);
+    } else {
+        plan_warn(all->p, v->at, "this is version %u of subject %s, but the latest is version %u", s->last_found, name,
+                  number);
+    }
+}
+
 /* ---- pruning ---- */
+
+/* A topic that stays would refuse all records without the subject that validates them. */
+static void check_unused(const struct plan *p, const char *subject)
+{
+    const char *part = strrchr(subject, '-');
+    const char *name = apply_copy(subject, part != NULL ? (size_t)(part - subject) : 0);
+    const struct declared_topic *declared = item_value(p->declared->topics, name);
+    const Topic *t = declared != NULL ? declared->topic : item_value(p->live.topics, name);
+
+    if (part == NULL || t == NULL || item_find(p->pruned_topics, name) != NULL || !has_versions(p, subject)) {
+        return;
+    }
+    const char *level = topic_config(t, apply_format("schema.validation.%s", part + 1));
+    if (level != NULL && !text_is(level, "none")) {
+        problem(NULL, "subject %s cannot be pruned, because topic %s has schema.validation.%s=%s: declare it again",
+                subject, name, part + 1, level);
+    }
+}
 
 /* Soft-deletes, so that records stay readable. */
 static void prune(struct plan *p)
@@ -330,6 +392,7 @@ static void prune(struct plan *p)
         if (name != NULL && text_is(plan_config(p, owner->key, false), p->name) &&
             item_find(p->declared->subjects, name) == NULL) {
             item_add(&pruned, name, NULL);
+            check_unused(p, name);
             plan_change(p, "delete", "subject", name);
             add_step(p, PHASE_DELETE_SCHEMAS, NULL, "PUT", apply_keep_json(json_pack("{s:s}", "mode", "READWRITE")),
                      name, "/mode/%s?force=true", name);
@@ -384,7 +447,8 @@ void plan_schemas(struct plan *p)
     item_for_each (item, p->declared->subjects) {
         struct subject *s = item_add(&all.subjects, item->key, apply_alloc(sizeof *s))->value;
         *s = (struct subject){.item = item, .declared = item->value};
-        plan_check_owner(p, item->at, plan_config(p, apply_format(MANAGED_BY ".subject.%s", item->key), false));
+        plan_check_owner(p, item->at, "subject", item->key,
+                         plan_config(p, apply_format(MANAGED_BY ".subject.%s", item->key), false));
         plan_settings(&all, s);
     }
     for (int only_imports = 1; only_imports >= 0; only_imports--) { /* so that no new id is one that an import needs */
@@ -394,6 +458,7 @@ void plan_schemas(struct plan *p)
     }
     item_for_each (item, all.subjects) {
         set_mode(p, item->value, ((struct subject *)item->value)->final_mode);
+        check_latest(&all, item->value);
     }
     if (p->prune) {
         prune(p);

@@ -5,6 +5,7 @@
 #include "client/cli/apply/plan.h"
 
 #define KEEPS_FAILURES "errors.deadletterqueue.group.enable"
+#define PARTITIONER "once.partitioner"
 #define SCHEDULE_TARGET "schedule.target"
 #define TIERED "remote.storage.enable"
 /* Safeguards that an operator may have set by hand. Only a declared value changes them. */
@@ -106,8 +107,7 @@ static void await_target(const struct plan *p, struct step *step, const Topic *t
     if (topic_config(target->topic, SCHEDULE_TARGET) != NULL) {
         problem(step->at, "topic %s is a schedule topic, and so cannot be a target", name);
     } else if (!text_is(config_or(target->topic, "once.by", "none"), "none") &&
-               !text_is(config_or(t, "once.partitioner", "murmur2"),
-                        config_or(target->topic, "once.partitioner", "murmur2"))) {
+               !text_is(config_or(t, PARTITIONER, "murmur2"), config_or(target->topic, PARTITIONER, "murmur2"))) {
         problem(step->at, "topic %s needs the same once.partitioner as its target, which has once.by", t->name);
     }
 }
@@ -258,22 +258,41 @@ static void alter(struct plan *p, const struct item *declared, const Topic *now)
     }
 }
 
+/* Unless it declares one, a schedule topic gets its target's partitioner, as with cairn schedule create, and keeps it.
+ */
+static void imply_partitioner(const struct plan *p, Topic *wanted, const Topic *now)
+{
+    const char *target = topic_config(wanted, SCHEDULE_TARGET);
+
+    if (target == NULL || topic_config(wanted, PARTITIONER) != NULL) {
+        return;
+    }
+    const struct declared_topic *declared = item_value(p->declared->topics, target);
+    const Topic *from = declared != NULL ? declared->topic : item_value(p->live.topics, target);
+
+    from = now != NULL ? now : from;
+    if (from != NULL && topic_config(from, PARTITIONER) != NULL) {
+        topic_set_config(wanted, PARTITIONER, topic_config(from, PARTITIONER));
+    }
+}
+
 static void plan_declared(struct plan *p, const struct item *declared, struct item **new_names)
 {
     const Topic *now = item_value(p->live.topics, declared->key);
 
+    imply_partitioner(p, ((struct declared_topic *)declared->value)->topic, now);
     if (now == NULL) {
         create(p, declared, new_names);
     } else if (now->configs_hidden) {
         problem(declared->at, "you may not read the configs of topic %s: this needs describe-configs on it", now->name);
     } else {
-        plan_check_owner(p, declared->at, owner_of(now));
+        plan_check_owner(p, declared->at, "topic", now->name, owner_of(now));
         alter(p, declared, now);
     }
 }
 
-/* One of the topics that `cairn group retries` creates. It is prepared when retries are switched on, and is not pruned
- * while they are. */
+/* One of the topics that `cairn group retries` creates. It is prepared when retries are switched on, is created again
+ * while they are declared, and is not pruned while they are on. */
 static void imply_topic(struct plan *p, const struct item *retries, char *name, struct item **implied,
                         struct item **new_names)
 {
@@ -306,7 +325,7 @@ static void imply_topic(struct plan *p, const struct item *retries, char *name, 
             APPEND(t->topic->configs, t->topic->n_configs, now->configs[i]);
         }
     }
-    if (!text_is(plan_config(p, retries->key, false), "true") || (now != NULL && p->defaults_change)) {
+    if (!text_is(plan_config(p, retries->key, false), "true") || (now != NULL ? p->defaults_change : by != NULL)) {
         plan_declared(p, item, new_names);
     }
 }
@@ -412,7 +431,6 @@ void plan_topics(struct plan *p)
 {
     struct item *new_names = NULL;
     struct item *implied = NULL;
-    struct item *pruned = NULL;
 
     p->defaults_change = loss_defaults_change(p);
     imply_topics(p, &implied, &new_names);
@@ -424,12 +442,12 @@ void plan_topics(struct plan *p)
             continue;
         }
         if (p->prune && prune(p, topic->value)) {
-            item_add(&pruned, topic->key, NULL);
+            item_add(&p->pruned_topics, topic->key, NULL);
         } else {
             check_inherited(p, topic->value);
         }
     }
-    check_unreferenced(p, pruned);
+    check_unreferenced(p, p->pruned_topics);
     warn_of_unused(p);
     if (p->live.definitions->some_hidden) {
         check_inherited(p, &(Topic){.name = admin_borrow("(those that ACLs hide from you)")});

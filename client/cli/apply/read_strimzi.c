@@ -38,8 +38,19 @@ static void read_topic(struct declaration *d, const struct node *resource)
         warning(resource, "topic %s is skipped: Cairn keeps this data by itself", name);
         return;
     }
-    declare_topic(d, resource, name, node_number(spec, "partitions"), node_number(spec, "replicas"),
-                  node_map(spec, "config", NULL));
+    const struct node *given = node_map(spec, "config", NULL);
+    struct node *configs = apply_alloc(sizeof *configs);
+
+    configs->type = NODE_MAP;
+    for (size_t i = 0; i < given->n; i += 2) {
+        if (text_is(given->items[i]->text, "message.format.version")) {
+            not_honoured(given, given->items[i]->text, "there is only one format, as in Kafka 4");
+        } else {
+            APPEND(configs->items, configs->n, given->items[i]);
+            APPEND(configs->items, configs->n, given->items[i + 1]);
+        }
+    }
+    declare_topic(d, resource, name, node_number(spec, "partitions"), node_number(spec, "replicas"), configs);
 }
 
 /* ---- users ---- */

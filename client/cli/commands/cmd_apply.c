@@ -54,10 +54,10 @@ static const struct arg apply_table[] = {
     {"prune", 0, ARG_FLAG, offsetof(struct apply_args, prune), NULL,
      "delete what an earlier apply with this --name created and the files no longer declare"},
     {"allow-data-loss", 0, ARG_FLAG, offsetof(struct apply_args, allow_data_loss), NULL,
-     "allow changes that delete records or move keys to other partitions"},
+     "allow changes that delete records, discard deduplication ids or move keys to other partitions"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct apply_args, dry_run), NULL, "only validate, and print the plan"},
     {"check", 0, ARG_FLAG, offsetof(struct apply_args, check), NULL,
-     "only print the plan, and exit with 1 if it has changes"},
+     "only validate and print the plan, and exit with 1 if it has changes"},
     {0},
 };
 
@@ -118,10 +118,9 @@ static int decide(struct plan *p, const struct apply_args *a, bool *applied)
         return EXIT_FAILED;
     }
     if (p->n_losses > 0 && !a->allow_data_loss) {
-        (void)fprintf(
-            stderr,
-            "cairn: %sthe changes marked with \"!\" delete records or move keys, and need --allow-data-loss%s\n",
-            a->dry_run ? "warning: " : "", a->dry_run ? "" : "; nothing was changed");
+        (void)fprintf(stderr,
+                      "cairn: %sthe changes marked with \"!\" lose data or move keys, and need --allow-data-loss%s\n",
+                      a->dry_run ? "warning: " : "", a->dry_run ? "" : "; nothing was changed");
         return a->dry_run ? EXIT_OK : EXIT_FAILED;
     }
     if (a->dry_run) {
@@ -134,20 +133,36 @@ static int decide(struct plan *p, const struct apply_args *a, bool *applied)
     return rv;
 }
 
+/* Lets the nodes judge the changes. */
+static int validate(struct plan *p)
+{
+    bool is_too_old = p->live.definitions->cluster_version < OWNERS_CLUSTER_VERSION;
+    int rv = is_too_old ? EXIT_OK : plan_run(p, true);
+
+    if (is_too_old && !p->only_checks) {
+        problem(NULL, "cairn apply needs cluster version %d: run \"cairn cluster upgrade --finalize\"",
+                OWNERS_CLUSTER_VERSION);
+    } else if (is_too_old || p->is_denied) {
+        warning(NULL, "the nodes have not validated all changes, because %s",
+                is_too_old ? "the cluster's upgrade is not finalized" : "you may not make them");
+    }
+    return rv;
+}
+
 static int apply(struct cli *cli, const struct apply_args *a, const struct declaration *declared)
 {
-    struct plan p = {.live.cli = cli, .declared = declared, .name = admin_borrow(a->name), .prune = a->prune};
+    struct plan p = {.live.cli = cli,
+                     .declared = declared,
+                     .name = admin_borrow(a->name),
+                     .prune = a->prune,
+                     .only_checks = a->check};
     bool applied = false;
     int rv = plan_compute(&p);
     bool differs = json_array_size(p.changes) > 0;
+    size_t n_own_problems = problem_count();
 
-    if (rv == EXIT_OK && differs && !a->check) {
-        if (p.live.definitions->cluster_version < OWNERS_CLUSTER_VERSION) {
-            problem(NULL, "cairn apply needs cluster version %d: run \"cairn cluster upgrade --finalize\"",
-                    OWNERS_CLUSTER_VERSION);
-        } else {
-            rv = plan_run(&p, true);
-        }
+    if (rv == EXIT_OK && differs) {
+        rv = validate(&p);
     }
     if (rv != EXIT_OK) {
         return rv;
@@ -157,7 +172,7 @@ static int apply(struct cli *cli, const struct apply_args *a, const struct decla
     }
     if (problem_count() > 0) {
         rv = refuse(a);
-        return a->check && differs ? EXIT_FAILED : rv;
+        return a->check && differs && problem_count() == n_own_problems ? EXIT_FAILED : rv;
     }
     rv = differs ? decide(&p, a, &applied) : EXIT_OK;
     if (cli->json) {
@@ -200,7 +215,7 @@ const struct command command_apply = {
                 "  kubectl get kafkatopics -o yaml | cairn apply -\n",
     .notes = "FILE may be - for standard input, or a folder, whose .yaml and .yml files are read, also in subfolders. "
              "Everything is validated before anything changes, and an interrupted run is finished by the next one. "
-             "With --check, the exit status is 1 for drift and 2 for a malformed file.",
+             "With --check, the exit status is 1 for drift and 2 for an invalid file.",
     .confirm = "Apply the plan of",
     .args = apply_table,
     .run = run_apply,

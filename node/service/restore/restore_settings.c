@@ -263,7 +263,8 @@ static void collect_configs(const struct restore_step *step, const struct metada
     }
     for (size_t id = CLUSTER_CONFIG_FOR_TOPICS; id < CLUSTER_CONFIGS && out->n < METADATA_CONFIGS_MAX; id++) {
         const char *key = cluster_config_rows[id].topic_key;
-        if (key == NULL || metadata_topic_config_set(t, key) != NULL || strcmp(key, forced) == 0) {
+        if (key == NULL || metadata_topic_config_set(t, key) != NULL || strcmp(key, forced) == 0 ||
+            (t->rules.schedule.enabled && strcmp(key, "cleanup.policy") == 0)) { /* compacted in any cluster */
             continue;
         }
         const char *here = cluster_config_topic_default(service_metadata(step->task->service), key);
